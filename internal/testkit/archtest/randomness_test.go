@@ -61,6 +61,8 @@ var drawsFromProcess = map[string]string{
 	"internal/uuid.New":                           "for tests",
 	"internal/offline/offlinetest.NewFixture":     "for tests",
 
+	"internal/testkit/released/generate.generator.writeKeys": "a throwaway key of a fixture, made outside any broker",
+
 	"internal/client/admin/loadgen.topicName":               "the name only tells the topics of concurrent benchmarks apart",
 	"internal/client/kafkatools/console.newTransactionalID": "the ID of a client that runs outside any broker",
 }

@@ -1,5 +1,5 @@
 // Package golden provides log directories that Apache Kafka brokers wrote, together with what Kafka's own clients and
-// tools read from them. Only tests import it.
+// tools read from them. Only tests and the generator in package released import it.
 //
 // # Sets
 //
@@ -23,7 +23,7 @@
 //	kafka-4.4.0-stopped-in-turn    nodes 2 and 1 shut down under load, and then node 3 was killed
 //	kafka-3.9.1-zookeeper          a broker in ZooKeeper mode, and three controllers in the middle of a migration
 //
-// ReleasedTierSet is the only set that gregor wrote.
+// Earlier releases of gregor wrote ReleasedTierSet and the sets that ReleasedSets lists.
 //
 // # Files
 //

@@ -63,6 +63,9 @@ func TestSets(t *testing.T) {
 	}
 	delete(left, AivenSet+".tar.gz")
 	delete(left, ReleasedTierSet+".tar.gz")
+	for _, set := range ReleasedSets() {
+		delete(left, set.Name()+".tar.gz")
+	}
 	if len(left) > 0 {
 		t.Errorf("unused files: %v", slices.Sorted(maps.Keys(left)))
 	}

@@ -1,0 +1,113 @@
+package released
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin/profile"
+	"github.com/gregor-kafka/gregor/internal/testkit/golden"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// The current code serves all that the release served, continues its clients' work, and keeps both across a restart.
+func TestReleasedDirectoriesOpen(t *testing.T) {
+	for _, set := range golden.ReleasedSets() {
+		runSet(t, set.Name(), set, func(f *fixture) {
+			f.unpackNodes()
+			f.checkDirs()
+			c := f.start()
+			f.wantFacts("after the upgrade", c.Observe(), f.served)
+			f.wantLossReported()
+
+			c.resume()
+			time.Sleep(70 * time.Second) // past the delayed deletion of files
+			if set.Format >= 3 && set.Nodes == 1 {
+				time.Sleep(15 * time.Minute) // past the sweep of unfinished uploads, which is slow to simulate in a cluster
+			}
+			resumed := c.Observe()
+			f.wantIncluded("after new writes", resumed, withPrefix(f.served, "record ", "corrupt ", "topic ", "config ", "commit ", "acl ", "user ", "quota "))
+			f.stop(c)
+			f.checkDirs()
+			f.wantSkippedPartitionKept()
+			if set.Format >= 3 {
+				f.checkTier(f.tier("file:///tier"))
+			}
+
+			c = f.start()
+			f.wantFacts("after a restart", c.Observe(), resumed)
+			f.wantLossReported()
+		})
+	}
+}
+
+// A cluster is restored from nothing but the release's tier, with everything that the backup promises.
+func TestReleasedTiersRestore(t *testing.T) {
+	for _, set := range golden.ReleasedSets() {
+		if set.Format < 3 {
+			continue
+		}
+		for name, target := range map[string]string{"take-over": "", "copy": "file:///copy"} {
+			runSet(t, set.Name()+"/"+name, set, func(f *fixture) {
+				f.checkTier(f.tier("file:///tier"))
+				f.restore(target)
+				c := f.start()
+				want := withPrefix(f.served, "cluster ", "topic ", "config topic ", "config cluster ", "config group ", "config client-metrics ",
+					"acl ", "quota ", "feature group.", "feature transaction.", "feature share.", "feature streams.",
+					"offsets "+TieredTopic, "record "+TieredTopic, "read_committed "+TieredTopic, "lookup "+TieredTopic)
+				for _, commit := range withPrefix(f.served, "commit archive ") {
+					want = append(want, strings.Replace(commit, "epoch=0", "epoch=-1", 1)) // a backup has no leader epochs of offsets
+				}
+				f.wantIncluded("after the restore", c.Observe(), want)
+				if set.Encrypted {
+					c.wantUsers()
+				}
+
+				c.appendEverywhere()
+				c.awaitTiered()
+				appended := c.Observe()
+				f.wantIncluded("after new writes", appended, withPrefix(want, "record "))
+				f.stop(c)
+				f.checkDirs()
+				f.wantFacts("after a restart", f.start().Observe(), appended)
+			})
+		}
+	}
+}
+
+func TestReleasedProfilesOpen(t *testing.T) {
+	for _, set := range golden.ReleasedSets() {
+		if set.Format < 3 {
+			continue
+		}
+		root := t.TempDir()
+		golden.UnpackIf(t, vfs.OS, root, set.Name(), func(name string) bool { return strings.HasPrefix(name, "profiles") })
+		relocate := func(name string) []byte {
+			data, err := os.ReadFile(filepath.Join(root, name))
+			if err == nil {
+				data = []byte(strings.ReplaceAll(string(data), WorkDir, filepath.ToSlash(root)))
+				err = os.WriteFile(filepath.Join(root, name), data, 0o600)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			return data
+		}
+		relocate("profiles/prod.eu-1.properties")
+		var want []profile.Profile
+		if err := json.Unmarshal(relocate("profiles.json"), &want); err != nil || len(want) != 2 {
+			t.Fatalf("%s: got %v and %v, want two profiles", set.Name(), want, err)
+		}
+		dir := filepath.Join(root, "profiles")
+		if got, err := profile.List(dir); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v and %v, want %+v", set.Name(), got, err, want)
+		}
+		if got, err := profile.Select(dir, ""); err != nil || got == nil || got.Name != want[1].Name {
+			t.Errorf("%s: got the current profile %+v and %v, want %s", set.Name(), got, err, want[1].Name)
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package released
+
+import (
+	"encoding/base64"
+	"errors"
+	"maps"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+)
+
+// resume continues the work of the release's clients. That verifies the stored state that no request describes.
+func (c *Client) resume() {
+	c.resumeProducer()
+	c.resumeClassicGroup()
+	if c.set.Format >= 2 {
+		c.resumeTransaction()
+		c.resumeConsumerGroup()
+		c.authenticate()
+	}
+	if c.set.Format >= 3 {
+		c.resumeShareGroup()
+		c.resumeStreamsGroup()
+	}
+	c.appendEverywhere()
+	c.createTopic("new", 1)
+	c.commit("simple", "new", 0, 0)
+}
+
+// appendEverywhere writes to each partition, and requires the record at the previous log end.
+func (c *Client) appendEverywhere() {
+	for _, t := range call[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{}).Topics {
+		if strings.HasPrefix(*t.Topic, "__") {
+			continue
+		}
+		for _, p := range t.Partitions {
+			end := c.listOffset(*t.Topic, p.Partition, latest, uncommitted)
+			r := &kgo.Record{Topic: *t.Topic, Partition: p.Partition, Key: []byte("appended"), Value: []byte("later")}
+			c.produce(c.kafka, r)
+			if r.Offset != end {
+				c.fail.Fatalf("%s-%d: got offset %d for a new record, want %d", r.Topic, r.Partition, r.Offset, end)
+			}
+		}
+	}
+}
+
+// resumeProducer retries the idempotent producer's last batch, which must not be written again, and sends the next one.
+func (c *Client) resumeProducer() {
+	producer := c.producers(idempotentTopic, 0)[0].ProducerID
+	for _, sequence := range []int32{idempotentBatches - 1, idempotentBatches} {
+		if offset := c.produceSequence(producer, sequence); offset != int64(sequence) {
+			c.fail.Fatalf("got offset %d for sequence %d", offset, sequence)
+		}
+	}
+	if fresh := call[*kmsg.InitProducerIDResponse](c, kmsg.NewPtrInitProducerIDRequest()).ProducerID; fresh <= producer {
+		c.fail.Fatalf("got the producer ID %d, although the release has used %d", fresh, producer)
+	}
+}
+
+// resumeTransaction commits the open transaction, which makes its records and its group offset visible.
+func (c *Client) resumeTransaction() {
+	t := c.describeTransaction(openTransaction)
+	call[*kmsg.EndTxnResponse](c, &kmsg.EndTxnRequest{TransactionalID: openTransaction, ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, Commit: true})
+	c.awaitMarkers(openTransaction)
+	c.transact("aborted", kgo.TryAbort, ledgerTopic, 0)
+	records, _ := c.read(ledgerTopic, 0, committed)
+	visible := 0
+	for _, r := range records {
+		if !r.Attrs.IsControl() {
+			visible++
+		}
+	}
+	if want := 5 * 2; visible != want {
+		c.fail.Fatalf("got %d committed records, want %d", visible, want)
+	}
+	offsets, err := c.admin.FetchOffsets(c.ctx, pendingGroup)
+	c.must(err)
+	if o, _ := offsets.Lookup(codecsTopic, 0); o.At != 7 {
+		c.fail.Fatalf("got the offset %+v from the transaction, want 7", o)
+	}
+}
+
+func (c *Client) resumeClassicGroup() {
+	m := c.describeClassic(classicGroup).Members[0]
+	call[*kmsg.HeartbeatResponse](c, &kmsg.HeartbeatRequest{Group: classicGroup, Generation: 1, MemberID: m.MemberID, InstanceID: m.InstanceID})
+}
+
+func (c *Client) resumeConsumerGroup() {
+	callCoordinator[*kmsg.ConsumerGroupHeartbeatResponse](c, consumerGroup, &kmsg.ConsumerGroupHeartbeatRequest{
+		Group: consumerGroup, MemberID: memberID, MemberEpoch: c.describeConsumer(consumerGroup).Members[0].MemberEpoch, RebalanceTimeoutMillis: -1,
+	})
+}
+
+func (c *Client) resumeStreamsGroup() {
+	callCoordinator[*kmsg.StreamsGroupHeartbeatResponse](c, streamsGroup, &kmsg.StreamsGroupHeartbeatRequest{
+		Group: streamsGroup, MemberID: memberID, MemberEpoch: c.describeStreams(streamsGroup).Members[0].MemberEpoch, RebalanceTimeoutMillis: -1,
+	})
+}
+
+func (c *Client) resumeShareGroup() {
+	if got, want := c.acquire(), (map[int64]int16{3: 2, 7: 2, 8: 2, 9: 2}); !maps.Equal(got, want) {
+		c.fail.Fatalf("got the delivery counts %v, want %v", got, want)
+	}
+	c.acknowledge(kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{FirstOffset: 3, LastOffset: 3, AcknowledgeTypes: []int8{accept}})
+}
+
+// authenticate verifies that the stored passwords, the token and the ACLs are in effect.
+func (c *Client) authenticate() {
+	token := c.tokens()[0]
+	asToken := scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true}.AsSha512Mechanism()
+	c.wantAccess(asToken, codecsTopic, nil)
+	c.wantUsers()
+}
+
+func (c *Client) wantUsers() {
+	alice := scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
+	c.wantAccess(alice, codecsTopic, nil)
+	c.wantAccess(alice, CorruptTopic, kerr.TopicAuthorizationFailed)
+	c.wantAccess(alice, "trimmed", kerr.TopicAuthorizationFailed)
+	c.wantAccess(scram.Auth{User: "bob", Pass: password}.AsSha512Mechanism(), "trimmed", nil)
+	c.wantAccess(scram.Auth{User: "removed", Pass: password}.AsSha256Mechanism(), codecsTopic, kerr.SaslAuthenticationFailed)
+}
+
+func (c *Client) wantAccess(mechanism sasl.Mechanism, topic string, want error) {
+	resp, err := c.requestAs(mechanism, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
+	if err == nil {
+		err = errorIn(resp)
+	}
+	if !errors.Is(err, want) {
+		c.fail.Fatalf("describing %s with %s: got %v, want %v", topic, mechanism.Name(), err, want)
+	}
+}

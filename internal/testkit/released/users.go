@@ -1,0 +1,48 @@
+package released
+
+import (
+	"net"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+)
+
+// The distances of a node's other ports from its PLAINTEXT port. The last digit of each port is the node's ID.
+const (
+	SASLPortOffset       = 10
+	ControllerPortOffset = 20
+)
+
+// requestAs sends one request to the SASL listener of node 1.
+func (c *Client) requestAs(mechanism sasl.Mechanism, req kmsg.Request) (kmsg.Response, error) {
+	var address string
+	for _, b := range call[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).Brokers {
+		if b.NodeID == 1 {
+			address = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)+SASLPortOffset))
+		}
+	}
+	kafka := c.open(kgo.SeedBrokers(address), kgo.SASL(mechanism))
+	defer kafka.Close()
+	return kafka.SeedBrokers()[0].Request(c.ctx, req)
+}
+
+// callAsUser sends a request with the password of user, because requests for tokens need an authenticated client.
+func (c *Client) callAsUser(req kmsg.Request) (resp kmsg.Response) {
+	c.await(kmsg.NameForKey(req.Key()), func() (err error) {
+		resp, err = c.requestAs(scram.Auth{User: user, Pass: password}.AsSha256Mechanism(), req)
+		return err
+	})
+	c.must(errorIn(resp))
+	return resp
+}
+
+func (c *Client) writeToken() {
+	c.callAsUser(&kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: -1})
+}
+
+func (c *Client) tokens() []kmsg.DescribeDelegationTokenResponseTokenDetail {
+	return c.callAsUser(&kmsg.DescribeDelegationTokenRequest{}).(*kmsg.DescribeDelegationTokenResponse).TokenDetails
+}
