@@ -47,6 +47,8 @@ func TestUnlistedExtensions(t *testing.T) {
 	}
 	f(`p; func f() { r.UnknownTags.Set(extension.HealthTag, nil) }`, 0)
 	f(`p; func f() { r.UnknownTags.Set(7, nil); tags.Set(mine, nil); extension.Find(tags, 7) }`, 3)
+	f(`p; func (r taggedRequest) f() { tags.Set(r.tag, nil) }; var _ = taggedRequest{tag: extension.MirrorTag}`, 0)
+	f(`p; func (r other) f() { tags.Set(r.tag, nil) }; var _ = taggedRequest{tag: 7}`, 2)
 	f(`p; const myTag, tagMine, MyKey, myFeature = 10_000, 10001, 26490, "gregor.x"`, 4)
 	f(`p; const replicaStateTag, EnableKey, HelloKey = 1, "gregor.x", extension.HelloKey`, 0)
 	f(`p; var f = metadata.BrokerFeature{Name: "gregor.x"}`, 1)
@@ -62,13 +64,19 @@ var (
 func unlistedExtensions(file *ast.File) (found []ast.Expr) {
 	listed := make(map[string]bool)
 	var declared []*ast.Ident
+	checkedField := "" // the tag of a taggedRequest is checked where one is made
 	wantConstant := func(e ast.Expr) {
-		if !strings.HasPrefix(types.ExprString(e), "extension.") {
+		if text := types.ExprString(e); !strings.HasPrefix(text, "extension.") && text != checkedField {
 			found = append(found, e)
 		}
 	}
 	for node := range ast.Preorder(file) {
 		switch n := node.(type) {
+		case *ast.FuncDecl:
+			checkedField = ""
+			if n.Recv != nil && types.ExprString(n.Recv.List[0].Type) == "taggedRequest" {
+				checkedField = "r.tag"
+			}
 		case *ast.ValueSpec:
 			for i, value := range n.Values {
 				if declaresExtension(n.Names[i].Name, types.ExprString(value)) {
@@ -80,6 +88,9 @@ func unlistedExtensions(file *ast.File) (found []ast.Expr) {
 				pair, ok := field.(*ast.KeyValueExpr)
 				if ok && n.Type != nil && declaresExtension(types.ExprString(n.Type), types.ExprString(pair.Value)) {
 					found = append(found, pair.Value)
+				}
+				if ok && n.Type != nil && types.ExprString(n.Type) == "taggedRequest" && types.ExprString(pair.Key) == "tag" {
+					wantConstant(pair.Value)
 				}
 			}
 		case *ast.CallExpr:

@@ -77,8 +77,11 @@ func (s *simulation) operate(what string, at *node, req kmsg.Request) bool {
 	})
 }
 
-// insist calls do in another goroutine until it succeeds, and reports whether that happened in time.
+// insist calls do in another goroutine until it succeeds, and reports whether that happened in time. It does nothing after a violation.
 func (s *simulation) insist(what string, within time.Duration, do func(context.Context) error) bool {
+	if s.checker.firstViolation() != nil {
+		return false
+	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
 	results := make(chan error)

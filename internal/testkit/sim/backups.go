@@ -79,7 +79,7 @@ func (s *simulation) backUp(ctx context.Context) (b backup, err error) {
 
 // auditBackups takes a last backup, which must restore the cluster's contents exactly. It then restores one of the earlier
 // backups, which were taken during faults.
-func (s *simulation) auditBackups() bool {
+func (s *simulation) auditBackups() {
 	var last backup
 	var original *contents
 	taken := s.insist("the last backup", backupTimeout, func(ctx context.Context) (err error) {
@@ -96,17 +96,14 @@ func (s *simulation) auditBackups() bool {
 		}
 		return original.difference(after)
 	})
-	if !taken || !s.auditRestore("last", last, original.difference) {
-		return false
-	}
-	if len(s.backups.list) == 0 {
-		return true
+	if !taken || !s.auditRestore("last", last, original.difference) || len(s.backups.list) == 0 {
+		return
 	}
 	earlier := pick(s.rng, s.backups.list)
 	if !earlier.maySplitTransactions() {
 		s.faults["seeds that restore an earlier backup with whole transactions"]++
 	}
-	return s.auditRestore("earlier", earlier, func(restored *contents) error { return earlier.check(original, restored) })
+	s.auditRestore("earlier", earlier, func(restored *contents) error { return earlier.check(original, restored) })
 }
 
 // auditRestore restores a backup to a new node, and checks its contents.

@@ -95,8 +95,15 @@ func (s *simulation) startFeatureClients(ctx context.Context) {
 
 // auditFeatures checks the plan's features. The cluster must have settled, and all clients must have been told to stop.
 func (s *simulation) auditFeatures() {
-	p := s.plan.features
-	_ = (!p.registry || s.auditRegistry()) && (!p.backups || s.auditBackups()) && (!p.mirror || s.auditMirror())
+	if s.plan.features.registry {
+		s.auditRegistry()
+	}
+	if s.plan.features.backups {
+		s.auditBackups()
+	}
+	if s.plan.features.mirror {
+		s.auditMirror()
+	}
 }
 
 // addresses returns those of all nodes.

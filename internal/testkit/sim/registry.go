@@ -86,9 +86,9 @@ func (s *simulation) findSchemas(ctx context.Context, addresses []string, texts 
 
 // auditRegistry checks that the registry has all schemas, and that it accepts another one. None of the faults may make it stop
 // writes.
-func (s *simulation) auditRegistry() bool {
-	return s.insist("registering the last schema", serviceTimeout, s.registerSchema) &&
-		s.insist("finding all schemas", serviceTimeout, func(ctx context.Context) error {
-			return s.findSchemas(ctx, s.addresses(), s.schemas.registered())
-		})
+func (s *simulation) auditRegistry() {
+	s.insist("registering the last schema", serviceTimeout, s.registerSchema)
+	s.insist("finding all schemas", serviceTimeout, func(ctx context.Context) error {
+		return s.findSchemas(ctx, s.addresses(), s.schemas.registered())
+	})
 }

@@ -42,7 +42,8 @@ func (s *simulation) startStandalone(host string, disk *vfs.Mem) (*standalone, b
 	}}
 	o.Process.Registry = registry.New
 	s.running.Go(func() {
-		if err := n.run(ctx, o); ctx.Err() == nil {
+		err := n.run(ctx, o)
+		if ctx.Err() == nil {
 			s.checker.violate("%s exited unexpectedly: %v", host, err)
 		}
 	})

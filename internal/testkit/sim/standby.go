@@ -36,7 +36,7 @@ func (s *simulation) commandStandby(what string, do func(context.Context, *admin
 }
 
 // auditMirror waits until the standby has the same contents as the cluster, and checks that it still has them after a promotion.
-func (s *simulation) auditMirror() bool {
+func (s *simulation) auditMirror() {
 	compare := func(ctx context.Context) error {
 		original, err := s.readContents(ctx, s.addresses())
 		if err != nil {
@@ -49,8 +49,10 @@ func (s *simulation) auditMirror() bool {
 		return errors.Join(original.difference(copied), s.checkCopy(ctx, s.standby, s.schemas.registered()))
 	}
 	defer s.standby.stop()
-	return s.commandStandby("the mirror's catching up", s.recoverTable) && s.insist("comparing the mirror", catchUpTimeout, compare) &&
-		s.commandStandby("promoting the mirror", promote) && s.insist("comparing the promoted mirror", serviceTimeout, compare)
+	s.commandStandby("the mirror's catching up", s.recoverTable)
+	s.insist("comparing the mirror", catchUpTimeout, compare)
+	s.commandStandby("promoting the mirror", promote)
+	s.insist("comparing the promoted mirror", serviceTimeout, compare)
 }
 
 // recoverTable returns an error until the mirror has no lag. Only the compacted topic may have failed, because its tombstones expire
