@@ -6,6 +6,8 @@ import (
 	"flag"
 	"fmt"
 	"log"
+
+	"github.com/gregor-kafka/gregor/bench/internal/memgroup"
 )
 
 var (
@@ -16,13 +18,13 @@ var (
 
 // agedLimit runs all loads on one process in a cgroup. If the kernel kills the broker, that is the result.
 func agedLimit(a *agedNode) error {
-	group, err := newMemoryGroup(*limitParent, *limitMiB<<20)
+	group, err := memgroup.New(*limitParent, *limitMiB<<20)
 	if err != nil {
-		return err
+		return fmt.Errorf("-aged.limit.cgroup: %w", err)
 	}
-	a.cleanups = append(a.cleanups, group.remove)
+	a.cleanups = append(a.cleanups, group.Remove)
 	b := installBusy(a, *limitPartitions)
-	a.command = group.wrap(a.command)
+	a.command = group.Wrap(a.command)
 	a.endTurn = func() {} // this broker's background tasks would disturb the other servers
 	for _, step := range []func() error{
 		func() error { return a.startCold(b.topics()...) },
@@ -41,7 +43,7 @@ func agedLimit(a *agedNode) error {
 	switch {
 	case err == nil:
 		a.report(figure, "1 if true", 1)
-	case group.killed():
+	case group.Killed():
 		log.Printf("the kernel killed the broker at the memory limit: %v", err)
 		a.report(figure, "1 if true", 0)
 	default:
