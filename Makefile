@@ -1,7 +1,7 @@
 # The few commands of daily work. CI calls .ci/run, which calls the same things.
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: build release test race lint bench generate conformance fuzz crash faults models sim planted memory soak
+.PHONY: build release test race lint bench generate conformance fuzz crash faults models sim planted memory soak longrun
 
 build: ## one static binary
 	CGO_ENABLED=0 go build -trimpath -ldflags=-s -o gregor ./cmd/gregor
@@ -60,6 +60,9 @@ memory: build ## oversized requests of every API against a broker with 512 MiB, 
 
 soak: build ## three nodes under a fault that must not cause a failover (FAULT=cpu, pause, disk or network; DURATION=10m SEED=1)
 	go run ./bench/soak -fault='$(FAULT)' -time=$(or $(DURATION),10m) -seed=$(or $(SEED),1)
+
+longrun: ## an upgrade and 90 minutes of faults under verifying clients; needs 30 GB (SEED=1 LONGRUN_FLAGS='-trial -duration 6m'; -h lists all)
+	bench/longrun/run.sh -seed=$(or $(SEED),1) $(LONGRUN_FLAGS)
 
 planted: ## builds with each fault that is planted in the source, and wants a test to fail; takes hours (ONEIN=20 for a sample)
 	go test -v -timeout=0 -run=TestPlanted $$(grep -rl --include='*_test.go' 'planted.Find(' . | xargs -n1 dirname | sort -u) -planted -planted.onein=$(or $(ONEIN),1)

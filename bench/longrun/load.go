@@ -1,0 +1,239 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	plainTopic     = "load.plain" // the share group reads it too
+	txnTopic       = "load.transactional"
+	compactedTopic = "load.compacted"
+	tieredTopic    = "load.tiered"
+	validatedTopic = "load.validated" // has records only after the upgrade
+	bulkTopic      = "load.bulk"      // is tiered, and has full-size segments
+	undeletedTopic = "undeleted"      // appUser has no permission on it
+
+	smallSize   = 200
+	bulkSize    = 16 << 10
+	maxInFlight = 1000 // records of one stream
+
+	// deliveryLimit is how long a healthy cluster may take to acknowledge or deliver a record.
+	deliveryLimit = 3 * time.Minute
+)
+
+var loadTopics = []string{plainTopic, txnTopic, compactedTopic, tieredTopic, validatedTopic, bulkTopic}
+
+// addStreams gives each library its own partitions.
+func (l *ledger) addStreams() {
+	for i, library := range libraries {
+		index, txns := int32(i), &transactions{map[int64]outcome{}}
+		for _, s := range []*stream{
+			{partition: partition{plainTopic, index}},
+			{partition: partition{txnTopic, 2 * index}, txns: txns},
+			{partition: partition{txnTopic, 2*index + 1}, txns: txns},
+			{partition: partition{compactedTopic, index}, keys: 100},
+			{partition: partition{tieredTopic, index}},
+			{partition: partition{validatedTopic, index}, avro: true},
+		} {
+			s.library, s.size = library, smallSize
+			l.add(s)
+		}
+	}
+	l.add(&stream{partition: partition{bulkTopic, 0}, library: "franz-go", size: bulkSize})
+	l.add(&stream{partition: partition{undeletedTopic, 0}, size: smallSize})
+}
+
+// createTopics also creates the user of the load. All topics have the default segment.bytes, but only bulkTopic gets
+// enough records to reach it. The others roll by time, so that retention, compaction and tiering act on them.
+func (r *run) createTopics(ctx context.Context) error {
+	create := func(topic string, partitions int, configs ...string) []string {
+		args := strings.Fields(fmt.Sprintf("topics create %s -p %d -r 3 --config min.insync.replicas=2", topic, partitions))
+		for _, config := range strings.Fields(strings.Join(configs, " ")) {
+			args = append(args, "--config", config)
+		}
+		return args
+	}
+	ms := retention.Milliseconds()
+	roll := fmt.Sprint("segment.ms=", ms/10)
+	tier := fmt.Sprint("remote.storage.enable=true local.retention.ms=", ms/5)
+	return r.main.script(ctx,
+		create(plainTopic, 3, roll), create(txnTopic, 6, roll), create(validatedTopic, 3, roll),
+		create(compactedTopic, 3, roll, fmt.Sprint("cleanup.policy=compact min.cleanable.dirty.ratio=0.1 min.compaction.lag.ms=", ms/2)),
+		create(tieredTopic, 3, roll, tier), create(bulkTopic, 1, tier), create(undeletedTopic, 1),
+		[]string{"users", "add", appUser, "--password-file", r.path("password")},
+		[]string{"acls", "add", appUser, "read,write", "topic:load.*"},
+		[]string{"acls", "add", appUser, "read", "group:*"},
+		[]string{"acls", "add", appUser, "write", "transactional-id:*"},
+		[]string{"configs", "set", "group:" + shareGroup, "share.auto.offset.reset=earliest"},
+		[]string{"configs", "set", "cluster", "gregor.self.repair.enable=true"})
+}
+
+// startLoad returns when every consumer has received records of every producer.
+func (r *run) startLoad(ctx context.Context) error {
+	for _, library := range libraries {
+		output, err := r.openLog(library) // stays open until the program exits
+		if err != nil {
+			return err
+		}
+		to := reporter{r, library, log.New(output, "", log.Ltime|log.Lmicroseconds)}
+		var c client
+		switch library {
+		case "java":
+			c, err = startProgram(ctx, to, "java -Xmx256m -XX:+UseSerialGC", "Client.java")
+		case "librdkafka":
+			c, err = startProgram(ctx, to, *python, "client.py")
+		default:
+			c, err = startFranz(ctx, to)
+		}
+		if err != nil {
+			return err
+		}
+		r.clients[library] = c
+		log.Printf("the %s client has started", library)
+		c.consume(ctx)
+		if library != "librdkafka" {
+			c.share(ctx)
+		}
+		streams := r.ledger.selected(func(s *stream) bool { return s.library == library && s.txns != nil })
+		r.producers.Go(func() { r.transact(ctx, c, to.log, streams) })
+	}
+	return r.produceTo(ctx, plainTopic, compactedTopic, tieredTopic, bulkTopic)
+}
+
+// selected returns streams in a fixed order.
+func (l *ledger) selected(keep func(*stream) bool) []*stream {
+	list := slices.DeleteFunc(slices.Collect(maps.Values(l.streams)), func(s *stream) bool { return !keep(s) })
+	slices.SortFunc(list, func(a, b *stream) int { return strings.Compare(a.String(), b.String()) })
+	return list
+}
+
+// produceTo starts the idempotent producers of topics, and waits until their records and the transactions arrive.
+func (r *run) produceTo(ctx context.Context, topics ...string) error {
+	ends := map[partition]int64{}
+	for _, s := range r.ledger.selected(func(s *stream) bool { return s.txns != nil || slices.Contains(topics, s.topic) }) {
+		ends[s.partition] = 1
+		if s.txns == nil {
+			r.producers.Go(func() { r.produce(ctx, s) })
+		}
+	}
+	return r.awaitDelivery(ctx, ends)
+}
+
+func (r *run) produce(ctx context.Context, s *stream) {
+	perSecond := *smallRate
+	if s.topic == bulkTopic {
+		perSecond = *rate * (1 << 20) / bulkSize
+	}
+	began, due := time.Now(), 0.0
+	for !r.draining.Load() && sleep(ctx, 100*time.Millisecond) {
+		for ; due < time.Since(began).Seconds()*perSecond; due++ {
+			if m, ok := r.ledger.next(s, maxInFlight, time.Now()); ok {
+				r.clients[s.library].send(ctx, m)
+			}
+		}
+	}
+}
+
+// transact runs transactions until the load ends. The last one is a commit, so that none stays open or unresolved.
+func (r *run) transact(ctx context.Context, c client, acks *log.Logger, streams []*stream) {
+	for sleep(ctx, 300*time.Millisecond) {
+		txn, messages := r.ledger.begin(streams, time.Now())
+		o := c.transact(ctx, messages, planned(txn))
+		if ctx.Err() != nil {
+			return
+		}
+		r.ledger.end(streams, txn, o, time.Now())
+		acks.Println("transaction", txn, o)
+		if o == committed && r.draining.Load() {
+			return
+		}
+	}
+}
+
+func (r *run) awaitDelivery(ctx context.Context, ends map[partition]int64) error {
+	return await(ctx, "the consumers", deliveryLimit, func() error { return r.ledger.delivered(libraries, ends) })
+}
+
+// stopLoad returns when all records are acknowledged and delivered.
+func (r *run) stopLoad(ctx context.Context) error {
+	r.draining.Store(true)
+	overdue := time.AfterFunc(deliveryLimit, func() { r.abort(failf("a transactional producer could not commit for %v", deliveryLimit)) })
+	r.producers.Wait()
+	overdue.Stop()
+	if err := await(ctx, "the last acknowledgements", deliveryLimit, r.ledger.settled); err != nil {
+		return err
+	}
+	return r.awaitDelivery(ctx, r.ledger.acknowledged())
+}
+
+// audit reads partitions from their start, except those of the given topics, and checks that they have every record that
+// was acknowledged before the call. The groups cannot show that, because they read each record right after it was written.
+func (c *cluster) audit(ctx context.Context, except ...string) error {
+	reader, ends := "the audit of the cluster "+c.name, c.ledger.acknowledged()
+	maps.DeleteFunc(ends, func(p partition, _ int64) bool { return slices.Contains(except, p.topic) })
+	cursors, starts := map[partition]*cursor{}, map[string]map[int32]kgo.Offset{}
+	for p := range ends {
+		if starts[p.topic] == nil {
+			starts[p.topic] = map[int32]kgo.Offset{}
+		}
+		cursors[p], starts[p.topic][p.index] = &cursor{}, kgo.NewOffset().AtStart()
+	}
+	consumer, err := c.client(adminUser, kgo.ConsumePartitions(starts), kgo.FetchMaxBytes(4<<20), kgo.FetchMaxWait(500*time.Millisecond), kgo.MetadataMinAge(time.Second))
+	if err != nil {
+		return err
+	}
+	defer consumer.Close()
+	count := 0
+	for progress := time.Now(); len(ends) > 0; {
+		polling, cancel := context.WithTimeout(ctx, 5*time.Second)
+		fetches := consumer.PollFetches(polling)
+		cancel()
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		fetches.EachPartition(func(fetched kgo.FetchTopicPartition) {
+			p := partition{fetched.Topic, fetched.Partition}
+			if ends[p] == 0 {
+				return
+			}
+			if fetched.Err != nil {
+				log.Printf("%s: %v: %v", reader, p, fetched.Err)
+			}
+			at := cursors[p]
+			for _, r := range fetched.Records {
+				expired := p.topic != undeletedTopic && mayHaveExpired(at, fetched.LogStartOffset, time.Since(r.Timestamp), *retention)
+				if c.ledger.reread(reader, at, recordOf(r), expired) {
+					c.shortened[p.topic] = true
+				}
+				count, progress = count+1, time.Now()
+			}
+			if at.seq >= ends[p] {
+				delete(ends, p)
+			}
+		})
+		for p, end := range ends {
+			if time.Since(progress) > deliveryLimit {
+				return failf("%s cannot read the acknowledged records %d to %d of %v", reader, cursors[p].seq, end-1, p)
+			}
+		}
+	}
+	log.Printf("%s has read %d records", reader, count)
+	return c.ledger.err()
+}
+
+// mayHaveExpired reports whether retention explains absent records between a cursor and a record of the given age. The log
+// must start after the cursor, and the record must be almost as old as the retention. It can be younger than its expired
+// predecessor by the length of a stall, for which a quarter of the retention is allowed.
+func mayHaveExpired(c *cursor, logStart int64, age, retention time.Duration) bool {
+	return logStart > c.offset && age > retention*3/4
+}
