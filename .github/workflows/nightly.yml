@@ -46,4 +46,7 @@ jobs:
         uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.step }}
-          path: nightly-logs/**/*.log
+          path: |
+            nightly-logs/**/*.log
+            nightly-logs/longrun/*/samples.csv
+            !nightly-logs/longrun/*/data/**
