@@ -72,7 +72,7 @@ func (r *release) finish(used int) []metadata.Record {
 
 // beginGracePeriods returns the records that follow the RemoveTopicRecords of a request, which has used records so far.
 func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisionContext, used int) []metadata.Record {
-	r := release{img: img}
+	r, repair := release{img: img}, loadRepairState(img)
 	kept, size, partitions := 0, 0, 0
 	for _, t := range deleted {
 		grace, err := state.Grace(img, img.TopicConfigs(t.Name))
@@ -81,10 +81,12 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 			r.deleted(t)
 			continue
 		}
+		details := detailsOf(img, t)
+		repair.endMovesIn(details, img, t.ID)
 		records, n := state.Store(state.Topic{
 			ID: t.ID, Name: t.Name, Partitions: len(t.Partitions), Tiered: mayHaveRemoteSegments(img, t.Name),
 			Deletion: g.nextOffset, Deleted: g.now.UnixMilli(), Expires: g.now.Add(grace).UnixMilli(),
-		}, detailsOf(img, t))
+		}, details)
 		if size+n > deletedBytesMax {
 			r.deleted(t)
 			continue

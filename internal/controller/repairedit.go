@@ -120,23 +120,33 @@ func (e *repairEdit) supervise(stalled map[partitionID]string) {
 	})
 }
 
-// end ends a running move without removing a replica that has all committed records. Normally it removes the new replica. If
-// that one is in sync, the move is waiting for another replica that is not, and end removes that one instead. ended is
-// false if neither is possible yet.
+// end ends a running move, unless replicasAtEnd says that it cannot end yet.
 func (e *repairEdit) end(m *repairMove, t *metadata.Topic, p *metadata.Partition, why string) (givenUp string, ended bool) {
-	c, complete := e.changes.of(t, p), completeReplicas(p)
-	c.adding, c.removing = nil, nil
-	switch lagging := exclude(p.Replicas, p.ISR); {
-	case !slices.Contains(complete, m.To):
-		c.replicas = m.Before
-	case slices.Contains(p.ISR, m.To) && len(lagging) > 0 && p.Leader != metadata.NoLeader:
-		absent := slices.DeleteFunc(slices.Clone(lagging), func(id int32) bool { return e.img.Online(p, id) })
-		c.replicas, why = exclude(p.Replicas, append(absent, lagging...)[:1]), ""
-	default:
+	replicas := m.replicasAtEnd(e.img, p)
+	if replicas == nil {
 		return "", false
 	}
+	c := e.changes.of(t, p)
+	c.replicas, c.adding, c.removing = replicas, nil, nil
 	e.change(m, c)
+	if slices.Contains(replicas, m.To) {
+		return "", true
+	}
 	return why, true
+}
+
+// replicasAtEnd returns the replicas with which a running move can end without removing one that has all committed records. Normally
+// they lack the new replica. If that one is in sync, the move is waiting for another replica that is not, and they lack that one
+// instead. The result is nil if neither is possible yet.
+func (m *repairMove) replicasAtEnd(img *metadata.Image, p *metadata.Partition) []int32 {
+	switch lagging := exclude(p.Replicas, p.ISR); {
+	case !slices.Contains(completeReplicas(p), m.To):
+		return m.Before
+	case slices.Contains(p.ISR, m.To) && len(lagging) > 0 && p.Leader != metadata.NoLeader:
+		absent := slices.DeleteFunc(slices.Clone(lagging), func(id int32) bool { return img.Online(p, id) })
+		return exclude(p.Replicas, append(absent, lagging...)[:1])
+	}
+	return nil
 }
 
 // endMoves calls check for each running move, and removes those for which it returns true.

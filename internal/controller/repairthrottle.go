@@ -25,6 +25,9 @@ type repairThrottle struct {
 	ownRate []int32 // the brokers whose server.properties has a rate
 }
 
+// throttleEntry names the new replica in the topic's throttled replicas.
+func (m *repairMove) throttleEntry() string { return fmt.Sprintf("%d:%d", m.Partition, m.To) }
+
 // throttledReplicas returns the records that list the new replicas of the running moves as throttled if wanted, and no longer
 // list those of the ended moves. Entries that an operator has made stay.
 func (e *repairEdit) throttledReplicas(wanted bool) (records []metadata.Record) {
@@ -38,7 +41,7 @@ func (e *repairEdit) throttledReplicas(wanted bool) (records []metadata.Record) 
 		if !changed {
 			list = splitList(e.img.TopicConfigs(t.Name)[throttledReplicasKey])
 		}
-		entry := fmt.Sprintf("%d:%d", m.Partition, m.To)
+		entry := m.throttleEntry()
 		switch at := slices.Index(list, entry); {
 		case listed && at < 0 && !slices.Contains(list, "*"):
 			lists[t.Name], m.Listed = append(list, entry), true

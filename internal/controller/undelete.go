@@ -73,7 +73,11 @@ func undeleteTopic(img *metadata.Image, t *state.Topic, c *state.Change, g *deci
 	if len(*marker.Value) > state.ValueMax {
 		return nil, nil, fmt.Errorf("it has %d open transactions, which is more than the metadata can store", u.Outcomes.Len())
 	}
-	return append(append(records, state.Remove(img, t)...), marker), result, nil
+	moves, err := forgetMoves(img, t.ID)
+	if err != nil {
+		return nil, nil, err
+	}
+	return append(slices.Concat(records, moves, state.Remove(img, t)), marker), result, nil
 }
 
 // checkUndelete returns an error if a topic with the name and the stored configs cannot be created now.
