@@ -354,11 +354,7 @@ func (p *produceWork) append(t *produceTopic, i int32, set []byte, first bool) (
 	}
 	to = appendedTo{partition, partition.Tenure()}
 	o := replica.AppendOptions{Origin: record.Client, AllInSync: p.acks == -1, LeaderEpoch: replica.NoEpoch, Guard: a.guard}
-	if rules := partition.SchemaRules(); rules.IsSet() {
-		info, err = p.appendValidated(partition, set, o, rules)
-	} else {
-		info, err = partition.Append(set, o)
-	}
+	info, err = AppendValidated(p.ctx, p.s.Registry, partition, set, o)
 	return info, to, err
 }
 

@@ -61,12 +61,23 @@ func (s *Server) storeRegistryProgress(ctx context.Context, encoded []byte) ([]b
 
 var errNoValidation = errcode.New(kerr.InvalidRecord, "the topic requires schema validation, but this broker is a Go program without the package schemaregistry")
 
-// appendValidated is Partition.Append for a topic with schema validation.
-func (p *produceWork) appendValidated(partition *replica.Partition, set []byte, o replica.AppendOptions, rules record.SchemaRules) (info commitlog.AppendInfo, err error) {
-	if p.s.Registry == nil {
+// AppendValidated is Partition.Append with the topic's schema validation, if it has any. Every write of records to a user's topic
+// must use it, except those of a mirror. registry is nil if the program includes none.
+func AppendValidated(ctx context.Context, registry host.Registry, partition *replica.Partition, set []byte, o replica.AppendOptions) (commitlog.AppendInfo, error) {
+	if rules := partition.SchemaRules(); rules.IsSet() {
+		return appendWithRules(ctx, registry, partition, set, o, rules)
+	}
+	return partition.Append(set, o)
+}
+
+// appendWithRules is a function of its own, so that other appends do not allocate the variables of its closure.
+func appendWithRules(ctx context.Context, registry host.Registry, partition *replica.Partition, set []byte, o replica.AppendOptions,
+	rules record.SchemaRules,
+) (info commitlog.AppendInfo, err error) {
+	if registry == nil {
 		return info, errNoValidation
 	}
-	err = p.s.Registry.Validate(p.ctx, partition.ID().Topic, rules, func(c record.Checker) (err error) {
+	err = registry.Validate(ctx, partition.ID().Topic, rules, func(c record.Checker) (err error) {
 		o.Checker = c
 		info, err = partition.Append(set, o)
 		return err

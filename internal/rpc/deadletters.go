@@ -17,6 +17,7 @@ import (
 type DeadLetterProducer struct {
 	NodeID  int32
 	Local   *replica.Manager
+	Append  AppendFunc // must accept the same records as a remote leader
 	Remote  BrokerClient
 	Timeout time.Duration // for replication; must be shorter than the timeout of Remote
 }
@@ -25,7 +26,7 @@ type DeadLetterProducer struct {
 func (p *DeadLetterProducer) Produce(ctx context.Context, to deadletter.Destination, batch []byte) error {
 	var err error
 	if to.Leader == p.NodeID {
-		_, err = produceLocal(ctx, p.Local, to.Partition, to.TopicID, batch, p.Timeout)
+		_, err = produceLocal(ctx, p.Local, p.Append, to.Partition, to.TopicID, batch, p.Timeout)
 	} else {
 		_, err = produceRemote(ctx, p.Remote, to.Leader, to.Partition, to.TopicID, batch, p.Timeout)
 	}

@@ -9,13 +9,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
+// An AppendFunc is Partition.Append, with any checks that a Produce request adds to it.
+type AppendFunc func(context.Context, *replica.Partition, []byte, replica.AppendOptions) (commitlog.AppendInfo, error)
+
+// appendUnchecked is the AppendFunc for internal topics.
+func appendUnchecked(_ context.Context, p *replica.Partition, batch []byte, o replica.AppendOptions) (commitlog.AppendInfo, error) {
+	return p.Append(batch, o)
+}
+
 // produceLocal appends a batch with acks=all to a partition that this broker leads, and returns its base offset.
-func produceLocal(ctx context.Context, m *replica.Manager, p topic.Partition, topicID uuid.UUID, batch []byte, timeout time.Duration) (int64, error) {
+func produceLocal(ctx context.Context, m *replica.Manager, appendTo AppendFunc, p topic.Partition, topicID uuid.UUID, batch []byte, timeout time.Duration) (int64, error) {
 	partition, err := m.Partition(p)
 	if err != nil {
 		return -1, err
@@ -24,7 +33,7 @@ func produceLocal(ctx context.Context, m *replica.Manager, p topic.Partition, to
 		return -1, replica.ErrUnknownTopicID
 	}
 	tenure := partition.Tenure()
-	info, err := partition.Append(batch, replica.AppendOptions{Origin: record.Client, AllInSync: true, LeaderEpoch: replica.NoEpoch})
+	info, err := appendTo(ctx, partition, batch, replica.AppendOptions{Origin: record.Client, AllInSync: true, LeaderEpoch: replica.NoEpoch})
 	if err != nil {
 		return -1, err
 	}

@@ -43,7 +43,7 @@ func (l *RemoteLogMetadata) Create(ctx context.Context) error { return l.CreateT
 func (l *RemoteLogMetadata) Append(ctx context.Context, topicID uuid.UUID, leader, partition int32, batch []byte) (base int64, err error) {
 	p := topic.Partition{Topic: topic.RemoteLogMetadata, Partition: partition}
 	if leader == l.NodeID {
-		base, err = produceLocal(ctx, l.Local, p, topicID, batch, l.Timeout)
+		base, err = produceLocal(ctx, l.Local, appendUnchecked, p, topicID, batch, l.Timeout)
 	} else {
 		base, err = produceRemote(ctx, l.Remote, leader, p, topicID, batch, l.Timeout)
 	}

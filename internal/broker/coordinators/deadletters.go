@@ -24,7 +24,10 @@ const deadLetterReadWait = time.Second
 
 // makeDeadLetters creates the writer of the share groups' dead letters.
 func (cs *Set) makeDeadLetters(c *config.Broker) {
-	producer := &rpc.DeadLetterProducer{NodeID: cs.opts.NodeID, Local: cs.opts.Replicas, Remote: cs.opts.Peers, Timeout: c.Milliseconds("request.timeout.ms") / 2}
+	producer := &rpc.DeadLetterProducer{
+		NodeID: cs.opts.NodeID, Local: cs.opts.Replicas, Append: cs.opts.AppendValidated, Remote: cs.opts.Peers,
+		Timeout: c.Milliseconds("request.timeout.ms") / 2,
+	}
 	cs.DeadLetters = deadletter.New(deadletter.Options{
 		Config: cs.opts.Settings.Now, Metadata: cs.opts.Quorum.Image, Read: cs.ReadDeadLetters, Produce: producer.Produce,
 		CreateTopic: func(ctx context.Context, t controller.NewTopic) error {

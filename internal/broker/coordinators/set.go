@@ -41,6 +41,8 @@ type Options struct {
 	Logger       *slog.Logger
 	Started      *component.Stack
 	ReadOnly     bool // no transaction is ended
+
+	AppendValidated rpc.AppendFunc // appends dead letters
 }
 
 // A Set is the coordinators of one broker. Its fields are read-only after New.

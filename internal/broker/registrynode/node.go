@@ -204,7 +204,9 @@ func (n *Node) Status() host.Status {
 	if n == nil {
 		return host.Status{}
 	}
-	return n.registry.Status()
+	s := n.registry.Status()
+	s.Warnings = append(s.Warnings, unvalidatedReplicas(n.o.Quorum.Image())...)
+	return s
 }
 
 // Snapshot implements backup.SchemaSource.
