@@ -73,7 +73,7 @@ func startCluster(tb testing.TB, n int, settings ...string) *testCluster {
 	return c
 }
 
-// addBroker adds a broker without the controller role to a cluster from startCluster.
+// addBroker adds a broker without the controller role to a cluster from startCluster, or to the only site.
 func (c *testCluster) addBroker() *cluster.Node {
 	c.Helper()
 	id := len(c.IDs()) + 1

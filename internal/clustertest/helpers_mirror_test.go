@@ -50,8 +50,10 @@ func (c *testCluster) startSite(first, n int, settings string) *site {
 	if n == 1 {
 		roles = standalone
 	}
-	c.Configure(strings.Fields(fmt.Sprint(roles, " group.initial.rebalance.delay.ms=0 offsets.topic.num.partitions=3 ",
-		"transaction.state.log.num.partitions=1 log.retention.check.interval.ms=5000 default.replication.factor=", n, " ", settings)), s.nodes...)
+	all := fmt.Sprint(roles, " group.initial.rebalance.delay.ms=0 offsets.topic.num.partitions=3 ",
+		"transaction.state.log.num.partitions=1 log.retention.check.interval.ms=5000 default.replication.factor=", n, " ", settings)
+	c.brokers = strings.Fields(all + brokerOnly)
+	c.Configure(strings.Fields(all), s.nodes...)
 	c.Start(s.nodes...)
 	return s
 }

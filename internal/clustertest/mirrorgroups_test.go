@@ -368,9 +368,16 @@ func (s *site) resetShares(group, name string, offset int64) {
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
 		{Topic: name, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}}},
 	}}
-	resp, err := req.RequestWith(s.Context(), s.kafka())
-	s.Must(err)
-	s.wantCode("reset", resp.ErrorCode, nil)
+	client := s.kafka()
+	var resp *kmsg.AlterShareGroupOffsetsResponse
+	s.Await(time.Minute, func() (err error) { // a coordinator may still be starting
+		resp, err = req.RequestWith(s.Context(), client)
+		s.Must(err)
+		if err = kerr.ErrorForCode(resp.ErrorCode); !kerr.IsRetriable(err) {
+			s.Must(err)
+		}
+		return err
+	})
 	s.wantCode("reset of the partition", resp.Topics[0].Partitions[0].ErrorCode, nil)
 }
 

@@ -28,6 +28,31 @@ func TestGuaranteesHaveTheirTests(t *testing.T) {
 	})
 }
 
+// docs/internals/feature-pairs.md has a row for each pair of these features, in this order.
+var pairedFeatures = []string{
+	"compaction", "transactions", "share groups", "tiering", "mirroring", "backup", "undelete", "registry", "self-repair", "security", "mixed clusters",
+}
+
+// Each pair names Go tests that exist, links to a conformance suite, or says that it has no test.
+func TestFeaturePairsHaveTheirTests(t *testing.T) {
+	tests := map[string]string{}
+	checkNamedTests(t, "feature-pairs.md", "## ", 50, func(columns []string) bool {
+		if len(columns) != 5 {
+			return false
+		}
+		tests[strings.TrimSpace(columns[1])] = columns[3]
+		return bugTest.MatchString(columns[3])
+	})
+	for i, first := range pairedFeatures {
+		for _, second := range pairedFeatures[i+1:] {
+			text := tests[first+" and "+second]
+			if !bugTest.MatchString(text) && !strings.Contains(text, "/conformance/") && !strings.Contains(text, "No test") {
+				t.Errorf("%s and %s: no row, or no test in it", first, second)
+			}
+		}
+	}
+}
+
 // checkNamedTests checks the last column of those table rows of a page that follow firstHeading and that
 // isRow picks.
 func checkNamedTests(t *testing.T, page, firstHeading string, minRows int, isRow func(columns []string) bool) {
