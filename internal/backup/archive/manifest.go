@@ -18,6 +18,9 @@ type Manifest struct {
 	Time      time.Time `json:"time"` // at which the end offsets were read
 	Brokers   []int32   `json:"brokers"`
 
+	// HistoryID tells a gregor cluster from its restores, which keep the cluster ID. It is empty if it is unknown.
+	HistoryID string `json:"historyId,omitempty"`
+
 	Topics []*Topic `json:"topics"` // sorted by name
 	Groups []Group  `json:"groups"`
 	ACLs   []ACL    `json:"acls"`

@@ -140,6 +140,12 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 	m := r.manifest(c.ends)
 	m.Time, m.Groups, m.ACLs, m.Quotas = c.time.UTC(), c.groups.list(m), acls, quotas
 	m.Gaps, m.Notes = append(m.Gaps, c.groups.gaps...), append(m.Notes, c.notes...)
+	if !r.latest().IsRescue() { // a read-only broker has a history of its own
+		r.retry(ctx, func() (err error) { // without the ID, gregor repair only trusts the backup less
+			m.HistoryID, err = r.Cluster.HistoryID(ctx)
+			return err
+		})
+	}
 	return m, ctx.Err()
 }
 

@@ -94,10 +94,8 @@ func (j *job) sharedEnd(c *Copy, h *hole) (end int64, reason string, _ error) {
 		return h.End, "", nil
 	}
 	end = h.End
-	fork := j.fork(c)
-	holePrecedesRestore := h.after != nil && j.precedesRestore(h.after.LeaderEpoch())
-	switch {
-	case fork != "" && !holePrecedesRestore:
+	switch fork := j.fork(c); {
+	case fork != "":
 		if end, err = j.confirmedEnd(c, h); err != nil {
 			return h.First, "", err
 		}

@@ -3,14 +3,16 @@ package repair
 import (
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
 // A restore forks a log. The new cluster keeps the cluster ID and the topic ID, and writes other records at the offsets that
-// the restore has left out. A copy from the other branch may therefore supply a batch only if a local file shows that this
-// log had it. That the local files do not contradict the batch is not enough, because they may all be gone.
+// the restore has left out. Only the history ID shows that a copy is from the same branch. Any other copy may supply a batch
+// only if a local checksum matches it or the batch after the hole. Leader epochs prove nothing, because both branches can have
+// the same ones, and their file may have been rebuilt or copied.
 
 const (
 	// restoredEpochMin is the lowest leader epoch of a restored partition, because a restore raises the epochs by 10,000.
@@ -45,25 +47,42 @@ func (j *job) precedesRestore(epoch int32) bool {
 	return current >= restoredEpochMin && epoch < current-restoredEpochGap
 }
 
+// wasRestored reports whether the directory's cluster may have come from a restore. A partition that was added since has low
+// epochs, so the others count too.
+func (j *job) wasRestored() bool {
+	if j.hasRestoreNote() || j.currentEpoch() >= restoredEpochMin {
+		return true
+	}
+	if j.dir.image == nil {
+		return false
+	}
+	for t := range j.dir.image.Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p != nil && p.LeaderEpoch >= restoredEpochMin }) {
+			return true
+		}
+	}
+	return false
+}
+
 // fork returns why a copy may be from the other branch of a restore, or "".
 func (j *job) fork(c *Copy) string {
-	if j.currentEpoch() < restoredEpochMin {
-		return ""
+	own, other, epoch := "", c.HistoryID, c.Epoch
+	if j.dir.image != nil {
+		own = lineage.Of(j.dir.image).ID
 	}
-	if j.assignment == nil && j.hasRestoreNote() {
-		return "the metadata log does not show whether it is from before this directory was restored"
-	}
-	epoch := c.Epoch
 	if image := c.source.metadata(); image != nil {
-		if j.dir.image != nil && differ(lineage.Of(image).ID, lineage.Of(j.dir.image).ID) {
-			return "it is from before this directory was restored, or from another restore"
-		}
+		other = lineage.Of(image).ID
 		if t := image.TopicByID(c.TopicID); t != nil && int(j.Partition.Partition) < len(t.Partitions) && t.Partitions[j.Partition.Partition] != nil {
 			epoch = max(epoch, t.Partitions[j.Partition.Partition].LeaderEpoch)
 		}
 	}
-	if j.precedesRestore(epoch) {
+	switch {
+	case differ(own, other):
+		return "a restore lies between its cluster and this one"
+	case j.assignment != nil && j.precedesRestore(epoch):
 		return "it is from before this directory was restored"
+	case (own == "" || other == "") && j.wasRestored():
+		return "no metadata log or history ID shows whether it is from before this directory was restored"
 	}
 	return ""
 }
@@ -87,7 +106,7 @@ func (j *job) confirmedEnd(c *Copy, h *hole) (end int64, _ error) {
 		case err != nil:
 			return h.First, err
 		case f.Batch == nil: // compaction in the other branch says nothing about this one
-		case h.hadBatch(f.Batch) || j.epochsConfirm(f.Batch):
+		case h.hadBatch(f.Batch):
 			end = f.End
 		default:
 			return end, nil
@@ -103,18 +122,6 @@ func (h *hole) hadBatch(b record.Batch) bool {
 		return false
 	}
 	return was.CRC() == b.CRC() || was.LeaderEpoch() == b.LeaderEpoch() && was.MaxTimestamp() == b.MaxTimestamp() && mayBeCorruptFormOf(was.CRC(), b.CRC())
-}
-
-// epochsConfirm reports whether leader-epoch-checkpoint shows that a batch from before the restore was in the log.
-func (j *job) epochsConfirm(b record.Batch) bool {
-	stored, last := j.storedEpoch(b.LastOffset())
-	if stored < 0 || stored != b.LeaderEpoch() || !j.precedesRestore(stored) {
-		return false
-	}
-	if last && (!j.dir.clean || b.NextOffset() > j.dir.recordedEnd(j.Partition)) {
-		return false // nothing shows where this epoch ends
-	}
-	return !j.epochMayBeGuessed(b.LastOffset())
 }
 
 // epochMayBeGuessed reports whether leader-epoch-checkpoint may have been rebuilt after an offset was lost. Such a file

@@ -44,7 +44,8 @@ type Copy struct {
 	Name       string
 	TopicID    uuid.UUID // zero if unknown
 	Start, End int64
-	Epoch      int32 // the newest leader epoch that it records, even without a batch; -1 if unknown
+	Epoch      int32  // the newest leader epoch that it records, even without a batch; -1 if unknown
+	HistoryID  string // of a backup's cluster, if that is known; a directory has it in its metadata
 
 	// Read returns batches from the one that contains offset, or else from the next one. The first must be complete. The
 	// bytes are valid until the next call. A *segment.CorruptError means that the copy lacks the offsets up to its End.

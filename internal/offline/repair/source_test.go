@@ -79,19 +79,19 @@ func TestSourcesOfARestoredDirectory(t *testing.T) {
 		{name: "empty directory", faults: []fault{noDir, mkdir}, want: "_ _ _ _ _"},
 		{name: "empty directory without the note", faults: []fault{noDir, mkdir, remove(checkpoint.Restore)}, want: "_ _ _ _ _"},
 		{name: "given up before", faults: []fault{noDir, giveUp}, want: "_ _ _ _ _"},
-		{name: "emptied segments", faults: []fault{empty(0), empty(2)}, want: "a b c _ _"},
+		{name: "emptied segments", faults: []fault{empty(0), empty(2)}, want: "_ _ _ _ _"},
 		{name: "emptied segments without epochs", faults: []fault{empty(0), empty(2), noEpochs}, want: "_ _ _ _ _"},
-		{name: "missing segments", faults: []fault{drop(0), drop(2)}, want: "a b c _ _"},
+		{name: "missing segments", faults: []fault{drop(0), drop(2)}, want: "_ _ _ _ _"},
 		{name: "missing last segment without epochs", faults: []fault{drop(2), noEpochs}, want: "a b _ _ _"},
 		{name: "epochs rebuilt after the loss", faults: []fault{drop(2), noEpochs, giveUp}, want: "a b _ _ _"},
-		{name: "another loss after that", faults: []fault{drop(2), noEpochs, giveUp, empty(0)}, want: "a b _ _ _"},
-		{name: "epochs older than the loss", faults: []fault{drop(2), giveUp}, want: "a b c _ _"},
-		{name: "only corrupt batches", faults: []fault{spoil(0, 0, 1), spoil(2, 2, 3, 4)}, want: "a b c _ _"},
+		{name: "another loss after that", faults: []fault{drop(2), noEpochs, giveUp, empty(0)}, want: "_ _ _ _ _"},
+		{name: "epochs older than the loss", faults: []fault{drop(2), giveUp}, want: "a b _ _ _"},
+		{name: "only corrupt batches", faults: []fault{spoil(0, 0, 1), spoil(2, 2, 3, 4)}, want: "a _ c _ _"},
 		{name: "only corrupt batches without epochs", faults: []fault{spoil(0, 0, 1), spoil(2, 2, 3, 4), noEpochs}, want: "a _ c _ _"},
 		{name: "segment before a common batch", faults: []fault{empty(0), noEpochs}, want: "a b c x y"},
 		{name: "last batch before the restore", faults: []fault{spoil(2, 2), noEpochs}, want: "a b c x y"},
 		{name: "idle, missing directory", log: idleRestore, faults: []fault{noDir}, want: "_ _ _"},
-		{name: "idle, missing last segment", log: idleRestore, faults: []fault{drop(2)}, want: "a b c"},
+		{name: "idle, missing last segment", log: idleRestore, faults: []fault{drop(2)}, want: "a b _"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			log := cmp.Or(c.log, afterRestore)
@@ -110,8 +110,10 @@ func TestSourcesOfARestoredDirectory(t *testing.T) {
 			old := beforeRestore.asBackup(t, "orders", 0)
 			f(old, c.want, "before this directory was restored")
 			f(beforeRestore.asSource(t), c.want, "before this directory was restored")
-			f(beforeRestore.asNode(t, "another", restoredEpoch), c.want, "another restore")
-			f(log.asBackup(t, "orders", restoredEpoch), intact, "")
+			f(beforeRestore.asNode(t, "another", restoredEpoch), c.want, "a restore lies between")
+			f(beforeRestore.asBackup(t, "orders", restoredEpoch, "another"), c.want, "a restore lies between")
+			f(beforeRestore.asBackup(t, "orders", restoredEpoch), c.want, "no metadata log or history ID")
+			f(log.asBackup(t, "orders", restoredEpoch, "restored"), intact, "")
 			f(append(old, log.asNode(t, "restored", restoredEpoch)...), intact, "")
 		})
 	}
@@ -120,14 +122,28 @@ func TestSourcesOfARestoredDirectory(t *testing.T) {
 func TestRestoredDirectoryWithoutMetadata(t *testing.T) {
 	m := afterRestore.restored(t, 1)
 	mustDo(t, errors.Join(vfs.RemoveAll(m, "data/"+metadataPartition.String()), vfs.RemoveAll(m, "data/orders-0"), m.Mkdir("data/orders-0", 0o755)))
-	repairTo(t, m, beforeRestore.asSource(t), "_ _ _ _ _", "metadata log does not show")
+	repairTo(t, m, beforeRestore.asSource(t), "_ _ _ _ _", "no metadata log or history ID")
+}
+
+// A partition that both branches have added since the restore has the same low leader epochs in both.
+func TestAddedPartitionIsNotFilledFromAnotherBranch(t *testing.T) {
+	const own, other history = "x y", "p q"
+	for warning, sources := range map[string][]Source{
+		"a restore lies between":        other.asNode(t, "former", 0),
+		"no metadata log or history ID": other.asSource(t),
+	} {
+		m := own.inMemory(t)
+		writeMetadata(t, m, "data", "restored", "orders", 0, []int32{1})
+		mustDo(t, errors.Join(checkpoint.WriteRestoreNote(m, "data", checkpoint.RestoreNote{Complete: true}), vfs.RemoveAll(m, "data/orders-0")))
+		repairTo(t, m, sources, "_ _", warning)
+	}
 }
 
 // After a crash, a longer source from before the restore must not hide a shorter one from after it.
 func TestRestoredLogIsExtendedFromItsOwnBranch(t *testing.T) {
 	m := idleRestore.restored(t, 1)
 	mustDo(t, m.Remove("data/"+checkpoint.CleanShutdown))
-	repairTo(t, m, append((beforeRestore+" r").asSource(t), afterRestore.asSource(t)...), "a b c x y", "before this directory was restored")
+	repairTo(t, m, append((beforeRestore+" r").asSource(t), afterRestore.asNode(t, "restored", restoredEpoch)...), "a b c x y", "before this directory was restored")
 }
 
 func TestMissingReplicaIsNotRecreatedFromBeforeTheRestore(t *testing.T) {
