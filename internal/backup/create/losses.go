@@ -139,25 +139,39 @@ func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Top
 	case last == nil || last.Last < start || last.Last >= end:
 		return "", nil
 	}
-	set, err := f.fetch(ctx, p, last.Last, end, 1)
-	if errors.Is(err, commitlog.ErrOffsetOutOfRange) || isCorruption(err) { // it has expired meanwhile, or the copy reports it
-		return "", nil
-	}
-	if err != nil {
-		return "", err
-	}
-	b, err := record.First(set)
-	if err != nil {
-		return "", readError{err}
-	}
-	replaced := archive.Digest(b) != last.LastBatch
-	if p.compacted || from.Compacted() { // the cleaner rewrites and removes batches, but keeps their leader epochs
-		replaced = replaced && b.BaseOffset() <= last.Last && old.LeaderEpoch >= 0 && b.LeaderEpoch() > old.LeaderEpoch
-	}
+	replaced, err := f.isReplaced(ctx, p, old, p.compacted || from.Compacted(), end)
 	if replaced {
 		return fmt.Sprintf("the former records of %v before offset %d", p.id, old.End), nil
 	}
-	return "", nil
+	return "", err
+}
+
+// isReplaced reports whether a log that ends at end has other records than an earlier backup. The cleaner rewrites and removes
+// batches, so a compacted log shows that only by a later leader epoch that starts before the end of the backup.
+func (f *fetcher) isReplaced(ctx context.Context, p *partition, old *archive.Partition, compacted bool, end int64) (bool, error) {
+	if compacted {
+		found := replica.EpochEnd{End: -1}
+		err := f.request(ctx, p, func(l replica.Leader) (err error) {
+			if old.LeaderEpoch >= 0 {
+				found, err = l.EpochEnd(ctx, p.id.Topic, p.id.Partition, -1, old.LeaderEpoch)
+			}
+			return err
+		})
+		return err == nil && found.End >= 0 && found.End < old.End, err
+	}
+	last := old.Objects[len(old.Objects)-1]
+	set, err := f.fetch(ctx, p, last.Last, end, 1)
+	if errors.Is(err, commitlog.ErrOffsetOutOfRange) || isCorruption(err) { // it has expired meanwhile, or the copy reports it
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	b, err := record.First(set)
+	if err != nil {
+		return false, readError{err}
+	}
+	return archive.Digest(b) != last.LastBatch, nil
 }
 
 // addVanished names the topics that the previous backup has and m lacks.

@@ -110,6 +110,25 @@ func TestCompactedLogIsReplacedOnlyInLaterEpoch(t *testing.T) {
 			m.Topics[0].Partitions[0].LeaderEpoch = 0
 		})
 		f.wantUnread(create.Options{Full: true}, "the former records of table-0 before offset 1")
+
+		// The cleaner removes the batch at the end of the earlier backup, but not the replacement before it.
+		f.produce("table", "b=1")
+		f.forge(func(m *archive.Manifest) { m.Topics[0].Partitions[0].LeaderEpoch = 0 })
+		must(f.admin.AlterTopicConfigs(f.Context(), []kadm.AlterConfig{{Name: "segment.ms", Value: new("1000")}, {Name: "min.cleanable.dirty.ratio", Value: new("0")}}, "table"))
+		for _, value := range []string{"b=2", "c=1", "c=2"} {
+			time.Sleep(5 * time.Second)
+			f.produce("table", value)
+		}
+		time.Sleep(5 * time.Second)
+		f.wantUnread(create.Options{}, "the former records of table-0 before offset 2")
+	})
+}
+
+func TestBackupNamesTheHistory(t *testing.T) {
+	run(t, 1, func(f *fixture) {
+		if m := must(f.repo.Load(f.Context(), f.mustBackUp().ID)); m.HistoryID == "" {
+			t.Error("the manifest has no history ID")
+		}
 	})
 }
 
