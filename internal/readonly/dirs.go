@@ -29,6 +29,7 @@ type Dir struct {
 
 	meta           checkpoint.MetaProperties // as found
 	hasMetadataLog bool
+	missedRename   bool // it has a topic under the name from before an undelete
 	replicas       []*Replica
 }
 

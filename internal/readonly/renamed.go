@@ -24,6 +24,7 @@ func (v *View) followRenames(context.Context) error {
 		if len(moves) == 0 {
 			continue
 		}
+		d.missedRename = true
 		for _, r := range d.replicas {
 			if to, ok := moves[r.id]; ok {
 				renamed = append(renamed, r.path()+" as "+to.String())

@@ -46,6 +46,8 @@ func TestRenamedTopic(t *testing.T) {
 	earlier := filepath.Join(dir, renamed.String()) // of a topic that had the new name before
 	must(t, os.CopyFS(earlier, os.DirFS(filepath.Join(dir, "diverged-0"))))
 	must(t, checkpoint.WritePartitionMetadata(vfs.OS, filepath.Join(earlier, checkpoint.PartitionMetadataFile), uuid.New()))
+	offsets := filepath.Join(dir, topic.ConsumerOffsets+"-0")
+	must(t, errors.Join(os.Mkdir(offsets, 0o755), os.WriteFile(filepath.Join(offsets, "00000000000000000000.log"), nil, 0o644)))
 	keepUnchanged(t, dir)
 	s := serve(t, dir)
 	if records, err := s.read(renamed, 100, false); err != nil || len(records) != 15 {
@@ -59,6 +61,7 @@ func TestRenamedTopic(t *testing.T) {
 	}
 	s.wantWarning("another topic with the same name: 1.*renamed-0")
 	s.wantWarning("no leader.*: 1.*diverged-0")
+	s.wantWarning("groups have no offsets for its new name.*__consumer_offsets")
 }
 
 // Only the metadata tells a rename from a directory that was copied by hand.

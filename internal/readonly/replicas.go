@@ -148,6 +148,11 @@ var caveats = []struct {
 		"partitions have an open transaction, at which read_committed consumers stop", "read the records after it with isolation.level=read_uncommitted",
 	},
 	{
+		func(r *Replica) bool { return r.topic.startsEmpty() && r.dir.missedRename }, problem.OfflineReplicas,
+		"partitions of the coordinators are from before a topic was renamed, so their groups have no offsets for its new name",
+		"add the directory of a broker that has seen the undelete",
+	},
+	{
 		func(r *Replica) bool { return r.lacksRemote }, problem.TieredStorage,
 		"partitions have older records in tiered storage, which are not served", "add --tier, or the cluster's settings for tiered storage",
 	},
