@@ -133,7 +133,7 @@ func (d *outputDir) collectDir(l *leftovers, name, path string) error {
 	}
 	hasNote := slices.ContainsFunc(list, func(e fs.DirEntry) bool { return e.Name() == checkpoint.Restore })
 	if hasNote && !d.isIncomplete(path) { // a node may have used it
-		return errOccupied(path)
+		return fmt.Errorf("%s holds an interrupted restore, but %s is complete, and a restore never overwrites data; if no node has used it, delete %[1]s and repeat the restore", d.path, path)
 	}
 	l.nodes = append(l.nodes, path)
 	return d.collect(l, name, slices.DeleteFunc(list, func(e fs.DirEntry) bool { return e.Name() == checkpoint.Restore || e.Name() == checkpoint.LockFile }))
