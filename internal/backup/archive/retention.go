@@ -34,9 +34,9 @@ func (t *Topic) RestoredConfigs(replicas int) (configs map[string]string, warnin
 			[]string{fmt.Sprintf("topic %s has unlimited retention and no compaction, because its configs are unknown", t.Name)}
 	}
 	configs = map[string]string{}
+	var invalidAlone []string
 	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
-		value, own := t.Configs[key], slices.Contains(t.Overrides, key)
-		deletes := key == retentionMsKey || key == retentionBytesKey || key == cleanupPolicyKey
+		value := t.Configs[key]
 		_, known := config.Lookup(config.ScopeTopic, key)
 		switch {
 		case strings.HasSuffix(key, ".replication.throttled.replicas"):
@@ -44,11 +44,21 @@ func (t *Topic) RestoredConfigs(replicas int) (configs map[string]string, warnin
 			if key == "remote.storage.enable" && value == "true" {
 				warnings = append(warnings, fmt.Sprintf("topic %s is restored to the brokers' disks; set remote.storage.enable=true to use tiered storage again", t.Name))
 			}
-		case !own && !deletes && (!known || isDefault(key, value)):
-		case checkConfig(key, value) == nil:
+		case !t.matters(key) && (!known || isDefault(key, value)):
+		case config.ValidateTopic(map[string]string{key: value}) == nil:
 			configs[key] = value
-		case own || deletes:
-			warnings = append(warnings, fmt.Sprintf("the config %.100s of topic %s was skipped: %v", key, t.Name, checkConfig(key, value)))
+		default:
+			invalidAlone = append(invalidAlone, key)
+		}
+	}
+	for _, key := range invalidAlone { // a value may depend on another key
+		configs[key] = t.Configs[key]
+		err := config.ValidateTopic(configs)
+		if err != nil {
+			delete(configs, key)
+		}
+		if err != nil && t.matters(key) {
+			warnings = append(warnings, fmt.Sprintf("the config %.100s of topic %s was skipped: %v", key, t.Name, err))
 		}
 	}
 	for _, key := range []string{retentionMsKey, retentionBytesKey} {
@@ -69,7 +79,10 @@ func isDefault(key, value string) bool {
 	return value == builtIn
 }
 
-func checkConfig(key, value string) error { return config.ValidateTopic(map[string]string{key: value}) }
+// matters reports whether a config was set on the topic or deletes records.
+func (t *Topic) matters(key string) bool {
+	return slices.Contains(t.Overrides, key) || key == retentionMsKey || key == retentionBytesKey || key == cleanupPolicyKey
+}
 
 // Expiring is a range of restored offsets that retention deletes as soon as the new cluster runs.
 type Expiring struct {
