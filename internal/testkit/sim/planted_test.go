@@ -33,7 +33,7 @@ var plants = []planted.Fault{
 	{Name: "closed connection taken for a dead broker", Changes: [][3]string{{"../../liveness/probe.go", "case result == probeRefused,", "case result == probeRefused, result == probeOpen,"}, {"../../liveness/probe.go", "p.probe(ctx, address, 0)", "p.probe(ctx, address, 1)"}}},
 	{Name: "explicit session timeout ignored", Changes: [][3]string{{"../../broker/lifecycle/timings.go", ` && !c.IsSet("broker.session.timeout.ms")`, ""}}},
 	{Name: "replicas of an absent broker not replaced", Changes: [][3]string{{"../../controller/repairplan.go", "p.replace()", ""}}},
-	{Name: "repair shrinks the ISR", Changes: [][3]string{{"../../controller/repairedit.go", "c.replicas, c.adding, c.removing = ", "c.isr = []int32{p.Leader}\n\tc.replicas, c.adding, c.removing = "}}},
+	{Name: "repair shrinks the ISR", Changes: [][3]string{{"../../controller/repairedit.go", "c.replicas, c.adding, c.removing = slices.", "c.isr = []int32{p.Leader}\n\tc.replicas, c.adding, c.removing = slices."}}},
 
 	{Name: "first expiry ends all locks", Changes: [][3]string{{"../../share/partition.go", "d.expires <= now", "d.expires <= now+time.Hour"}}},
 	{Name: "renewal ignored", Changes: [][3]string{{"../../share/acknowledgement.go", "d.expires = expires", ""}}},
