@@ -29,11 +29,10 @@ func BackupSource(ctx context.Context, repository *archive.Repository, id string
 			return nil, nil
 		}
 		r := &backupReader{ctx: ctx, repository: repository, partition: stored}
-		c := &Copy{Name: name, TopicID: snapshot.Topic(p.Topic).UUID(), Start: stored.Start, End: stored.End, Epoch: stored.LeaderEpoch, Read: r.read, Close: func() {}}
-		if !slices.ContainsFunc(snapshot.Gaps, func(g archive.Gap) bool { return g.Topic == p.Topic }) { // otherwise the objects may be an earlier backup's
-			c.HistoryID = snapshot.HistoryID
-		}
-		return c, nil
+		return &Copy{
+			Name: name, TopicID: snapshot.Topic(p.Topic).UUID(), Start: stored.Start, End: stored.End, Epoch: stored.LeaderEpoch, Read: r.read, Close: func() {},
+			HistoryID: snapshot.HistoryID, Partial: slices.ContainsFunc(snapshot.Gaps, func(g archive.Gap) bool { return g.Topic == p.Topic }),
+		}, nil
 	}
 	byID := map[uuid.UUID][]holding{}
 	for _, t := range snapshot.Topics {

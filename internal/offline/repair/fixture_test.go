@@ -224,11 +224,16 @@ func writeMetadata(t *testing.T, fsys vfs.FS, dir, historyID, name string, epoch
 // asBackup returns a backup in which the topic has a name, and the partition at least a leader epoch. It may have a history ID.
 func (h history) asBackup(t *testing.T, name string, epoch int32, historyID ...string) []Source {
 	t.Helper()
+	return h.asBackupWith(t, name, epoch, strings.Join(historyID, ""), nil)
+}
+
+func (h history) asBackupWith(t *testing.T, name string, epoch int32, historyID string, gaps []archive.Gap) []Source {
+	t.Helper()
 	repository := must(archive.Open(archive.Options{URL: filepath.Join(t.TempDir(), "backups")}))
 	t.Cleanup(repository.Close)
 	var batches []byte
 	h.batches(func(b record.Batch) { batches = append(batches, b...) })
-	manifest := &archive.Manifest{ClusterID: "cluster", HistoryID: strings.Join(historyID, ""), Time: time.Now(), Topics: []*archive.Topic{
+	manifest := &archive.Manifest{ClusterID: "cluster", HistoryID: historyID, Gaps: gaps, Time: time.Now(), Topics: []*archive.Topic{
 		{Name: name, ID: ordersID.String(), Partitions: []*archive.Partition{{Replicas: []int32{1}, LeaderEpoch: epoch}}},
 	}}
 	mustDo(t, repository.Write(t.Context(), manifest, func(string, int32) []byte { return batches }))

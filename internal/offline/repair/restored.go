@@ -81,6 +81,8 @@ func (j *job) fork(c *Copy) string {
 		return "a restore lies between its cluster and this one"
 	case j.assignment != nil && j.precedesRestore(epoch):
 		return "it is from before this directory was restored"
+	case c.Partial && j.wasRestored():
+		return "its backup of this topic is partial, so it may have records from before this directory was restored"
 	case (own == "" || other == "") && j.wasRestored():
 		return "no metadata log or history ID shows whether it is from before this directory was restored"
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -137,6 +138,19 @@ func TestAddedPartitionIsNotFilledFromAnotherBranch(t *testing.T) {
 		mustDo(t, errors.Join(checkpoint.WriteRestoreNote(m, "data", checkpoint.RestoreNote{Complete: true}), vfs.RemoveAll(m, "data/orders-0")))
 		repairTo(t, m, sources, "_ _", warning)
 	}
+}
+
+func TestPartialBackupOfAnotherBranchIsNotUsed(t *testing.T) {
+	const own, other history = "x y", "p q"
+	gaps := []archive.Gap{{Topic: "orders", What: "the former records of orders-0 before offset 2"}}
+	m := own.inMemory(t)
+	writeMetadata(t, m, "data", "original", "orders", 0, []int32{1})
+	mustDo(t, vfs.RemoveAll(m, "data/orders-0"))
+	repairTo(t, m, other.asBackupWith(t, "orders", 0, "restored", gaps), "_ _", "a restore lies between")
+
+	m = own.restored(t, 1)
+	mustDo(t, vfs.RemoveAll(m, "data/orders-0"))
+	repairTo(t, m, other.asBackupWith(t, "orders", restoredEpoch, "restored", gaps), "_ _", "is partial")
 }
 
 // After a crash, a longer source from before the restore must not hide a shorter one from after it.
