@@ -29,6 +29,9 @@ type cluster struct {
 	ctx context.Context // ends with the scenario
 }
 
+// stateHeading separates the reason of a failure from the output of diagnosis.
+const stateHeading = "\n-- the state of the namespace\n"
+
 // diagnosis prints the state of a namespace.
 const diagnosis = `kubectl get pods,pvc,jobs -o wide; kubectl get events --field-selector type=Warning | tail -n 20
 for pod in $(kubectl get pods -o name); do echo "-- $pod"; kubectl logs --tail 60 "$pod" | cut -c1-400; done`
@@ -48,7 +51,7 @@ func runCluster(k *kubernetes, namespace string, scenario func(*cluster)) {
 		r := recover()
 		if text, failed := r.(failure); failed {
 			state, _ := c.run(diagnosis)
-			r = text + failure("\n"+state)
+			r = text + failure(stateHeading+state)
 		}
 		_, err := c.run("kubectl delete namespace --wait=false " + namespace)
 		if r != nil {

@@ -4,8 +4,11 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // This file has the scenarios with mistakes and failures.
@@ -42,6 +45,37 @@ func badUpgrade(c *cluster) {
 	c.sh("helm rollback gregor 1")
 	c.settle(3)
 	v.do(finishCommand)
+}
+
+// slowNodeWaits freezes the node of a pod while the pod is deleted, so that its first health checks time out.
+func slowNodeWaits(c *cluster) {
+	c.install(chartPath, "")
+	c.settle(3)
+	v := c.startVerifier()
+	c.resize(2)
+	node := c.processOf("gregor-0")
+	try(syscall.Kill(node, syscall.SIGSTOP))
+	c.sh("kubectl delete pod gregor-0 --wait=false; sleep 12")
+	try(syscall.Kill(node, syscall.SIGCONT))
+	c.await("kubectl logs gregor-0", "delaying the shutdown")
+	v.do(progressCommand)
+	require(c.processOf("gregor-0") == node, "the node of pod 0 has stopped")
+	c.resize(3)
+	c.settle(3)
+	v.do(finishCommand)
+}
+
+// processOf returns the ID that the node of a pod has on this host.
+func (c *cluster) processOf(pod string) int {
+	for _, dir := range must(filepath.Glob("/proc/[0-9]*")) {
+		command, _ := os.ReadFile(dir + "/cmdline") // the process may have ended
+		env, _ := os.ReadFile(dir + "/environ")
+		inPod := strings.Contains(string(env), "POD_NAME="+pod+"\x00") && strings.Contains(string(env), "."+c.namespace+".svc")
+		if inPod && strings.HasPrefix(string(command), "gregor\x00serve\x00") {
+			return must(strconv.Atoi(filepath.Base(dir)))
+		}
+	}
+	panic(failure("pod " + pod + " runs no node"))
 }
 
 // abandonedFile leaves a revision with a short retention behind while the node is down. Its file must never be applied.

@@ -100,6 +100,7 @@ func allChecks(o options, current, older *kubernetes) []check {
 	}
 	return slices.Insert(checks, 0,
 		check{"the previous release's chart and image are upgraded in place", current.in("previous", upgradeFromPrevious)},
+		check{"a deleted pod whose node is slow still waits for a failed pod", current.in("slow-node", slowNodeWaits)},
 		check{"five pods survive a rolling update by controller manager 1.31", older.in("five-1-31", fivePods)},
 		check{"clients read while all disks are full, and the manual's procedure enlarges them", current.in("full", fullDisks)})
 }
@@ -115,7 +116,8 @@ func (c check) report() (passed bool) {
 			fmt.Printf("ok   %s (%.0f s)\n", c.name, time.Since(began).Seconds())
 		case failure:
 			fmt.Fprintf(os.Stderr, "== %s\n%s\n", c.name, r)
-			fmt.Println("FAIL", c.name)
+			reason, _, _ := strings.Cut(string(r), stateHeading)
+			fmt.Printf("FAIL %s (%.0f s)\n     %.2000s\n", c.name, time.Since(began).Seconds(), strings.ReplaceAll(strings.TrimSpace(reason), "\n", "\n     "))
 		default:
 			panic(r)
 		}

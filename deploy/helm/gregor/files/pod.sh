@@ -115,11 +115,13 @@ serve() {
   exec gregor serve "$out/server.properties" "$@"
 }
 
+# is_unready succeeds if the node has not started or has not caught up. A timeout shows neither, because the node may only be slow.
+is_unready() { [[ $(wget -qO /dev/null -T 5 http://localhost:9644/health/rejoined 2>&1) =~ ' 503 '|refused ]]; }
+
 # worth_keeping fails if nothing is gained by delaying the shutdown.
 worth_keeping() {
   [ ! -e "$out/stop-now" ] &&
-    gregor health --http localhost:9644 &>/dev/null && # otherwise the restart may be the remedy
-    wget -qO /dev/null -T 5 http://localhost:9644/health/rejoined 2>/dev/null &&
+    ! is_unready &&
     [[ $(look_up "$CHART_DOMAIN") != *NXDOMAIN* ]] && # otherwise the release is being uninstalled
     [[ $(gregor cluster --help) == *can-stop* ]]      # an earlier image lacks the command
 }
@@ -144,8 +146,15 @@ take_turn() {
 is_stopping() { [ "$(timeout 2 bash -c "head -n 1 </dev/tcp/$1/$turn_port" 2>/dev/null)" = stopping ]; }
 
 await_stop() {
-  local why told='' code answered=0
+  local why told='' code answered=0 healthy=0
   while worth_keeping; do
+    # The restart may be the remedy for an unhealthy node. One failed check is not enough, because the shutdown can cause an outage.
+    if gregor health --http localhost:9644 &>/dev/null; then
+      healthy=$SECONDS
+    elif [ $((SECONDS - healthy)) -ge 30 ]; then
+      log WARN "stopping, because the node has been unhealthy for $((SECONDS - healthy)) seconds"
+      return
+    fi
     [ ! -d "$users" ] || (jaas scram.ScramLoginModule admin >"$out/admin.jaas") || true # the password may have changed
     code=1 why=${told:-another pod is about to stop}
     if take_turn; then
