@@ -6,15 +6,21 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
+
+// splitAtLeader returns the leader of topic t, and the other nodes.
+func (s *site) splitAtLeader() (leader, others *site) {
+	id := int(s.partition(s.running(), "t").Leader)
+	return &site{s.testCluster, []int{id}}, &site{s.testCluster, slices.DeleteFunc(slices.Clone(s.nodes), func(node int) bool { return node == id })}
+}
 
 // isolateLeader cuts the leader of topic t off from the other nodes of its site, and waits until they have replaced it. Clients and
 // other sites can still reach it.
 func (s *site) isolateLeader() (former, others *site, heal func()) {
 	s.Helper()
-	leader := s.partition(s.running(), "t").Leader
-	former = &site{s.testCluster, []int{int(leader)}}
-	others = &site{s.testCluster, slices.DeleteFunc(slices.Clone(s.nodes), func(id int) bool { return id == int(leader) })}
+	former, others = s.splitAtLeader()
+	leader := int32(former.nodes[0])
 	heal = former.cutFrom(others)
 	s.Cleanup(heal)
 	for _, id := range others.nodes {
@@ -79,6 +85,25 @@ func TestMirrorIgnoresIsolatedSourceLeader(t *testing.T) {
 		others.write("t", "c")
 		target.awaitCaughtUp()
 		target.want("the copy", target.committed("t"), "a b c")
+	})
+}
+
+// The former leader makes the copy look current, while the new one compacts records that the copy lacks.
+func TestMirrorMissesTombstoneAtIsolatedSourceLeader(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		source, target := c.startSite(11, 3, "log.cleaner.backoff.ms=1000"), c.startSite(1, 1, "")
+		source.create("t", 1, "cleanup.policy=compact", "delete.retention.ms=5000", "segment.ms=1000", "min.cleanable.dirty.ratio=0")
+		source.write("t", "deleted=1", "kept=1")
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		_, others := source.splitAtLeader()
+		reconnect := target.cutFrom(others)
+		source.isolateLeader()
+		others.writeSlowly("t", "deleted=", "a=1", "a=2", "b=1", "c=1", "d=1")
+		reconnect()
+		target.awaitFailure("tombstones")
 	})
 }
 

@@ -101,6 +101,7 @@ const (
 func (l *link) configureFetchers(d *mirroring.Definition) {
 	l.source.Quota.SetRate(float64(d.BytesPerSecond))
 	l.source.Skip, l.source.TombstonesKept = l.skip, l.tombstonesKept
+	l.source.DeposedMax = source.PreferenceMax + 2*pollInterval
 	l.source.Changed = func() {
 		l.polls.notify()
 		l.reports.notify()

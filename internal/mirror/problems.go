@@ -147,9 +147,10 @@ func (l *link) behindFor(p partitionView, now time.Time) time.Duration {
 	if hosted == nil || p.state.State != mirroring.Mirroring || !strings.Contains(p.state.Configs["cleanup.policy"], "compact") {
 		return 0
 	}
-	caughtUp := max(hosted.MirrorStatus().CaughtUp, p.caughtUp(offsetsOf(hosted).End))
-	if behind := now.Sub(time.UnixMilli(cmp.Or(caughtUp, p.state.Since))); behind > pollInterval {
-		return behind
+	s := hosted.MirrorStatus()
+	caughtUp := cmp.Or(max(s.CaughtUp, p.caughtUp(offsetsOf(hosted).End)), p.state.Since)
+	if now.Sub(time.UnixMilli(max(caughtUp, s.Current))) <= pollInterval {
+		return 0
 	}
-	return 0
+	return now.Sub(time.UnixMilli(caughtUp))
 }

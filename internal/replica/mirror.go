@@ -33,6 +33,8 @@ type Source struct {
 	// TombstonesKept returns the topic's delete.retention.ms at the source. It may have been lowered while the copy was behind, so the
 	// value must be recent.
 	TombstonesKept func(p *Partition) (time.Duration, error)
+	// DeposedMax is how long the mirror can go on fetching from a broker that has lost its leadership without knowing it.
+	DeposedMax time.Duration
 }
 
 // A MirrorOrder tells a leader from where to copy.
@@ -53,12 +55,15 @@ type MirrorStatus struct {
 	// Fetched is when the partition's fetcher last reached the source. That request may have been for other partitions.
 	Fetched int64
 
-	CaughtUp      int64 // when this leader's log last had all of the source's records or none, or 0
-	Current       int64 // when it last had all of them, or 0
+	CaughtUp      int64 // the latest time at which this leader's log is known to have had all of the source's records or none, or 0
+	Current       int64 // when it last had all records of the broker that it fetches from, or 0
 	LastTimestamp int64 // of the last batch that this leader has copied, or 0
 
 	Err     error          // why the last fetch has failed; it is retried
 	Failure *MirrorFailure // why the partition must not continue
+
+	// confirmed is a time at which the source's broker was still the leader, because its high watermark has advanced since.
+	confirmed int64
 }
 
 // A MirrorFailure is an error after which a mirrored partition needs an operator.
@@ -128,7 +133,7 @@ func (p *Partition) MirrorStatus() MirrorStatus {
 		s.Fetched = contact.sent
 		if s.Verified && log.Offsets().End >= s.SourceEnd { // a fetch session omits the partitions that have not changed
 			s.Contact = max(s.Contact, contact.sent)
-			s.CaughtUp, s.Current = max(s.CaughtUp, s.Contact), s.Contact
+			s.CaughtUp, s.Current = max(s.CaughtUp, s.confirmed, s.Contact-f.source.DeposedMax.Milliseconds()), s.Contact
 		}
 		if contact.err != nil {
 			s.Verified, s.Err = false, contact.err

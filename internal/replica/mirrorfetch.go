@@ -41,7 +41,12 @@ func (f *fetcher) doMirrored(s *step) {
 		err = f.startMirrored(w)
 	case stepAppend:
 		// The fetcher's contact with the source continues during a slow step, and must not make the partition look current.
-		f.report(w, func(m *MirrorStatus) { m.SourceEnd = max(m.SourceEnd, s.response.HighWatermark) })
+		f.report(w, func(m *MirrorStatus) {
+			if m.Verified && s.response.HighWatermark > m.SourceEnd {
+				m.confirmed = m.Contact
+			}
+			m.SourceEnd = max(m.SourceEnd, s.response.HighWatermark)
+		})
 		err = f.appendMirrored(w, &s.response, s.sent)
 	case stepRestart:
 		f.report(w, func(m *MirrorStatus) { m.Verified = false })

@@ -18,9 +18,9 @@ import (
 const (
 	// hedgeDelay is how long a broker has to respond to Metadata before the next one is tried concurrently.
 	hedgeDelay = 2 * time.Second
-	// preferenceMax is how long Metadata goes to the same broker. One broker gives a consistent history, but it would give stale
+	// PreferenceMax is how long Metadata goes to the same broker. One broker gives a consistent history, but it would give stale
 	// metadata for ever if it had lost its controller.
-	preferenceMax = 15 * time.Second
+	PreferenceMax = 15 * time.Second
 	// reliableEpochsVersion is the version of Metadata in Kafka 2.4.
 	reliableEpochsVersion = 9
 )
@@ -94,7 +94,7 @@ func (c *Cluster) candidates() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if i := slices.Index(all, c.mu.preferred); i >= 0 {
-		if time.Since(c.mu.preferredSince) > preferenceMax {
+		if time.Since(c.mu.preferredSince) > PreferenceMax {
 			i++
 		}
 		all = slices.Concat(all[i:], all[:i])
