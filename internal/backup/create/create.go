@@ -133,20 +133,26 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 	if err := r.copyAll(ctx, r.partitions(func(p *partition) bool { return !p.compacted }), c.ends); err != nil {
 		return nil, err
 	}
-	if err := r.findLosses(ctx); err != nil {
+	historyID := r.readHistoryID(ctx)
+	if err := r.findLosses(ctx, historyID); err != nil {
 		return nil, err
 	}
 	acls, quotas := r.readACLs(ctx), r.readQuotas(ctx)
 	m := r.manifest(c.ends)
-	m.Time, m.Groups, m.ACLs, m.Quotas = c.time.UTC(), c.groups.list(m), acls, quotas
+	m.Time, m.HistoryID, m.Groups, m.ACLs, m.Quotas = c.time.UTC(), historyID, c.groups.list(m), acls, quotas
 	m.Gaps, m.Notes = append(m.Gaps, c.groups.gaps...), append(m.Notes, c.notes...)
+	return m, ctx.Err()
+}
+
+// readHistoryID returns "" if the ID is unknown. Later backups and gregor repair then only know less about this backup.
+func (r *run) readHistoryID(ctx context.Context) (id string) {
 	if !r.latest().IsRescue() { // a read-only broker has a history of its own
-		r.retry(ctx, func() (err error) { // without the ID, gregor repair only trusts the backup less
-			m.HistoryID, err = r.Cluster.HistoryID(ctx)
+		r.retry(ctx, func() (err error) {
+			id, err = r.Cluster.HistoryID(ctx)
 			return err
 		})
 	}
-	return m, ctx.Err()
+	return id
 }
 
 // withCheckpoints runs work, and records the progress meanwhile and after a failure.

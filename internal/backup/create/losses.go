@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -25,17 +26,15 @@ const namesMax = 20
 
 // A baseline is a finished backup with which the cluster is compared.
 type baseline struct {
-	id     string
-	same   func(*archive.Topic) *archive.Topic // see archive.Manifest.Index
-	unread map[string]bool                     // the Gap.What of each gap
+	id       string
+	same     func(*archive.Topic) *archive.Topic // see archive.Manifest.Index
+	unread   map[string]bool                     // see archive.Manifest.GapSet
+	restored bool                                // the cluster is known to have been restored since
 }
 
-func newBaseline(m *archive.Manifest) *baseline {
-	b := &baseline{id: m.ID, same: m.Index(), unread: map[string]bool{}}
-	for _, g := range m.Gaps {
-		b.unread[g.What] = true
-	}
-	return b
+// newBaseline takes the cluster's current history ID, or "".
+func newBaseline(m *archive.Manifest, historyID string) *baseline {
+	return &baseline{id: m.ID, same: m.Index(), unread: m.GapSet(), restored: historyID != "" && m.HistoryID != "" && historyID != m.HistoryID}
 }
 
 // hasRead reports whether the backup has read a partition, and thus has reported what that partition had lost until then.
@@ -45,11 +44,11 @@ func (b *baseline) hasRead(t *archive.Topic, index int32) bool {
 		return !b.unread["topic "+t.Name]
 	}
 	p := partitionOf(old, index)
-	return p == nil || !b.unread[unreadFrom(topic.Partition{Topic: old.Name, Partition: index}, p.End)]
+	return p == nil || !b.unread[archive.UnreadFrom(topic.Partition{Topic: old.Name, Partition: index}, p.End)]
 }
 
 // lastComplete returns the newest complete backup, which a prune has kept so far, or nil.
-func (r *run) lastComplete(ctx context.Context) (*baseline, error) {
+func (r *run) lastComplete(ctx context.Context, historyID string) (*baseline, error) {
 	list, err := r.Repository.List(ctx)
 	for _, e := range slices.Backward(list) {
 		if e.State != archive.Complete {
@@ -63,21 +62,21 @@ func (r *run) lastComplete(ctx context.Context) (*baseline, error) {
 		if err != nil {
 			return nil, err
 		}
-		return newBaseline(m), nil
+		return newBaseline(m, historyID), nil
 	}
 	return nil, err
 }
 
 // findLosses adds a gap for each partition that has lost or replaced records of the previous backup. If that backup could not read
 // a partition, the last complete one counts too. The result does not depend on which objects this backup has reused.
-func (r *run) findLosses(ctx context.Context) (err error) {
+func (r *run) findLosses(ctx context.Context, historyID string) (err error) {
 	if r.writer.Previous == nil {
 		return nil
 	}
-	previous, complete := newBaseline(r.writer.Previous), (*baseline)(nil)
+	previous, complete := newBaseline(r.writer.Previous, historyID), (*baseline)(nil)
 	list := r.partitions(func(*partition) bool { return true })
 	if slices.ContainsFunc(list, func(p *partition) bool { return !previous.hasRead(&r.topics[p.id.Topic].Topic, p.id.Partition) }) {
-		if complete, err = r.lastComplete(ctx); err != nil {
+		if complete, err = r.lastComplete(ctx, historyID); err != nil {
 			return err
 		}
 	}
@@ -98,7 +97,7 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 	if partitionOf(old, p.id.Partition) == nil {
 		return false, nil
 	}
-	what, err := f.lostSince(ctx, p, old)
+	what, err := f.lostSince(ctx, p, old, b.restored)
 	if err != nil {
 		return false, err
 	}
@@ -117,7 +116,7 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 }
 
 // lostSince describes the records of an earlier backup that a partition has lost, or returns "". The partition must have been copied.
-func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Topic) (string, error) {
+func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Topic, restored bool) (string, error) {
 	old := from.Partitions[p.id.Partition]
 	var last *archive.Object // unless the copy has verified it
 	if n := len(old.Objects); n > 0 && !slices.Contains(p.log.Objects, old.Objects[n-1]) {
@@ -139,39 +138,61 @@ func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Top
 	case last == nil || last.Last < start || last.Last >= end:
 		return "", nil
 	}
-	replaced, err := f.isReplaced(ctx, p, old, p.compacted || from.Compacted(), end)
+	replaced, known := false, false
+	if !p.compacted && !from.Compacted() {
+		replaced, known, err = f.hasOtherBatch(ctx, p, last, end)
+	}
+	if !known && err == nil {
+		replaced, err = f.hasLaterEpoch(ctx, p, old, restored)
+	}
 	if replaced {
 		return fmt.Sprintf("the former records of %v before offset %d", p.id, old.End), nil
 	}
 	return "", err
 }
 
-// isReplaced reports whether a log that ends at end has other records than an earlier backup. The cleaner rewrites and removes
-// batches, so a compacted log shows that only by a later leader epoch that starts before the end of the backup.
-func (f *fetcher) isReplaced(ctx context.Context, p *partition, old *archive.Partition, compacted bool, end int64) (bool, error) {
-	if compacted {
-		found := replica.EpochEnd{End: -1}
-		err := f.request(ctx, p, func(l replica.Leader) (err error) {
-			if old.LeaderEpoch >= 0 {
-				found, err = l.EpochEnd(ctx, p.id.Topic, p.id.Partition, -1, old.LeaderEpoch)
-			}
-			return err
-		})
-		return err == nil && found.End >= 0 && found.End < old.End, err
-	}
-	last := old.Objects[len(old.Objects)-1]
-	set, err := f.fetch(ctx, p, last.Last, end, 1)
+// hasOtherBatch reports whether a log that ends at end has another batch in the place of an object's last one. That is not known if
+// the cleaner may have changed it, which is possible even if the topic is no longer compacted.
+func (f *fetcher) hasOtherBatch(ctx context.Context, p *partition, o *archive.Object, end int64) (other, known bool, _ error) {
+	set, err := f.fetch(ctx, p, o.Last, end, 1)
 	if errors.Is(err, commitlog.ErrOffsetOutOfRange) || isCorruption(err) { // it has expired meanwhile, or the copy reports it
-		return false, nil
+		return false, false, nil
 	}
 	if err != nil {
-		return false, err
+		return false, false, err
 	}
 	b, err := record.First(set)
 	if err != nil {
-		return false, readError{err}
+		return false, false, readError{err}
 	}
-	return archive.Digest(b) != last.LastBatch, nil
+	if archive.Digest(b) == o.LastBatch {
+		return false, true, nil
+	}
+	_, hasHorizon := b.DeleteHorizon()
+	untouched := !hasHorizon && !hasGap(b, o.Last)
+	return untouched, untouched, nil
+}
+
+// hasLaterEpoch reports whether a leader epoch that an earlier backup cannot have seen starts before the end of that backup. Only this
+// shows the replacement of a log whose batches the cleaner has rewritten or removed. Two restores can have the same leader epochs, so
+// after a restore, all epochs since then count as later ones.
+func (f *fetcher) hasLaterEpoch(ctx context.Context, p *partition, old *archive.Partition, restored bool) (bool, error) {
+	epoch := old.LeaderEpoch
+	if restored {
+		if p.epoch < checkpoint.RestoredEpochMin {
+			return true, nil // the partition was added after the restore
+		}
+		epoch = min(epoch, checkpoint.EpochBeforeRestore(p.epoch))
+	}
+	if epoch < 0 {
+		return false, nil
+	}
+	var found replica.EpochEnd
+	err := f.request(ctx, p, func(l replica.Leader) (err error) {
+		found, err = l.EpochEnd(ctx, p.id.Topic, p.id.Partition, -1, epoch)
+		return err
+	})
+	return err == nil && found.End >= 0 && found.End < old.End, err
 }
 
 // addVanished names the topics that the previous backup has and m lacks.

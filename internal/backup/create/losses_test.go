@@ -124,6 +124,44 @@ func TestCompactedLogIsReplacedOnlyInLaterEpoch(t *testing.T) {
 	})
 }
 
+// The cluster has never been restored, so it looks like one that has got the partition after its restore.
+func TestCompactedLogOfAnotherHistoryIsReplaced(t *testing.T) {
+	run(t, 1, func(f *fixture) {
+		f.createTopic("table", 1, "cleanup.policy=compact")
+		f.produce("table", "a=1")
+		f.forge(func(m *archive.Manifest) { m.HistoryID = "other" })
+		f.wantUnread(create.Options{})
+		f.forge(func(m *archive.Manifest) {
+			m.HistoryID, m.Topics[0].Partitions[0].Objects[0].LastBatch = "other", "other"
+		})
+		f.wantUnread(create.Options{}, "the former records of table-0 before offset 1")
+	})
+}
+
+func TestCompactionBetweenBackupsIsNoLoss(t *testing.T) {
+	for name, before := range map[string][]string{"removed batch": {"a=1"}, "tombstone with a delete horizon": {"a=1", "b"}} {
+		t.Run(name, func(t *testing.T) {
+			run(t, 1, func(f *fixture) {
+				f.createTopic("table", 1, "segment.ms=1000", "min.cleanable.dirty.ratio=0")
+				setPolicy := func(policy string) {
+					must(f.admin.AlterTopicConfigs(f.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, "table"))
+				}
+				f.produce("table", before...)
+				f.mustBackUp()
+				setPolicy("compact")
+				for _, value := range []string{"a=2", "c=1", "d=1"} {
+					time.Sleep(5 * time.Second)
+					f.produce("table", value)
+				}
+				time.Sleep(5 * time.Second)
+				setPolicy("delete")
+				f.wantUnread(create.Options{})
+				f.want("table", append(before[1:], "a=2", "c=1", "d=1")...)
+			})
+		})
+	}
+}
+
 func TestBackupNamesTheHistory(t *testing.T) {
 	run(t, 1, func(f *fixture) {
 		if m := must(f.repo.Load(f.Context(), f.mustBackUp().ID)); m.HistoryID == "" {

@@ -33,6 +33,7 @@ type partition struct {
 	tombstonesKept time.Duration
 
 	// These fields are changed with run.mu held.
+	epoch  int32             // the latest leader epoch in the metadata
 	log    archive.Partition // its End is after the last object, or that of the earlier backup
 	err    error             // why the partition was given up
 	lost   [][2]int64        // the first and last offsets of corrupt ranges
@@ -56,14 +57,9 @@ func (p *partition) gaps(end int64) (list []archive.Gap) {
 	}
 	list = append(list, p.losses...)
 	if p.err != nil {
-		list = append(list, newGap(p.id.Topic, unreadFrom(p.id, end), p.err))
+		list = append(list, newGap(p.id.Topic, archive.UnreadFrom(p.id, end), p.err))
 	}
 	return list
-}
-
-// unreadFrom is the Gap.What of a partition that was given up. Later backups recognize it.
-func unreadFrom(id topic.Partition, offset int64) string {
-	return fmt.Sprintf("the records of %v from offset %d", id, offset)
 }
 
 // partitions returns the matching partitions that have not been given up.
@@ -150,6 +146,7 @@ func (r *run) discover(ctx context.Context) error {
 			if i == len(t.partitions) {
 				t.partitions = append(t.partitions, r.newPartition(t, int32(i)))
 			}
+			t.partitions[i].epoch = found.Partitions[i].Epoch
 			log := &t.partitions[i].log
 			log.LeaderEpoch = max(log.LeaderEpoch, found.Partitions[i].Epoch)
 			log.Replicas = slices.DeleteFunc(slices.Clone(replicas[t.partitions[i].id]), isPlaceholder)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -23,6 +22,7 @@ func BackupSource(ctx context.Context, repository *archive.Repository, id string
 		return Source{}, err
 	}
 	name := fmt.Sprintf("backup %s in %s", snapshot.ID, repository.URL())
+	unread := snapshot.GapSet()
 	open := func(ctx context.Context, p topic.Partition) (*Copy, error) {
 		stored := snapshot.Partition(p.Topic, p.Partition)
 		if stored == nil {
@@ -31,7 +31,7 @@ func BackupSource(ctx context.Context, repository *archive.Repository, id string
 		r := &backupReader{ctx: ctx, repository: repository, partition: stored}
 		return &Copy{
 			Name: name, TopicID: snapshot.Topic(p.Topic).UUID(), Start: stored.Start, End: stored.End, Epoch: stored.LeaderEpoch, Read: r.read, Close: func() {},
-			HistoryID: snapshot.HistoryID, Partial: slices.ContainsFunc(snapshot.Gaps, func(g archive.Gap) bool { return g.Topic == p.Topic }),
+			HistoryID: snapshot.HistoryID, Unread: unread[archive.UnreadFrom(p, stored.End)],
 		}, nil
 	}
 	byID := map[uuid.UUID][]holding{}

@@ -149,26 +149,9 @@ func (d *logDir) addMissing(fsys vfs.FS) {
 	if !d.knowsNode() || !d.hasWholeNode() {
 		return
 	}
-	present := map[topic.Partition]bool{} // in any form, such as a -stray directory
-	for _, other := range d.node {
-		entries, err := fsys.ReadDir(other.path)
-		if err != nil {
-			return
-		}
-		for _, e := range entries {
-			name, _, _ := files.ParseDir(e.Name())
-			present[name] = true
-		}
-		if !state.Used(d.image) {
-			continue
-		}
-		for id, list := range other.holdings(fsys) { // the broker has not yet followed an undelete under another name
-			for _, h := range list {
-				if t := d.image.TopicByID(id); t != nil && state.MissedDeletion(d.image, id, h.Topic) {
-					present[topic.Partition{Topic: t.Name, Partition: h.Partition.Partition}] = true
-				}
-			}
-		}
+	present, known := d.presentPartitions(fsys)
+	if !known {
+		return
 	}
 	for _, name := range d.image.TopicNames() {
 		t := d.image.Topic(name)
@@ -185,6 +168,36 @@ func (d *logDir) addMissing(fsys vfs.FS) {
 			}
 		}
 	}
+}
+
+// presentPartitions returns the partitions for which the broker has a directory in any form, such as a -stray one. A deleted topic
+// with the same name does not count.
+func (d *logDir) presentPartitions(fsys vfs.FS) (present map[topic.Partition]bool, known bool) {
+	present = map[topic.Partition]bool{}
+	for _, other := range d.node {
+		entries, err := fsys.ReadDir(other.path)
+		if err != nil {
+			return nil, false
+		}
+		for _, e := range entries {
+			name, inactive, _ := files.ParseDir(e.Name())
+			t := d.image.Topic(name.Topic)
+			if inactive == "" || t == nil || !differ(topicIDIn(fsys, other.file(e.Name())), t.ID) {
+				present[name] = true
+			}
+		}
+		if !state.Used(d.image) {
+			continue
+		}
+		for id, list := range other.holdings(fsys) { // the broker has not yet followed an undelete under another name
+			for _, h := range list {
+				if t := d.image.TopicByID(id); t != nil && state.MissedDeletion(d.image, id, h.Topic) {
+					present[topic.Partition{Topic: t.Name, Partition: h.Partition.Partition}] = true
+				}
+			}
+		}
+	}
+	return present, true
 }
 
 // hasWholeNode reports whether the repair covers every log directory that the broker has registered.

@@ -14,13 +14,6 @@ import (
 // only if a local checksum matches it or the batch after the hole. Leader epochs prove nothing, because both branches can have
 // the same ones, and their file may have been rebuilt or copied.
 
-const (
-	// restoredEpochMin is the lowest leader epoch of a restored partition, because a restore raises the epochs by 10,000.
-	restoredEpochMin = 9_999
-	// restoredEpochGap is half of that distance. Epochs that are further apart have a restore between them.
-	restoredEpochGap = 5_000
-)
-
 // currentEpoch returns the newest leader epoch that the partition is known to have had.
 func (j *job) currentEpoch() int32 {
 	if j.assignment != nil {
@@ -31,7 +24,7 @@ func (j *job) currentEpoch() int32 {
 		epoch = j.epochs[n-1].Epoch
 	}
 	if j.hasRestoreNote() {
-		epoch = max(epoch, restoredEpochMin)
+		epoch = max(epoch, checkpoint.RestoredEpochMin)
 	}
 	return epoch
 }
@@ -43,21 +36,20 @@ func (j *job) hasRestoreNote() bool {
 // precedesRestore reports whether a leader epoch is from before the partition's last restore. It does not depend on the
 // restore's note, which a broker that has joined later lacks.
 func (j *job) precedesRestore(epoch int32) bool {
-	current := j.currentEpoch()
-	return current >= restoredEpochMin && epoch < current-restoredEpochGap
+	return epoch < checkpoint.EpochBeforeRestore(j.currentEpoch())
 }
 
 // wasRestored reports whether the directory's cluster may have come from a restore. A partition that was added since has low
 // epochs, so the others count too.
 func (j *job) wasRestored() bool {
-	if j.hasRestoreNote() || j.currentEpoch() >= restoredEpochMin {
+	if j.hasRestoreNote() || j.currentEpoch() >= checkpoint.RestoredEpochMin {
 		return true
 	}
 	if j.dir.image == nil {
 		return false
 	}
 	for t := range j.dir.image.Topics() {
-		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p != nil && p.LeaderEpoch >= restoredEpochMin }) {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p != nil && p.LeaderEpoch >= checkpoint.RestoredEpochMin }) {
 			return true
 		}
 	}
@@ -81,8 +73,8 @@ func (j *job) fork(c *Copy) string {
 		return "a restore lies between its cluster and this one"
 	case j.assignment != nil && j.precedesRestore(epoch):
 		return "it is from before this directory was restored"
-	case c.Partial && j.wasRestored():
-		return "its backup of this topic is partial, so it may have records from before this directory was restored"
+	case c.Unread && j.wasRestored():
+		return "it could not read this partition, so it may have records from before this directory was restored"
 	case (own == "" || other == "") && j.wasRestored():
 		return "no metadata log or history ID shows whether it is from before this directory was restored"
 	}

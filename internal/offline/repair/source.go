@@ -46,7 +46,7 @@ type Copy struct {
 	Start, End int64
 	Epoch      int32  // the newest leader epoch that it records, even without a batch; -1 if unknown
 	HistoryID  string // of a backup's cluster, if that is known; a directory has it in its metadata
-	Partial    bool   // the backup of its topic is partial, so it may have objects of an earlier backup from another history
+	Unread     bool   // the backup could not read the partition, so it may have objects of an earlier backup from another history
 
 	// Read returns batches from the one that contains offset, or else from the next one. The first must be complete. The
 	// bytes are valid until the next call. A *segment.CorruptError means that the copy lacks the offsets up to its End.

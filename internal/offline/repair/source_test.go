@@ -142,7 +142,7 @@ func TestAddedPartitionIsNotFilledFromAnotherBranch(t *testing.T) {
 
 func TestPartialBackupOfAnotherBranchIsNotUsed(t *testing.T) {
 	const own, other history = "x y", "p q"
-	gaps := []archive.Gap{{Topic: "orders", What: "the former records of orders-0 before offset 2"}}
+	gaps := []archive.Gap{{Topic: "orders", What: archive.UnreadFrom(orders, 2)}}
 	m := own.inMemory(t)
 	writeMetadata(t, m, "data", "original", "orders", 0, []int32{1})
 	mustDo(t, vfs.RemoveAll(m, "data/orders-0"))
@@ -150,7 +150,26 @@ func TestPartialBackupOfAnotherBranchIsNotUsed(t *testing.T) {
 
 	m = own.restored(t, 1)
 	mustDo(t, vfs.RemoveAll(m, "data/orders-0"))
-	repairTo(t, m, other.asBackupWith(t, "orders", restoredEpoch, "restored", gaps), "_ _", "is partial")
+	repairTo(t, m, other.asBackupWith(t, "orders", restoredEpoch, "restored", gaps), "_ _", "could not read this partition")
+
+	// A backup that reports a loss has read the partition.
+	gaps[0].What = "the former records of orders-0 before offset 2"
+	repairTo(t, m, own.asBackupWith(t, "orders", restoredEpoch, "restored", gaps), "x y", "")
+}
+
+func TestOnlyItsOwnInactiveDirectoryKeepsAPartitionFromBeingRecreated(t *testing.T) {
+	const log history = "a b"
+	const inactive = "data/orders-0.0123456789abcdef0123456789abcdef-delete"
+	m := log.inMemory(t)
+	writeMetadata(t, m, "data", "id", "orders", 0, []int32{1})
+	mustDo(t, m.Rename("data/orders-0", inactive))
+	must(execute(m, Options{Sources: log.asBackup(t, "orders", 0)}))
+	if exists(m, "data/orders-0") {
+		t.Fatal("the partition was created next to a directory that has its records")
+	}
+	text := "version: 0\ntopic_id: " + uuid.UUID{9, 9}.String()
+	mustDo(t, vfs.WriteFileAtomic(m, inactive+"/"+checkpoint.PartitionMetadataFile, []byte(text)))
+	repairTo(t, m, log.asBackup(t, "orders", 0), "a b", "")
 }
 
 // After a crash, a longer source from before the restore must not hide a shorter one from after it.

@@ -60,7 +60,7 @@ func (p *plan) planLogs(ctx context.Context) error {
 		case !isInternal(log.id.Topic) && !p.restoresSchemasTo(log.id.Topic):
 			log.lacks(old.LogStart, old.HighWatermark-1, notTiered)
 		}
-		log.leaderEpoch += epochMargin
+		log.leaderEpoch += checkpoint.RestoreEpochMargin
 		if errors.Is(err, errUnusable) {
 			unusable.Store(true)
 			return nil

@@ -21,9 +21,7 @@ import (
 )
 
 const (
-	// The distances between the highest leader epoch and producer ID in the bucket and those of the new cluster. Clients
-	// that outlive the lost cluster ignore metadata with a lower leader epoch than they have seen.
-	epochMargin      = 10_000
+	// producerIDMargin is the distance between the highest producer ID in the bucket and those of the new cluster.
 	producerIDMargin = 1_000_000_000
 
 	// brokerEpoch is in the registration and in the clean shutdown marker of every broker. Otherwise the controller would
