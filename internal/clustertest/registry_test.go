@@ -89,6 +89,16 @@ func (c *registryCluster) wantSchema(id, n int, nodes ...int) {
 	}
 }
 
+// The registry starts while the brokers of a new cluster are still fenced, and so cannot lead its topic.
+func TestSchemasTopicIsCreatedWithoutWarning(t *testing.T) {
+	withRegistry(t, "", func(c *registryCluster) {
+		c.register(1, 1, 1)
+		if lines := c.logged(0, "could not be created automatically"); lines != nil {
+			c.Fatal(strings.Join(lines, ""))
+		}
+	})
+}
+
 // The links are slow, so the other nodes have not replayed a write when it is acknowledged.
 func TestSchemaIsReadableOnAllNodesAtOnce(t *testing.T) {
 	withRegistry(t, "", func(c *registryCluster) {

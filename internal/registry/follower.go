@@ -120,6 +120,9 @@ func (f *follower) withoutTopic(t host.Topic, changed <-chan struct{}) error {
 	case t.Owned:
 		f.settle(lossDeleted)
 	case t.Enabled && t.Mirror == "":
+		if !f.node.Current() { // in a new cluster, all brokers may still be fenced, so that none could lead the topic
+			return errCreating
+		}
 		if err := f.node.CreateTopic(f.ctx); err != nil {
 			return fmt.Errorf("cannot create the topic: %w", err)
 		}
