@@ -19,6 +19,8 @@ func TestAccessRemedy(t *testing.T) {
 		remedy string
 	}{
 		{offline(fs.ErrPermission), 1000, "chown -R 1000"},
+		{offline(&fs.PathError{Op: "mkdir", Path: "/var/lib/gregor", Err: syscall.EACCES}), 1000, "create the directory"},
+		{offline(fs.ErrPermission), 1000, "--data or log.dirs"},
 		{offline(fs.ErrPermission), 1000, "--tmpfs DIR:uid=1000"},
 		{offline(syscall.EROFS), 1000, "mount a writable volume"},
 		{offline(fs.ErrPermission), -1, ""},
