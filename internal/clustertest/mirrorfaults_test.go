@@ -357,7 +357,7 @@ func TestMirrorWithLostDirectory(t *testing.T) {
 		target.Stop(1)
 		target.Must(vfs.RemoveAll(target.Node(1).Disk, "/data/t-0"))
 		target.Start(1)
-		target.awaitFailure("missing at startup")
+		target.awaitFailure("offsets 0 to 1 are corrupt or missing in the only replica")
 		target.mirror(mirroring.Recover)
 		target.awaitCaughtUp()
 		target.wantCopyOf(source, "t")

@@ -126,13 +126,10 @@ func (p *Partition) asMirror(in *fetchState, f func(*commitlog.Log, *PartitionSt
 }
 
 func (f *fetcher) startMirrored(w *followedPartition) error {
-	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, order *MirrorOrder) error {
+	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, _ *PartitionState, order *MirrorOrder) error {
 		f.report(w, func(*MirrorStatus) {})
 		if w.p.MirrorStatus().Failure != nil {
 			return errNotFollowing
-		}
-		if s.leadership == nil && log.Recreated() {
-			return incomplete("the directory of the only replica was missing at startup")
 		}
 		o := log.Offsets()
 		w.phase, w.comparing = phaseFetching, o.End > o.LogStart

@@ -25,9 +25,6 @@ func (p *Partition) AppendRestored(ctx context.Context, b *mirroring.Batches) (e
 		if failure != nil {
 			return failure
 		}
-		if s.leadership == nil && log.Recreated() {
-			return &MirrorFailure{Reason: "the directory of the only replica was missing at startup"}
-		}
 		err := p.appendRestored(log, s, b)
 		end = log.Offsets().End
 		return err

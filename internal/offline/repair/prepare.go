@@ -140,8 +140,7 @@ func (j *job) createEmptySegment(base int64) error {
 	return errors.Join(f.Sync(), f.Close(), j.fs.SyncDir(j.Path))
 }
 
-// createFirstSegment records the loss of a whole log. Recovery would start the log at its end instead, and no source
-// could restore it afterwards.
+// createFirstSegment records the loss of a whole log. Unlike recovery, it can take the log start offset from the sources.
 func (j *job) createFirstSegment() error {
 	indexes, err := listFiles(j.fs, j.Path, files.OffsetIndexFile)
 	if err != nil || len(indexes) > 0 || len(j.epochs) > 0 || j.config.Tiered {

@@ -271,5 +271,15 @@ func (s *CleanState) segmentSizes() map[int64]int64 {
 	return sizes
 }
 
+// FirstSegment returns the base offset of the log's first segment.
+func (s *CleanState) FirstSegment() int64 {
+	for _, f := range s.files {
+		if f.kind == logFile {
+			return f.offset
+		}
+	}
+	return 0
+}
+
 // TopicID returns the topic ID of the log, or zero.
 func (s *CleanState) TopicID() uuid.UUID { return s.topicID }

@@ -85,8 +85,8 @@ func TestLogEndOfCorruptLogs(t *testing.T) {
 			}
 		}
 	}, 0)
-	same("directory empty", func(mem *vfs.Mem) { removeAll(t, mem, names(t, mem)...) }, 6)
-	same("directory missing", func(mem *vfs.Mem) { must(t, vfs.RemoveAll(mem, "/data/t-0")) }, 6)
+	same("directory empty", func(mem *vfs.Mem) { removeAll(t, mem, names(t, mem)...) }, 0, 0, 6)
+	same("directory missing", func(mem *vfs.Mem) { must(t, vfs.RemoveAll(mem, "/data/t-0")) }, 0, 0, 6)
 	same("garbage after the end", func(mem *vfs.Mem) { overwrite(t, mem, logName(4), 2*batchSize, make([]byte, 100)) }, 0)
 
 	again := func(mem *vfs.Mem, name string, twice string) {

@@ -494,6 +494,7 @@ func (l *loader) finish(d *dir, found listing) error {
 	}
 	d.mu.Lock()
 	d.mu.loaded = true
+	states := d.mu.states
 	d.mu.states = nil
 	d.mu.parked = shrunk(d.mu.parked) // it held every partition when loading began
 	for k := range d.mu.found {
@@ -510,6 +511,10 @@ func (l *loader) finish(d *dir, found listing) error {
 			continue
 		}
 		d.mu.missing[p] = true
+		_, hasStart := d.mu.found[logStarts][p]
+		if !hasStart && states[p] != nil && states[p].FirstSegment() > 0 { // the earlier offsets were deleted, and are not lost
+			d.mu.found[logStarts][p] = states[p].FirstSegment()
+		}
 		l.m.logger.Error("partition directory is missing and its local records are lost; the log will be recreated empty at its checkpointed end offset", "partition", p, "dir", d.file(p.String()),
 			"recovery point", d.mu.found[recoveryPoints][p], "high watermark", d.mu.found[highWatermarks][p])
 	}

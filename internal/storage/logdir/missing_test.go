@@ -13,7 +13,8 @@ import (
 )
 
 // If the directory of a partition that the checkpoints and the metadata list is missing, startup logs an error and
-// keeps its checkpoint entries. When the partition is recreated, it starts at its old log end offset.
+// keeps its checkpoint entries. When the partition is recreated, it continues at its old log end offset, and the
+// earlier offsets are lost instead of expired.
 func TestMissingDirectory(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		fsys := vfs.NewMem()
@@ -38,18 +39,34 @@ func TestMissingDirectory(t *testing.T) {
 		}
 		m = mustLoad(t, testConfig(fsys, "/a", "/b"))
 		mustCreate(t, m, orders0)
-		wantState(t, m, orders0, [3]int64{10, 10, 10})
+		wantState(t, m, orders0, [3]int64{0, 10, 10})
 		mustAppend(t, m.Log(orders0), 1)
 		crashed := fsys.CrashClone(nil)
 		mustClose(t, m)
 		for _, fsys := range []*vfs.Mem{fsys, crashed} {
 			m = mustLoad(t, testConfig(fsys, "/a", "/b"))
-			if o := m.Log(orders0).Offsets(); o.LogStart != 10 || o.End < 10 {
-				t.Errorf("clean %v, later: log [%d,%d), want it to begin at 10", clean, o.LogStart, o.End)
+			o, lost := m.Log(orders0).Offsets(), m.Log(orders0).Quarantine()
+			if o.LogStart != 0 || o.End < 10 || len(lost) == 0 || lost[0].First != 0 || lost[0].End != 10 {
+				t.Errorf("clean %v, later: log [%d,%d) with the losses %+v, want the loss of [0,10)", clean, o.LogStart, o.End, lost)
 			}
 			mustClose(t, m)
 		}
 	}
+}
+
+// After a clean shutdown, the offsets that were deleted before do not count as lost.
+func TestMissingDirectoryOfEmptyLog(t *testing.T) {
+	fsys := vfs.NewMem()
+	m := mustLoad(t, testConfig(fsys, "/a"))
+	mustAppend(t, mustCreate(t, m, orders0), 10)
+	must(t, m.TruncateFullyAndStartAt(orders0, 10))
+	mustClose(t, m)
+	mustClose(t, mustLoad(t, testConfig(fsys, "/a"))) // a log that has .deleted files gets no clean state
+	must(t, vfs.RemoveAll(fsys, "/a/orders-0"))
+	m = mustLoad(t, testConfig(fsys, "/a"))
+	defer mustClose(t, m)
+	mustCreate(t, m, orders0)
+	wantState(t, m, orders0, [3]int64{10, 10, 10})
 }
 
 // A new partition does not inherit the checkpoint entries of a removed one with the same name.

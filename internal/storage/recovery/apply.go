@@ -162,7 +162,7 @@ func (a *applier) view() txnindex.View {
 }
 
 func (a *applier) createDir() error {
-	a.r.Created, a.r.Epochs, a.r.Producers = true, epoch.Restore(a.FS, a.Dir, nil), producer.NewState(a.r.End)
+	a.r.Epochs, a.r.Producers = epoch.Restore(a.FS, a.Dir, nil), producer.NewState(a.r.End)
 	if err := vfs.MkdirAll(a.FS, filepath.Dir(a.Dir), 0o755); err != nil {
 		return err
 	}

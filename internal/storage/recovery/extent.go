@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -41,8 +42,10 @@ func (f *Findings) extent() extent {
 	case x.front >= 0, f.options.Tiered:
 	case x.logStart > 0:
 		x.front = x.logStart
-	default:
+	case f.firstEpoch >= 0:
 		x.front = f.firstEpoch
+	default: // nothing shows that retention has deleted any record
+		x.front = max(0, x.end-math.MaxInt32)
 	}
 	if x.front >= x.end {
 		x.front = -1

@@ -92,10 +92,7 @@ func NewPlan(f *Findings) *Plan {
 	p := &Plan{Actions: make([]Action, 0, 4)} // enough for a healthy log
 	switch {
 	case f.dir == nil:
-		p.planNewDirectory(resolveLogEnd(f.end))
-		if o := f.options; o.Tiered {
-			p.LogStart = min(o.LogStart, p.End)
-		}
+		p.planNewDirectory(resolveLogEnd(f.end), f.options)
 	case f.swap != nil:
 		p.planSwap(f.swap, f.dir)
 	case f.overflow != nil:
@@ -126,14 +123,19 @@ func NewPlan(f *Findings) *Plan {
 	return p
 }
 
-// planNewDirectory creates an empty log. Nothing is synced, so that creating many logs does not wait for the disk.
-func (p *Plan) planNewDirectory(d endDecision) {
-	p.LogStart, p.End, p.RecoveryPoint = d.end, d.end, d.end
+// planNewDirectory creates an empty log. Nothing is synced, so that creating many logs does not wait for the disk. If the partition
+// has had records, the next scan treats them like those of missing segments. A tiered log may have them in remote storage.
+func (p *Plan) planNewDirectory(d endDecision, o *Options) {
 	if d.end > 0 {
 		p.addLogged(Error, Action{Kind: CreateDir, Offset: d.end}, "partition directory is missing and its records are lost; the log continues after them", d.basis)
 	} else {
 		p.add(CreateDir, 0, "the partition is new")
 	}
+	if !o.Tiered && o.LogStart < d.end {
+		p.Rescan = true
+		return
+	}
+	p.LogStart, p.End, p.RecoveryPoint = min(o.LogStart, d.end), d.end, d.end
 	p.add(CreateSegment, d.end, "a log needs an active segment")
 }
 
@@ -152,7 +154,7 @@ func (p *Plan) planReports(f *Findings, x extent) {
 		p.addLogged(Error, Action{Kind: Report, Offset: f.end.offsets[r.source]}, "ignoring an offset that the log cannot have reached",
 			fmt.Sprintf("%v %d is above the log end %d: %s", r.source, f.end.offsets[r.source], x.end, r.rule))
 	}
-	if len(f.segments) == 0 && x.front < 0 && x.end > 0 {
+	if len(f.segments) == 0 && len(f.missing) == 0 && x.end > 0 {
 		p.addLogged(Error, Action{Kind: Report, Offset: x.end}, "partition has no segments and its records are lost; the log continues after them", x.basis)
 	}
 }

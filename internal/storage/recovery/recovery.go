@@ -65,6 +65,7 @@ type Result struct {
 func Run(o *Options) (*Result, error) {
 	var previous *Findings
 	var retired []*segment.Segment
+	created := false
 	for {
 		f, err := Scan(o, previous)
 		if err != nil {
@@ -75,9 +76,9 @@ func Run(o *Options) (*Result, error) {
 		if err != nil {
 			return nil, err
 		}
-		retired = append(retired, r.Retired...)
+		retired, created = append(retired, r.Retired...), created || f.dir == nil
 		if !p.Rescan {
-			r.Retired = retired
+			r.Retired, r.Created = retired, created
 			return r, nil
 		}
 		previous = f

@@ -126,7 +126,7 @@ func TestPlans(t *testing.T) {
 	f("impossible high watermark", func(l *testLog) { clean(l); l.HighWatermark = 99 }, 6, "report 99")
 	f("corrupt batch", func(l *testLog) { l.write(logName(4), append(make([]byte, len(batchAt(t, 4))), batchAt(t, 5)...)) }, 6,
 		"write indexes 4, keep snapshot 4, keep snapshot 6, resolve segment 4")
-	f("missing directory", func(l *testLog) { must(t, vfs.RemoveAll(l.mem, testDir)) }, 4, "create directory 4, create segment 4")
+	f("missing directory", func(l *testLog) { must(t, vfs.RemoveAll(l.mem, testDir)) }, 0, "create directory 4")
 	f("interrupted swap", func(l *testLog) { l.write(logName(0)+segment.SwapSuffix, batchAt(t, 3)) }, 0,
 		"remove files 0, sync directory 0, finish swap 0, sync directory 0")
 	f("offsets that do not fit", func(l *testLog) { l.write(logName(4), append(batchAt(t, 4), batchAt(t, 1<<32+77)...)) }, 0, "split segment 4")

@@ -100,7 +100,7 @@ func Scan(o *Options, previous *Findings) (*Findings, error) {
 		return nil, err
 	}
 	original := dir
-	if previous != nil {
+	if previous != nil && previous.original != nil {
 		original = previous.original
 	} else if len(dir.cleaned) > 0 || len(dir.swaps) > 0 {
 		f := newFindings(o, dir, original)
