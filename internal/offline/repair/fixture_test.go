@@ -206,6 +206,15 @@ func isSetAside(fsys vfs.FS, data []byte) bool {
 // writeMetadata gives a log directory the metadata of a cluster in which a topic has the ID of orders and one partition.
 func writeMetadata(t *testing.T, fsys vfs.FS, dir, historyID, name string, epoch int32, replicas []int32, formerNames ...string) {
 	t.Helper()
+	var more []metadata.Record
+	if len(formerNames) > 0 {
+		more = append(more, state.Record(state.UndeletedKey(ordersID), &state.Undeleted{FormerNames: formerNames}))
+	}
+	writeMetadataWith(t, fsys, dir, historyID, name, epoch, replicas, more...)
+}
+
+func writeMetadataWith(t *testing.T, fsys vfs.FS, dir, historyID, name string, epoch int32, replicas []int32, more ...metadata.Record) {
+	t.Helper()
 	records := append(quorum.DefaultRecords(&metadata.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 5, Features: metadata.BrokerFeatures()}),
 		&metadata.TopicRecord{Name: name, TopicID: ordersID},
 		&metadata.PartitionRecord{
@@ -213,9 +222,7 @@ func writeMetadata(t *testing.T, fsys vfs.FS, dir, historyID, name string, epoch
 			Directories: slices.Repeat([]uuid.UUID{uuid.Unassigned}, len(replicas)),
 		},
 		lineage.History{ID: historyID}.Record())
-	if len(formerNames) > 0 {
-		records = append(records, state.Record(state.UndeletedKey(ordersID), &state.Undeleted{FormerNames: formerNames}))
-	}
+	records = append(records, more...)
 	image, _, err := metadata.NewImage("cluster").Apply(records, int64(len(records))-1, 1)
 	mustDo(t, err)
 	mustDo(t, metalog.WriteRestored(fsys, dir, image, 1_700_000_000_000))

@@ -181,8 +181,7 @@ func (d *logDir) presentPartitions(fsys vfs.FS) (present map[topic.Partition]boo
 		}
 		for _, e := range entries {
 			name, inactive, _ := files.ParseDir(e.Name())
-			t := d.image.Topic(name.Topic)
-			if inactive == "" || t == nil || !differ(topicIDIn(fsys, other.file(e.Name())), t.ID) {
+			if inactive == "" || !d.isOtherTopic(name.Topic, topicIDIn(fsys, other.file(e.Name()))) {
 				present[name] = true
 			}
 		}
@@ -198,6 +197,11 @@ func (d *logDir) presentPartitions(fsys vfs.FS) (present map[topic.Partition]boo
 		}
 	}
 	return present, true
+}
+
+// isOtherTopic reports whether the metadata shows that an ID is not that of the current topic with a name.
+func (d *logDir) isOtherTopic(name string, id uuid.UUID) bool {
+	return d.image != nil && d.image.Topic(name) != nil && differ(id, d.image.Topic(name).ID)
 }
 
 // hasWholeNode reports whether the repair covers every log directory that the broker has registered.

@@ -83,11 +83,27 @@ func (r *Repair) remedy(path string) string {
 	case strings.HasSuffix(parent, checkpoint.FutureDirSuffix):
 		return "Move the -future directory out of the log directory. It is only a copy if the partition's own directory exists."
 	case isPartition && inLogDir && !exists(r.o.FS, path):
-		return "If the partition has other replicas, start the broker, which copies it. Otherwise repeat the command with all log directories of the broker, and with --from."
+		return r.remedyOfMissing(path)
 	case isPartition && inLogDir:
 		return "Keep the directory that has the newer records, and move the other one out of the log directories."
 	case kind == files.LogFile:
 		return "Inspect the file with gregor dump. Restore it from a backup, or move it out of the directory and repeat the command with --from."
 	}
 	return "Restore the file from a backup, or see docs/recovery.md."
+}
+
+// remedyOfMissing says what to do about a missing partition directory that was not recreated.
+func (r *Repair) remedyOfMissing(path string) string {
+	const replicated = "If the partition has other replicas, start the broker, which copies it. "
+	missing, _, _ := files.ParseDir(path)
+	for _, d := range r.dirs {
+		for id, list := range d.holdings(r.o.FS) {
+			i := slices.IndexFunc(list, func(h holding) bool { return h.inactive && h.Partition == missing })
+			if i >= 0 && !d.isOtherTopic(missing.Topic, id) {
+				return replicated + "Otherwise " + list[i].where + " may have its records. Rename that directory to " + missing.String() +
+					", or move it out of the log directory to recreate the partition from --from. Then repeat the command."
+			}
+		}
+	}
+	return replicated + "Otherwise repeat the command with all log directories of the broker, and with --from."
 }

@@ -39,21 +39,19 @@ func (j *job) precedesRestore(epoch int32) bool {
 	return epoch < checkpoint.EpochBeforeRestore(j.currentEpoch())
 }
 
-// wasRestored reports whether the directory's cluster may have come from a restore. A partition that was added since has low
-// epochs, so the others count too.
+// wasRestored reports whether the topic may have come from a restore. A partition that was added since has low epochs, so the others
+// count too. A topic that was created since has an ID that no earlier history has.
 func (j *job) wasRestored() bool {
+	isRestored := func(t *metadata.Topic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p != nil && p.LeaderEpoch >= checkpoint.RestoredEpochMin })
+	}
+	if j.assignment != nil {
+		return isRestored(j.dir.image.Topic(j.Partition.Topic))
+	}
 	if j.hasRestoreNote() || j.currentEpoch() >= checkpoint.RestoredEpochMin {
 		return true
 	}
-	if j.dir.image == nil {
-		return false
-	}
-	for t := range j.dir.image.Topics() {
-		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p != nil && p.LeaderEpoch >= checkpoint.RestoredEpochMin }) {
-			return true
-		}
-	}
-	return false
+	return j.dir.image != nil && slices.ContainsFunc(slices.Collect(j.dir.image.Topics()), isRestored)
 }
 
 // fork returns why a copy may be from the other branch of a restore, or "".

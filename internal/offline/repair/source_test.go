@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -134,7 +135,9 @@ func TestAddedPartitionIsNotFilledFromAnotherBranch(t *testing.T) {
 		"no metadata log or history ID": other.asSource(t),
 	} {
 		m := own.inMemory(t)
-		writeMetadata(t, m, "data", "restored", "orders", 0, []int32{1})
+		writeMetadataWith(t, m, "data", "restored", "orders", 0, []int32{1}, &metadata.PartitionRecord{
+			TopicID: ordersID, PartitionID: 1, Replicas: []int32{2}, ISR: []int32{2}, Leader: 2, LeaderEpoch: restoredEpoch, Directories: []uuid.UUID{uuid.Unassigned},
+		})
 		mustDo(t, errors.Join(checkpoint.WriteRestoreNote(m, "data", checkpoint.RestoreNote{Complete: true}), vfs.RemoveAll(m, "data/orders-0")))
 		repairTo(t, m, sources, "_ _", warning)
 	}
@@ -157,15 +160,24 @@ func TestPartialBackupOfAnotherBranchIsNotUsed(t *testing.T) {
 	repairTo(t, m, own.asBackupWith(t, "orders", restoredEpoch, "restored", gaps), "x y", "")
 }
 
+func TestTopicCreatedAfterTheRestoreTrustsItsCopies(t *testing.T) {
+	const log history = "a b"
+	m := log.inMemory(t)
+	writeMetadata(t, m, "data", "restored", "orders", 0, []int32{1})
+	mustDo(t, checkpoint.WriteRestoreNote(m, "data", checkpoint.RestoreNote{Complete: true}))
+	mustDo(t, vfs.RemoveAll(m, "data/orders-0"))
+	repairTo(t, m, log.asSource(t), "a b", "")
+}
+
 func TestOnlyItsOwnInactiveDirectoryKeepsAPartitionFromBeingRecreated(t *testing.T) {
 	const log history = "a b"
 	const inactive = "data/orders-0.0123456789abcdef0123456789abcdef-delete"
 	m := log.inMemory(t)
 	writeMetadata(t, m, "data", "id", "orders", 0, []int32{1})
 	mustDo(t, m.Rename("data/orders-0", inactive))
-	must(execute(m, Options{Sources: log.asBackup(t, "orders", 0)}))
-	if exists(m, "data/orders-0") {
-		t.Fatal("the partition was created next to a directory that has its records")
+	report := must(execute(m, Options{Sources: log.asBackup(t, "orders", 0)}))
+	if exists(m, "data/orders-0") || !strings.Contains(fmt.Sprint(report.Unresolved), inactive+" may have its records") {
+		t.Fatalf("got %+v, want no partition, and the name of the directory that has its records", report)
 	}
 	text := "version: 0\ntopic_id: " + uuid.UUID{9, 9}.String()
 	mustDo(t, vfs.WriteFileAtomic(m, inactive+"/"+checkpoint.PartitionMetadataFile, []byte(text)))
