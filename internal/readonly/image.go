@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -22,7 +23,7 @@ func (v *View) writeImage(context.Context) error {
 	for _, d := range v.Dirs {
 		self.LogDirs = append(self.LogDirs, d.id())
 	}
-	records := quorum.DefaultRecords(self)
+	records := quorum.DefaultRecords(self, lineage.History{ID: uuid.New().String(), Serves: lineage.Of(v.stored).ID}.Record())
 	for r := range v.stored.Records() {
 		if isKept(r) {
 			records = append(records, r)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
@@ -27,7 +28,8 @@ func renamedDir(t *testing.T, formerName string) string {
 	dir, _, _ := nodeDirs(unpack(t, threeNodes))
 	id, err := uuid.Parse(golden.Topics(t, threeNodes)["diverged"].TopicID)
 	must(t, err)
-	records := quorum.DefaultRecords(&metadata.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 1, Features: metadata.BrokerFeatures()})
+	records := quorum.DefaultRecords(&metadata.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 1, Features: metadata.BrokerFeatures()},
+		lineage.History{ID: "stored"}.Record())
 	for name, id := range map[string]uuid.UUID{"renamed": id, "diverged": uuid.New()} {
 		records = append(records, &metadata.TopicRecord{Name: name, TopicID: id},
 			&metadata.PartitionRecord{TopicID: id, Replicas: []int32{1}, ISR: []int32{1}, Directories: []uuid.UUID{uuid.Unassigned}, Leader: 1})

@@ -68,7 +68,7 @@ func (l *lock) renew(ctx context.Context) error {
 	if !l.renewed.IsZero() && now.Sub(l.renewed) < lockLife/8 {
 		return nil
 	}
-	if err := l.r.put(ctx, l.key, []byte("gregor backup prune is running\n")); err != nil {
+	if err := l.r.put(ctx, l.key, nil); err != nil { // an empty file needs no space on a full disk
 		return err
 	}
 	if !l.renewed.IsZero() && time.Since(l.renewed) > lockLife*3/4 {

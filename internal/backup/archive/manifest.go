@@ -21,6 +21,9 @@ type Manifest struct {
 	// HistoryID tells a gregor cluster from its restores, which keep the cluster ID. It is empty if it is unknown.
 	HistoryID string `json:"historyId,omitempty"`
 
+	// InternalPartitions has the partition counts of the coordinators' topics, as far as they are known.
+	InternalPartitions map[string]int32 `json:"internalPartitions,omitempty"`
+
 	Topics []*Topic `json:"topics"` // sorted by name
 	Groups []Group  `json:"groups"`
 	ACLs   []ACL    `json:"acls"`
@@ -72,6 +75,7 @@ type Object struct {
 	ProducerIDMax int64  `json:"producerIdMax"`
 	Transactional bool   `json:"transactional,omitempty"`
 	LastBatch     string `json:"lastBatch"` // see Digest
+	LastEpoch     int32  `json:"lastEpoch"` // the leader epoch of that batch, or -1
 }
 
 // A Group holds the committed offsets of a group, or the start offsets of a share group.
@@ -245,10 +249,17 @@ func (p *Partition) ProducerIDMax() int64 {
 	return id
 }
 
+const internalPartitionsMax = 100_000
+
 // validate rejects a manifest that a restore cannot follow safely.
 func (m *Manifest) validate() error {
 	if slices.ContainsFunc(m.Brokers, isNegative) {
 		return errors.New("a broker has a negative ID")
+	}
+	for name, n := range m.InternalPartitions {
+		if n < 1 || n > internalPartitionsMax {
+			return fmt.Errorf("%.250q has %d partitions", name, n)
+		}
 	}
 	ids := map[string]bool{}
 	for i, t := range m.Topics {

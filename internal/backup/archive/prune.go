@@ -200,7 +200,7 @@ func (r *Repository) applyPrune(ctx context.Context, p *Pruning, l *lock) error 
 		}
 	}
 	for _, id := range p.Deleted {
-		if err := r.put(ctx, keyOf(id, deletingSuffix), []byte("gregor backup prune is deleting this backup\n")); err != nil {
+		if err := r.put(ctx, keyOf(id, deletingSuffix), nil); err != nil {
 			return err
 		}
 		for _, suffix := range []string{manifestSuffix, summarySuffix, deletingSuffix} {

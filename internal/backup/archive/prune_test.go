@@ -41,6 +41,26 @@ func failFrom(store *storetest.Store, n int) {
 	})
 }
 
+// A full file system still accepts empty files.
+func TestPruneWritesNoBytes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		store, r, _ := threeBackups(t)
+		puts := 0
+		store.SetHook(func(q storetest.Request) storetest.Fault {
+			if q.Op == storetest.Put {
+				puts++
+				if q.Length > 0 {
+					return storetest.Fault{Err: storetest.ErrDown}
+				}
+			}
+			return storetest.Fault{}
+		})
+		if p := must(r.Prune(t.Context(), Policy{Keep: 1}, false)); len(p.Deleted) != 2 || puts == 0 {
+			t.Errorf("got %+v after %d writes", p, puts)
+		}
+	})
+}
+
 func TestPruneInterruptedAtEveryRequest(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for n, done := 0, false; !done; n++ {

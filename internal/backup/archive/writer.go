@@ -219,6 +219,7 @@ func (a *Appender) Flush(ctx context.Context) (err error) {
 	}
 	r, o, data := a.w.r, a.next, a.buffer
 	o.Key, o.LastBatch = newDataKey(a.topic, a.partition, o.First, a.w.ID, a.w.objects.Add(1)), Digest(data[a.last:])
+	o.LastEpoch = record.Batch(data[a.last:]).LeaderEpoch()
 	if r.keyID != "" {
 		if data, err = remote.Seal(r.memory.get(), data, r.keyID, r.keys[r.keyID]); err != nil {
 			return err

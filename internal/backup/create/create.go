@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/throttle"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 const (
@@ -146,12 +147,14 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 
 // readHistoryID returns "" if the ID is unknown. Later backups and gregor repair then only know less about this backup.
 func (r *run) readHistoryID(ctx context.Context) (id string) {
-	if !r.latest().IsRescue() { // a read-only broker has a history of its own
-		r.retry(ctx, func() (err error) {
-			id, err = r.Cluster.HistoryID(ctx)
-			return err
-		})
-	}
+	r.retry(ctx, func() error {
+		h, err := r.Cluster.History(ctx)
+		id = h.ID
+		if r.latest().IsRescue() {
+			id = h.Serves
+		}
+		return err
+	})
 	return id
 }
 
@@ -187,6 +190,13 @@ func (r *run) manifest(ends offsets) *archive.Manifest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := &archive.Manifest{Brokers: slices.Collect(maps.Keys(r.metadata.Brokers)), Gaps: slices.Clone(r.gaps), Notes: slices.Clone(r.notes)}
+	m.InternalPartitions = map[string]int32{}
+	for _, name := range []string{topic.ConsumerOffsets, topic.ShareGroupState} {
+		t := r.metadata.Topics[name]
+		if t != nil && len(t.Partitions) > 0 {
+			m.InternalPartitions[name] = int32(len(t.Partitions))
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(r.topics)) {
 		t := r.topics[name]
 		copied := t.Topic

@@ -26,15 +26,15 @@ const namesMax = 20
 
 // A baseline is a finished backup with which the cluster is compared.
 type baseline struct {
-	id       string
-	same     func(*archive.Topic) *archive.Topic // see archive.Manifest.Index
-	unread   map[string]bool                     // see archive.Manifest.GapSet
-	restored bool                                // the cluster is known to have been restored since
+	id     string
+	same   func(*archive.Topic) *archive.Topic // see archive.Manifest.Index
+	unread map[string]bool                     // see archive.Manifest.GapSet
+	forked bool                                // the cluster is known to have another history ID, so a restore lies between the two
 }
 
 // newBaseline takes the cluster's current history ID, or "".
 func newBaseline(m *archive.Manifest, historyID string) *baseline {
-	return &baseline{id: m.ID, same: m.Index(), unread: m.GapSet(), restored: historyID != "" && m.HistoryID != "" && historyID != m.HistoryID}
+	return &baseline{id: m.ID, same: m.Index(), unread: m.GapSet(), forked: historyID != "" && m.HistoryID != "" && historyID != m.HistoryID}
 }
 
 // hasRead reports whether the backup has read a partition, and thus has reported what that partition had lost until then.
@@ -97,7 +97,7 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 	if partitionOf(old, p.id.Partition) == nil {
 		return false, nil
 	}
-	what, err := f.lostSince(ctx, p, old, b.restored)
+	what, err := f.lostSince(ctx, p, old, b.forked)
 	if err != nil {
 		return false, err
 	}
@@ -116,7 +116,7 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 }
 
 // lostSince describes the records of an earlier backup that a partition has lost, or returns "". The partition must have been copied.
-func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Topic, restored bool) (string, error) {
+func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Topic, forked bool) (string, error) {
 	old := from.Partitions[p.id.Partition]
 	var last *archive.Object // unless the copy has verified it
 	if n := len(old.Objects); n > 0 && !slices.Contains(p.log.Objects, old.Objects[n-1]) {
@@ -143,7 +143,7 @@ func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Top
 		replaced, known, err = f.hasOtherBatch(ctx, p, last, end)
 	}
 	if !known && err == nil {
-		replaced, err = f.hasLaterEpoch(ctx, p, old, restored)
+		replaced, err = f.hasOtherEpoch(ctx, p, old, forked)
 	}
 	if replaced {
 		return fmt.Sprintf("the former records of %v before offset %d", p.id, old.End), nil
@@ -173,26 +173,24 @@ func (f *fetcher) hasOtherBatch(ctx context.Context, p *partition, o *archive.Ob
 	return untouched, untouched, nil
 }
 
-// hasLaterEpoch reports whether a leader epoch that an earlier backup cannot have seen starts before the end of that backup. Only this
-// shows the replacement of a log whose batches the cleaner has rewritten or removed. Two restores can have the same leader epochs, so
-// after a restore, all epochs since then count as later ones.
-func (f *fetcher) hasLaterEpoch(ctx context.Context, p *partition, old *archive.Partition, restored bool) (bool, error) {
-	epoch := old.LeaderEpoch
-	if restored {
-		if p.epoch < checkpoint.RestoredEpochMin {
-			return true, nil // the partition was added after the restore
-		}
-		epoch = min(epoch, checkpoint.EpochBeforeRestore(p.epoch))
-	}
-	if epoch < 0 {
+// hasOtherEpoch reports whether the leader epochs show that the log cannot have had the last batch of an earlier backup. Only they
+// show the replacement of a log whose batches the cleaner has rewritten or removed.
+func (f *fetcher) hasOtherEpoch(ctx context.Context, p *partition, old *archive.Partition, forked bool) (bool, error) {
+	last := old.Objects[len(old.Objects)-1]
+	if last.LastEpoch < 0 {
 		return false, nil
+	}
+	// Two restores can have the same epochs. A batch that each of them would have written itself is not the same in both.
+	sinceRestore := func(current int32) bool { return last.LastEpoch > checkpoint.EpochBeforeRestore(current) }
+	if forked && sinceRestore(old.LeaderEpoch) && sinceRestore(p.epoch) {
+		return true, nil
 	}
 	var found replica.EpochEnd
 	err := f.request(ctx, p, func(l replica.Leader) (err error) {
-		found, err = l.EpochEnd(ctx, p.id.Topic, p.id.Partition, -1, epoch)
+		found, err = l.EpochEnd(ctx, p.id.Topic, p.id.Partition, -1, last.LastEpoch)
 		return err
 	})
-	return err == nil && found.End >= 0 && found.End < old.End, err
+	return err == nil && found.End >= 0 && found.End < min(old.End, last.Last+1), err
 }
 
 // addVanished names the topics that the previous backup has and m lacks.

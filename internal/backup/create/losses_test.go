@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/backup/create"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 )
 
 // forge takes a backup, and stores a changed copy of its manifest as the newest one.
@@ -107,13 +108,16 @@ func TestCompactedLogIsReplacedOnlyInLaterEpoch(t *testing.T) {
 		f.wantUnread(create.Options{Full: true})
 		f.forge(func(m *archive.Manifest) {
 			rewritten(m)
-			m.Topics[0].Partitions[0].LeaderEpoch = 0
+			m.Topics[0].Partitions[0].Objects[0].LastEpoch = 0
 		})
 		f.wantUnread(create.Options{Full: true}, "the former records of table-0 before offset 1")
 
 		// The cleaner removes the batch at the end of the earlier backup, but not the replacement before it.
 		f.produce("table", "b=1")
-		f.forge(func(m *archive.Manifest) { m.Topics[0].Partitions[0].LeaderEpoch = 0 })
+		f.forge(func(m *archive.Manifest) {
+			objects := m.Topics[0].Partitions[0].Objects
+			objects[len(objects)-1].LastEpoch = 0
+		})
 		must(f.admin.AlterTopicConfigs(f.Context(), []kadm.AlterConfig{{Name: "segment.ms", Value: new("1000")}, {Name: "min.cleanable.dirty.ratio", Value: new("0")}}, "table"))
 		for _, value := range []string{"b=2", "c=1", "c=2"} {
 			time.Sleep(5 * time.Second)
@@ -124,7 +128,6 @@ func TestCompactedLogIsReplacedOnlyInLaterEpoch(t *testing.T) {
 	})
 }
 
-// The cluster has never been restored, so it looks like one that has got the partition after its restore.
 func TestCompactedLogOfAnotherHistoryIsReplaced(t *testing.T) {
 	run(t, 1, func(f *fixture) {
 		f.createTopic("table", 1, "cleanup.policy=compact")
@@ -135,6 +138,13 @@ func TestCompactedLogOfAnotherHistoryIsReplaced(t *testing.T) {
 			m.HistoryID, m.Topics[0].Partitions[0].Objects[0].LastBatch = "other", "other"
 		})
 		f.wantUnread(create.Options{}, "the former records of table-0 before offset 1")
+
+		// The earlier backup is of a restored copy, which has written nothing.
+		f.forge(func(m *archive.Manifest) {
+			log := m.Topics[0].Partitions[0]
+			m.HistoryID, log.Objects[0].LastBatch, log.LeaderEpoch = "other", "other", checkpoint.RestoreEpochMargin
+		})
+		f.wantUnread(create.Options{})
 	})
 }
 

@@ -10,19 +10,19 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 )
 
-// HistoryID returns the ID that tells a gregor cluster from its restores, which keep the cluster ID. It is "" for other brokers.
-func (c *Cluster) HistoryID(ctx context.Context) (string, error) {
+// History returns what tells a gregor cluster from its restores, which keep the cluster ID. It is zero for other brokers.
+func (c *Cluster) History(ctx context.Context) (lineage.History, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor", "identity"
 	req.UnknownTags.Set(extension.HistoryClaimTag, nil)
 	resp, err := c.Request(ctx, AnyBroker, req, 3)
 	if err != nil {
-		return "", err
+		return lineage.History{}, err
 	}
 	var claim lineage.Claim
 	encoded, _ := extension.Find(&resp.(*kmsg.ApiVersionsResponse).UnknownTags, extension.HistoryClaimTag)
 	if json.Unmarshal(encoded, &claim) != nil {
-		return "", nil
+		return lineage.History{}, nil
 	}
-	return claim.History.ID, nil
+	return claim.History, nil
 }

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -94,7 +95,7 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 	for _, t := range s.Topics {
 		p.addArchived(t)
 	}
-	p.addArchivedGroups(s.Groups)
+	p.addArchivedGroups(&s.Manifest)
 	p.place()
 	consent := archive.Consent{KeepAll: o.KeepAll, AllowExpiry: o.AllowExpiry || o.DryRun}
 	for _, t := range s.Topics {
@@ -161,27 +162,27 @@ func (p *plan) addArchived(from *archive.Topic) {
 }
 
 // addArchivedGroups adds the groups, and the internal topics that they need.
-func (p *plan) addArchivedGroups(groups []archive.Group) {
-	for _, from := range groups {
+func (p *plan) addArchivedGroups(m *archive.Manifest) {
+	for _, from := range m.Groups {
 		g := backup.Group{ID: from.ID, Share: from.Share}
 		for _, o := range from.Offsets {
 			g.Offsets = append(g.Offsets, backup.Offset{TopicID: backup.ID(p.topics[o.Topic].id), Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata})
 		}
 		p.old.Groups = append(p.old.Groups, g)
-		p.addInternal(topic.ConsumerOffsets)
+		p.addInternal(topic.ConsumerOffsets, m)
 		if g.Share {
-			p.addInternal(topic.ShareGroupState)
+			p.addInternal(topic.ShareGroupState, m)
 		}
 	}
 }
 
-func (p *plan) addInternal(name string) {
+func (p *plan) addInternal(name string, m *archive.Manifest) {
 	if p.topics[name] != nil {
 		return
 	}
 	spec := config.Default().NewInternalTopic(config.InternalTopicNamed(name), len(p.brokers))
 	t := &plannedTopic{name: name, id: uuid.From(p.o.Random), configs: spec.Configs}
-	t.grow(spec.Partitions, spec.ReplicationFactor)
+	t.grow(cmp.Or(int(m.InternalPartitions[name]), spec.Partitions), spec.ReplicationFactor)
 	p.topics[name] = t
 }
 

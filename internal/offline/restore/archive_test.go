@@ -62,6 +62,15 @@ func TestArchiveKeepsOffsetsAndProducerIDs(t *testing.T) {
 	wantError(t, err, "never overwrites")
 }
 
+func TestArchiveKeepsThePartitionCountOfGroups(t *testing.T) {
+	_, o := archiveFixture(t, func(m *archive.Manifest) { m.InternalPartitions = map[string]int32{"__consumer_offsets": 2} })
+	p, err := newArchivePlan(t.Context(), &o)
+	must(t, err)
+	if got := len(p.image.Topic("__consumer_offsets").Partitions); got != 2 {
+		t.Errorf("got %d partitions, want 2", got)
+	}
+}
+
 func TestArchiveNeedsConsentToExpiry(t *testing.T) {
 	_, o := archiveFixture(t)
 	o.KeepAll = false

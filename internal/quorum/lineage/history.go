@@ -28,6 +28,9 @@ type History struct {
 	// Added is where the log ended when the ID was added to an existing cluster. It is zero if the cluster formed with
 	// the ID.
 	Added Position `json:"added,omitzero"`
+
+	// Serves is set only on a read-only broker. It is the ID of the cluster that has written the broker's directories.
+	Serves string `json:"serves,omitempty"`
 }
 
 // formedWithID reports whether every log of this history that has committed metadata also has the ID.
