@@ -28,6 +28,8 @@ type ReplicaState struct {
 	// The leader's log end offset at the follower's last fetch, and the time of that fetch.
 	fetchEnd int64
 	fetchMs  int64
+	// interruptedMs is when the follower last left the ISR or restarted. How close it was before says nothing about its lag now.
+	interruptedMs int64
 
 	BrokerEpoch int64 // from the follower's last fetch
 
@@ -106,6 +108,9 @@ func (s *PartitionState) Fetched(f FollowerFetch, v *View) (changed bool, err er
 	case f.Offset >= r.fetchEnd: // it has caught up to the leader's log end as of its previous fetch
 		r.CaughtUpMs = max(r.CaughtUpMs, r.fetchMs)
 	}
+	if r.BrokerEpoch >= 0 && f.BrokerEpoch > r.BrokerEpoch {
+		r.interruptedMs = v.NowMs
+	}
 	changed = r.LogEnd != f.Offset
 	r.LogStart, r.LogEnd, r.BrokerEpoch = f.LogStart, f.Offset, f.BrokerEpoch
 	r.fetchEnd, r.fetchMs = max(r.fetchEnd, v.End), v.NowMs
@@ -126,12 +131,13 @@ func (s *PartitionState) eligible(r *ReplicaState, brokers Brokers) bool {
 	return b.Active() && b.Serves(dir) && (r.BrokerEpoch == NoBrokerEpoch || r.BrokerEpoch == b.Epoch)
 }
 
-// minLogEnd returns the lowest log end offset among the replicas that the high watermark waits for.
+// minLogEnd returns the lowest log end offset among the replicas that the high watermark waits for. Besides the ISR, those are the
+// followers that are about to join it. A follower that has just returned is not among them, because it may have a whole log to copy.
 func (s *PartitionState) minLogEnd(v *View) int64 {
 	l, isr, end := s.leadership, s.MaximalISR(), v.End
 	for i := range l.followers {
 		r := &l.followers[i]
-		if slices.Contains(isr, r.ID) || r.caughtUp(v) && s.eligible(r, v.Brokers) {
+		if slices.Contains(isr, r.ID) || r.caughtUp(v) && r.CaughtUpMs >= r.interruptedMs && s.eligible(r, v.Brokers) {
 			end = min(end, r.LogEnd)
 		}
 	}
@@ -187,6 +193,9 @@ func (s *PartitionState) lead(next *PartitionState, local int32, v *View) *leade
 		if led {
 			if old := s.follower(id); old != nil {
 				r = *old
+			}
+			if slices.Contains(s.ISR, id) && !slices.Contains(next.ISR, id) {
+				r.interruptedMs = v.NowMs
 			}
 		}
 		if newEpoch {
