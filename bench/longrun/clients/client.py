@@ -1,5 +1,6 @@
 """librdkafka's clients for the long run. See program in clients.go for the interface."""
 
+import contextlib
 import os
 import sys
 import threading
@@ -80,7 +81,8 @@ class Client:
     def consume(self, member: int) -> None:
         with self.consuming:
             settings = {"group.id": self.name, "isolation.level": "read_committed", "auto.offset.reset": "earliest", "check.crcs": True}
-            consumer: Any = Consumer(self.config | settings)
+            # By default, close() stores the offsets of queued transaction markers, and so skips the unread records before them.
+            consumer: Any = Consumer(self.config | settings | {"enable.auto.offset.store": False})
             consumer.subscribe(self.topics, on_assign=assigned)
             while self.member == member:
                 if (message := consumer.poll(0.5)) is None:
@@ -90,6 +92,8 @@ class Client:
                     continue
                 seq = dict(message.headers() or []).get("seq", b"-1").decode()
                 emit("read", message.topic(), message.partition(), message.offset(), seq, zlib.crc32(message.value()))
+                with contextlib.suppress(KafkaException):  # the partition has been revoked
+                    consumer.store_offsets(message)
             consumer.close()
 
 
