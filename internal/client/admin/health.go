@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/human"
 )
 
 // Health is the result of a health check.
@@ -107,7 +108,7 @@ func (s *clusterState) offlineBrokers() (list []Problem) {
 	nodes := s.nodes()
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		if _, online := s.brokers[id]; !online && nodes[id].Replicas > 0 {
-			list = append(list, newProblem(OfflineBroker, fmt.Sprintf("broker %d is offline or fenced and has %d replicas", id, nodes[id].Replicas),
+			list = append(list, newProblem(OfflineBroker, fmt.Sprintf("broker %d is offline or fenced and has %s", id, human.Count(nodes[id].Replicas, "replica")),
 				"start it, or check its /health endpoint if it is running"))
 		}
 	}
