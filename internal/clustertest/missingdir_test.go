@@ -1,6 +1,8 @@
 package clustertest
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
@@ -25,14 +27,37 @@ func TestMissingDirectoryOfTheOnlyReplicaIsALoss(t *testing.T) {
 		s.write("t", "c")
 		s.wantProblem("t-0")
 
-		from := source.New(source.Options{Bootstrap: s.addresses(), Dial: s.Dial})
-		defer from.Close()
-		result, err := create.Run(s.Context(), create.Options{Cluster: from, Repository: repository})
-		s.Must(err)
-		s.want("the state of the backup", result.State, archive.Partial)
+		s.wantPartialBackup(repository, "offsets 0 to 1 of t-0")
 
 		s.Must(s.deleteBefore("t", 2))
 		s.want("the records after the loss was accepted", s.committed("t"), "c")
 		s.backUp(repository)
 	})
+}
+
+func TestLostGroupOffsetsMakeABackupPartial(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t).startSite(1, 1, "offsets.topic.num.partitions=1")
+		s.create("t", 1)
+		s.write("t", "a", "b")
+		s.commitAt("billing", "t", 1)
+		repository := s.newRepository()
+		s.backUp(repository)
+		s.Stop(1)
+		s.Must(vfs.RemoveAll(s.Node(1).Disk, "/data/__consumer_offsets-0"))
+		s.Start(1)
+		s.wantPartialBackup(repository, `the offsets of 1 group, such as "billing"`)
+	})
+}
+
+func (s *site) wantPartialBackup(r *archive.Repository, lacking string) {
+	s.Helper()
+	from := source.New(source.Options{Bootstrap: s.addresses(), Dial: s.Dial})
+	defer from.Close()
+	result, err := create.Run(s.Context(), create.Options{Cluster: from, Repository: r})
+	s.Must(err)
+	if result.State != archive.Partial || !strings.Contains(fmt.Sprint(result.Unread), lacking) {
+		s.Errorf("the backup is %s and lacks %v, want it to lack %s", result.State, result.Unread, lacking)
+	}
 }

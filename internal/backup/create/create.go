@@ -104,6 +104,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 		return nil, err
 	}
 	r.addVanished(m)
+	r.addLostGroups(ctx, m)
 	r.addRescueProblems(ctx, m)
 	r.addOmissions(m)
 	result := &Result{URL: o.Repository.URL(), Written: r.written.Load(), Unread: append([]archive.Gap{}, m.Gaps...), Warnings: append([]string{}, m.Notes...)}

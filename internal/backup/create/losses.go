@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -209,6 +211,37 @@ func (r *run) addVanished(m *archive.Manifest) {
 	if len(gone) > 0 {
 		m.Notes = append(m.Notes, fmt.Sprintf("topics of backup %s that were deleted since, or that the backup's principal may no longer describe: %d, such as %s",
 			previous.ID, len(gone), strings.Join(gone[:min(len(gone), namesMax)], ", ")))
+	}
+}
+
+// addLostGroups adds a gap if groups of the previous backup are gone while a broker reports corrupt or lost records. A coordinator
+// skips those, so that its groups look expired.
+func (r *run) addLostGroups(ctx context.Context, m *archive.Manifest) {
+	previous := r.writer.Previous
+	if previous == nil || r.SkipGroups {
+		return
+	}
+	present := map[string]bool{}
+	for _, g := range m.Groups {
+		present[g.ID] = true
+	}
+	var gone []string
+	for _, g := range previous.Groups {
+		if !present[g.ID] && slices.ContainsFunc(g.Offsets, func(o archive.Offset) bool { return m.Topic(o.Topic) != nil }) {
+			gone = append(gone, g.ID)
+		}
+	}
+	if len(gone) == 0 {
+		return
+	}
+	for _, broker := range slices.Sorted(maps.Keys(r.latest().Brokers)) {
+		list, _ := r.Cluster.Problems(ctx, broker) // Kafka has none, and the principal may not be allowed to see them
+		i := slices.IndexFunc(list, func(p problem.Problem) bool { return p.Kind == problem.CorruptData })
+		if i >= 0 {
+			what := fmt.Sprintf("the offsets of %s, such as %q", human.Count(len(gone), "group"), gone[0])
+			m.Gaps = append(m.Gaps, archive.Gap{What: what, Reason: fmt.Sprintf("backup %s has them, and broker %d reports: %s", previous.ID, broker, list[i].Cause)})
+			return
+		}
 	}
 }
 

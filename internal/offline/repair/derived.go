@@ -30,6 +30,9 @@ func (j *job) compareStarts() {
 		return
 	}
 	j.out.step(Rebuild, j.file(checkpoint.LeaderEpochs), "it starts at offset %d, but the log starts at %d", was, start)
+	if slices.ContainsFunc(j.knownLosses, func(l checkpoint.Loss) bool { return l.First <= start && was == l.End }) {
+		return // the epochs were lost together with the records
+	}
 	effect := "deleted records may have reappeared"
 	if was < start {
 		effect = "they are not served"

@@ -200,6 +200,9 @@ func (j *job) warnAboutLosses() {
 		default:
 			j.out.warn("%s: %s has no usable batches for the lost offsets", j.Path, c.Name)
 		}
+		if c.source.dir == "" {
+			j.out.warn("%s: another backup than %s may have the lost offsets; see gregor backup list, and choose one with --backup", j.Path, c.Name)
+		}
 	}
 	const advice = "gregor copies the lost offsets from an in-sync replica after its startup. Kafka never does, and its consumers skip them " +
 		"whenever this replica leads. For Kafka, repeat the command with --from, or move the directory away so that the broker copies the partition again"

@@ -16,8 +16,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// shouldRecreate reports whether a missing partition directory is created. A replicated or tiered partition without a
-// source is left to the broker, which gets its records from elsewhere.
+// shouldRecreate reports whether a missing partition directory is created. A tiered partition, and a replicated one without
+// a source, are left to the broker, which gets their records from elsewhere.
 func (j *job) shouldRecreate() bool {
 	if j.config.Tiered {
 		return false

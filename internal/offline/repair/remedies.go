@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
+	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 )
 
@@ -104,6 +105,10 @@ func (r *Repair) remedyOfMissing(path string) string {
 					", or move it out of the log directory to recreate the partition from --from. Then repeat the command."
 			}
 		}
+	}
+	if slices.ContainsFunc(r.dirs, func(d *logDir) bool { return d.image != nil && ownership.IsTiered(d.image, missing.Topic) }) {
+		return "The partition is tiered, so start the broker, which continues after the records in the tier or on other replicas. " +
+			"To get any others from a backup, run gregor backup restore with --topics and --suffix."
 	}
 	return replicated + "Otherwise repeat the command with all log directories of the broker, and with --from."
 }

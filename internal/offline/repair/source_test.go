@@ -223,6 +223,7 @@ func TestSourceWithAnotherName(t *testing.T) {
 	f(must(DirSources(dirWith("handmade-0"), "copy/handmade-0")), "", "a _ c", "handmade-0 has the same topic ID")
 	f(must(DirSources(dirWith("old-1"), "copy")), "old", "a _ c", "this partition is not in copy")
 	f(history("a").asSource(t), "", "a _ c", "has only the offsets from 0 to before 1")
+	f(history("a").asBackup(t, "orders", 0), "", "a _ c", "choose one with --backup")
 	alsoCorrupt := log.inMemory(t)
 	corrupt(t, alsoCorrupt, 0, 1)
 	mustDo(t, alsoCorrupt.Rename("data", "copy"))
