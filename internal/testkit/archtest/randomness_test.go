@@ -28,6 +28,7 @@ var drawsFromProcess = map[string]string{
 	"internal/client/admin.Client.RebuildTier":    "the ID only tells concurrent runs of the command apart",
 	"internal/client/admin.brokerProbe.create":    "the name only tells the topics of concurrent probes apart",
 	"internal/backup/archive.newID":               "the ID only tells backups and prunes of different processes apart",
+	"internal/readonly.View.writeImage":           "the history ID only tells read-only brokers apart, and is chosen before the broker starts",
 	"internal/testkit/sim/operator.keyPairs":      "no decision of a run depends on the values of its keys",
 	"internal/random.Host":                        "the single entry point for the system's randomness",
 	"internal/broker/hostenv.Env.Complete":        "the default for a real broker",
