@@ -182,7 +182,8 @@ func (f *fetcher) hasOtherEpoch(ctx context.Context, p *partition, old *archive.
 	if last.LastEpoch < 0 {
 		return false, nil
 	}
-	// Two restores can have the same epochs. A batch that each of them would have written itself is not the same in both.
+	// Two restored clusters can use the same leader epochs. If the batch has an epoch that both began to use only after their
+	// restores, the earlier cluster wrote it, and this one cannot have inherited it.
 	sinceRestore := func(current int32) bool { return last.LastEpoch > checkpoint.EpochBeforeRestore(current) }
 	if forked && sinceRestore(old.LeaderEpoch) && sinceRestore(p.epoch) {
 		return true, nil

@@ -102,7 +102,7 @@ func (r *Repair) remedyOfMissing(path string) string {
 			i := slices.IndexFunc(list, func(h holding) bool { return h.inactive && h.Partition == missing })
 			if i >= 0 && !d.isOtherTopic(missing.Topic, id) {
 				return replicated + "Otherwise " + list[i].where + " may have its records. Rename that directory to " + missing.String() +
-					", or move it out of the log directory to recreate the partition from --from. Then repeat the command."
+					", or move it out of the log directory so that the partition can be recreated. Then repeat the command."
 			}
 		}
 	}
