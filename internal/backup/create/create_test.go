@@ -65,6 +65,7 @@ func (f *fixture) createTopic(name string, partitions int32, configs ...string) 
 		values[key] = &value
 	}
 	must(f.admin.CreateTopic(f.Context(), partitions, 1, values, name))
+	time.Sleep(time.Second) // until every broker knows the topic
 }
 
 // produce writes one batch for each "key=value". A key alone is a tombstone.
