@@ -1,9 +1,12 @@
 package clustertest
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/backup/create"
@@ -51,7 +54,53 @@ func TestLostGroupOffsetsMakeABackupPartial(t *testing.T) {
 	})
 }
 
-func (s *site) wantPartialBackup(r *archive.Repository, lacking string) {
+// The group still exists, because it has committed an offset for another topic since the loss.
+func TestPartlyLostGroupOffsetsMakeABackupPartial(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t).startSite(1, 1, "offsets.topic.num.partitions=1")
+		for _, name := range []string{"t", "u"} {
+			s.create(name, 1)
+			s.write(name, "a", "b")
+			s.commitAt("billing", name, 1)
+		}
+		repository := s.newRepository()
+		s.backUp(repository)
+		s.Stop(1)
+		s.Must(vfs.RemoveAll(s.Node(1).Disk, "/data/__consumer_offsets-0"))
+		s.Start(1)
+		s.commitAt("billing", "u", 2)
+		s.wantPartialBackup(repository, `the offsets of 1 group, such as "billing"`)
+	})
+}
+
+func TestDeletedGroupIsNoLossBesideACorruptTopic(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t).startSite(1, 1, "offsets.topic.num.partitions=1")
+		for _, name := range []string{"t", "scratch"} {
+			s.create(name, 1)
+			s.write(name, "a", "b")
+		}
+		s.commitAt("billing", "t", 1)
+		repository := s.newRepository()
+		s.backUp(repository)
+		s.admin(func(adm *kadm.Client) {
+			deleted, err := adm.DeleteGroup(s.Context(), "billing")
+			s.Must(errors.Join(err, deleted.Err))
+		})
+		s.Stop(1)
+		s.Must(vfs.RemoveAll(s.Node(1).Disk, "/data/scratch-0"))
+		s.Start(1)
+		s.wantProblem("affected partitions: scratch-0")
+
+		if gaps := s.wantPartialBackup(repository, "offsets 0 to 1 of scratch-0"); strings.Contains(gaps, "billing") {
+			t.Errorf("the backup reports a deleted group as lost: %s", gaps)
+		}
+	})
+}
+
+func (s *site) wantPartialBackup(r *archive.Repository, lacking string) (gaps string) {
 	s.Helper()
 	from := source.New(source.Options{Bootstrap: s.addresses(), Dial: s.Dial})
 	defer from.Close()
@@ -60,4 +109,5 @@ func (s *site) wantPartialBackup(r *archive.Repository, lacking string) {
 	if result.State != archive.Partial || !strings.Contains(fmt.Sprint(result.Unread), lacking) {
 		s.Errorf("the backup is %s and lacks %v, want it to lack %s", result.State, result.Unread, lacking)
 	}
+	return fmt.Sprint(result.Unread)
 }

@@ -5,13 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -215,37 +213,6 @@ func (r *run) addVanished(m *archive.Manifest) {
 	}
 }
 
-// addLostGroups adds a gap if groups of the previous backup are gone while a broker reports corrupt or lost records. A coordinator
-// skips those, so that its groups look expired.
-func (r *run) addLostGroups(ctx context.Context, m *archive.Manifest) {
-	previous := r.writer.Previous
-	if previous == nil || r.SkipGroups {
-		return
-	}
-	present := map[string]bool{}
-	for _, g := range m.Groups {
-		present[g.ID] = true
-	}
-	var gone []string
-	for _, g := range previous.Groups {
-		if !present[g.ID] && slices.ContainsFunc(g.Offsets, func(o archive.Offset) bool { return m.Topic(o.Topic) != nil }) {
-			gone = append(gone, g.ID)
-		}
-	}
-	if len(gone) == 0 {
-		return
-	}
-	for _, broker := range slices.Sorted(maps.Keys(r.latest().Brokers)) {
-		list, _ := r.Cluster.Problems(ctx, broker) // Kafka has none, and the principal may not be allowed to see them
-		i := slices.IndexFunc(list, func(p problem.Problem) bool { return p.Kind == problem.CorruptData })
-		if i >= 0 {
-			what := fmt.Sprintf("the offsets of %s, such as %q", human.Count(len(gone), "group"), gone[0])
-			m.Gaps = append(m.Gaps, archive.Gap{What: what, Reason: fmt.Sprintf("backup %s has them, and broker %d reports: %s", previous.ID, broker, list[i].Cause)})
-			return
-		}
-	}
-}
-
 // findRestoring returns, for each topic that gregor backup restore --topics has not completed, the reason why it lacks records.
 // It adds a note if it cannot tell.
 func (r *run) findRestoring(ctx context.Context, names []string) map[string]error {
@@ -300,13 +267,9 @@ func (r *run) addRescueProblems(ctx context.Context, m *archive.Manifest) {
 	if err != nil {
 		m.Gaps = append(m.Gaps, newGap("", "the read-only broker's list of missing data", err))
 	}
-	ofGroups := func(name string) bool {
-		p, _ := topic.ParsePartition(name) // the zero value matches nothing
-		return p.Topic == topic.ConsumerOffsets || p.Topic == topic.ShareGroupState
-	}
 	for _, p := range list {
 		switch {
-		case p.Kind == problem.OfflineReplicas && slices.ContainsFunc(p.Partitions, ofGroups) && !r.SkipGroups:
+		case p.Kind == problem.OfflineReplicas && slices.ContainsFunc(p.Partitions, storesGroups) && !r.SkipGroups:
 			m.Gaps = append(m.Gaps, archive.Gap{What: "some groups", Reason: p.Cause})
 		case p.Kind == problem.TieredStorage && p.Severity != problem.Notice:
 			m.Gaps = append(m.Gaps, archive.Gap{What: "records in tiered storage", Reason: p.Cause})

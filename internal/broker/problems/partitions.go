@@ -54,11 +54,12 @@ func (l *Leaderships) unreadable(p *replica.Partition) (ranges []string) {
 
 // Unrepaired reports corrupt or lost offsets. Consumers cannot read them, although another replica may have some of them.
 func (l *Leaderships) Unrepaired() []problem.Problem {
-	var list []string
+	var list, partitions []string
 	inCatalog := false
 	l.Replicas.Partitions(func(p *replica.Partition) {
 		for _, r := range l.unreadable(p) {
 			list = append(list, fmt.Sprintf("%s of %v", r, p.ID()))
+			partitions = append(partitions, p.ID().String())
 			inCatalog = inCatalog || p.ID().Topic == topic.RemoteLogMetadata
 		}
 	})
@@ -70,7 +71,8 @@ func (l *Leaderships) Unrepaired() []problem.Problem {
 		remedy = "run gregor tier rebuild for " + topic.RemoteLogMetadata + ", and for other topics " + remedy
 	}
 	cause := fmt.Sprintf("corrupt or lost ranges that are not repaired yet: %d, the first is %s", len(list), slices.Min(list))
-	return []problem.Problem{problem.New(cause, "start any replica that is down, and if this persists, "+remedy)}
+	slices.Sort(partitions)
+	return []problem.Problem{problem.New(cause, "start any replica that is down, and if this persists, "+remedy).Affecting(slices.Compact(partitions))}
 }
 
 // Uncommitted reports the partitions whose followers keep writes with acks=all from succeeding.

@@ -25,6 +25,9 @@ func (md *Metadata) IsRescue() bool { return md != nil && md.Brokers[ReadOnlyBro
 // Problems returns what a gregor broker reports about itself. Other brokers report nothing.
 func (c *Cluster) Problems(ctx context.Context, broker int32) (list []problem.Problem, _ error) {
 	received, err := c.Request(ctx, broker, &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{}}, 4)
+	if isUnsupported(err) {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}
