@@ -17,6 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 const defaultFaults = "kill,restart,pause,controller,empty,flip,reassign"
@@ -76,7 +78,7 @@ func (r *run) restart(ctx context.Context, name string, n *node, signal syscall.
 				return err
 			}
 		}
-		if !sleep(ctx, r.seconds(1, 8)) {
+		if backoff.Sleep(ctx, r.seconds(1, 8)) != nil {
 			return context.Cause(ctx)
 		}
 		return n.start()
@@ -89,7 +91,7 @@ func (r *run) pause(ctx context.Context, n *node) error {
 	return r.inject(ctx, fmt.Sprintf("SIGSTOP of %s for %v", n.name, length), func() error {
 		p := n.process.Load()
 		err := p.Signal(syscall.SIGSTOP)
-		sleep(ctx, length)
+		backoff.Sleep(ctx, length)
 		return errors.Join(err, p.Signal(syscall.SIGCONT))
 	})
 }

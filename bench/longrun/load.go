@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 const (
@@ -135,7 +137,7 @@ func (r *run) produce(ctx context.Context, s *stream) {
 		perSecond = *rate * (1 << 20) / bulkSize
 	}
 	began, due := time.Now(), 0.0
-	for !r.draining.Load() && sleep(ctx, 100*time.Millisecond) {
+	for !r.draining.Load() && backoff.Sleep(ctx, 100*time.Millisecond) == nil {
 		for ; due < time.Since(began).Seconds()*perSecond; due++ {
 			if m, ok := r.ledger.next(s, maxInFlight, time.Now()); ok {
 				r.clients[s.library].send(ctx, m)
@@ -146,7 +148,7 @@ func (r *run) produce(ctx context.Context, s *stream) {
 
 // transact runs transactions until the load ends. The last one is a commit, so that none stays open or unresolved.
 func (r *run) transact(ctx context.Context, c client, acks *log.Logger, streams []*stream) {
-	for sleep(ctx, 300*time.Millisecond) {
+	for backoff.Sleep(ctx, 300*time.Millisecond) == nil {
 		txn, messages := r.ledger.begin(streams, time.Now())
 		o := c.transact(ctx, messages, planned(txn))
 		if ctx.Err() != nil {

@@ -37,6 +37,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 var (
@@ -210,7 +212,7 @@ func (r *run) execute(ctx context.Context) (results []result) {
 	ctx, r.abort = context.WithCancelCause(ctx)
 	r.background(ctx, func() error { return r.sample(ctx) })
 	r.background(ctx, func() error {
-		for r.ledger.err() == nil && sleep(ctx, time.Second) {
+		for r.ledger.err() == nil && backoff.Sleep(ctx, time.Second) == nil {
 		}
 		return r.ledger.err()
 	})
@@ -324,7 +326,7 @@ func (r *run) memoryLimit(samples []sample) result {
 
 // await repeats try until it succeeds. It returns a failure if that takes longer than limit.
 func await(ctx context.Context, what string, limit time.Duration, try func() error) error {
-	for began := time.Now(); ctx.Err() == nil; sleep(ctx, time.Second) {
+	for began := time.Now(); ctx.Err() == nil; backoff.Sleep(ctx, time.Second) {
 		err := try()
 		if err == nil {
 			return nil
@@ -334,14 +336,4 @@ func await(ctx context.Context, what string, limit time.Duration, try func() err
 		}
 	}
 	return context.Cause(ctx)
-}
-
-// sleep reports whether d passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

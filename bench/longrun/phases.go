@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 const mirrorName = "longrun"
@@ -37,7 +39,7 @@ func (r *run) begin(ctx context.Context) error {
 		return err
 	}
 	r.loaded = time.Now()
-	sleep(ctx, *interval)
+	backoff.Sleep(ctx, *interval)
 	return r.main.audit(ctx)
 }
 
@@ -50,7 +52,7 @@ func (r *run) upgrade(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		sleep(ctx, *interval/3)
+		backoff.Sleep(ctx, *interval/3)
 		if err := r.awaitDelivery(ctx, r.ledger.acknowledged()); err != nil {
 			return err
 		}
@@ -105,7 +107,7 @@ func (r *run) injectFaults(ctx context.Context) error {
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
-		for sleep(backups, *retention/2) {
+		for backoff.Sleep(backups, *retention/2) == nil {
 			if err := r.backUp(ctx); err != nil {
 				r.abort(err)
 			}
@@ -123,7 +125,7 @@ func (r *run) injectFaults(ctx context.Context) error {
 		}
 		r.injected[pending[0]]++
 		pending = pending[1:]
-		sleep(ctx, min(*interval-time.Since(began), *duration-time.Since(r.faultPhase.from)))
+		backoff.Sleep(ctx, min(*interval-time.Since(began), *duration-time.Since(r.faultPhase.from)))
 	}
 	stopBackups()
 	<-stopped

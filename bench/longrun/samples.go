@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 const sampleInterval = 5 * time.Second
@@ -58,7 +60,7 @@ func (r *run) sample(ctx context.Context) error {
 	}
 	w.Write(header)
 	for running := true; running && w.Error() == nil; w.Flush() {
-		running = sleep(ctx, sampleInterval)
+		running = backoff.Sleep(ctx, sampleInterval) == nil
 		at, delayed := time.Now().Format(time.RFC3339Nano), time.Duration(delay.Swap(0))
 		for _, s := range r.subjects() {
 			row := []string{at, s.name, fmt.Sprint(delayed.Milliseconds())}
@@ -74,7 +76,7 @@ func (r *run) sample(ctx context.Context) error {
 // measureDelay raises longest to the time by which a short sleep ends too late.
 func measureDelay(ctx context.Context, longest *atomic.Int64) {
 	const interval = 20 * time.Millisecond
-	for last := time.Now(); sleep(ctx, interval); {
+	for last := time.Now(); backoff.Sleep(ctx, interval) == nil; {
 		now := time.Now()
 		if late := int64(now.Sub(last) - interval); late > longest.Load() {
 			longest.Store(late)

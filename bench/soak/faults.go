@@ -16,6 +16,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 // oversubscribe runs busy loops that compete with the nodes for the same CPUs, at the same priority.
@@ -68,7 +70,7 @@ func pauseNodes(ctx context.Context, c *cluster, _ *load) (string, error) {
 	for i, n := range c.nodes {
 		all.Go(func() {
 			random := rand.New(rand.NewPCG(*seed, uint64(i)))
-			for errs[i] == nil && sleep(ctx, time.Second+time.Duration(random.Int64N(int64(9*time.Second)))) {
+			for errs[i] == nil && backoff.Sleep(ctx, time.Second+time.Duration(random.Int64N(int64(9*time.Second)))) == nil {
 				paused <- struct{}{}
 				began := time.Now()
 				errs[i] = pauseOnce(n)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/bench/internal/probe"
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 // The topics of the load. Each node leads one partition of each.
@@ -92,7 +93,7 @@ func createTopics(ctx context.Context, c *cluster) error {
 }
 
 func (l *load) changeMetadata(ctx context.Context, c *cluster) {
-	for i := 0; sleep(ctx, 2*time.Second); i++ {
+	for i := 0; backoff.Sleep(ctx, 2*time.Second) == nil; i++ {
 		resp, err := c.nodes[i%len(c.nodes)].client.Request(ctx, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: plainTopic,
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.bytes", Value: new(fmt.Sprint(1e12 + int64(i)))}},

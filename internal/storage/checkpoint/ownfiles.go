@@ -73,9 +73,6 @@ type OwnFile struct {
 	Contents string
 }
 
-// InBackup reports whether a copy of the directory must include the file.
-func (f OwnFile) InBackup() bool { return f.Role == State }
-
 // OwnFiles lists gregor's own files for gregor check, gregor dump and docs/internals/storage.md.
 var OwnFiles = []OwnFile{
 	{AppliedMetadata, InLogDir, State, Text, "a CRC-32 and JSON: the metadata position, next producer ID and retention settings that the directory was last used with"},

@@ -53,7 +53,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 	got, after, _ := strings.Cut(rest, "\n\n")
 	var want string
 	for _, f := range OwnFiles {
-		want += fmt.Sprintf("\n| `%s` | %s | %s | %s | %s |", f.Name, f.Place, f.Role, map[bool]string{true: "yes", false: "no"}[f.InBackup()], f.Contents)
+		want += fmt.Sprintf("\n| `%s` | %s | %s | %s | %s |", f.Name, f.Place, f.Role, map[bool]string{true: "yes", false: "no"}[f.Role == State], f.Contents)
 	}
 	switch {
 	case *update:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/base64"
 	"fmt"
-	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -23,15 +22,6 @@ func Join[T any](items []T, separator string) string {
 		texts[i] = fmt.Sprint(item)
 	}
 	return strings.Join(texts, separator)
-}
-
-// Map formats m as a Java HashMap: {a=1, b=2}.
-func Map[V any](m map[string]V) string {
-	entries := HashOrder(slices.Sorted(maps.Keys(m)), StringHash)
-	for i, key := range entries {
-		entries[i] = fmt.Sprint(key, "=", m[key])
-	}
-	return "{" + strings.Join(entries, ", ") + "}"
 }
 
 // OrNull formats a nullable string.

@@ -23,7 +23,7 @@ func TestJavaFormats(t *testing.T) {
 	f(StringHash("polygenelubricants"), "-2147483648")
 	f(StringHash("😀"), "1772899")
 	f(List(Split("a,,b,,", ",")), "[a, , b]")
-	f(Map(map[string]int{"a": 1, "p": 2}), "{p=2, a=1}")
+	f(HashOrder([]string{"a", "p"}, StringHash), "[p a]")
 	f(HashOrder([]int32{17, 2, 1, 16}, IntHash), "[16 17 1 2]")
 	f(HashOrder([]int32{16, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11}, IntHash), "[0 1 2 3 4 5 6 7 8 9 10 11 16]")
 	f(HashOrderSized([]int32{3, 4}, IntHash, 2), "[4 3]")
