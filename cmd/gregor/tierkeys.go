@@ -48,6 +48,8 @@ func keyUseText(uses []check.KeyUse) string {
 		switch {
 		case use.ID == "":
 			fmt.Fprintf(&b, "plain text: %s\n", objects)
+		case use.Active:
+			fmt.Fprintf(&b, "key pair %q: needed for %s, and encrypts new objects\n", use.ID, objects)
 		case use.Segments+use.Backups == 0:
 			fmt.Fprintf(&b, "key pair %q: not needed\n", use.ID)
 		default:

@@ -22,6 +22,7 @@ type KeyUse struct {
 	Segments   int    `json:"segments"`
 	Backups    int    `json:"backups"`    // copies of parts of a backup
 	Configured bool   `json:"configured"` // a private key with this ID was given
+	Active     bool   `json:"active"`     // the configuration encrypts new objects with it
 }
 
 // Keys returns the key pairs that are configured or that objects in a bucket need, sorted by ID. It reads each manifest and
@@ -30,9 +31,9 @@ func Keys(ctx context.Context, storage *remote.Storage) ([]KeyUse, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	uses, slots := map[string]KeyUse{}, make(chan struct{}, concurrentKeyReads)
-	_, configured := storage.Fingerprints()
+	active, configured := storage.Fingerprints()
 	for id := range configured {
-		uses[id] = KeyUse{ID: id, Configured: storage.CanDecrypt(id)}
+		uses[id] = KeyUse{ID: id, Configured: storage.CanDecrypt(id), Active: id == active}
 	}
 	var mu sync.Mutex
 	var running sync.WaitGroup
@@ -48,7 +49,8 @@ func Keys(ctx context.Context, storage *remote.Storage) ([]KeyUse, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			use := uses[id]
-			uses[id] = KeyUse{id, use.Segments + add.Segments, use.Backups + add.Backups, use.Configured}
+			use.ID, use.Segments, use.Backups = id, use.Segments+add.Segments, use.Backups+add.Backups
+			uses[id] = use
 		})
 	}
 	names, err := storage.ListState(ctx, "")
