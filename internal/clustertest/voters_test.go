@@ -166,6 +166,8 @@ func TestVoterWithEmptyDisk(t *testing.T) {
 			}
 			c.want(file+": the new disk votes", isVoter(), automatic)
 			if !automatic {
+				time.Sleep(10 * time.Second) // until the old voter counts as lagging
+				c.wantHealth(1, false, "gregor cluster remove-voter 3")
 				c.wantCode("remove-voter", c.removeVoter(1, 3, old), nil)
 				c.wantCode("add-voter", c.addVoter(1, 3, c.directoryID(3)), nil)
 			}

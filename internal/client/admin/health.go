@@ -98,10 +98,21 @@ func (s *clusterState) quorumProblems() (list []Problem) {
 	for _, v := range s.quorum.CurrentVoters {
 		if now-v.LastCaughtUpTimestamp > voterLagMax.Milliseconds() {
 			list = append(list, newProblem(LaggingVoter, fmt.Sprintf("voter %d lags the active controller by more than %v", v.ReplicaID, voterLagMax),
-				"start it, or check its network and its metadata disk"))
+				s.laggingVoterRemedy(v)))
 		}
 	}
 	return list
+}
+
+// laggingVoterRemedy recognizes a controller that has returned with an empty disk, because it then fetches as an observer.
+func (s *clusterState) laggingVoterRemedy(voter memberState) string {
+	isSuccessor := func(o memberState) bool {
+		return o.ReplicaID == voter.ReplicaID && o.LastFetchTimestamp > voter.LastFetchTimestamp
+	}
+	if slices.ContainsFunc(s.quorum.Observers, isSuccessor) {
+		return fmt.Sprintf("it runs with another metadata disk; if the old one is lost, run gregor cluster remove-voter %[1]d and then gregor cluster add-voter %[1]d", voter.ReplicaID)
+	}
+	return "start it, or check its network and its metadata disk"
 }
 
 func (s *clusterState) offlineBrokers() (list []Problem) {
