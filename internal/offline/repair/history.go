@@ -155,7 +155,7 @@ func (j *job) misfit(b record.Batch, h *hole) string {
 		highest = max(lowest, j.assignment.LeaderEpoch)
 	}
 	if epoch < lowest || epoch > highest {
-		return fmt.Sprintf("it has leader epoch %d at offset %d, which this log cannot have had there", epoch, b.BaseOffset())
+		return fmt.Sprintf("it has leader epoch %d at offset %d, which does not fit the leader epochs of this log", epoch, b.BaseOffset())
 	}
 	return ""
 }

@@ -198,6 +198,22 @@ func TestLaterSourceRestoresKnownLoss(t *testing.T) {
 	}
 }
 
+// The lost segment began a leader epoch, and leader-epoch-checkpoint was lost with it.
+func TestRestoredBatchesBringTheirEpochs(t *testing.T) {
+	const full history = "a b | ^ c d e | ^ f g"
+	m, partial := full.inMemory(t), full.inMemory(t)
+	removeSegment(t, m, 2)
+	mustDo(t, m.Remove("data/orders-0/"+checkpoint.LeaderEpochs))
+	must(execute(m, Options{}))
+	corrupt(t, partial, 2, 4)
+	mustDo(t, partial.Rename("data", "copy"))
+	report := must(execute(m, Options{Sources: must(DirSources(partial, "copy"))}))
+	got := fmt.Sprint(must(checkpoint.ReadEpochs(m, "data/orders-0/"+checkpoint.LeaderEpochs)))
+	if got != "[{0 0} {1 2} {2 5}]" {
+		t.Errorf("got the epochs %s and %+v", got, report)
+	}
+}
+
 func TestCorruptCopiesComplementEachOther(t *testing.T) {
 	m, first, second := standard.inMemory(t), standard.inMemory(t), standard.inMemory(t)
 	removeSegment(t, m, 4)

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/epoch"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
 // verifiedEpochs returns the leader epoch cache. The first call compares it with the batches at the epoch boundaries,
@@ -18,15 +19,31 @@ func (l *Log) verifiedEpochs() *epoch.Cache {
 }
 
 func (l *Log) verifyEpochs(o *Offsets) error {
-	r := epoch.Range{Segments: o.segments, LogStart: o.LocalStart(), End: o.End}
-	if ok, err := l.epochs.Verify(r); ok || err != nil {
+	if ok, err := l.epochs.Verify(epochRange(o)); ok || err != nil {
 		return err
 	}
-	entries, err := l.epochs.Scan(r)
+	return l.rebuildEpochs(o)
+}
+
+func epochRange(o *Offsets) epoch.Range {
+	return epoch.Range{Segments: o.segments, LogStart: o.LocalStart(), End: o.End}
+}
+
+// rebuildEpochs derives the leader epoch cache from all batches.
+func (l *Log) rebuildEpochs(o *Offsets) error {
+	entries, err := l.epochs.Scan(epochRange(o))
 	if err == nil {
 		l.replaceEpochs(o, entries)
 	}
 	return err
+}
+
+// lacksEpochOf reports whether the leader epoch cache disagrees with a batch that a repair puts back. The epochs of lost
+// records may have been lost with them.
+func (l *Log) lacksEpochOf(b record.Batch) bool {
+	o := l.offsets.Load()
+	known, _ := l.epochs.EpochFor(max(b.BaseOffset(), o.LogStart), o.End)
+	return b.Magic() == 2 && b.LeaderEpoch() >= 0 && b.LeaderEpoch() != known
 }
 
 // replaceEpochs installs the entries that a scan of o found, unless the log was truncated during the scan.

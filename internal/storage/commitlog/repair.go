@@ -89,7 +89,12 @@ func (l *Log) repair(base int64, m segmentRepair, beforeSwap []func() error) err
 		err = l.ReplaceSegments(v, m.out, []*segment.Segment{old.Segment})
 	}
 	if err == nil {
-		return l.finishRepair(base, &m, replay)
+		err = l.finishRepair(base, &m, replay)
+		if err == nil && m.epochs {
+			err = l.rebuildEpochs(l.offsets.Load())
+			l.SyncEpochs()
+		}
+		return err
 	}
 	if l.Failed() == nil { // otherwise the next startup completes or undoes the swap
 		for _, s := range m.out {

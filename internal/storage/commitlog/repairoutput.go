@@ -35,6 +35,7 @@ type segmentRepair struct {
 	repaired, incomplete []segment.Damage // the old ranges, by whether some of their offsets stay lost
 
 	producers bool           // the repair affects the producer state or the outcome of transactions
+	epochs    bool           // the leader epoch cache does not describe a repaired batch
 	obsolete  []UndecidedTxn // entries of gregor-transactions that the repair makes obsolete
 }
 
@@ -103,6 +104,7 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 			_, hasHorizon := p.batch.DeleteHorizon()
 			mayHaveGrown = mayHaveGrown || hasHorizon
 			m.producers = m.producers || !p.replayed && m.log.changesProducers(p.batch)
+			m.epochs = m.epochs || m.log.lacksEpochOf(p.batch)
 			err = m.add(p.batch)
 		}
 		if err != nil {
