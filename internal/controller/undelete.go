@@ -59,8 +59,8 @@ func undeleteTopic(img *metadata.Image, t *state.Topic, c *state.Change, g *deci
 		return nil, nil, fmt.Errorf("%d of %d partitions have no complete copy, so nothing was changed; %w", len(failures), t.Partitions, failures[0])
 	}
 	if compared > 0 {
-		result.Warnings = append(result.Warnings, fmt.Sprintf("%d of %d partitions had no running in-sync replica at the deletion, and use their "+
-			"longest log; a power failure may have cost it the last records", compared, t.Partitions))
+		result.Warnings = append(result.Warnings, fmt.Sprintf("%d of %d partitions had no running, intact in-sync replica at the deletion, and use their "+
+			"longest log, which may lack the last records", compared, t.Partitions))
 	}
 	u := cmp.Or(state.UndeletedOf(img, t.ID), new(state.Undeleted))
 	u.Deletion, u.Epoch = t.Deletion, epoch
