@@ -11,7 +11,7 @@ new_node() {
   printf '%s\n' "node.id=$id" "process.roles=$role" "listeners=$listener://127.0.0.1:${NODE_PORT[$id]}" "log.dirs=$MIXED/$id" \
     controller.listener.names=CONTROLLER broker.session.timeout.ms=6000 broker.heartbeat.interval.ms=500 \
     group.initial.rebalance.delay.ms=0 offsets.topic.num.partitions=3 transaction.state.log.num.partitions=3 log.cleaner.dedupe.buffer.size=4000000 \
-    log.cleaner.min.compaction.lag.ms=3600000 "$@" >"$MIXED/$id.properties"
+    log.cleaner.min.compaction.lag.ms=3600000 log.cleaner.backoff.ms=1000 "$@" >"$MIXED/$id.properties"
 }
 
 # format_node ID [FLAGS...]: what Kafka needs before a first start.
@@ -206,6 +206,48 @@ replicas_are_verified() {
   [ "$reported" = 0 ] && ! grep -qi "doesn't match" "$MIXED/verified"
 }
 
+# values_in ID PARTITION counts the values in a replica of the topic table.
+values_in() { "$GREGOR" dump --print-data-log "$MIXED/$1/table-$2" | sed -n 's/.* payload: //p' | sort | uniq -c | xargs; }
+
+# compact_on_both: gregor leads one partition and Kafka the other. Every replica keeps only the newest value of each key.
+compact_on_both() {
+  local id p value
+  "$GREGOR" kafka-topics --bootstrap-server "$(at 1)" --create --topic table --replica-assignment 1:2:3,3:1:2 --config cleanup.policy=compact \
+    --config min.compaction.lag.ms=0 --config segment.ms=500 --config min.cleanable.dirty.ratio=0 || return 1
+  for value in old new last; do
+    for p in 0 1; do
+      if [ $value = last ]; then echo end:last; else seq -f "%g:$value" 30; fi | timeout 60 kcat -P -K: -t table -p $p -b "$(at 2)" || return 1
+    done
+    sleep 1 # the next record rolls the segment
+  done
+  for id in 1 2 3; do
+    for p in 0 1; do await 90 eval "values_in $id $p | grep -x '1 last 30 new'" || return 1; done
+  done
+}
+
+# back_up_both: brokers of both kinds lead partitions. The restored directories have the load and the committed transactions.
+back_up_both() {
+  local restored=$MIXED/restored result=0
+  "$GREGOR" backup create "$MIXED/backup" -b "$(at 1)" && "$GREGOR" backup restore "$MIXED/backup" --data "$restored" || return 1
+  "$GREGOR" serve --read-only --data "$restored/1" --data "$restored/2" --data "$restored/3" --listen "$(at 4)" >>"$LOG" 2>&1 &
+  PIDS+=($!)
+  await 60 serves 4 && cmp <(read_txn read_committed 4 | sort) <(sort "$MIXED/committed") &&
+    timeout 60 kcat -b "$(at 4)" -C -q -e -t mixed -f '%k:%s\n' | sort -n | cmp - "$MIXED/sent" || result=1
+  stop "${PIDS[-1]}"
+  return $result
+}
+
+# repair_onto_kafka: only Kafka's broker 3 can take the replica of the absent broker 1.
+repair_onto_kafka() {
+  "$GREGOR" kafka-topics --bootstrap-server "$(at 2)" --create --topic repaired --replica-assignment 1:2 &&
+    seq 1000 | timeout 60 kcat -P -t repaired -b "$(at 2)" &&
+    "$GREGOR" configs set cluster gregor.self.repair.enable=true gregor.self.repair.absence.ms=5000 -b "$(at 2)" || return 1
+  stop "${NODE_PID[1]}"
+  await 120 eval 'kcat -b "$(at 2)" -L -t repaired | grep -E "replicas: (2,3|3,2), isrs: (2,3|3,2)$"' &&
+    cmp <(cat "$MIXED/2/repaired-0"/*.log) <(cat "$MIXED/3/repaired-0"/*.log) &&
+    "$GREGOR" configs set cluster gregor.self.repair.enable=false -b "$(at 2)" && start_node 1 gregor && in_sync 1,2,3
+}
+
 features() { kafka org.apache.kafka.tools.FeatureCommand --bootstrap-server "$(at "$1")" "${@:2}"; }
 
 change_features() {
@@ -286,6 +328,11 @@ mixed_cluster() {
   next "a group reads every record, once and in order" all_arrived
   next "the replicas have the same bytes" await 30 replicas_are_equal
   [ "$most" = kafka ] || next "kafka-log-dirs and kafka-replica-verification see them" replicas_are_verified
+  if [ "$most" = gregor ]; then
+    next "replicas of both compact a topic" compact_on_both
+    next "a backup from brokers of both restores" back_up_both
+    next "self-repair moves a replica to the broker of kafka" repair_onto_kafka
+  fi
   next "kafka-cluster unregisters a broker" forget_node 3
   check "under $most: gregor check finds nothing in any directory" end_cluster
 }

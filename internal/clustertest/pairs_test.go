@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
@@ -406,6 +407,28 @@ func TestSelfRepairKeepsTheStateOfFeatures(t *testing.T) {
 		s.backUp(backups)
 		s.mustRestoreAs(backups, "t", ".old")
 		s.want("restored records", s.committed("t.old"), "accepted open")
+	})
+}
+
+func TestSelfRepairDuringARestore(t *testing.T) {
+	withFeatures(t, 3, quickRepair, func(s *site) {
+		s.create("t", 1)
+		s.write("t", "a", "b", "c")
+		b := s.storeTopics(func(m *archive.Manifest) { m.Topics[0].Partitions[0].Replicas = []int32{11, 12, 13} }, "t")
+		b.restore.Suffix = ".old"
+		putBack := b.hideObjects(s, "t")
+		s.wantRestoreError(b, "data/t.topic/0/")
+
+		s.Kill(3)
+		s.addBroker()
+		s.nodes = []int{1, 2, 4}
+		s.awaitReplicasOf("t.old", 1, 2, 4)
+		s.leadWith("t.old", 4)
+		putBack()
+		result, err := s.restoreTopics(b)
+		s.Must(err)
+		s.want("resumed", result.Topics[0].Resumed, true)
+		s.want("restored records", s.committed("t.old"), "a b c")
 	})
 }
 
