@@ -8,7 +8,7 @@ bash /etc/gregor/config/pod.sh write_credentials
 # run passes on the signal that process 1 gets, so that an interrupted backup records its progress.
 run() {
   gregor backup "$@" "${key[@]}" &
-  trap 'kill $! && wait $!; exit 1' TERM INT
+  trap 'kill $! && wait $! || true; exit 143' TERM INT
   wait $!
 }
 

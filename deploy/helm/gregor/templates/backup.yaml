@@ -33,5 +33,10 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      # Only one backup reports a loss, so a retry would hide it. Interruptions and timeouts have other exit codes.
+      podFailurePolicy:
+        rules:
+          - action: FailJob
+            onExitCodes: {operator: In, values: [1]}
       template: {{- toYaml $pod | nindent 8 }}
 {{- end }}
