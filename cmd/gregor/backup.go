@@ -185,7 +185,8 @@ func backupPruneCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "prune URL", Short: "Delete old backups, and the objects that no other backup uses",
 		Long: `Delete old backups, and the objects that no other backup uses. A backup stays if --keep or --keep-within keeps
-it. The newest complete backup always stays.
+it. The newest complete backup always stays. A backup with records or group offsets that a later backup reports as
+lost also stays, until you name it with --delete.
 
 The command deletes nothing unless it has read the manifest of every backup that stays. It may run during a
 backup, and can be repeated after an interruption.`,
@@ -226,6 +227,10 @@ func backupPruneText(p *archive.Pruning) string {
 		verb = "would delete"
 	}
 	writeLines(&b, verb+" backup ", p.Deleted)
+	for _, h := range p.Held {
+		fmt.Fprintf(&b, "warning: keeping backup %[1]s, because it has what backup %[2]s reports as lost; restore what you need, and then prune with --delete %[1]s\n",
+			human.Printable(h.ID), human.Printable(h.ReportedBy))
+	}
 	fmt.Fprintf(&b, "%s %s and %s (%s), keeping %s\n", verb, human.Count(len(p.Deleted), "backup"), human.Count(p.Objects, "data object"),
 		human.Bytes(p.Bytes), human.Count(len(p.Kept), "backup"))
 	return b.String()

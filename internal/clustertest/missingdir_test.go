@@ -3,8 +3,10 @@ package clustertest
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/create"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -35,6 +38,79 @@ func TestMissingDirectoryOfTheOnlyReplicaIsALoss(t *testing.T) {
 		s.Must(s.deleteBefore("t", 2))
 		s.want("the records after the loss was accepted", s.committed("t"), "c")
 		s.backUp(repository)
+	})
+}
+
+// wantHeld takes a complete backup, and checks that a prune keeps the one before the loss.
+func (s *site) wantHeld(r *archive.Repository, id string) {
+	s.Helper()
+	time.Sleep(time.Second)
+	s.backUp(r)
+	pruning, err := r.Prune(s.Context(), archive.Policy{Keep: 1}, false)
+	s.Must(err)
+	if len(pruning.Held) != 1 || pruning.Held[0].ID != id || !slices.Contains(pruning.Kept, id) {
+		s.Errorf("got %+v, want the prune to keep %s", pruning, id)
+	}
+}
+
+func TestRecordsOfAnOlderDiskStayInTheirBackup(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t).startSite(1, 1, "")
+		s.create("t", 1)
+		s.write("t", "a", "b")
+		s.Stop(1)
+		old := s.Node(1).Disk.CrashClone(nil)
+		s.Start(1)
+		s.write("t", "c", "d")
+		repository := s.newRepository()
+		first := s.backUp(repository)
+		s.Stop(1)
+		s.Node(1).Disk = old
+		s.Start(1)
+		s.wantPartialBackup(repository, "offsets 2 to 3 of t-0")
+		s.wantHeld(repository, first.ID)
+	})
+}
+
+// The backup during the outage has no groups, so the next one must be compared with the one before it.
+func TestGroupsThatAreLostDuringAnOutageAreReported(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t).startSite(1, 3, "offsets.topic.num.partitions=1 offsets.topic.replication.factor=1 min.insync.replicas=1")
+		s.create("t", 1)
+		s.write("t", "a", "b")
+		s.commitAt("billing", "t", 1)
+		repository := s.newRepository()
+		first := s.backUp(repository)
+		coordinator := int(s.partition(1, topic.ConsumerOffsets).Leader)
+		s.Stop(coordinator)
+		s.wantPartialBackup(repository, "some groups")
+		s.Must(vfs.RemoveAll(s.Node(coordinator).Disk, "/data/__consumer_offsets-0"))
+		s.Start(coordinator)
+		s.wantPartialBackup(repository, `the offsets of 1 group, such as "billing"`)
+		s.wantHeld(repository, first.ID)
+	})
+}
+
+func TestGroupOffsetThatFallsBackIsALoss(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t).startSite(1, 1, "offsets.topic.num.partitions=1")
+		s.create("t", 1)
+		s.write("t", "a", "b")
+		s.commitAt("billing", "t", 1)
+		s.commitAt("billing", "t", 2)
+		repository := s.newRepository()
+		s.backUp(repository)
+		s.Stop(1)
+		const path = "/data/__consumer_offsets-0/00000000000000000000.log"
+		data, err := vfs.ReadFile(s.Node(1).Disk, path, 1<<20)
+		s.Must(err)
+		data[len(data)-5] ^= 0xff
+		s.Must(vfs.WriteFileAtomic(s.Node(1).Disk, path, data))
+		s.Start(1)
+		s.wantPartialBackup(repository, `the offsets of 1 group, such as "billing"`)
 	})
 }
 

@@ -112,6 +112,16 @@ func (f *Folder) Put(ctx context.Context, key string, body io.ReaderAt, size int
 	return nil
 }
 
+// Reserve creates the directory for the keys that start with name and a slash, so that an empty object there needs no free
+// space. Deleting the last of those objects removes the directory again.
+func (f *Folder) Reserve(name string) error {
+	dir, err := f.path(name)
+	if err != nil {
+		return err
+	}
+	return f.makeDir(dir)
+}
+
 // makeDir creates a directory below the root, unless the root has disappeared.
 func (f *Folder) makeDir(dir string) error {
 	if err := f.checkRoot(); err != nil {

@@ -40,6 +40,25 @@ func TestBackupShowsMissingGroups(t *testing.T) {
 	}
 }
 
+func TestBackupShowsCorruptGroups(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(unpack(t, oneNode), "data")
+	logs, err := filepath.Glob(filepath.Join(dir, topic.ConsumerOffsets+"-*", "*.log"))
+	must(t, err)
+	for _, path := range logs {
+		data, err := os.ReadFile(path)
+		must(t, err)
+		if len(data) > 0 {
+			data[len(data)-5] ^= 0xff
+			must(t, os.WriteFile(path, data, 0o644))
+		}
+	}
+	result, _ := serve(t, dir).backUp(t, "headers")
+	if result.State != archive.Partial || !strings.Contains(fmt.Sprint(result.Unread), "some groups") {
+		t.Errorf("the backup is %s and lacks %v, want it to lack some groups", result.State, result.Unread)
+	}
+}
+
 func TestBackupNamesTheStoredHistory(t *testing.T) {
 	t.Parallel()
 	_, m := serve(t, renamedDir(t, "diverged")).backUp(t, "renamed")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
@@ -52,6 +53,13 @@ func (r *Repository) awaitPrunes(ctx context.Context, key string, write func() e
 		if err := wait.Wait(ctx); err != nil {
 			return fmt.Errorf("waiting for a prune of %s to end: %w", r.URL(), err)
 		}
+	}
+}
+
+// reserveLocks creates the directory of the locks in a folder, because a prune cannot do that once the disk is full.
+func (r *Repository) reserveLocks() {
+	if folder, ok := r.store.(*objectstore.Folder); ok {
+		folder.Reserve(r.place.Prefix + strings.TrimSuffix(locksDir, "/")) // the prune tries again
 	}
 }
 

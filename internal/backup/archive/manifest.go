@@ -115,6 +115,9 @@ type Gap struct {
 	Topic  string `json:"topic,omitempty"` // if it concerns one topic
 	What   string `json:"what"`
 	Reason string `json:"reason"`
+
+	// HeldBy is the ID of an earlier backup that has what the cluster has lost since. A prune keeps that backup.
+	HeldBy string `json:"heldBy,omitempty"`
 }
 
 func (g Gap) String() string { return g.What + ": " + g.Reason }
@@ -146,6 +149,8 @@ type Summary struct {
 	AddedBytes int64     `json:"addedBytes"` // of those that this backup has written
 	Gaps       int       `json:"gaps"`
 	KeyID      string    `json:"keyId,omitempty"` // of the key pair that encrypts the manifest
+
+	LossesHeldBy []string `json:"lossesHeldBy,omitempty"` // each Gap.HeldBy, sorted
 }
 
 func (m *Manifest) summary(keyID string) Summary {
@@ -153,6 +158,12 @@ func (m *Manifest) summary(keyID string) Summary {
 	for _, t := range m.Topics {
 		s.Partitions += len(t.Partitions)
 	}
+	for _, g := range m.Gaps {
+		if g.HeldBy != "" && !slices.Contains(s.LossesHeldBy, g.HeldBy) {
+			s.LossesHeldBy = append(s.LossesHeldBy, g.HeldBy)
+		}
+	}
+	slices.Sort(s.LossesHeldBy)
 	for o := range m.objects {
 		s.Bytes += o.Size
 		if writerOf(o.Key) == m.ID {

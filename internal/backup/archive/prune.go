@@ -14,7 +14,7 @@ import (
 const deletionsPerRequest = 1000
 
 // A Policy says which backups a prune deletes. With Keep or KeepWithin, it deletes those that neither of them keeps.
-// The newest complete backup is always kept.
+// The newest complete backup is always kept. A backup that has what the cluster has lost is deleted only by Delete.
 type Policy struct {
 	Keep       int           // the number of newest backups to keep
 	KeepWithin time.Duration // keep the backups that are at most this much older than the newest one
@@ -29,8 +29,16 @@ type Pruning struct {
 	Objects int      `json:"objects"` // the deleted data objects
 	Bytes   int64    `json:"bytes"`
 
+	Held []Hold `json:"held,omitempty"` // the backups that stay although they are too old
+
 	unused    []string // keys of data objects
 	abandoned []*Entry // unfinished backups, and finished ones with documents that they no longer need
+}
+
+// A Hold keeps a backup that may have the last copy of something, together with the later backup that reports the loss.
+type Hold struct {
+	ID         string `json:"id"`
+	ReportedBy string `json:"reportedBy"`
 }
 
 // Prune deletes backups, and the data objects that no other backup uses. It deletes nothing unless it has read every
@@ -46,6 +54,7 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (*Pr
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockLife/8)
 		defer cancel()
 		r.delete(ctx, l.key) // it expires if this fails
+		r.reserveLocks()
 	}()
 	if now, err = l.acquire(ctx); err != nil {
 		return nil, err
@@ -83,6 +92,7 @@ func (r *Repository) planPrune(ctx context.Context, policy Policy, now time.Time
 	if err != nil {
 		return nil, err
 	}
+	p.Held = policy.hold(list, doomed)
 	var broken error
 	anyWhole := false
 	for _, e := range list {
@@ -183,6 +193,26 @@ func (p Policy) choose(list []*Entry) (map[string]bool, error) {
 		return nil, errors.New("a prune never deletes the last backup, or the last complete one; nothing was deleted")
 	}
 	return doomed, nil
+}
+
+// hold removes the backups of each reported loss from doomed. The report stays too, because only it shows the loss to later prunes.
+func (p Policy) hold(list []*Entry, doomed map[string]bool) (held []Hold) {
+	present := map[string]bool{}
+	for _, e := range list {
+		present[e.ID] = !slices.Contains(p.Delete, e.ID)
+	}
+	for _, report := range list {
+		for _, id := range report.LossesHeldBy {
+			if present[id] && present[report.ID] && (doomed[id] || doomed[report.ID]) {
+				held = append(held, Hold{ID: id, ReportedBy: report.ID})
+			}
+		}
+	}
+	for _, h := range held {
+		delete(doomed, h.ID)
+		delete(doomed, h.ReportedBy)
+	}
+	return held
 }
 
 // applyPrune deletes the manifests before any data, and each backup's documents in an order that never shows it as corrupt.

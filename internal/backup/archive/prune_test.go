@@ -2,6 +2,8 @@ package archive
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -127,6 +129,39 @@ func TestPruneKeepsTheNewestCompleteBackup(t *testing.T) {
 	f(Policy{Keep: 1}, map[string]bool{"0": true, "2": true})
 	f(Policy{KeepWithin: time.Second}, map[string]bool{"0": true})
 	f(Policy{Delete: []string{"1"}}, map[string]bool{"1": true})
+}
+
+func TestPruneKeepsTheLastCopyOfALoss(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := open(t, storetest.New())
+		before := write(t, r, 1000, map[string]*testLog{"a": logOf(1, 2)})
+		w := must(r.Begin(t.Context(), "cluster", time.UnixMilli(2000)))
+		report := must(w.Commit(t.Context(), &Manifest{Time: time.UnixMilli(2000), Gaps: []Gap{{What: "the records", HeldBy: before.ID}}}))
+		write(t, r, 3000, map[string]*testLog{"a": logOf(1)})
+		newest := write(t, r, 4000, map[string]*testLog{"a": logOf(1)})
+		for _, policy := range []Policy{{Keep: 1}, {KeepWithin: time.Millisecond}} {
+			p := must(r.Prune(t.Context(), policy, false))
+			if !cmp.Equal(p.Kept, []string{before.ID, report.ID, newest.ID}) || !cmp.Equal(p.Held, []Hold{{before.ID, report.ID}}) {
+				t.Errorf("%+v: got %+v, want it to keep the backups before and after the loss", policy, p)
+			}
+			checkIntact(t, r)
+		}
+		p := must(r.Prune(t.Context(), Policy{Keep: 1, Delete: []string{before.ID}}, false))
+		if !cmp.Equal(p.Kept, []string{newest.ID}) || p.Held != nil {
+			t.Errorf("got %+v, want only the newest backup to stay", p)
+		}
+	})
+}
+
+// A new directory needs a free block on most file systems.
+func TestFolderKeepsTheDirectoryOfLocks(t *testing.T) {
+	folder := t.TempDir()
+	r := must(Open(Options{URL: folder}))
+	defer r.Close()
+	write(t, r, 1000, map[string]*testLog{"a": logOf(1)})
+	must(os.Stat(filepath.Join(folder, locksDir)))
+	must(r.Prune(t.Context(), Policy{Keep: 1}, false))
+	must(os.Stat(filepath.Join(folder, locksDir)))
 }
 
 func TestPruneDuringBackup(t *testing.T) {

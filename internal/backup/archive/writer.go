@@ -165,6 +165,7 @@ func (w *Writer) Commit(ctx context.Context, m *Manifest) (Summary, error) {
 		return Summary{}, err
 	}
 	r.delete(ctx, keyOf(w.ID, pendingSuffix)) // the backup is complete; a prune deletes the object if this fails
+	r.reserveLocks()
 	return s, nil
 }
 

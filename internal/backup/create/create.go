@@ -95,6 +95,10 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	if err := r.discover(ctx); err != nil {
 		return nil, err
 	}
+	baselines, err := r.groupBaselines(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var m *archive.Manifest
 	err = r.withCheckpoints(ctx, func(ctx context.Context) (err error) {
 		m, err = r.read(ctx)
@@ -104,7 +108,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 		return nil, err
 	}
 	r.addVanished(m)
-	r.addLostGroups(ctx, m)
+	r.addLostGroups(ctx, m, baselines)
 	r.addRescueProblems(ctx, m)
 	r.addOmissions(m)
 	result := &Result{URL: o.Repository.URL(), Written: r.written.Load(), Unread: append([]archive.Gap{}, m.Gaps...), Warnings: append([]string{}, m.Notes...)}

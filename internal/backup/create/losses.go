@@ -48,7 +48,7 @@ func (b *baseline) hasRead(t *archive.Topic, index int32) bool {
 }
 
 // lastComplete returns the newest complete backup, which a prune has kept so far, or nil.
-func (r *run) lastComplete(ctx context.Context, historyID string) (*baseline, error) {
+func (r *run) lastComplete(ctx context.Context) (*archive.Manifest, error) {
 	list, err := r.Repository.List(ctx)
 	for _, e := range slices.Backward(list) {
 		if e.State != archive.Complete {
@@ -59,25 +59,26 @@ func (r *run) lastComplete(ctx context.Context, historyID string) (*baseline, er
 			r.addNote(fmt.Sprintf("the cluster was not compared with backup %s: %v", e.ID, err))
 			return nil, nil
 		}
-		if err != nil {
-			return nil, err
-		}
-		return newBaseline(m, historyID), nil
+		return m, err
 	}
 	return nil, err
 }
 
 // findLosses adds a gap for each partition that has lost or replaced records of the previous backup. If that backup could not read
 // a partition, the last complete one counts too. The result does not depend on which objects this backup has reused.
-func (r *run) findLosses(ctx context.Context, historyID string) (err error) {
+func (r *run) findLosses(ctx context.Context, historyID string) error {
 	if r.writer.Previous == nil {
 		return nil
 	}
 	previous, complete := newBaseline(r.writer.Previous, historyID), (*baseline)(nil)
 	list := r.partitions(func(*partition) bool { return true })
 	if slices.ContainsFunc(list, func(p *partition) bool { return !previous.hasRead(&r.topics[p.id.Topic].Topic, p.id.Partition) }) {
-		if complete, err = r.lastComplete(ctx, historyID); err != nil {
+		m, err := r.lastComplete(ctx)
+		if err != nil {
 			return err
+		}
+		if m != nil {
+			complete = newBaseline(m, historyID)
 		}
 	}
 	return r.each(ctx, list, func(ctx context.Context, f *fetcher, p *partition) error {
@@ -104,7 +105,7 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 	f.r.mu.Lock()
 	defer f.r.mu.Unlock()
 	add := func(what string) {
-		p.losses = append(p.losses, newGap(t.Name, what, fmt.Errorf("backup %s has them, but the cluster no longer does", b.id)))
+		p.losses = append(p.losses, archive.Gap{Topic: t.Name, What: what, Reason: fmt.Sprintf("backup %s has them, but the cluster no longer does", b.id), HeldBy: b.id})
 	}
 	if what != "" {
 		add(what)
@@ -268,8 +269,9 @@ func (r *run) addRescueProblems(ctx context.Context, m *archive.Manifest) {
 		m.Gaps = append(m.Gaps, newGap("", "the read-only broker's list of missing data", err))
 	}
 	for _, p := range list {
+		lacksGroups := p.Kind == problem.OfflineReplicas && slices.ContainsFunc(p.Partitions, storesGroups) || len(p.Partitions) > 0 && mayLoseGroups(p)
 		switch {
-		case p.Kind == problem.OfflineReplicas && slices.ContainsFunc(p.Partitions, storesGroups) && !r.SkipGroups:
+		case lacksGroups && !r.SkipGroups:
 			m.Gaps = append(m.Gaps, archive.Gap{What: "some groups", Reason: p.Cause})
 		case p.Kind == problem.TieredStorage && p.Severity != problem.Notice:
 			m.Gaps = append(m.Gaps, archive.Gap{What: "records in tiered storage", Reason: p.Cause})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/human"
@@ -14,60 +15,78 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// addLostGroups adds a gap if group offsets of the previous backup are gone, and the coordinators may have lost records. A
-// coordinator skips corrupt and lost records, so their offsets look expired.
-func (r *run) addLostGroups(ctx context.Context, m *archive.Manifest) {
-	previous := r.writer.Previous
-	if previous == nil || r.SkipGroups {
-		return
-	}
-	gone := groupsWithoutOffsets(previous, m)
-	if len(gone) == 0 {
-		return
-	}
-	what := fmt.Sprintf("the offsets of %s, such as %q", human.Count(len(gone), "group"), gone[0])
-	err := r.checkCoordinators(ctx)
-	switch {
-	case errors.Is(err, source.ErrDenied):
-		m.Notes = append(m.Notes, fmt.Sprintf("backup %s has %s, but the cluster no longer does; only a principal with Describe on the cluster can tell whether they were lost", previous.ID, what))
-	case err != nil:
-		m.Gaps = append(m.Gaps, archive.Gap{What: what, Reason: fmt.Sprintf("backup %s has them, and %s", previous.ID, reasonOf(err))})
+// addLostGroups adds a gap if group offsets of an earlier backup are gone or lower, and the coordinators may have lost records. A
+// coordinator skips corrupt and lost records, so their offsets look expired or reset.
+func (r *run) addLostGroups(ctx context.Context, m *archive.Manifest, baselines []*archive.Manifest) {
+	check := sync.OnceValues(func() (string, error) { return r.coordinatorLoss(ctx) })
+	for _, earlier := range baselines {
+		gone := groupsBehind(earlier, m)
+		if len(gone) == 0 {
+			continue
+		}
+		what := fmt.Sprintf("the offsets of %s, such as %q", human.Count(len(gone), "group"), gone[0])
+		loss, err := check()
+		switch {
+		case errors.Is(err, source.ErrDenied):
+			m.Notes = append(m.Notes, fmt.Sprintf("%s, are gone or lower than in backup %s; it takes Describe on the cluster to tell whether they were lost", what, earlier.ID))
+		case err != nil:
+			m.Gaps = append(m.Gaps, archive.Gap{What: what, Reason: fmt.Sprintf("backup %s has them, and %s", earlier.ID, reasonOf(err))})
+		case loss != "":
+			m.Gaps = append(m.Gaps, archive.Gap{What: what, Reason: fmt.Sprintf("backup %s has them, and %s", earlier.ID, loss), HeldBy: earlier.ID})
+		}
 	}
 }
 
-// groupsWithoutOffsets returns the groups that have an offset in previous, but none in m although m has its partition.
-func groupsWithoutOffsets(previous, m *archive.Manifest) (gone []string) {
+// groupBaselines returns the previous backup. If that may have left groups unread, it also returns the last complete one.
+func (r *run) groupBaselines(ctx context.Context) ([]*archive.Manifest, error) {
+	previous := r.writer.Previous
+	if previous == nil || r.SkipGroups {
+		return nil, nil
+	}
+	list := []*archive.Manifest{previous}
+	if !slices.ContainsFunc(previous.Gaps, func(g archive.Gap) bool { return g.Topic == "" && g.HeldBy == "" }) {
+		return list, nil
+	}
+	complete, err := r.lastComplete(ctx)
+	if complete != nil {
+		list = append(list, complete)
+	}
+	return list, err
+}
+
+// groupsBehind returns the groups that have an offset in an earlier backup, and none or a lower one in m although m has its topic.
+func groupsBehind(earlier, m *archive.Manifest) (ids []string) {
 	type key struct {
 		group, topic string
 		partition    int32
 	}
-	present := map[key]bool{}
+	current := map[key]int64{}
 	for _, g := range m.Groups {
 		for _, o := range g.Offsets {
-			present[key{g.ID, o.Topic, o.Partition}] = true
+			current[key{g.ID, o.Topic, o.Partition}] = o.Offset
 		}
 	}
 	same, names := m.Index(), map[string]string{} // an undelete can change a topic's name
-	for _, old := range previous.Topics {
+	for _, old := range earlier.Topics {
 		t := same(old)
 		if t != nil {
 			names[old.Name] = t.Name
 		}
 	}
-	for _, g := range previous.Groups {
-		isGone := func(o archive.Offset) bool {
-			return names[o.Topic] != "" && !present[key{g.ID, names[o.Topic], o.Partition}]
+	for _, g := range earlier.Groups {
+		isBehind := func(o archive.Offset) bool {
+			offset, found := current[key{g.ID, names[o.Topic], o.Partition}]
+			return names[o.Topic] != "" && (!found || offset < o.Offset)
 		}
-		if slices.ContainsFunc(g.Offsets, isGone) {
-			gone = append(gone, g.ID)
+		if slices.ContainsFunc(g.Offsets, isBehind) {
+			ids = append(ids, g.ID)
 		}
 	}
-	return gone
+	return ids
 }
 
-// checkCoordinators returns an error unless every broker confirms that it knows of no corrupt or lost records of groups.
-func (r *run) checkCoordinators(ctx context.Context) error {
-	var found error
+// coordinatorLoss asks every broker for corrupt or lost records of groups. It returns the first such report, or "".
+func (r *run) coordinatorLoss(ctx context.Context) (report string, _ error) {
 	err := r.retry(ctx, func() error {
 		md, err := r.refresh(ctx)
 		if err != nil {
@@ -80,13 +99,13 @@ func (r *run) checkCoordinators(ctx context.Context) error {
 			}
 			i := slices.IndexFunc(list, mayLoseGroups)
 			if i >= 0 {
-				found = fmt.Errorf("broker %d reports: %v", broker, list[i])
+				report = fmt.Sprintf("broker %d reports: %v", broker, list[i])
 				return nil
 			}
 		}
 		return nil
 	})
-	return errors.Join(found, err)
+	return report, err
 }
 
 func mayLoseGroups(p problem.Problem) bool {
