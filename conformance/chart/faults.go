@@ -224,3 +224,27 @@ func badInputs(c *cluster) {
 	exits(auth, "the password of app")
 	exits("rack: {podLabel: zone}", "rack.podLabel")
 }
+
+func scheduledBackups(c *cluster) {
+	c.write("claim.yaml", `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backups},
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`)
+	c.sh("kubectl create -f claim.yaml")
+	c.install(chartPath, `{replicas: 1, backup: {schedule: "@yearly", url: /backups/prod, keep: 1, claimName: backups}}`)
+	c.settle(1)
+	backUp := func(job, condition string) (log string) {
+		c.sh("kubectl create job %s --from cronjob/gregor-backup", job)
+		c.await("kubectl get job "+job+" -o jsonpath={.status.conditions[*].type}", condition)
+		return c.sh("kubectl logs --selector job-name=%s", job)
+	}
+	c.gregor("topics create orders")
+	c.sh("seq 3 | kubectl exec -i gregor-0 -- gregor produce orders")
+	backUp("first", "Complete")
+	contains(backUp("second", "Complete"), "deleted 1 backup")
+
+	c.sh("kubectl exec gregor-0 -- rm -r /var/lib/kafka/data/gregor/orders-0; kubectl delete pod gregor-0")
+	c.awaitGregor("topics list", "orders")
+	log := backUp("loss", "Failed")
+	require(strings.Count(log, " is partial") == 1 && !strings.Contains(log, "deleted"), "want one partial backup and no prune:\n%s", log)
+	c.gregor("topics delete-records orders --before end --yes")
+	contains(backUp("later", "Complete"), "warning: keeping backup")
+}
