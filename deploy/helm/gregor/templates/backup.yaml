@@ -38,5 +38,6 @@ spec:
         rules:
           - action: FailJob
             onExitCodes: {operator: In, values: [1]}
+            onPodConditions: []  # the schema of Kubernetes 1.27 requires it
       template: {{- toYaml $pod | nindent 8 }}
 {{- end }}
