@@ -26,7 +26,7 @@ func TestMissingDirectoryOfTheOnlyReplicaIsALoss(t *testing.T) {
 		s.create("t", 1)
 		s.write("t", "a", "b")
 		repository := s.newRepository()
-		s.backUp(repository)
+		first := s.backUp(repository)
 		s.Stop(1)
 		s.Must(vfs.RemoveAll(s.Node(1).Disk, "/data/t-0"))
 		s.Start(1)
@@ -37,7 +37,7 @@ func TestMissingDirectoryOfTheOnlyReplicaIsALoss(t *testing.T) {
 
 		s.Must(s.deleteBefore("t", 2))
 		s.want("the records after the loss was accepted", s.committed("t"), "c")
-		s.backUp(repository)
+		s.wantHeld(repository, first.ID)
 	})
 }
 
@@ -93,6 +93,35 @@ func TestGroupsThatAreLostDuringAnOutageAreReported(t *testing.T) {
 	})
 }
 
+func TestCorruptRecordOfACompactedTopicStaysInItsBackup(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t).startSite(1, 1, "")
+		s.create("table", 1, "cleanup.policy=compact")
+		s.write("table", "a=1", "b=1")
+		repository := s.newRepository()
+		first := s.backUp(repository)
+		s.corruptLastBatch("table-0")
+		s.write("table", "c=1")
+		s.wantPartialBackup(repository, "offsets 1 to 1 of table-0")
+		s.wantPartialBackup(repository, "offsets 1 to 1 of table-0")
+		list, err := repository.List(s.Context())
+		s.Must(err)
+		s.want("the holds of the newest backup", list[2].Holds, []archive.Hold{{ID: first.ID, ReportedBy: list[1].ID}})
+	})
+}
+
+// corruptLastBatch restarts node 1, and changes the last batch of a partition meanwhile.
+func (s *site) corruptLastBatch(partition string) {
+	s.Stop(1)
+	path := "/data/" + partition + "/00000000000000000000.log"
+	data, err := vfs.ReadFile(s.Node(1).Disk, path, 1<<20)
+	s.Must(err)
+	data[len(data)-2] ^= 0xff
+	s.Must(vfs.WriteFileAtomic(s.Node(1).Disk, path, data))
+	s.Start(1)
+}
+
 func TestGroupOffsetThatFallsBackIsALoss(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -102,15 +131,35 @@ func TestGroupOffsetThatFallsBackIsALoss(t *testing.T) {
 		s.commitAt("billing", "t", 1)
 		s.commitAt("billing", "t", 2)
 		repository := s.newRepository()
-		s.backUp(repository)
-		s.Stop(1)
-		const path = "/data/__consumer_offsets-0/00000000000000000000.log"
-		data, err := vfs.ReadFile(s.Node(1).Disk, path, 1<<20)
-		s.Must(err)
-		data[len(data)-5] ^= 0xff
-		s.Must(vfs.WriteFileAtomic(s.Node(1).Disk, path, data))
-		s.Start(1)
+		first := s.backUp(repository)
+		s.corruptLastBatch("__consumer_offsets-0")
 		s.wantPartialBackup(repository, `the offsets of 1 group, such as "billing"`)
+
+		s.commitAt("billing", "t", 0) // an ordinary reset, while the corrupt range stays
+		s.wantHeld(repository, first.ID)
+	})
+}
+
+func TestGroupOffsetsThatAreSetAsideAreALoss(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t).startSite(1, 3, "offsets.topic.num.partitions=1 offsets.topic.replication.factor=2 min.insync.replicas=1 unclean.leader.election.enable=true")
+		s.create("t", 1)
+		s.write("t", "a", "b")
+		s.commitAt("billing", "t", 1)
+		replicas := s.partition(1, topic.ConsumerOffsets).Replicas
+		ahead, behind := int(replicas[0]), int(replicas[1])
+		s.Stop(behind)
+		s.commitAt("billing", "t", 2)
+		repository := s.newRepository()
+		first := s.backUp(repository)
+		s.Stop(ahead)
+		s.Start(behind)
+		time.Sleep(6 * time.Minute) // until the periodic unclean election
+		s.Start(ahead)
+		s.wantProblem("set aside")
+		s.wantPartialBackup(repository, `the offsets of 1 group, such as "billing"`)
+		s.wantHeld(repository, first.ID)
 	})
 }
 
@@ -178,6 +227,7 @@ func TestDeletedGroupIsNoLossBesideACorruptTopic(t *testing.T) {
 
 func (s *site) wantPartialBackup(r *archive.Repository, lacking string) (gaps string) {
 	s.Helper()
+	time.Sleep(time.Second) // backups are sorted by time
 	from := source.New(source.Options{Bootstrap: s.addresses(), Dial: s.Dial})
 	defer from.Close()
 	result, err := create.Run(s.Context(), create.Options{Cluster: from, Repository: r})

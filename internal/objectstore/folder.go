@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -38,6 +39,8 @@ type Folder struct {
 	root    string
 	uploads atomic.Uint64 // numbers the temporary files
 	existed atomic.Bool   // an operation has found the root
+
+	reserved sync.Map // the directories of Reserve
 }
 
 // NewFolder returns the store in the directory root. The first Put creates the directory.
@@ -113,12 +116,13 @@ func (f *Folder) Put(ctx context.Context, key string, body io.ReaderAt, size int
 }
 
 // Reserve creates the directory for the keys that start with name and a slash, so that an empty object there needs no free
-// space. Deleting the last of those objects removes the directory again.
+// space. Delete of this Folder does not remove it.
 func (f *Folder) Reserve(name string) error {
 	dir, err := f.path(name)
 	if err != nil {
 		return err
 	}
+	f.reserved.Store(dir, true)
 	return f.makeDir(dir)
 }
 
@@ -268,7 +272,8 @@ func (f *Folder) Delete(ctx context.Context, keys ...string) error {
 
 // removeIfEmpty removes an empty directory. The final separator keeps a symbolic link to a directory from being removed.
 func (f *Folder) removeIfEmpty(dir string) bool {
-	return f.fs.Remove(dir+string(filepath.Separator)) == nil
+	_, reserved := f.reserved.Load(dir)
+	return !reserved && f.fs.Remove(dir+string(filepath.Separator)) == nil
 }
 
 // List implements Store.

@@ -18,6 +18,10 @@ type Problem struct {
 	// Partitions is set if the problem concerns only some partitions. MorePartitions means that the list was cut.
 	Partitions     []string `json:"partitions,omitempty"`
 	MorePartitions bool     `json:"morePartitions,omitempty"`
+
+	// GroupLosses names each place where the problem may have cost the offsets of groups, such as a corrupt range of
+	// __consumer_offsets. A place keeps its name while the problem lasts, so that backups can tell a new one.
+	GroupLosses []string `json:"groupLosses,omitempty"`
 }
 
 // A Severity says which checks a problem fails.

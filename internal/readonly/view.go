@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/overlay"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -90,7 +91,14 @@ func Open(ctx context.Context, o Options) (*View, error) {
 func (v *View) Close() error { return v.fs.Close() }
 
 func (v *View) report(severity problem.Severity, kind problem.Kind, cause, remedy string, partitions []string) {
-	v.Problems = append(v.Problems, problem.Classify(severity, kind, problem.New(cause, remedy).Affecting(partitions))...)
+	found := problem.New(cause, remedy).Affecting(partitions)
+	for _, name := range partitions {
+		p, _ := topic.ParsePartition(name) // the zero value matches nothing
+		if topic.StoresGroups(p.Topic) && (kind == problem.CorruptData || kind == problem.OfflineReplicas) {
+			found.GroupLosses = append(found.GroupLosses, name)
+		}
+	}
+	v.Problems = append(v.Problems, problem.Classify(severity, kind, found)...)
 }
 
 func (v *View) warn(kind problem.Kind, cause, remedy string) {

@@ -90,3 +90,6 @@ func IsInternal(name string) bool {
 
 // IsBrokerState reports whether the brokers create the topic to store their own state.
 func IsBrokerState(name string) bool { return IsInternal(name) || name == RemoteLogMetadata }
+
+// StoresGroups reports whether a topic holds the offsets of consumer groups or share groups.
+func StoresGroups(name string) bool { return name == ConsumerOffsets || name == ShareGroupState }

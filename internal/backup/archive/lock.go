@@ -59,7 +59,7 @@ func (r *Repository) awaitPrunes(ctx context.Context, key string, write func() e
 // reserveLocks creates the directory of the locks in a folder, because a prune cannot do that once the disk is full.
 func (r *Repository) reserveLocks() {
 	if folder, ok := r.store.(*objectstore.Folder); ok {
-		folder.Reserve(r.place.Prefix + strings.TrimSuffix(locksDir, "/")) // the prune tries again
+		folder.Reserve(r.place.Prefix + strings.TrimSuffix(locksDir, "/")) // if this fails, writing the lock creates the directory
 	}
 }
 

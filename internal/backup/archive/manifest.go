@@ -31,6 +31,17 @@ type Manifest struct {
 
 	Gaps  []Gap    `json:"gaps,omitempty"`  // what could not be read
 	Notes []string `json:"notes,omitempty"` // further facts that a restore should show
+
+	// Holds is set by Writer.Commit. Each backup repeats those of the earlier ones, so that they outlast their reports.
+	Holds []Hold `json:"holds,omitempty"`
+	// GroupLosses has the problem.Problem.GroupLosses that this backup or an earlier one has reported.
+	GroupLosses []string `json:"groupLosses,omitempty"`
+}
+
+// A Hold keeps a backup from being pruned, because it may have the last copy of what a later backup reports as lost.
+type Hold struct {
+	ID         string `json:"id"`
+	ReportedBy string `json:"reportedBy"`
 }
 
 // A Topic is a topic in a backup.
@@ -150,20 +161,14 @@ type Summary struct {
 	Gaps       int       `json:"gaps"`
 	KeyID      string    `json:"keyId,omitempty"` // of the key pair that encrypts the manifest
 
-	LossesHeldBy []string `json:"lossesHeldBy,omitempty"` // each Gap.HeldBy, sorted
+	Holds []Hold `json:"holds,omitempty"` // see Manifest.Holds
 }
 
 func (m *Manifest) summary(keyID string) Summary {
-	s := Summary{ID: m.ID, ClusterID: m.ClusterID, Time: m.Time, Topics: len(m.Topics), Groups: len(m.Groups), Gaps: len(m.Gaps), KeyID: keyID}
+	s := Summary{ID: m.ID, ClusterID: m.ClusterID, Time: m.Time, Topics: len(m.Topics), Groups: len(m.Groups), Gaps: len(m.Gaps), KeyID: keyID, Holds: m.Holds}
 	for _, t := range m.Topics {
 		s.Partitions += len(t.Partitions)
 	}
-	for _, g := range m.Gaps {
-		if g.HeldBy != "" && !slices.Contains(s.LossesHeldBy, g.HeldBy) {
-			s.LossesHeldBy = append(s.LossesHeldBy, g.HeldBy)
-		}
-	}
-	slices.Sort(s.LossesHeldBy)
 	for o := range m.objects {
 		s.Bytes += o.Size
 		if writerOf(o.Key) == m.ID {

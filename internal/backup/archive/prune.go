@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,12 +36,6 @@ type Pruning struct {
 	abandoned []*Entry // unfinished backups, and finished ones with documents that they no longer need
 }
 
-// A Hold keeps a backup that may have the last copy of something, together with the later backup that reports the loss.
-type Hold struct {
-	ID         string `json:"id"`
-	ReportedBy string `json:"reportedBy"`
-}
-
 // Prune deletes backups, and the data objects that no other backup uses. It deletes nothing unless it has read every
 // manifest that it keeps. It may be interrupted at any point, and may run concurrently with backups.
 func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (*Pruning, error) {
@@ -49,12 +44,12 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (*Pr
 	if err != nil || dryRun {
 		return p, err
 	}
+	r.reserveLocks()
 	l := &lock{r: r, key: locksDir + newID(now)}
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockLife/8)
 		defer cancel()
 		r.delete(ctx, l.key) // it expires if this fails
-		r.reserveLocks()
 	}()
 	if now, err = l.acquire(ctx); err != nil {
 		return nil, err
@@ -195,22 +190,40 @@ func (p Policy) choose(list []*Entry) (map[string]bool, error) {
 	return doomed, nil
 }
 
-// hold removes the backups of each reported loss from doomed. The report stays too, because only it shows the loss to later prunes.
-func (p Policy) hold(list []*Entry, doomed map[string]bool) (held []Hold) {
+// holdsIn returns the holds on the backups in list, sorted.
+func holdsIn(list []*Entry) (holds []Hold) {
 	present := map[string]bool{}
 	for _, e := range list {
-		present[e.ID] = !slices.Contains(p.Delete, e.ID)
+		present[e.ID] = true
 	}
-	for _, report := range list {
-		for _, id := range report.LossesHeldBy {
-			if present[id] && present[report.ID] && (doomed[id] || doomed[report.ID]) {
-				held = append(held, Hold{ID: id, ReportedBy: report.ID})
+	for _, e := range list {
+		for _, h := range e.Holds {
+			if present[h.ID] {
+				holds = append(holds, h)
 			}
 		}
 	}
-	for _, h := range held {
+	return sortHolds(holds)
+}
+
+func sortHolds(holds []Hold) []Hold {
+	slices.SortFunc(holds, func(a, b Hold) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.ReportedBy, b.ReportedBy)) })
+	return slices.Compact(holds)
+}
+
+// hold removes the held backups from doomed, and their reports, which say what was lost. Only p.Delete overrides that.
+func (p Policy) hold(list []*Entry, doomed map[string]bool) (held []Hold) {
+	for _, h := range holdsIn(list) {
+		if slices.Contains(p.Delete, h.ID) {
+			continue
+		}
+		if doomed[h.ID] {
+			held = append(held, h)
+		}
 		delete(doomed, h.ID)
-		delete(doomed, h.ReportedBy)
+		if !slices.Contains(p.Delete, h.ReportedBy) {
+			delete(doomed, h.ReportedBy)
+		}
 	}
 	return held
 }

@@ -146,6 +146,11 @@ func TestPruneKeepsTheLastCopyOfALoss(t *testing.T) {
 			}
 			checkIntact(t, r)
 		}
+		for _, policy := range []Policy{{Keep: 1, Delete: []string{report.ID}}, {Keep: 1}} {
+			if p := must(r.Prune(t.Context(), policy, false)); !cmp.Equal(p.Kept, []string{before.ID, newest.ID}) {
+				t.Errorf("%+v: got %+v, want the hold to outlast its report", policy, p)
+			}
+		}
 		p := must(r.Prune(t.Context(), Policy{Keep: 1, Delete: []string{before.ID}}, false))
 		if !cmp.Equal(p.Kept, []string{newest.ID}) || p.Held != nil {
 			t.Errorf("got %+v, want only the newest backup to stay", p)

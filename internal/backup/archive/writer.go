@@ -29,6 +29,7 @@ type Writer struct {
 
 	r         *Repository
 	clusterID string
+	holds     []Hold // of the earlier backups
 	objects   atomic.Int64
 }
 
@@ -43,7 +44,7 @@ func (r *Repository) Begin(ctx context.Context, clusterID string, now time.Time)
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{ID: newID(now), r: r, clusterID: clusterID}
+	w := &Writer{ID: newID(now), r: r, clusterID: clusterID, holds: holdsIn(finished(list))}
 	for _, e := range slices.Backward(list) {
 		var m *Manifest
 		switch {
@@ -143,6 +144,13 @@ func (w *Writer) Checkpoint(ctx context.Context, m *Manifest) error {
 func (w *Writer) Commit(ctx context.Context, m *Manifest) (Summary, error) {
 	r := w.r
 	slices.SortFunc(m.Topics, compareTopics)
+	m.Holds = slices.Clone(w.holds)
+	for _, g := range m.Gaps {
+		if g.HeldBy != "" {
+			m.Holds = append(m.Holds, Hold{ID: g.HeldBy, ReportedBy: w.ID})
+		}
+	}
+	m.Holds = sortHolds(m.Holds)
 	if err := r.awaitPrunes(ctx, keyOf(w.ID, pendingSuffix), func() error { return w.Checkpoint(ctx, m) }); err != nil {
 		return Summary{}, err
 	}

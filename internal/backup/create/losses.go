@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -34,7 +35,12 @@ type baseline struct {
 
 // newBaseline takes the cluster's current history ID, or "".
 func newBaseline(m *archive.Manifest, historyID string) *baseline {
-	return &baseline{id: m.ID, same: m.Index(), unread: m.GapSet(), forked: historyID != "" && m.HistoryID != "" && historyID != m.HistoryID}
+	return &baseline{id: m.ID, same: m.Index(), unread: m.GapSet(), forked: isForked(m, historyID)}
+}
+
+// isForked reports whether a restore is known to lie between a backup and a cluster with the given history ID.
+func isForked(m *archive.Manifest, historyID string) bool {
+	return historyID != "" && m.HistoryID != "" && historyID != m.HistoryID
 }
 
 // hasRead reports whether the backup has read a partition, and thus has reported what that partition had lost until then.
@@ -47,11 +53,11 @@ func (b *baseline) hasRead(t *archive.Topic, index int32) bool {
 	return p == nil || !b.unread[archive.UnreadFrom(topic.Partition{Topic: old.Name, Partition: index}, p.End)]
 }
 
-// lastComplete returns the newest complete backup, which a prune has kept so far, or nil.
-func (r *run) lastComplete(ctx context.Context) (*archive.Manifest, error) {
+// lastBackup returns the newest finished backup that is complete or matches, or nil. matches may be nil.
+func (r *run) lastBackup(ctx context.Context, matches func(*archive.Manifest) bool) (*archive.Manifest, error) {
 	list, err := r.Repository.List(ctx)
 	for _, e := range slices.Backward(list) {
-		if e.State != archive.Complete {
+		if e.State != archive.Complete && (e.State != archive.Partial || matches == nil) {
 			continue
 		}
 		m, err := r.Repository.Load(ctx, e.ID)
@@ -59,7 +65,9 @@ func (r *run) lastComplete(ctx context.Context) (*archive.Manifest, error) {
 			r.addNote(fmt.Sprintf("the cluster was not compared with backup %s: %v", e.ID, err))
 			return nil, nil
 		}
-		return m, err
+		if err != nil || e.State == archive.Complete || matches(m) {
+			return m, err
+		}
 	}
 	return nil, err
 }
@@ -73,7 +81,7 @@ func (r *run) findLosses(ctx context.Context, historyID string) error {
 	previous, complete := newBaseline(r.writer.Previous, historyID), (*baseline)(nil)
 	list := r.partitions(func(*partition) bool { return true })
 	if slices.ContainsFunc(list, func(p *partition) bool { return !previous.hasRead(&r.topics[p.id.Topic].Topic, p.id.Partition) }) {
-		m, err := r.lastComplete(ctx)
+		m, err := r.lastBackup(ctx, nil)
 		if err != nil {
 			return err
 		}
@@ -109,6 +117,12 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 	}
 	if what != "" {
 		add(what)
+	}
+	was := old.Partitions[p.id.Partition]
+	for _, lost := range p.lost {
+		if lost[0] < was.End && lost[1] >= was.Start && !b.unread[corruptOffsets(p.id, lost)] {
+			p.intactIn = b.id
+		}
 	}
 	if int(p.id.Partition) == len(t.partitions)-1 && len(old.Partitions) > len(t.partitions) {
 		add(fmt.Sprintf("partitions %d to %d of topic %s", len(t.partitions), len(old.Partitions)-1, t.Name))
@@ -195,7 +209,7 @@ func (f *fetcher) hasOtherEpoch(ctx context.Context, p *partition, old *archive.
 	return err == nil && found.End >= 0 && found.End < min(old.End, last.Last+1), err
 }
 
-// addVanished names the topics that the previous backup has and m lacks.
+// addVanished names the topics that the previous backup has and m lacks. After a restore, they count as lost instead of deleted.
 func (r *run) addVanished(m *archive.Manifest) {
 	previous, same := r.writer.Previous, m.Index()
 	if previous == nil {
@@ -208,9 +222,15 @@ func (r *run) addVanished(m *archive.Manifest) {
 			gone = append(gone, old.Name)
 		}
 	}
-	if len(gone) > 0 {
+	names := strings.Join(gone[:min(len(gone), namesMax)], ", ")
+	switch {
+	case len(gone) == 0:
+	case isForked(previous, m.HistoryID):
+		m.Gaps = append(m.Gaps, archive.Gap{What: fmt.Sprintf("%s, such as %s", human.Count(len(gone), "topic"), names),
+			Reason: fmt.Sprintf("backup %s has them, but the cluster has been restored without them", previous.ID), HeldBy: previous.ID})
+	default:
 		m.Notes = append(m.Notes, fmt.Sprintf("topics of backup %s that were deleted since, or that the backup's principal may no longer describe: %d, such as %s",
-			previous.ID, len(gone), strings.Join(gone[:min(len(gone), namesMax)], ", ")))
+			previous.ID, len(gone), names))
 	}
 }
 
@@ -268,11 +288,11 @@ func (r *run) addRescueProblems(ctx context.Context, m *archive.Manifest) {
 	if err != nil {
 		m.Gaps = append(m.Gaps, newGap("", "the read-only broker's list of missing data", err))
 	}
+	lacksGroups := false
 	for _, p := range list {
-		lacksGroups := p.Kind == problem.OfflineReplicas && slices.ContainsFunc(p.Partitions, storesGroups) || len(p.Partitions) > 0 && mayLoseGroups(p)
 		switch {
-		case lacksGroups && !r.SkipGroups:
-			m.Gaps = append(m.Gaps, archive.Gap{What: "some groups", Reason: p.Cause})
+		case len(p.GroupLosses) > 0 && !r.SkipGroups && !lacksGroups:
+			m.Gaps, lacksGroups = append(m.Gaps, archive.Gap{What: "some groups", Reason: p.Cause}), true
 		case p.Kind == problem.TieredStorage && p.Severity != problem.Notice:
 			m.Gaps = append(m.Gaps, archive.Gap{What: "records in tiered storage", Reason: p.Cause})
 		case p.Severity != problem.Notice:

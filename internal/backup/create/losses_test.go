@@ -86,6 +86,22 @@ func TestLossIsFoundWithoutReuse(t *testing.T) {
 	}
 }
 
+func TestTopicsAndGroupsThatARestoreHasLeftOutAreLost(t *testing.T) {
+	run(t, 1, func(f *fixture) {
+		f.createTopic("orders", 1)
+		f.forge(func(m *archive.Manifest) {
+			m.HistoryID = "other"
+			m.Topics = append(m.Topics, &archive.Topic{Name: "late", Partitions: []*archive.Partition{{}}})
+			m.Groups = []archive.Group{{ID: "billing", Offsets: []archive.Offset{{Topic: "orders"}}}}
+		})
+		f.wantUnread(create.Options{}, "1 topic, such as late", `the offsets of 1 group, such as "billing"`)
+		f.wantUnread(create.Options{})
+		if p := must(f.repo.Prune(f.Context(), archive.Policy{Keep: 1}, true)); len(p.Held) != 1 {
+			f.Errorf("got %+v, want one hold", p)
+		}
+	})
+}
+
 func TestLostPartitionsAreNamed(t *testing.T) {
 	run(t, 1, func(f *fixture) {
 		f.createTopic("orders", 1)

@@ -6,52 +6,73 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/problem"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// addLostGroups adds a gap if group offsets of an earlier backup are gone or lower, and the coordinators may have lost records. A
-// coordinator skips corrupt and lost records, so their offsets look expired or reset.
+// addLostGroups adds a gap if group offsets of an earlier backup are gone or lower, and the cluster has been restored or has lost
+// records of its coordinators. A coordinator skips such records, so their offsets look expired or reset. Each loss is reported
+// once, because ordinary deletions of groups would otherwise hold one backup after another.
 func (r *run) addLostGroups(ctx context.Context, m *archive.Manifest, baselines []*archive.Manifest) {
-	check := sync.OnceValues(func() (string, error) { return r.coordinatorLoss(ctx) })
+	if r.writer.Previous == nil {
+		return
+	}
+	reported := r.writer.Previous.GroupLosses
+	m.GroupLosses = reported
+	check := sync.OnceValues(func() ([]string, error) { return r.groupLosses(ctx) })
 	for _, earlier := range baselines {
-		gone := groupsBehind(earlier, m)
-		if len(gone) == 0 {
+		behind := groupsBehind(earlier, m)
+		if len(behind) == 0 {
 			continue
 		}
-		what := fmt.Sprintf("the offsets of %s, such as %q", human.Count(len(gone), "group"), gone[0])
-		loss, err := check()
+		what := fmt.Sprintf("the offsets of %s, such as %q", human.Count(len(behind), "group"), behind[0])
+		addGap := func(reason, heldBy string) {
+			m.Gaps = append(m.Gaps, archive.Gap{What: what, Reason: fmt.Sprintf("backup %s has them, and %s", earlier.ID, reason), HeldBy: heldBy})
+		}
+		addNote := func(doubt string) {
+			m.Notes = append(m.Notes, fmt.Sprintf("%s, are gone or lower than in backup %s; %s", what, earlier.ID, doubt))
+		}
+		losses, err := check()
+		unreported := slices.IndexFunc(losses, func(loss string) bool { return !slices.Contains(reported, loss) })
 		switch {
+		case isForked(earlier, m.HistoryID):
+			addGap("the cluster has been restored since", earlier.ID)
 		case errors.Is(err, source.ErrDenied):
-			m.Notes = append(m.Notes, fmt.Sprintf("%s, are gone or lower than in backup %s; it takes Describe on the cluster to tell whether they were lost", what, earlier.ID))
+			addNote("it takes Describe on the cluster to tell whether they were lost")
 		case err != nil:
-			m.Gaps = append(m.Gaps, archive.Gap{What: what, Reason: fmt.Sprintf("backup %s has them, and %s", earlier.ID, reasonOf(err))})
-		case loss != "":
-			m.Gaps = append(m.Gaps, archive.Gap{What: what, Reason: fmt.Sprintf("backup %s has them, and %s", earlier.ID, loss), HeldBy: earlier.ID})
+			addGap(reasonOf(err), "")
+		case unreported >= 0:
+			addGap("the cluster may have lost them with "+losses[unreported], earlier.ID)
+			m.GroupLosses = losses
+		case len(losses) > 0:
+			addNote("an earlier backup has reported that the cluster may have lost some with " + losses[0])
 		}
 	}
 }
 
-// groupBaselines returns the previous backup. If that may have left groups unread, it also returns the last complete one.
+// groupBaselines returns the previous backup. If that has left groups unread, it also returns the last one that has not.
 func (r *run) groupBaselines(ctx context.Context) ([]*archive.Manifest, error) {
 	previous := r.writer.Previous
 	if previous == nil || r.SkipGroups {
 		return nil, nil
 	}
 	list := []*archive.Manifest{previous}
-	if !slices.ContainsFunc(previous.Gaps, func(g archive.Gap) bool { return g.Topic == "" && g.HeldBy == "" }) {
+	if hasReadGroups(previous) {
 		return list, nil
 	}
-	complete, err := r.lastComplete(ctx)
-	if complete != nil {
-		list = append(list, complete)
+	last, err := r.lastBackup(ctx, hasReadGroups)
+	if last != nil {
+		list = append(list, last)
 	}
 	return list, err
+}
+
+func hasReadGroups(m *archive.Manifest) bool {
+	return !slices.ContainsFunc(m.Gaps, func(g archive.Gap) bool { return g.Topic == "" && g.HeldBy == "" && strings.Contains(g.What, "group") })
 }
 
 // groupsBehind returns the groups that have an offset in an earlier backup, and none or a lower one in m although m has its topic.
@@ -85,8 +106,8 @@ func groupsBehind(earlier, m *archive.Manifest) (ids []string) {
 	return ids
 }
 
-// coordinatorLoss asks every broker for corrupt or lost records of groups. It returns the first such report, or "".
-func (r *run) coordinatorLoss(ctx context.Context) (report string, _ error) {
+// groupLosses returns the problem.Problem.GroupLosses of all brokers, sorted.
+func (r *run) groupLosses(ctx context.Context) (losses []string, _ error) {
 	err := r.retry(ctx, func() error {
 		md, err := r.refresh(ctx)
 		if err != nil {
@@ -97,24 +118,12 @@ func (r *run) coordinatorLoss(ctx context.Context) (report string, _ error) {
 			if err != nil {
 				return fmt.Errorf("broker %d did not report whether it has lost them: %w", broker, err)
 			}
-			i := slices.IndexFunc(list, mayLoseGroups)
-			if i >= 0 {
-				report = fmt.Sprintf("broker %d reports: %v", broker, list[i])
-				return nil
+			for _, p := range list {
+				losses = append(losses, p.GroupLosses...)
 			}
 		}
 		return nil
 	})
-	return report, err
-}
-
-func mayLoseGroups(p problem.Problem) bool {
-	namesAll := len(p.Partitions) > 0 && !p.MorePartitions
-	return p.Kind == problem.CorruptData && (!namesAll || slices.ContainsFunc(p.Partitions, storesGroups))
-}
-
-// storesGroups reports whether a partition, such as "orders-0", holds the offsets of groups.
-func storesGroups(partition string) bool {
-	p, _ := topic.ParsePartition(partition) // the zero value matches nothing
-	return p.Topic == topic.ConsumerOffsets || p.Topic == topic.ShareGroupState
+	slices.Sort(losses)
+	return slices.Compact(losses), err
 }

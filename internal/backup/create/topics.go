@@ -33,11 +33,12 @@ type partition struct {
 	tombstonesKept time.Duration
 
 	// These fields are changed with run.mu held.
-	epoch  int32             // the latest leader epoch in the metadata
-	log    archive.Partition // its End is after the last object, or that of the earlier backup
-	err    error             // why the partition was given up
-	lost   [][2]int64        // the first and last offsets of corrupt ranges
-	losses []archive.Gap     // what an earlier backup has, and the cluster no longer does
+	epoch    int32             // the latest leader epoch in the metadata
+	log      archive.Partition // its End is after the last object, or that of the earlier backup
+	err      error             // why the partition was given up
+	lost     [][2]int64        // the first and last offsets of corrupt ranges
+	losses   []archive.Gap     // what an earlier backup has, and the cluster no longer does
+	intactIn string            // the ID of an earlier backup that has offsets which are now in lost
 
 	readAt    time.Time // when the latest copy began; zero if the objects are from an earlier backup
 	sawGaps   bool      // the latest copy found offsets that compaction has removed
@@ -50,10 +51,14 @@ type partition struct {
 
 func isCompacted(p *partition) bool { return p.compacted }
 
+func corruptOffsets(id topic.Partition, lost [2]int64) string {
+	return fmt.Sprintf("offsets %d to %d of %v", lost[0], lost[1], id)
+}
+
 func (p *partition) gaps(end int64) (list []archive.Gap) {
 	for _, lost := range p.lost {
-		list = append(list, newGap(p.id.Topic, fmt.Sprintf("offsets %d to %d of %v", lost[0], lost[1], p.id),
-			errors.New("they are corrupt in the cluster; transactions that overlap them may be incomplete")))
+		list = append(list, archive.Gap{Topic: p.id.Topic, What: corruptOffsets(p.id, lost), HeldBy: p.intactIn,
+			Reason: "they are corrupt in the cluster; transactions that overlap them may be incomplete"})
 	}
 	list = append(list, p.losses...)
 	if p.err != nil {

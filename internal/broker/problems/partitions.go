@@ -54,12 +54,15 @@ func (l *Leaderships) unreadable(p *replica.Partition) (ranges []string) {
 
 // Unrepaired reports corrupt or lost offsets. Consumers cannot read them, although another replica may have some of them.
 func (l *Leaderships) Unrepaired() []problem.Problem {
-	var list, partitions []string
+	var list, partitions, ofGroups []string
 	inCatalog := false
 	l.Replicas.Partitions(func(p *replica.Partition) {
 		for _, r := range l.unreadable(p) {
 			list = append(list, fmt.Sprintf("%s of %v", r, p.ID()))
 			partitions = append(partitions, p.ID().String())
+			if topic.StoresGroups(p.ID().Topic) {
+				ofGroups = append(ofGroups, list[len(list)-1])
+			}
 			inCatalog = inCatalog || p.ID().Topic == topic.RemoteLogMetadata
 		}
 	})
@@ -72,7 +75,9 @@ func (l *Leaderships) Unrepaired() []problem.Problem {
 	}
 	cause := fmt.Sprintf("corrupt or lost ranges that are not repaired yet: %d, the first is %s", len(list), slices.Min(list))
 	slices.Sort(partitions)
-	return []problem.Problem{problem.New(cause, "start any replica that is down, and if this persists, "+remedy).Affecting(slices.Compact(partitions))}
+	found := problem.New(cause, "start any replica that is down, and if this persists, "+remedy).Affecting(slices.Compact(partitions))
+	found.GroupLosses = slices.Sorted(slices.Values(ofGroups))
+	return []problem.Problem{found}
 }
 
 // Uncommitted reports the partitions whose followers keep writes with acks=all from succeeding.

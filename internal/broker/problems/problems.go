@@ -3,6 +3,7 @@ package problems
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -77,7 +78,13 @@ func SetAside(logs *logdir.Manager, dedicatedController bool) []problem.Problem 
 	if dedicatedController {
 		remedy += "; for this dedicated controller, run the commands on its machine with --data"
 	}
-	return []problem.Problem{problem.New(cause, remedy)}
+	found := problem.New(cause, remedy)
+	for _, e := range list {
+		if topic.StoresGroups(e.Topic) {
+			found.GroupLosses = append(found.GroupLosses, "the directory "+filepath.Base(e.Path)+", which is set aside")
+		}
+	}
+	return []problem.Problem{found}
 }
 
 // FirstOutOfSync returns the lowest partition that counts toward a broker's metadata.ReplicaCounts.OutOfSync.
