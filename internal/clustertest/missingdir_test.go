@@ -140,7 +140,7 @@ func TestGroupOffsetThatFallsBackIsALoss(t *testing.T) {
 	})
 }
 
-func TestGroupOffsetsThatAreSetAsideAreALoss(t *testing.T) {
+func TestGroupOffsetsThatAnUncleanElectionDropsAreALoss(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := newCluster(t).startSite(1, 3, "offsets.topic.num.partitions=1 offsets.topic.replication.factor=2 min.insync.replicas=1 unclean.leader.election.enable=true")
@@ -156,9 +156,9 @@ func TestGroupOffsetsThatAreSetAsideAreALoss(t *testing.T) {
 		s.Stop(ahead)
 		s.Start(behind)
 		time.Sleep(6 * time.Minute) // until the periodic unclean election
+		s.wantPartialBackup(repository, "__consumer_offsets-0 has been truncated")
 		s.Start(ahead)
 		s.wantProblem("set aside")
-		s.wantPartialBackup(repository, `the offsets of 1 group, such as "billing"`)
 		s.wantHeld(repository, first.ID)
 	})
 }

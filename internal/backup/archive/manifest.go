@@ -36,6 +36,15 @@ type Manifest struct {
 	Holds []Hold `json:"holds,omitempty"`
 	// GroupLosses has the problem.Problem.GroupLosses that this backup or an earlier one has reported.
 	GroupLosses []string `json:"groupLosses,omitempty"`
+	// GroupLogs has the partitions of __consumer_offsets that were not empty, as far as the principal could describe them.
+	GroupLogs []LogPosition `json:"groupLogs,omitempty"`
+}
+
+// A LogPosition says that a partition had committed all offsets before End, in leader epochs up to LeaderEpoch.
+type LogPosition struct {
+	Partition   int32 `json:"partition"`
+	End         int64 `json:"end"`
+	LeaderEpoch int32 `json:"leaderEpoch"`
 }
 
 // A Hold keeps a backup from being pruned, because it may have the last copy of what a later backup reports as lost.

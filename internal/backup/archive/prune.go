@@ -30,7 +30,7 @@ type Pruning struct {
 	Objects int      `json:"objects"` // the deleted data objects
 	Bytes   int64    `json:"bytes"`
 
-	Held []Hold `json:"held,omitempty"` // the backups that stay although they are too old
+	Held []Hold `json:"held,omitempty"` // the backups that stay whatever their age
 
 	unused    []string // keys of data objects
 	abandoned []*Entry // unfinished backups, and finished ones with documents that they no longer need
@@ -217,9 +217,7 @@ func (p Policy) hold(list []*Entry, doomed map[string]bool) (held []Hold) {
 		if slices.Contains(p.Delete, h.ID) {
 			continue
 		}
-		if doomed[h.ID] {
-			held = append(held, h)
-		}
+		held = append(held, h)
 		delete(doomed, h.ID)
 		if !slices.Contains(p.Delete, h.ReportedBy) {
 			delete(doomed, h.ReportedBy)

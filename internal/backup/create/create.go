@@ -146,6 +146,7 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 	acls, quotas := r.readACLs(ctx), r.readQuotas(ctx)
 	m := r.manifest(c.ends)
 	m.Time, m.HistoryID, m.Groups, m.ACLs, m.Quotas = c.time.UTC(), historyID, c.groups.list(m), acls, quotas
+	m.GroupLogs = c.groups.positions(r.latest())
 	m.Gaps, m.Notes = append(m.Gaps, c.groups.gaps...), append(m.Notes, c.notes...)
 	return m, ctx.Err()
 }

@@ -227,7 +227,7 @@ func (r *run) addVanished(m *archive.Manifest) {
 	case len(gone) == 0:
 	case isForked(previous, m.HistoryID):
 		m.Gaps = append(m.Gaps, archive.Gap{What: fmt.Sprintf("%s, such as %s", human.Count(len(gone), "topic"), names),
-			Reason: fmt.Sprintf("backup %s has them, but the cluster has been restored without them", previous.ID), HeldBy: previous.ID})
+			Reason: fmt.Sprintf("backup %s has them, but the cluster has been restored since and lacks them", previous.ID), HeldBy: previous.ID})
 	default:
 		m.Notes = append(m.Notes, fmt.Sprintf("topics of backup %s that were deleted since, or that the backup's principal may no longer describe: %d, such as %s",
 			previous.ID, len(gone), names))

@@ -1,6 +1,7 @@
 package create
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // addLostGroups adds a gap if group offsets of an earlier backup are gone or lower, and the cluster has been restored or has lost
@@ -37,17 +40,21 @@ func (r *run) addLostGroups(ctx context.Context, m *archive.Manifest, baselines 
 			m.Notes = append(m.Notes, fmt.Sprintf("%s, are gone or lower than in backup %s; %s", what, earlier.ID, doubt))
 		}
 		losses, err := check()
+		truncated, truncationErr := r.truncatedSince(ctx, earlier)
+		err = cmp.Or(truncationErr, err)
 		unreported := slices.IndexFunc(losses, func(loss string) bool { return !slices.Contains(reported, loss) })
 		switch {
 		case isForked(earlier, m.HistoryID):
 			addGap("the cluster has been restored since", earlier.ID)
-		case errors.Is(err, source.ErrDenied):
-			addNote("it takes Describe on the cluster to tell whether they were lost")
-		case err != nil:
-			addGap(reasonOf(err), "")
+		case truncated != "":
+			addGap(truncated+" has been truncated since", earlier.ID)
 		case unreported >= 0:
 			addGap("the cluster may have lost them with "+losses[unreported], earlier.ID)
 			m.GroupLosses = losses
+		case errors.Is(err, source.ErrDenied):
+			addNote("the principal lacks the permissions to tell whether they were lost")
+		case err != nil:
+			addGap(reasonOf(err), "")
 		case len(losses) > 0:
 			addNote("an earlier backup has reported that the cluster may have lost some with " + losses[0])
 		}
@@ -104,6 +111,43 @@ func groupsBehind(earlier, m *archive.Manifest) (ids []string) {
 		}
 	}
 	return ids
+}
+
+// positions returns how far the coordinators' logs were committed. md must be newer than g.stable, so that no offset has a later epoch.
+func (g *groupOffsets) positions(md *source.Metadata) (list []archive.LogPosition) {
+	t := md.Topics[topic.ConsumerOffsets]
+	for p, end := range g.stable {
+		if t != nil && int(p.id.Partition) < len(t.Partitions) && t.Partitions[p.id.Partition].Epoch >= 0 && end > 0 {
+			list = append(list, archive.LogPosition{Partition: p.id.Partition, End: end, LeaderEpoch: t.Partitions[p.id.Partition].Epoch})
+		}
+	}
+	slices.SortFunc(list, func(a, b archive.LogPosition) int { return cmp.Compare(a.Partition, b.Partition) })
+	return list
+}
+
+// truncatedSince returns a partition of __consumer_offsets that has lost records since a backup, as after an unclean election, or "".
+func (r *run) truncatedSince(ctx context.Context, earlier *archive.Manifest) (string, error) {
+	t := r.latest().Topics[topic.ConsumerOffsets]
+	f := &fetcher{r: r, leaders: map[int32]replica.Leader{}}
+	defer f.close()
+	for _, was := range earlier.GroupLogs {
+		if t == nil || was.Partition < 0 || int(was.Partition) >= len(t.Partitions) {
+			continue
+		}
+		p := &partition{id: topic.Partition{Topic: t.Name, Partition: was.Partition}, topicID: t.ID, groupsLog: true}
+		var found replica.EpochEnd
+		err := f.request(ctx, p, func(l replica.Leader) (err error) {
+			found, err = l.EpochEnd(ctx, t.Name, was.Partition, -1, was.LeaderEpoch)
+			return err
+		})
+		if err != nil {
+			return "", fmt.Errorf("%v cannot be checked for a loss: %w", p.id, err)
+		}
+		if found.End >= 0 && found.End < was.End {
+			return p.id.String(), nil
+		}
+	}
+	return "", nil
 }
 
 // groupLosses returns the problem.Problem.GroupLosses of all brokers, sorted.
