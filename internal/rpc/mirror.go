@@ -2,9 +2,14 @@ package rpc
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
@@ -14,13 +19,43 @@ import (
 var errNoMirroring = errors.New("it runs Apache Kafka or a gregor release without mirroring; upgrade all nodes")
 
 // AskMirror sends a query about a mirror to another broker.
-func (p *Peers) AskMirror(ctx context.Context, broker int32, r mirroring.Request) (mirroring.Response, error) {
-	return askBroker[mirroring.Response](ctx, p, broker, extension.MirrorTag, r, errNoMirroring)
+func (p *Peers) AskMirror(ctx context.Context, broker int32, r mirroring.Request) (response mirroring.Response, _ error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	encoded, _ := json.Marshal(r) // its types cannot fail
+	req.UnknownTags.Set(extension.MirrorTag, encoded)
+	received, err := p.Request(ctx, broker, req, 1)
+	if err != nil {
+		return response, err
+	}
+	resp := received.(*kmsg.DescribeClusterResponse)
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return response, err
+	}
+	encoded, found := extension.Find(&resp.UnknownTags, extension.MirrorTag)
+	if !found {
+		return response, errNoMirroring
+	}
+	err = json.Unmarshal(encoded, &response)
+	return response, err
 }
 
 // ChangeMirror sends a change to the active controller. It retries until ctx is done while none responds.
-func (c *ClusterController) ChangeMirror(ctx context.Context, change state.Change) (state.Result, error) {
-	result, err := askController(ctx, c, extension.MirrorChangeTag, change, (*controller.Controller).ChangeMirror, errNoMirroring)
+func (c *ClusterController) ChangeMirror(ctx context.Context, change state.Change) (result state.Result, err error) {
+	encoded, _ := json.Marshal(change)                                                                  // its types cannot fail
+	_ = backoff.Retry(ctx, backoff.Exponential(allocateBackoffMin, 5*allocateBackoffMax), func() bool { // err is more specific
+		if c.Active.Leads() {
+			result, err = c.Controller.ChangeMirror(ctx, change)
+			return controller.KindOf(err) != controller.NotController
+		}
+		req := assignmentRequest(c.NodeID, c.BrokerEpoch(), nil)
+		req.UnknownTags.Set(extension.MirrorChangeTag, encoded)
+		var resp *kmsg.AssignReplicasToDirsResponse
+		if resp, err = exchangeReport(ctx, c.Active, req, errNoMirroring); err == nil {
+			response, _ := extension.Find(&resp.UnknownTags, extension.MirrorChangeTag)
+			err = json.Unmarshal(response, &result)
+		}
+		return err == nil || err == errNoMirroring || err == kerr.ClusterAuthorizationFailed
+	})
 	if err != nil {
 		err = fmt.Errorf("the active controller: %w", err)
 	}

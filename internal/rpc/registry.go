@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/extension"
@@ -78,11 +80,23 @@ func (l *SchemaLog) Append(ctx context.Context, t host.Topic, at int64, batch []
 }
 
 // ForwardToRegistry sends a request to the schema registry of another broker.
-func (p *Peers) ForwardToRegistry(ctx context.Context, broker int32, r extension.RegistryRequest) (extension.RegistryResponse, error) {
-	response, err := askBroker[extension.RegistryResponse](ctx, p, broker, extension.RegistryTag, r, host.ErrNoRegistry)
-	if err != nil && err != host.ErrNoRegistry {
-		err = fmt.Errorf("broker %d: %w", broker, err)
+func (p *Peers) ForwardToRegistry(ctx context.Context, broker int32, r extension.RegistryRequest) (response extension.RegistryResponse, _ error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	encoded, _ := json.Marshal(r) // its types cannot fail
+	req.UnknownTags.Set(extension.RegistryTag, encoded)
+	received, err := p.Request(ctx, broker, req, 1)
+	if err != nil {
+		return response, fmt.Errorf("broker %d: %w", broker, err)
 	}
+	resp := received.(*kmsg.DescribeClusterResponse)
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return response, fmt.Errorf("broker %d: %w", broker, err)
+	}
+	encoded, found := extension.Find(&resp.UnknownTags, extension.RegistryTag)
+	if !found {
+		return response, host.ErrNoRegistry
+	}
+	err = json.Unmarshal(encoded, &response)
 	return response, err
 }
 
@@ -102,6 +116,21 @@ func (p *Peers) CountMembers(ctx context.Context, coordinator int32, group strin
 var errNoRegistryProgress = errors.New("it runs Apache Kafka or an earlier gregor release; upgrade the controllers")
 
 // StoreRegistryProgress sends the progress to the active controller. It retries until ctx is done while none responds.
-func (c *ClusterController) StoreRegistryProgress(ctx context.Context, w extension.RegistryProgress) (extension.RegistryProgress, error) {
-	return askController(ctx, c, extension.RegistryProgressTag, w, (*controller.Controller).StoreRegistryProgress, errNoRegistryProgress)
+func (c *ClusterController) StoreRegistryProgress(ctx context.Context, w extension.RegistryProgress) (stored extension.RegistryProgress, err error) {
+	encoded, _ := json.Marshal(w)                                                                       // its types cannot fail
+	_ = backoff.Retry(ctx, backoff.Exponential(allocateBackoffMin, 5*allocateBackoffMax), func() bool { // err is more specific
+		if c.Active.Leads() {
+			stored, err = c.Controller.StoreRegistryProgress(ctx, w)
+			return controller.KindOf(err) != controller.NotController
+		}
+		req := assignmentRequest(c.NodeID, c.BrokerEpoch(), nil)
+		req.UnknownTags.Set(extension.RegistryProgressTag, encoded)
+		var resp *kmsg.AssignReplicasToDirsResponse
+		if resp, err = exchangeReport(ctx, c.Active, req, errNoRegistryProgress); err == nil {
+			result, _ := extension.Find(&resp.UnknownTags, extension.RegistryProgressTag)
+			err = json.Unmarshal(result, &stored)
+		}
+		return err == nil || err == errNoRegistryProgress || err == kerr.ClusterAuthorizationFailed
+	})
+	return stored, err
 }
