@@ -291,7 +291,7 @@ func (r *run) addRescueProblems(ctx context.Context, m *archive.Manifest) {
 	lacksGroups := false
 	for _, p := range list {
 		switch {
-		case len(p.GroupLosses) > 0 && !r.SkipGroups && !lacksGroups:
+		case len(knownGroupLosses(p)) > 0 && !r.SkipGroups && !lacksGroups:
 			m.Gaps, lacksGroups = append(m.Gaps, archive.Gap{What: "some groups", Reason: p.Cause}), true
 		case p.Kind == problem.TieredStorage && p.Severity != problem.Notice:
 			m.Gaps = append(m.Gaps, archive.Gap{What: "records in tiered storage", Reason: p.Cause})

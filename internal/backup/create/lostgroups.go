@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -49,14 +50,14 @@ func (r *run) addLostGroups(ctx context.Context, m *archive.Manifest, baselines 
 		case truncated != "":
 			addGap(truncated+" has been truncated since", earlier.ID)
 		case unreported >= 0:
-			addGap("the cluster may have lost them with "+losses[unreported], earlier.ID)
+			addGap("a broker reports a possible loss: "+losses[unreported], earlier.ID)
 			m.GroupLosses = losses
 		case errors.Is(err, source.ErrDenied):
 			addNote("the principal lacks the permissions to tell whether they were lost")
 		case err != nil:
 			addGap(reasonOf(err), "")
 		case len(losses) > 0:
-			addNote("an earlier backup has reported that the cluster may have lost some with " + losses[0])
+			addNote("an earlier backup has already reported this possible loss: " + losses[0])
 		}
 	}
 }
@@ -150,7 +151,27 @@ func (r *run) truncatedSince(ctx context.Context, earlier *archive.Manifest) (st
 	return "", nil
 }
 
-// groupLosses returns the problem.Problem.GroupLosses of all brokers, sorted.
+// possibleGroupLosses returns where a broker's problem may have cost the offsets of groups. Brokers of earlier releases do not say
+// which partitions are corrupt, so all of their corruption counts.
+func possibleGroupLosses(p problem.Problem) []string {
+	if p.Kind == problem.CorruptData && len(p.Partitions) == 0 {
+		return []string{p.Cause}
+	}
+	return knownGroupLosses(p)
+}
+
+// knownGroupLosses returns p.GroupLosses. Read-only brokers of earlier releases only name the partitions that they lack.
+func knownGroupLosses(p problem.Problem) []string {
+	if len(p.GroupLosses) > 0 || p.Kind != problem.OfflineReplicas {
+		return p.GroupLosses
+	}
+	return slices.DeleteFunc(slices.Clone(p.Partitions), func(name string) bool {
+		id, _ := topic.ParsePartition(name) // the zero value matches nothing
+		return !topic.StoresGroups(id.Topic)
+	})
+}
+
+// groupLosses returns the possibleGroupLosses of all brokers, sorted.
 func (r *run) groupLosses(ctx context.Context) (losses []string, _ error) {
 	err := r.retry(ctx, func() error {
 		md, err := r.refresh(ctx)
@@ -163,7 +184,7 @@ func (r *run) groupLosses(ctx context.Context) (losses []string, _ error) {
 				return fmt.Errorf("broker %d did not report whether it has lost them: %w", broker, err)
 			}
 			for _, p := range list {
-				losses = append(losses, p.GroupLosses...)
+				losses = append(losses, possibleGroupLosses(p)...)
 			}
 		}
 		return nil
