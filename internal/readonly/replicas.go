@@ -206,5 +206,5 @@ func (v *View) reportServed() {
 // startsEmpty reports whether the broker creates the missing partitions of a topic. Without those of the group coordinators,
 // no consumer with such a group ID could read anything.
 func (t *servedTopic) startsEmpty() bool {
-	return t.name == topic.ConsumerOffsets || t.name == topic.ShareGroupState
+	return topic.StoresGroups(t.name)
 }
