@@ -228,7 +228,8 @@ func backupPruneText(p *archive.Pruning) string {
 	}
 	writeLines(&b, verb+" backup ", p.Deleted)
 	for _, h := range p.Held {
-		fmt.Fprintf(&b, "warning: keeping backup %[1]s, because it has what backup %[2]s reports as lost; restore what you need, and then prune with --delete %[1]s\n",
+		fmt.Fprintf(&b, "warning: keeping backup %[1]s, because it has what backup %[2]s reports as lost; "+
+			"restore what you need, and once a later backup is complete, prune with --delete %[1]s\n",
 			human.Printable(h.ID), human.Printable(h.ReportedBy))
 	}
 	fmt.Fprintf(&b, "%s %s and %s (%s), keeping %s\n", verb, human.Count(len(p.Deleted), "backup"), human.Count(p.Objects, "data object"),
