@@ -113,6 +113,7 @@ func TestMirrorOutlivesItsSourceTopic(t *testing.T) {
 		target.awaitCaughtUp()
 		source.drop("t")
 		target.awaitFailure("the source has deleted the topic")
+		target.wantProblem("undelete the topic at the source")
 		source.create("t", 1)
 		source.write("t", "x", "y", "z", "w")
 		source.Must(source.deleteBefore("t", 3))

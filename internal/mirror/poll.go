@@ -67,6 +67,13 @@ func (r *remote) locate(v *mirrorView, p partitionView) (at source.Partition, _ 
 	}
 }
 
+// isReplaced reports whether the source no longer has the topic that a partition was copied from.
+func (r *remote) isReplaced(v *mirrorView, p partitionView) bool {
+	_, err := r.locate(v, p)
+	_, is := errors.AsType[replacedError](err)
+	return is
+}
+
 var errNoPartition = errors.New("the source does not list the partition")
 
 // watches reports whether the source's side of a partition is of interest. After a planned promotion, it must not grow.

@@ -27,6 +27,12 @@ func recoverRemedy(name string) string {
 		"makes this copy writable (%s)", name, manual)
 }
 
+// replacedRemedy is for a replacedError, which gregor mirror recover does not resolve.
+func replacedRemedy(name string) string {
+	return fmt.Sprintf("undelete the topic at the source or correct the source's address, and the mirror continues; otherwise gregor mirror failover %s "+
+		"makes this copy writable (%s#failed-partitions)", name, manual)
+}
+
 // Problems returns the classified problems of this broker's part of all mirrors. It never waits for a disk or for another node.
 func (m *Manager) Problems() (list []problem.Problem) {
 	for _, l := range m.sortedLinks() {
@@ -86,6 +92,7 @@ func (l *link) problems(s *mirroring.Mirror) (list []problem.Problem) {
 func (l *link) partitionFindings(s *mirroring.Mirror) []*finding {
 	describe := "run gregor mirror describe " + l.name + " (" + manual + ")"
 	failed := &finding{severity: problem.Warning, cause: "partitions that have failed and keep their records", remedy: recoverRemedy(l.name)}
+	gone := &finding{severity: problem.Warning, cause: failed.cause, remedy: replacedRemedy(l.name)}
 	stalled := &finding{severity: problem.Warning, cause: "partitions that are not being copied", remedy: describe}
 	late := &finding{severity: problem.Warning, cause: "compacted partitions that may miss tombstones",
 		remedy: "let the mirror catch up, or raise delete.retention.ms at the source; otherwise they must be copied again"}
@@ -105,6 +112,8 @@ func (l *link) partitionFindings(s *mirroring.Mirror) []*finding {
 			switch advanced := l.trends.of(id).advanced; {
 			case !ok:
 				continue
+			case status.State == mirroring.Failed && l.remote.Load().isReplaced(v, p):
+				gone.add(id, status.Reason)
 			case status.State == mirroring.Failed:
 				failed.add(id, status.Reason)
 			case status.State == mirroring.Mirroring && !advanced.IsZero() && now.Sub(advanced) > stallMax:
@@ -122,7 +131,7 @@ func (l *link) partitionFindings(s *mirroring.Mirror) []*finding {
 			}
 		}
 	}
-	return []*finding{failed, stalled, late, missed, written, promoting}
+	return []*finding{failed, gone, stalled, late, missed, written, promoting}
 }
 
 // addedAfterPromotion returns a partition that the source has and that a planned promotion did not include. Only the leader of

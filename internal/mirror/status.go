@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -152,7 +151,6 @@ func lagOf(s *mirroring.Partition, copied replica.MirrorStatus, now time.Time) m
 // explain sets the reason why a partition that should be copied is not, and its state if that is a failure.
 func (l *link) explain(v *mirrorView, r *remote, p partitionView, copied replica.MirrorStatus, s *mirroring.Partition) {
 	_, err := r.locate(v, p)
-	_, isReplaced := errors.AsType[replacedError](err)
 	switch {
 	case v.restores():
 		s.Reason = "gregor backup restore sends its records"
@@ -161,7 +159,7 @@ func (l *link) explain(v *mirrorView, r *remote, p partitionView, copied replica
 	case s.State == mirroring.Failed, s.Verified:
 	case copied.Failure != nil:
 		s.State, s.Reason = mirroring.Failed, copied.Failure.Reason
-	case isReplaced:
+	case r.isReplaced(v, p):
 		s.State, s.Reason = mirroring.Failed, err.Error()
 	case r.err != nil:
 		s.Reason = fmt.Sprintf("cannot reach the source: %v", r.err)
