@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -63,11 +62,12 @@ type run struct {
 	impatient atomic.Bool // a partition has used up the patience, so others without a leader are given up sooner
 
 	// mu guards the following fields, and the archive.Partition of each partition.
-	mu       sync.Mutex
-	metadata *source.Metadata
-	topics   map[string]*topicCopy
-	gaps     []archive.Gap // except those of topics
-	notes    []string
+	mu          sync.Mutex
+	metadata    *source.Metadata
+	unconfirmed bool // see source.Placement.Confirmed
+	topics      map[string]*topicCopy
+	gaps        []archive.Gap // except those of topics
+	notes       []string
 }
 
 // Run takes a backup. After an error, the next backup continues with the objects that this one has written.
@@ -196,6 +196,9 @@ func (r *run) manifest(ends offsets) *archive.Manifest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := &archive.Manifest{Brokers: slices.Collect(maps.Keys(r.metadata.Brokers)), Gaps: slices.Clone(r.gaps), Notes: slices.Clone(r.notes)}
+	if r.unconfirmed {
+		m.Gaps = append(m.Gaps, newGap("", "any topics and records that only the other brokers know", errUnconfirmed))
+	}
 	m.InternalPartitions = map[string]int32{}
 	for _, name := range []string{topic.ConsumerOffsets, topic.ShareGroupState} {
 		t := r.metadata.Topics[name]
@@ -246,41 +249,6 @@ func (r *run) retry(ctx context.Context, attempt func() error) error {
 	}
 }
 
-var errOtherCluster = errors.New("the brokers now belong to another cluster")
-
 func isFinal(err error) bool {
 	return errors.Is(err, source.ErrDenied) || errors.Is(err, source.ErrNoAuthorizer) || errors.Is(err, source.ErrCannotList) || errors.Is(err, errOtherCluster)
-}
-
-// refresh reads the metadata. An error means that the whole cluster is unavailable.
-func (r *run) refresh(ctx context.Context) (md *source.Metadata, _ error) {
-	err := r.retry(ctx, func() (err error) {
-		if md, err = r.Cluster.Metadata(ctx, nil); err != nil {
-			return err
-		}
-		return r.adopt(md)
-	})
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the cluster's metadata: %w", err)
-	}
-	return md, nil
-}
-
-func (r *run) adopt(md *source.Metadata) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.metadata == nil {
-		r.clusterID = md.ClusterID
-	}
-	if md.ClusterID != r.clusterID {
-		return errOtherCluster
-	}
-	r.metadata = md
-	return nil
-}
-
-func (r *run) latest() *source.Metadata {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.metadata
 }

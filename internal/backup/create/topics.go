@@ -117,16 +117,9 @@ func (o *Options) checkPatterns(md *source.Metadata) error {
 
 // discover updates the list of topics and partitions, and reads the configs of new topics.
 func (r *run) discover(ctx context.Context) error {
-	var md *source.Metadata
-	var replicas map[topic.Partition][]int32
-	err := r.retry(ctx, func() (err error) {
-		if md, replicas, err = r.Cluster.Placement(ctx); err != nil {
-			return err
-		}
-		return r.adopt(md)
-	})
+	md, err := r.readPlacement(ctx)
 	if err != nil {
-		return fmt.Errorf("cannot read the cluster's metadata: %w", err)
+		return err
 	}
 	var added []string
 	for name, t := range md.Topics {
@@ -154,7 +147,7 @@ func (r *run) discover(ctx context.Context) error {
 			t.partitions[i].epoch = found.Partitions[i].Epoch
 			log := &t.partitions[i].log
 			log.LeaderEpoch = max(log.LeaderEpoch, found.Partitions[i].Epoch)
-			log.Replicas = slices.DeleteFunc(slices.Clone(replicas[t.partitions[i].id]), isPlaceholder)
+			log.Replicas = slices.DeleteFunc(slices.Clone(md.Replicas[t.partitions[i].id]), isPlaceholder)
 		}
 	}
 	return ctx.Err()
