@@ -21,6 +21,7 @@ import (
 const (
 	backupInterval = 20 * time.Second // at most
 	backupTimeout  = time.Minute
+	burstDuration  = 300 * time.Millisecond // covers a backup's first two attempts to choose its end
 )
 
 // backups are the incremental backups of a run. Only the goroutine that takes them uses list, until done is closed.
@@ -48,11 +49,25 @@ func (s *simulation) startBackups(ctx context.Context) {
 	s.running.Go(func() {
 		defer close(s.backups.done)
 		for ; ctx.Err() == nil; time.Sleep(upTo(rng, backupInterval)) {
+			s.running.Go(s.burstTransactions)
+			time.Sleep(upTo(rng, burstDuration/10))
 			if b, err := s.backUp(ctx); err == nil && s.backups.hasAllTopics(ctx, b) {
 				s.backups.list = append(s.backups.list, b)
 			}
 		}
 	})
+}
+
+// burstTransactions lets the transactors run without pauses for a moment. At their usual rate, a backup would almost never end
+// between two markers of one transaction.
+func (s *simulation) burstTransactions() {
+	for end := time.After(burstDuration); ; {
+		select {
+		case s.skipPause <- struct{}{}:
+		case <-end:
+			return
+		}
+	}
 }
 
 // hasAllTopics reports false for a backup that was taken between the deletion of a topic and its undelete.

@@ -98,6 +98,9 @@ type simulation struct {
 	standby *standalone
 	schemas schemaLedger
 
+	// Each value sent to skipPause ends one transactor's pause between two transactions. Any goroutine may use it.
+	skipPause chan struct{}
+
 	// leadersKnown is closed when a focused run is healthy after its last fault.
 	leadersKnown chan struct{}
 
@@ -144,6 +147,7 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	}
 	s := &simulation{rng: rand.New(rand.NewPCG(seed, 0)), streams: random.NewSeeded(seed), logger: history, metadata: newMetadataWatch()}
 	s.faults, s.cuts, s.targets = map[string]int{}, map[*memnet.Link]int{}, map[topic.Partition]int{}
+	s.skipPause = make(chan struct{})
 	var end context.CancelFunc
 	s.ctx, end = context.WithCancel(context.Background())
 	began := time.Now()

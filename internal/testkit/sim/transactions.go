@@ -38,7 +38,10 @@ func (c *client) transact(busy context.Context, s *simulation) {
 	ctx, x := s.ctx, &transactor{client: c, s: s, id: transactionalID(c.partition), committed: map[int64]bool{}}
 	for x.init(ctx) && busy.Err() == nil {
 		for busy.Err() == nil && x.runOne(ctx) {
-			time.Sleep(upTo(c.rng, 2*produceInterval))
+			select {
+			case <-time.After(upTo(c.rng, 2*produceInterval)):
+			case <-s.skipPause:
+			}
 		}
 	}
 	if ctx.Err() == nil {
