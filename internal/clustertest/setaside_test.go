@@ -133,6 +133,26 @@ func TestReturningBrokerRemovesRedundantReplicas(t *testing.T) {
 	})
 }
 
+// The broker has stored the deletion of a topic, but crashed before it removed the directory. When it catches up, a snapshot replaces
+// that record. The directory is no sign of lost metadata.
+func TestDeletionThatIsTrimmedDuringStartup(t *testing.T) {
+	withTwoBrokers(t, "metadata.log.max.record.bytes.between.snapshots=2048", func(c *testCluster) {
+		c.createTopic("deleted", 4, 5)
+		c.produce("deleted", "first")
+		c.Stop(4)
+		c.Must(c.Node(4).Disk.Rename("/data/deleted-0", "/saved"))
+		_, err := kadm.NewClient(c.clientOf(1)).DeleteTopic(c.Context(), "deleted")
+		c.Must(err)
+		c.Start(4)
+		c.Stop(4)
+		c.Must(c.Node(4).Disk.Rename("/saved", "/data/deleted-0"))
+		c.trimMetadata("t")
+		c.Start(4)
+		c.wantInSegments(4, c.wantSetAside("4 deleted topic-absent")[0].Path, "first")
+		c.wantHealth(1, true, "")
+	})
+}
+
 func TestReassignedReplicaWithLastCopyIsKept(t *testing.T) {
 	withTwoBrokers(t, uncleanElections, func(c *testCluster) {
 		c.electWithout4()

@@ -38,7 +38,8 @@ type Inputs struct {
 
 	// Removed holds those of UnknownTopics for which the metadata log has a RemoveTopicRecord.
 	Removed map[uuid.UUID]bool
-	// Held has the topics that existed in this node's copy of the metadata before it caught up. It is set with CaughtUp.
+	// Held has the topics that this node's copy of the metadata knew before it caught up. The value is false if that copy
+	// already had the RemoveTopicRecord, which may have been trimmed since. It is set with CaughtUp.
 	Held map[uuid.UUID]bool
 	// OtherMetadata lists the metadata logs in directories other than metadata.log.dir.
 	OtherMetadata []string

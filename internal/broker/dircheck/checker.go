@@ -161,8 +161,8 @@ func (k *Checker) checkpointed(dirs []logdir.FoundDir) (list []ownership.Checkpo
 	return list
 }
 
-// heldTopics returns the topics in the log directories that exist according to this node's own copy of the metadata. It
-// must be called before the node catches up.
+// heldTopics returns the topics in the log directories that this node's own copy of the metadata knows; see
+// ownership.Inputs.Held. It must be called before the node catches up.
 func (k *Checker) heldTopics(dirs []logdir.FoundDir) (map[uuid.UUID]bool, error) {
 	held := map[uuid.UUID]bool{}
 	for _, d := range dirs {
@@ -173,7 +173,11 @@ func (k *Checker) heldTopics(dirs []logdir.FoundDir) (map[uuid.UUID]bool, error)
 	inLog, err := k.quorum.LoggedTopics(held)
 	for id := range held {
 		removed, listed := inLog[id]
-		held[id] = !removed && (listed || k.quorum.Image().TopicByID(id) != nil)
+		if listed || k.quorum.Image().TopicByID(id) != nil {
+			held[id] = !removed
+		} else {
+			delete(held, id)
+		}
 	}
 	return held, err
 }
