@@ -88,6 +88,25 @@ func TestMirrorIgnoresIsolatedSourceLeader(t *testing.T) {
 	})
 }
 
+// The mirror asks each broker for metadata in turn. It has copied no record of the new leader that would expose the former one.
+func TestMirrorDoesNotReturnToIsolatedSourceLeader(t *testing.T) {
+	withSites(t, 3, 1, func(source, target *site) {
+		source.create("t", 1)
+		source.write("t", "a")
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		target.mirror(mirroring.Pause)
+		_, others, _ := source.isolateLeader()
+		others.write("t", "b")
+		lacksOne := func(m mirroring.Mirror) bool { return m.Lag.Records != nil && *m.Lag.Records == 1 }
+		target.awaitStatus(lacksOne)
+		for range 12 {
+			time.Sleep(5 * time.Second)
+			target.want("the lag is one record", lacksOne(target.status()), true)
+		}
+	})
+}
+
 // The former leader makes the copy look current, while the new one compacts records that the copy lacks.
 func TestMirrorMissesTombstoneAtIsolatedSourceLeader(t *testing.T) {
 	t.Parallel()

@@ -15,6 +15,12 @@ import (
 // A broker that is cut off from the source's controller keeps its old metadata, and may still call itself a leader. Its log then
 // looks truncated. This file tells such a broker from a source that was restored.
 
+// isOutdated reports whether md has a leader epoch below one that this broker has already seen.
+func (l *link) isOutdated(v *mirrorView, md *source.Metadata) bool {
+	last := l.remote.Load().md
+	return last != nil && l.cluster.Precedes(md, last) || l.precedesCopy(v, md)
+}
+
 // precedesCopy reports whether md has a leader epoch below that of a record that was copied.
 func (l *link) precedesCopy(v *mirrorView, md *source.Metadata) bool {
 	return slices.ContainsFunc(v.led, func(p partitionView) bool {
@@ -28,9 +34,9 @@ func (l *link) precedesCopy(v *mirrorView, md *source.Metadata) bool {
 	})
 }
 
-var errUnconfirmed = errors.New("a broker has leader epochs below those of the copy, and no other broker responds to confirm that")
+var errUnconfirmed = errors.New("a broker has lower leader epochs than the source had before, and no other broker responds to confirm that")
 
-// confirm replaces metadata that precedes the copy with that of a broker which is up to date. If there is none, it keeps md,
+// confirm replaces outdated metadata with that of a broker which is up to date. If there is none, it keeps md,
 // provided that two brokers agree or the source has only one.
 func (l *link) confirm(v *mirrorView, md *source.Metadata) (*source.Metadata, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, planTimeout)
@@ -43,13 +49,13 @@ func (l *link) confirm(v *mirrorView, md *source.Metadata) (*source.Metadata, er
 			return
 		}
 		views[i] = other
-		if !l.precedesCopy(v, other) {
+		if !l.isOutdated(v, other) {
 			cancel()
 		}
 	})
 	views = slices.DeleteFunc(views, func(other *source.Metadata) bool { return other == nil })
 	for _, other := range views {
-		if !l.precedesCopy(v, other) {
+		if !l.isOutdated(v, other) {
 			return other, nil
 		}
 	}

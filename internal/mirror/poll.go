@@ -122,7 +122,7 @@ func (l *link) poll() (complete bool) {
 	}
 	began := time.Now()
 	md, err := l.cluster.Metadata(l.ctx, slices.Compact(names))
-	if err == nil && l.precedesCopy(v, md) {
+	if err == nil && l.isOutdated(v, md) {
 		md, err = l.confirm(v, md)
 	}
 	next.err = err
