@@ -67,12 +67,14 @@ func values(set []byte) iter.Seq2[int64, value] {
 	}
 }
 
-// intactBatches yields the batches of a set that have a valid checksum, also after corrupt bytes.
+// intactBatches yields the batches of a set that have a valid checksum, also after corrupt bytes. The checksum does not cover the
+// base offset, so a batch is not intact if the zeros of a lost sector reach into that field.
 func intactBatches(set []byte) iter.Seq[record.Batch] {
 	return func(yield func(record.Batch) bool) {
-		for rest := set; len(rest) > 0; {
+		for rest, inCorruption := set, false; len(rest) > 0; {
 			b, err := record.First(rest)
-			if err != nil || b.Verify() != nil {
+			inCorruption = err != nil || b.Verify() != nil || inCorruption && b.BaseOffset() == 0
+			if inCorruption {
 				rest = rest[1:]
 				continue
 			}
