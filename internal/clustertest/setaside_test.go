@@ -143,7 +143,7 @@ func TestDeletionThatIsTrimmedDuringStartup(t *testing.T) {
 		c.Must(c.Node(4).Disk.Rename("/data/deleted-0", "/saved"))
 		_, err := kadm.NewClient(c.clientOf(1)).DeleteTopic(c.Context(), "deleted")
 		c.Must(err)
-		c.Start(4)
+		c.start(threeVoters+brokerOnly+" "+withHTTP, 4) // with the default segment size, it does not trim that record itself
 		c.Stop(4)
 		c.Must(c.Node(4).Disk.Rename("/saved", "/data/deleted-0"))
 		c.trimMetadata("t")
