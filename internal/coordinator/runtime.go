@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"runtime"
 	"slices"
@@ -136,6 +137,18 @@ func (r *Runtime[M]) Partitions() []int32 {
 	}
 	slices.Sort(list)
 	return list
+}
+
+// ListingError returns what the error of one shard means for a request that lists the contents of all. A partition that has moved is
+// no error, because its new leader lists it. But no other broker lists a partition that this one is loading again.
+func (r *Runtime[M]) ListingError(partition int32, err error) error {
+	switch {
+	case !errors.Is(err, ErrNotCoordinator):
+		return err
+	case slices.Contains(r.Partitions(), partition):
+		return ErrLoading
+	}
+	return nil
 }
 
 // Close stops all shards, fails their waiting requests with ErrClosed, and cancels appends in flight. It returns when

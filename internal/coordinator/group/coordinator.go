@@ -295,7 +295,7 @@ func (c *Coordinator) List(ctx context.Context) ([]Listing, error) {
 		part, err := call(ctx, c, p, coordinator.Exclusive, func(s *Shard, _ *coordinator.Step, reply func([]Listing)) {
 			reply(s.List())
 		})
-		if err != nil && !errors.Is(err, coordinator.ErrNotCoordinator) { // a partition that has just moved is listed by its new leader
+		if err := c.runtime.ListingError(p, err); err != nil {
 			return list, err
 		}
 		list = append(list, part...)

@@ -44,6 +44,6 @@ func TestListWhileAPartitionMoves(t *testing.T) {
 
 func TestPlantedInList(t *testing.T) {
 	planted.Find(t, []planted.Fault{
-		{Name: "a moved partition fails the list", Changes: [][3]string{{"coordinator.go", "!errors.Is(err, coordinator.ErrNotCoordinator) { // a partition", "!errors.Is(err, nil) { // a partition"}}},
+		{Name: "a moved partition fails the list", Changes: [][3]string{{"coordinator.go", "err := c.runtime.ListingError(p, err); ", ""}}},
 	}, regexp.MustCompile(`List returns .*`), "-run=TestListWhileAPartitionMoves")
 }

@@ -160,7 +160,7 @@ func (c *Coordinator) List(ctx context.Context, wanted func(*Transaction) bool) 
 		some, err := coordinator.Call(ctx, c.runtime, p, coordinator.Shared, func(s *shard, _ *coordinator.Step, reply func([]Transaction)) {
 			reply(s.list(wanted))
 		})
-		if err != nil && err != coordinator.ErrNotCoordinator {
+		if err := c.runtime.ListingError(p, err); err != nil {
 			return nil, err
 		}
 		for i := range some {
