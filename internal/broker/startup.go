@@ -155,8 +155,9 @@ func (b *Broker) makeRegistry(_ context.Context, c *config.Broker) error {
 		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Quorum: b.quorum, Settings: b.settings, Replicas: b.replicas, Peers: b.peers,
 		Groups: b.coordinators.Groups, TopicCreator: b.topicCreator, Controller: b.controller, Channels: b.channels, Web: b.web,
 		Current: b.metadataCurrent, Connections: b.pools.Descriptors.Registry, Now: b.env.Now, ReadOnly: b.isReadOnly(),
+		TierContested: func() bool { return b.tier.IsContested() },
 		WentBack: func() bool {
-			return b.rewind.MetadataOutdated() || b.tier.IsContested() || b.recovery.Agent.AnyNodeIsAhead()
+			return b.rewind.MetadataOutdated() || b.tier.HasRival() || b.recovery.Agent.AnyNodeIsAhead()
 		},
 	})
 	b.tier.BackUpSchemas(b.registry.Snapshot)

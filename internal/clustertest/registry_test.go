@@ -422,6 +422,33 @@ func TestRollbackThatTheTierShowsStopsWrites(t *testing.T) {
 	})
 }
 
+// While a broker is cut off, a new one records metadata in the tier that the first has not received.
+func TestLateMetadataIsNoRollback(t *testing.T) {
+	const settings = restoreSettings + threeVoters + registryListener + " gregor.tier=file:///tier gregor.fast.failover.enable=false "
+	withRegistry(t, settings, func(c *registryCluster) {
+		c.createTopic("t", 1)
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "remote.storage.enable", "true")
+		c.register(1, 1, 1)
+		c.Must(c.tryStart(settings+brokerOnly, 4, 5))
+		time.Sleep(time.Minute)
+		c.Stop(5)
+		for _, value := range []string{"60000", "70000"} { // the second change makes each broker check the tier two seconds later
+			c.wantCode("segment.ms", c.alterConfig(1, 9092, kmsg.ConfigResourceTypeTopic, "t", "segment.ms", value), nil)
+			time.Sleep(100 * time.Millisecond)
+		}
+		c.cutFromNodes(4)
+		c.Start(5)
+		time.Sleep(8500 * time.Millisecond)
+		c.Network.Heal()
+		time.Sleep(time.Minute)
+		c.register(1, 2, 2)
+		c.wantHealth(1, true, "")
+		logged := c.Node(4).Logged()
+		c.want("broker 4 has noticed its lag", strings.Contains(logged, "metadata that this broker has not received"), true)
+		c.want("broker 4 has reported a rollback", strings.Contains(logged, "rolled back"), false)
+	})
+}
+
 // The voters with old disks cannot notice the loss until the intact node returns. Their restarts raise the leader epochs, so any
 // record that the registry wrote would make their log win against the intact one.
 func TestNodeWithNewerMetadataStopsWrites(t *testing.T) {

@@ -37,7 +37,7 @@ const failoverGap = 100_000
 // skipIDsAfterFailover writes a checkpoint that skips failoverGap IDs, unless the topic has one for the last failover. After a
 // write it returns host.ErrNotAppended, so that the caller starts again. While the registry accepts no changes, it does nothing.
 func (s *Service) skipIDsAfterFailover(ctx context.Context, t host.Topic, v *view) error {
-	if c, _ := v.state.Checkpoint(); t.Failover <= c.Failover || t.Mirror != "" || t.ID.IsZero() || v.lossAt(t) != "" || s.node.WentBack() {
+	if c, _ := v.state.Checkpoint(); t.Failover <= c.Failover || t.Mirror != "" || t.ID.IsZero() || v.lossAt(t) != "" || s.node.MayHaveGoneBack() {
 		return nil
 	}
 	if err := s.checkWritable(ctx, t, v.state); err != nil {

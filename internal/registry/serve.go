@@ -175,7 +175,7 @@ func (s *Service) execute(ctx context.Context, c *call) (extension.RegistryRespo
 		case !changed && (err == nil || c.route.flags&endsLoss != 0):
 		case loss != "" && c.route.flags&endsLoss == 0:
 			return lossError(loss)
-		case s.node.WentBack():
+		case s.node.MayHaveGoneBack():
 			return model.Errorf(model.StoreFailed, "The registry accepts no changes while the cluster appears to be rolled back or a copy; see gregor cluster health.")
 		}
 		return err

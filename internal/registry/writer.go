@@ -202,7 +202,7 @@ func (s *Service) upkeep() error {
 	defer cancel()
 	err := s.write(ctx, func(r *model.Registry, change *store.Change, loss string) error {
 		t, _ := s.node.Topic()
-		if loss == "" && !s.node.WentBack() {
+		if loss == "" && !s.node.MayHaveGoneBack() {
 			change.Maintain()
 		}
 		if err := s.storeProgress(ctx, t, r.State); err != nil || loss != "" {

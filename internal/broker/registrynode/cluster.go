@@ -83,6 +83,9 @@ func (c *cluster) Current() bool { return c.o.Current() }
 // WentBack implements host.Cluster.
 func (c *cluster) WentBack() bool { return c.o.WentBack() }
 
+// MayHaveGoneBack implements host.Cluster.
+func (c *cluster) MayHaveGoneBack() bool { return c.o.WentBack() || c.o.TierContested() }
+
 // CreateTopic implements host.Cluster.
 func (c *cluster) CreateTopic(ctx context.Context) error {
 	return c.o.TopicCreator.Create(ctx, topic.Schemas, func() controller.NewTopic {

@@ -71,6 +71,7 @@ type Options struct {
 	Now         func() time.Time
 
 	Current, WentBack func() bool // see host.Cluster
+	TierContested     func() bool // see tiering.Tier.IsContested
 }
 
 // Bind opens gregor.registry.listener, if it is set. It returns nil if maker is nil or the node is not a broker.

@@ -23,7 +23,10 @@ func (ts *Tier) BackUpSchemas(source backup.SchemaSource) {
 	}
 }
 
-// IsContested reports whether the tier shows that the cluster was rolled back, copied or replaced.
+// HasRival reports whether the tier shows that the cluster was rolled back, copied or replaced.
+func (ts *Tier) HasRival() bool { return ts != nil && owner.HasRival(ts.Gate.Permits(owner.Upload)) }
+
+// IsContested is like HasRival, but is also true while this broker's metadata may only be late.
 func (ts *Tier) IsContested() bool {
 	return ts != nil && owner.IsContested(ts.Gate.Permits(owner.Upload))
 }

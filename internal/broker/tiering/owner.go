@@ -51,7 +51,7 @@ func (c gateCluster) Facts() owner.Facts {
 	s := c.ts.opts.Standing()
 	return owner.Facts{
 		Image: c.ts.opts.Quorum.Image(), LogEnd: c.ts.opts.Quorum.LogEnd(), Ancestry: c.ts.opts.Quorum.Ancestry(), Member: s.Problems == nil && !s.CutOff,
-		Claim: c.ts.opts.Settings.Now().String("gregor.tier.claim"),
+		Claim: c.ts.opts.Settings.Now().String("gregor.tier.claim"), Standalone: !c.ts.opts.Quorum.Mode().Shared(),
 	}
 }
 

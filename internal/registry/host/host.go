@@ -104,6 +104,8 @@ type Cluster interface {
 	Current() bool
 	// WentBack reports whether the metadata was restored to an earlier state, or another cluster continues its history.
 	WentBack() bool
+	// MayHaveGoneBack is also true for a sign of that which a delay of this broker's metadata could explain.
+	MayHaveGoneBack() bool
 	CreateTopic(context.Context) error
 
 	// Start returns the log start offset, and End the high watermark.

@@ -28,6 +28,7 @@ func (v *verifier) checkCandidates(ctx context.Context) error {
 		if p.Role == roleContested || !v.facts.mayLag(p.Metadata) { // otherwise the peer may be in this cluster
 			return cmp.Or(v.become(ctx, roleContested), result)
 		}
+		result = v.facts.lacking(p.Metadata, result)
 	}
 	return result
 }

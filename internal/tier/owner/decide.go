@@ -27,6 +27,8 @@ type Facts struct {
 	Ancestry metalog.Ancestry       // loaded after LogEnd
 	Member   bool                   // the broker is registered, unfenced and in contact with the controller
 	Claim    string                 // the value of ClaimKey
+
+	Standalone bool // no other node has the metadata log
 }
 
 // identity has the zero Generation until a topic is tiered.
@@ -123,8 +125,8 @@ func checkHistory(f *Facts, peers []*peer, url string) error {
 	for _, p := range peers {
 		lacks := f.lacks(p)
 		if lacks && p.Role == roleOwner {
-			return frozen(diverged, "broker %d has used %s with metadata that this cluster lacks (broker epoch %d, metadata offset %d), %s",
-				p.node, url, p.epoch, p.Metadata.Offset, divergedRemedy)
+			return f.lacking(p.Metadata, frozen(diverged, "broker %d has used %s with metadata that this cluster lacks (broker epoch %d, metadata offset %d), %s",
+				p.node, url, p.epoch, p.Metadata.Offset, divergedRemedy))
 		}
 		err := p.Role.check(url)
 		if !lacks && err != nil {

@@ -20,6 +20,7 @@ const (
 	wrongPlace
 	replaced
 	diverged
+	lagging // like diverged, but the broker may still receive the metadata that it lacks
 	wrongKey
 	misconfigured
 	unwritable  // the store rejects the presence
@@ -41,18 +42,23 @@ func (c cause) claimIf() string {
 type freeze struct {
 	cause cause
 	text  string // what is wrong, and the remedy other than a claim
+
+	mayLag bool // a delay of this broker's metadata would explain it
 }
 
 func frozen(c cause, format string, args ...any) error {
-	return &freeze{c, fmt.Sprintf(format, args...)}
+	return &freeze{cause: c, text: fmt.Sprintf(format, args...)}
 }
 
 func (f *freeze) Error() string { return ErrFrozen.Error() + ": " + f.text }
 func (f *freeze) Unwrap() error { return ErrFrozen }
 
-// IsContested reports whether an error of a Gate means that another history of the cluster has used the tier. Segments that
-// the catalog lacks may then belong to that history.
-func IsContested(err error) bool { return causeOf(err) == diverged || causeOf(err) == replaced }
+// IsContested reports whether an error of a Gate means that another history of the cluster may have used the tier. Segments
+// that the catalog lacks may then belong to that history.
+func IsContested(err error) bool { return HasRival(err) || causeOf(err) == lagging }
+
+// HasRival is like IsContested, but is false while a delay of this broker's metadata could explain the error.
+func HasRival(err error) bool { return causeOf(err) == diverged || causeOf(err) == replaced }
 
 func causeOf(err error) cause {
 	f, ok := errors.AsType[*freeze](err)

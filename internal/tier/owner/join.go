@@ -111,7 +111,7 @@ func (v *verifier) checkTraces(ctx context.Context) error {
 		return v.enter(ctx, roleOutdated)
 	}
 	v.lacked = end
-	return errOutdated(v.o.URL)
+	return v.facts.lacking(end, errOutdated(v.o.URL))
 }
 
 // checkUploads finds a return to a snapshot after which the cluster uploaded segments without changing its metadata. The

@@ -124,7 +124,7 @@ func (r *runner) check(parent context.Context) {
 	if (err == nil || causeOf(err) == deletesOnly) && r.tracesWanted.Swap(false) {
 		err = cmp.Or(v.checkTraces(ctx), err)
 	}
-	r.lastClaim = v.facts.Claim
+	err, r.lastClaim = r.allowForLag(err), v.facts.Claim
 	if r.claimable != unverified && causeOf(err) == r.claimable && v.facts.Claim == claimToken(v.self, r.freezes) {
 		r.o.Logger.Warn("claiming the tier for this cluster, as "+ClaimKey+" requests", "store", r.o.URL, "overrides", err)
 		err = v.claim(parent, r.claimable, v.facts.Claim)
