@@ -104,7 +104,7 @@ type Cluster interface {
 	Current() bool
 	// WentBack reports whether the metadata was restored to an earlier state, or another cluster continues its history.
 	WentBack() bool
-	// MayHaveGoneBack is also true for a sign of that which a delay of this broker's metadata could explain.
+	// MayHaveGoneBack is like WentBack, but is also true while this broker cannot tell a rollback from late metadata.
 	MayHaveGoneBack() bool
 	CreateTopic(context.Context) error
 
