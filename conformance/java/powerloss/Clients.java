@@ -1,0 +1,199 @@
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.time.Duration;
+import java.time.LocalTime;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
+import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.KafkaShareConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.clients.producer.RecordMetadata;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
+
+/** The Java clients of the suite powerloss. conformance/powerloss/clients.go describes the commands and the events. */
+public class Clients {
+    static final int PARTITIONS = 3, INTERVAL_MS = 400;
+    static String brokers;
+
+    final String name, id;
+    volatile boolean stopping;
+
+    Clients(String name, String id) {
+        this.name = name;
+        this.id = id;
+    }
+
+    public static void main(String[] args) throws Exception {
+        brokers = args[0];
+        var running = new ConcurrentHashMap<String, Clients>();
+        var input = new BufferedReader(new InputStreamReader(System.in));
+        for (String line; (line = input.readLine()) != null; ) {
+            String[] words = line.split(" ");
+            if (words[0].equals("stop")) {
+                running.remove(words[1]).stopping = true;
+                continue;
+            }
+            var client = new Clients(words[1], words[2]);
+            running.put(client.name, client);
+            new Thread(() -> client.run(words[0])).start();
+        }
+        Runtime.getRuntime().halt(0);
+    }
+
+    void run(String role) {
+        try {
+            switch (role) {
+                case "produce" -> produce();
+                case "transact" -> transact(false);
+                case "abandon" -> transact(true);
+                case "consume" -> consume();
+                case "share" -> share();
+                default -> throw new IllegalArgumentException(role);
+            }
+            emit("stopped", "");
+        } catch (InterruptedException | RuntimeException e) {
+            e.printStackTrace();
+            emit("fatal", e.toString());
+        }
+    }
+
+    void emit(String event, String details) {
+        System.out.println(event + " " + name + " " + details.replace('\n', ' '));
+    }
+
+    void warn(Exception e) {
+        System.err.println(LocalTime.now() + " " + name + ": " + e + (e.getCause() == null ? "" : ": " + e.getCause()));
+    }
+
+    Map<String, Object> settings(Map<String, Object> own) {
+        var all = new HashMap<String, Object>(Map.of("bootstrap.servers", brokers, "client.id", name,
+            "key.serializer", StringSerializer.class, "value.serializer", StringSerializer.class,
+            "key.deserializer", StringDeserializer.class, "value.deserializer", StringDeserializer.class));
+        all.putAll(own);
+        return all;
+    }
+
+    List<Future<RecordMetadata>> send(KafkaProducer<String, String> producer, String topic, int sequence) {
+        var results = new ArrayList<Future<RecordMetadata>>();
+        String value = name + ":" + sequence;
+        for (int p = 0; p < PARTITIONS; p++) {
+            results.add(producer.send(new ProducerRecord<>(topic, p, name + ":" + sequence / 4, value), (at, e) -> {
+                if (e == null) {
+                    emit("acked", topic + " " + at.partition() + " " + at.offset() + " " + value);
+                } else {
+                    warn(e);
+                }
+            }));
+        }
+        return results;
+    }
+
+    void produce() throws InterruptedException {
+        try (var producer = new KafkaProducer<String, String>(settings(Map.of()))) {
+            for (int sequence = 0; !stopping; sequence++) {
+                send(producer, "plain", sequence);
+                send(producer, "compacted", sequence);
+                Thread.sleep(INTERVAL_MS);
+            }
+        }
+    }
+
+    @SuppressWarnings("removal") // the constructor of ConsumerGroupMetadata saves a consumer that would never poll
+    void transact(boolean abandon) throws InterruptedException {
+        var config = settings(Map.of("transactional.id", id, "transaction.timeout.ms", abandon ? 10_000 : 60_000, "max.block.ms", 300_000));
+        KafkaProducer<String, String> producer = null;
+        for (int sequence = 0; abandon || !stopping; sequence++) {
+            try {
+                if (producer == null) {
+                    producer = new KafkaProducer<>(config);
+                    producer.initTransactions();
+                }
+                producer.beginTransaction();
+                for (var result : send(producer, "transactions", sequence)) {
+                    result.get();
+                }
+                producer.sendOffsetsToTransaction(Map.of(new TopicPartition("plain", 0), new OffsetAndMetadata(sequence)), new ConsumerGroupMetadata(name));
+                Thread.sleep(INTERVAL_MS);
+                if (abandon && stopping) {
+                    return;
+                }
+                if (sequence % 2 == 0) {
+                    emit("committing", name + ":" + sequence);
+                    producer.commitTransaction();
+                    emit("committed", name + ":" + sequence);
+                } else {
+                    producer.abortTransaction();
+                }
+            } catch (KafkaException | IllegalStateException | ExecutionException e) {
+                warn(e);
+                producer = abortOrClose(producer);
+                Thread.sleep(INTERVAL_MS);
+            }
+        }
+        if (producer != null) {
+            producer.close();
+        }
+    }
+
+    /** Returns the producer if it can continue after an error, and otherwise null. */
+    KafkaProducer<String, String> abortOrClose(KafkaProducer<String, String> producer) {
+        try {
+            producer.abortTransaction();
+            return producer;
+        } catch (KafkaException | IllegalStateException e) {
+            emit("fatal", e + ": " + e.getCause());
+            producer.close(Duration.ZERO);
+            return null;
+        }
+    }
+
+    void consume() throws InterruptedException {
+        var own = Map.<String, Object>of("group.id", id, "group.protocol", "consumer", "isolation.level", "read_committed",
+            "auto.offset.reset", "earliest", "enable.auto.commit", false);
+        try (var consumer = new KafkaConsumer<String, String>(settings(own))) {
+            consumer.subscribe(List.of("plain", "compacted", "transactions"));
+            receive(() -> consumer.poll(Duration.ofMillis(INTERVAL_MS)), () -> {
+                consumer.commitSync();
+                return true;
+            });
+        }
+    }
+
+    void share() throws InterruptedException {
+        try (var consumer = new KafkaShareConsumer<String, String>(settings(Map.of("group.id", id)))) {
+            consumer.subscribe(List.of("plain"));
+            receive(() -> consumer.poll(Duration.ofMillis(INTERVAL_MS)), () -> consumer.commitSync().values().stream().allMatch(Optional::isEmpty));
+        }
+    }
+
+    void receive(Supplier<ConsumerRecords<String, String>> poll, BooleanSupplier commit) throws InterruptedException {
+        while (!stopping) {
+            try {
+                var records = poll.get();
+                records.forEach(r -> emit("read", r.topic() + " " + r.partition() + " " + r.offset() + " " + r.value()));
+                if (!records.isEmpty()) {
+                    emit(commit.getAsBoolean() ? "confirmed" : "unconfirmed", "");
+                }
+            } catch (KafkaException | IllegalStateException e) {
+                warn(e);
+                emit("unconfirmed", "");
+            }
+            Thread.sleep(INTERVAL_MS);
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//go:build linux
+
+// Command powerloss cuts the power of gregor and of Kafka under load, and reports what clients notice.
+//
+//	powerloss -gregor BINARY -dir DIR -cells "BROKER/CUT/MODE/FILESYSTEM..." JAVA-COMMAND...
+//
+// conformance/powerloss.sh runs it as root, as the first process of new mount, network and process namespaces.
+//
+// Each cell has a new cluster, whose nodes have their own ext4 or XFS image. Java and librdkafka clients run until
+// all of them work. The program then writes the files back at different times, shuts the file systems down without
+// their dirty pages, and restarts the nodes. Some clients keep running, some are restarted, and some are new. At the
+// end, the clients' events are compared with what the cluster serves. findings.go has the kinds of differences, and the
+// rules by which they fail a cell of gregor. Kafka's cells fail only if they cannot be run.
+//
+// DIR keeps the logs, the events, the findings and the log directories of each cell.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+)
+
+const (
+	gregor, kafka      = "gregor", "kafka"
+	single, oneOfThree = "single", "one-of-three" // the third cut is all-three
+	durable            = "durable"                // the other mode is default
+)
+
+// A cell is one combination of the matrix.
+type cell struct{ broker, cut, mode, filesystem string }
+
+func (c cell) String() string { return c.broker + "/" + c.cut + "/" + c.mode + "/" + c.filesystem }
+func (c cell) folder() string { return strings.ReplaceAll(c.String(), "/", "-") }
+
+func (c cell) nodes() int {
+	if c.cut == single {
+		return 1
+	}
+	return 3
+}
+
+// lossy reports whether all replicas lose their unsynced records.
+func (c cell) lossy() bool { return c.mode != durable && c.cut != oneOfThree }
+
+type options struct {
+	gregor string
+	java   []string // the command without a main class
+	logs   string
+	images string
+	seed   uint64
+}
+
+func main() {
+	var o options
+	flag.StringVar(&o.gregor, "gregor", "", "the gregor binary")
+	flag.StringVar(&o.logs, "dir", "", "the folder for the results")
+	flag.Uint64Var(&o.seed, "seed", 1, "chooses the IDs of groups and transactions, and the times of the writeback")
+	names := flag.String("cells", "", "the cells, separated by spaces")
+	flag.Parse()
+	o.java, o.images = flag.Args(), filepath.Join(o.logs, "images")
+	var cells []cell
+	for name := range strings.FieldsSeq(*names) {
+		words := strings.Split(name, "/")
+		if len(words) != 4 {
+			log.Fatalf("the cell %s is not BROKER/CUT/MODE/FILESYSTEM", name)
+		}
+		cells = append(cells, cell{words[0], words[1], words[2], words[3]})
+	}
+	if os.Getpid() != 1 {
+		log.Fatal("this program needs its own namespaces; use conformance/run powerloss")
+	}
+	// The images are in memory, so that they disappear with the namespace, and a busy disk cannot delay their syncs.
+	if err := errors.Join(os.MkdirAll(o.images, 0o755), syscall.Mount("tmpfs", o.images, "tmpfs", 0, ""), command("ip", "link", "set", "lo", "up")); err != nil {
+		log.Fatal(err)
+	}
+	results := runCells(o, cells)
+	for _, r := range results {
+		printVerdict(o, r, results)
+	}
+}
+
+// runCells runs several cells at a time, because they mostly wait.
+func runCells(o options, cells []cell) []result {
+	concurrency := 3
+	if slices.ContainsFunc(cells, func(c cell) bool { return c.broker == kafka }) {
+		concurrency = 2
+	}
+	results, slots := make([]result, len(cells)), make(chan struct{}, concurrency)
+	var running sync.WaitGroup
+	for i, c := range cells {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			port := 21000 + 10*i
+			results[i] = runCell(o, c, port)
+			if errors.Is(results[i].err, errNothingLost) { // any process of the machine can call sync
+				results[i] = runCell(o, c, port)
+			}
+			if results[i].err == nil {
+				saveFindings(o, results[i])
+				printCounts(results[i])
+			}
+		})
+	}
+	running.Wait()
+	return results
+}
+
+func saveFindings(o options, r result) {
+	var text strings.Builder
+	for k, found := range r.findings {
+		for _, description := range r.findings.describe(kind(k), len(found)) {
+			fmt.Fprintf(&text, "%s: %s\n", kinds[k].name, description)
+		}
+	}
+	if err := os.WriteFile(filepath.Join(o.logs, r.folder(), "findings.txt"), []byte(text.String()), 0o644); err != nil {
+		log.Print(err)
+	}
+}
+
+// printCounts prints how often a cell has shown each kind.
+func printCounts(r result) {
+	text := fmt.Sprintf("     %v: %d records acknowledged\n", r.cell, r.acked)
+	for k, found := range r.findings {
+		if len(found) > 0 {
+			text += fmt.Sprintf("     %6d %s\n", len(found), kinds[k].name)
+		}
+	}
+	fmt.Print(text)
+}
+
+func printVerdict(o options, r result, all []result) {
+	var failures []string
+	if r.err != nil {
+		failures = append(failures, r.err.Error())
+	}
+	for k, found := range r.findings {
+		if reason := r.violation(kind(k), all); r.broker == gregor && reason != "" {
+			failures = append(failures, fmt.Sprintf("%d %s, but %s:\n  %s", len(found), kinds[k].name, reason, strings.Join(r.findings.describe(kind(k), 4), "\n  ")))
+		}
+	}
+	switch {
+	case len(failures) > 0:
+		fmt.Printf("FAIL %v with seed %d (see %s)\n", r.cell, o.seed, filepath.Join(o.logs, r.folder()))
+		for line := range strings.Lines(strings.Join(failures, "\n")) {
+			fmt.Printf("     %.600s\n", strings.TrimRight(line, "\n"))
+		}
+	case r.broker == kafka:
+		fmt.Printf("ok   %v is measured\n", r.cell)
+	default:
+		fmt.Printf("ok   %v keeps its promises\n", r.cell)
+	}
+}

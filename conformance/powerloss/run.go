@@ -1,0 +1,316 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// unsyncedTime lies between the writeback of all files and the power loss. It includes a checkpoint of the high
+	// watermarks, which is written every 5 seconds.
+	unsyncedTime = 7 * time.Second
+	// An outage of one node outlasts a broker's session, so that the others take over.
+	outageOfOne, outageOfAll = 12 * time.Second, time.Second
+	// patience is how long a step may take. It exceeds the clients' transaction timeout and the wait for its check.
+	patience = 80 * time.Second
+	// startupPatience applies to steps that start JVMs, which take long on a busy machine.
+	startupPatience = 4 * time.Minute
+)
+
+// A run is a cell in progress.
+type run struct {
+	options
+	result
+	dir          string // for the logs and the events
+	port         int    // the last one in use
+	cluster      []*node
+	libraries    []*library
+	clients      []client
+	history      *history
+	lastSequence int // of lastWriter
+}
+
+// await calls f until it succeeds or the time is over, and returns its last error.
+func await(limit time.Duration, f func() error) error {
+	for end := time.Now().Add(limit); ; time.Sleep(500 * time.Millisecond) {
+		if err := f(); err == nil || time.Now().After(end) {
+			return err
+		}
+	}
+}
+
+// awaitNone calls f until it returns nothing or the time is over, and returns its last result.
+func awaitNone[T any](limit time.Duration, f func() []T) (found []T) {
+	await(limit, func() error {
+		if found = f(); len(found) > 0 {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+	return found
+}
+
+func runCell(o options, c cell, port int) result {
+	r := &run{options: o, result: result{cell: c}, port: port, dir: filepath.Join(o.logs, c.folder()), history: newHistory()}
+	defer r.cleanUp()
+	steps := []struct {
+		name string
+		run  func() error
+	}{
+		{"starting the cluster", r.startCluster},
+		{"starting the load", r.startLoad},
+		{"writing back", r.writeBack},
+		{"cutting the power", r.losePower},
+		{"waiting for the clients", r.resume},
+		{"reading the result", r.inspect},
+	}
+	for _, step := range steps {
+		log.Printf("%v: %s", c, step.name)
+		if err := step.run(); err != nil {
+			r.err = fmt.Errorf("%s: %w", step.name, err)
+			break
+		}
+	}
+	return r.result
+}
+
+func (r *run) cleanUp() {
+	for _, l := range r.libraries {
+		l.kill()
+	}
+	for _, n := range r.cluster {
+		n.stop(syscall.SIGKILL)
+		// The copy is for the analysis of a failure. It is small without the disk reserve.
+		command("tar", "-cSzf", strings.TrimSuffix(n.log, ".log")+".tar.gz", "--exclude=*reserve*", "-C", n.dir, "data")
+		if err := errors.Join(n.unmount(), os.Remove(n.image)); err != nil {
+			log.Printf("%v: removing %s: %v", r.cell, n.image, err)
+		}
+	}
+	log.Printf("%v: finished", r.cell)
+}
+
+func (r *run) addresses() (all []string) {
+	for _, n := range r.cluster {
+		all = append(all, n.address)
+	}
+	return all
+}
+
+func (r *run) clientsThat(chosen func(client) bool) []client {
+	return slices.DeleteFunc(slices.Clone(r.clients), func(c client) bool { return !chosen(c) })
+}
+
+// A delay is a client that has not met a condition.
+type delay struct {
+	span        span
+	description string
+}
+
+func (r *run) awaitClients(limit time.Duration, clients []client, cond condition) []delay {
+	return awaitNone(limit, func() (delays []delay) {
+		for _, c := range clients {
+			if unmet := r.history.unmet(c.name, cond); unmet != "" {
+				delays = append(delays, delay{c.span, c.name + " " + unmet})
+			}
+		}
+		return delays
+	})
+}
+
+func (r *run) startCluster() error {
+	if err := os.MkdirAll(r.dir, 0o755); err != nil {
+		return err
+	}
+	if err := r.createNodes(); err != nil {
+		return err
+	}
+	if err := errors.Join(each(r.cluster, (*node).start), r.startLibraries()); err != nil {
+		return err
+	}
+	if err := await(startupPatience, r.health); err != nil {
+		return err
+	}
+	return r.createTopics()
+}
+
+func (r *run) startLoad() error {
+	var shareGroups []string
+	for _, c := range r.clientsThat(func(c client) bool { return c.role == "share" && c.span != beforeCut }) {
+		shareGroups = append(shareGroups, c.id)
+	}
+	if err := r.configure(kmsg.ConfigResourceTypeGroupConfig, "share.auto.offset.reset", "earliest", shareGroups...); err != nil {
+		return err
+	}
+	early := r.clientsThat(func(c client) bool { return c.span != afterCut })
+	// The first client of Java starts alone, because a JVM that loads its classes beside the load is slow on a busy machine.
+	for _, clients := range [][]client{early[:1], early[1:]} {
+		for _, c := range clients {
+			c.start()
+		}
+		if delays := r.awaitClients(startupPatience, clients, works); len(delays) > 0 {
+			return errors.New(delays[0].description)
+		}
+	}
+	// A roll syncs the segment, so the compacted topic must not roll until the power is back.
+	if err := r.configure(kmsg.ConfigResourceTypeTopic, "segment.ms", "3600000", compacted); err != nil {
+		return err
+	}
+	return await(patience, r.health)
+}
+
+// writeBack does in seconds what Linux does in half a minute: it writes each file to disk at another time. Partition 0
+// of each topic keeps the state of the beginning, partition 1 that of a random time, and partition 2 nearly all. This
+// includes the internal topics, so a coordinator can be ahead of the partitions or behind them.
+func (r *run) writeBack() error {
+	r.history.enter(afterWriteback)
+	if err := each(r.cluster, (*node).writeBackAll); err != nil {
+		return err
+	}
+	type event struct {
+		at time.Duration
+		do func() error
+	}
+	leaving := r.clientsThat(func(c client) bool { return c.span == beforeCut })
+	events := []event{{unsyncedTime - 2*time.Second, func() error {
+		for _, c := range leaving {
+			c.stop()
+		}
+		return nil
+	}}}
+	random := rand.New(rand.NewPCG(r.seed, 0))
+	for _, n := range r.cluster {
+		for _, topic := range append([]string{"__consumer_offsets", "__transaction_state", "__share_group_state"}, topics...) {
+			events = append(events,
+				event{time.Duration(random.Int64N(int64(unsyncedTime))), func() error { return n.writeBack(topic + "-1") }},
+				event{unsyncedTime - time.Duration(random.Int64N(int64(time.Second))), func() error { return n.writeBack(topic + "-2") }})
+		}
+	}
+	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+	began := time.Now()
+	for _, e := range events {
+		time.Sleep(e.at - time.Since(began))
+		if err := e.do(); err != nil {
+			return err
+		}
+	}
+	delays := r.awaitClients(patience, leaving, hasStopped)
+	delays = append(delays, r.awaitClients(patience, r.clientsThat(func(c client) bool { return c.span == throughout }), works)...)
+	if len(delays) > 0 {
+		return errors.New(delays[0].description)
+	}
+	return nil
+}
+
+func (r *run) losePower() error {
+	victims, outage := r.cluster, outageOfAll
+	if r.cut == oneOfThree {
+		leader, err := r.activeController()
+		if err != nil {
+			return err
+		}
+		victims, outage = []*node{leader}, outageOfOne
+	}
+	dropped, err := cutPower(victims, outage)
+	if err != nil {
+		return err
+	}
+	if !dropped && r.mode != durable {
+		return errNothingLost
+	}
+	r.history.enter(afterRestart)
+	if err := each(victims, (*node).start); err != nil {
+		return err
+	}
+	return each(victims, func(n *node) error {
+		return await(startupPatience, func() error { return command(r.gregor, "topics", "list", "-b", n.address) })
+	})
+}
+
+var errNothingLost = errors.New("the disks have lost nothing, because the kernel has written all pages early")
+
+func (r *run) addStuck(delays []delay) {
+	for _, d := range delays {
+		if d.span == throughout {
+			r.findings.add(runningStuck, "%s", d.description)
+		} else {
+			r.findings.add(newStuck, "%s", d.description)
+		}
+	}
+}
+
+// resume starts the new clients, and stops the producers once all of them have written again.
+func (r *run) resume() error {
+	for _, c := range r.clientsThat(func(c client) bool { return c.span == afterCut }) {
+		c.start()
+	}
+	producers := r.clientsThat(func(c client) bool { return c.span != beforeCut && !c.consumes() })
+	r.addStuck(r.awaitClients(patience, producers, works))
+	// More transactions follow, whose markers must not decide those that the power loss has interrupted.
+	time.Sleep(2 * time.Second)
+	for _, c := range producers {
+		c.stop()
+	}
+	r.awaitClients(patience, slices.DeleteFunc(producers, func(c client) bool { return r.history.unmet(c.name, works) != "" }), hasStopped)
+	return r.configure(kmsg.ConfigResourceTypeTopic, "segment.ms", "500", compacted)
+}
+
+// inspect waits until the cluster and the consumers have settled, and then compares the history with the cluster.
+func (r *run) inspect() error {
+	last, err := r.appendLast(topics...)
+	if err != nil {
+		return err
+	}
+	var waits sync.WaitGroup // each adds findings of its own kinds
+	waits.Go(func() { r.findings[openTransactions] = awaitNone(patience, r.openTransactions) })
+	waits.Go(func() { r.findings[notCompacted] = awaitNone(patience, func() []string { return r.uncompacted(last) }) })
+	waits.Go(func() {
+		r.addStuck(r.awaitClients(patience, r.clientsThat(func(c client) bool { return c.span != beforeCut && c.consumes() }), hasReadAll))
+	})
+	waits.Go(func() {
+		if err := await(patience, r.health); err != nil {
+			r.findings.add(unhealthy, "%v", err)
+		}
+	})
+	waits.Wait()
+	a, err := r.audit()
+	if err != nil {
+		r.findings.add(newStuck, "%v", err)
+	}
+	for _, l := range r.libraries {
+		l.kill()
+	}
+	r.history.compare(a, &r.findings)
+	r.acked = len(r.history.acked)
+	if r.broker == gregor {
+		r.checkDirectories()
+	}
+	return nil
+}
+
+// checkDirectories shuts the nodes down and runs gregor check.
+func (r *run) checkDirectories() {
+	var stops sync.WaitGroup
+	for _, n := range r.cluster {
+		stops.Go(func() { n.stop(syscall.SIGTERM) })
+	}
+	stops.Wait()
+	for _, n := range r.cluster {
+		if err := command(r.gregor, "check", "--quiet", filepath.Join(n.dir, "data")); err != nil {
+			r.findings.add(unhealthy, "%v", err)
+		}
+	}
+}
