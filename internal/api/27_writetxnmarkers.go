@@ -2,20 +2,27 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/marker"
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // writeTxnMarkers ends transactions in partitions that this broker leads. The caller is a transaction coordinator, or an
-// administrator who aborts a hanging transaction.
+// administrator who aborts a hanging transaction. A leader sends an inquiry instead of markers.
 func (s *Server) writeTxnMarkers(ctx context.Context, _ *Request, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
+	if value, found := extension.Find(&req.UnknownTags, extension.InquiryTag); found {
+		return s.inquire(ctx, value)
+	}
 	var entries []marker.Entry
 	for _, m := range req.Markers {
 		entry := marker.Entry{Marker: coordinator.Marker{
@@ -44,6 +51,18 @@ func (s *Server) writeTxnMarkers(ctx context.Context, _ *Request, req *kmsg.Writ
 		resp.Markers = append(resp.Markers, result)
 	}
 	return resp, nil
+}
+
+// inquire serves a txn.Inquiry.
+func (s *Server) inquire(ctx context.Context, value []byte) (*kmsg.WriteTxnMarkersResponse, error) {
+	var q txn.Inquiry
+	if err := json.Unmarshal(value, &q); err != nil {
+		return nil, fmt.Errorf("invalid inquiry about open transactions: %w", err)
+	}
+	value, err := json.Marshal(s.Transactions.Inquire(ctx, &q))
+	resp := kmsg.NewPtrWriteTxnMarkersResponse()
+	resp.UnknownTags.Set(extension.InquiryTag, value)
+	return resp, err
 }
 
 // markerCode returns the error code for a marker, restricted to the codes that Kafka's transaction coordinators can

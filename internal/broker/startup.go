@@ -135,8 +135,9 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		RemoteReader: b.tier.MakeReader(c),
 		FastFailover: b.timings.Fast,
 
-		LeadersAwaitTier: b.tier != nil && !b.isReadOnly(),
-		AlterPartition:   b.alterPartition(),
+		LeadersAwaitTier:    b.tier != nil && !b.isReadOnly(),
+		ConfirmTransactions: !b.isReadOnly(),
+		AlterPartition:      b.alterPartition(),
 	})
 	b.peers = b.links.NewPeers("transactions", "connections to coordinators")
 	b.coordinators = coordinators.New(c, coordinators.Options{

@@ -40,7 +40,7 @@ func countThatFits(writes []Write, maxBatch int) int {
 // encode builds one batch from the records of writes. The batch is nil if there are no records.
 func encode(writes []Write, codec record.Codec, nowMs int64) (batch []byte, o AppendOptions, err error) {
 	if m := writes[0].Marker; m != nil {
-		return m.Batch(nowMs), AppendOptions{TransactionVersion: m.TransactionVersion}, nil
+		return m.Batch(nowMs), AppendOptions{TransactionVersion: m.TransactionVersion, IfUnconfirmed: m.IfUnconfirmed}, nil
 	}
 	header := record.BuilderOptions{Codec: codec}
 	if x := writes[0].Transaction; x != nil {

@@ -46,6 +46,7 @@ func (s *shard[M]) readRepaired() (machine M, count int, err error) {
 		if !incomplete.Repaired() {
 			s.rt.o.Logger.Error("skipped corrupt offsets while loading a coordinator partition; the group, transaction or share partition state in them is lost unless another replica repairs them",
 				"partition", s.partition, "count", incomplete.Skipped)
+			s.incomplete.Store(true)
 			s.rt.wg.Go(func() { s.reloadAfterRepair(incomplete) })
 			return machine, count, nil
 		}

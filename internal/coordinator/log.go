@@ -51,6 +51,7 @@ type FailoverLog interface {
 type AppendOptions struct {
 	Guard              *commitlog.VerificationGuard
 	TransactionVersion int16
+	IfUnconfirmed      bool // see Marker
 }
 
 // ErrUncertain matches an error that leaves it unknown whether a batch will be committed, because
@@ -66,6 +67,9 @@ var (
 	// ErrClosed means that the runtime has been closed.
 	ErrClosed = errors.New("the coordinator is shutting down or the request was canceled")
 )
+
+// ErrIncomplete is the error of SubmitIfComplete for a shard that has skipped corrupt offsets.
+var ErrIncomplete = errors.New("the coordinator has loaded its partition without corrupt offsets")
 
 // ErrBatchTooLarge is passed to Write.Done if the records of the write do not fit in one batch.
 var ErrBatchTooLarge = errors.New("records do not fit in a batch")

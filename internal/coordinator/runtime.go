@@ -187,6 +187,23 @@ func (r *Runtime[M]) Submit(partition int32, e Event[M]) error {
 	return s.submit(e)
 }
 
+// SubmitIfComplete is Submit for an event that draws conclusions from what the state lacks. The shard must be in the given
+// leader epoch, and must have loaded every record of its partition.
+func (r *Runtime[M]) SubmitIfComplete(partition, epoch int32, e Event[M]) error {
+	s, err := r.shardOf(partition)
+	switch {
+	case err != nil:
+		return err
+	case s.epoch != epoch:
+		return ErrNotCoordinator
+	case s.currentPhase() == phaseLoading:
+		return ErrLoading
+	case s.incomplete.Load():
+		return ErrIncomplete
+	}
+	return s.submit(e)
+}
+
 func (r *Runtime[M]) shardOf(partition int32) (*shard[M], error) {
 	r.mu.RLock()
 	s, closed := r.mu.shards[partition], r.mu.closed

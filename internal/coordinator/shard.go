@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -36,6 +37,8 @@ type shard[M StateMachine] struct {
 	// repairDeadline ends the wait for a repair of the log, and is zero if there was none. A reload inherits it, so that
 	// clients wait only once per leader epoch. Only the load writes it.
 	repairDeadline time.Time
+	// incomplete is set if the load has skipped corrupt offsets.
+	incomplete atomic.Bool
 
 	// mu guards the queue, the phase and the timer. It is never held during a step or an append.
 	//

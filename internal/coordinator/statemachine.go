@@ -84,6 +84,7 @@ type Marker struct {
 	Commit             bool
 	CoordinatorEpoch   int32
 	TransactionVersion int16
+	IfUnconfirmed      bool // the leader's own marker, which is rejected unless the transaction is still unconfirmed
 }
 
 // Batch encodes the marker as a control batch.

@@ -64,6 +64,7 @@ var codes = []struct {
 	{replica.ErrMirrored, kerr.PolicyViolation, nil},
 	{replica.ErrPromoting, kerr.NotEnoughReplicas, nil},                // every producer retries after this code
 	{replica.ErrMirroredMarker, kerr.UnsupportedForMessageFormat, nil}, // a coordinator skips the partition after this code
+	{replica.ErrTransactionUnconfirmed, kerr.NotEnoughReplicas, kerr.CoordinatorNotAvailable},
 	{replica.ErrSessionNotFound, kerr.FetchSessionIDNotFound, nil},
 	{replica.ErrSessionEpoch, kerr.InvalidFetchSessionEpoch, nil},
 	{replica.ErrSessionTopicID, kerr.FetchSessionTopicIDError, nil},

@@ -59,6 +59,18 @@ func (p *Partition) AwaitFlushed(ctx context.Context, in Tenure, offset int64) e
 	}
 }
 
+// Sync is AwaitFlushed for all records that the leader has now, with a deadline.
+func (p *Partition) Sync(ctx context.Context, deadline time.Time) error {
+	tenure := p.Tenure()
+	log, _, err := p.leading(NoEpoch)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	return p.AwaitFlushed(ctx, tenure, log.Offsets().End)
+}
+
 // startFlush returns the sync that is running, or starts one of the whole log.
 func (p *Partition) startFlush(log *commitlog.Log) *leaderFlush {
 	f := new(leaderFlush)

@@ -76,6 +76,7 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 	if log := m.o.Logs.Log(id); log != nil && log.TopicID() == t.ID {
 		p.log.Store(log)
 		p.stopIfAhead(log, mp)
+		p.recordLoadedTransactions(log)
 		return p, nil
 	}
 	dir := m.directoryFor(mp)

@@ -69,6 +69,9 @@ type Options struct {
 	// LeadersAwaitTier makes a leader that may lack uploaded records wait for Partition.Resume.
 	LeadersAwaitTier bool
 
+	// ConfirmTransactions makes leaders hold the producers of UnconfirmedTransactions, which the caller must then resolve.
+	ConfirmTransactions bool
+
 	// FastFailover lets requests wait for the fencing of a leader that this broker cannot reach
 	// (gregor.fast.failover.enable). See AwaitFailover.
 	FastFailover bool
@@ -107,6 +110,9 @@ type Manager struct {
 	deletedCopies    sync.Map     // paths of former replicas whose topic was deleted
 	stoppedAtStartup func() map[topic.Partition]int64
 
+	unconfirmed      sync.Map      // from *Partition to its *unconfirmedSet
+	unconfirmedAdded chan struct{} // holds at most one notification
+
 	failover        failover
 	unfencings      atomic.Uint32 // counts the metadata changes that have unfenced a broker
 	followerFetchMs atomic.Int64  // when a follower's fetch last arrived
@@ -138,6 +144,7 @@ func NewManager(o Options) *Manager {
 		m.alter = m.isrs.send
 	}
 	m.repairRequests = make(chan struct{}, 1)
+	m.unconfirmedAdded = make(chan struct{}, 1)
 	m.operations.New = func() any { return purgatory.New() }
 	m.image.Store(metadata.NewImage(""))
 	return m

@@ -72,10 +72,8 @@ func (p *Partition) followersBeyond(s *PartitionState, end int64, forget bool) (
 
 // openTransactions lists the transactions that have no marker yet.
 func openTransactions(log *commitlog.Log) (list []mirroring.Transaction) {
-	for _, p := range log.Producers() {
-		if p.TxnStartOffset >= 0 {
-			list = append(list, mirroring.Transaction{ProducerID: p.ProducerID, FirstOffset: p.TxnStartOffset})
-		}
+	for _, p := range producersInTransaction(log) {
+		list = append(list, mirroring.Transaction{ProducerID: p.ProducerID, FirstOffset: p.TxnStartOffset})
 	}
 	return list
 }

@@ -41,6 +41,10 @@ type Partition struct {
 	mirror atomic.Pointer[mirrorCopy]
 	// scan is the read that a worker repeats for the waiting fetches, or nil.
 	scan atomic.Pointer[scan]
+	// loaded is nil unless the log was loaded with open transactions. It is set before the partition is published.
+	loaded *loadedTransactions
+	// unconfirmed is nil unless this broker leads and has unconfirmed transactions. It is set under mu.
+	unconfirmed atomic.Pointer[unconfirmedSet]
 
 	// tierCheck is not checkNothing while a new leader waits for the end of the tier. It is changed under mu.
 	tierCheck atomic.Int32
@@ -181,6 +185,7 @@ type AppendOptions struct {
 	AllInSync          bool                         // acks=all: reject if the ISR is below min.insync.replicas
 	LeaderEpoch        int32                        // reject in any other leader epoch, unless NoEpoch
 	At                 int64                        // if above 0, reject unless the log ends at this offset
+	IfUnconfirmed      bool                         // reject unless the batch's producer has an unconfirmed transaction
 	Checker            record.Checker               // may be nil
 }
 
@@ -219,6 +224,9 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 	}
 	minISR := log.MinInsyncReplicas()
 	if err := p.checkAppend(s, o, minISR); err != nil {
+		return info, false, false, err
+	}
+	if err := p.checkConfirmed(set, &o); err != nil {
 		return info, false, false, err
 	}
 	if err := p.forgetCopiedProducers(log, s.LeaderEpoch); err != nil {
@@ -260,6 +268,7 @@ func (p *Partition) Guard(producer record.Producer, ownEpoch bool) (*commitlog.V
 	if p.resigned(p.state.Load()) {
 		return nil, ErrNotLeaderOrFollower
 	}
+	p.awaitConfirmed(producer.ID)
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	log, s, err := p.hosted()
@@ -268,6 +277,9 @@ func (p *Partition) Guard(producer record.Producer, ownEpoch bool) (*commitlog.V
 	}
 	if err := p.checkAppend(s, AppendOptions{Origin: record.Client, LeaderEpoch: NoEpoch}, 0); err != nil {
 		return nil, err
+	}
+	if p.unconfirmed.Load().find(producer.ID) != nil {
+		return nil, ErrTransactionUnconfirmed
 	}
 	return log.Guard(producer, ownEpoch)
 }
@@ -419,6 +431,7 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 		p.recordLeaderChange(old, s)
 	}
 	p.writeMissedMarkers()
+	p.holdUnconfirmed(old, s)
 	if log, s, err := p.leading(NoEpoch); err == nil {
 		if old == nil && s.Commits(log.MinInsyncReplicas()) {
 			// The recovery point of a loaded log is that of the last checkpoint. It must not hide what consumers have seen.

@@ -34,18 +34,16 @@ func (t *Topic) setUndeleted(img *metadata.Image) {
 // writeMissedMarkers appends the markers that the log has missed while its topic was deleted. Otherwise the producer's next
 // marker would decide those records. The caller must hold p.mu for writing, so that no other append comes first.
 func (p *Partition) writeMissedMarkers() {
-	u := p.topic.undeleted.Load()
-	if u == nil {
+	if p.topic.undeleted.Load() == nil {
 		return
 	}
 	log, s, err := p.online()
 	if err != nil || !s.Leading {
 		return
 	}
-	undeletedAt := endBefore(log.Epochs(), u.Epoch, log.Offsets().End)
-	for _, producer := range log.Producers() {
-		committed, known := u.Outcomes.Of(producer.ProducerID)
-		if !known || producer.TxnStartOffset < 0 || producer.TxnStartOffset >= undeletedAt {
+	for _, producer := range producersInTransaction(log) {
+		committed, missed := p.missedMarker(log, producer)
+		if !missed {
 			continue
 		}
 		marker := record.EndTxn{
@@ -64,6 +62,16 @@ func (p *Partition) writeMissedMarkers() {
 			p.flushWanted.Store(true)
 		}
 	}
+}
+
+// missedMarker reports whether an open transaction has ended while its topic was deleted, and how.
+func (p *Partition) missedMarker(log *commitlog.Log, open commitlog.ProducerInfo) (committed, missed bool) {
+	u := p.topic.undeleted.Load()
+	if u == nil {
+		return false, false
+	}
+	committed, known := u.Outcomes.Of(open.ProducerID)
+	return committed, known && open.TxnStartOffset < endBefore(log.Epochs(), u.Epoch, log.Offsets().End)
 }
 
 // endBefore returns the offset after the records from before a leader epoch, or -1 if the log has none.

@@ -35,7 +35,7 @@ func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch in
 	}
 	tenure := partition.Tenure()
 	info, err := partition.Append(batch, replica.AppendOptions{
-		Origin: record.Coordinator, AllInSync: true, LeaderEpoch: epoch, Guard: o.Guard, TransactionVersion: o.TransactionVersion,
+		Origin: record.Coordinator, AllInSync: true, LeaderEpoch: epoch, Guard: o.Guard, TransactionVersion: o.TransactionVersion, IfUnconfirmed: o.IfUnconfirmed,
 	})
 	if err != nil {
 		return a, uncertain(err)

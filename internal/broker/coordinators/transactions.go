@@ -24,15 +24,19 @@ func (cs *Set) makeTransactions(c *config.Broker) {
 		NodeID: cs.opts.NodeID, Local: cs.Markers, Remote: cs.opts.Peers, Metadata: cs.opts.Quorum.Image, Changed: cs.opts.Peers.Changed, Logger: cs.opts.Logger,
 		RecordOutcome: cs.opts.Deleted.RecordOutcome,
 	})
-	cs.Transactions = txn.New(txn.Options{
-		Log: &coordinatorLog{
-			replicas: cs.opts.Replicas,
-			timeout:  func() time.Duration { return c.Milliseconds("request.timeout.ms") },
-			loadBuffer: func() int {
-				return budget.LoadBufferBytes(c, "transaction.state.log.load.buffer.size", cs.opts.Env.Memory())
-			},
-			loads: &cs.opts.Pools.CoordinatorLoads,
+	log := transactionLog{&coordinatorLog{
+		replicas: cs.opts.Replicas,
+		timeout:  func() time.Duration { return c.Milliseconds("request.timeout.ms") },
+		loadBuffer: func() int {
+			return budget.LoadBufferBytes(c, "transaction.state.log.load.buffer.size", cs.opts.Env.Memory())
 		},
+		loads: &cs.opts.Pools.CoordinatorLoads,
+	}}
+	cs.Transactions = txn.New(txn.Options{
+		Log:            log,
+		Sync:           log.sync,
+		Tail:           log.tail,
+		HasPartition:   func(p topic.Partition) bool { return cs.opts.Quorum.Image().Partition(p) != nil },
 		Partitions:     cs.partitionCount(topic.TransactionState),
 		Level:          func() int16 { return cs.opts.Quorum.Image().Feature(metadata.TransactionVersion) },
 		ReadsTags:      func() bool { return cs.opts.Quorum.Image().Feature(metadata.MetadataVersion) >= metadata.Level3_5IV2 },
@@ -51,4 +55,35 @@ func (cs *Set) makeTransactions(c *config.Broker) {
 		sender.Close()
 		return nil
 	})
+	resolver := &marker.Resolver{Writer: cs.Markers, Metadata: cs.opts.Quorum.Image, Inquire: cs.inquire, Logger: cs.opts.Logger}
+	cs.opts.Started.Background("unconfirmed transactions", resolver.Run)
+}
+
+// inquire implements marker.Resolver.Inquire.
+func (cs *Set) inquire(ctx context.Context, broker int32, q *txn.Inquiry) ([]txn.Status, error) {
+	if broker == cs.opts.NodeID {
+		return cs.Transactions.Inquire(ctx, q), nil
+	}
+	return cs.opts.Peers.InquireTransactions(ctx, broker, q)
+}
+
+// transactionLog is the coordinatorLog of __transaction_state.
+type transactionLog struct{ *coordinatorLog }
+
+// sync implements txn.Options.Sync.
+func (l transactionLog) sync(ctx context.Context, index int32) error {
+	partition, err := l.replicas.Partition(topic.Partition{Topic: topic.TransactionState, Partition: index})
+	if err != nil {
+		return err
+	}
+	return partition.Sync(ctx, time.Now().Add(l.timeout()))
+}
+
+// tail implements txn.Options.Tail.
+func (l transactionLog) tail(index int32) txn.Tail {
+	_, log, err := l.open(topic.Partition{Topic: topic.TransactionState, Partition: index})
+	if err != nil {
+		return txn.Tail{} // the shard fails to load
+	}
+	return txn.Tail{RecoveredEnd: log.RecoveredEnd()}
 }

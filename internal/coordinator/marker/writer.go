@@ -1,7 +1,7 @@
 // Package marker appends transaction markers to the partitions that this broker leads.
 //
-// It has two callers: the WriteTxnMarkers handler, for coordinators on other brokers, and rpc.MarkerSender, for the
-// coordinator on this broker.
+// A Writer has three callers: the WriteTxnMarkers handler, for coordinators on other brokers; rpc.MarkerSender, for the
+// coordinator on this broker; and the Resolver, for transactions that no coordinator will end.
 package marker
 
 import (
@@ -43,10 +43,12 @@ type Entry struct {
 
 // Write appends the markers and returns the result of each one. It appends all markers before it waits for the first
 // one, so that they are synced and replicated together.
+//
+// An ABORT marker is always synced. If a power loss took it, the producer's next COMMIT could include the aborted records.
 func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 	deadline := time.Now().Add(w.timeout)
 	waits, errs := make([]func() error, len(entries)), make([]error, len(entries))
-	var active []int // the waits that append, and so must run concurrently
+	var active []int // the waits that append or sync, and so must run concurrently
 	var encoded, batch []byte
 	for i, e := range entries {
 		if i == 0 || e.Marker != entries[i-1].Marker {
@@ -71,7 +73,7 @@ func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 }
 
 // begin appends the batch of a marker and returns a function that waits until it is committed. active reports whether that function
-// still has to append the marker through the group coordinator.
+// still has to append the marker through the group coordinator, or to sync it.
 func (w *Writer) begin(ctx context.Context, e Entry, batch []byte, deadline time.Time) (wait func() error, active bool) {
 	m := e.Marker
 	partition, err := w.replicas.Partition(e.Partition)
@@ -81,14 +83,26 @@ func (w *Writer) begin(ctx context.Context, e Entry, batch []byte, deadline time
 	case m.ProducerID < 0 || m.ProducerEpoch < 0:
 		return func() error { return commitlog.ErrInvalidProducerEpoch }, false
 	case e.Partition.Topic == topic.ConsumerOffsets:
-		return func() error { return w.groups.WriteMarker(ctx, e.Partition.Partition, m) }, true
+		return func() error {
+			if err := w.groups.WriteMarker(ctx, e.Partition.Partition, m); err != nil || m.Commit {
+				return err
+			}
+			return partition.Sync(ctx, deadline)
+		}, true
 	}
 	tenure := partition.Tenure()
 	info, err := partition.Append(batch, replica.AppendOptions{
-		Origin: record.Coordinator, TransactionVersion: m.TransactionVersion, AllInSync: true, LeaderEpoch: replica.NoEpoch,
+		Origin: record.Coordinator, TransactionVersion: m.TransactionVersion, AllInSync: true, LeaderEpoch: replica.NoEpoch, IfUnconfirmed: m.IfUnconfirmed,
 	})
 	if err != nil {
 		return func() error { return err }, false
 	}
-	return func() error { return partition.AwaitCommitted(ctx, tenure, info.LastOffset+1, deadline) }, false
+	return func() error {
+		if !m.Commit {
+			if err := partition.Sync(ctx, deadline); err != nil {
+				return err
+			}
+		}
+		return partition.AwaitCommitted(ctx, tenure, info.LastOffset+1, deadline)
+	}, !m.Commit
 }

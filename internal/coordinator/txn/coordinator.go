@@ -27,6 +27,13 @@ type Options struct {
 	// WriteMarkers returns once every listed partition that still exists has committed the marker, or when ctx is done.
 	WriteMarkers func(context.Context, coordinator.Marker, []topic.Partition)
 
+	// Sync returns once a partition of __transaction_state is on this broker's disk up to its current end.
+	Sync func(ctx context.Context, partition int32) error
+	// Tail returns where a partition of __transaction_state may have lost records.
+	Tail func(partition int32) Tail
+	// HasPartition reports whether this broker's metadata has a partition.
+	HasPartition func(topic.Partition) bool
+
 	MaxTimeout     time.Duration // transaction.max.timeout.ms
 	Expiration     time.Duration // transactional.id.expiration.ms
 	OverdueDelay   time.Duration // delay before acting on a timeout or expiration that passed before the shard loaded
@@ -127,16 +134,22 @@ type EndRequest struct {
 }
 
 // End handles EndTxn, and returns the producer ID and epoch for the next transaction. It returns once PrepareCommit or
-// PrepareAbort is committed to the log; the markers are written afterwards.
+// PrepareAbort is committed to the log; the markers are written afterwards. An abort is also synced, because the next commit
+// would otherwise include its records after a power loss.
 func (c *Coordinator) End(ctx context.Context, r *EndRequest) (Producer, error) {
 	x, err := c.changeWithNewID(ctx, r.ID, func(newID int64) transition {
 		return func(x Transaction, nowMs int64) (Transaction, bool, error) {
 			next, err := x.ended(r, newID, nowMs)
-			return next, next.State != x.State || next.Producer != x.Producer, err
+			return next, next.State != x.State || next.Producer != x.Producer || next.loss != x.loss, err
 		}
 	})
 	if err != nil {
 		return NoProducer, err
+	}
+	if !r.Commit {
+		if err := c.o.Sync(ctx, topic.PartitionFor(r.ID, c.o.Partitions())); err != nil {
+			return NoProducer, &AppendError{r.ID, err}
+		}
 	}
 	return x.completed().Producer, nil
 }

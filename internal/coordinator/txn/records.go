@@ -75,7 +75,10 @@ func (x Transaction) record(level int16, readsTags bool) coordinator.Record {
 	if x.storesLastEpoch() {
 		v.UnknownTags.Set(extension.LastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(x.lastEpoch)))
 	}
-	if readsTags && (x.storesLastEpoch() || x.nextID >= 0 || x.previousID >= 0 && x.Producer.Epoch == 0) {
+	if x.loss != noLoss {
+		v.UnknownTags.Set(extension.LossTag, []byte{byte(x.loss)})
+	}
+	if readsTags && (x.storesLastEpoch() || x.loss != noLoss || x.nextID >= 0 || x.previousID >= 0 && x.Producer.Epoch == 0) {
 		v.Version = 1
 	}
 	if x.State != Empty {
@@ -109,6 +112,9 @@ func parse(r coordinator.Record) (Transaction, error) {
 	v.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag == extension.LastEpochTag && len(value) == 2 && x.mayBeRetried() {
 			x.lastEpoch = int16(binary.BigEndian.Uint16(value))
+		}
+		if tag == extension.LossTag && len(value) == 1 {
+			x.loss = loss(min(value[0], byte(likelyLoss)))
 		}
 	})
 	if x.State == Ongoing || x.isPrepared() {

@@ -10,8 +10,11 @@ import (
 
 // A shard is the state of one partition of __transaction_state. It implements coordinator.StateMachine.
 type shard struct {
-	o     *Options
-	times *Times
+	o         *Options
+	times     *Times
+	partition int32
+	tail      Tail
+	syncs     int // calls of syncSoon since the running sync started, including its own
 	// Invariant: an entry in ids is Dead only while the first write of its ID is in flight. Each timer belongs to an
 	// entry in ids that has no write in flight.
 	ids    map[string]*entry
@@ -25,6 +28,7 @@ type entry struct {
 	Transaction
 	writing        bool
 	markersWritten bool          // the transaction is prepared, and all its markers have been written
+	began          time.Time     // when this shard began the transaction, on the monotonic clock; zero if it may be older
 	changed        chan struct{} // closed when the next write completes; nil if no request is waiting
 }
 
@@ -41,12 +45,13 @@ type transition func(x Transaction, nowMs int64) (next Transaction, write bool, 
 // writeRetryBackoff is the delay before the shard retries a failed write that no client requested.
 const writeRetryBackoff = time.Second
 
-func (c *Coordinator) newShard(int32) *shard {
-	return &shard{o: &c.o, times: &c.Times, ids: map[string]*entry{}}
+func (c *Coordinator) newShard(partition int32) *shard {
+	return &shard{o: &c.o, times: &c.Times, partition: partition, tail: c.o.Tail(partition), ids: map[string]*entry{}}
 }
 
 func (s *shard) Replay(r coordinator.Replayed) error {
 	x, err := parse(r.Record)
+	x.loss = s.tail.lossAfter(x, r.Offset)
 	switch e := s.ids[x.ID]; {
 	case err != nil:
 		return err
@@ -136,7 +141,7 @@ func (s *shard) write(step *coordinator.Step, e *entry, next Transaction, reply 
 	step.Write([]coordinator.Record{next.record(s.o.Level(), s.o.ReadsTags())}, func(step *coordinator.Step, _ int64, err error) {
 		e.writing = false
 		if err == nil {
-			e.Transaction, e.markersWritten = next, false
+			s.committed(step, e, next)
 		} else {
 			err = &AppendError{e.ID, err}
 		}
@@ -144,6 +149,17 @@ func (s *shard) write(step *coordinator.Step, e *entry, next Transaction, reply 
 		e.wake()
 		reply(result{Transaction: next, err: err})
 	})
+}
+
+// committed applies a change whose record is committed.
+func (s *shard) committed(step *coordinator.Step, e *entry, next Transaction) {
+	if needsEarlySync(e.Transaction, next) {
+		s.syncSoon(step)
+	}
+	if next.State == Ongoing && e.State != Ongoing && next.loss == noLoss {
+		e.began = step.Now
+	}
+	e.Transaction, e.markersWritten = next, false
 }
 
 // schedule starts the next action that the state of e requires: writing markers, or setting the timer for the
@@ -182,6 +198,9 @@ func (s *shard) writeMarkers(step *coordinator.Step, e *entry) {
 	partitions, next := e.Partitions, e.completed()
 	step.Go(func(ctx context.Context, epoch int32) {
 		m.CoordinatorEpoch = epoch
+		if !m.Commit {
+			s.sync(ctx) // otherwise a power loss could let the producer commit what some partitions have aborted
+		}
 		s.o.WriteMarkers(ctx, m, partitions)
 		if ctx.Err() == nil && next.version >= 2 && next.Producer.isExhausted() {
 			if newID, err := s.o.NewProducerID(ctx); err == nil {

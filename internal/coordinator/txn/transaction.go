@@ -52,9 +52,10 @@ type Transaction struct {
 	StartMs    int64 // Unix time; -1 in state Empty
 
 	updatedMs          int64
-	previousID, nextID int64 // producer IDs before and after a rotation on epoch exhaustion; else -1
+	previousID, nextID int64 // producer IDs before and after a rotation; else -1
 	lastEpoch          int16 // the epoch before the last bump, which identifies a retried InitProducerId; else -1
 	version            int16 // transaction version of the last change
+	loss               loss
 }
 
 func deadTransaction(id string) Transaction {
@@ -81,7 +82,13 @@ func (x Transaction) rotated(newID int64) Transaction {
 // otherwise bumps the epoch of the expected producer. newID is an unused producer ID, or -1 if none has been allocated.
 //
 // An open transaction is aborted first. The result is then PrepareAbort, and the caller must repeat the request.
+//
+// After a loss, partitions may know higher epochs than x does. The ID then gets a new producer ID, unless expected shows
+// that x is current.
 func (x Transaction) initialized(expected Producer, timeoutMs int32, newID int64, level int16) (Transaction, error) {
+	if x.isBehind(expected) {
+		expected = NoProducer
+	}
 	retry := expected != NoProducer && x.State != Ongoing && (expected == Producer{x.Producer.ID, x.lastEpoch} || x.rotatedFrom(expected))
 	switch {
 	case x.isPrepared():
@@ -91,18 +98,19 @@ func (x Transaction) initialized(expected Producer, timeoutMs int32, newID int64
 	case x.State == Ongoing:
 		return x.fenced(level), nil
 	case retry && !x.Producer.isExhausted():
-	case x.State != Dead && x.Producer.Epoch < maxProducerEpoch:
+	case x.State != Dead && x.Producer.Epoch < maxProducerEpoch && (x.loss == noLoss || expected != NoProducer):
 		x.Producer.Epoch++
 		x.lastEpoch = expected.Epoch
 	case newID < 0:
 		return x, errNeedsID
 	default:
+		usedUp := x.Producer.Epoch >= maxProducerEpoch
 		x = x.rotated(newID)
-		if expected == NoProducer {
+		if expected == NoProducer && usedUp {
 			x.previousID = -1 // the previous producer is fenced, and its requests must not be mistaken for retries
 		}
 	}
-	x.State, x.TimeoutMs, x.StartMs = Empty, timeoutMs, -1
+	x.State, x.TimeoutMs, x.StartMs, x.loss = Empty, timeoutMs, -1, noLoss
 	return x, nil
 }
 
@@ -167,7 +175,12 @@ func (x Transaction) ended(r *EndRequest, newID, nowMs int64) (Transaction, erro
 	if r.Commit {
 		prepared = PrepareCommit
 	}
+	behind := x.isBehind(r.Producer) && !r.Commit && r.Version >= 2 // the abort gives the producer a new producer ID
+	if behind {
+		x.Producer.Epoch = r.Producer.Epoch
+	}
 	retry, err := x.isEndRetry(r)
+	x.loss = noLoss
 	switch {
 	case err != nil:
 		return x, err
@@ -188,7 +201,7 @@ func (x Transaction) ended(r *EndRequest, newID, nowMs int64) (Transaction, erro
 	if r.Version < 2 {
 		return x, nil
 	}
-	if x.Producer.Epoch >= maxProducerEpoch {
+	if x.Producer.Epoch >= maxProducerEpoch || behind {
 		x.nextID = newID
 		if newID < 0 {
 			return x, errNeedsID

@@ -34,10 +34,13 @@ type harness struct {
 	idFaults    *rand.Rand // source of allocation failures; if nil, producer IDs are always available
 	level       int16      // level of transaction.version
 	leaderEpoch int32
+	tail        Tail
+	synced      int // number of batches
 
 	appendErrs       []error           // returned by the next appends, which write nothing; nil entries succeed
 	markedPartitions []topic.Partition // of the latest marker
 	markerGate       chan struct{}     // if not nil, markers are written only after it is closed
+	syncGate         chan struct{}     // if not nil, syncs end only after it is closed
 	loadGate         chan struct{}     // if not nil, loading starts only after it is closed
 }
 
@@ -50,6 +53,7 @@ func withHarness(t *testing.T, test func(*harness)) {
 		h := &harness{t: t, level: 2}
 		h.Coordinator = New(Options{
 			Log: h, WriteMarkers: h.writeMarkers, Partitions: func() int32 { return 1 }, Level: func() int16 { return h.level },
+			Sync: h.sync, Tail: func(int32) Tail { return h.tail }, HasPartition: func(p topic.Partition) bool { return p.Topic != "deleted" },
 			NewProducerID: h.newID, ReadsTags: func() bool { return true },
 			MaxTimeout: time.Hour, Expiration: 24 * time.Hour, OverdueDelay: 5 * time.Second, ConcurrentWait: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 		})
@@ -88,6 +92,16 @@ func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []
 		h.batches = append(h.batches, batch)
 	}
 	return coordinator.Appended{}, map[int]error{0: errors.New("rejected"), 1: coordinator.ErrUncertain, 2: coordinator.ErrUncertain}[fault]
+}
+
+func (h *harness) sync(ctx context.Context, _ int32) error {
+	if err := awaitGate(ctx, h.syncGate); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.synced = len(h.batches)
+	return nil
 }
 
 // failAppends sets the results of the next appends.

@@ -86,6 +86,9 @@ func (l *Log) load(o *Options) error {
 		l.mu.recreated = r.End > 0
 	}
 	l.start(r)
+	if !o.Clean {
+		l.recoveredEnd = r.End
+	}
 	l.recallTxnSummaries()
 	if _, due := l.FlushDue(r.End); due {
 		if err := l.syncRecovered(r); err != nil {
@@ -99,6 +102,9 @@ func (l *Log) load(o *Options) error {
 	}
 	return nil
 }
+
+// RecoveredEnd returns the log end offset with which the log was loaded after an unclean shutdown, or 0 after a clean one.
+func (l *Log) RecoveredEnd() int64 { return l.recoveredEnd }
 
 // syncRecovered syncs the records above the recovery point. After a crash of the process they may be only in the page
 // cache, and a leader without followers shows them to consumers at once. Unlike a flush it writes no file, so it also

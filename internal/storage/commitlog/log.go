@@ -139,6 +139,7 @@ type Log struct {
 	retired retiredSegments
 
 	bytesTruncated int64 // see BytesTruncated
+	recoveredEnd   int64 // see RecoveredEnd
 	disk           *Disk
 
 	// failure is set once, by the first failed operation or by Close.

@@ -1,0 +1,154 @@
+package marker
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// The rounds of a Resolver back off exponentially between these limits.
+const (
+	resolveBackoffMin = 2 * time.Millisecond
+	resolveBackoffMax = 500 * time.Millisecond
+)
+
+// inquiryTimeout limits the wait for one broker's response to an inquiry.
+const inquiryTimeout = 2 * time.Second
+
+// roundsPerWarning is the number of rounds after which a Resolver logs that transactions are still unconfirmed.
+const roundsPerWarning = 120
+
+// A Resolver asks the transaction coordinators about the unconfirmed transactions of the partitions that this broker
+// leads, and aborts those that no coordinator will end (docs/decisions/0024).
+type Resolver struct {
+	Writer   *Writer
+	Metadata func() *metadata.Image
+	// Inquire returns a broker's status of each transaction of q. The broker may be this one.
+	Inquire func(ctx context.Context, broker int32, q *txn.Inquiry) ([]txn.Status, error)
+	Logger  *slog.Logger
+}
+
+// Run resolves transactions until ctx is done. It does no work while none is unconfirmed.
+func (r *Resolver) Run(ctx context.Context) {
+	delays, rounds := backoff.Exponential(resolveBackoffMin, resolveBackoffMax), 0
+	for ctx.Err() == nil {
+		var retry <-chan time.Time
+		if list := r.Writer.replicas.UnconfirmedTransactions(); len(list) > 0 {
+			if rounds++; rounds%roundsPerWarning == 0 {
+				r.Logger.Warn("transactions from before a restart are waiting for their coordinators; check that all partitions of __transaction_state have a leader",
+					"count", len(list), "partition", list[0].Partition.ID(), "producer", list[0].ProducerID)
+			}
+			r.resolve(ctx, list)
+			retry = time.After(delays.Next())
+		}
+		select {
+		case <-r.Writer.replicas.UnconfirmedAdded():
+			delays.Reset()
+			rounds = 0
+		case <-retry:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// resolve makes one attempt for each transaction. It confirms a transaction as soon as its own coordinator has responded.
+func (r *Resolver) resolve(ctx context.Context, list []replica.UnconfirmedTransaction) {
+	var mu sync.Mutex
+	statuses := make([]txn.Status, len(list))
+	raise := func(i int, to txn.Status) {
+		if to == txn.Tracked {
+			list[i].Release()
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		statuses[i] = max(statuses[i], to)
+	}
+	inquiries := newInquiries(r.Metadata(), list)
+	var requests sync.WaitGroup
+	for broker, q := range inquiries {
+		requests.Go(func() {
+			for i, status := range r.inquire(ctx, broker, q) {
+				raise(i, status)
+			}
+		})
+	}
+	requests.Wait()
+	var abandoned []replica.UnconfirmedTransaction
+	for i, u := range list {
+		switch status := statuses[i]; {
+		case len(inquiries) == 0 || status == txn.Unknowable:
+			u.Release()
+		case status == txn.NotFound || status == txn.Abandoned:
+			abandoned = append(abandoned, u)
+		}
+	}
+	r.abort(ctx, abandoned)
+}
+
+// newInquiries returns the inquiry for each leader of __transaction_state, which is -1 for the partitions that have none.
+func newInquiries(img *metadata.Image, list []replica.UnconfirmedTransaction) map[int32]*txn.Inquiry {
+	t := img.Topic(topic.TransactionState)
+	if t == nil {
+		return nil
+	}
+	open := make([]txn.OpenTransaction, len(list))
+	for i, u := range list {
+		p := u.Partition.ID()
+		open[i] = txn.OpenTransaction{
+			Topic: p.Topic, Partition: p.Partition, ProducerID: u.ProducerID, ProducerEpoch: u.ProducerEpoch, IdleMs: u.Idle.Milliseconds(), Gap: u.Gap,
+		}
+	}
+	inquiries := map[int32]*txn.Inquiry{}
+	for i, p := range t.Partitions {
+		if inquiries[p.Leader] == nil {
+			inquiries[p.Leader] = &txn.Inquiry{Shards: map[int32]int32{}, Transactions: open}
+		}
+		inquiries[p.Leader].Shards[int32(i)] = p.LeaderEpoch
+	}
+	return inquiries
+}
+
+// inquire returns a broker's statuses. They are all Unavailable if the request fails.
+func (r *Resolver) inquire(ctx context.Context, broker int32, q *txn.Inquiry) []txn.Status {
+	ctx, cancel := context.WithTimeout(ctx, inquiryTimeout)
+	defer cancel()
+	statuses, err := r.Inquire(ctx, broker, q)
+	if err != nil {
+		r.Logger.Debug("cannot ask a coordinator about open transactions", "broker", broker, "err", err)
+		return q.All(txn.Unavailable)
+	}
+	return statuses
+}
+
+// abort writes ABORT markers. They keep the producer's epoch, because only a coordinator may fence a producer.
+func (r *Resolver) abort(ctx context.Context, list []replica.UnconfirmedTransaction) {
+	entries := make([]Entry, len(list))
+	for i, u := range list {
+		entries[i] = Entry{u.Partition.ID(), coordinator.Marker{
+			ProducerID: u.ProducerID, ProducerEpoch: u.ProducerEpoch, CoordinatorEpoch: max(u.CoordinatorEpoch, 0), IfUnconfirmed: true,
+		}}
+	}
+	ctx, cancel := context.WithTimeout(ctx, inquiryTimeout) // one partition without followers must not delay the next round
+	defer cancel()
+	for i, err := range r.Writer.Write(ctx, entries) {
+		switch u := list[i]; {
+		case errors.Is(err, replica.ErrTransactionResolved), errors.Is(err, commitlog.ErrInvalidProducerEpoch):
+		case err == nil || !u.IsOpen():
+			r.Logger.Warn("aborted a transaction that its coordinator no longer tracks, as can happen after a power loss",
+				"partition", u.Partition.ID(), "producer", u.ProducerID, "epoch", u.ProducerEpoch, "first_offset", u.TxnStartOffset)
+			u.Release()
+		default:
+			r.Logger.Debug("cannot abort a transaction yet", "partition", u.Partition.ID(), "producer", u.ProducerID, "err", err)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package txn
+
+import (
+	"context"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+)
+
+// A loss says whether a power loss has taken later records of a transactional ID. Its producer and its partitions may then
+// have a higher epoch than the coordinator, or a transaction that the coordinator does not know. The next EndTxn or
+// InitProducerId resets it. The values are stored (extension.LossTag).
+type loss int8
+
+const (
+	noLoss       loss = iota
+	possibleLoss      // the record precedes a crash, and the producer's commits bump its epoch without a sync
+	likelyLoss        // offsets of the partition were lost after the record
+)
+
+// A Tail describes where a partition of __transaction_state may have lost records that were not synced.
+type Tail struct {
+	RecoveredEnd int64 // the log end offset after an unclean shutdown, or 0
+	GapEnd       int64 // the end of the latest range of offsets that is known to be lost, or 0
+}
+
+// lossAfter returns what may have been lost after x, the record at an offset.
+func (t Tail) lossAfter(x Transaction, offset int64) loss {
+	switch {
+	case offset < t.GapEnd:
+		return likelyLoss
+	case offset < t.RecoveredEnd && x.version >= 2 && x.State != Empty: // see needsEarlySync
+		return max(x.loss, possibleLoss)
+	}
+	return x.loss
+}
+
+// isBehind reports whether p has an epoch from records that were lost.
+func (x Transaction) isBehind(p Producer) bool {
+	return x.loss != noLoss && p.ID == x.Producer.ID && p.Epoch > x.Producer.Epoch && !p.isExhausted()
+}
+
+// needsEarlySync reports whether a change gives the transactional ID to a producer, or shows for the first time that this
+// producer uses transaction version 2. Once these are synced, a power loss can take an epoch only from an ID whose stored
+// state has that version.
+func needsEarlySync(from, to Transaction) bool {
+	return to.State == Empty || from.State == Empty && to.version >= 2
+}
+
+// syncSoon syncs the shard's log in the background. Calls that arrive during a sync share the next one.
+func (s *shard) syncSoon(step *coordinator.Step) {
+	if s.syncs++; s.syncs > 1 {
+		return
+	}
+	step.Go(func(ctx context.Context, _ int32) { s.sync(ctx) }, func(step *coordinator.Step) {
+		again := s.syncs > 1
+		if s.syncs = 0; again {
+			s.syncSoon(step)
+		}
+	})
+}
+
+// sync syncs the shard's log. The callers continue after an error, which the log reports itself if its disk has failed.
+func (s *shard) sync(ctx context.Context) {
+	if err := s.o.Sync(ctx, s.partition); err != nil {
+		s.o.Logger.Debug("cannot sync the state of transactions", "partition", s.partition, "err", err)
+	}
+}

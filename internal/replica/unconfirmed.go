@@ -1,0 +1,188 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+// A transaction is unconfirmed if it was open when the log was loaded, or if the log has lost offsets since it began. A power
+// loss may have taken its marker, or its state at the coordinator. The producer's next COMMIT would then commit it too. So a
+// leader accepts neither that nor more records until marker.Resolver has asked the coordinators.
+
+// Errors of appends that concern an unconfirmed transaction.
+var (
+	ErrTransactionUnconfirmed = errors.New("the transaction coordinator has not yet confirmed the producer's transaction from before a restart; retry the request")
+	ErrTransactionResolved    = errors.New("the transaction is no longer unconfirmed")
+)
+
+// confirmationWait is how long after an election requests wait for confirmations, which normally take milliseconds. Later
+// requests fail at once.
+const confirmationWait = time.Second
+
+// loadedTransactions are the transactions that were open when a log was loaded. They are immutable.
+type loadedTransactions struct {
+	at   time.Time
+	open []commitlog.ProducerInfo
+}
+
+// unconfirmedSet has the unconfirmed transactions of one tenure.
+type unconfirmedSet struct {
+	deadline time.Time // see confirmationWait
+	open     sync.Map  // from producer ID to *UnconfirmedTransaction; entries are only removed
+}
+
+// An UnconfirmedTransaction is an open transaction whose producer may not write to the partition until Release is called.
+type UnconfirmedTransaction struct {
+	commitlog.ProducerInfo
+	Partition *Partition
+	Idle      time.Duration // the producer has not written for at least this long
+	Gap       bool          // offsets were lost after the transaction's first one
+
+	idleSince time.Time // zero if unknown
+	set       *unconfirmedSet
+	released  chan struct{}
+}
+
+// Release lets the producer write again.
+func (u UnconfirmedTransaction) Release() {
+	if _, held := u.set.open.LoadAndDelete(u.ProducerID); held {
+		close(u.released)
+	}
+}
+
+// IsOpen reports whether the log has no marker for the transaction yet.
+func (u UnconfirmedTransaction) IsOpen() bool {
+	return slices.ContainsFunc(u.Partition.log.Load().Producers(), u.isSame)
+}
+
+func (u UnconfirmedTransaction) isSame(other commitlog.ProducerInfo) bool {
+	return other.ProducerID == u.ProducerID && other.TxnStartOffset == u.TxnStartOffset
+}
+
+// producersInTransaction returns the producers that have an open transaction.
+func producersInTransaction(log *commitlog.Log) []commitlog.ProducerInfo {
+	return slices.DeleteFunc(log.Producers(), func(p commitlog.ProducerInfo) bool { return p.TxnStartOffset < 0 })
+}
+
+// recordLoadedTransactions must be called before a partition with an existing log is published.
+func (p *Partition) recordLoadedTransactions(log *commitlog.Log) {
+	if !p.topic.manager.o.ConfirmTransactions {
+		return
+	}
+	if open := producersInTransaction(log); len(open) > 0 {
+		p.loaded = &loadedTransactions{time.Now(), slices.Clone(open)}
+	}
+}
+
+// holdUnconfirmed finds the unconfirmed transactions when this broker starts to lead. The caller must hold p.mu for writing.
+func (p *Partition) holdUnconfirmed(old, s *PartitionState) {
+	m, log := p.topic.manager, p.log.Load()
+	if s.Leading && old != nil && old.Leading {
+		return
+	}
+	if p.unconfirmed.Swap(nil) != nil {
+		m.unconfirmed.Delete(p)
+	}
+	if !s.Leading || !m.o.ConfirmTransactions || log == nil || p.loaded == nil && lastGapEnd(log) == 0 || p.topic.mirror.Load().ReadOnly() {
+		return
+	}
+	set := &unconfirmedSet{deadline: time.Now().Add(confirmationWait)}
+	for _, info := range producersInTransaction(log) {
+		u := &UnconfirmedTransaction{ProducerInfo: info, Partition: p, Gap: info.TxnStartOffset < lastGapEnd(log), set: set, released: make(chan struct{})}
+		wasLoaded := p.loaded != nil && slices.ContainsFunc(p.loaded.open, u.isSame)
+		if wasLoaded && slices.Contains(p.loaded.open, info) {
+			u.idleSince = p.loaded.at
+		}
+		if _, missed := p.missedMarker(log, info); (wasLoaded || u.Gap) && !missed {
+			set.open.Store(info.ProducerID, u)
+			p.unconfirmed.Store(set)
+		}
+	}
+	if p.unconfirmed.Load() != nil {
+		m.unconfirmed.Store(p, set)
+		select {
+		case m.unconfirmedAdded <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func lastGapEnd(*commitlog.Log) int64 { return 0 }
+
+// UnconfirmedAdded returns a channel that receives a value after UnconfirmedTransactions has gained entries.
+func (m *Manager) UnconfirmedAdded() <-chan struct{} { return m.unconfirmedAdded }
+
+// UnconfirmedTransactions lists the unconfirmed transactions of the partitions that this broker leads. It releases those
+// that have ended, and those of read-only mirrors.
+func (m *Manager) UnconfirmedTransactions() (list []UnconfirmedTransaction) {
+	for key, value := range m.unconfirmed.Range {
+		p, set, before := key.(*Partition), value.(*unconfirmedSet), len(list)
+		open := producersInTransaction(p.log.Load())
+		for _, value := range set.open.Range {
+			u := *value.(*UnconfirmedTransaction)
+			if !slices.ContainsFunc(open, u.isSame) || p.topic.mirror.Load().ReadOnly() {
+				u.Release()
+				continue
+			}
+			if !u.idleSince.IsZero() {
+				u.Idle = time.Since(u.idleSince)
+			}
+			list = append(list, u)
+		}
+		if len(list) == before {
+			p.unconfirmed.CompareAndSwap(set, nil)
+			m.unconfirmed.CompareAndDelete(p, set)
+		}
+	}
+	return list
+}
+
+// find returns the unconfirmed transaction of a producer, or nil. The set may be nil.
+func (set *unconfirmedSet) find(producerID int64) *UnconfirmedTransaction {
+	if set == nil {
+		return nil
+	}
+	value, _ := set.open.Load(producerID)
+	u, _ := value.(*UnconfirmedTransaction)
+	return u
+}
+
+// awaitConfirmed waits briefly while a producer has an unconfirmed transaction. The caller must not hold p.mu.
+func (p *Partition) awaitConfirmed(producerID int64) {
+	if u := p.unconfirmed.Load().find(producerID); u != nil {
+		select {
+		case <-u.released:
+		case <-time.After(time.Until(u.set.deadline)):
+		}
+	}
+}
+
+// checkConfirmed rejects a batch that could add to an unconfirmed transaction, or commit it as part of another one. The caller
+// must hold p.mu.
+func (p *Partition) checkConfirmed(set []byte, o *AppendOptions) error {
+	unconfirmed := p.unconfirmed.Load()
+	if unconfirmed == nil && !o.IfUnconfirmed {
+		return nil
+	}
+	b, err := record.First(set)
+	if err != nil || b.Magic() < 2 {
+		return nil // the log rejects an invalid batch
+	}
+	switch u := unconfirmed.find(b.ProducerID()); {
+	case o.IfUnconfirmed && (u == nil || !u.IsOpen()):
+		return ErrTransactionResolved
+	case u == nil:
+		return nil
+	case o.Origin == record.Coordinator && producer.ParseMarker(b).Abort:
+		return nil
+	case o.TransactionVersion >= 2 && int(b.ProducerEpoch()) <= int(u.ProducerEpoch)+1:
+		return nil // the marker of this very transaction, or an earlier one that the log rejects
+	}
+	return ErrTransactionUnconfirmed
+}
