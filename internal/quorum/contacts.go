@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +25,7 @@ type contacts struct {
 	mu        sync.Mutex
 	absent    map[raft.ServerAddress]absence
 	responded map[raft.ServerAddress]time.Time
+	followed  map[raft.ServerAddress]time.Time // see recordFollower
 }
 
 // An absence is a period in which all heartbeats to a voter have failed.
@@ -64,6 +66,34 @@ func (c *contacts) record(logger *slog.Logger, voter raft.ServerAddress, term ui
 		c.absent = map[raft.ServerAddress]absence{}
 	}
 	c.absent[voter] = a
+}
+
+// recordFollower records that a voter has accepted the leader's term in a request that was sent at the given time. The time of
+// the response would be too late for a process that was paused before it read the response.
+func (c *contacts) recordFollower(voter raft.ServerAddress, sent time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.followed == nil {
+		c.followed = map[raft.ServerAddress]time.Time{}
+	}
+	if sent.After(c.followed[voter]) {
+		c.followed[voter] = sent
+	}
+}
+
+// majority returns the latest time at which most voters are known to have followed the leader.
+func (c *contacts) majority(voters []int32, leader int32) time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	times := make([]time.Time, len(voters))
+	for i, id := range voters {
+		times[i] = c.followed[metalog.AddressOf(id)]
+		if id == leader {
+			times[i] = time.Now()
+		}
+	}
+	slices.SortFunc(times, time.Time.Compare)
+	return times[(len(times)-1)/2]
 }
 
 // responding returns the voters whose last heartbeat has succeeded within the given time.

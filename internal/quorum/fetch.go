@@ -87,6 +87,9 @@ func (q *Quorum) fetchNow(r *FetchRequest, snapshot OffsetAndEpoch) (a FetchResp
 	if committed.Epoch != r.Epoch {
 		return a, nil // the previous leader may have reported a higher high watermark, and Kafka's brokers exit if it decreases
 	}
+	if r.Replica.NodeID < 0 && time.Since(q.QuorumHeard()) >= q.opts.peers.FetchTimeout {
+		return a, nil // CatchUp relies on the high watermark, and this node may have been deposed during a pause
+	}
 	a.HighWatermark = committed.Offset
 	a.Ancestry = q.log.Ancestry().Since(r.From.Epoch)
 	switch {

@@ -128,6 +128,7 @@ func (m *stateMachine) subscribe(f func(*metadata.Image, *metadata.Delta)) {
 		img := m.image.Load()
 		f(img, metadata.DeltaOf(img))
 		m.subscribers = append(m.subscribers, f)
+		m.recordPublished(img) // it may come from the snapshot that Read has loaded
 	})
 	m.flush()
 }

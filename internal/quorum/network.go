@@ -103,7 +103,12 @@ func (t *networkTransport) appendUnlessSuspended(target raft.ServerAddress, req 
 	if t.q.suspended.Load() {
 		return errSuspended
 	}
-	return t.appendRetryingStale(target, req, resp)
+	sent := time.Now()
+	err := t.appendRetryingStale(target, req, resp)
+	if err == nil && resp.Term == req.Term {
+		t.contacts.recordFollower(target, sent)
+	}
+	return err
 }
 
 func (t *networkTransport) appendRetryingStale(target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {

@@ -18,6 +18,9 @@ type publisher struct {
 
 	busySince atomic.Pointer[time.Time] // nil while the goroutine is idle
 
+	publishedEnd atomic.Int64 // the offset after the newest image that all subscribers have seen
+	publications broadcast    // woken after publishedEnd has changed
+
 	// These fields belong to the publisher's goroutine.
 	subscribers []func(*metadata.Image, *metadata.Delta)
 	closed      bool
@@ -81,4 +84,10 @@ func (p *publisher) publish(img *metadata.Image, d *metadata.Delta) {
 	for _, f := range p.subscribers {
 		f(img, d)
 	}
+	p.recordPublished(img)
+}
+
+func (p *publisher) recordPublished(img *metadata.Image) {
+	p.publishedEnd.Store(img.Offset + 1)
+	p.publications.wake()
 }

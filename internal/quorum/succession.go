@@ -28,6 +28,16 @@ func (q *Quorum) LeaderHeard() time.Time {
 	return q.succession.before(math.MaxInt32).heard
 }
 
+// QuorumHeard is like LeaderHeard, but on the leader it returns when a majority of the voters last followed this node. A leader
+// that was paused or cut off learns only later that it has a successor.
+func (q *Quorum) QuorumHeard() time.Time {
+	voters := q.log.VoterIDs()
+	if !q.Leads() || q.network == nil || len(voters) == 0 {
+		return q.LeaderHeard()
+	}
+	return q.network.contacts.majority(voters, q.opts.NodeID)
+}
+
 // A succession holds the last two leaders that this node has known. Its methods may be called concurrently.
 type succession struct {
 	// Invariant: previous.epoch < current.epoch, unless both are 0. Neither decreases.

@@ -69,7 +69,7 @@ func (c *ControllerChannel) client(target controllerTarget, key int16) *peer.Poo
 // controllerConnections returns how many requests of an API may be in flight. Those on behalf of clients are independent of
 // each other, and the controller commits concurrent ones together. The others are sent in order.
 func controllerConnections(key int16) int {
-	if k := kmsg.Key(key); k == kmsg.Envelope || k == kmsg.CreateTopics {
+	if k := kmsg.Key(key); k == kmsg.Envelope || k == kmsg.CreateTopics || k == kmsg.Fetch {
 		return connectionsPerAPI
 	}
 	return 1
