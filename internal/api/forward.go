@@ -35,6 +35,8 @@ const (
 	forwardMax = time.Minute
 	// forwardBackoff is the delay between two attempts to reach the active controller.
 	forwardBackoff = 20 * time.Millisecond
+	// ownChangeMax is how long the response to a change waits until this broker has applied it.
+	ownChangeMax = 2 * time.Second
 )
 
 // callerIn returns the principal and address of the client whose request an envelope contains. ok is false if the
@@ -83,6 +85,9 @@ func (s *Server) forwardOnce(ctx context.Context, a *api, r *Request, w *wire.Re
 	body, err := s.forwardProtected(ctx, a, r)
 	switch {
 	case err == nil:
+		if a.changesMetadata() {
+			s.awaitOwnChange(ctx)
+		}
 		w.Buf = append(w.Buf, s.throttleForwarded(r, body)...)
 	case errors.Is(err, rpc.ErrNoController):
 	case errors.Is(err, kerr.UnsupportedVersion): // the controller runs another release; the client reconnects and sends ApiVersions again
@@ -90,6 +95,22 @@ func (s *Server) forwardOnce(ctx context.Context, a *api, r *Request, w *wire.Re
 		s.Logger.Warn("the active controller rejected a forwarded request", "request", a.key.Name(), "err", err)
 	}
 	return err
+}
+
+// changesMetadata reports whether an API is one of the controller's, other than a query.
+func (a *spec) changesMetadata() bool {
+	return a.route == forwarded && a.key != kmsg.DescribeQuorum && a.key != kmsg.ListPartitionReassignments
+}
+
+// awaitOwnChange waits until this broker has applied a change that the active controller has confirmed, so that the client's
+// next request sees it. The change is committed either way, so the end of the wait is not an error.
+func (s *Server) awaitOwnChange(ctx context.Context) {
+	if s.CatchUp == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, ownChangeMax)
+	defer cancel()
+	_ = s.CatchUp(ctx)
 }
 
 // sendToController forwards a request in the way that its API requires, and returns the body of the response.

@@ -48,11 +48,16 @@ func (s *Server) autoCreate(ctx context.Context, names []string) (partitions int
 	if err != nil && controller.KindOf(err) != controller.NotController { // heartbeats report a missing controller once, instead of at every client retry
 		s.Logger.Warn("topics could not be created automatically", "topics", names, "err", err)
 	}
+	exists := false
 	for _, r := range results {
+		exists = exists || r.Err == nil || controller.KindOf(r.Err) == controller.TopicAlreadyExists
 		partitions += int(max(r.Partitions, 0))
 		if r.Err != nil && controller.KindOf(r.Err) != controller.TopicAlreadyExists {
 			s.Logger.Warn("topic could not be created automatically", "topic", r.Name, "err", r.Err)
 		}
+	}
+	if exists {
+		s.awaitOwnChange(ctx)
 	}
 	return partitions
 }

@@ -18,15 +18,13 @@ var errReadOnly = errcode.New(kerr.PolicyViolation, "this broker is read-only (g
 // producer gets its ID, because only the response to Produce can carry the reason.
 func (a *spec) isChange(req kmsg.Request) bool {
 	switch a.key {
-	case kmsg.DescribeQuorum, kmsg.ListPartitionReassignments:
-		return false
 	case kmsg.InitProducerID:
 		return req.(*kmsg.InitProducerIDRequest).TransactionalID != nil
 	case kmsg.DeleteRecords, kmsg.AlterReplicaLogDirs, kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.DeleteShareGroupOffsets,
 		kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn, kmsg.WriteTxnMarkers:
 		return true
 	}
-	return a.route == forwarded
+	return a.changesMetadata()
 }
 
 // rejectChange returns a response with errReadOnly for the request and for each of its items. It repeats only what the

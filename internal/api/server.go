@@ -98,6 +98,10 @@ type Deps struct {
 	Quotas      *quota.Manager                                                        // nil disables quotas
 	LookupNetIP func(ctx context.Context, network, host string) ([]netip.Addr, error) // if nil, no host name resolves
 
+	// CatchUp waits until this broker has applied the changes that the active controller has committed. It is nil on a
+	// standalone node and on a controller listener.
+	CatchUp func(context.Context) error
+
 	NodeProblems func() []extension.NodeProblem // what nodes have reported to this controller; may be nil
 
 	Problems func() []problem.Problem // returns this node's problems; may be nil

@@ -100,6 +100,7 @@ func (b *Broker) newAPI() *api.Server {
 	}
 	if b.mode.Clustered() {
 		d.Mode, d.Active, d.Rules = b.mode, rpc.Forwarder{ActiveController: b.member.Active}, b.settings.Rules()
+		d.CatchUp = b.member.CatchUp
 	}
 	return api.New(d)
 }
