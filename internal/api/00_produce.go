@@ -76,6 +76,7 @@ type produceWait struct {
 	mark   int // the position of the error code in the response
 	p      *replica.Partition
 	end    int64 // the offset after the records
+	syncs  bool  // with acks=1: flush.messages requires a sync
 
 	promptable bool
 	producer   record.Producer // set if promptable
@@ -115,7 +116,7 @@ func (s *Server) produce(ctx context.Context, r *Request, w *wire.Response) erro
 			defer p.release()
 			return fmt.Errorf("produce with acks=0: %w", p.failed)
 		}
-	case len(p.waits) > 0:
+	case len(p.waits) > 0 && (p.acks == -1 || !p.confirmed()):
 		r.BeginWait()
 		p.worked = r.Worked
 		w.Defer(p) // Finish releases p
@@ -304,15 +305,15 @@ func (p *produceWork) partition(i int32, set []byte, w *wire.Response) {
 }
 
 // maybeWait records that an append cannot be acknowledged yet. With acks=all it must be committed, which includes any
-// sync that flush.messages requires. With acks=1 it must only be synced.
+// sync that flush.messages requires. With acks=1 it must be synced if that is required, and this broker must still be the leader.
 func (p *produceWork) maybeWait(mark int, to appendedTo, info commitlog.AppendInfo, set []byte) {
-	waits := p.acks == 1 && info.FlushTo > 0
+	waits := p.acks == 1 && (info.FlushTo > 0 || to.replaceable)
 	if p.acks == -1 {
 		done, err := to.partition.Committed(to.tenure, info.LastOffset+1)
 		waits = !done || err != nil
 	}
 	if waits {
-		wait := produceWait{mark: mark, p: to.partition, tenure: to.tenure, end: info.LastOffset + 1}
+		wait := produceWait{mark: mark, p: to.partition, tenure: to.tenure, end: info.LastOffset + 1, syncs: info.FlushTo > 0}
 		wait.producer, wait.promptable = p.promptable(set)
 		p.waits = append(p.waits, wait)
 	}
@@ -331,6 +332,8 @@ func (p *produceWork) appendOnce(i int32, set []byte) (commitlog.AppendInfo, app
 type appendedTo struct {
 	partition *replica.Partition
 	tenure    replica.Tenure
+
+	replaceable bool // see replica.Partition.Replaceable
 }
 
 // append appends a record set unless the request has timed out. The first record set of a request is appended even
@@ -352,7 +355,7 @@ func (p *produceWork) append(t *produceTopic, i int32, set []byte, first bool) (
 			return info, to, err
 		}
 	}
-	to = appendedTo{partition, partition.Tenure()}
+	to = appendedTo{partition, partition.Tenure(), partition.Replaceable()}
 	o := replica.AppendOptions{Origin: record.Client, AllInSync: p.acks == -1, LeaderEpoch: replica.NoEpoch, Guard: a.guard}
 	info, err = AppendValidated(p.ctx, p.s.Registry, partition, set, o)
 	return info, to, err
@@ -572,10 +575,29 @@ func (p *produceWork) Finish(ctx context.Context, w *wire.Response) error {
 
 // await waits for one partition. The appends have started the syncs, so the waits of a request overlap.
 func (p *produceWork) await(ctx context.Context, wait *produceWait, deadline time.Time) error {
-	if p.acks == 1 {
-		return wait.p.AwaitFlushed(ctx, wait.tenure, wait.end)
+	if p.acks == -1 {
+		return wait.p.AwaitCommitted(ctx, wait.tenure, wait.end, deadline)
 	}
-	return wait.p.AwaitCommitted(ctx, wait.tenure, wait.end, deadline)
+	if wait.syncs {
+		if err := wait.p.AwaitFlushed(ctx, wait.tenure, wait.end); err != nil {
+			return err
+		}
+	}
+	return wait.p.AwaitConfirmed(ctx, wait.tenure, wait.end)
+}
+
+// confirmed reports whether a request with acks=1 can be acknowledged at once. It is called after all appends, so that it
+// notices a pause during any of them, and it reads the clock only once.
+func (p *produceWork) confirmed() bool {
+	if !p.s.Replicas.Leased() {
+		return false
+	}
+	for i := range p.waits {
+		if wait := &p.waits[i]; wait.syncs || wait.p.Tenure() != wait.tenure {
+			return false
+		}
+	}
+	return true
 }
 
 // Ready reports whether all partitions are known to be committed, so that Finish will not wait.

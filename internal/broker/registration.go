@@ -107,6 +107,9 @@ func (b *Broker) startHeartbeats(r controller.Registration, epoch int64) {
 		Ping:     b.links.Ping,
 		Register: func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) },
 		Disks:    func() lifecycle.Disks { return b.disks.Report(b.replicas, b.running()) },
+
+		QuorumHeard: b.quorum.QuorumHeard, FollowerSilence: b.replicas.FollowerSilence, LeaseExtended: b.replicas.LeaseExtended, Paused: b.env.Paused,
+		CatchUp: func(ctx context.Context) bool { return b.member.CatchUp(ctx) == nil && !b.hasUnappliedMetadata() },
 	})
 	b.started.OnStop("heartbeats", b.lifecycle.Close)
 }

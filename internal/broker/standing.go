@@ -26,7 +26,7 @@ func (b *Broker) metadataCurrent() bool {
 }
 
 func (b *Broker) standingFacts() lifecycle.Facts {
-	f := lifecycle.Facts{Unapplied: b.frozen.Load() != nil || b.applier.Ahead() != nil}
+	f := lifecycle.Facts{Unapplied: b.hasUnappliedMetadata()}
 	switch {
 	case b.lifecycle != nil:
 		f.Role, f.Self = lifecycle.Broker, b.quorum.Image().Broker(b.logs.NodeID())
@@ -41,6 +41,11 @@ func (b *Broker) standingFacts() lifecycle.Facts {
 		f.Outdated = b.rewind.Current().Pending()
 	}
 	return f
+}
+
+// hasUnappliedMetadata returns Facts.Unapplied.
+func (b *Broker) hasUnappliedMetadata() bool {
+	return b.frozen.Load() != nil || b.applier.Ahead() != nil
 }
 
 // quorumAvailable returns Standing.HasQuorum, and may also be called during startup.

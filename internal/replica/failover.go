@@ -207,10 +207,15 @@ func (p *Partition) recheckWatermarks() {
 	p.wakeAll()
 }
 
+// FollowerSilence returns the time since a fetch of any follower last arrived. It is decades if none has.
+func (m *Manager) FollowerSilence() time.Duration {
+	return time.Duration(m.nowMs()-m.followerFetchMs.Load()) * time.Millisecond
+}
+
 // FollowersSilent reports whether this broker leads a partition with an in-sync follower, but has received no fetch from
 // any follower for the given time.
 func (m *Manager) FollowersSilent(d time.Duration) (silent bool) {
-	if m.nowMs()-m.followerFetchMs.Load() < d.Milliseconds() {
+	if m.FollowerSilence() < d {
 		return false
 	}
 	m.Partitions(func(p *Partition) {

@@ -20,6 +20,8 @@ type FollowOptions struct {
 	Leader func(broker int32, fetcher int) Leader
 	// BrokerEpoch returns the epoch of this broker's current registration.
 	BrokerEpoch func() int64
+	// Leased reports whether the controller cannot have replaced this broker for silence. It must not block. Nil means always.
+	Leased func() bool
 	// MetadataCurrent reports whether the metadata is recent enough to delete data by it. If it is nil, nothing that was
 	// set aside is removed automatically.
 	MetadataCurrent func() bool

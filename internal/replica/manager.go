@@ -114,8 +114,9 @@ type Manager struct {
 	unconfirmedAdded chan struct{} // holds at most one notification
 
 	failover        failover
-	unfencings      atomic.Uint32 // counts the metadata changes that have unfenced a broker
-	followerFetchMs atomic.Int64  // when a follower's fetch last arrived
+	unfencings      atomic.Uint32  // counts the metadata changes that have unfenced a broker
+	followerFetchMs atomic.Int64   // when a follower's fetch last arrived
+	leaseWaiters    purgatory.List // see AwaitConfirmed
 
 	leaderQuota, followerQuota throttle.Throttler
 

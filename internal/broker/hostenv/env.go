@@ -50,6 +50,9 @@ type Env struct {
 	// it a few times per second about each node that they watch, and treat the node as failed if it returns true. It
 	// must be safe for concurrent use. Nil means never.
 	FalseAlarm func(node int32) bool
+	// Paused reports whether a test is simulating a pause of the process, whose goroutines it cannot stop. The broker does
+	// not count that time as running. It must be safe for concurrent use. Nil means never.
+	Paused func() bool
 }
 
 // A Network connects a broker to clients and other nodes. Listen, Dial and LookupNetIP behave like the methods of

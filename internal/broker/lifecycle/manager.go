@@ -36,6 +36,13 @@ type Options struct {
 	Resign        func()                    // ends all leaderships; called when the controller starts to reject heartbeats
 	Contacts      *liveness.Contacts
 	Ping          func(ctx context.Context, broker int32) error // see liveness.NewChecker
+
+	// These fields are for the lease.
+	QuorumHeard     func() time.Time           // see quorum.Quorum.QuorumHeard
+	CatchUp         func(context.Context) bool // waits until the broker has applied all committed metadata, or fails
+	FollowerSilence func() time.Duration       // the time since a follower's fetch last arrived
+	LeaseExtended   func()                     // called whenever Leased may have become true
+	Paused          func() bool                // see hostenv.Env.Paused; may be nil
 }
 
 // Disks is the condition of a broker's disks.
@@ -53,6 +60,9 @@ type Manager struct {
 	o       Options
 	epoch   atomic.Int64
 	checker *liveness.Checker
+
+	lease        *lease
+	lateRenewals chan time.Time // capacity 1; the newest heartbeat for regainLease
 
 	// These two fields are guarded by turn.
 	reclaimed      time.Time // when this broker last registered again
@@ -87,9 +97,12 @@ func Start(o Options) *Manager {
 	m.checker = liveness.NewChecker(o.Ping, o.Contacts, m.wake)
 	o.Contacts.Notify(m.wake) // the controller waits for this broker to confirm a failure
 	m.mu.ready, m.mu.responded, m.mu.renewed = o.Unfenced, time.Now(), time.Now()
+	m.lease, m.lateRenewals = newLease(o.Timings, time.Now()), make(chan time.Time, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
 	m.ended.Go(func() { m.run(ctx) })
+	m.ended.Go(func() { m.tickLease(ctx) })
+	m.ended.Go(func() { m.regainLease(ctx) })
 	return m
 }
 
@@ -264,6 +277,9 @@ func (m *Manager) beat(ctx context.Context) error {
 		m.mu.renewed = sent
 	}
 	m.mu.Unlock()
+	if !a.Fenced {
+		m.renewLease(sent)
+	}
 	signal(m.changed)
 	return nil
 }

@@ -57,6 +57,13 @@ func (h *Host) Freeze() { h.setFrozen(true) }
 // Thaw ends a Freeze. Data that was held back is delivered first.
 func (h *Host) Thaw() { h.setFrozen(false) }
 
+// Frozen reports whether the host is between Freeze and Thaw.
+func (h *Host) Frozen() bool {
+	h.network.mu.Lock()
+	defer h.network.mu.Unlock()
+	return h.thawed != nil
+}
+
 func (h *Host) setFrozen(frozen bool) {
 	h.network.mu.Lock()
 	by := 0
