@@ -18,7 +18,7 @@
 //
 //  1. One node fails, and the time without service must stay within a limit (failover.go, probes.go).
 //  2. A harmless fault must cause no failover (failover.go). Then a deposed leader of a share partition must confirm
-//     no acknowledgement (sharefencing.go).
+//     no acknowledgement (sharefencing.go). Neither may a leader that is replaced during a pause of 3 to 8 s (pause.go).
 //  3. For most seeds, one node's disk is degraded until all clients are served without it (degraded.go).
 //  4. For some seeds, a node is down until self-repair has replaced its replicas (repair.go).
 //  5. For some seeds, a node is down while topics are recreated and the metadata log is trimmed (absence.go).

@@ -126,7 +126,7 @@ func (n *node) start() {
 	n.started.Store(p)
 	disk.SetHook(func(op vfs.Op) error { return n.watchDisk(disk, op) })
 	o := broker.Options{Config: n.config, Logger: p.Logger(n.s.logger.With("node", n.id).Handler()), Env: broker.Env{
-		FS: faultyDisk{disk, &n.faults}, Network: p, FalseAlarm: n.falseAlarm(),
+		FS: faultyDisk{disk, &n.faults}, Network: p, FalseAlarm: n.falseAlarm(), Paused: p.Frozen,
 		Random: func(purpose string) io.Reader { return n.s.streams.Stream(n.Name + " " + purpose) },
 		Now:    func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 	}}

@@ -250,7 +250,7 @@ func (s *simulation) run(r *Result) {
 	began := time.Now()
 	ok := s.await("the first requests", serviceTimeout, func() error { return s.checker.allServedSince(began) })
 	ok = ok && s.failover(r.Outages) && s.endure() // first, because the detectors are more patient with a node that has failed before
-	ok = ok && s.deposeShareLeader() && s.endureStoreFault()
+	ok = ok && s.deposeShareLeader() && s.pauseLeader() && s.endureStoreFault()
 	if ok && s.plan.degrades {
 		r.Degraded, ok = s.degrade()
 	}
