@@ -83,7 +83,7 @@ func (s *shard[M]) replayBatch(machine M, b record.Batch) (count int, err error)
 			replayControl(machine, producerID, r.Key)
 			continue
 		}
-		err = machine.Replay(Replayed{Record{r.Key, r.Value}, r.Offset, producerID})
+		err = machine.Replay(Replayed{Record{r.Key, r.Value}, r.Offset, producerID, b.ProducerEpoch()})
 		if err != nil {
 			s.rt.o.Logger.Error("coordinator skipped a corrupt or unsupported record",
 				"partition", s.partition, "offset", r.Offset, "err", err)

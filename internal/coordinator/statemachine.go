@@ -16,8 +16,9 @@ type Record struct {
 // Replayed is a record that was read from the log. Key and Value are valid only during the call that receives them.
 type Replayed struct {
 	Record
-	Offset     int64
-	ProducerID int64 // producer of the record's transaction, or -1 if it is not transactional
+	Offset        int64
+	ProducerID    int64 // producer of the record's transaction, or -1 if it is not transactional
+	ProducerEpoch int16
 }
 
 // A StateMachine holds the state of one shard. The runtime calls it from one goroutine at a time.

@@ -15,13 +15,14 @@ const (
 	Feature                  // in a node's registration; it is never finalized, so Kafka's controllers store and ignore it
 	StoredConfig             // a config in the metadata log that no request can read or change
 	RecordHeader             // of a record in an internal topic
+	RecordType               // the number at the start of a key in a coordinator's topic; Kafka skips unknown ones
 )
 
 // An Entry describes one extension.
 type Entry struct {
 	Kind       Kind
 	In         string // the API or record that carries it; for a PrivateAPI, its own name
-	Number     int    // the tag or the API key
+	Number     int    // the tag, the API key or the record type
 	Name       string // of a Feature, a StoredConfig or a RecordHeader
 	Permission string // what a request needs; empty for the kinds that are not requests
 	Codec      string // the encoding of the value

@@ -13,7 +13,7 @@ var update = flag.Bool("update", false, "rewrite the table of extensions in docs
 
 func TestReferenceIsCurrent(t *testing.T) {
 	const page, header = "../../docs/compatibility.md", "| extension | in | purpose | permission | encoding |\n|---|---|---|---|---|\n"
-	kinds := map[Kind]string{TaggedField: "tag", PrivateAPI: "API key", StoredTag: "stored tag", Feature: "feature", StoredConfig: "stored config", RecordHeader: "header"}
+	kinds := map[Kind]string{TaggedField: "tag", PrivateAPI: "API key", StoredTag: "stored tag", Feature: "feature", StoredConfig: "stored config", RecordHeader: "header", RecordType: "record type"}
 	var rows []string
 	for _, e := range All() {
 		id := cmp.Or(e.Name, fmt.Sprint(e.Number))

@@ -6,6 +6,9 @@ const (
 	UndeleteChangeTag = 10_901
 	UndeleteFeature   = "gregor.undelete"
 
+	ParkedOffsetType     = 10_902
+	ParkedOffsetsFeature = "gregor.undelete.offsets"
+
 	UndeleteBroker      = "-26484" // no request can change its configs; Kafka requires a number
 	UndeleteKeyPrefix   = "gregor.undelete."
 	UndeleteTopicKey    = UndeleteKeyPrefix + "topic."     // followed by the topic ID
@@ -50,5 +53,14 @@ var _ = declare(
 		Kind: Feature, In: "RegisterBrokerRecord", Name: UndeleteFeature,
 		Codec:   "the highest supported level is the grace period: seconds up to 20,000, and above that 20,000 plus hours",
 		Purpose: "the broker keeps the logs of deleted topics",
+	},
+	Entry{
+		Kind: Feature, In: "RegisterBrokerRecord", Name: ParkedOffsetsFeature, Codec: "level 1",
+		Purpose: "the broker reads record type 10902",
+	},
+	Entry{
+		Kind: RecordType, In: "`__consumer_offsets`", Number: ParkedOffsetType,
+		Codec:   "as OffsetCommitKey and OffsetCommitValue, with the topic name `deleted:ID`",
+		Purpose: "a group's offset in a deleted topic, for an undelete",
 	},
 )

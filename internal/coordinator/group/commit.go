@@ -107,11 +107,13 @@ func (s *Shard) store(r *CommitRequest, values []*offset, first int64) {
 		first++
 		c := &r.Offsets[i]
 		if r.Transaction != nil {
+			v.producerEpoch = r.Transaction.Producer.Epoch
 			s.putPending(r.Transaction.Producer.ID, g, c.Topic, c.Partition, v)
 		} else {
 			s.putOffset(g, c.Topic, c.Partition, v)
 		}
 	}
+	s.moveIfOvertaken(r.Offsets)
 }
 
 // checkCommit returns an error if the sender may not commit.

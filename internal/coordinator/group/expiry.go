@@ -72,7 +72,7 @@ func (s *Shard) expired(g *group, nowMs int64, mirrored mirrorLookup) []partitio
 	}
 	var list []partition
 	for name, partitions := range g.offsets.sortedTopics() {
-		if g.isSubscribed(name) || mirrored(name) != nil {
+		if g.isSubscribed(formerName(s.o.Metadata(), name)) || mirrored(name) != nil {
 			continue
 		}
 		for _, p := range partitions {

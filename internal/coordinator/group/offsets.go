@@ -26,6 +26,8 @@ type offset struct {
 	expiresMs   int64 // requested by an old client, or noExpiry
 	position    int64 // offset of its record in __consumer_offsets; the later record wins
 	mark        copyMark
+
+	producerEpoch int16 // of the transaction that wrote it, if any
 }
 
 // isOf reports whether the offset may belong to the topic with the given ID. A zero ID is unknown and matches any

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,6 +21,7 @@ const (
 	keyOffsetLegacy keyType = 0 // read, but never written
 	keyOffset       keyType = 1
 	keyGroup        keyType = 2
+	keyParkedOffset keyType = extension.ParkedOffsetType
 )
 
 // The value versions that gregor writes, and the latest ones that it can read.
@@ -43,6 +45,9 @@ const offsetKeyOverhead, offsetValueOverhead = 10, 48
 
 func offsetKey(group, topic string, partition int32) []byte {
 	k := kmsg.OffsetCommitKey{Version: int16(keyOffset), Group: group, Topic: topic, Partition: partition}
+	if strings.HasPrefix(topic, hiddenPrefix) {
+		k.Version = int16(keyParkedOffset)
+	}
 	return k.AppendTo(make([]byte, 0, offsetKeyOverhead+len(group)+len(topic)))
 }
 

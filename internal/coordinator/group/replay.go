@@ -16,7 +16,7 @@ func (s *Shard) Replay(r coordinator.Replayed) error {
 		return err
 	}
 	switch {
-	case k == keyOffsetLegacy || k == keyOffset:
+	case k == keyOffsetLegacy || k == keyOffset || k == keyParkedOffset:
 		return s.replayOffset(r)
 	case k == keyGroup:
 		return s.replayGroup(r)
@@ -71,7 +71,7 @@ func (s *Shard) replayOffset(r coordinator.Replayed) error {
 	if err := o.decode(r.Value); err != nil {
 		return fmt.Errorf("invalid offset commit of group %q: %w", id, err)
 	}
-	o.partition, o.position = partition, r.Offset
+	o.partition, o.position, o.producerEpoch = partition, r.Offset, r.ProducerEpoch
 	if g == nil {
 		g = s.groupFor(string(id))
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"unicode"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/fieldtable"
 )
@@ -68,6 +69,9 @@ func newCoordinator(list []*fieldtable.Record) coordinator {
 		} else {
 			c.values[s.Key] = s
 		}
+	}
+	if key := c.keys[1]; key != nil && key.Name == "OffsetCommitKey" {
+		c.keys[extension.ParkedOffsetType], c.values[extension.ParkedOffsetType] = key, c.values[1]
 	}
 	return c
 }

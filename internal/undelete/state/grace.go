@@ -27,7 +27,7 @@ const (
 	graceMax   = (math.MaxInt16 - secondsMax) * time.Hour
 )
 
-// Announce returns the feature of a broker with the given grace period, or none if that is below a second.
+// Announce returns the features of a broker with the given grace period, or none if that is below a second.
 func Announce(grace time.Duration) []metadata.BrokerFeature {
 	level := grace / time.Second
 	switch {
@@ -36,7 +36,16 @@ func Announce(grace time.Duration) []metadata.BrokerFeature {
 	case level > secondsMax:
 		level = secondsMax + (min(grace, graceMax)+time.Hour-1)/time.Hour
 	}
-	return []metadata.BrokerFeature{{Name: extension.UndeleteFeature, MaxSupportedVersion: int16(level)}}
+	return []metadata.BrokerFeature{
+		{Name: extension.UndeleteFeature, MaxSupportedVersion: int16(level)},
+		{Name: extension.ParkedOffsetsFeature, MaxSupportedVersion: 1},
+	}
+}
+
+// HidesOffsets reports whether all brokers that can undelete a topic read records of type extension.ParkedOffsetType.
+func HidesOffsets(img *metadata.Image) bool {
+	reads := func(f metadata.BrokerFeature) bool { return f.Name == extension.ParkedOffsetsFeature }
+	return !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return announced(b) > 0 && !slices.ContainsFunc(b.Features, reads) })
 }
 
 // announced returns the grace period of a broker, or 0.
