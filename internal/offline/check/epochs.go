@@ -245,6 +245,8 @@ func (p *partition) checkEpochs() error {
 	switch odd := len(w.mismatches) + w.more; {
 	case !exists && p.appeared(p.epochsPath()): // a running broker has just created it
 	case !exists && p.setAside():
+	case p.epochsAwaitFirstWrite(exists):
+		p.note(p.epochsPath(), -1, -1, "no leader epoch is listed after an unclean shutdown; the next startup adds them")
 	case !exists:
 		p.damage(p.epochsPath(), -1, -1, "missing, although the log has batches with leader epochs")
 	case !w.present: // already reported
@@ -266,6 +268,17 @@ func (p *partition) checkEpochs() error {
 	}
 	p.checkLastEpoch(Damage)
 	return nil
+}
+
+// epochsAwaitFirstWrite reports whether a crash may have come between the first batch with an epoch and its entry. The file is
+// then missing or has only its header.
+func (p *partition) epochsAwaitFirstWrite(exists bool) bool {
+	w := &p.epochs
+	if len(w.entries) > 0 || !p.crashed() || len(w.mismatches) == 0 || w.mismatches[0].offset < p.recoveryPoint {
+		return false
+	}
+	info, err := p.fs.Stat(p.epochsPath())
+	return !exists || w.present && err == nil && info.Size() > 0
 }
 
 // checkLastEpoch checks that the last entry does not start past the log end offset.

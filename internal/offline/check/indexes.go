@@ -175,7 +175,11 @@ func (s *segmentCheck) checkTimeEntries(b record.Batch, in batchInfo) {
 			continue
 		}
 		if b.Magic() == 2 && e.Offset < in.first && len(s.holes) == 0 {
-			s.badEntry(segment.TimeIndexFile, e.Offset, "no batch has that offset; the next batch begins at %d", in.first)
+			report := s.damage
+			if e.Offset < s.recoveryPoint { // the batch was synced, so its base offset may be what is corrupt
+				report = s.collector.damage
+			}
+			report(s.partition.path(s.base, segment.TimeIndexFile), -1, e.Offset, "corrupt index entry for offset %d: no batch has that offset; the next batch begins at %d", e.Offset, in.first)
 		} else if e.Timestamp != b.MaxTimestamp() || e.Timestamp != w.maxTimestamp {
 			s.badEntry(segment.TimeIndexFile, e.Offset, "it has timestamp %d, but the batch has %d and the largest up to that batch is %d",
 				e.Timestamp, b.MaxTimestamp(), w.maxTimestamp)
@@ -217,24 +221,14 @@ func (s *segmentCheck) finishIndexes() {
 		}
 		return
 	}
-	severity := Damage
-	if s.justRolled() {
-		severity = Note
-	}
 	if w.missing[segment.IndexFile] {
-		s.add(Finding{s.partition.path(s.base, segment.IndexFile), -1, -1, severity, "missing; the next startup rebuilds it"})
+		s.damage(s.partition.path(s.base, segment.IndexFile), -1, -1, "missing; the next startup rebuilds it")
 	}
+	report := s.damage
 	if s.sawMessages && s.active && !s.clean {
-		severity = Note // Kafka 0.8 wrote no time index; a later broker creates it at its next flush
+		report = s.note // Kafka 0.8 wrote no time index; a later broker creates it at its next flush
 	}
 	if w.missing[segment.TimeIndexFile] && s.sawTimes {
-		s.add(Finding{s.partition.path(s.base, segment.TimeIndexFile), -1, -1, severity, "missing; lookups by time read the segment instead"})
+		report(s.partition.path(s.base, segment.TimeIndexFile), -1, -1, "missing; lookups by time read the segment instead")
 	}
-}
-
-// justRolled reports whether a crash may have happened after a roll or the first append, before the still empty index
-// files were created.
-func (s *segmentCheck) justRolled() bool {
-	const interval = 4096 // the default of index.interval.bytes
-	return s.active && s.hasLogDir && !s.clean && (s.batches <= 1 || s.size <= interval)
 }

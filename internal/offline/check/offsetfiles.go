@@ -63,8 +63,8 @@ func (s *logDir) reportOffsets(found *collector, here map[topic.Partition]bool) 
 }
 
 // missing reports a checkpoint that is missing although the other one exists, because brokers write both. If both are
-// missing, the partitions were copied here manually. A new broker writes its first recovery points later than its high
-// watermarks, so that case is only a note.
+// missing, the partitions were copied here manually. A new broker can crash after it has written only one, so that
+// case is only a note.
 func (s *logDir) missing(found *collector, name, other string) {
 	_, here := s.offsets[name]
 	path := filepath.Join(s.dir, name)
@@ -74,6 +74,8 @@ func (s *logDir) missing(found *collector, name, other string) {
 	}
 	if name == checkpoint.RecoveryPoints && !s.clean {
 		found.note(path, -1, -1, "missing; unless a running broker writes it, the next startup recovers every log from its start")
+	} else if !s.clean {
+		found.note(path, -1, -1, "missing, as after a crash between the first writes of the checkpoints")
 	} else {
 		found.damage(path, -1, -1, "missing, although %s exists and brokers write both", other)
 	}

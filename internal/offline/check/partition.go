@@ -175,7 +175,13 @@ func (p *partition) orphans() {
 	for name, kind := range p.kinds {
 		switch kind {
 		case files.OffsetIndexFile, files.TimeIndexFile, files.TxnIndexFile:
-			if _, base := files.Classify(name); !slices.Contains(p.logs, base) {
+			_, base := files.Classify(name)
+			_, deleted := p.kinds[segment.Name(base, segment.LogFile, segment.DeletedSuffix)]
+			switch {
+			case slices.Contains(p.logs, base):
+			case deleted:
+				p.note(filepath.Join(p.dir, name), -1, base, "index of a segment whose deletion was interrupted; the next startup removes it")
+			default:
 				p.damage(filepath.Join(p.dir, name), -1, base, "index without a segment: its .log file is missing")
 			}
 		}
@@ -257,6 +263,9 @@ func (p *partition) checkIdentity() error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && p.kraft && p.name.Topic == topic.ClusterMetadata: // its topic ID is a constant
 		p.note(path, -1, -1, "missing, as after a startup on a full disk; the next startup or shutdown with free space writes it")
+		return nil
+	case errors.Is(err, fs.ErrNotExist) && p.kraft && p.crashed() && p.offsets.prev.path == "":
+		p.note(path, -1, -1, "missing, as after a crash before the partition's first batch; the next startup writes it")
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		if p.kraft {

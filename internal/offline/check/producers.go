@@ -86,7 +86,7 @@ func (w *producerWalk) batch(s *segmentCheck, b record.Batch, in batchInfo) {
 		return
 	}
 	w.pass(s.partition, in.first)
-	if b.Magic() < 2 || b.ProducerID() < 0 || b.IsControl() && in.control != record.ControlAbort && in.control != record.ControlCommit {
+	if b.Magic() < 2 || b.ProducerID() < 0 || in.last < s.logStart || b.IsControl() && in.control != record.ControlAbort && in.control != record.ControlCommit {
 		return
 	}
 	if w.producers == nil {
@@ -122,7 +122,7 @@ func (w *producerWalk) pass(p *partition, offset int64) {
 	for len(w.snapshots) > 0 && w.snapshots[0].offset <= offset {
 		f := w.snapshots[0]
 		w.snapshots = w.snapshots[1:]
-		if w.lost || len(p.logs) == 0 || f.offset <= p.logs[0] {
+		if w.lost || len(p.logs) == 0 || f.offset <= p.firstServed() {
 			continue
 		}
 		w.compare(p, f)
@@ -143,7 +143,7 @@ func (w *producerWalk) compare(p *partition, f producerSnapshotFile) {
 		case r == nil:
 			agrees = max(e.LastOffset, e.TxnFirstOffset) < p.wholeFrom()
 		case complete:
-			agrees = r.agrees(e, p.logs[0])
+			agrees = r.agrees(e, p.firstServed())
 		case r.Epoch == e.Epoch && r.whole && e.LastOffset >= 0:
 			agrees = e.LastOffset > r.LastOffset || e.LastOffset == r.LastOffset && e.LastSequence == r.LastSequence
 		}
@@ -167,12 +167,13 @@ func (w *producerWalk) compare(p *partition, f producerSnapshotFile) {
 
 // agrees reports whether snapshot entry e is consistent with the state that was replayed from offset start.
 func (r *replayed) agrees(e files.ProducerEntry, start int64) bool {
+	expired := r.marked && e.LastOffset < 0 // before its last marker
 	switch {
 	case e.Epoch != r.Epoch || r.whole && e.Timestamp != r.Timestamp && e.Timestamp != r.dataTimestamp:
 		return false
 	case !r.whole && e.LastOffset >= start:
 		return false
-	case r.whole && (e.LastOffset != r.LastOffset || e.LastSequence != r.LastSequence || e.OffsetDelta != r.OffsetDelta):
+	case r.whole && !expired && (e.LastOffset != r.LastOffset || e.LastSequence != r.LastSequence || e.OffsetDelta != r.OffsetDelta):
 		return false
 	case r.marked && e.CoordinatorEpoch != r.CoordinatorEpoch:
 		return false

@@ -29,7 +29,7 @@ func (w *txnWalk) batch(s *segmentCheck, b record.Batch, in batchInfo) {
 		return
 	}
 	if !b.IsControl() {
-		if _, ok := w.open[id]; !ok {
+		if _, ok := w.open[id]; !ok && in.last >= s.logStart {
 			w.open[id] = in.first
 		}
 		return
@@ -92,17 +92,21 @@ func (w *txnWalk) wrong(got, want segment.AbortedTxn, known bool, whole int64) b
 		got.LastStableOffset > want.LastStableOffset || got.LastStableOffset < want.LastStableOffset && got.LastStableOffset >= whole
 }
 
-// wholeFrom returns the offset from which neither compaction nor retention has removed a batch, as far as the walk has
+// firstServed returns the log start offset, or the base offset of the first segment if that is higher. Kafka and earlier
+// releases forget the batches below it at a restart, so snapshots and transaction indexes may or may not reflect them.
+func (p *partition) firstServed() int64 { return max(p.logs[0], p.logStart) }
+
+// wholeFrom returns the offset from which neither compaction nor a deletion has removed a batch, as far as the walk has
 // seen. The first dirty offset is not sufficient, because a shutdown can interrupt a cleaning that has already replaced
 // some segments. The active segment is never cleaned.
 func (p *partition) wholeFrom() int64 {
 	switch {
 	case p.cleaned != unknown:
-		return p.logs[len(p.logs)-1]
+		return max(p.logs[len(p.logs)-1], p.logStart)
 	case p.holed || len(p.offsets.gaps) > 0:
 		return unlimited
 	}
-	return p.logs[0]
+	return p.firstServed()
 }
 
 func (w *txnWalk) reportUnindexed(s *segmentCheck, want segment.AbortedTxn) {

@@ -239,7 +239,7 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 		end = seg.BaseOffset()
 	}
 	if s.producers {
-		if r.Producers, err = l.replayProducers(&r.Snapshots, txnindex.Recorded{}, r.Segments, localStart, r.End); err != nil {
+		if r.Producers, err = l.replayProducers(&r.Snapshots, txnindex.Recorded{}, r.Segments, r.End); err != nil {
 			return false, err
 		}
 		r.Producers.EndReplay()

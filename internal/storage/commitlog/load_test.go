@@ -459,19 +459,20 @@ func TestRecoveryAppliesFirstBatchOfOneRecord(t *testing.T) {
 	}
 }
 
-// A corrupt range ends exactly at the log start offset, where the producer state starts. Recovery could reconstruct its
-// batch, but must not let a deleted record open a transaction.
-func TestCorruptionBelowLogStartOpensNoTxn(t *testing.T) {
+// A corrupt range ends exactly at the log start offset. Recovery reconstructs its batch, so the transaction stays open as it
+// was before the restart.
+func TestCorruptionBelowLogStartKeepsTxn(t *testing.T) {
 	mem := vfs.NewMem()
 	o := testOptions(mem)
 	l := openLog(t, o)
 	inTransactions(t, l)(7, "deleted")
 	mustAppend(t, l, spec{}.build(t))
+	before := l.Producers()
 	must(t, l.Close())
 	overwrite(t, mem, logName(0), 8, []byte{0x40}) // the length field
 	o.LogStartOffset = 1
 	l = openLog(t, o)
-	if q := l.Quarantine(); len(q) != 1 || q[0].End != 1 || l.NumProducers() != 0 {
-		t.Errorf("quarantined %v, producers %+v, want [0,1) and none", q, l.Producers())
+	if q := l.Quarantine(); len(q) != 1 || q[0].End != 1 || !slices.Equal(l.Producers(), before) {
+		t.Errorf("quarantined %v, producers %+v, want [0,1) and %+v", q, l.Producers(), before)
 	}
 }

@@ -19,8 +19,8 @@ type (
 )
 
 // replayProducers returns the producer state at end, from the newest usable snapshot and the batches after it.
-func (l *Log) replayProducers(snapshots *producer.Snapshots, recorded txnindex.Recorded, segments []*segment.Segment, logStart, end int64) (*producer.State, error) {
-	state, err := producer.Replay(snapshots, segments, recorded.List(), logStart, end, l.expiryCutoff(l.now()))
+func (l *Log) replayProducers(snapshots *producer.Snapshots, recorded txnindex.Recorded, segments []*segment.Segment, end int64) (*producer.State, error) {
+	state, err := producer.Replay(snapshots, segments, recorded.List(), segments[0].BaseOffset(), end, l.expiryCutoff(l.now()))
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w", l.partition, err)
 	}
@@ -49,7 +49,7 @@ func (l *Log) resetProducersLocked(next *Offsets, ongoing []segment.OpenTxn) err
 // rebuildProducersLocked replays the producer state up to the log end. Transactions that were open before, or are in
 // ongoing, stay open even if the replay meets a corrupt range.
 func (l *Log) rebuildProducersLocked(next *Offsets, ongoing []segment.OpenTxn) error {
-	state, err := l.replayProducers(&l.mu.snapshots, l.txns.Recorded(), next.segments, next.LocalStart(), next.End)
+	state, err := l.replayProducers(&l.mu.snapshots, l.txns.Recorded(), next.segments, next.End)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func (l *Log) replayEarly(v *CleanerView, old *segment.Segment, repaired []*segm
 	r := &earlyReplay{recorded: l.txns.Recorded().List(), truncations: v.truncations}
 	snapshots := l.snapshotsNow()
 	var err error
-	r.state, err = snapshots.Load(v.offsets.LocalStart(), old.BaseOffset(), l.expiryCutoff(l.now()))
+	r.state, err = snapshots.Load(v.offsets.segments[0].BaseOffset(), old.BaseOffset(), l.expiryCutoff(l.now()))
 	for round := 0; err == nil && round < earlyReplayRounds; round++ {
 		end := l.DataEnd()
 		segments := l.offsets.Load().segments
@@ -47,7 +47,7 @@ func (l *Log) replayEarly(v *CleanerView, old *segment.Segment, repaired []*segm
 // has changed.
 func (l *Log) finishReplayLocked(r *earlyReplay) error {
 	o := l.offsets.Load()
-	current := r.truncations == l.mu.truncations && r.state.End >= o.LocalStart() &&
+	current := r.truncations == l.mu.truncations && r.state.End >= o.segments[0].BaseOffset() &&
 		slices.Equal(r.recorded, l.txns.Recorded().List()) && slices.Equal(r.losses, lossesOf(o.segments))
 	if !current {
 		return l.rebuildProducersLocked(o, nil)

@@ -183,13 +183,13 @@ func (s *Snapshots) Matches(offset int64, data []byte) bool {
 	return err == nil && bytes.Equal(had, data)
 }
 
-// Load returns the state in the newest readable snapshot with logStart <= offset <= end, or an empty state at logStart
+// Load returns the state in the newest readable snapshot with oldest <= offset <= end, or an empty state at oldest
 // if there is none. It removes the corrupt files that it finds. Kafka ignores a snapshot at the log start offset, and
 // therefore forgets its producers when all records are deleted.
-func (s *Snapshots) Load(logStart, end int64, cutoff int64) (*State, error) {
+func (s *Snapshots) Load(oldest, end int64, cutoff int64) (*State, error) {
 	for i := len(s.Offsets) - 1; i >= 0; i-- {
 		offset := s.Offsets[i]
-		if offset > end || offset < logStart {
+		if offset > end || offset < oldest {
 			continue
 		}
 		data, err := vfs.ReadFile(s.FS, s.Path(offset), snapshotSizeMax)
@@ -205,7 +205,7 @@ func (s *Snapshots) Load(logStart, end int64, cutoff int64) (*State, error) {
 			return nil, err
 		}
 	}
-	return NewState(logStart), nil
+	return NewState(oldest), nil
 }
 
 // ResumeOpen reopens the pending transactions of state that a snapshot at or after from shows to be open. from must be
@@ -318,9 +318,9 @@ func (keepFiles) Remove(string) error {
 }
 
 // Newest returns the offset of the first snapshot that Load would try, or -1.
-func (s *Snapshots) Newest(logStart, end int64) int64 {
+func (s *Snapshots) Newest(oldest, end int64) int64 {
 	for i := len(s.Offsets) - 1; i >= 0; i-- {
-		if offset := s.Offsets[i]; offset >= logStart && offset <= end {
+		if offset := s.Offsets[i]; offset >= oldest && offset <= end {
 			return offset
 		}
 	}

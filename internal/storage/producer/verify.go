@@ -3,6 +3,7 @@ package producer
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -13,38 +14,56 @@ import (
 type Verifier struct {
 	Segments  []*segment.Segment
 	Snapshots *Snapshots
+	LogStart  int64 // Kafka and earlier releases forget the batches below it at a restart
 	Cutoff    int64 // see State.Expire
+}
+
+// A Mismatch is a difference between a snapshot and the log.
+type Mismatch struct {
+	Detail string
+
+	// Forgotten is true if the snapshot only lacks the batches of a producer. That is no proof of corruption, because the
+	// producer may have expired under other settings or timestamps, or the promotion of a mirror may have cleared it.
+	Forgotten bool
+}
+
+func mismatch(format string, args ...any) *Mismatch {
+	return &Mismatch{Detail: fmt.Sprintf(format, args...)}
+}
+
+func lacksBatch(id, offset int64, forgotten bool) *Mismatch {
+	return &Mismatch{fmt.Sprintf("it lacks the batch of producer %d at offset %d", id, offset), forgotten}
 }
 
 // CheckWithTail is Check, and also compares the state with the batches after the last index entry of the last segment.
 // Batches that retention, compaction or corruption removed contradict nothing.
-func (v Verifier) CheckWithTail(state *State, gone func(int64) bool) (string, error) {
+func (v Verifier) CheckWithTail(state *State, gone func(int64) bool) (*Mismatch, error) {
 	segments := v.Segments
-	if why, err := v.Check(state, gone); err != nil || why != "" {
+	if why, err := v.Check(state, gone); err != nil || why != nil {
 		return why, err
 	}
 	i := segment.Floor(segments, state.End-1)
 	if i < 0 || i < len(segments)-1 {
-		return "", nil // startup reads no other segment
+		return nil, nil // startup reads no other segment
 	}
 	s := segments[i]
 	from, _, err := s.LastIndexed()
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	found, err := lastBatches(s, max(from, 0), state.End)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if id, at, err := endedTxn(s, state); err != nil || id >= 0 {
-		return fmt.Sprintf("the open transaction of producer %d ended at offset %d", id, at), err
+		return mismatch("the open transaction of producer %d ended at offset %d", id, at), err
 	}
-	for id, b := range found {
-		if why := state.contradictedBy(id, b, v.Cutoff); why != "" {
+	for _, id := range slices.Sorted(maps.Keys(found)) {
+		if why := state.contradictedBy(id, found[id], v.Cutoff); why != nil && found[id].LastOffset() >= v.LogStart {
 			return why, nil
 		}
 	}
-	return "", nil
+	return nil, nil
 }
 
 // endedTxn returns a producer whose transaction is open in state although s has a marker for it, and the offset of that
@@ -91,16 +110,16 @@ func lastBatches(s *segment.Segment, from, end int64) (map[int64]record.Batch, e
 	return found, nil
 }
 
-// Check returns how the log contradicts the state from a snapshot, or "" if it does not. It reads the start of each
+// Check returns how the log contradicts the state from a snapshot, or nil if it does not. It reads the start of each
 // open transaction and compares the state with the previous snapshot, but does not read the end of any segment.
 //
 // gone reports whether the batch at an offset may legitimately be absent: it is lost, or the snapshot is old and the
 // transaction has since been aborted and compacted. Compaction never removes records of an open transaction.
-func (v Verifier) Check(state *State, gone func(int64) bool) (string, error) {
+func (v Verifier) Check(state *State, gone func(int64) bool) (*Mismatch, error) {
 	segments := v.Segments
 	for _, p := range state.producers {
 		if last := max(p.lastOffset(), p.txn.Offset); last >= state.End {
-			return fmt.Sprintf("producer %d has offset %d, which is not below the snapshot's offset", p.id, last), nil
+			return mismatch("producer %d has offset %d, which is not below the snapshot's offset", p.id, last), nil
 		}
 	}
 	for _, p := range state.producers {
@@ -109,17 +128,17 @@ func (v Verifier) Check(state *State, gone func(int64) bool) (string, error) {
 		}
 		ok, err := MayBegin(segments, p.id, p.txn.Offset, gone)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		if !ok {
-			return fmt.Sprintf("no transaction of producer %d starts at offset %d", p.id, p.txn.Offset), nil
+			return mismatch("no transaction of producer %d starts at offset %d", p.id, p.txn.Offset), nil
 		}
 		at, err := findMarker(segments, p, state.End)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		if at >= 0 {
-			return fmt.Sprintf("the open transaction of producer %d ended at offset %d", p.id, at), nil
+			return mismatch("the open transaction of producer %d ended at offset %d", p.id, at), nil
 		}
 	}
 	return v.forgotten(state)
@@ -153,32 +172,33 @@ func findMarker(segments []*segment.Segment, p *entry, end int64) (at int64, err
 	return -1, nil
 }
 
-// forgotten returns a contradiction if the previous snapshot has a batch that is still in the log and that state does
+// forgotten returns a mismatch if the previous snapshot has a batch that is still in the log and that state does
 // not know, of a producer that has not expired. This revives a producer that expired under a shorter
 // producer.id.expiration.ms, which is harmless.
-func (v Verifier) forgotten(state *State) (string, error) {
+func (v Verifier) forgotten(state *State) (*Mismatch, error) {
 	segments := v.Segments
 	i, _ := slices.BinarySearch(v.Snapshots.Offsets, state.End)
 	if i == 0 {
-		return "", nil
+		return nil, nil
 	}
 	before, err := v.Snapshots.Read(v.Snapshots.Offsets[i-1])
 	if err != nil || before == nil {
-		return "", err
+		return nil, err
 	}
 	for _, p := range before.producers {
-		if p.isExpired(v.Cutoff) || state.knows(p) || segment.Floor(segments, p.lastOffset()) < 0 {
+		if p.isExpired(v.Cutoff) || state.knows(p) || p.lastOffset() < v.LogStart || segment.Floor(segments, p.lastOffset()) < 0 {
 			continue
 		}
 		b, _, err := batchAt(segments, p.lastOffset())
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		if b != nil && b.ProducerID() == p.id && b.LastOffset() == p.lastOffset() {
-			return fmt.Sprintf("it lacks the batch of producer %d at offset %d", p.id, p.lastOffset()), nil
+			q := state.producers[p.id]
+			return lacksBatch(p.id, p.lastOffset(), q == nil || q.count == 0 || q.lastOffset() > p.lastOffset()), nil
 		}
 	}
-	return "", nil
+	return nil, nil
 }
 
 // knows reports whether s has at least the epoch and last offset of p, which comes from an earlier snapshot.
@@ -187,19 +207,19 @@ func (s *State) knows(p *entry) bool {
 	return q != nil && (q.epoch > p.epoch || q.epoch == p.epoch && q.lastOffset() >= p.lastOffset())
 }
 
-// contradictedBy returns how the header b of a producer's last batch contradicts s, or "". A producer whose last write
+// contradictedBy returns how the header b of a producer's last batch contradicts s, or nil. A producer whose last write
 // was at or before expired may be missing from s, unless its transaction is open.
-func (s *State) contradictedBy(id int64, b record.Batch, expired int64) string {
+func (s *State) contradictedBy(id int64, b record.Batch, expired int64) *Mismatch {
 	p := s.producers[id]
 	switch {
 	case b.IsTransactional() && !b.IsControl() && b.Count() > 0 && (p == nil || p.txn.Offset < 0):
-		return fmt.Sprintf("it lacks the open transaction of producer %d at offset %d", id, b.LastOffset())
+		return mismatch("it lacks the open transaction of producer %d at offset %d", id, b.LastOffset())
 	case p == nil && b.MaxTimestamp() > expired && !b.IsControl(), p != nil && !b.IsControl() && p.lastOffset() != b.LastOffset():
-		return fmt.Sprintf("it lacks the last batch of producer %d, at offset %d", id, b.LastOffset())
+		return lacksBatch(id, b.LastOffset(), p == nil)
 	case p != nil && b.IsControl() && p.txn.Offset >= 0:
-		return fmt.Sprintf("the open transaction of producer %d ended at offset %d", id, b.LastOffset())
+		return mismatch("the open transaction of producer %d ended at offset %d", id, b.LastOffset())
 	}
-	return ""
+	return nil
 }
 
 // MayBegin reports whether a producer's transaction starts at an offset of the segments, or corruption hides whether it

@@ -34,10 +34,10 @@ func TestEmptiedLastBatchContradictsNothing(t *testing.T) {
 	emptied := record.EmptyBatch(whole)
 	s := NewState(0)
 	s.Apply(emptied, segment.Place{})
-	if why := s.contradictedBy(7, emptied, 0); why != "" {
-		t.Errorf("the emptied batch contradicts the state: %s", why)
+	if why := s.contradictedBy(7, emptied, 0); why != nil {
+		t.Errorf("the emptied batch contradicts the state: %s", why.Detail)
 	}
-	if s.contradictedBy(7, whole, 0) == "" {
+	if s.contradictedBy(7, whole, 0) == nil {
 		t.Error("the batch with records does not contradict a state without its transaction")
 	}
 }

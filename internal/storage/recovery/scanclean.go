@@ -21,7 +21,7 @@ func (s *scanner) scanAfterCleanShutdown() (x extent, err error) {
 	}
 	x = s.endAt(found, intact)
 	last.EnableQuarantine(x.end)
-	logStart := max(x.logStart, s.segments[0].base)
+	oldest := s.segments[0].base
 	old, err := s.predatesProducers(s.segments[:x.kept])
 	if err != nil {
 		return x, err
@@ -29,7 +29,7 @@ func (s *scanner) scanAfterCleanShutdown() (x extent, err error) {
 	if old {
 		// An empty snapshot saves later replays from reading the whole log.
 		s.producers = producer.NewState(last.base)
-		if last.base > logStart {
+		if last.base > oldest {
 			s.rebuildSnapshot(nil)
 		}
 		s.producers.End = x.end
@@ -38,18 +38,18 @@ func (s *scanner) scanAfterCleanShutdown() (x extent, err error) {
 	newest := s.trusted.Latest()
 	s.dropSnapshots(func(offset int64) bool { return s.isStraySnapshot(offset, newest, x.end) }, snapshotStray)
 	segments := handles(s.segments[:x.kept])
-	v := producer.Verifier{Segments: segments, Snapshots: &s.trusted, Cutoff: s.options.Cutoff}
+	v := producer.Verifier{Segments: segments, Snapshots: &s.trusted, LogStart: x.logStart, Cutoff: s.options.Cutoff}
 	check := v.CheckWithTail
 	if x.kept < len(s.segments) {
 		check = v.Check // the tail is in the file that is renamed
 	}
-	err = s.verifySnapshots(logStart, x.end, func(state *producer.State) (string, error) {
+	err = s.verifySnapshots(oldest, x.end, func(state *producer.State) (*producer.Mismatch, error) {
 		return check(state, func(offset int64) bool { return state.End < x.end || x.losses.overlap(offset, offset+1) })
 	})
 	if err != nil {
 		return x, err
 	}
-	return x, s.replayProducers(segments, logStart, x.end)
+	return x, s.replayProducers(segments, oldest, x.end)
 }
 
 // predatesProducers reports whether the log has no snapshots and is empty or ends in message format v0 or v1, which

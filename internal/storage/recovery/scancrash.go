@@ -64,13 +64,13 @@ func (c *crashScan) begin(first int) (err error) {
 	c.unverified = c.trusted.ReadOnly()
 	c.dropUnverifiedSnapshots(func(offset int64) bool { return offset > base })
 
-	before, logStart := handles(c.segments[:first]), max(c.logStart, c.segments[0].base)
-	v := producer.Verifier{Segments: before, Snapshots: &c.trusted, Cutoff: o.Cutoff}
-	err = c.verifySnapshots(logStart, base, func(state *producer.State) (string, error) {
+	before, oldest := handles(c.segments[:first]), c.segments[0].base
+	v := producer.Verifier{Segments: before, Snapshots: &c.trusted, LogStart: c.logStart, Cutoff: o.Cutoff}
+	err = c.verifySnapshots(oldest, base, func(state *producer.State) (*producer.Mismatch, error) {
 		return v.Check(state, func(offset int64) bool { return !c.hints.neverBegun[offset] })
 	})
 	if err == nil {
-		err = c.replayProducers(before, logStart, max(logStart, base))
+		err = c.replayProducers(before, oldest, base)
 	}
 	c.unverified.Offsets = slices.DeleteFunc(c.unverified.Offsets, func(offset int64) bool {
 		return offset < base || offset == base && c.trusted.Latest() != base

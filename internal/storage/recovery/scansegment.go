@@ -56,7 +56,11 @@ func (c *crashScan) snapshotAt(base int64) error {
 	if err := c.unverified.ResumeOpen(base, c.producers); err != nil {
 		return err
 	}
-	if base > 0 && c.producers.End == base {
+	switch {
+	case base == c.recoverFrom && contains(c.unverified.Offsets, base):
+		// The state comes from this file, which may be the only record of deleted batches. A rewrite could tear it.
+		c.snapshots.rebuilt = append(c.snapshots.rebuilt, rebuiltSnapshot{offset: base})
+	case base > 0 && c.producers.End == base:
 		c.rebuildSnapshot(&c.unverified)
 	}
 	return nil

@@ -29,6 +29,7 @@ const (
 	snapshotStray                          // it belongs to no segment
 	snapshotCorrupt                        // it cannot be parsed
 	snapshotContradicted                   // the batches contradict it
+	snapshotIncomplete                     // it lacks a producer, which the log may have forgotten on purpose
 )
 
 // A rebuiltSnapshot is the producer state at an offset according to the batches.
@@ -68,28 +69,32 @@ func (s *scanner) newestSnapshot() int64 {
 	return s.trusted.Latest()
 }
 
-// verifySnapshots drops the newest snapshot in [logStart, end] for as long as check finds a contradiction in it. An
+// verifySnapshots drops the newest snapshot in [oldest, end] for as long as check finds a mismatch in it. An
 // older snapshot and the batches after it give the same state.
-func (s *scanner) verifySnapshots(logStart, end int64, check func(*producer.State) (string, error)) error {
-	for offset := s.trusted.Newest(logStart, end); offset >= 0; offset = s.trusted.Newest(logStart, end) {
+func (s *scanner) verifySnapshots(oldest, end int64, check func(*producer.State) (*producer.Mismatch, error)) error {
+	for offset := s.trusted.Newest(oldest, end); offset >= 0; offset = s.trusted.Newest(oldest, end) {
 		state, err := s.trusted.Read(offset)
 		if err != nil || state == nil {
 			return err // replayProducers deals with a corrupt file
 		}
-		contradiction, err := check(state)
-		if err != nil || contradiction == "" {
+		mismatch, err := check(state)
+		if err != nil || mismatch == nil {
 			return err
 		}
-		s.dropSnapshots(func(o int64) bool { return o == offset }, snapshotContradicted)
-		s.snapshots.dropped[len(s.snapshots.dropped)-1].detail = contradiction
+		reason := snapshotContradicted
+		if mismatch.Forgotten {
+			reason = snapshotIncomplete
+		}
+		s.dropSnapshots(func(o int64) bool { return o == offset }, reason)
+		s.snapshots.dropped[len(s.snapshots.dropped)-1].detail = mismatch.Detail
 	}
 	return nil
 }
 
 // replayProducers loads the producer state at end from the trusted snapshots and the segments.
-func (s *scanner) replayProducers(segments []*segment.Segment, logStart, end int64) (err error) {
+func (s *scanner) replayProducers(segments []*segment.Segment, oldest, end int64) (err error) {
 	readable := s.trusted.ReadOnly()
-	if s.producers, err = producer.Replay(&readable, segments, s.recorded.List(), logStart, end, s.options.Cutoff); err != nil {
+	if s.producers, err = producer.Replay(&readable, segments, s.recorded.List(), oldest, end, s.options.Cutoff); err != nil {
 		return fmt.Errorf("%v: %w", s.options.Partition, err)
 	}
 	s.dropSnapshots(func(offset int64) bool { return !contains(readable.Offsets, offset) }, snapshotCorrupt)
@@ -121,6 +126,8 @@ func (p *Plan) planSnapshots(f *snapshotFindings) {
 			a.Reason = "producer snapshot belongs to no segment"
 		case snapshotCorrupt:
 			a.Reason = "producer snapshot is corrupt"
+		case snapshotIncomplete:
+			a.Reason, a.Detail = "producer snapshot lacks a producer that may have expired; the producer state is rebuilt from the batches", d.detail
 		case snapshotContradicted:
 			a.Reason, a.Detail, a.Severity = "producer snapshot does not match the log; the producer state is rebuilt from the batches", d.detail, Error
 		}

@@ -355,7 +355,7 @@ func (s *Segment) keepTxns(ranges corruptRanges, aborts map[int64]int64) error {
 	s.txns.Store(&txnList{tail: list})
 	if slices.Equal(list, stored) && state != TxnIndexCorrupt {
 		s.txnsStoredLocked()
-		s.index.txnUnsynced = len(list) > 0
+		s.index.txnUnsynced = state != TxnIndexMissing // an empty file may have been truncated without a sync
 		return nil
 	}
 	return s.replaceTxnsLocked(list)

@@ -226,11 +226,15 @@ func (x *Index) checkFirstOffsets(log access, s *segment.Segment, ends map[int64
 		if _, ok := x.resultOf(s); err != nil || !ok || len(in.Aborts) == 0 {
 			return nil, err
 		}
+		correct := Resolve(in).Aborted
+		wrong, err := sc.misleads(list, correct)
 		return func(v View) error {
-			v.Logger.Error("transaction index had entries with a wrong first offset and was corrected",
-				"partition", v.Partition, "segment", s.BaseOffset(), "entries", in.Aborts)
-			return x.replaceEntries(v, s, len(list), Resolve(in).Aborted)
-		}, nil
+			if wrong {
+				v.Logger.Error("transaction index had entries with a wrong first offset and was corrected",
+					"partition", v.Partition, "segment", s.BaseOffset(), "entries", in.Aborts)
+			}
+			return x.replaceEntries(v, s, len(list), correct)
+		}, err
 	})
 }
 

@@ -57,6 +57,27 @@ func hasControlBatch(segments []*segment.Segment, producerID, from, to int64) (f
 	return found, nil
 }
 
+// mayHaveRecords reports whether the offsets [from, to) have records of a producer, or a corrupt range.
+func mayHaveRecords(segments []*segment.Segment, producerID, from, to int64) (found bool, err error) {
+	for i := max(0, segment.Floor(segments, from)); from < to && i < len(segments) && segments[i].BaseOffset() < to && !found; i++ {
+		at, ok, err := segments[i].Translate(from, 0)
+		if ok {
+			err = producer.Walk(segments[i], at.Position, func(l segment.Located) bool {
+				b := l.Batch
+				found = found || b.BaseOffset() < to && b.ProducerID() == producerID && !b.IsControl() && b.Count() > 0
+				return !found && b.BaseOffset() < to
+			}, func(d segment.Damage) error {
+				found = found || d.First < to
+				return nil
+			})
+		}
+		if err != nil {
+			return true, segment.IgnoreCorrupt(err)
+		}
+	}
+	return found, nil
+}
+
 // mayBeginIn returns a function that reports whether a producer's transaction can start at an offset of the segments.
 func mayBeginIn(segments []*segment.Segment) func(producerID, offset int64) (bool, error) {
 	return func(producerID, offset int64) (bool, error) {

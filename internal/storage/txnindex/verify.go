@@ -131,17 +131,48 @@ func (x *Index) rebuild(sc *scanner, i int, problem error) (update, error) {
 		return nil, err
 	}
 	s, r := sc.segments[i], Resolve(in)
+	stored := make([]segment.AbortedTxn, len(in.Stored))
+	for k, e := range in.Stored {
+		stored[k] = e.AbortedTxn
+	}
+	wrong := !slices.Equal(stored, r.Aborted)
+	if wrong && problem == nil {
+		if wrong, err = sc.misleads(stored, r.Aborted); err != nil {
+			return nil, err
+		}
+	}
 	return func(v View) error {
 		x.producersWrong = x.producersWrong || len(in.Unresolved) == 0 && sc.lacksOpen(i, r.Open)
 		if err := x.publish(v, s, in, r); err != nil {
 			return err
 		}
-		if !slices.EqualFunc(in.Stored, r.Aborted, func(e StoredEntry, a segment.AbortedTxn) bool { return e.AbortedTxn == a }) {
+		if wrong {
 			v.Logger.Error("transaction index was corrupt or incomplete and was rebuilt from the batches",
 				"partition", v.Partition, "segment", s.BaseOffset(), "err", cmp.Or(problem, errIncomplete))
 		}
 		return nil
 	}, nil
+}
+
+// misleads reports whether the stored entries would give a reader other records than the correct ones. Other differences
+// are normal, because an entry depends on the batches that existed when it was written or derived: compaction drops the
+// entries of transactions that it has removed, and a restart of Kafka forgets the batches below the log start offset.
+func (sc *scanner) misleads(stored, correct []segment.AbortedTxn) (bool, error) {
+	matched := 0
+	for _, a := range correct {
+		covered := a.LastOffset
+		if k, ok := searchMarker(stored, a.LastOffset); ok {
+			e := stored[k]
+			if e.ProducerID != a.ProducerID || e.FirstOffset < a.FirstOffset || e.LastStableOffset > a.LastStableOffset && a.LastStableOffset >= sc.logStart {
+				return true, nil
+			}
+			matched, covered = matched+1, e.FirstOffset
+		}
+		if found, err := mayHaveRecords(sc.segments, a.ProducerID, max(a.FirstOffset, sc.logStart), covered); found || err != nil {
+			return found, err
+		}
+	}
+	return matched < len(stored), nil
 }
 
 // publish writes the Result for s and makes it visible. gregor-transactions is written first, because after the index
