@@ -120,6 +120,8 @@ type Manager struct {
 
 	leaderQuota, followerQuota throttle.Throttler
 
+	formerProducers formerProducers // only Apply changes it
+
 	deletedStats   TopicStats // totals of deleted topics
 	delayedFetches atomic.Int32
 	delayedDeletes atomic.Int32
@@ -255,6 +257,7 @@ func missing(t *metadata.Topic, partition int32, unknown error) error {
 func (m *Manager) Apply(d *metadata.Delta) error {
 	m.failover.beginApply()
 	defer m.failover.endApply(d.After)
+	m.recordFormerProducers(d)
 	gone := m.deleteTopics(d.DeletedTopics)
 	m.expireFormerReplicas(state.Gone(d))
 	m.image.Store(d.After)

@@ -51,6 +51,8 @@ type Partition struct {
 	// created means that the log was missing although the partition may have had records. It is set before the partition
 	// is published.
 	created bool
+	// newProducersFrom is commitlog.AppendOptions.NewProducersFrom. It is set before the partition is published.
+	newProducersFrom int64
 
 	// follows is held during each follower step, such as a truncation, and during state changes. So a fetcher never
 	// truncates a log that has become the leader's. It is locked before all other mutexes.
@@ -233,6 +235,7 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 		return info, false, false, err
 	}
 	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil, At: o.At, Checker: o.Checker}
+	ao.NewProducersFrom = p.firstNewProducer()
 	if info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao); err != nil {
 		return info, false, false, err
 	}

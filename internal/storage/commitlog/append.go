@@ -33,6 +33,10 @@ type AppendOptions struct {
 	// At, if above 0, makes the append fail with ErrUnexpectedOffset unless the log ends at that offset.
 	At int64
 
+	// NewProducersFrom is the lowest producer ID that cannot have had a batch acknowledged by an earlier log of this name. If
+	// the log ends at offset 0, such a producer must start at sequence 0.
+	NewProducersFrom int64
+
 	// Checker, if not nil, can reject records.
 	Checker record.Checker
 }
@@ -46,8 +50,8 @@ type AppendInfo struct {
 	LogStartOffset int64
 	Count          int // of records
 
-	// Duplicate is true if an idempotent producer retried the batch. Nothing was written, and the offsets are those of
-	// the first copy.
+	// Duplicate is true if an idempotent producer retried the batch. Nothing was written, and the offsets and
+	// timestamps are those of the first copy.
 	Duplicate bool
 
 	// Converted is true if the batches were converted to the log's message format.
@@ -162,9 +166,12 @@ func (l *Log) admitLocked(batch record.Batch, o AppendOptions) (b producer.Batch
 	producers := l.mu.producers
 	if o.Origin == record.Client {
 		b, duplicate = producers.Duplicate(batch)
+		if batch.ProducerID() >= o.NewProducersFrom {
+			err = producers.CheckFirst(batch)
+		}
 	}
 	if !duplicate {
-		return b, false, cmp.Or(producers.Check(batch, o.Origin, o.TransactionVersion), producers.CheckGuard(batch, o.Guard))
+		return b, false, cmp.Or(producers.Check(batch, o.Origin, o.TransactionVersion), producers.CheckGuard(batch, o.Guard), err)
 	}
 	lost, err := l.isLost(b, producers.NewestBatch(batch) == b)
 	switch {
@@ -212,12 +219,15 @@ func (l *Log) firstOffsetOf(v *record.Validated) (int64, error) {
 }
 
 func (l *Log) duplicateLocked(b producer.BatchInfo, c *Config) AppendInfo {
-	o := l.offsets.Load()
+	o, appendTime := l.offsets.Load(), int64(-1)
+	if c.TimestampType == record.LogAppendTime {
+		appendTime = b.Timestamp
+	}
 	return AppendInfo{
 		FirstOffset:    b.FirstOffset(),
 		LastOffset:     b.LastOffset,
 		MaxTimestamp:   b.Timestamp,
-		LogAppendTime:  -1,
+		LogAppendTime:  appendTime,
 		LogStartOffset: o.LogStart,
 		Count:          int(b.OffsetDelta) + 1,
 		Duplicate:      true,

@@ -81,6 +81,7 @@ func (l *Log) load(o *Options) error {
 		return err
 	}
 	l.newDir.Store(r.Created || !o.Clean) // after a crash, the name of the directory may not be durable
+	l.recovered = !r.Created && !o.Clean
 	if r.Created {
 		l.metadataPending.Store(!o.TopicID.IsZero())
 		l.mu.recreated = r.End > 0

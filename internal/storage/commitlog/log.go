@@ -94,6 +94,7 @@ type Log struct {
 	newDir atomic.Bool
 	// metadataPending is set until partition.metadata is on disk. No record is appended before that.
 	metadataPending atomic.Bool
+	recovered       bool // see Recovered; set by Open
 
 	// files is held while files are removed or renamed, as in retention, truncation and compaction. Lock order: files,
 	// flush.mu, mu, then the locks of the epoch cache and the segments.

@@ -82,6 +82,9 @@ func (l *Log) Guard(p record.Producer, ownEpoch bool) (*producer.VerificationGua
 	return l.mu.producers.Guard(p, ownEpoch, l.now().UnixMilli()), nil
 }
 
+// Recovered reports whether the log was opened after a crash, so that it may lack batches that were acknowledged.
+func (l *Log) Recovered() bool { return l.recovered }
+
 // Producers lists the producers that the log knows, by id.
 func (l *Log) Producers() []producer.Info {
 	l.mu.Lock()

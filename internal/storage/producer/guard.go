@@ -62,7 +62,7 @@ func (s *State) CheckGuard(b record.Batch, g *VerificationGuard) error {
 		return nil
 	case s.guardOf(id, epoch) != g:
 		return fmt.Errorf("%w: the transaction of producer %d has ended", ErrInvalidTxnState, id)
-	case s.producers[id] == nil && (first > g.lowest || g.ownEpoch && first > 0):
+	case (s.producers[id] == nil || s.producers[id].count == 0) && (first > g.lowest || g.ownEpoch && first > 0):
 		return fmt.Errorf("%w: producer %d epoch %d cannot begin with sequence %d", ErrOutOfOrderSequence, id, epoch, first)
 	}
 	return nil

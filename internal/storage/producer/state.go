@@ -53,6 +53,10 @@ type entry struct {
 	batches [batchesKept]BatchInfo // a ring: the newest is batches[newest]
 	newest  int8
 	count   int8
+
+	// newEpoch is true if the epoch began after batches or markers that the entry has seen. Without it, an entry that has
+	// no batches does not show where the sequences continue: the producer may have expired, or this replica may lack them.
+	newEpoch bool
 }
 
 // A BatchInfo describes a data batch, so that a retry of it can get the same response.
@@ -130,7 +134,7 @@ func (p *entry) add(b BatchInfo) {
 // setEpoch forgets the batches of the previous epoch if the epoch changes.
 func (p *entry) setEpoch(epoch int16) {
 	if p.epoch != epoch {
-		p.epoch, p.count = epoch, 0
+		p.epoch, p.count, p.newEpoch = epoch, 0, true
 	}
 }
 
@@ -183,6 +187,15 @@ func (s *State) Check(b record.Batch, origin record.Origin, transactionVersion i
 	return nil
 }
 
+// CheckFirst returns an error if b would be the first batch of the log, but is not its producer's first. It has then
+// overtaken a batch that got a retriable error, whose retries would be rejected forever (KAFKA-15591).
+func (s *State) CheckFirst(b record.Batch) error {
+	if s.End > 0 || b.BaseSequence() <= 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: producer %d epoch %d sent sequence %d, but the partition has never had a record", ErrOutOfOrderSequence, b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
+}
+
 func (p *entry) checkSequence(b record.Batch) error {
 	last, first := p.lastSequence(), b.BaseSequence()
 	if b.ProducerEpoch() != p.epoch {
@@ -190,7 +203,7 @@ func (p *entry) checkSequence(b record.Batch) error {
 		if first == 0 || p.epoch == -1 {
 			return nil
 		}
-	} else if p.epoch == -1 || int64(first) == int64(last)+1 || first == 0 && last == math.MaxInt32 {
+	} else if p.epoch == -1 || p.count == 0 && !p.newEpoch || int64(first) == int64(last)+1 || first == 0 && last == math.MaxInt32 {
 		return nil
 	}
 	return fmt.Errorf("%w: producer %d epoch %d sent sequence %d, last seen %d", ErrOutOfOrderSequence, p.id, b.ProducerEpoch(), first, last)
