@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -341,18 +342,107 @@ func TestHistoriesShowNoDamage(t *testing.T) {
 	}
 }
 
+// withHistory runs a fixed history on a compacted log, and verifies it at the end.
+func withHistory(t *testing.T, test func(*history)) {
+	bubble.Test(t, func(t *testing.T) {
+		h := newHistory(t, 2)
+		test(h)
+		h.finish()
+	})
+}
+
+// do checks the results of operations, and lets their background work finish.
+func (h *history) do(errs ...error) {
+	h.Helper()
+	synctest.Wait()
+	h.must(errors.Join(errs...))
+}
+
+func (h *history) restart(down func()) {
+	h.Helper()
+	down()
+	h.verify()
+	h.start()
+	synctest.Wait()
+}
+
+func (h *history) expireProducers() {
+	time.Sleep(time.Hour)
+	h.log.ExpireProducers(time.Now())
+}
+
 // DeleteRecords removes the record of a transaction, but not its marker.
 func TestCrashAfterDeleteRecordsKeepsProducers(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		h := newHistory(t, 0)
-		h.must(errors.Join(h.write(1), h.write(2), h.end(2, true), h.end(1, false), h.log.IncrementLogStart(1), h.logs.SyncLogStarts([]topic.Partition{historyPartition})[historyPartition]))
+	withHistory(t, func(h *history) {
+		h.do(h.write(1), h.write(2), h.end(2, true), h.end(1, false), h.log.IncrementLogStart(1))
 		before := h.log.Producers()
-		h.kill()
-		h.start()
-		if after := h.log.Producers(); !slices.Equal(after, before) {
-			t.Errorf("producers after the crash: got %+v, want %+v", after, before)
+		h.restart(h.kill)
+		if after := h.log.Producers(); h.log.Offsets().LogStart != 1 || !slices.Equal(after, before) {
+			h.Errorf("log start %d, producers %+v; want 1 and %+v", h.log.Offsets().LogStart, after, before)
 		}
-		h.must(h.write(1))
-		h.finish()
+		h.do(h.write(1))
+	})
+}
+
+// A replica that starts at the leader's log start offset knows the producer only from its marker.
+func TestProducerContinuesAfterOnlyAMarker(t *testing.T) {
+	withHistory(t, func(h *history) {
+		h.do(h.write(1), h.write(2), h.logs.TruncateFullyAndStartAt(historyPartition, 2), h.end(1, false), h.end(2, false), h.write(1))
+		h.restart(h.stop)
+		h.do(h.write(2))
+	})
+}
+
+// The snapshot of the first segment has a transaction whose records are deleted, so compaction drops its index entry.
+func TestCompactedTxnIndexIsNotCorrupt(t *testing.T) {
+	withHistory(t, func(h *history) {
+		h.do(h.write(1), h.log.Roll(), h.end(1, true), h.write(2), h.end(2, false), h.log.Roll(), h.write(0), h.log.IncrementLogStart(1))
+		_, deleteErr := h.log.DeleteOldSegments(time.Now())
+		_, cleanErr := h.cleaner.CleanNow(h.Context(), historyPartition, false)
+		h.do(deleteErr, cleanErr)
+		h.restart(h.stop)
+		h.restart(func() {
+			h.kill()
+			h.must(vfs.RemoveAll(h.disk, "/data/t-0/"+checkpoint.TxnSummaries))
+		})
+	})
+}
+
+func TestTruncatedTxnIndexStaysEmpty(t *testing.T) {
+	withHistory(t, func(h *history) {
+		h.do(h.write(1), h.end(1, true))
+		h.restart(h.stop)
+		h.do(h.logs.TruncateTo(historyPartition, 1))
+		h.restart(h.kill)
+		h.restart(func() {
+			h.stop()
+			h.disk = h.disk.CrashClone(nil)
+		})
+	})
+}
+
+// The producer expires before the recovery, so that a new snapshot would differ.
+func TestRecoveryKeepsItsFirstSnapshot(t *testing.T) {
+	withHistory(t, func(h *history) {
+		const path = "/data/t-0/00000000000000000001.snapshot"
+		h.do(h.write(0), h.log.Roll(), h.end(1, false))
+		before, err := vfs.ReadFile(h.disk, path, 1<<20)
+		h.do(err)
+		h.expireProducers()
+		h.restart(h.kill)
+		if after, err := vfs.ReadFile(h.disk, path, 1<<20); !bytes.Equal(after, before) {
+			h.Errorf("snapshot after the recovery: %x, %v; want %x", after, err, before)
+		}
+	})
+}
+
+// The earlier snapshot has the transaction open, and the last one lacks its producer.
+func TestExpiredProducerIsNotCorruption(t *testing.T) {
+	withHistory(t, func(h *history) {
+		h.do(h.write(1), h.log.Roll(), h.end(1, false))
+		h.expireProducers()
+		h.do(h.write(0), h.log.Roll(), h.write(0))
+		h.restart(h.stop)
+		h.restart(h.kill)
 	})
 }
