@@ -9,7 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
 // catchUpInterval is how often CatchUp repeats a failed request. It also looks that often for the batches of an election or
@@ -72,9 +74,26 @@ func (q *Quorum) hasPublished(end OffsetAndEpoch) bool {
 	}
 	for index, last := q.log.IndexAt(next), q.log.IndexAt(end.Offset-1); index <= last; index++ {
 		var entry raft.Log
-		if q.log.GetLog(index, &entry) != nil || entry.Type == raft.LogCommand {
+		if q.log.GetLog(index, &entry) != nil || changesImage(&entry) {
 			return false
 		}
 	}
 	return true
+}
+
+// changesImage reports whether an entry has records other than control records and the NoOpRecord of a new leader's barrier,
+// which raft does not pass to the state machine.
+func changesImage(entry *raft.Log) bool {
+	if entry.Type != raft.LogCommand {
+		return false
+	}
+	if record.Batch(entry.Data).Count() != 1 {
+		return true
+	}
+	records, err := metalog.DecodeBatch(entry.Data)
+	if err != nil || len(records) != 1 {
+		return true
+	}
+	_, isNoOp := records[0].(*metadata.NoOpRecord)
+	return !isNoOp
 }
