@@ -3,6 +3,7 @@ package clustertest
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -46,11 +47,17 @@ const scriptTimeout = 10 * time.Minute
 
 var scriptTopics = map[string]string{"t|": "t", "u|": "u", "g|": topic.ConsumerOffsets, "x|": topic.TransactionState}
 
-func startTxnScript(t *testing.T, nodes, version int, settings ...string) *txnScript {
-	c := startCluster(t, nodes, append([]string{"transaction.state.log.num.partitions=1 offsets.topic.num.partitions=1"}, settings...)...)
+// startTxnScript creates the given topics, and replicates all others to all nodes.
+func startTxnScript(t *testing.T, nodes, version int, topics ...kmsg.CreateTopicsRequestTopic) *txnScript {
+	c := startCluster(t, nodes, "transaction.state.log.num.partitions=1 offsets.topic.num.partitions=1")
 	s := &txnScript{testCluster: c, version: version, writtenOut: map[int]map[string][]byte{}}
 	for _, name := range []string{"t", "u"} {
-		c.wantCode("CreateTopics", c.createSpread(name, 1, int16(nodes)), nil)
+		if !slices.ContainsFunc(topics, func(t kmsg.CreateTopicsRequestTopic) bool { return t.Topic == name }) {
+			topics = append(topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: int16(nodes)})
+		}
+	}
+	for _, wanted := range topics {
+		c.wantCode("CreateTopics", request[*kmsg.CreateTopicsResponse](c, 1, 9092, 7, createRequest(wanted)).Topics[0].ErrorCode, nil)
 	}
 	for kind := range int8(2) {
 		request[*kmsg.FindCoordinatorResponse](c, 1, 9092, 3, &kmsg.FindCoordinatorRequest{CoordinatorType: kind, CoordinatorKey: "x"})
@@ -203,7 +210,13 @@ func (s *txnScript) writeBack(name string) {
 			}
 		}
 		for _, path := range paths {
-			s.writtenOut[id][path], _ = vfs.ReadFile(s.Node(id).Disk, path, 1<<20) // a missing file is empty
+			data, err := vfs.ReadFile(s.Node(id).Disk, path, 1<<20)
+			switch {
+			case err == nil:
+				s.writtenOut[id][path] = data
+			case !strings.HasSuffix(path, ".log"):
+				s.writtenOut[id][path] = []byte("0\n0\n") // a checkpoint without entries
+			}
 		}
 	}
 }
@@ -220,9 +233,6 @@ func (s *txnScript) powerOff() {
 		for path, kept := range files {
 			if more, _ := vfs.ReadFile(synced, path, 1<<20); strings.HasSuffix(path, ".log") && len(more) > len(kept) {
 				kept = more
-			}
-			if len(kept) == 0 && !strings.HasSuffix(path, ".log") {
-				kept = []byte("0\n0\n")
 			}
 			s.Must(vfs.WriteFileAtomic(disk, path, kept))
 		}
@@ -252,7 +262,9 @@ func (s *txnScript) committed(name string) (letters string) {
 		}
 		for r, err := range b.AllRecords() {
 			s.Must(err)
-			pending[b.ProducerID()] += string(r.Value)
+			if b.IsTransactional() {
+				pending[b.ProducerID()] += string(r.Value)
+			}
 		}
 	}
 	if len(pending) > 0 {
@@ -313,6 +325,7 @@ func TestTransactionsAfterPowerLoss(t *testing.T) {
 		{name: "epochs lost, producer aborts", steps: "a commit x| b commit c commit d cut !e abort f commit", want: "abcf", version: 2},
 		{name: "epochs lost, producer bumps", steps: "a x| commit b commit c commit d cut bump e commit", want: "abce"},
 		{name: "epochs lost, commit is rejected", steps: "a commit x| b commit c cut !commit", want: "ab", version: 2},
+		{name: "a timeout reaches the lost epoch", steps: "a x| commit b cut timeout !C !commit abort d commit", want: "ad", version: 2},
 		{name: "all logs lose something", steps: "a A 1 commit x| b B 2 commit c C 3 t| g| commit d D u| cut init e E 4 commit", want: "abeABCE4"},
 	} {
 		for _, variant := range []struct {
@@ -334,4 +347,101 @@ func TestTransactionsAfterPowerLoss(t *testing.T) {
 			})
 		}
 	}
+}
+
+// startSpreadScript starts three nodes. Node 1 has the only replica of t, and the coordinator of x is on node 2.
+// The other partition of __transaction_state is on node 3.
+func startSpreadScript(t *testing.T) *txnScript {
+	state := assigned(topic.TransactionState, 2)
+	state.ReplicaAssignment = append(state.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: 1, Replicas: []int32{3}})
+	return startTxnScript(t, 3, 1, assigned("t", 1), state)
+}
+
+func TestUnconfirmedTransactionWaitsForItsCoordinator(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := startSpreadScript(t)
+		s.run("a")
+		s.Kill(1, 2)
+		s.Start(1)
+		s.awaitLeader(1, "t", 1, time.Minute)
+		time.Sleep(time.Minute)
+		s.wantCode("Produce", s.produceOnce(1, "t", "b"), kerr.NotEnoughReplicas)
+		s.wantCode("another producer", s.produceBatch(1, 0), nil)
+		s.Start(2)
+		s.run("b commit")
+		s.want("committed", s.committed("t"), "ab")
+	})
+}
+
+func TestUnconfirmedTransactionIgnoresOtherCoordinators(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := startSpreadScript(t)
+		s.run("a")
+		s.Kill(1, 3)
+		s.Start(1)
+		s.awaitLeader(1, "t", 1, time.Minute)
+		s.run("b commit")
+		s.want("committed", s.committed("t"), "ab")
+	})
+}
+
+// A producer ID that no coordinator has is abandoned only once every partition of __transaction_state has said so.
+func TestUnknownProducerNeedsAllCoordinators(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := startSpreadScript(t)
+		s.setConfig(kmsg.ConfigResourceTypeBroker, "", "transaction.partition.verification.enable", "false")
+		time.Sleep(time.Second)
+		s.id += 100
+		s.wantCode("Produce", s.produceOnce(1, "t", "a"), nil)
+		s.Kill(1, 3)
+		s.Start(1)
+		time.Sleep(time.Minute)
+		s.want("while a coordinator is down", s.committed("t"), "…")
+		s.wantCode("Produce without verification", s.produceOnce(1, "t", "b"), kerr.NotEnoughReplicas)
+		s.Start(3)
+		time.Sleep(time.Minute)
+		s.want("with all coordinators", s.committed("t"), "")
+	})
+}
+
+// The producer's next transaction has the same epoch, and commits before the leader of t can reach the coordinator.
+func TestCommitWaitsForConfirmation(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := startSpreadScript(t)
+		s.run("a t| commit")
+		s.powerOff()
+		s.Start(1, 3)
+		time.Sleep(time.Minute)
+		s.Link(1, 2).SetRefusing(true)
+		s.Start(2)
+		s.Must(s.add("t"))
+		s.run("commit")
+		time.Sleep(5 * time.Second)
+		s.want("before the confirmation", s.committed("t"), "…")
+		s.Link(1, 2).SetRefusing(false)
+		s.run("b commit")
+		time.Sleep(5 * time.Second)
+		s.want("committed", s.committed("t"), "b")
+	})
+}
+
+// The corrupt record is the one that begins the transaction.
+func TestCorruptCoordinatorAbortsNothing(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := startTxnScript(t, 1, 1)
+		s.run("a")
+		other := &kmsg.InitProducerIDRequest{TransactionalID: new("y"), TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}
+		s.wantCode("InitProducerId", request[*kmsg.InitProducerIDResponse](s.testCluster, 1, 9092, 4, other).ErrorCode, nil)
+		s.Stop(1)
+		s.corruptSecondBatch(1, topic.TransactionState)
+		s.Start(1)
+		time.Sleep(time.Minute)
+		s.wantCode("Produce", s.produceOnce(1, "t", "b"), nil)
+		s.want("committed", s.committed("t"), "…")
+	})
 }

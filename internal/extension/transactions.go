@@ -17,7 +17,7 @@ var _ = declare(
 	},
 	Entry{
 		Kind: StoredTag, In: "TransactionLogValue", Number: LossTag,
-		Codec:   "int8: 1 for possible, 2 for likely",
+		Codec:   "int8: 1 for possible, 2 for likely, 3 for certain",
 		Purpose: "a crash may have taken later records of the transactional ID, so its next producer needs a new producer ID",
 	},
 	Entry{

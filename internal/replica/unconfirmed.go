@@ -56,6 +56,9 @@ func (u UnconfirmedTransaction) Release() {
 	}
 }
 
+// IsOverdue reports whether the producer's requests no longer wait, but fail.
+func (u UnconfirmedTransaction) IsOverdue() bool { return time.Now().After(u.set.deadline) }
+
 // IsOpen reports whether the log has no marker for the transaction yet.
 func (u UnconfirmedTransaction) IsOpen() bool {
 	return slices.ContainsFunc(u.Partition.log.Load().Producers(), u.isSame)

@@ -12,7 +12,7 @@ import (
 
 // InquireTransactions returns another broker's status of each transaction of q. The request is a WriteTxnMarkers without
 // markers, so Apache Kafka and earlier releases do nothing. Their statuses are txn.Unknowable.
-func (p *Peers) InquireTransactions(ctx context.Context, broker int32, q *txn.Inquiry) (statuses []txn.Status, _ error) {
+func (p *Peers) InquireTransactions(ctx context.Context, broker int32, q *txn.Inquiry) ([]txn.Status, error) {
 	value, err := json.Marshal(q)
 	if err != nil {
 		return nil, err
@@ -23,7 +23,11 @@ func (p *Peers) InquireTransactions(ctx context.Context, broker int32, q *txn.In
 	if err != nil {
 		return nil, err
 	}
-	value, found := extension.Find(&resp.(*kmsg.WriteTxnMarkersResponse).UnknownTags, extension.InquiryTag)
+	return statusesOf(q, resp.(*kmsg.WriteTxnMarkersResponse))
+}
+
+func statusesOf(q *txn.Inquiry, resp *kmsg.WriteTxnMarkersResponse) (statuses []txn.Status, _ error) {
+	value, found := extension.Find(&resp.UnknownTags, extension.InquiryTag)
 	if !found {
 		return q.All(txn.Unknowable), nil
 	}

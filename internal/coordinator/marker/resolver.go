@@ -64,14 +64,14 @@ func (r *Resolver) Run(ctx context.Context) {
 // resolve makes one attempt for each transaction. It confirms a transaction as soon as its own coordinator has responded.
 func (r *Resolver) resolve(ctx context.Context, list []replica.UnconfirmedTransaction) {
 	var mu sync.Mutex
-	statuses := make([]txn.Status, len(list))
+	statuses, unknowable := make([]txn.Status, len(list)), make([]bool, len(list))
 	raise := func(i int, to txn.Status) {
 		if to == txn.Tracked {
 			list[i].Release()
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		statuses[i] = max(statuses[i], to)
+		statuses[i], unknowable[i] = max(statuses[i], to), unknowable[i] || to == txn.Unknowable
 	}
 	inquiries := newInquiries(r.Metadata(), list)
 	var requests sync.WaitGroup
@@ -87,6 +87,8 @@ func (r *Resolver) resolve(ctx context.Context, list []replica.UnconfirmedTransa
 	for i, u := range list {
 		switch status := statuses[i]; {
 		case len(inquiries) == 0 || status == txn.Unknowable:
+			u.Release()
+		case status == txn.Unavailable && unknowable[i] && u.IsOverdue(): // its coordinator may be one that cannot tell
 			u.Release()
 		case status == txn.NotFound || status == txn.Abandoned:
 			abandoned = append(abandoned, u)

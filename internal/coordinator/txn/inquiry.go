@@ -108,39 +108,54 @@ func (c *Coordinator) Inquire(ctx context.Context, q *Inquiry) []Status {
 func (s *shard) inquire(step *coordinator.Step, list []OpenTransaction, byProducer map[int64][]int, asked time.Time) map[int]Status {
 	found := map[int]Status{}
 	for _, e := range s.ids {
-		var forgotten []topic.Partition
-		for _, i := range byProducer[e.Producer.ID] {
+		indexes := byProducer[e.Producer.ID]
+		if indexes == nil {
+			continue
+		}
+		next, learned := e.Transaction, false
+		for _, i := range indexes {
 			o := list[i]
-			began := e.began.After(asked.Add(-time.Duration(o.IdleMs) * time.Millisecond))
-			if found[i] = e.statusOf(o, began); found[i] == Unavailable && !e.isPrepared() {
-				forgotten = append(forgotten, o.Where())
+			if _, changed := e.learn(o, step.NowMs()); changed {
+				next, _ = next.learn(o, step.NowMs())
+				learned, found[i] = true, Unavailable // until that is committed
+			} else {
+				found[i] = e.statusOf(o, e.began.After(asked.Add(-time.Duration(o.IdleMs)*time.Millisecond)))
 			}
 		}
-		if len(forgotten) > 0 && !e.writing && !s.o.Frozen {
-			s.o.Logger.Info("adding partitions to a transaction again, because their records in __transaction_state were lost",
-				"id", e.ID, "producer", e.Producer.ID, "partitions", len(forgotten))
-			s.write(step, e, e.withPartitions(forgotten, e.version, step.NowMs()), func(result) {})
+		if learned && !e.writing && !e.isPrepared() && !s.o.Frozen {
+			s.o.Logger.Info("a partition knows more about a transactional ID than its coordinator, as can happen after a power loss",
+				"id", e.ID, "producer", e.Producer.ID, "transaction_continues", next.loss != certainLoss)
+			s.write(step, e, next, func(result) {})
 		}
 	}
 	return found
 }
 
-// statusOf compares x with a transaction of the same producer ID. beganLater means that x began after the producer's last
-// write to the partition. The status is Unavailable if o is the producer's current transaction, but x does not have it yet.
-func (x Transaction) statusOf(o OpenTransaction, beganLater bool) Status {
-	bumps := int(x.Producer.Epoch) - int(o.ProducerEpoch)
-	switch {
-	case x.hasOpen(o.Where(), bumps):
-		// Before transaction version 2, consecutive transactions have the same epoch. So x may be a later transaction than o,
-		// or a commit that was completed before o began.
-		if x.version < 2 && (beganLater || x.State == PrepareCommit && x.loss == likelyLoss) {
-			return Abandoned
-		}
-		return Tracked
-	case bumps == 0 && x.loss != noLoss && !o.Gap && !x.Producer.isExhausted() && (x.version >= 2 || !x.isPrepared()):
-		return Unavailable
+// learn updates x from a transaction of the same producer ID, and reports whether that changes it. A prepared transaction
+// must complete before it can change.
+func (x Transaction) learn(o OpenTransaction, nowMs int64) (Transaction, bool) {
+	switch bumps := int(x.Producer.Epoch) - int(o.ProducerEpoch); {
+	case x.loss == certainLoss:
+	case bumps < 0 && !x.isPrepared(): // completing a transaction does not bump the epoch again
+		x.loss = certainLoss
+		return x, true
+	case bumps != 0 || x.loss == noLoss || x.Producer.isExhausted() || x.hasOpen(o.Where(), bumps):
+	case x.version >= 2 || !o.Gap && !x.isPrepared(): // before version 2, a gap may have held the marker of o
+		return x.withPartitions([]topic.Partition{o.Where()}, x.version, nowMs), true
 	}
-	return Abandoned
+	return x, false
+}
+
+// statusOf compares x with a transaction of the same producer ID. beganLater means that x began after the producer's last
+// write to the partition.
+func (x Transaction) statusOf(o OpenTransaction, beganLater bool) Status {
+	// Before transaction version 2, consecutive transactions have the same epoch. So x may be a later transaction than o, or a
+	// commit that was completed before o began.
+	mayBeOther := x.version < 2 && (beganLater || x.State == PrepareCommit && x.loss >= likelyLoss)
+	if mayBeOther || !x.hasOpen(o.Where(), int(x.Producer.Epoch)-int(o.ProducerEpoch)) {
+		return Abandoned
+	}
+	return Tracked
 }
 
 // hasOpen reports whether x has yet to end records in p whose epoch is lower than its own by bumps. EndTxn bumps the epoch

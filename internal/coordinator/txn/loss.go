@@ -15,6 +15,7 @@ const (
 	noLoss       loss = iota
 	possibleLoss      // the record precedes a crash, and the producer's commits bump its epoch without a sync
 	likelyLoss        // offsets of the partition were lost after the record
+	certainLoss       // a partition has a higher epoch, and its leader aborts that transaction
 )
 
 // A Tail describes where a partition of __transaction_state may have lost records that were not synced.
@@ -27,16 +28,20 @@ type Tail struct {
 func (t Tail) lossAfter(x Transaction, offset int64) loss {
 	switch {
 	case offset < t.GapEnd:
-		return likelyLoss
+		return max(x.loss, likelyLoss)
 	case offset < t.RecoveredEnd && x.version >= 2 && x.State != Empty: // see needsEarlySync
 		return max(x.loss, possibleLoss)
 	}
 	return x.loss
 }
 
-// isBehind reports whether p has an epoch from records that were lost.
+// isBehind reports whether p has an epoch from records that were lost. After a certain loss, that includes the current epoch,
+// because a timeout may have bumped it to the epoch of the aborted transaction.
 func (x Transaction) isBehind(p Producer) bool {
-	return x.loss != noLoss && p.ID == x.Producer.ID && p.Epoch > x.Producer.Epoch && !p.isExhausted()
+	if x.loss == noLoss || p.ID != x.Producer.ID || p.isExhausted() {
+		return false
+	}
+	return p.Epoch > x.Producer.Epoch || p.Epoch == x.Producer.Epoch && x.loss == certainLoss
 }
 
 // needsEarlySync reports whether a change gives the transactional ID to a producer, or shows for the first time that this

@@ -114,7 +114,7 @@ func parse(r coordinator.Record) (Transaction, error) {
 			x.lastEpoch = int16(binary.BigEndian.Uint16(value))
 		}
 		if tag == extension.LossTag && len(value) == 1 {
-			x.loss = loss(min(value[0], byte(likelyLoss)))
+			x.loss = loss(min(value[0], byte(certainLoss)))
 		}
 	})
 	if x.State == Ongoing || x.isPrepared() {

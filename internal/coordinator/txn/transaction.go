@@ -144,7 +144,7 @@ func (x Transaction) checkProducer(p Producer) error {
 		return ErrConcurrent
 	case x.State == Dead || p.ID != x.Producer.ID && !x.hasPreviousID(p):
 		return ErrOtherProducer
-	case p != x.Producer:
+	case p != x.Producer || x.isBehind(p):
 		return ErrFenced
 	case x.isPrepared():
 		return ErrConcurrent
@@ -177,7 +177,7 @@ func (x Transaction) ended(r *EndRequest, newID, nowMs int64) (Transaction, erro
 	}
 	behind := x.isBehind(r.Producer) && !r.Commit && r.Version >= 2 // the abort gives the producer a new producer ID
 	if behind {
-		x.Producer.Epoch = r.Producer.Epoch
+		x.Producer.Epoch, x.loss = r.Producer.Epoch, noLoss
 	}
 	retry, err := x.isEndRetry(r)
 	x.loss = noLoss

@@ -1,0 +1,160 @@
+package txn
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// The tails of a log whose only record is at offset 0.
+var (
+	afterCrash = Tail{RecoveredEnd: 1}
+	afterGap   = Tail{RecoveredEnd: 1, GapEnd: 9}
+)
+
+// loadState loads producer 100 with epoch 5. An open transaction has partition b-0.
+func (h *harness) loadState(tail Tail, state State, version int16) {
+	x := deadTransaction("x")
+	x.Producer, x.State, x.version, x.StartMs = Producer{100, 5}, state, version, time.Now().UnixMilli()
+	if state == Ongoing || x.isPrepared() {
+		x.Partitions = []topic.Partition{{Topic: "b"}}
+	}
+	h.tail = tail
+	h.load(x)
+	synctest.Wait()
+}
+
+func (h *harness) inquire(epoch int32, o OpenTransaction) Status {
+	return h.Inquire(h.t.Context(), &Inquiry{map[int32]int32{0: epoch}, []OpenTransaction{o}})[0]
+}
+
+func TestInquiry(t *testing.T) {
+	open := func(name string, epoch int16) OpenTransaction {
+		return OpenTransaction{Topic: name, ProducerID: 100, ProducerEpoch: epoch}
+	}
+	for _, test := range []struct {
+		name    string
+		tail    Tail
+		state   State
+		version int16
+		open    OpenTransaction
+		want    Status // once the shard is idle
+	}{
+		{"ongoing", afterCrash, Ongoing, 0, open("b", 5), Tracked},
+		{"earlier epoch", afterCrash, Ongoing, 2, open("b", 4), Abandoned},
+		{"later epoch", afterGap, Ongoing, 2, open("b", 6), Abandoned},
+		{"other producer", afterGap, Ongoing, 2, OpenTransaction{Topic: "b", ProducerID: 7}, NotFound},
+		{"deleted topic", Tail{}, CompleteCommit, 2, open("deleted", 4), Unavailable},
+		{"other partition", afterCrash, Ongoing, 0, open("a", 5), Abandoned},
+		{"forgotten partition", afterGap, Ongoing, 0, open("a", 5), Tracked},
+		{"forgotten transaction", afterCrash, CompleteCommit, 2, open("a", 5), Tracked},
+		{"forgotten, or its marker is in a gap", afterGap, CompleteCommit, 0, OpenTransaction{Topic: "a", ProducerID: 100, ProducerEpoch: 5, Gap: true}, Abandoned},
+		{"forgotten, with a gap", afterGap, CompleteCommit, 2, OpenTransaction{Topic: "a", ProducerID: 100, ProducerEpoch: 5, Gap: true}, Tracked},
+		{"lost marker", afterCrash, CompleteCommit, 0, open("b", 5), Abandoned},
+		{"lost marker, version 2", afterGap, CompleteCommit, 2, open("b", 4), Abandoned},
+		{"committing", afterCrash, PrepareCommit, 0, open("b", 5), Tracked},
+		{"committing, version 2", afterGap, PrepareCommit, 2, open("b", 4), Tracked},
+		{"aborting", afterGap, PrepareAbort, 0, open("b", 5), Tracked},
+		{"perhaps an earlier commit", afterGap, PrepareCommit, 0, open("b", 5), Abandoned},
+		{"the previous commit", afterGap, PrepareCommit, 2, open("b", 5), Unavailable},
+		{"an earlier commit", afterGap, PrepareCommit, 2, open("b", 6), Abandoned},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			withHarness(t, func(h *harness) {
+				h.markerGate = make(chan struct{})
+				h.loadState(test.tail, test.state, test.version)
+				h.inquire(0, test.open)
+				synctest.Wait()
+				h.want(h.inquire(0, test.open), test.want)
+			})
+		})
+	}
+}
+
+func TestInquiryNeedsLoadedShard(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		unknown := OpenTransaction{Topic: "b", ProducerID: 7}
+		h.want(h.inquire(0, unknown), Unavailable)
+		h.loadGate = make(chan struct{})
+		h.loadState(Tail{}, Empty, 0)
+		h.want(h.inquire(0, unknown), Unavailable)
+		close(h.loadGate)
+		synctest.Wait()
+		h.want([]Status{h.inquire(1, unknown), h.inquire(0, unknown)}, []Status{Unavailable, NotFound})
+	})
+}
+
+func TestInquiryAboutPreviousTransaction(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		h.want(h.add(h.begin(5)), nil)
+		time.Sleep(time.Second)
+		idleFor := func(ms int64) Status {
+			return h.inquire(0, OpenTransaction{Topic: "b", ProducerID: 100, ProducerEpoch: 5, IdleMs: ms})
+		}
+		h.want([]Status{idleFor(1000), idleFor(1001)}, []Status{Tracked, Abandoned})
+	})
+}
+
+func TestInitAfterLoss(t *testing.T) {
+	bumped, fresh := Producer{100, 6}, Producer{1, 0}
+	for _, test := range []struct {
+		name     string
+		tail     Tail
+		state    State
+		version  int16
+		expected Producer
+		want     any
+	}{
+		{"clean shutdown", Tail{}, CompleteCommit, 2, NoProducer, bumped},
+		{"clean shutdown, later epoch", Tail{}, CompleteCommit, 2, Producer{100, 9}, ErrFenced},
+		{"crash", afterCrash, CompleteCommit, 2, NoProducer, fresh},
+		{"crash, open transaction", afterCrash, Ongoing, 2, NoProducer, fresh},
+		{"crash, version 1", afterCrash, CompleteCommit, 0, NoProducer, bumped},
+		{"crash, no transaction yet", afterCrash, Empty, 2, NoProducer, bumped},
+		{"gap", afterGap, Empty, 0, NoProducer, fresh},
+		{"gap, current epoch", afterGap, CompleteCommit, 2, Producer{100, 5}, bumped},
+		{"gap, later epoch", afterGap, Ongoing, 2, Producer{100, 9}, fresh},
+		{"gap, earlier epoch", afterGap, CompleteCommit, 2, Producer{100, 3}, ErrFenced},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			withHarness(t, func(h *harness) {
+				h.loadState(test.tail, test.state, test.version)
+				h.want(h.init(test.expected), test.want)
+				if p, ok := test.want.(Producer); ok {
+					h.want([]any{h.add(Producer{100, 5}), h.add(Producer{100, 9})}, []any{ErrFenced, ErrFenced})
+					h.want(h.init(NoProducer), Producer{p.ID, p.Epoch + 1})
+				}
+			})
+		})
+	}
+}
+
+func TestAbortIsSyncedFirst(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		h.syncGate = make(chan struct{})
+		p := h.begin(5)
+		h.want([]any{h.add(p), h.end(p, true, 0), len(h.markersAfter(time.Second)), h.add(p)}, []any{nil, p, 1, nil})
+		aborted := make(chan any, 1)
+		go func() { aborted <- h.end(p, false, 0) }()
+		h.want([]int{len(h.markersAfter(time.Second)), len(aborted)}, []int{0, 0})
+		_, err := h.Init(h.t.Context(), "y", NoProducer, 1000)
+		h.want(err, nil)
+		close(h.syncGate)
+		h.want([]any{<-aborted, len(h.markersAfter(time.Second))}, []any{p, 1})
+	})
+}
+
+func TestCommitsAreNotSynced(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		p := h.begin(5)
+		for range 3 {
+			h.want(h.Add(h.t.Context(), &AddRequest{ID: "x", Producer: p, Partitions: partitions, Version: 2})[0], nil)
+			synctest.Wait()
+			p = h.end(p, true, 2).(Producer)
+			h.markersAfter(time.Second)
+		}
+		h.want(h.logged()[:h.synced], []string{"Empty 100/5", "Ongoing 100/5"})
+	})
+}
