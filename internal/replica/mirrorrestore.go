@@ -69,7 +69,7 @@ func (p *Partition) appendRestored(log *commitlog.Log, s *PartitionState, b *mir
 	err := p.appendFetched(log, b.Records, s.LeaderEpoch-state.EpochMarginMin, log.AppendMirrored)
 	p.publishMirrored(log, s, int(max(log.Offsets().End-before.End, 0)), len(b.Records))
 	_, overlaps := errors.AsType[*commitlog.UnexpectedOffsetError](err)
-	if overlaps || errors.Is(err, errLaterEpoch) || errors.Is(err, commitlog.ErrOffsetsOutOfOrder) || errors.Is(err, commitlog.ErrRecordListTooLarge) {
+	if overlaps || errors.Is(err, errLaterEpoch) || errors.Is(err, commitlog.ErrOffsetsOutOfOrder) {
 		return &MirrorFailure{Reason: err.Error()}
 	}
 	return err

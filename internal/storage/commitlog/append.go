@@ -329,9 +329,6 @@ func (l *Log) appendFetchedLocked(s *stampedSet) (AppendInfo, error) {
 	if s.last == math.MaxInt64 {
 		return AppendInfo{}, &StepError{l.partition, "append", ErrNoOffsets}
 	}
-	if len(s.bytes) > c.SegmentBytes {
-		return AppendInfo{}, fmt.Errorf("%w: %d bytes, limit %d", ErrRecordListTooLarge, len(s.bytes), c.SegmentBytes)
-	}
 	l.assignEpochs(s.bytes, s.mirrored)
 	info, err := l.writeLocked(s, c)
 	if err != nil {

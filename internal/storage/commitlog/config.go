@@ -10,7 +10,7 @@ import (
 // A Config holds the topic settings that concern a log, under Kafka's names (Kafka class LogConfig). It is a value: use
 // Log.SetConfig to change the settings of a log.
 type Config struct {
-	SegmentBytes       int   // segment.bytes: a segment never grows beyond it
+	SegmentBytes       int   // segment.bytes: only a segment with one replicated batch grows beyond it
 	SegmentMs          int64 // segment.ms: span of record timestamps that rolls a segment
 	SegmentJitterMs    int64 // segment.jitter.ms: random reduction of segment.ms
 	SegmentIndexBytes  int   // segment.index.bytes: size limit of one index file
