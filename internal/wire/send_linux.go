@@ -107,11 +107,11 @@ func (c *Conn) sendSlice(f *file) error {
 		return c.copySlice(f, 0)
 	}
 	c.wr.file, c.wr.pos, c.wr.left, c.wr.err = int(fd), f.slice.Position(), f.slice.Size(), nil
-	if err := c.raw.Write(c.wr.sendfile); err != nil || !isUnsupported(c.wr.err) {
+	switch err := c.raw.Write(c.wr.sendfile); {
+	case err == nil && c.wr.err == unix.EIO: // a plain read reports the disk's error to the log, if it happens again
+	case err != nil || !isUnsupported(c.wr.err):
 		return cmp.Or(err, c.wr.err)
-	}
-	// The next range tries sendfile again, because it may be on another file system.
-	if !c.wr.warned {
+	case !c.wr.warned: // the next range tries sendfile again, because it may be on another file system
 		c.wr.warned = true
 		c.server.cfg.Logger.Info("sendfile is not supported, so records are copied through memory", "client", c.nc.RemoteAddr(), "err", c.wr.err)
 	}

@@ -215,7 +215,7 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 		Snapshots: producer.Snapshots{FS: l.fs, Dir: o.Dir},
 		Txns:      new(txnindex.Index), // a directory with gregor-transactions has no CleanState
 	}
-	c, report := o.Config.segment(l.disk.Caches), l.logCorruption
+	c, report := l.segmentConfig(&o.Config), l.logCorruption
 	for _, f := range s.files {
 		switch f.kind {
 		case logFile:

@@ -129,11 +129,11 @@ func (c *Config) maxSegmentMs() int64 {
 	return c.SegmentMs
 }
 
-// segment returns the configuration for the log's segments.
-func (c *Config) segment(caches segment.Caches) segment.Config {
+// segmentConfig returns the configuration for the log's segments.
+func (l *Log) segmentConfig(c *Config) segment.Config {
 	sc := segment.Config{
 		IndexIntervalBytes: c.indexInterval(), MaxIndexSize: c.SegmentIndexBytes,
-		Files: caches.Files, Indexes: caches.Indexes,
+		Files: l.disk.Caches.Files, Indexes: l.disk.Caches.Indexes, OnReadError: l.readFailed,
 	}
 	if c.Preallocate {
 		sc.Preallocate = int64(c.SegmentBytes)

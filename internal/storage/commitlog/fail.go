@@ -42,6 +42,13 @@ func (l *Log) stepError(op string, err error) error {
 	return l.fail(op, err)
 }
 
+// readFailed fails the log if the disk has caused a read error, so that another replica takes over (KAFKA-16304).
+func (l *Log) readFailed(err error) {
+	if vfs.FaultOf(err) == vfs.DiskFault {
+		_ = l.fail("read", err) // the reader returns err itself
+	}
+}
+
 // appendFailed reports a failed append. The log fails if the partial write could not be undone.
 func (l *Log) appendFailed(err error) error {
 	if errors.Is(err, segment.ErrTorn) {

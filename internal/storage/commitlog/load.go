@@ -126,7 +126,7 @@ func (l *Log) syncRecovered(r *recovery.Result) error {
 func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 	now := l.now()
 	r := &recovery.Options{
-		FS: l.fs, Dir: o.Dir, Partition: l.partition, Segment: o.Config.segment(l.disk.Caches), Compact: o.Config.Compact,
+		FS: l.fs, Dir: o.Dir, Partition: l.partition, Segment: l.segmentConfig(&o.Config), Compact: o.Config.Compact,
 		RecoveryPoint: o.RecoveryPoint, HighWatermark: o.HighWatermark, LogStart: o.LogStartOffset,
 		Clean: o.Clean || strings.HasSuffix(o.Dir, checkpoint.DeleteDirSuffix), // a log that is being deleted is never read
 		Now:   now, Cutoff: l.expiryCutoff(now), Meter: o.Recovery, Logger: l.logger, OnCorruption: l.logCorruption,

@@ -51,7 +51,9 @@ func (l *Log) readWith(start int64, maxBytes int, upTo Isolation, first segment.
 	for {
 		o := l.offsets.Load()
 		r.Offsets = o
-		err = l.read(&r, start, maxBytes, upTo, first, scan)
+		if err = l.read(&r, start, maxBytes, upTo, first, scan); err != nil {
+			l.readFailed(err)
+		}
 		if err == nil || l.offsets.Load() == o || errors.Is(err, ErrNotReady) || scan.Pace != nil && scan.Pace(0) != nil {
 			return r, err
 		}

@@ -17,7 +17,7 @@ var ErrSegmentsChanged = txnindex.ErrSegmentsChanged
 // CreateCleaned creates an empty segment with the suffix .cleaned, replacing any that an earlier attempt left. The
 // caller must pass it to ReplaceSegments or remove it.
 func (l *Log) CreateCleaned(base int64) (*segment.Segment, error) {
-	c := l.config.Load().segment(l.disk.Caches)
+	c := l.segmentConfig(l.config.Load())
 	c.Suffix, c.Preallocate = segment.CleanedSuffix, 0
 	dir := l.Dir()
 	s, err := segment.Create(l.fs, dir, base, c, l.now())

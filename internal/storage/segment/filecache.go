@@ -92,6 +92,15 @@ type openFile struct {
 	cache *FileCache // nil for a memoryFile
 	refs  atomic.Int32
 	slot  slot
+
+	onReadError func(error) // Config.OnReadError
+}
+
+// reportRead passes the error of a slice's read to Config.OnReadError.
+func (f *openFile) reportRead(err error) {
+	if err != nil && f.onReadError != nil {
+		f.onReadError(err)
+	}
 }
 
 // retain adds a reference. It returns false if the last reference has already been released.
@@ -127,6 +136,8 @@ type cachedFile struct {
 	opener func() (vfs.File, error)
 	cur    atomic.Pointer[openFile] // holds one of the references, or nil
 
+	onReadError func(error) // Config.OnReadError
+
 	mu      sync.Mutex // held while opening
 	closed  bool       // guarded by mu
 	wasOpen bool       // the file has been opened before; guarded by mu
@@ -159,7 +170,7 @@ func (c *cachedFile) open() (*openFile, error) {
 	}
 	c.wasOpen = true
 	c.cache.open.Add(1)
-	f := &openFile{File: file, cache: c.cache}
+	f := &openFile{File: file, cache: c.cache, onReadError: c.onReadError}
 	f.refs.Store(2) // the cache and the caller
 	f.slot = slot{cost: 1, drop: func() evict {
 		c.cur.CompareAndSwap(f, nil)

@@ -58,11 +58,9 @@ func (sl Slice) ReadAt(p []byte, off int64) (int, error) {
 		}
 		defer file.release()
 	}
-	if int64(len(p)) <= left {
-		return file.ReadAt(p, sl.first.Position+off)
-	}
-	n, err := file.ReadAt(p[:left], sl.first.Position+off)
-	if err == nil {
+	n, err := file.ReadAt(p[:min(int64(len(p)), left)], sl.first.Position+off)
+	file.reportRead(err)
+	if err == nil && n < len(p) {
 		err = io.EOF
 	}
 	return n, err

@@ -58,6 +58,7 @@ func ReadSlice(sl Slice, off, size int, beforeWait func(), buffer func() []byte)
 	position := sl.Position() + int64(off)
 	read := diskqueue.BeginRead(file, position, int64(size), beforeWait)
 	n, err := read.Finish(buffer()[:size], position)
+	file.reportRead(err)
 	switch {
 	case n == size:
 		return nil

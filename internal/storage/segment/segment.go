@@ -31,6 +31,10 @@ type Config struct {
 	// ReadOnly opens the files for reading only. Methods that would change them fail.
 	ReadOnly bool
 
+	// OnReadError, if not nil, is called when reading a Slice fails, which happens after the read that made the slice has
+	// returned. It may be called on any goroutine.
+	OnReadError func(error)
+
 	Files   *FileCache  // nil means one shared by the process
 	Indexes *IndexCache // nil means one shared by the process
 }
@@ -114,7 +118,7 @@ func newSegment(fsys vfs.FS, dir string, base int64, cfg Config) *Segment {
 	s := &Segment{base: base, cfg: cfg.withDefaults()}
 	s.files.fs, s.files.base = fsys, base
 	s.files.path.dir, s.files.path.suffix = filepath.Clean(dir), s.cfg.Suffix
-	s.log.cache, s.log.opener = s.cfg.Files, s.openLog
+	s.log.cache, s.log.opener, s.log.onReadError = s.cfg.Files, s.openLog, s.cfg.OnReadError
 	s.health.segment = s
 	return s
 }
