@@ -109,7 +109,11 @@ type AddRequest struct {
 // Add handles AddPartitionsToTxn and AddOffsetsToTxn. It returns an error or nil for each partition.
 func (c *Coordinator) Add(ctx context.Context, r *AddRequest) []error {
 	x, err := c.change(ctx, r.ID, func(x Transaction, nowMs int64) (Transaction, bool, error) {
-		if err := x.checkCanWrite(r.Producer); err != nil || r.VerifyOnly {
+		err := x.checkCanWrite(r.Producer)
+		if err == nil && r.VerifyOnly && slices.ContainsFunc(r.Partitions, func(p topic.Partition) bool { return !x.Has(p) }) {
+			err = ErrNotAdded
+		}
+		if err != nil || r.VerifyOnly {
 			return x, false, err
 		}
 		next := x.withPartitions(r.Partitions, r.Version, nowMs)
@@ -117,9 +121,8 @@ func (c *Coordinator) Add(ctx context.Context, r *AddRequest) []error {
 	})
 	errs := make([]error, len(r.Partitions))
 	for i, p := range r.Partitions {
-		errs[i] = err
-		if err == nil && !x.Has(p) {
-			errs[i] = ErrNotAdded
+		if err != ErrNotAdded || !x.Has(p) {
+			errs[i] = err
 		}
 	}
 	return errs

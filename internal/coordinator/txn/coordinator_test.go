@@ -48,7 +48,7 @@ func TestVerifyOnlyDoesNotBeginTransaction(t *testing.T) {
 			return h.Add(h.t.Context(), &AddRequest{ID: "x", Producer: p, Partitions: partitions, VerifyOnly: true})[0]
 		}
 		h.want([]error{verify(p), verify(Producer{100, 0})}, []error{ErrNotAdded, ErrFenced})
-		h.want(h.logged(), []string{"Empty 100/1"})
+		h.want(h.logged(), []string{"Empty 100/1", confirmation, confirmation})
 		h.want([]any{h.add(p), verify(p), h.end(p, true, 0)}, []any{nil, nil, p})
 		h.want(verify(p), ErrNotAdded) // a late batch must not start a transaction that would never end
 	})
@@ -65,7 +65,7 @@ func TestRequestValidation(t *testing.T) {
 		h.want([]any{init("x", 0), init("x", -1)}, []any{ErrInvalidTimeout, ErrInvalidTimeout})
 		h.want([]any{init("", 0), init(long+"x", 1)}, []any{ErrInvalidID, ErrInvalidID})
 		h.want([]any{h.add(current), h.end(current, false, 2), h.state()}, []any{ErrOtherProducer, ErrOtherProducer, ErrUnknownID})
-		h.want(len(h.logged()), 0)
+		h.want(h.logged(), []string{confirmation, confirmation})
 		h.want([]any{init(long, 1), init("x", 3_600_000)}, []any{Producer{1, 0}, Producer{2, 0}})
 		h.o.Partitions = func() int32 { return 0 }
 		h.want(h.state(), coordinator.ErrNotCoordinator)

@@ -128,11 +128,25 @@ func (s *shard) apply(step *coordinator.Step, id string, r transition, reply fun
 			e.changed = make(chan struct{})
 		}
 		reply(result{err: ErrConcurrent, wait: e.changed})
+	case err != nil && err != errNeedsID && !s.o.Frozen:
+		s.reject(step, result{Transaction: next, err: err}, reply)
 	case err != nil || !write:
 		reply(result{Transaction: next, err: err})
 	default:
 		s.write(step, e, next, reply)
 	}
+}
+
+// reject replies with a rejection once a write has confirmed that this broker still leads the partition. A rejection ends
+// the producer or its transaction, and the state of a replaced coordinator may be outdated (KAFKA-21181). The write is a
+// tombstone of the empty transactional ID, which no producer can have, so it changes no state.
+func (s *shard) reject(step *coordinator.Step, rejection result, reply func(result)) {
+	step.Write([]coordinator.Record{deadTransaction("").record(0, false)}, func(_ *coordinator.Step, _ int64, err error) {
+		if err != nil {
+			rejection.err = &AppendError{rejection.ID, err}
+		}
+		reply(rejection)
+	})
 }
 
 func (s *shard) write(step *coordinator.Step, e *entry, next Transaction, reply func(result)) {
