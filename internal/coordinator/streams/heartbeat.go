@@ -164,8 +164,9 @@ func (c *Change) Heartbeat(before *Member, h *Heartbeat) (Result, error) {
 	}
 
 	tasksChanged := !slices.Equal(before.Assigned, m.Assigned)
-	// Kafka sends tasks only on a join or a change, so a client that has missed a response never learns them.
-	missed := h.Epoch != before.Epoch
+	// A client that has missed a response reports its previous epoch, or other tasks than it was assigned (KAFKA-21255).
+	missed := h.Epoch != before.Epoch ||
+		h.Owned != nil && (len(h.Owned) != len(m.Assigned) || slices.ContainsFunc(m.Assigned, func(t AssignedTask) bool { return !h.Owned.contains(t) }))
 	r := Result{Member: m, SendTasks: tasksChanged || h.Epoch == EpochJoin || missed, Status: c.status(m, delayed), Missing: g.configured.missing, Topology: g.Topology}
 	endpointsChanged := !equalOptional(before.Endpoint, m.Endpoint) || tasksChanged && m.Endpoint != nil
 	if endpointsChanged && !creates {
@@ -197,7 +198,13 @@ func (c *Change) updateMember(before *Member, h *Heartbeat) (reason string) {
 	if m.Metadata = h.applyTo(*before.Metadata); known && m.Metadata.equal(before.Metadata) {
 		return ""
 	}
-	c.set(m, keyMember)
+	changed := []keyType{keyMember}
+	if known && h.Epoch == EpochJoin && m.ProcessID != before.ProcessID {
+		// The member has moved, and runs no task. It gets its tasks again as far as its new process has no copy of them
+		// (KAFKA-21306).
+		m.State, m.Assigned, m.Revoking, changed = Unreleased, nil, nil, append(changed, keyCurrent)
+	}
+	c.set(m, changed...)
 	switch {
 	case !known:
 		return "member " + m.ID + " joined"

@@ -45,9 +45,7 @@ func (m *model) heartbeat(id string, revokes, reports, lost bool) {
 		return
 	}
 	r := m.send(h)
-	if lost && r.Member.Epoch == c.epoch && r.SendTasks { // the client cannot recover before its rebalance or session timeout
-		m.leave(id)
-	} else if !lost {
+	if !lost {
 		m.receive(c, r)
 	}
 }

@@ -143,12 +143,26 @@ func (t *Topology) inKafkaOrder() []*Subtopology {
 	return list
 }
 
-// equal reports whether two topologies differ at most in the order of their subtopologies.
+// equal reports whether two topologies differ at most in the order of their subtopologies and copartition groups.
 func (t *Topology) equal(o *Topology) bool {
 	return t.Epoch == o.Epoch && len(t.byID) == len(o.byID) && !slices.ContainsFunc(t.Subtopologies, func(s Subtopology) bool {
 		other := o.byID[s.ID]
-		return other == nil || !bytes.Equal(appendSubtopology(nil, s), appendSubtopology(nil, *other))
+		return other == nil || !bytes.Equal(s.canonical(), other.canonical())
 	})
+}
+
+// canonical encodes the subtopology with sorted copartition groups, whose order differs between the instances of an
+// application (KAFKA-21302).
+func (s Subtopology) canonical() []byte {
+	sorted := func(indexes []int16) []int16 { return slices.Sorted(slices.Values(indexes)) }
+	s.Copartitioned = slices.Clone(s.Copartitioned)
+	for i, g := range s.Copartitioned {
+		s.Copartitioned[i] = CopartitionGroup{sorted(g.Sources), sorted(g.SourcePatterns), sorted(g.RepartitionSources)}
+	}
+	slices.SortFunc(s.Copartitioned, func(a, b CopartitionGroup) int {
+		return cmp.Or(slices.Compare(a.Sources, b.Sources), slices.Compare(a.SourcePatterns, b.SourcePatterns), slices.Compare(a.RepartitionSources, b.RepartitionSources))
+	})
+	return appendSubtopology(nil, s)
 }
 
 // Validate runs all checks that do not depend on the cluster's topics. Unlike Kafka, it also finds loops while source

@@ -1,0 +1,50 @@
+package streams
+
+import (
+	"errors"
+	"testing"
+)
+
+// The instances of one application list their copartition groups, and the topics in them, in different orders.
+func TestKAFKA21302(t *testing.T) {
+	f := newFixture(t, sizes{"a": 1, "b": 1, "c": 1, "d": 1})
+	join := func(id string, first, second []int16) error {
+		groups := []CopartitionGroup{{Sources: first}, {Sources: second}}
+		_, err := f.try(joining(id, id, NewTopology(0, []Subtopology{{ID: "0", Sources: []string{"a", "b", "c", "d"}, Copartitioned: groups}})))
+		return err
+	}
+	f.want("first member", join("x", []int16{0, 1}, []int16{2, 3}), nil)
+	f.want("other order", join("y", []int16{3, 2}, []int16{1, 0}), nil)
+	f.want("other groups", errors.Is(join("z", []int16{0, 2}, []int16{1, 3}), ErrInvalidRequest), true)
+}
+
+// A static member returns in a process whose other thread has the standby of the member's active task, and the reverse.
+func TestKAFKA21306(t *testing.T) {
+	f := newFixture(t, sizes{"in": 1, "log": 1})
+	f.in.Standbys = 1
+	h := joining("a", "p", stateful())
+	h.InstanceID = new("i")
+	f.send(h)
+	f.want("standby", show(f.send(joining("b", "q", stateful())).Member.Assigned), "s0_0")
+	_ = f.change(func(c *Change) error { c.LeaveStatic(f.Member("a")); return nil })
+	h.MemberID, h.ProcessID = "a2", new("q")
+	f.send(h)
+	for range 3 {
+		f.want("at most one copy in the process", f.local[localTask{"q", Task{"0", 0}}] <= 1, true)
+		f.beat("b")
+		f.beat("a2")
+	}
+	f.want("tasks", show(f.Member("a2").Assigned)+show(f.Member("b").Assigned), "0_0")
+}
+
+// A member misses the response that revokes a task, which leaves its epoch unchanged. Its retry reports the old tasks.
+func TestKAFKA21255(t *testing.T) {
+	f := newFixture(t, sizes{"in": 2, "log": 2})
+	a := f.send(joining("a", "p", stateful())).Member
+	f.send(joining("b", "q", stateful()))
+	for range 2 {
+		r := f.send(Heartbeat{MemberID: "a", Epoch: a.Epoch, Owned: a.Assigned})
+		f.want("response", []any{r.Member.Epoch == a.Epoch, r.SendTasks, len(r.Member.Assigned)}, "[true true 1]")
+	}
+	f.want("tasks after the member has them", f.beat("a").SendTasks, false)
+}
