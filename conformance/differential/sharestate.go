@@ -75,6 +75,9 @@ func (x *stateScenario) summarize(k stateKey) (int16, kmsg.Request) {
 
 func (x *stateScenario) initialize(k stateKey) (int16, kmsg.Request) {
 	p := kmsg.InitializeShareGroupStateRequestTopicPartition{Partition: k.partition, StateEpoch: k.stateEpoch, StartOffset: pick[int64](x.target, -1, 0, 5)}
+	if p.StartOffset == -1 && p.StateEpoch == x.current.StateEpoch { // gregor may ignore this as a delayed copy of the first request
+		p.StateEpoch++
+	}
 	topics := []kmsg.InitializeShareGroupStateRequestTopic{{TopicID: k.topicID, Partitions: rarelyNone(x.target, p)}}
 	return 0, &kmsg.InitializeShareGroupStateRequest{GroupID: k.group, Topics: rarelyNone(x.target, topics...)}
 }

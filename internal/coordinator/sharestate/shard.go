@@ -159,6 +159,11 @@ func (s *shard) check(r *Request, e *entry) error {
 func (s *shard) decide(step *coordinator.Step, r *Request, e *entry) (result State, w coordinator.Write, err error) {
 	switch r.Op {
 	case Initialize:
+		if e != nil && e.updates > 0 && r.State.StateEpoch == e.StateEpoch && r.State.StartOffset == -1 {
+			// This is a delayed copy of the request that created the state. Applying it would run share.auto.offset.reset
+			// again, which can skip records. A request with an offset is applied, because a leader repairs its state that way.
+			break
+		}
 		v := value{State: State{StateEpoch: r.State.StateEpoch, StartOffset: r.State.StartOffset}, createdMs: step.NowMs(), writtenMs: step.NowMs()}
 		if v.StartOffset == -1 {
 			v.DeliveryCompleteCount = -1
