@@ -19,6 +19,8 @@ type groupScenario struct {
 	classic bool            // the group is classic, or has no members
 	modern  string          // names of the members that use the consumer protocol
 	present map[string]bool // names of all members
+
+	assigning bool // the target assignment of the consumer group is outdated
 }
 
 type actor struct {
@@ -66,7 +68,7 @@ func (g *groupScenario) describe() string {
 		record(m.MemberID, m.InstanceID, m.MemberType, m.MemberEpoch, len(m.SubscribedTopics), described(m.Assignment), described(m.TargetAssignment))
 	}
 	slices.Sort(members)
-	g.state, g.classic = c.State, len(d.Members) == 0
+	g.state, g.classic, g.assigning = c.State, len(d.Members) == 0, d.Epoch > d.AssignmentEpoch
 	return fmt.Sprintf("%s/%s/%s %s/%d/%d %v", c.State, c.ProtocolType, c.Protocol, d.State, d.Epoch, d.AssignmentEpoch, members)
 }
 
@@ -130,6 +132,7 @@ func (g *groupScenario) beat(a *actor) string {
 		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: g.topicID, Partitions: owned}}[:min(1, len(owned))]
 	}
 	resp := call[*kmsg.ConsumerGroupHeartbeatResponse](g.target, 1, req)
+	g.intentional = resp.ErrorCode == kerr.UnreleasedInstanceID.Code && req.MemberID == a.id // gregor lets a static member repeat its join
 	a.handleHeartbeat(resp)
 	return fmt.Sprintf("beat %s as=%d sends=%s%v topics=%d: %s %d %t %v", text, req.MemberEpoch, sends, owned, len(req.SubscribedTopicNames),
 		nameOf(resp.ErrorCode), resp.MemberEpoch, resp.Assignment != nil, a.owned)
@@ -251,6 +254,7 @@ func (a *actor) synced(response kmsg.Response) string {
 
 func (g *groupScenario) heartbeat(a *actor) string {
 	id, instance, epoch, text := g.identity(a)
+	g.intentional = g.assigning // KAFKA-21431
 	return "heartbeat " + text + ": " + nameOf(call[*kmsg.HeartbeatResponse](g.target, 4, &kmsg.HeartbeatRequest{Group: g.name, MemberID: id, InstanceID: instance, Generation: epoch}).ErrorCode)
 }
 

@@ -86,11 +86,17 @@ func (g *shareScenario) initialize() {
 	if topics := g.shareOffsets(1, nil).Topics; len(topics) > 0 && len(topics[0].Partitions) == partitions {
 		return
 	}
+	g.intentional = g.resetBumpsEpoch()
 	topic := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: g.name}
 	for p := range int32(partitions) {
 		topic.Partitions = append(topic.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p})
 	}
 	call[kmsg.Response](g.target, 0, &kmsg.AlterShareGroupOffsetsRequest{GroupID: g.name, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{topic}})
+}
+
+// resetBumpsEpoch reports whether altering offsets starts a new group epoch in gregor, but not in Kafka 4.4 (KAFKA-20910).
+func (g *shareScenario) resetBumpsEpoch() bool {
+	return len(g.group.Members) == 0 && g.group.GroupEpoch > 1
 }
 
 func (s *target) shareOffsets(version int16, topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) kmsg.DescribeShareGroupOffsetsResponseGroup {
@@ -115,6 +121,7 @@ func (g *shareScenario) alterOffsets(*actor) string {
 	resp := call[*kmsg.AlterShareGroupOffsetsResponse](g.target, 0, req)
 	// Kafka creates the group even if the request has no valid partition.
 	g.intentional = g.group.ErrorCode != 0 && resp.ErrorCode == 0 && (len(resp.Topics) == 0 || resp.Topics[0].Partitions[0].ErrorCode != 0)
+	g.intentional = g.intentional || g.resetBumpsEpoch()
 	return "alter offsets " + g.render(req) + ": " + g.render(resp)
 }
 

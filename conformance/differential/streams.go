@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -143,6 +144,9 @@ func (g *streamsScenario) beat(m *streamsMember) string {
 	resp := call[*kmsg.StreamsGroupHeartbeatResponse](g.target, mostly[int16](g.target, 1, 0), req)
 	omit := []string{"Group", "Topology", "ActiveTasks", "StandbyTasks", "WarmupTasks", "ActivePartitions", "StandbyPartitions"}
 	text := fmt.Sprintf("beat %s %s owned=%t: %s", mistake, g.render(req, omit...), req.ActiveTasks != nil, g.render(resp, omit...))
+	if resp.ErrorCode == kerr.UnreleasedInstanceID.Code && req.MemberID == m.id { // gregor lets a static member repeat its join
+		g.intentional = true
+	}
 	if resp.ErrorCode != 0 {
 		return text
 	}

@@ -105,7 +105,7 @@ func TestShareGroupOffsetsAcrossBrokers(t *testing.T) {
 
 		key := sharestate.Key{Group: "g", TopicID: l.quorum.Image().Topic("t").ID}
 		acknowledged := []sharestate.Batch{{First: 5, Last: 6, State: sharestate.Acknowledged, DeliveryCount: 1}}
-		l.Must(l.coordinators.ShareStates.Write(l.Context(), key, sharestate.State{StateEpoch: 3, StartOffset: 3, DeliveryCompleteCount: 2, Batches: acknowledged}))
+		l.Must(l.coordinators.ShareStates.Write(l.Context(), key, sharestate.State{StateEpoch: 4, StartOffset: 3, DeliveryCompleteCount: 2, Batches: acknowledged}))
 		f("0 t:0 start 3 lag 5 absent:0 start -1 lag -1", 1, describeShareRequest("absent", "t", "t"))
 		scrape := l.get(l.Broker, "/metrics", "")
 		l.wantText(`gregor_group_lag_records{group="g",topic="t",partition="0"} 5`, scrape)

@@ -140,6 +140,12 @@ func (c *Change) assign() {
 	c.setTargetEpoch(c.in.NowMs)
 }
 
+// Refresh bumps the group epoch if a subscribed topic has changed, and computes the target assignment if that is due.
+func (c *Change) Refresh() {
+	c.bump("")
+	c.assign()
+}
+
 // Heartbeat stores the metadata of a member, adding the member if it is new, and reconciles the member with its target.
 // owned is the set of partitions that the client reports, or nil if it reports none. Heartbeat returns the updated
 // member.

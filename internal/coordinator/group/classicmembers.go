@@ -147,9 +147,12 @@ func (c *consumerGroup) heartbeat(s *Shard, step *coordinator.Step, g *group, id
 		return err
 	}
 	s.scheduleTimeouts(step, g, m, 0)
-	// If all members are classic, no ConsumerGroupHeartbeat will compute the target for a new epoch, so a JoinGroup
-	// must.
-	if c.CanProgress(m) || c.Epoch > c.TargetEpoch && c.ClassicSize() == c.Size() {
+	// The group may have no member that sends ConsumerGroupHeartbeat, so this request also keeps the target current.
+	change := s.beginChange(step, g)
+	if change.Refresh(); len(change.Records) > 0 {
+		s.writeChange(step, change, s.warnOnError(g, "failed to write the target assignment of a consumer group"))
+	}
+	if c.CanProgress(c.Member(m.ID)) {
 		return s.requestRejoin(step, g, m)
 	}
 	return nil

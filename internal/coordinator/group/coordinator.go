@@ -207,10 +207,13 @@ func (c *Coordinator) Sync(ctx context.Context, r *SyncRequest) *SyncResponse {
 	resp, err := callNamedGroup(ctx, c, r.Group, coordinator.Shared, func(s *Shard, step *coordinator.Step, reply func(*SyncResponse)) {
 		s.Sync(step, r, reply)
 	})
-	if err != nil {
-		return &SyncResponse{Err: err}
+	switch err {
+	case nil:
+		return resp
+	case coordinator.ErrLoading: // fatal to Java clients in this response (KAFKA-21468)
+		err = ErrRebalanceInProgress
 	}
-	return resp
+	return &SyncResponse{Err: err}
 }
 
 // Heartbeat handles a classic Heartbeat request. It reports success while the group is loading, so that members stay in

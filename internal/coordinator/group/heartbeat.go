@@ -166,6 +166,9 @@ func (s *Shard) heartbeatMember(change *pendingChange, r *HeartbeatRequest) (*co
 		return m, err
 	}
 	if old := c.instance(r.InstanceID); old != nil && old.Classic == nil && old.Epoch != consumer.EpochStaticLeave {
+		if old.ID == r.MemberID { // the member has missed a response or has been fenced
+			return old, nil
+		}
 		return nil, ErrUnreleasedInstanceID
 	}
 	if r.MemberID == "" {

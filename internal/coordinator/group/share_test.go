@@ -270,7 +270,7 @@ func TestShareOperationsTakeTurns(t *testing.T) {
 		f.locked(func() { f.delay = 0 })
 		f.wantErr(f.alter(7), nil)
 		time.Sleep(20 * time.Second)
-		f.wantStates("0:7@3 1:-1@2")
+		f.wantStates("0:7@4 1:-1@2")
 
 		f.locked(func() { f.delay = 10 * time.Second })
 		go func() {
@@ -279,7 +279,7 @@ func TestShareOperationsTakeTurns(t *testing.T) {
 		}()
 		f.wantErr(f.alter(9), coordinator.ErrNotCoordinator)
 		time.Sleep(20 * time.Second)
-		f.wantStates("0:7@3 1:-1@2")
+		f.wantStates("0:7@4 1:-1@2")
 	})
 }
 

@@ -121,8 +121,10 @@ type ShareReset struct {
 func (c *Coordinator) AlterShareOffsets(ctx context.Context, id string, resets []ShareReset) ([]error, error) {
 	return c.alterShareOffsets(ctx, id, resets, func(change shareChange) bool {
 		mirrored := mirroredTopics(c.o.Metadata())
-		if slices.ContainsFunc(resets, func(r ShareReset) bool { return mirrored(r.Topic.Name) != nil }) {
-			change.MarkUsed("an operator has reset the offsets of a mirrored topic")
+		// A new epoch fences the writes from before the reset (KAFKA-20910). An unused group has made none. It stays unused,
+		// so that mirrors continue to copy its offsets, unless the reset replaces such offsets.
+		if change.sg.Used() || slices.ContainsFunc(resets, func(r ShareReset) bool { return mirrored(r.Topic.Name) != nil }) {
+			change.BumpEpoch("an operator has reset the offsets")
 		}
 		return true
 	})

@@ -122,11 +122,11 @@ func (s *Shard) streamsMember(change *streamsChange, r *StreamsRequest) (*stream
 		return m, err
 	}
 	switch static, m := sg.Static(r.InstanceID), sg.Member(r.MemberID); {
-	case static != nil && static.Epoch != streams.EpochStaticLeave:
-		return nil, ErrUnreleasedInstanceID
-	case static != nil:
+	case static != nil && static.Epoch == streams.EpochStaticLeave:
 		return change.Replace(static, r.MemberID), nil
-	case m != nil:
+	case static != nil && static != m:
+		return nil, ErrUnreleasedInstanceID
+	case m != nil: // the member has missed a response or has been fenced
 		return m, nil
 	case sg.Size() >= s.o.Streams.MaxSize:
 		return nil, fmt.Errorf("%w; for a streams group, the limit is group.streams.max.size=%d", ErrGroupMaxSizeReached, s.o.Streams.MaxSize)

@@ -103,15 +103,11 @@ func (c *Change) bump(reason string) {
 	}
 }
 
-// Used reports whether the group has ever had a member, or MarkUsed was called.
+// Used reports whether the group has ever had a member, or BumpEpoch was called.
 func (g *Group) Used() bool { return g.Epoch > NewGroup(g.id).Epoch }
 
-// MarkUsed makes Group.Used true, by bumping the group epoch if necessary.
-func (c *Change) MarkUsed(reason string) {
-	if !c.g.Used() {
-		c.bump(reason)
-	}
-}
+// BumpEpoch increments the group epoch, which is also the state epoch of the next initialization.
+func (c *Change) BumpEpoch(reason string) { c.bump(reason) }
 
 func (c *Change) setTargetEpoch(timeMs int64) {
 	c.g.TargetEpoch, c.g.targetMs = c.g.Epoch, timeMs
