@@ -43,8 +43,8 @@ run_powerloss() {
   PYTHONPATH=$POWERLOSS/python LIMIT=$((${#cells[@]} * 900)) counted \
     setpriv --pdeathsig KILL unshare --mount --net --pid --mount-proc --kill-child \
     "$POWERLOSS/driver" -gregor "$GREGOR" -dir "$POWERLOSS/cells" -seed "${SEED:-1}" -cells "${cells[*]}" \
-    java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -XX:SharedArchiveFile="$JARS/classes.jsa" -Xlog:disable \
-    "${LOG4J[@]}" -cp "$JARS/*:$POWERLOSS/classes"
+    java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -XX:-PrintWarnings -Xverify:none \
+    -XX:SharedArchiveFile="$JARS/classes.jsa" -Xlog:disable "${LOG4J[@]}" -cp "$JARS/*:$POWERLOSS/classes"
 }
 
 failed_before_powerloss=$FAILED

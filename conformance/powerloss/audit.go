@@ -193,6 +193,9 @@ func (r *run) audit() (audit, error) {
 	ends, stable, err1 := r.endOffsets(topics...)
 	stored, err2 := r.read(kgo.ReadUncommitted(), ends)
 	visible, err3 := r.read(kgo.ReadCommitted(), stable)
+	if !maps.Equal(stable, ends) { // the reader never sees the end if an aborted record precedes an open transaction
+		err3 = nil
+	}
 	a.stored, a.stable = stored, stable
 	for key := range visible {
 		a.visible[key] = true
