@@ -38,6 +38,9 @@ func (p *Partition) startFollowing(f *fetchState) error {
 		if err := p.prepareLog(log, v); err != nil {
 			return err
 		}
+		if err := p.checkRoomToCopy(); err != nil {
+			return err
+		}
 		w := p.fullView(log, log.Offsets())
 		next := newFetchState(f.LeaderEpoch, log.LatestEpoch(), &w)
 		next.assignment = f.assignment

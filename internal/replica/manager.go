@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/throttle"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -41,6 +42,8 @@ type Logs interface {
 	// SetAsideEntries lists the data that is set aside, and RemoveSetAside destroys one of its directories.
 	SetAsideEntries() []*discard.Entry
 	RemoveSetAside(path string, reason discard.Reason) error
+	// Spaces returns the disk space of the log directories.
+	Spaces() []logdir.Space
 	// StoppedReplicas returns what StoreStoppedReplicas has stored, also after a restart.
 	StoppedReplicas() map[topic.Partition]int64
 	StoreStoppedReplicas(logEpochs map[topic.Partition]int64) error
@@ -105,6 +108,7 @@ type Manager struct {
 	unrepaired     atomic.Pointer[repairFailures] // result of the repairer's last round
 	repairRequests chan struct{}                  // holds at most one request for an early round
 	offline        atomic.Pointer[map[topic.Partition]error]
+	comparedCopies atomic.Pointer[map[string]comparison] // sweeper.tried after its last round; nil without a sweeper
 
 	stopped          atomic.Int32 // replicas that are ahead of the metadata
 	deletedCopies    sync.Map     // paths of former replicas whose topic was deleted
@@ -169,6 +173,7 @@ func (m *Manager) Start() {
 		m.every(offlineInterval, func(context.Context) { stopped = m.storeStopped(stopped) })
 	}
 	if m.o.Follow.MetadataCurrent != nil {
+		m.comparedCopies.Store(&map[string]comparison{})
 		m.every(sweepInterval, (&sweeper{m: m}).round)
 	}
 }

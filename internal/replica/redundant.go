@@ -2,6 +2,8 @@ package replica
 
 import (
 	"context"
+	"errors"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -27,7 +29,9 @@ type comparison struct {
 func (s *sweeper) round(ctx context.Context) {
 	before := s.tried
 	s.tried = map[string]comparison{}
-	for _, e := range s.m.o.Logs.SetAsideEntries() {
+	entries := s.m.o.Logs.SetAsideEntries()
+	short := s.m.shortOfSpace(entries)
+	for _, e := range entries {
 		if ctx.Err() != nil || !s.m.o.Follow.MetadataCurrent() {
 			s.tried = before
 			return
@@ -38,20 +42,58 @@ func (s *sweeper) round(ctx context.Context) {
 		case e.Reason == discard.Unrecorded || e.Reason == discard.Skipped:
 		case e.Reason == discard.TopicDeleted || deleted:
 			err = s.m.o.Logs.RemoveSetAside(e.Path, discard.Requested)
-		case s.isRedundant(ctx, e, before[e.Path]):
+		case s.isRedundant(ctx, e, before[e.Path], short[filepath.Dir(e.Path)]):
 			err = s.m.o.Logs.RemoveSetAside(e.Path, discard.Redundant)
 		}
 		if err != nil && ctx.Err() == nil {
 			s.m.o.Logger.Warn("cannot remove data that was set aside and is no longer needed", "dir", e.Path, "err", err)
 		}
 	}
+	s.m.comparedCopies.Store(new(s.tried))
 }
 
-// isRedundant reports whether all replicas of the partition have the committed records of e.
-func (s *sweeper) isRedundant(ctx context.Context, e *discard.Entry, last comparison) bool {
+// shortOfSpace returns the log directories that are full, or have no room for logs as large as the entries in them.
+func (m *Manager) shortOfSpace(entries []*discard.Entry) map[string]bool {
+	if len(entries) == 0 {
+		return nil
+	}
+	sizes, short := map[string]int64{}, map[string]bool{}
+	for _, e := range entries {
+		sizes[filepath.Dir(e.Path)] += e.Size
+	}
+	for _, d := range m.o.Logs.Spaces() {
+		short[d.Path] = d.Full || d.Free-d.Reserve < sizes[d.Path]
+	}
+	return short
+}
+
+// errAwaitsComparison keeps a follower from filling its disk, which would also take the other replicas on it out of their ISRs.
+var errAwaitsComparison = errors.New("the disk has no room for a second copy; waiting until the copy that is set aside has been compared with the leader's log")
+
+// checkRoomToCopy returns errAwaitsComparison while the sweeper has yet to try a copy of the partition whose space is needed. The
+// follower fetches after that attempt, whatever its result.
+func (p *Partition) checkRoomToCopy() error {
+	m := p.topic.manager
+	tried := m.comparedCopies.Load()
+	if tried == nil || isReliedOn(p.State().assigned, m.o.NodeID) {
+		return nil
+	}
+	entries := m.o.Logs.SetAsideEntries()
+	for _, e := range entries {
+		_, compared := (*tried)[e.Path]
+		if e.ID() == p.ID() && isFormerReplica(e) && e.Comparable() && !compared && m.shortOfSpace(entries)[filepath.Dir(e.Path)] {
+			return errAwaitsComparison
+		}
+	}
+	return nil
+}
+
+// isRedundant reports whether all replicas of the partition have the committed records of e. If its space is needed, the in-sync
+// replicas are enough, because this broker's replica could otherwise never become one of them.
+func (s *sweeper) isRedundant(ctx context.Context, e *discard.Entry, last comparison, spaceNeeded bool) bool {
 	img := s.m.Image()
 	mp := img.Partition(e.ID())
-	if mp == nil || !e.Comparable() || !isFullyReplicated(mp) {
+	if mp == nil || !e.Comparable() || mp.Leader == metadata.NoLeader || !spaceNeeded && !isFullyReplicated(mp) {
 		return false
 	}
 	if last.first.IsZero() || last.partitionEpoch != mp.PartitionEpoch {
@@ -68,7 +110,7 @@ func (s *sweeper) isRedundant(ctx context.Context, e *discard.Entry, last compar
 
 // isFullyReplicated reports whether all replicas are in sync, except those that a reassignment is adding.
 func isFullyReplicated(mp *metadata.Partition) bool {
-	return mp.Leader != metadata.NoLeader && !slices.ContainsFunc(mp.Replicas, func(id int32) bool {
+	return !slices.ContainsFunc(mp.Replicas, func(id int32) bool {
 		return !slices.Contains(mp.ISR, id) && !slices.Contains(mp.AddingReplicas, id)
 	})
 }
