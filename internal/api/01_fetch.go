@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -74,6 +75,7 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	if err := f.read(r.Body); err != nil {
 		return err
 	}
+	f.req.Copies = f.req.Copies || f.brokerRead || strings.HasPrefix(r.ClientID, extension.MirrorClientPrefix)
 	if s.Authorizer != nil {
 		f.authorize(r)
 	}
@@ -252,6 +254,7 @@ func (f *fetchWork) readTags(d *wire.Decoder) {
 	for n := d.Uvarint(); n > 0 && !d.Bad(); n-- {
 		tag, value := d.Tag()
 		f.brokerRead = f.brokerRead || tag == extension.BrokerReadTag
+		f.req.Copies = f.req.Copies || tag == extension.KeepsCopyTag
 		if tag == replicaStateTag && f.version >= 15 {
 			state := wire.NewDecoder(value)
 			f.follower.ID, f.follower.BrokerEpoch = state.Int32(), state.Int64()

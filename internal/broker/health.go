@@ -77,6 +77,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 		h.Problems = append(h.Problems, b.mirrors.Problems()...)
 		led := problems.Leaderships{Logs: b.logs, Replicas: b.replicas}
 		h.Add(problem.Warning, problem.CorruptData, led.Unrepaired()...)
+		h.Add(problem.Notice, problem.CorruptData, led.MissingOldest()...)
 		h.Add(problem.Warning, problem.Replication, led.Uncommitted()...)
 	}
 }

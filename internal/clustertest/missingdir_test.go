@@ -31,7 +31,7 @@ func TestMissingDirectoryOfTheOnlyReplicaIsALoss(t *testing.T) {
 		s.Must(vfs.RemoveAll(s.Node(1).Disk, "/data/t-0"))
 		s.Start(1)
 		s.write("t", "c")
-		s.wantProblem("t-0")
+		s.wantHealth(1, true, "offsets 0-1 of t-0")
 
 		s.wantPartialBackup(repository, "offsets 0 to 1 of t-0")
 
@@ -217,7 +217,7 @@ func TestDeletedGroupIsNoLossBesideACorruptTopic(t *testing.T) {
 		s.Stop(1)
 		s.Must(vfs.RemoveAll(s.Node(1).Disk, "/data/scratch-0"))
 		s.Start(1)
-		s.wantProblem("affected partitions: scratch-0")
+		s.wantHealth(1, true, "affected partitions: scratch-0")
 
 		if gaps := s.wantPartialBackup(repository, "offsets 0 to 1 of scratch-0"); strings.Contains(gaps, "billing") {
 			t.Errorf("the backup reports a deleted group as lost: %s", gaps)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
@@ -15,7 +16,9 @@ import (
 // CORRUPT_MESSAGE, and - if it is skipped silently.
 func (c *testCluster) offsetStates(node int) (states string) {
 	for at := int64(0); ; at++ {
-		p := request[*kmsg.FetchResponse](c, node, 9092, 12, fetchRequest(t0, at)).Topics[0].Partitions[0]
+		req := fetchRequest(t0, at)
+		req.UnknownTags.Set(extension.KeepsCopyTag, nil) // a consumer would skip lost offsets at the start
+		p := request[*kmsg.FetchResponse](c, node, 9092, 12, req).Topics[0].Partitions[0]
 		b, err := record.First(p.RecordBatches)
 		switch {
 		case p.ErrorCode == kerr.CorruptMessage.Code:

@@ -6,6 +6,14 @@ const CorruptEndTag = 10_302
 // BrokerReadTag marks the Fetch request of a broker that reads like a consumer, to repair or compare a log.
 const BrokerReadTag = 10_303
 
+// KeepsCopyTag marks the Fetch request of a consumer that must not take missing oldest segments for deleted ones, such as a mirror
+// or a backup. BrokerReadTag implies it.
+const KeepsCopyTag = 10_310
+
+// MirrorClientPrefix starts the default client ID of a mirror. It identifies the mirrors of earlier releases, which do not send
+// KeepsCopyTag.
+const MirrorClientPrefix = "gregor-mirror-"
+
 var _ = declare(Entry{
 	Kind: TaggedField, In: "Fetch", Number: CorruptEndTag, Permission: "that of the fetch",
 	Codec:   "response, per partition: int64",
@@ -14,4 +22,8 @@ var _ = declare(Entry{
 	Kind: TaggedField, In: "Fetch", Number: BrokerReadTag, Permission: clusterAction + ", or Read on the topic",
 	Codec:   "request: empty",
 	Purpose: "a broker reads committed records of another replica, to repair or compare a log",
+}, Entry{
+	Kind: TaggedField, In: "Fetch", Number: KeepsCopyTag, Permission: "that of the fetch",
+	Codec:   "request: empty",
+	Purpose: "a mirror or a backup gets the log's own start offset, so that it does not take missing oldest segments for deleted ones",
 })

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
@@ -215,6 +216,6 @@ func (m *Manager) commit(ctx context.Context, c state.Change) (state.Result, err
 // sourceOptions returns the options for the source of a mirror.
 func (m *Manager) sourceOptions(name string, d *mirroring.Definition) source.Options {
 	o := m.o.Source
-	o.Bootstrap, o.Properties, o.ClientID, o.Logger = d.Bootstrap, d.Properties, "gregor-mirror-"+name, m.o.Logger.With("mirror", name)
+	o.Bootstrap, o.Properties, o.ClientID, o.Logger = d.Bootstrap, d.Properties, extension.MirrorClientPrefix+name, m.o.Logger.With("mirror", name)
 	return o
 }

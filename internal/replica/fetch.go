@@ -24,6 +24,9 @@ type FetchRequest struct {
 	Follower *Follower
 	// AnyReplica lets a consumer read from a follower, up to the follower's high watermark (KIP-392).
 	AnyReplica bool
+	// Copies marks a client without Follower that keeps a copy of the log. Like a follower, it gets the log's own start offset, and
+	// missing oldest segments count as corrupt. It would otherwise take them for deleted, and delete its copy of them.
+	Copies bool
 	// Rack is the rack of a consumer that may read from a follower, or empty. It points into the request's bytes.
 	Rack []byte
 	// Output, if not nil, is flushed once before the fetch waits. An error ends the fetch.
@@ -378,6 +381,9 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 func (p *Partition) selectReplica(log *commitlog.Log, f *FetchPartition, req *FetchRequest) {
 	if !p.topic.manager.o.RackAware || !req.AnyReplica {
 		return
+	}
+	if f.Offset < p.skipsBelow.Load() {
+		return // a follower would send the consumer back
 	}
 	p.followers.Lock()
 	defer p.followers.Unlock()

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -37,7 +38,14 @@ func (p *Partition) LookupContext(ctx context.Context, q Lookup) (segment.Timest
 	if unavailable != nil && q.Timestamp == commitlog.Latest {
 		return noOffset, unavailable
 	}
+	earliest, err := p.earliestFor(log, q)
+	if err != nil {
+		return noOffset, err
+	}
 	t, ok, err := p.lookupInTiers(ctx, log, q)
+	if ok && t.Offset < earliest {
+		t.Offset, t.LeaderEpoch = earliest, log.EpochForOffset(earliest)
+	}
 	switch {
 	case err == nil && !ok && (q.Timestamp >= 0 || q.Timestamp == commitlog.MaxTimestamp):
 		return noOffset, unavailable
@@ -51,6 +59,16 @@ func (p *Partition) LookupContext(ctx context.Context, q Lookup) (segment.Timest
 		t.LeaderEpoch = log.LastRecordEpoch() // the next records have the source's epoch, which is lower
 	}
 	return t, nil
+}
+
+// earliestFor returns the lowest offset that q may find, or 0 if missing oldest segments do not affect it. Brokers see the log's
+// own start offset.
+func (p *Partition) earliestFor(log *commitlog.Log, q Lookup) (int64, error) {
+	fromStart := q.Timestamp >= 0 || q.Timestamp == commitlog.Earliest || q.Timestamp == commitlog.EarliestLocal
+	if !fromStart || q.Isolation == commitlog.ReadLogEnd {
+		return 0, nil
+	}
+	return p.requestEarliest(log)
 }
 
 // forLookup returns the log and the state if this broker may serve q.
@@ -78,7 +96,15 @@ func (p *Partition) SegmentOffsets(q Lookup, count int) ([]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	return log.SegmentOffsets(q.Timestamp, count, q.Isolation)
+	earliest, err := p.earliestFor(log, q)
+	if err != nil {
+		return nil, err
+	}
+	offsets, err := log.SegmentOffsets(q.Timestamp, count, q.Isolation)
+	for i := range offsets {
+		offsets[i] = max(offsets[i], earliest)
+	}
+	return slices.Compact(offsets), err
 }
 
 // HighWatermark, passed to BeginDeleteRecords as the offset, deletes all committed records.
@@ -145,7 +171,7 @@ func (p *Partition) lowWatermark(log *commitlog.Log, s *PartitionState) int64 {
 	return s.LowWatermark(&v)
 }
 
-// Range returns the log start offset and the high watermark of a partition that this broker leads in the given epoch.
+// Range returns the earliest offset and the high watermark of a partition that this broker leads in the given epoch.
 // It fails in the same cases as a consumer's Lookup of the latest offset, and takes no lock.
 func (p *Partition) Range(leaderEpoch int32) (start, highWatermark int64, err error) {
 	log, s, err := p.leading(leaderEpoch)
@@ -155,6 +181,6 @@ func (p *Partition) Range(leaderEpoch int32) (start, highWatermark int64, err er
 	if err != nil {
 		return -1, -1, err
 	}
-	o := log.Offsets()
+	o := p.consumerOffsets(log.Offsets())
 	return o.LogStart, o.HighWatermark, nil
 }

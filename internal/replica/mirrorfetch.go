@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
 // This file has the steps of a fetcher whose leader is in another cluster. The first fetch after each error starts at the log's
@@ -22,7 +23,7 @@ func (f *fetchState) mirrorStep(sent RequestedPartition, a *ResponsePartition) f
 	switch {
 	case f.stepFor(sent.LeaderEpoch, sent.Offset, nil, false) == stepIgnore:
 		return stepIgnore
-	case errors.Is(a.Err, commitlog.ErrOffsetOutOfRange):
+	case isOneOf(a.Err, commitlog.ErrOffsetOutOfRange, segment.ErrCorrupt):
 		return stepRestart
 	case a.Err != nil:
 		return stepWait
@@ -50,7 +51,7 @@ func (f *fetcher) doMirrored(s *step) {
 		err = f.appendMirrored(w, &s.response, s.sent)
 	case stepRestart:
 		f.report(w, func(m *MirrorStatus) { m.Verified = false })
-		err = f.restartMirrored(w)
+		err = f.restartMirrored(w, cmp.Or(s.response.Err, commitlog.ErrOffsetOutOfRange))
 	case stepSync:
 		err = w.sync()
 	case stepWait:
@@ -294,17 +295,21 @@ func (p *Partition) publishMirrored(log *commitlog.Log, s *PartitionState, offse
 	p.wakeAll()
 }
 
-// restartMirrored handles a source that does not have the fetch offset.
-func (f *fetcher) restartMirrored(w *followedPartition) error {
+// restartMirrored handles a source that does not have the fetch offset. cause is the error of the fetch. Corruption is skipped
+// only if it is below the source's earliest offset, which means that the source's oldest segments are missing.
+func (f *fetcher) restartMirrored(w *followedPartition, cause error) error {
 	id := w.p.ID()
 	log, err := w.p.Log()
 	if err != nil {
 		return err
 	}
 	start, end, err := f.leader.LogOffsets(f.ctx, id.Topic, id.Partition, w.LeaderEpoch)
+	lost := errors.Is(cause, segment.ErrCorrupt)
 	switch ours := log.Offsets().End; {
 	case err != nil:
 		return err
+	case lost && start <= w.Offset:
+		return cause
 	case start < 0 || end < start:
 		return commitlog.ErrOffsetOutOfRange
 	case end < ours:
@@ -312,7 +317,7 @@ func (f *fetcher) restartMirrored(w *followedPartition) error {
 	case start >= ours && log.Offsets().LogStart < ours && w.p.isUnproven(w.p.mirrorOrder(w.p.State())):
 		return errUnproven
 	case start > ours:
-		return f.skipDeleted(w, log, start)
+		return f.skipDeleted(w, log, start, lost)
 	case start < ours || !w.comparing:
 		return commitlog.ErrOffsetOutOfRange // the source has changed meanwhile
 	}
@@ -323,11 +328,12 @@ func (f *fetcher) restartMirrored(w *followedPartition) error {
 	return nil
 }
 
-// skipDeleted continues at the source's log start offset, which is above the log end.
-func (f *fetcher) skipDeleted(w *followedPartition, log *commitlog.Log, start int64) error {
+// skipDeleted continues at the source's log start offset, which is above the log end. lost means that the source has lost the
+// earlier records instead of deleting them, so this log may be their last copy.
+func (f *fetcher) skipDeleted(w *followedPartition, log *commitlog.Log, start int64, lost bool) error {
 	o := log.Offsets()
 	t := w.p.topic.mirror.Load()
-	keeps := t != nil && t.LocalRetention && o.LogStart < o.End
+	keeps := (lost || t != nil && t.LocalRetention) && o.LogStart < o.End
 	if keeps && (log.Config().Compact || len(openTransactions(log)) > 0) {
 		return incomplete("the source has deleted the offsets %d to %d before they were copied, and they may have had tombstones or transaction "+
 			"markers for earlier records", o.End, start-1)

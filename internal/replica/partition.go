@@ -45,6 +45,8 @@ type Partition struct {
 	loaded *loadedTransactions
 	// unconfirmed is nil unless this broker leads and has unconfirmed transactions. It is set under mu.
 	unconfirmed atomic.Pointer[unconfirmedSet]
+	// skipsBelow is the end of the missing oldest segments once consumers no longer wait for them, or 0. See EarliestOffset.
+	skipsBelow atomic.Int64
 
 	// tierCheck is not checkNothing while a new leader waits for the end of the tier. It is changed under mu.
 	tierCheck atomic.Int32
@@ -441,6 +443,7 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 			log.IncrementHighWatermark(log.Offsets().End)
 		}
 		p.advance(log, s)
+		_, _ = p.requestEarliest(log) // sets skipsBelow, or starts the repair
 	}
 	p.mu.Unlock()
 	p.wakeAll()

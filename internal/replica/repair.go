@@ -71,26 +71,37 @@ func statusAfter(err error) repairStatus {
 }
 
 // repairStatusOf returns the repair status, in the current leader epoch, of the segment with the given base offset.
-func (p *Partition) repairStatusOf(base int64) repairStatus {
+func (p *Partition) repairStatusOf(base int64) repairStatus { return p.lastRepair(base).status }
+
+// lastRepair returns the failed attempts at that segment in the current leader epoch, or the zero value.
+func (p *Partition) lastRepair(base int64) repairAttempts {
 	if failed := p.topic.manager.unrepaired.Load(); failed != nil {
-		return (*failed)[corruptSegment{p, base, p.State().LeaderEpoch}].status
+		return (*failed)[corruptSegment{p, base, p.State().LeaderEpoch}]
 	}
-	return repairPending
+	return repairAttempts{}
 }
 
 func (h *repairer) round(ctx context.Context) {
 	before := h.failed
 	h.failed = repairFailures{}
+	var affected []*Partition
 	h.m.Partitions(func(p *Partition) {
 		log, s, err := p.hosted()
 		if err != nil || len(s.Replicas()) < 2 {
 			return
 		}
+		if p.skipsBelow.Load() > 0 || len(log.Quarantine()) > 0 {
+			affected = append(affected, p)
+		}
 		if h.attemptAll(ctx, p, log, s, before) {
+			p.reviewEarliest()
 			h.attemptAll(ctx, p, log, s, nil) // followers wait for the status of what a partial repair has left
 		}
 	})
 	h.m.unrepaired.Store(new(h.failed))
+	for _, p := range affected {
+		p.reviewEarliest()
+	}
 }
 
 // attemptAll tries the committed corrupt segments that have not failed in this round, and reports whether it repaired any.

@@ -175,15 +175,23 @@ func (s *scan) stopped(int) error {
 // fetch at once, or conclude from it that the offsets have no records.
 func (r *FetchRequest) longPolls() bool { return r.MinBytes > 0 && r.MaxWait > 0 }
 
-// fetchLocal reads the local log into f.Result. During a scan, the result has no records and no error.
+// fetchLocal reads the local log into f.Result. During a scan, or the repair of the oldest segments, the result
+// has no records and no error.
 func (p *Partition) fetchLocal(log *commitlog.Log, f *FetchPartition, req *FetchRequest, q reader.Query) {
 	r := &f.Result
 	if req.Follower != nil && !req.prefetches.enabled { // a repair, or a fetcher without other partitions
 		r.Read, r.Err = log.Read(q.Offset, q.MaxBytes, q.Isolation, q.First)
 		return
 	}
-	r.Read, r.Err = p.readLocal(log, q)
-	if r.Err == commitlog.ErrNotReady {
+	if req.Follower != nil || req.Copies {
+		r.Read, r.Err = p.readLocal(log, q)
+	} else {
+		r.Read, r.Err = p.readAsConsumer(log, q)
+	}
+	if r.Err == ErrAwaitsOldest && !p.State().Leading {
+		r.Err = ErrNotLeaderOrFollower // the consumer returns to the leader
+	}
+	if r.Err == commitlog.ErrNotReady || r.Err == ErrAwaitsOldest {
 		r.Err, r.awaitsScan, req.awaitsScan = nil, true, true
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
@@ -21,8 +22,8 @@ const (
 	readerFetchBytes     = 8 << 20
 )
 
-// A TopicReader reads a topic that all brokers follow. It calls this broker's replicas directly, and acts as an ordinary
-// consumer towards other brokers.
+// A TopicReader reads a topic that all brokers follow. It calls this broker's replicas directly, and acts as a
+// consumer towards other brokers. Unlike a consumer, it gets missing oldest segments as corrupt offsets.
 type TopicReader struct {
 	Name    string
 	NodeID  int32
@@ -54,6 +55,9 @@ func (l *TopicReader) listOffsets(ctx context.Context, leader int32, queries []c
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID, req.Topics = -1, []kmsg.ListOffsetsRequestTopic{t}
+	if timestamp == earliest {
+		req.ReplicaID = l.NodeID
+	}
 	resp, err := l.Remote.Request(ctx, leader, req, endOffsetsListVersion)
 	pending := failQueries(queries, leader, err)
 	if err != nil {
@@ -73,11 +77,12 @@ func (l *TopicReader) localOffset(q *catalog.Query, timestamp int64) (int64, err
 	if err != nil {
 		return -1, err
 	}
-	start, end, err := p.Range(q.LeaderEpoch)
-	if timestamp == earliest {
-		return start, err
+	_, end, err := p.Range(q.LeaderEpoch)
+	if err != nil || timestamp != earliest {
+		return end, err
 	}
-	return end, err
+	start, err := p.Lookup(replica.Lookup{Timestamp: earliest, Isolation: commitlog.ReadLogEnd, LeaderEpoch: q.LeaderEpoch})
+	return start.Offset, err
 }
 
 // failQueries stores the error of a request in all queries, and returns them by partition. Without an error it stores
@@ -110,6 +115,7 @@ func (l *TopicReader) Fetch(ctx context.Context, topicID uuid.UUID, leader int32
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch, req.Topics = -1, -1, []kmsg.FetchRequestTopic{t}
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, readerFetchBytes
+	req.UnknownTags.Set(extension.KeepsCopyTag, nil)
 	resp, err := l.Remote.Request(ctx, leader, req, readerFetchVersion)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.(*kmsg.FetchResponse).ErrorCode)
@@ -140,7 +146,7 @@ func (l *TopicReader) fetchLocal(ctx context.Context, topicID uuid.UUID, queries
 			TopicID: topicID, Index: q.Partition, Offset: q.Offset, LeaderEpoch: q.LeaderEpoch, LastFetchedEpoch: -1, MaxBytes: readerPartitionBytes,
 		}
 	}
-	req := &replica.FetchRequest{MaxWait: wait, MinBytes: 1, MaxBytes: readerFetchBytes, Isolation: commitlog.ReadUncommitted}
+	req := &replica.FetchRequest{MaxWait: wait, MinBytes: 1, MaxBytes: readerFetchBytes, Isolation: commitlog.ReadUncommitted, Copies: true}
 	if err := l.Local.Fetch(ctx, req, parts); err != nil {
 		failQueries(queries, l.NodeID, err)
 		return

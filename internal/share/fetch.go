@@ -256,7 +256,8 @@ func (p *partition) acquire(log *commitlog.Log, f *Fetch, part *Part, m *Member)
 				return nil // waking the next fetch would only make the fetches wake each other until the download ends
 			}
 		case err == commitlog.ErrOffsetOutOfRange && s.offers[0].First < read.Offsets.LogStart:
-			err = nil // the log start offset has just moved
+			err = nil // the log start offset has just moved, or the oldest segments are missing
+			s.skip(read.Offsets.LogStart - 1)
 		case err != nil:
 		case read.Slice.FirstBatchIncomplete():
 			read.Slice.Release()

@@ -7,10 +7,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
 // drainTimeout is how long a share partition waits for the writes of its retired predecessor before it cancels them.
@@ -160,16 +162,32 @@ func (p *partition) resetOffset() (int64, error) {
 	if s.Reset.Earliest {
 		q.Timestamp = commitlog.Earliest
 	}
-	found, err := p.source.LookupContext(p.ctx, q)
+	found, err := p.lookup(q)
 	if err != nil || !s.Reset.ByDuration {
 		return found.Offset, err
 	}
 	q.Timestamp = max(0, p.m.o.Now().UnixMilli()-s.Reset.Duration.Milliseconds())
-	recent, err := p.source.LookupContext(p.ctx, q)
+	recent, err := p.lookup(q)
 	if recent.Offset < 0 {
 		return found.Offset, err
 	}
 	return recent.Offset, err
+}
+
+// oldestPoll is how often a partition that is loading checks whether the missing oldest segments of its log are repaired.
+const oldestPoll = 250 * time.Millisecond
+
+// lookup is replica.Partition.Lookup, but waits while a repair may restore missing oldest segments.
+func (p *partition) lookup(q replica.Lookup) (segment.TimestampOffset, error) {
+	for {
+		found, err := p.source.LookupContext(p.ctx, q)
+		if err != replica.ErrAwaitsOldest {
+			return found, err
+		}
+		if err := backoff.Sleep(p.ctx, oldestPoll); err != nil {
+			return found, err
+		}
+	}
 }
 
 // closeIfReset closes a loaded partition, and reports true, if its stored state has been reset or deleted. A session

@@ -40,6 +40,10 @@ func (f *fetcher) copy(ctx context.Context, p *partition, end int64) error {
 	p.sawGaps = false
 	for restarts, keep := 0, true; ; keep = false {
 		start, err := f.logStart(ctx, p)
+		if err == nil && keep && p.log.Start < start && start < p.next() {
+			start, err = f.deletedBelow(ctx, p, start) // the objects keep what the cluster has lost
+			start = max(start, p.log.Start)
+		}
 		if err != nil {
 			return err
 		}

@@ -123,23 +123,12 @@ func (f *fetcher) fetch(ctx context.Context, p *partition, offset, until int64, 
 	if f.r.BytesPerSecond > 0 {
 		size = int(min(int64(size), f.r.BytesPerSecond))
 	}
-	id := replica.PartitionID{TopicID: cmp.Or(p.topicID, uuid.UUID{0: 1}), Index: p.id.Partition}
-	q := &replica.LeaderFetch{MaxWait: 500 * time.Millisecond, MinBytes: 1, MaxBytes: size, PartitionMax: size, SessionEpoch: -1}
-	q.Partitions = []replica.RequestedPartition{{PartitionID: id, Offset: offset, LeaderEpoch: -1}}
 	var received int
 	err := f.request(ctx, p, func(l replica.Leader) error {
-		resp, err := l.Fetch(ctx, q)
-		switch {
-		case err != nil:
+		found, err := fetchFrom(ctx, l, p, offset, size, 500*time.Millisecond)
+		if err != nil {
 			return err
-		case resp.Err != nil:
-			return resp.Err
-		case len(resp.Partitions) != 1 || resp.Partitions[0].PartitionID != id:
-			return errors.New("the broker's response lacks the partition")
-		case resp.Partitions[0].Err != nil:
-			return resp.Partitions[0].Err
 		}
-		found := &resp.Partitions[0]
 		received = len(found.Records)
 		set, err = verified(found.Records, offset)
 		if err == nil && len(set) == 0 && offset < until { // a throttled or remote read, or a leader that is not ready
@@ -151,6 +140,23 @@ func (f *fetcher) fetch(ctx context.Context, p *partition, offset, until int64, 
 		err = f.r.throttle.Use(ctx, received)
 	}
 	return set, err
+}
+
+// fetchFrom sends one Fetch request for a partition.
+func fetchFrom(ctx context.Context, l replica.Leader, p *partition, offset int64, size int, wait time.Duration) (*replica.ResponsePartition, error) {
+	id := replica.PartitionID{TopicID: cmp.Or(p.topicID, uuid.UUID{0: 1}), Index: p.id.Partition}
+	q := &replica.LeaderFetch{MaxWait: wait, MinBytes: 1, MaxBytes: size, PartitionMax: size, SessionEpoch: -1}
+	q.Partitions = []replica.RequestedPartition{{PartitionID: id, Offset: offset, LeaderEpoch: -1}}
+	resp, err := l.Fetch(ctx, q)
+	switch {
+	case err != nil:
+		return nil, err
+	case resp.Err != nil:
+		return nil, resp.Err
+	case len(resp.Partitions) != 1 || resp.Partitions[0].PartitionID != id:
+		return nil, errors.New("the broker's response lacks the partition")
+	}
+	return &resp.Partitions[0], resp.Partitions[0].Err
 }
 
 // verified returns the intact batches at the start of records that end at or after offset. The error is for the first one.
@@ -179,10 +185,30 @@ func verified(records []byte, offset int64) ([]byte, error) {
 	return records[skipped:size], nil
 }
 
-// logStart requests the log start offset.
+// logStart requests the earliest offset.
 func (f *fetcher) logStart(ctx context.Context, p *partition) (start int64, _ error) {
 	err := f.request(ctx, p, func(l replica.Leader) (err error) {
 		start, _, err = l.LogOffsets(ctx, p.id.Topic, p.id.Partition, -1)
+		return err
+	})
+	return start, err
+}
+
+// deletedBelow returns the offset below which retention or DeleteRecords has removed the records of a log whose earliest offset
+// is start. The records between the two are missing oldest segments.
+func (f *fetcher) deletedBelow(ctx context.Context, p *partition, start int64) (int64, error) {
+	err := f.request(ctx, p, func(l replica.Leader) error {
+		end, err := l.Lookup(ctx, p.id.Topic, p.id.Partition, -1, commitlog.Latest)
+		if err != nil {
+			return err
+		}
+		found, err := fetchFrom(ctx, l, p, end.Offset, 1, 0)
+		if errors.Is(err, commitlog.ErrOffsetOutOfRange) || isCorruption(err) {
+			return errNoPrefix // request retries this error
+		}
+		if err == nil && found.LogStart >= 0 {
+			start = min(start, found.LogStart)
+		}
 		return err
 	})
 	return start, err

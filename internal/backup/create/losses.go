@@ -110,6 +110,10 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 	if err != nil {
 		return false, err
 	}
+	missing, err := f.missingOldest(ctx, p, old.Partitions[p.id.Partition])
+	if err != nil {
+		return false, err
+	}
 	f.r.mu.Lock()
 	defer f.r.mu.Unlock()
 	add := func(what string) {
@@ -117,6 +121,9 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 	}
 	if what != "" {
 		add(what)
+	}
+	if missing != "" {
+		add(missing)
 	}
 	was := old.Partitions[p.id.Partition]
 	for _, lost := range p.lost {
@@ -128,6 +135,20 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 		add(fmt.Sprintf("partitions %d to %d of topic %s", len(t.partitions), len(old.Partitions)-1, t.Name))
 	}
 	return len(p.losses) > 0, nil
+}
+
+// missingOldest describes the records of an earlier backup that are below the start of the copy although the cluster has not deleted
+// them, or returns "".
+func (f *fetcher) missingOldest(ctx context.Context, p *partition, old *archive.Partition) (string, error) {
+	end := min(p.log.Start, old.End)
+	if len(old.Objects) == 0 || end <= old.Start {
+		return "", nil
+	}
+	first, err := f.deletedBelow(ctx, p, end)
+	if first = max(first, old.Start); err != nil || first == end {
+		return "", err
+	}
+	return corruptOffsets(p.id, [2]int64{first, end - 1}), nil
 }
 
 // lostSince describes the records of an earlier backup that a partition has lost, or returns "". The partition must have been copied.

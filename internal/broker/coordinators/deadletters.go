@@ -59,7 +59,7 @@ func (cs *Set) ReadDeadLetters(p topic.Partition, offset int64) ([]byte, error) 
 		err = errors.New("the high watermark of the new leader has not reached the record yet")
 	case err == nil:
 		return set, nil
-	case errors.Is(err, segment.ErrCorrupt), offset < log.Offsets().LogStart:
+	case errors.Is(err, segment.ErrCorrupt), offset < log.Offsets().LogStart, read.Offsets != nil && offset < read.Offsets.LogStart:
 		return nil, err
 	}
 	return nil, fmt.Errorf("%w: %v", deadletter.ErrUnavailable, err)

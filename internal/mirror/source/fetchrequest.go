@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/wire"
@@ -84,7 +85,10 @@ func (r *fetchRequest) AppendTo(b []byte) []byte {
 	if r.version >= fetchRacks {
 		b = wire.AppendString(b, "", r.IsFlexible()) // without a rack, the leader does not redirect to a follower
 	}
-	return r.noTagsTo(b)
+	if r.IsFlexible() {
+		b = append(binary.AppendUvarint(append(b, 1), extension.KeepsCopyTag), 0)
+	}
+	return b
 }
 
 func (r *fetchRequest) partitionTo(b []byte, i int) []byte {

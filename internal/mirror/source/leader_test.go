@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -88,7 +89,9 @@ func TestFetchIsAConsumersInEveryVersion(t *testing.T) {
 			}
 			req := sent[*kmsg.FetchRequest](m)[0]
 			p := req.Topics[0].Partitions[0]
-			if req.Version != min(version, 13) || req.ReplicaID != -1 || req.IsolationLevel != 0 || req.UnknownTags.Len()+p.UnknownTags.Len() > 0 ||
+			_, keepsCopy := extension.Find(&req.UnknownTags, extension.KeepsCopyTag)
+			if req.Version != min(version, 13) || req.ReplicaID != -1 || req.IsolationLevel != 0 || p.UnknownTags.Len() > 0 ||
+				keepsCopy != (version >= 12) || req.UnknownTags.Len() > 1 ||
 				p.LastFetchedEpoch != -1 || p.LogStartOffset != -1 || (p.CurrentLeaderEpoch == 4) != (version >= 9) || (req.Topics[0].Topic == "shared") != (version < 13) {
 				t.Errorf("version %d: sent %+v", version, req)
 			}

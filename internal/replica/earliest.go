@@ -1,0 +1,104 @@
+package replica
+
+import (
+	"errors"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
+)
+
+// If a log's oldest segments are missing, consumers start after them. The log start offset and the quarantined ranges do not
+// change, so followers, mirrors and backups keep their copies, and the segments can still be put back.
+
+// replicaWait is how long after its election a leader waits for a replica outside the ISR that may have the missing segments.
+// After a restart of the whole cluster, the replica that lacks them can be the first to lead.
+const replicaWait = 30 * time.Second
+
+// ErrAwaitsOldest is the retriable error for missing oldest segments that a repair may still restore.
+var ErrAwaitsOldest = errors.New("the oldest segments are missing, and another replica may still supply them")
+
+// EarliestOffset returns the first offset for consumers. That is the log start offset, or the end of the missing oldest segments.
+// While a repair may restore those, it returns their end together with ErrAwaitsOldest. It takes no lock and does no I/O.
+func (p *Partition) EarliestOffset(log *commitlog.Log) (int64, error) {
+	o := log.Offsets()
+	end, repairable := o.LogStart, false
+	for _, d := range log.Quarantine() {
+		if d.End <= end {
+			continue
+		}
+		if d.First > end || d.Size > 0 || log.Tiered() { // the tier may have a copy
+			break
+		}
+		end = d.End
+		repairable = repairable || end > p.skipsBelow.Load() && p.mayBeRepaired(d.Segment)
+	}
+	switch {
+	case repairable:
+		return end, ErrAwaitsOldest
+	case end == o.LogStart:
+		p.skipsBelow.Store(0)
+	default:
+		p.skipsBelow.Store(end)
+	}
+	return min(end, o.HighWatermark), nil
+}
+
+// mayBeRepaired reports whether it is worth waiting for another replica to supply a missing segment.
+func (p *Partition) mayBeRepaired(base int64) bool {
+	s, last := p.State(), p.lastRepair(base)
+	switch {
+	case len(s.Replicas()) == 1, last.status == corruptEverywhere && len(last.isr) == len(s.Replicas()):
+		return false
+	case s.leadership == nil, last.status == repairPending && len(s.ISR) > 1:
+		return true
+	}
+	return p.topic.manager.nowMs()-s.leadership.sinceMs < replicaWait.Milliseconds()
+}
+
+// requestEarliest is EarliestOffset for a client. If the client has to wait, the repairer starts its next round early.
+func (p *Partition) requestEarliest(log *commitlog.Log) (int64, error) {
+	earliest, err := p.EarliestOffset(log)
+	if err != nil {
+		p.RequestRepair()
+	}
+	return earliest, err
+}
+
+// reviewEarliest applies the results of the repairer's last round, and wakes the consumers that may be waiting for them.
+func (p *Partition) reviewEarliest() {
+	if log, _, err := p.hosted(); err == nil {
+		if _, err := p.EarliestOffset(log); err == nil {
+			p.fetches.WakeAll()
+		}
+	}
+}
+
+// consumerOffsets returns o with the last result of EarliestOffset as its log start offset. It costs a healthy log one load.
+func (p *Partition) consumerOffsets(o *commitlog.Offsets) *commitlog.Offsets {
+	earliest := p.skipsBelow.Load()
+	if earliest == 0 || o == nil || earliest <= o.LogStart {
+		return o
+	}
+	raised := *o
+	raised.LogStart = min(earliest, o.HighWatermark)
+	return &raised
+}
+
+// readAsConsumer is readLocal for a consumer. Missing oldest segments are out of range, or else the error is ErrAwaitsOldest.
+func (p *Partition) readAsConsumer(log *commitlog.Log, q reader.Query) (commitlog.ReadResult, error) {
+	read, err := p.readLocal(log, q)
+	if err != nil && errors.Is(err, segment.ErrCorrupt) {
+		switch earliest, waiting := p.requestEarliest(log); {
+		case q.Offset < earliest && waiting != nil:
+			err = waiting
+		case q.Offset < earliest:
+			err = commitlog.ErrOffsetOutOfRange
+		case log.Offsets() != read.Offsets: // a repair may have ended since the read
+			read, err = p.readLocal(log, q)
+		}
+	}
+	read.Offsets = p.consumerOffsets(read.Offsets)
+	return read, err
+}
