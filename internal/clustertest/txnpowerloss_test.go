@@ -192,7 +192,8 @@ func (s *txnScript) end(commit bool) error {
 	return s.send(topic.TransactionState, func(node int) int16 {
 		req := &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: s.id, ProducerEpoch: s.epoch, Commit: commit}
 		resp := request[*kmsg.EndTxnResponse](s.testCluster, node, 9092, s.pick(3, 5), req)
-		if clear(s.added); s.version == 1 {
+		clear(s.added)
+		if s.version == 1 {
 			return resp.ErrorCode
 		}
 		return s.adopt(resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch)

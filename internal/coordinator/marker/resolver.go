@@ -44,7 +44,8 @@ func (r *Resolver) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		var retry <-chan time.Time
 		if list := r.Writer.replicas.UnconfirmedTransactions(); len(list) > 0 {
-			if rounds++; rounds%roundsPerWarning == 0 {
+			rounds++
+			if rounds%roundsPerWarning == 0 {
 				r.Logger.Warn("transactions from before a restart are waiting for their coordinators; check that all partitions of __transaction_state have a leader",
 					"count", len(list), "partition", list[0].Partition.ID(), "producer", list[0].ProducerID)
 			}

@@ -53,12 +53,14 @@ func needsEarlySync(from, to Transaction) bool {
 
 // syncSoon syncs the shard's log in the background. Calls that arrive during a sync share the next one.
 func (s *shard) syncSoon(step *coordinator.Step) {
-	if s.syncs++; s.syncs > 1 {
+	s.syncs++
+	if s.syncs > 1 {
 		return
 	}
 	step.Go(func(ctx context.Context, _ int32) { s.sync(ctx) }, func(step *coordinator.Step) {
 		again := s.syncs > 1
-		if s.syncs = 0; again {
+		s.syncs = 0
+		if again {
 			s.syncSoon(step)
 		}
 	})
