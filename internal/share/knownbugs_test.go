@@ -29,7 +29,8 @@ func TestKAFKA21344(t *testing.T) {
 			f := Fetch{MaxRecords: 1, MaxBytes: 1 << 20}
 			h.must(s.Fetch(h.t.Context(), &f))
 			for _, p := range f.Parts {
-				if p.Records.Release(); len(p.Acquired) > 0 {
+				p.Records.Release()
+				if len(p.Acquired) > 0 {
 					served[p.ID]++
 				}
 			}

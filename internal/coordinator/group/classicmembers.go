@@ -149,7 +149,8 @@ func (c *consumerGroup) heartbeat(s *Shard, step *coordinator.Step, g *group, id
 	s.scheduleTimeouts(step, g, m, 0)
 	// The group may have no member that sends ConsumerGroupHeartbeat, so this request also keeps the target current.
 	change := s.beginChange(step, g)
-	if change.Refresh(); len(change.Records) > 0 {
+	change.Refresh()
+	if len(change.Records) > 0 {
 		s.writeChange(step, change, s.warnOnError(g, "failed to write the target assignment of a consumer group"))
 	}
 	if c.CanProgress(c.Member(m.ID)) {

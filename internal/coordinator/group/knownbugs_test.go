@@ -60,7 +60,8 @@ func TestStaticStreamsMemberRepeatsItsJoin(t *testing.T) {
 		var got any
 		h.step(func(step *coordinator.Step) {
 			h.shard.StreamsHeartbeat(step, r, func(resp StreamsResponse) {
-				if got = resp.Err; resp.SendTasks {
+				got = resp.Err
+				if resp.SendTasks {
 					got = fmt.Sprint(len(resp.Member.Assigned), " tasks in epoch ", resp.Member.Epoch)
 				}
 			})

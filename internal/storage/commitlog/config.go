@@ -133,12 +133,12 @@ func (c *Config) maxSegmentMs() int64 {
 func (l *Log) segmentConfig(c *Config) segment.Config {
 	sc := segment.Config{
 		IndexIntervalBytes: c.indexInterval(), MaxIndexSize: c.SegmentIndexBytes,
-		Files: l.disk.Caches.Files, Indexes: l.disk.Caches.Indexes, OnReadError: l.readFailed,
+		Files: l.disk.Caches.Files, Indexes: l.disk.Caches.Indexes,
 	}
 	if c.Preallocate {
 		sc.Preallocate = int64(c.SegmentBytes)
 	}
-	return sc
+	return segment.WithReadErrors(sc, l.readFailed)
 }
 
 // indexInterval returns index.interval.bytes for segment.Config, where a negative value counts as 0.

@@ -93,13 +93,13 @@ type openFile struct {
 	refs  atomic.Int32
 	slot  slot
 
-	onReadError func(error) // Config.OnReadError
+	onReadError *func(error) // see WithReadErrors
 }
 
-// reportRead passes the error of a slice's read to Config.OnReadError.
+// reportRead passes the error of a slice's read to the function of WithReadErrors.
 func (f *openFile) reportRead(err error) {
 	if err != nil && f.onReadError != nil {
-		f.onReadError(err)
+		(*f.onReadError)(err)
 	}
 }
 
@@ -136,7 +136,7 @@ type cachedFile struct {
 	opener func() (vfs.File, error)
 	cur    atomic.Pointer[openFile] // holds one of the references, or nil
 
-	onReadError func(error) // Config.OnReadError
+	onReadError *func(error) // see WithReadErrors
 
 	mu      sync.Mutex // held while opening
 	closed  bool       // guarded by mu

@@ -31,12 +31,17 @@ type Config struct {
 	// ReadOnly opens the files for reading only. Methods that would change them fail.
 	ReadOnly bool
 
-	// OnReadError, if not nil, is called when reading a Slice fails, which happens after the read that made the slice has
-	// returned. It may be called on any goroutine.
-	OnReadError func(error)
-
 	Files   *FileCache  // nil means one shared by the process
 	Indexes *IndexCache // nil means one shared by the process
+
+	onReadError *func(error) // a pointer, so that Config, which is public, stays comparable
+}
+
+// WithReadErrors returns c with a function that is called when reading a Slice fails. That happens on any goroutine, after
+// the read that made the slice has returned.
+func WithReadErrors(c Config, report func(error)) Config {
+	c.onReadError = &report
+	return c
 }
 
 func (c Config) withDefaults() Config {
@@ -118,7 +123,7 @@ func newSegment(fsys vfs.FS, dir string, base int64, cfg Config) *Segment {
 	s := &Segment{base: base, cfg: cfg.withDefaults()}
 	s.files.fs, s.files.base = fsys, base
 	s.files.path.dir, s.files.path.suffix = filepath.Clean(dir), s.cfg.Suffix
-	s.log.cache, s.log.opener, s.log.onReadError = s.cfg.Files, s.openLog, s.cfg.OnReadError
+	s.log.cache, s.log.opener, s.log.onReadError = s.cfg.Files, s.openLog, s.cfg.onReadError
 	s.health.segment = s
 	return s
 }
