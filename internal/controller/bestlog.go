@@ -59,7 +59,7 @@ func (e *bestLogElections) consider(t *metadata.Topic, n int32) {
 	if !d.Due(waited) {
 		return
 	}
-	c.best = d.Best
+	c.best, c.used = d.Best, d.Used
 	if r, _ := c.record(); r != nil {
 		r.TopicID, r.PartitionID = t.ID, n
 		e.records, e.example = append(e.records, r), topic.Partition{Topic: t.Name, Partition: n}

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
-func noBestLog(topic.Partition) int32 { return metadata.NoLeader }
+func noBestLog(topic.Partition) bestlog.Decision { return bestlog.Decision{Best: bestlog.NoBroker} }
 
 // offlineImage has one partition without leader, ISR and ELR in leader epoch 7. Its last leader is broker 1. There is one
 // active broker with a replica for each argument, which says whether that broker reports its logs.

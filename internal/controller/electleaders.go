@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 
+	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -32,15 +33,15 @@ func (c *Controller) ElectLeaders(ctx context.Context, kind ElectionType, partit
 	}
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ElectedLeader, error) {
 		survey := c.surveyAt(img, g)
-		return electLeaders(img, kind, partitions, &g.Rules, func(at topic.Partition) int32 {
+		return electLeaders(img, kind, partitions, &g.Rules, func(at topic.Partition) bestlog.Decision {
 			d, _ := survey.uncleanDecision(img, at, g.now)
-			return d.Best
+			return d
 		})
 	})
 }
 
-// A bestLogFunc returns the replica that an unclean election of a partition chooses, or NoLeader.
-type bestLogFunc func(topic.Partition) int32
+// A bestLogFunc decides the unclean election of a partition.
+type bestLogFunc func(topic.Partition) bestlog.Decision
 
 func electLeaders(img *metadata.Image, kind ElectionType, partitions []topic.Partition, rules *Rules, best bestLogFunc) (records []metadata.Record, elected []ElectedLeader, err error) {
 	if kind != ElectPreferred && kind != ElectUnclean {
@@ -89,7 +90,8 @@ func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, do
 	c := s.of(t, p)
 	c.election = electPreferred
 	if kind == ElectUnclean {
-		c.election, c.best = electUnclean, best(at)
+		d := best(at)
+		c.election, c.best, c.used = electUnclean, d.Best, d.Used
 		c.giveUpLostDisk(t)
 	}
 	r, after := c.record()

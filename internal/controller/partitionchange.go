@@ -82,6 +82,7 @@ type partitionChange struct {
 	newEpoch  bool  // bump the leader epoch even if the leader stays
 	first     int32 // the first candidate for leader; initially the current leader
 	best      int32 // the winner of a comparison of the logs, or NoLeader
+	used      int64 // see bestlog.Decision.Used
 	isr       []int32
 	lost      int32 // a broker that restarted after an unclean shutdown (KIP-966), or NoLeader
 	recovery  int8
@@ -287,6 +288,9 @@ func (c *partitionChange) difference(after *metadata.Partition) *metadata.Partit
 	}
 	if after.Leader != before.Leader || c.newEpoch || c.needsEpoch(after) {
 		r.Leader, changed = after.Leader, true
+	}
+	if after.Leader != before.Leader && c.used > before.UsedOffsets {
+		r.UsedOffsets = c.used
 	}
 	if !changed {
 		return nil

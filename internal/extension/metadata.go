@@ -8,3 +8,12 @@ var _ = declare(Entry{
 	Codec:   "int32",
 	Purpose: "how many of the latest leader epochs began with a clean election",
 })
+
+// UsedOffsetsTag is a tagged field in the metadata log and its snapshots.
+const UsedOffsetsTag = 26490
+
+var _ = declare(Entry{
+	Kind: StoredTag, In: "PartitionRecord, PartitionChangeRecord", Number: UsedOffsetsTag,
+	Codec:   "int64",
+	Purpose: "the offset at which the winner of a best-log election continues, so that it reuses no offset",
+})

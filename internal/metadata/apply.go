@@ -209,7 +209,7 @@ func newPartition(r *PartitionRecord) *Partition {
 		Replicas: r.Replicas, Directories: r.Directories, ISR: r.ISR, RemovingReplicas: r.RemovingReplicas, AddingReplicas: r.AddingReplicas,
 		ELR: r.EligibleLeaderReplicas, LastKnownELR: r.LastKnownELR,
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch, RecoveryState: r.LeaderRecoveryState,
-		CleanEpochs: r.CleanEpochs,
+		CleanEpochs: r.CleanEpochs, UsedOffsets: r.UsedOffsets,
 	}
 	if slices.Equal(p.ISR, p.Replicas) {
 		p.ISR = p.Replicas // share the slice in the usual case; both are read only
@@ -255,6 +255,7 @@ func (p *Partition) Merge(r *PartitionChangeRecord) *Partition {
 	if r.LeaderRecoveryState >= 0 {
 		next.RecoveryState = r.LeaderRecoveryState
 	}
+	next.UsedOffsets = max(p.UsedOffsets, r.UsedOffsets)
 	if r.Leader != leaderUnchanged {
 		next.enterEpoch(r.Leader, len(p.Replicas) > 1)
 	}

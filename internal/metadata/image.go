@@ -75,6 +75,10 @@ type Partition struct {
 	// CleanEpochs is how many of the latest leader epochs are known to have begun without an unclean election. Each node
 	// counts them as it applies changes. Kafka's snapshots do not have the count, so it restarts at zero with them.
 	CleanEpochs int32
+
+	// UsedOffsets is an offset below which no leader may append records. An election sets it if the winner's log ends below
+	// offsets that another replica has seen. It is 0 otherwise, and never decreases.
+	UsedOffsets int64
 }
 
 // Directory returns the log directory of the replica on a broker. ok is false if the broker has no replica.

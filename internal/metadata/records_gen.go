@@ -308,6 +308,7 @@ type PartitionRecord struct {
 	EligibleLeaderReplicas []int32     // from version 2, nil is null
 	LastKnownELR           []int32     // from version 2, nil is null
 	CleanEpochs            int32
+	UsedOffsets            int64
 }
 
 // NewPartitionRecord returns a record with Kafka's defaults.
@@ -366,6 +367,11 @@ func (r *PartitionRecord) appendTo(b []byte, version int16) []byte {
 		body = appendInt32(body, r.CleanEpochs)
 		tags.end(26482, body)
 	}
+	if r.UsedOffsets != 0 {
+		body := tags.begin()
+		body = appendInt64(body, r.UsedOffsets)
+		tags.end(26490, body)
+	}
 	return tags.appendTo(b)
 }
 
@@ -396,6 +402,8 @@ func (r *PartitionRecord) decode(d *decoder, version int16) {
 			}
 		case 26482:
 			r.CleanEpochs = d.readInt32()
+		case 26490:
+			r.UsedOffsets = d.readInt64()
 		}
 	}
 }
@@ -450,6 +458,7 @@ type PartitionChangeRecord struct {
 	Directories            []uuid.UUID // from version 1, nil is null
 	EligibleLeaderReplicas []int32     // from version 2, nil is null
 	LastKnownELR           []int32     // from version 2, nil is null
+	UsedOffsets            int64
 }
 
 // NewPartitionChangeRecord returns a record with Kafka's defaults.
@@ -528,6 +537,11 @@ func (r *PartitionChangeRecord) appendTo(b []byte, version int16) []byte {
 			tags.end(8, body)
 		}
 	}
+	if r.UsedOffsets != 0 {
+		body := tags.begin()
+		body = appendInt64(body, r.UsedOffsets)
+		tags.end(26490, body)
+	}
 	return tags.appendTo(b)
 }
 
@@ -560,6 +574,8 @@ func (r *PartitionChangeRecord) decode(d *decoder, version int16) {
 			if version >= 1 {
 				r.Directories = readArray(d, true, (*decoder).readUUID)
 			}
+		case 26490:
+			r.UsedOffsets = d.readInt64()
 		}
 	}
 }

@@ -21,6 +21,10 @@ type Decision struct {
 	Best    int32         // the replica to elect once the wait is over, or NoBroker
 	Awaited []int32       // the brokers that may have a better log
 	Wait    time.Duration // how long to wait for them, from the time when the last replica began to report
+
+	// Used is the offset at which Best must continue, because a reported log shows that the lower ones were assigned. It is 0
+	// if the log of Best reaches it.
+	Used int64
 }
 
 // Due reports whether to elect d.Best now.
@@ -46,6 +50,9 @@ func Decide(list Replicas, unclean bool) Decision {
 		d.Best = unknown[0].Broker
 	default:
 		return d
+	}
+	if c.committed > best.Log.End {
+		d.Used = c.committed
 	}
 	switch {
 	case unclean && awaited.has(func(r Replica) bool { return r.State == Silent || r.State == Starting }):

@@ -61,6 +61,20 @@ func TestRanking(t *testing.T) {
 	f("0@150 corrupt=2 first=140 below=145 hw=140; 0@140", 1, 2, 10)
 }
 
+func TestWinnerContinuesAboveAllHighWatermarks(t *testing.T) {
+	f := func(replicas string, best int32, used int64) {
+		t.Helper()
+		if d := Decide(parse(replicas), true); d.Best != best || d.Used != used {
+			t.Errorf("%s: got %+v, want %d to continue at %d", replicas, d, best, used)
+		}
+	}
+	f("0@30 hw=30; 0@10 hw=10", 1, 0)
+	f("0@10 damaged hw=20; 0@10 hw=10", 2, 20)
+	f("-1@0 hw=30; 0@10 hw=10", 2, 30)
+	f("0@30 hw=25 fenced; 0@10 hw=10", 2, 25)
+	f("0@30 hw=25 fenced; silent", 2, 25)
+}
+
 func TestWaiting(t *testing.T) {
 	unclean := false
 	f := func(replicas string, best int32, wait any, awaited ...int32) {

@@ -13,7 +13,7 @@ type Position struct {
 	Epoch         int32 // the leader epoch of the last readable record, or -1
 	EpochStart    int64 // the first offset of that epoch
 	End           int64 // the offset after the last readable record, or 0 if the log has no trace of a record
-	HighWatermark int64 // above End if committed records are lost
+	HighWatermark int64 // or the end of a recorded loss, if that is higher; above End if records are lost
 
 	Corrupt      int64 // how many offsets below End are known to be corrupt or lost
 	CorruptStart int64 // the first of them; if there are none, see SetStart
