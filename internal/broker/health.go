@@ -78,6 +78,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 		led := problems.Leaderships{Logs: b.logs, Replicas: b.replicas}
 		h.Add(problem.Warning, problem.CorruptData, led.Unrepaired()...)
 		h.Add(problem.Notice, problem.CorruptData, led.MissingOldest()...)
+		h.Add(problem.Notice, problem.CorruptData, problems.Gaps(b.replicas, b.env.Now())...)
 		h.Add(problem.Warning, problem.Replication, led.Uncommitted()...)
 	}
 }

@@ -333,6 +333,9 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 	if err == nil {
 		err = s.checkFetch(req, f.LeaderEpoch)
 	}
+	if err == nil && req.Follower != nil && hasHole(log) {
+		err = ErrNotLeaderOrFollower // a follower must not pass offsets that refetchHoles will fill
+	}
 	if err == nil && f.LastFetchedEpoch >= 0 {
 		err = p.checkDivergence(log, f)
 	}

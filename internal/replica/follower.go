@@ -119,7 +119,10 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 				return err
 			}
 		}
-		err := recordSkipped(log, a, f.LeaderEpoch)
+		err := log.ForgetGaps()
+		if err == nil {
+			err = recordSkipped(log, a, f.LeaderEpoch)
+		}
 		if err == nil && p.topic.promotion.Load() > 0 {
 			err = p.forgetCopiedProducers(log, lastEpoch(a.Records))
 		}

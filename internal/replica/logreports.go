@@ -37,7 +37,13 @@ func (m *Manager) LeaderlessLogs() []bestlog.Report {
 
 // PositionOf describes a log for the comparison with other replicas. It may read from disk.
 func PositionOf(log *commitlog.Log) bestlog.Position {
-	position := logPosition(log.Offsets(), log.Epochs(), log.Quarantine(), log.RestartIncomplete())
+	// The records after a hole do not count, so that the winner has every record that any replica has before its first hole.
+	o := *log.Offsets()
+	if offset, found := log.FirstHole(); found {
+		o.End = offset
+	}
+	position := logPosition(&o, log.Epochs(), log.Quarantine(), log.RestartIncomplete())
+	position.HighWatermark = max(position.HighWatermark, log.LastGapEnd())
 	position.Damaged = position.Damaged || log.Recreated()
 	position.Durable = log.Config().FlushMessages == 1
 	return position
@@ -54,7 +60,7 @@ func logPosition(o *commitlog.Offsets, epochs []checkpoint.EpochEntry, corrupt [
 		}
 		p.Damaged = true
 		if r.End >= p.End {
-			p.End = min(p.End, first)
+			p.End, p.HighWatermark = min(p.End, first), max(p.HighWatermark, r.End)
 		} else {
 			p.Corrupt, p.CorruptStart, p.CorruptEnd = p.Corrupt+r.End-first, first, max(p.CorruptEnd, r.End)
 		}

@@ -25,7 +25,7 @@ func TestLogPosition(t *testing.T) {
 	f("format without epochs", 0, nil, bestlog.Position{Epoch: -1, End: 100})
 	f("emptied by retention", 100, epochs[2:], bestlog.Position{Epoch: 3, EpochStart: 100, End: 100})
 	f("recreated", 100, nil, bestlog.Position{Epoch: -1})
-	f("all records lost", 0, epochs, bestlog.Position{Epoch: -1, Damaged: true}, [2]int64{0, 100})
-	f("hole and lost tail", 0, epochs, bestlog.Position{Epoch: 1, End: 40, Corrupt: 10, CorruptStart: 10, CorruptEnd: 20, Damaged: true},
+	f("all records lost", 0, epochs, bestlog.Position{Epoch: -1, HighWatermark: 100, Damaged: true}, [2]int64{0, 100})
+	f("hole and lost tail", 0, epochs, bestlog.Position{Epoch: 1, End: 40, HighWatermark: 100, Corrupt: 10, CorruptStart: 10, CorruptEnd: 20, Damaged: true},
 		[2]int64{10, 20}, [2]int64{40, 60}, [2]int64{60, 100})
 }

@@ -153,7 +153,7 @@ func (p *Partition) beyondRepair(log *commitlog.Log) *MirrorFailure {
 	}
 	for _, q := range log.Quarantine() {
 		if q.End > max(q.First, log.Offsets().LogStart) {
-			reason := fmt.Sprintf("the offsets %d to %d are corrupt or missing in the only replica, for example after a power loss", q.First, q.End-1)
+			reason := fmt.Sprintf("the offsets %d to %d are corrupt or missing in the only replica", q.First, q.End-1)
 			return &MirrorFailure{Reason: reason, CopyAgain: true}
 		}
 	}

@@ -105,6 +105,10 @@ func (p *Partition) EndCopiedProducers(ctx context.Context, epoch int32, mayIssu
 			p.publishMirrored(log, s, 0, 0)
 		}
 		end = log.Offsets().End
+		if err == nil && log.HasPendingGaps() {
+			err = log.ContinueAt(end, s.LeaderEpoch)
+			p.publishMirrored(log, s, 0, 0)
+		}
 		if err == nil && s.leadership == nil {
 			err = log.FlushTo(end) // no other replica has the markers
 		}

@@ -16,7 +16,8 @@ import (
 
 // This file has the steps of a fetcher whose leader is in another cluster. The first fetch after each error starts at the log's
 // last record, so that its batch can be compared. A source's log cannot change below its high watermark while the connection and
-// the leader epoch last, so later fetches need no check. No step truncates the log, except to follow the source's log start.
+// the leader epoch last, so later fetches need no check. No step truncates the log, except to follow the source's log start
+// or to fetch again what a power loss has taken.
 
 // mirrorStep returns what to do with a response of a source.
 func (f *fetchState) mirrorStep(sent RequestedPartition, a *ResponsePartition) followStep {
@@ -131,6 +132,9 @@ func (f *fetcher) startMirrored(w *followedPartition) error {
 		f.report(w, func(*MirrorStatus) {})
 		if w.p.MirrorStatus().Failure != nil {
 			return errNotFollowing
+		}
+		if err := w.p.refetchHoles(log); err != nil {
+			return err
 		}
 		o := log.Offsets()
 		w.phase, w.comparing = phaseFetching, o.End > o.LogStart

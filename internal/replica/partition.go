@@ -435,6 +435,7 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	if old != nil && old.Leading {
 		p.recordLeaderChange(old, s)
 	}
+	p.acceptGaps()
 	p.writeMissedMarkers()
 	p.holdUnconfirmed(old, s)
 	if log, s, err := p.leading(NoEpoch); err == nil {

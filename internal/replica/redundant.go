@@ -134,7 +134,7 @@ func (s *sweeper) compare(ctx context.Context, e *discard.Entry, t *metadata.Top
 
 // isFormerReplica reports whether e was set aside only until a comparison, and not because it is known to differ.
 func isFormerReplica(e *discard.Entry) bool {
-	return e.Reason == discard.Reassigned || e.Reason == discard.Rebuilt
+	return e.Reason == discard.Reassigned || e.Reason == discard.Rebuilt || e.Reason == discard.Unsynced
 }
 
 // expireFormerReplicas lets the sweeper remove the former replicas of topics that a user has just deleted.

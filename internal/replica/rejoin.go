@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -29,6 +30,11 @@ type followerLog struct {
 	incomplete bool // see commitlog.Log.RestartIncomplete
 	newlyAdded bool // a reassignment is adding this replica, and it has not followed since
 
+	// A power loss has taken unsynced records. If hole is true, it has left later ones, and the first lost offset is holeAt.
+	lostUnsynced, hole bool
+	holeAt             int64
+	deleteRetentionMs  int64
+
 	corrupt   []corruptRange // in offset order
 	undecided []int64        // first offsets of transactions whose marker is lost, in order
 }
@@ -43,18 +49,24 @@ type corruptRange struct {
 type rejoinAction int8
 
 const (
-	keepLog     rejoinAction = iota
-	truncateLog              // and fetch the removed records again
-	copyLog                  // empty the log and fetch all of it again
+	keepLog        rejoinAction = iota
+	truncateLog                 // and fetch the removed records again
+	truncateAtHole              // likewise, for records that a power loss has left after a hole
+	copyLog                     // empty the log and fetch all of it again
 )
 
 // A rejoinPlan is the result of planRejoin. The zero value keeps the log and starts to fetch.
 type rejoinPlan struct {
 	action      rejoinAction
-	offset      int64  // the new log end offset, for truncateLog and copyLog
+	offset      int64  // the new log end offset, unless the log is kept
 	reason      string // why records are removed, for the log message
 	awaitRepair bool   // corrupt ranges remain after the action; do not fetch until they are repaired
 }
+
+// unsyncedMax is a generous limit for how long records stay in the page cache. Linux writes them after about 30 seconds.
+// A leader keeps tombstones for delete.retention.ms, and then for as long as a replica is out of sync. So it still has
+// those that a follower has lost from its page cache, unless delete.retention.ms is shorter than this.
+const unsyncedMax = 2 * time.Minute
 
 // planRejoin decides what a follower does with its log before it starts to fetch.
 func planRejoin(l *followerLog) rejoinPlan {
@@ -69,6 +81,10 @@ func planRejoin(l *followerLog) rejoinPlan {
 		// The log may be left from an earlier assignment that ended while this broker was down, and no replica has kept
 		// tombstones for it since. A restart during the reassignment looks the same, so it also copies the log again.
 		return rejoinPlan{action: copyLog, reason: "the compacted log is older than the reassignment that adds this replica"}
+	case l.lostUnsynced && l.compacted && l.deleteRetentionMs < unsyncedMax.Milliseconds():
+		return rejoinPlan{action: copyLog, reason: "delete.retention.ms is so short that the leader may have removed tombstones that a power loss has taken"}
+	case l.hole: // prepareLog plans again for the rest of the log
+		return rejoinPlan{action: truncateAtHole, offset: l.holeAt, reason: holeReason}
 	case len(l.corrupt) > 0:
 		return l.planForCorruption()
 	case len(l.undecided) > 0:
@@ -108,12 +124,13 @@ func (l *followerLog) refetch(offset int64, committed bool, reason string) rejoi
 // errAwaitsRepair keeps a follower from fetching, and so out of the ISR, while other replicas may repair its log.
 var errAwaitsRepair = errors.New("waiting for corrupt segments to be repaired from other replicas")
 
-// confirmLeader checks that the leader serves the partition, before a follower gives up the records after a corrupt range.
+// confirmLeader checks that the leader serves the partition, before a follower gives up the records after a corrupt range
+// or a hole.
 // After a power loss on all nodes, the metadata still names a leader that has crashed too, and this log may win the
 // best-log election.
 func (f *fetcher) confirmLeader(w *followedPartition) error {
 	log, s, err := w.p.hosted()
-	if err != nil || len(log.Quarantine()) == 0 || isReliedOn(s.assigned, f.m.o.NodeID) {
+	if err != nil || len(log.Quarantine()) == 0 && !log.HasPendingGaps() || isReliedOn(s.assigned, f.m.o.NodeID) {
 		return nil // startFollowing reports the error
 	}
 	id := w.p.ID()
@@ -129,13 +146,20 @@ func (p *Partition) prepareLog(log *commitlog.Log, v *View) error {
 		logStart: v.LogStart, highWatermark: v.HW, end: v.End,
 		reliedOn: isReliedOn(assigned, m.o.NodeID), compacted: log.Config().Compact, recreated: log.Recreated(),
 		newlyAdded: adding && !p.beingAdded, incomplete: log.RestartIncomplete(),
+		lostUnsynced: log.HasPendingGaps() && log.Size() > 0, deleteRetentionMs: log.Config().DeleteRetentionMs,
 	}
+	l.holeAt, l.hole = log.FirstHole()
 	if err := p.findDefects(log, &l); err != nil {
 		return err
 	}
 	plan := planRejoin(&l)
 	var err error
 	switch plan.action {
+	case truncateAtHole:
+		if err := p.truncate(log, discard.Truncation{Offset: plan.offset, Reason: discard.Unsynced, Detail: plan.reason}); err != nil {
+			return err
+		}
+		return p.prepareLog(log, new(p.fullView(log, log.Offsets())))
 	case truncateLog:
 		m.o.Logger.Warn("truncating the follower's log to fetch records from the leader again", "partition", p.ID(), "reason", plan.reason,
 			"to", plan.offset, "high watermark", v.HW, "log end", v.End)

@@ -30,6 +30,12 @@ func TestPlanRejoin(t *testing.T) {
 	f("added by a reassignment, compacted", followerLog{newlyAdded: true, compacted: true}, copyAll)
 	f("may be elected", followerLog{reliedOn: true, recreated: true, newlyAdded: true, compacted: true}, keep)
 
+	const day = 86_400_000
+	f("lost unsynced tail, compacted", followerLog{lostUnsynced: true, compacted: true, deleteRetentionMs: day}, keep)
+	f("lost unsynced tail, tombstones expire in seconds", followerLog{lostUnsynced: true, compacted: true, deleteRetentionMs: 9000}, copyAll)
+	f("hole, compacted", followerLog{lostUnsynced: true, hole: true, holeAt: 70, compacted: true, deleteRetentionMs: day}, rejoinPlan{action: truncateAtHole, offset: 70})
+	f("hole, may be elected", followerLog{lostUnsynced: true, hole: true, holeAt: 70, reliedOn: true}, keep)
+
 	f("repairable", followerLog{corrupt: []corruptRange{{20, 80, repairPending}}, compacted: true}, wait)
 	f("corrupt on all replicas", followerLog{corrupt: []corruptRange{{20, 30, corruptEverywhere}}, undecided: []int64{15}}, keep)
 	f("unrepairable", followerLog{corrupt: []corruptRange{{20, 30, repairImpossible}}}, truncate(20))

@@ -234,11 +234,7 @@ func (p *Partition) appendEmptyBatch(lostEnd int64, epoch int32) error {
 	if err != nil || log.Offsets().End != lostEnd {
 		return err
 	}
-	b := record.NewBuilder(record.BuilderOptions{BaseOffset: lostEnd, LeaderEpoch: &epoch})
-	if err := b.Append(record.Record{Offset: lostEnd, Timestamp: time.Now().UnixMilli()}); err != nil {
-		return err
-	}
-	if _, err := log.AppendAsFollower(record.EmptyBatch(b.Build()), epoch); err != nil { // AppendAsLeader rejects empty batches
+	if _, err := log.AppendAsFollower(record.GapBatch(lostEnd, lostEnd, epoch, time.Now().UnixMilli()), epoch); err != nil { // AppendAsLeader rejects empty batches
 		return err
 	}
 	p.advance(log, s)

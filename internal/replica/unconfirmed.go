@@ -92,12 +92,12 @@ func (p *Partition) holdUnconfirmed(old, s *PartitionState) {
 	if p.unconfirmed.Swap(nil) != nil {
 		m.unconfirmed.Delete(p)
 	}
-	if !s.Leading || !m.o.ConfirmTransactions || log == nil || p.loaded == nil && lastGapEnd(log) == 0 || p.topic.mirror.Load().ReadOnly() {
+	if !s.Leading || !m.o.ConfirmTransactions || log == nil || p.loaded == nil && log.LastGapEnd() == 0 || p.topic.mirror.Load().ReadOnly() {
 		return
 	}
 	set := &unconfirmedSet{deadline: time.Now().Add(confirmationWait)}
 	for _, info := range producersInTransaction(log) {
-		u := &UnconfirmedTransaction{ProducerInfo: info, Partition: p, Gap: info.TxnStartOffset < lastGapEnd(log), set: set, released: make(chan struct{})}
+		u := &UnconfirmedTransaction{ProducerInfo: info, Partition: p, Gap: info.TxnStartOffset < log.LastGapEnd(), set: set, released: make(chan struct{})}
 		wasLoaded := p.loaded != nil && slices.ContainsFunc(p.loaded.open, u.isSame)
 		if wasLoaded && slices.Contains(p.loaded.open, info) {
 			u.idleSince = p.loaded.at
@@ -115,8 +115,6 @@ func (p *Partition) holdUnconfirmed(old, s *PartitionState) {
 		}
 	}
 }
-
-func lastGapEnd(*commitlog.Log) int64 { return 0 }
 
 // UnconfirmedAdded returns a channel that receives a value after UnconfirmedTransactions has gained entries.
 func (m *Manager) UnconfirmedAdded() <-chan struct{} { return m.unconfirmedAdded }

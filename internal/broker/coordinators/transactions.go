@@ -85,5 +85,5 @@ func (l transactionLog) tail(index int32) txn.Tail {
 	if err != nil {
 		return txn.Tail{} // the shard fails to load
 	}
-	return txn.Tail{RecoveredEnd: log.RecoveredEnd()}
+	return txn.Tail{RecoveredEnd: log.RecoveredEnd(), GapEnd: log.LastGapEnd()}
 }

@@ -12,7 +12,7 @@ import (
 // transactions whose marker is lost.
 type knownLosses struct {
 	listed []checkpoint.Loss // gregor-losses
-	left   []checkpoint.Loss // the parts of listed for which no batch was found
+	left   []checkpoint.Loss // the synced offsets among them for which no batch was found
 	txns   []checkpoint.LostTransaction
 }
 
@@ -24,8 +24,9 @@ func (p *partition) loadLosses() error {
 		name string
 		read func(path string) error
 	}{
-		{checkpoint.Losses, func(path string) (err error) {
-			k.listed, err = checkpoint.ReadLosses(p.fs, path)
+		{checkpoint.Losses, func(path string) error {
+			t, err := checkpoint.ReadLossTable(p.fs, path)
+			k.listed, k.left = t.All(), t.Lost
 			return err
 		}},
 		{checkpoint.TransactionsFile, func(path string) (err error) {
@@ -41,8 +42,7 @@ func (p *partition) loadLosses() error {
 			return err
 		}
 	}
-	k.left = k.listed
-	if len(k.listed) > 0 {
+	if len(k.left) > 0 {
 		p.txns.lost, p.producers.lost = true, true
 	}
 	return nil

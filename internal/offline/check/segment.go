@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"math"
-	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -149,13 +148,9 @@ func (s *segmentCheck) bad(sp files.Span) {
 	s.producers.lost = true
 }
 
-// mayBeTornWrite reports whether a crash may have interrupted the write at an offset: the shutdown was unclean, and no
-// checkpoint or producer snapshot shows that the offset existed.
+// mayBeTornWrite reports whether a power loss may have interrupted the write at an offset.
 func (p *partition) mayBeTornWrite(offset int64) bool {
-	if !p.hasLogDir || p.clean || offset < p.recoveryPoint || offset < p.highWatermark {
-		return false
-	}
-	return !slices.ContainsFunc(p.producers.snapshots, func(f producerSnapshotFile) bool { return f.offset > offset })
+	return p.hasLogDir && !p.clean && offset >= p.recoveryPoint
 }
 
 // plain returns the text of an error without the location, which the finding already has.

@@ -115,11 +115,11 @@ func (j *job) recordMissingCompacted(bases []int64) error {
 // recordLoss adds offsets to gregor-losses. Recovery ignores those that a segment has.
 func (j *job) recordLoss(first, end int64) error {
 	path := j.file(checkpoint.Losses)
-	known, err := checkpoint.ReadLosses(j.fs, path)
+	table, err := checkpoint.ReadLossTable(j.fs, path)
 	if readFailure(err) != nil {
 		return err
 	}
-	known = append(known, checkpoint.Loss{First: first, End: end})
+	known := append(table.Lost, checkpoint.Loss{First: first, End: end})
 	slices.SortFunc(known, func(a, b checkpoint.Loss) int { return cmp.Compare(a.First, b.First) })
 	merged := known[:1]
 	for _, l := range known[1:] {
@@ -129,7 +129,8 @@ func (j *job) recordLoss(first, end int64) error {
 			merged = append(merged, l)
 		}
 	}
-	return checkpoint.WriteLosses(j.fs, path, merged)
+	table.Lost = merged
+	return table.Write(j.fs, path)
 }
 
 func (j *job) createEmptySegment(base int64) error {

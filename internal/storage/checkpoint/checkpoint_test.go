@@ -312,7 +312,7 @@ func everyHeader[T any](t *testing.T, m *vfs.Mem, count int, err error, want T, 
 			}
 			write(t, m, "d/f", corrupted)
 			got, err := readFile(m, "d/f")
-			if lines := strings.SplitN(corrupted, "\n", 3); lines[0] == "0" {
+			if lines := strings.SplitN(corrupted, "\n", 3); lines[0] == "0" || lines[0] == text[:1] {
 				if n, bad := strconv.Atoi(strings.TrimSpace(lines[1])); bad == nil && n >= count {
 					continue
 				}

@@ -31,6 +31,9 @@ func readTable(fsys vfs.FS, path string, fieldCount int, entry func(fields [][]b
 	return nil
 }
 
+// anyFieldCount leaves it to the caller of parseTable to check the number of fields.
+const anyFieldCount = -1
+
 // parseTable implements readTable for the contents of a file. The error's Path is not set.
 func parseTable(data []byte, fieldCount int, entry func(fields [][]byte) error) *CorruptError {
 	count, body, corrupt := cutHeader(data)
@@ -67,7 +70,7 @@ func countMismatch(got, want int) *CorruptError {
 // parseLine parses one entry. It rejects a line without a newline, because its last number may be truncated.
 func parseLine(text []byte, fieldCount int, entry func(fields [][]byte) error) error {
 	fields := bytes.Fields(text)
-	if len(fields) != fieldCount {
+	if len(fields) != fieldCount && fieldCount != anyFieldCount {
 		return fmt.Errorf("%d fields, want %d", len(fields), fieldCount)
 	}
 	if text[len(text)-1] != '\n' {

@@ -120,6 +120,11 @@ func (l *Log) appendValidLocked(v *record.Validated, leaderEpoch int32, o Append
 	if err := l.usableLocked(); err != nil {
 		return AppendInfo{}, err
 	}
+	if l.HasPendingGaps() {
+		if err := l.acceptGapsLocked(leaderEpoch, c); err != nil {
+			return AppendInfo{}, err
+		}
+	}
 	if o.At > 0 && o.At != l.offsets.Load().End {
 		return AppendInfo{}, fmt.Errorf("%w: the log no longer ends at %d", ErrUnexpectedOffset, o.At)
 	}

@@ -247,8 +247,7 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 	if s.epochsVerified {
 		r.Epochs.RecallVerified()
 	}
-	r.Epochs.TruncateFromEnd(r.End)
-	r.Epochs.TruncateFromStart(r.LogStart)
+	r.Epochs.Trim(r.LogStart, r.End)
 	id := s.topicID // a pointer into the state would keep all of it alive
 	l.topicID.Store(&id)
 	l.start(&r)

@@ -158,7 +158,7 @@ func (l *Log) appendRangeLocked(active, from *segment.Segment, d segment.Damage,
 
 // addLossLocked records a loss at the end of the log. It replaces entries that an earlier, failed copy left.
 func (l *Log) addLossLocked(lost checkpoint.Loss) error {
-	list := slices.DeleteFunc(l.mu.losses.List(), func(had checkpoint.Loss) bool { return had.End > lost.First })
+	list := slices.DeleteFunc(l.mu.losses.Table().Lost, func(had checkpoint.Loss) bool { return had.End > lost.First })
 	return l.storeLossesLocked(append(list, lost))
 }
 
@@ -175,6 +175,7 @@ func (l *Log) CopyStateFrom(from *Log) error {
 		return err
 	}
 	l.epochs.CopyFrom(epochs)
+	l.gaps.Store(from.gaps.Load())
 	l.mu.producers = producers
 	next := l.offsets.next()
 	if l.Tiered() {

@@ -447,14 +447,40 @@ func (w *crashWorld) crashAndOpen() {
 		}
 	}
 	w.checkCommitted(got, o.LogStart)
+	w.flushed = min(w.flushed, o.End)
+	if l.HasPendingGaps() {
+		w.settleGaps()
+		o, got = l.Offsets(), w.stored()
+	}
 
 	w.batches, w.end, w.pending, w.floor, w.target = got, o.End, nil, -1, -1
-	w.flushed = min(w.flushed, o.End)
 	w.logStart = o.LogStart
 	w.learnProducers()
 	w.retry()
 	w.epoch++
 	l.EnterEpoch(w.epoch)
+}
+
+// settleGaps does what a leader does with the gaps of a power loss, or what a follower does.
+func (w *crashWorld) settleGaps() {
+	l, end := w.log, max(w.log.Offsets().End, w.log.LastGapEnd())
+	if _, hole := l.FirstHole(); !hole && w.rng.IntN(2) == 0 {
+		w.trace("forget the gap up to %d", end)
+		must(w.t, l.ForgetGaps())
+		w.highWatermark = min(w.highWatermark, l.Offsets().End)
+		return
+	}
+	w.trace("continue at %d", end)
+	w.epoch++
+	must(w.t, l.ContinueAt(0, w.epoch))
+	if got := l.SetHighWatermark(math.MaxInt64); got != end {
+		w.t.Errorf("the log continues at %d, want %d", got, end)
+	}
+}
+
+// isReported reports whether an offset is quarantined or in a pending gap.
+func (w *crashWorld) isReported(offset int64) bool {
+	return w.log.isQuarantined(offset) || slices.ContainsFunc(w.log.gaps.Load().pending(), func(g checkpoint.Loss) bool { return g.First <= offset && offset < g.End })
 }
 
 // written returns the batches that may be in the files, including an append that the crash interrupted.
@@ -471,8 +497,8 @@ func (w *crashWorld) checkEnd(o *Offsets) {
 	if w.pending != nil {
 		most = max(most, w.pending.NextOffset())
 	}
-	if o.End < least && w.floor < 0 || o.End > most {
-		w.t.Errorf("log end %d, want %d to %d", o.End, least, most)
+	if end := max(o.End, w.log.LastGapEnd()); end < least && w.floor < 0 || end > most {
+		w.t.Errorf("the log continues at %d, want %d to %d", end, least, most)
 	}
 }
 
@@ -541,15 +567,15 @@ func (w *crashWorld) compare(got []record.Batch, o *Offsets) {
 	}
 	for j := range i {
 		lost(written[j])
-		if last := written[j].LastOffset(); last >= o.LogStart && !w.log.isQuarantined(last) {
+		if last := written[j].LastOffset(); last >= o.LogStart && !w.isReported(last) {
 			w.t.Errorf("batch at %d is missing at the start; log start %d", written[j].BaseOffset(), o.LogStart)
 		}
 	}
 	for _, b := range got {
-		// A lost batch before a surviving one must be quarantined.
+		// A lost batch before a surviving one must be reported.
 		for i < len(written) && written[i].LastOffset() < b.BaseOffset() {
 			lost(written[i])
-			if offset := written[i].BaseOffset(); !w.log.isQuarantined(offset) {
+			if offset := written[i].LastOffset(); !w.isReported(offset) && offset >= o.LogStart {
 				w.t.Errorf("batch at %d is missing, the one at %d is there", offset, b.BaseOffset())
 			}
 			i++

@@ -87,22 +87,29 @@ func TestIndexesShowTheLogEnd(t *testing.T) {
 	f("the high watermark is at the end of the file", longer(func(o *Options) { o.HighWatermark = 4 }), 4, 4)
 }
 
-// wantEnd opens a log and checks its end, and that each offset is either readable or reported as corrupt. It then
-// appends a record and stops the log.
+// wantEnd opens a log and checks its end, and that each offset is readable, in a gap, or reported as corrupt. It
+// then appends a record and stops the log.
 func wantEnd(t *testing.T, o Options, end int64, clean bool) Options {
 	t.Helper()
 	l, err := Open(o)
 	must(t, err)
+	must(t, l.ContinueAt(0, 0))
 	if got := l.Offsets().End; got != end {
 		t.Fatalf("the log ends at %d, want %d; quarantine %v", got, end, l.Quarantine())
 	}
 	l.SetHighWatermark(end)
 	for offset := range end {
 		r, err := l.Read(offset, 1000, ReadUncommitted, segment.WholeFirst)
-		if first := r.Slice.First().BaseOffset; !errors.Is(err, record.ErrCorrupt) && (err != nil || first != offset) {
+		if first := r.Slice.First().BaseOffset; !errors.Is(err, record.ErrCorrupt) && (err != nil || first != offset && !isEmptyBatchAt(t, l, offset)) {
 			t.Errorf("offset %d: got a batch at %d, %v", offset, first, err)
 		}
 		r.Slice.Release()
 	}
 	return useAndStopOpen(t, o, l, clean)
+}
+
+func isEmptyBatchAt(t *testing.T, l *Log, offset int64) bool {
+	r, err := l.Read(offset, 1, ReadUncommitted, segment.WholeFirst)
+	must(t, err)
+	return record.Batch(contents(t, r)).Count() == 0
 }

@@ -33,6 +33,11 @@ func Open(o Options) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
+	if (o.TornTails || l.mu.losses.Table().Unclassified) && l.upgradeLosses(o.TornTails) {
+		l.Abandon()
+		o.TornTails, o.CleanState, o.SizesAtShutdown = false, nil, nil
+		return Open(o)
+	}
 	l.maybeRecordStart()
 	if l.metadataPending.Load() {
 		l.runLater(func() { _ = l.prepare() }) // if this fails or comes late, the first append does it
@@ -145,6 +150,7 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 func (l *Log) start(r *recovery.Result) {
 	l.epochs, l.txns = r.Epochs, r.Txns
 	l.mu.producers, l.mu.snapshots, l.mu.losses, l.mu.unsynced = r.Producers, r.Snapshots, r.Losses, r.Unsynced
+	l.gaps.Store(newGaps(r.Losses.Table(), r.End))
 	l.bytesTruncated = r.BytesTruncated
 	l.startSegmentLocked(r.Segments[len(r.Segments)-1].BaseOffset(), l.config.Load())
 	l.flush.lastFlush.Store(l.now().UnixMilli())

@@ -48,6 +48,8 @@ type Options struct {
 	CleanState *CleanState
 	// SizesAtShutdown has the size of each .log file at a clean shutdown, for a caller that has no CleanState.
 	SizesAtShutdown map[int64]int64
+	// TornTails is true if the last shutdown was that of a release which kept the torn writes of a power loss in quarantine.
+	TornTails bool
 
 	ProducerIDExpiration time.Duration // producer.id.expiration.ms; 0 is never
 	Now                  func() time.Time
@@ -128,6 +130,8 @@ type Log struct {
 	// uploaded is the offset after the tiered end, and is changed under mu. It is not monotonic: SetTieredEnd and a
 	// truncation may lower it, and it returns to 0 when tiering is switched off.
 	uploaded atomic.Int64
+
+	gaps atomic.Pointer[gaps] // nil for none; changed under mu
 
 	localLimit atomic.Pointer[func(wanted int64) int64] // see LimitLocalRetention
 

@@ -37,6 +37,7 @@ func TestLogEndOfCorruptLogs(t *testing.T) {
 	type want struct {
 		start, end int64
 		lost       [2]int64
+		gap        bool // the lost offsets were not synced, so reads pass them
 	}
 	batchSize := int64(len(spec{tag: "a", producer: &record.Producer{ID: 7}}.build(t)))
 	f := func(name string, harm func(*vfs.Mem, *Options), clean, unclean want) {
@@ -48,14 +49,14 @@ func TestLogEndOfCorruptLogs(t *testing.T) {
 				harm(mem, &o)
 				held := int64(0)
 				for starts := range 5 {
-					wantExtent(t, o, want.start, want.end+held, want.lost)
+					wantExtent(t, o, want.start, want.end+held, want.lost, want.gap)
 					o, held = useAndStop(t, o, held, starts%2 == 0)
 				}
 			})
 		}
 	}
 	same := func(name string, harm func(*vfs.Mem), start int64, lost ...int64) {
-		w := want{start, 6, [2]int64{6, 6}}
+		w := want{start, 6, [2]int64{6, 6}, false}
 		copy(w.lost[:], lost)
 		f(name, func(mem *vfs.Mem, _ *Options) { harm(mem) }, w, w)
 	}
@@ -100,7 +101,7 @@ func TestLogEndOfCorruptLogs(t *testing.T) {
 		}, 0)
 	}
 
-	whole := want{0, 6, [2]int64{6, 6}}
+	whole := want{0, 6, [2]int64{6, 6}, false}
 	alone := func(harm func(*vfs.Mem)) func(*vfs.Mem, *Options) { // without checkpoints
 		return func(mem *vfs.Mem, o *Options) {
 			if !o.Clean {
@@ -109,15 +110,15 @@ func TestLogEndOfCorruptLogs(t *testing.T) {
 			harm(mem)
 		}
 	}
-	f("cut between two batches, and a snapshot at the end", alone(func(mem *vfs.Mem) { cutFile(t, mem, logName(4), batchSize) }), want{0, 6, [2]int64{5, 6}}, want{0, 6, [2]int64{5, 6}})
-	f("last one missing, and a snapshot at the end", alone(func(mem *vfs.Mem) { removeAll(t, mem, logName(4)) }), want{0, 6, [2]int64{4, 6}}, want{0, 6, [2]int64{4, 6}})
+	f("cut between two batches, and a snapshot at the end", alone(func(mem *vfs.Mem) { cutFile(t, mem, logName(4), batchSize) }), want{0, 6, [2]int64{5, 6}, false}, want{0, 6, [2]int64{5, 6}, true})
+	f("last one missing, and a snapshot at the end", alone(func(mem *vfs.Mem) { removeAll(t, mem, logName(4)) }), want{0, 6, [2]int64{4, 6}, false}, want{0, 6, [2]int64{4, 6}, true})
 	f("last one of a compacted log missing", func(mem *vfs.Mem, o *Options) {
 		alone(func(mem *vfs.Mem) { removeAll(t, mem, logName(4)) })(mem, o)
 		o.Config.Compact = true
-	}, want{0, 6, [2]int64{4, 6}}, want{0, 6, [2]int64{4, 6}})
+	}, want{0, 6, [2]int64{4, 6}, false}, want{0, 6, [2]int64{4, 6}, true})
 	f("high watermark far too high", func(_ *vfs.Mem, o *Options) { o.HighWatermark = 1 << 60 }, whole, whole)
 	f("recovery point far too high", func(_ *vfs.Mem, o *Options) { o.RecoveryPoint = 1 << 60 }, whole, whole)
-	f("high watermark a little too high", func(_ *vfs.Mem, o *Options) { o.HighWatermark = 16 }, whole, want{0, 16, [2]int64{6, 16}})
+	f("high watermark a little too high", func(_ *vfs.Mem, o *Options) { o.HighWatermark = 16 }, whole, want{0, 16, [2]int64{6, 16}, true})
 	f("empty .log file after the end", func(mem *vfs.Mem, _ *Options) { cutFile(t, mem, logName(50), 0) }, whole, whole)
 	f("what a crash left of a roll", func(mem *vfs.Mem, o *Options) {
 		if o.Clean {
@@ -125,7 +126,7 @@ func TestLogEndOfCorruptLogs(t *testing.T) {
 		}
 		cutFile(t, mem, logName(8), 0)
 		must(t, vfs.WriteFileAtomic(mem, dir+producer.SnapshotName(8), contentsOf(t, mem, producer.SnapshotName(6))))
-	}, whole, want{0, 8, [2]int64{6, 8}})
+	}, whole, want{0, 8, [2]int64{6, 8}, true})
 	same("indexes of no segment after the end", func(mem *vfs.Mem) { cutFile(t, mem, indexName(50), 0) }, 0)
 	same("snapshot after the end", func(mem *vfs.Mem) {
 		must(t, vfs.WriteFileAtomic(mem, dir+producer.SnapshotName(50), contentsOf(t, mem, producer.SnapshotName(6))))
@@ -134,15 +135,15 @@ func TestLogEndOfCorruptLogs(t *testing.T) {
 	f("log start in what is missing", func(mem *vfs.Mem, o *Options) {
 		o.LogStartOffset = 3
 		removeAll(t, mem, logName(2))
-	}, want{3, 6, [2]int64{3, 4}}, want{3, 6, [2]int64{3, 4}})
+	}, want{3, 6, [2]int64{3, 4}, false}, want{3, 6, [2]int64{3, 4}, false})
 	f("log start after what is missing", func(mem *vfs.Mem, o *Options) {
 		o.LogStartOffset = 3
 		removeAll(t, mem, logName(0))
-	}, want{3, 6, [2]int64{6, 6}}, want{3, 6, [2]int64{6, 6}})
+	}, want{3, 6, [2]int64{6, 6}, false}, want{3, 6, [2]int64{6, 6}, false})
 	f("log start in a log that is missing", func(mem *vfs.Mem, o *Options) {
 		o.LogStartOffset = 3
 		removeAll(t, mem, slices.Concat(filesOf(0), filesOf(2), filesOf(4))...)
-	}, want{3, 6, [2]int64{3, 6}}, want{3, 6, [2]int64{3, 6}})
+	}, want{3, 6, [2]int64{3, 6}, false}, want{3, 6, [2]int64{3, 6}, false})
 }
 
 // useAndStop appends a record and shuts the log down, cleanly or not. It returns the options for the next Open and the
@@ -157,7 +158,7 @@ func useAndStop(t *testing.T, o Options, held int64, clean bool) (Options, int64
 // useAndStopOpen is useAndStop for a log that is already open.
 func useAndStopOpen(t *testing.T, o Options, l *Log, clean bool) Options {
 	t.Helper()
-	end := l.Offsets().End
+	end := max(l.Offsets().End, l.LastGapEnd())
 	if info := mustAppend(t, l, spec{tag: "new"}.build(t)); info.FirstOffset != end {
 		t.Fatalf("the next record got %d, want %d", info.FirstOffset, end)
 	}
@@ -176,7 +177,7 @@ func useAndStopOpen(t *testing.T, o Options, l *Log, clean bool) Options {
 }
 
 // wantExtent opens a copy of the log and checks its start, its end and which offsets are lost.
-func wantExtent(t *testing.T, o Options, start, end int64, lost [2]int64) {
+func wantExtent(t *testing.T, o Options, start, end int64, lost [2]int64, gap bool) {
 	t.Helper()
 	mem, fork := o.FS.(*vfs.Mem), vfs.NewMem()
 	if _, err := mem.Stat(dir); err == nil {
@@ -187,6 +188,7 @@ func wantExtent(t *testing.T, o Options, start, end int64, lost [2]int64) {
 	}
 	o.FS, o.CleanState = fork, nil
 	l := openLog(t, o)
+	must(t, l.ContinueAt(0, 0))
 	l.SetHighWatermark(l.Offsets().End)
 	if got := l.Offsets(); got.LogStart != start || got.End != end {
 		t.Errorf("log [%d,%d), want [%d,%d)", got.LogStart, got.End, start, end)
@@ -196,7 +198,10 @@ func wantExtent(t *testing.T, o Options, start, end int64, lost [2]int64) {
 		isLost := offset >= lost[0] && offset < lost[1]
 		first := r.Slice.First().BaseOffset
 		r.Slice.Release()
-		if isLost != errors.Is(err, record.ErrCorrupt) || !isLost && (err != nil || first != offset) {
+		if isLost && gap && err == nil && first == lost[0] { // the empty batch
+			continue
+		}
+		if isLost && gap || isLost != errors.Is(err, record.ErrCorrupt) || !isLost && (err != nil || first != offset) {
 			t.Fatalf("offset %d: got a batch at %d, %v, want lost %v; quarantine %v", offset, first, err, isLost, l.Quarantine())
 		}
 	}

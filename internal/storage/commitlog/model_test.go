@@ -71,6 +71,7 @@ func (m *model) open(point int64, clean bool) {
 	o.Config, o.RecoveryPoint, o.LogStartOffset, o.Clean = m.config, point, m.start, clean
 	l, err := Open(o)
 	m.must(err)
+	m.must(l.ForgetGaps()) // only a truncation leaves one here, and only followers truncate
 	m.log = l
 	if end := l.Offsets().End; end != m.end {
 		// The files cannot show a log end inside a batch or after a gap.

@@ -81,8 +81,13 @@ func (l *Log) logCorruption(path string, d segment.Damage) {
 		"first", d.First, "end", d.End, "err", d.Err)
 }
 
-// storeLossesLocked makes gregor-losses list the given ranges, or removes the file if there are none.
+// storeLossesLocked makes gregor-losses list the given ranges and the gaps, or removes the file if there are none.
 func (l *Log) storeLossesLocked(list []checkpoint.Loss) (err error) {
-	l.mu.losses, err = l.mu.losses.Replace(l.fs, l.dirLocked(), list)
+	t := checkpoint.LossTable{Lost: list}
+	if g, o := l.gaps.Load(), l.offsets.Load(); g != nil {
+		t.Unsynced = g.pending()
+		t.Skipped = slices.DeleteFunc(slices.Clone(g.skipped), func(h checkpoint.Loss) bool { return !o.hasHole(h) })
+	}
+	l.mu.losses, err = l.mu.losses.Replace(l.fs, l.dirLocked(), t)
 	return err
 }

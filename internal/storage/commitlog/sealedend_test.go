@@ -11,8 +11,8 @@ import (
 )
 
 // A sealed segment of a compacted log is truncated between two batches, which looks like the result of compaction. If
-// its indexes or its size at the last shutdown show the loss, reads of those offsets fail after every restart. All
-// other offsets are served.
+// its indexes or its size at the last shutdown show the loss, reads of those offsets fail after every restart, unless they
+// are above the recovery point. All other offsets are served.
 func TestSealedEndIsLost(t *testing.T) {
 	const batches, cut = 8, 5
 	type setting struct {
@@ -49,6 +49,13 @@ func TestSealedEndIsLost(t *testing.T) {
 			o.Clean, o.RecoveryPoint, o.HighWatermark = s.clean, s.point, 2*batches+1
 			harm(t, mem, size)
 			end := int64(2*batches + 1)
+			if lost && s.point == 0 { // the segment had not been synced
+				l := openLog(t, o)
+				l.SetHighWatermark(end)
+				wantCut(t, l, cut, batches, false)
+				wantPendingGaps(t, l, cut, batches)
+				return
+			}
 			for starts := range 4 {
 				l, err := Open(o)
 				must(t, err)

@@ -110,7 +110,7 @@ func TestTornBatchBeforeValidBatch(t *testing.T) {
 	f("at the high watermark", text, truncated, func(o *Options, b []byte, _ int) { o.HighWatermark = 1; clear(b) })
 	f("below the high watermark", text, quarantined, func(o *Options, b []byte, _ int) { o.HighWatermark = 2; clear(b) })
 	f("below the recovery point", text, quarantined, func(o *Options, b []byte, _ int) { o.RecoveryPoint = 2; clear(b) })
-	f("flush.messages=2", text, quarantined, func(o *Options, b []byte, _ int) { o.Config.FlushMessages = 2; clear(b) })
+	f("flush.messages=2", text, "3 ", func(o *Options, b []byte, _ int) { o.Config.FlushMessages = 2; clear(b) })
 	f("overwritten bytes", text, quarantined, func(_ *Options, b []byte, _ int) { copy(b[100:], "other bytes") })
 	f("overwritten byte among zeros", zeros, quarantined, func(_ *Options, b []byte, _ int) { b[100] = 'x' })
 	small := spec{size: 8}

@@ -128,7 +128,7 @@ func (h *txnHistory) corrupt(offset int64, clean bool) RepairSource {
 	must(h.t, h.l.Close())
 	file, err := vfs.ReadFile(h.o.FS, path, 1<<20)
 	must(h.t, err)
-	clear(file[bytes.Index(file, good[offset]):][:len(good[offset])])
+	garble(file[bytes.Index(file, good[offset]):][:len(good[offset])])
 	info, err := h.o.FS.Stat(path)
 	must(h.t, err)
 	must(h.t, vfs.WriteFileAtomic(h.o.FS, path, file))

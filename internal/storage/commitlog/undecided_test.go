@@ -53,7 +53,14 @@ func committedFrom(t *testing.T, l *Log, at int64) (values []string, corrupt []i
 	}
 }
 
-// wipe overwrites the batch at an offset with zeros.
+// garble overwrites a batch in a way that no power loss explains, so that it counts as corrupt above the recovery point too.
+func garble(batch []byte) {
+	for i := record.LogOverhead + 5; i < len(batch); i++ { // after the magic byte
+		batch[i] = 0xa5
+	}
+}
+
+// wipe garbles the batch at an offset.
 func wipe(t *testing.T, mem *vfs.Mem, offset int64) {
 	t.Helper()
 	for _, base := range []int64{0, 6} {
@@ -61,7 +68,7 @@ func wipe(t *testing.T, mem *vfs.Mem, offset int64) {
 		b := contentsOf(t, mem, segment.Name(base, segment.LogFile, ""))
 		for batch := range record.Batches(b) {
 			if batch.BaseOffset() == offset {
-				clear(batch)
+				garble(batch)
 				must(t, putFile(mem, path, b))
 				return
 			}
@@ -467,7 +474,7 @@ func TestMarkerWithoutItsIndex(t *testing.T) {
 		b := contentsOf(t, mem, segment.Name(0, segment.LogFile, ""))
 		for batch := range record.Batches(b) {
 			if batch.BaseOffset() == 1 {
-				clear(batch)
+				garble(batch)
 			}
 		}
 		must(t, putFile(mem, dir+segment.Name(0, segment.LogFile, ""), b))
@@ -645,7 +652,7 @@ func TestUndecidedInExtendedCorruptRange(t *testing.T) {
 	b := contentsOf(t, mem, segment.Name(5, segment.LogFile, ""))
 	for batch := range record.Batches(b) {
 		if batch.BaseOffset() == 8 {
-			clear(batch)
+			garble(batch)
 		}
 	}
 	must(t, vfs.WriteFileAtomic(mem, dir+segment.Name(5, segment.LogFile, ""), b))

@@ -47,7 +47,13 @@ func (l *Log) NextUpload(from int64, now time.Time) (*Upload, error) {
 		return nil, err
 	}
 	u := &Upload{view: v}
-	if err := l.describeUpload(u, i); err != nil {
+	if l.RecoveryPoint() < v.Segments[i].Next { // a power loss must not turn uploaded records into a gap
+		err = l.syncOnce(l.syncSealed)
+	}
+	if err == nil {
+		err = l.describeUpload(u, i)
+	}
+	if err != nil {
 		v.Release()
 		return nil, fmt.Errorf("%v: cannot upload segment %d: %w", l.partition, v.Segments[i].BaseOffset(), err)
 	}

@@ -18,6 +18,7 @@ const (
 	Unmatched    Reason = "unmatched"     // the cluster metadata does not explain the directory
 	Skipped      Reason = "skipped"       // the same, but the directory keeps its name, because the metadata may be incomplete
 	Rebuilt      Reason = "rebuilt"       // the replica is copied from its leader again
+	Unsynced     Reason = "unsynced"      // it follows unsynced records that a power loss has taken, and is fetched again
 	Reassigned   Reason = "reassigned"    // the partition now belongs to other brokers
 	TopicDeleted Reason = "topic-deleted" // a user deleted its topic while the node was down
 	TopicAbsent  Reason = "topic-absent"  // its topic has left the metadata, but the directory may have been put back on purpose
@@ -41,6 +42,8 @@ func (r Reason) SetsAside() bool {
 	return true
 }
 
-// Unserved reports whether data that was set aside for this reason may hold committed records that no user has deleted
-// and that the cluster does not serve.
-func (r Reason) Unserved() bool { return r != TopicDeleted && r != TopicAbsent && r != Unrecorded }
+// Unserved reports whether data that was set aside for this reason may hold committed records that no user has deleted,
+// that a power loss was not allowed to take, and that the cluster does not serve.
+func (r Reason) Unserved() bool {
+	return r != TopicDeleted && r != TopicAbsent && r != Unrecorded && r != Unsynced
+}

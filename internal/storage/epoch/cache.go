@@ -264,6 +264,16 @@ func (c *Cache) TruncateFromStart(start int64) {
 	c.store(kept)
 }
 
+// Trim fits the entries to a log with the offsets [start, end). A log that retention has emptied keeps the epoch of its last
+// record, by which elections compare it with other logs.
+func (c *Cache) Trim(start, end int64) {
+	if entries := c.Entries(); start == end && end > 0 && len(entries) > 0 && entries[0].StartOffset == end {
+		end++
+	}
+	c.TruncateFromEnd(end)
+	c.TruncateFromStart(start)
+}
+
 func (c *Cache) Clear() {
 	c.entered.Store(-1)
 	if len(c.Entries()) > 0 {

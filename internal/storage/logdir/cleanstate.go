@@ -1,10 +1,12 @@
 package logdir
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -22,13 +24,15 @@ import (
 //	"GCS1" | CRC-32C of all that follows | modification time of the marker, i64 ns |
 //	count, uvarint | count entries of: topic length, uvarint; topic; partition, uvarint; state |
 //	optionally the findings of each state, in the same order |
-//	optionally the transaction summaries of each state, in the same order
+//	optionally the transaction summaries of each state, in the same order |
+//	"GAPS", unless the release recorded unsynced tails as corruption (commitlog.Options.TornTails)
 //
 // The file is not synced, because the checksum detects a torn write.
 const (
 	cleanStateMagic   = "GCS1"
 	cleanStateHeader  = len(cleanStateMagic) + 4 + 8
 	cleanStateSizeMax = 1 << 30
+	cleanStateTrailer = "GAPS"
 )
 
 type cleanStates map[topic.Partition]*commitlog.CleanState
@@ -77,6 +81,7 @@ func (m *Manager) readCleanState(d *dir) cleanStates {
 		m.logger.Warn("ignoring unusable clean state file; startup will be slower", "file", path, "err", err)
 		return nil
 	}
+	d.tornTails = !bytes.HasSuffix(data, []byte(cleanStateTrailer))
 	return states
 }
 
@@ -101,7 +106,7 @@ func encodeCleanStates(states cleanStates, markerTime int64) []byte {
 		b = binary.AppendUvarint(b, uint64(p.Partition))
 		b, findings, txns = s.AppendTo(b), s.AppendFindings(findings), s.AppendTxnSummaries(txns)
 	}
-	b = append(append(b, findings...), txns...)
+	b = slices.Concat(b, findings, txns, []byte(cleanStateTrailer))
 	seal(b, markerTime)
 	return b
 }

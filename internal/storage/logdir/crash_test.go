@@ -120,7 +120,7 @@ type crashLog struct {
 	flushed int64
 	start   int64          // the highest log start offset that was requested
 	values  []uint64       // record values by offset, including those of a failed append
-	lost    map[int64]bool // quarantined offsets
+	lost    map[int64]bool // offsets that are quarantined or in a gap
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
@@ -276,7 +276,19 @@ func (w *world) checkAll(m *Manager) {
 }
 
 func (w *world) checkLog(l *commitlog.Log, want *crashLog) {
+	if err := l.ContinueAt(0, max(0, l.LatestEpoch())); err != nil {
+		w.problem("%v: %v", l.Partition(), err)
+		return
+	}
 	p, o := l.Partition(), l.Offsets()
+	for _, g := range l.AcceptedGaps() {
+		for offset := max(g.First, o.LogStart); offset < g.End; offset++ {
+			if offset < want.flushed && !want.lost[offset] {
+				w.problem("%v: offset %d was flushed, and is in a gap", p, offset)
+			}
+			want.lost[offset] = true
+		}
+	}
 	w.note("%v: start %d high watermark %d end %d, flushed %d appended %d", p, o.LogStart, o.HighWatermark, o.End, want.flushed, len(want.values))
 	if err := errors.Join(l.Scrub(nil), l.Check()); err != nil {
 		w.problem("%v: %v", p, err)

@@ -44,6 +44,7 @@ type dir struct {
 
 	// Set by Load for Close: whether the clean-shutdown marker existed, and its broker epoch.
 	startedClean bool
+	tornTails    bool // see commitlog.Options.TornTails
 	brokerEpoch  int64
 
 	// mu guards the state of the directory. It is never held across I/O.

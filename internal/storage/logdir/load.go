@@ -382,7 +382,7 @@ func (l *loader) options(d *dir, p topic.Partition, id uuid.UUID) commitlog.Opti
 	o := l.m.logOptions(d, p, id, l.o.LogConfig(p.Topic))
 	d.setCheckpointOffsets(&o, p)
 	if o.Clean = d.isClean(p); o.Clean {
-		o.CleanState = d.cleanState(p)
+		o.CleanState, o.TornTails = d.cleanState(p), d.tornTails
 	}
 	return o
 }

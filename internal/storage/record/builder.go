@@ -189,3 +189,11 @@ func EmptyBatch(b Batch) []byte {
 	empty.setCRC()
 	return empty
 }
+
+// GapBatch returns a batch without records or producer that takes up the offsets from first to last.
+func GapBatch(first, last int64, leaderEpoch int32, timestamp int64) []byte {
+	b := Builder{opts: BuilderOptions{BaseOffset: first, LeaderEpoch: &leaderEpoch}, lastOffset: last, baseTimestamp: -1, maxTimestamp: timestamp}
+	batch := make(Batch, HeaderSize)
+	b.putHeader(batch)
+	return batch
+}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/epoch"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -61,8 +62,7 @@ func (a *applier) run(p *Plan) error {
 	for _, s := range r.Segments {
 		s.ReleaseIndexFiles()
 	}
-	r.Epochs.TruncateFromEnd(r.End)
-	r.Epochs.TruncateFromStart(r.LogStart)
+	r.Epochs.Trim(r.LogStart, r.End)
 	r.Producers.EndReplay()
 	return r.Txns.VerifyRecorded(r.Segments)
 }
@@ -111,6 +111,8 @@ func (a *applier) perform(action *Action) (err error) {
 		err = a.finishSwap(action.Files)
 	case SplitSegment:
 		err = a.split(a.segmentAt(offset))
+	case SplitAtHoles:
+		err = a.splitAtHoles(a.f.holed)
 	case RenameAside:
 		err = a.renameAside(offset)
 	case WriteIndexes, TruncateTail:
@@ -132,10 +134,12 @@ func (a *applier) perform(action *Action) (err error) {
 	case SyncSnapshots:
 		err = a.syncSnapshots()
 	case WriteLosses:
-		r.Losses, err = r.Losses.Replace(a.FS, a.Dir, action.losses.entries())
+		r.Losses, err = r.Losses.Replace(a.FS, a.Dir, action.table)
 	case QuarantineLoss:
-		l := action.losses[0]
+		l := action.loss
 		a.segmentAt(offset).AddLoss(l.first, l.end, l.cause)
+	case WriteRecorded:
+		err = checkpoint.WriteTransactions(a.FS, filepath.Join(a.Dir, checkpoint.TransactionsFile), a.f.recorded.List())
 	case TrimRecorded:
 		err = r.Txns.TruncateRecorded(a.view(), r.End)
 	case ResolveTxns:

@@ -19,6 +19,8 @@
 //
 //   - An offset is never used twice. The log continues after its last valid batch and after every offset that another
 //     source shows to have been written. The table endRules decides which sources to believe.
+//   - Records above the recovery point that a power loss has taken leave a gap (unsynced.go). The remaining rules
+//     concern all other losses.
 //   - Corrupt bytes below the log end stay in their file and are quarantined. Only a torn tail above it is truncated.
 //   - Nothing is appended after corrupt bytes, because new data could make them look valid. A new segment starts there.
 //   - Offsets that are lost together with their bytes are listed in gregor-losses, because a gap alone looks like the

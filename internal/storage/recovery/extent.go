@@ -13,6 +13,7 @@ type extent struct {
 	endDecision
 	logStart int64  // from the checkpoint, or 0 if that is above the log end
 	losses   losses // those that Scan found, and the one between the last batch and the log end
+	gaps     losses // likewise, for unsynced records; the log ends before the last one
 
 	front     int64 // base offset of an empty segment that must precede the others, or -1
 	kept      int   // how many of the scanned segments stay; an empty segment replaces the last one if it does not
@@ -21,12 +22,16 @@ type extent struct {
 
 // extent decides where the log starts and ends. It is pure.
 func (f *Findings) extent() extent {
-	x := extent{endDecision: resolveLogEnd(f.end), logStart: f.logStart, losses: slices.Clip(f.losses), front: -1, kept: len(f.segments)}
+	x := extent{endDecision: resolveLogEnd(f.end), logStart: f.logStart, losses: slices.Clip(f.losses), gaps: slices.Clip(f.gaps), front: -1, kept: len(f.segments)}
 	if len(f.missing) > 0 && (x.kept == 0 || max(f.missing[0].base, x.logStart) < f.segments[0].base) {
 		x.front = f.missing[0].base
 	}
 	if x.logStart > x.end {
 		x.logStart = 0
+	}
+	if first := max(f.end.found, x.logStart); x.kept > 0 && !f.corruptTail && f.isUnsyncedTail(first, x.end) {
+		x.gaps.add(first, x.end, ErrLost)
+		x.end = first
 	}
 	if x.end > f.end.found {
 		x.losses.add(max(f.end.found, x.logStart, 0), x.end, fmt.Errorf("%w according to: %s", ErrLost, x.basis))

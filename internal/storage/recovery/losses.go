@@ -51,48 +51,58 @@ func (l losses) in(first, end int64) (parts losses) {
 	return merged
 }
 
+// end returns the offset after the highest range, or 0.
+func (l losses) end() (end int64) {
+	for _, known := range l {
+		end = max(end, known.end)
+	}
+	return end
+}
+
 // A LossFile is the content of gregor-losses. It is immutable, and nil if the file does not exist. The file is needed
 // because nothing else distinguishes lost offsets from offsets that compaction removed.
 type LossFile struct {
-	list    []checkpoint.Loss
-	corrupt bool // the file must be rewritten even if the list is unchanged
+	table   checkpoint.LossTable
+	corrupt bool // the file must be rewritten even if the table is unchanged
 }
 
-// List returns a copy of the lost ranges in ascending order.
-func (f *LossFile) List() []checkpoint.Loss {
+// Table returns a copy of the content.
+func (f *LossFile) Table() checkpoint.LossTable {
 	if f == nil {
-		return nil
+		return checkpoint.LossTable{}
 	}
-	return slices.Clone(f.list)
+	t := f.table
+	t.Lost, t.Unsynced, t.Skipped = slices.Clone(t.Lost), slices.Clone(t.Unsynced), slices.Clone(t.Skipped)
+	return t
 }
 
-// Latest returns the last lost range, or the zero value.
+// Latest returns the last range of synced records that are lost, or the zero value.
 func (f *LossFile) Latest() checkpoint.Loss {
-	if f == nil || len(f.list) == 0 {
+	if f == nil || len(f.table.Lost) == 0 {
 		return checkpoint.Loss{}
 	}
-	return f.list[len(f.list)-1]
+	return f.table.Lost[len(f.table.Lost)-1]
 }
 
-// matches reports whether the file already has exactly the given ranges. Without ranges it must not exist.
-func (f *LossFile) matches(list []checkpoint.Loss) bool {
-	if f == nil || len(list) == 0 {
-		return f == nil && len(list) == 0
+// matches reports whether the file already has exactly the given content. Without ranges it must not exist.
+func (f *LossFile) matches(t checkpoint.LossTable) bool {
+	if empty := len(t.All()) == 0; f == nil || empty {
+		return f == nil && empty
 	}
-	return !f.corrupt && slices.Equal(list, f.list)
+	return !f.corrupt && t.Equal(f.table)
 }
 
-// Replace makes the file in dir list the given ranges, or removes it if there are none. It returns the content of the
-// file afterwards, also with an error.
-func (f *LossFile) Replace(fsys vfs.FS, dir string, list []checkpoint.Loss) (*LossFile, error) {
-	if f.matches(list) {
+// Replace writes the file in dir, or removes it if t has no ranges. It returns the content of the file afterwards, also
+// with an error.
+func (f *LossFile) Replace(fsys vfs.FS, dir string, t checkpoint.LossTable) (*LossFile, error) {
+	if f.matches(t) {
 		return f, nil
 	}
-	if len(list) > 0 {
-		if err := checkpoint.WriteLosses(fsys, filepath.Join(dir, checkpoint.Losses), list); err != nil {
+	if len(t.All()) > 0 {
+		if err := t.Write(fsys, filepath.Join(dir, checkpoint.Losses)); err != nil {
 			return f, err
 		}
-		return &LossFile{list: list}, nil
+		return &LossFile{table: t}, nil
 	}
 	if err := removeFiles(fsys, dir, []string{checkpoint.Losses}); err != nil {
 		return f, err

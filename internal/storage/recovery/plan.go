@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 )
 
 // A Plan says where a log starts and ends, and what must be done to its directory.
@@ -25,7 +27,8 @@ type Action struct {
 	Detail   string
 	Severity Severity
 
-	losses losses // for WriteLosses and QuarantineLoss
+	table checkpoint.LossTable // for WriteLosses
+	loss  loss                 // for QuarantineLoss
 }
 
 // A Kind says what an Action does.
@@ -39,6 +42,7 @@ const (
 	RemoveFiles    Kind = "remove files"        // those in Files
 	FinishSwap     Kind = "finish swap"         // removes the .swap suffix from Files
 	SplitSegment   Kind = "split segment"       // into as many as its offsets need
+	SplitAtHoles   Kind = "split at holes"      // so that a new segment starts after each
 	RenameAside    Kind = "rename to .aside"    // all files of a segment
 	WriteIndexes   Kind = "write indexes"       // those that Scan rebuilt
 	TruncateTail   Kind = "truncate tail"       // and writes the indexes
@@ -50,6 +54,7 @@ const (
 	SyncSnapshots  Kind = "sync snapshots"      // those that were written or kept
 	WriteLosses    Kind = "write gregor-losses" // or removes the file
 	QuarantineLoss Kind = "quarantine loss"     // reads of its offsets fail
+	WriteRecorded  Kind = "write transactions"  // gregor-transactions
 	TrimRecorded   Kind = "trim transactions"   // cuts gregor-transactions off at the log end
 	ResolveTxns    Kind = "resolve segment"     // see txnindex.Index.ResolveAfterCrash
 	ResolvePending Kind = "resolve pending"     // see txnindex.Index.ResolvePending
@@ -98,13 +103,21 @@ func NewPlan(f *Findings) *Plan {
 	case f.overflow != nil:
 		p.addLogged(Warning, onSegment(SplitSegment, f.overflow.base), "segment has offsets that do not fit its indexes and is split (KAFKA-6264)", "")
 		p.Rescan = true
+	case f.holed != nil:
+		p.addLogged(Warning, onSegment(SplitAtHoles, f.holed.base), "segment has batches after a torn write and is split", "")
+		p.Rescan = true
+	case f.hiddenAborts:
+		p.add(WriteRecorded, 0, "a transaction index lists aborts whose markers are in a gap")
+		p.Rescan = true
 	default:
 		x := f.extent()
+		lost := f.lostRanges(x)
 		p.planReports(f, x)
-		p.planSuperseded(f)
+		p.planEmptySegments(f.superseded, "the segment is empty, and a restored file has its offsets")
+		p.planLossFile(f, lost, f.unsyncedRanges(x))
+		p.planEmptySegments(f.unwritten, "the segment is empty, and the unsynced records before it are lost")
 		p.planSegments(f, x)
 		p.planSnapshots(&f.snapshots)
-		lost := f.lostRanges(x)
 		bases := p.planLosses(f, x, lost)
 		p.planTransactions(f, bases, lost)
 		p.planCleanup(f, bases)
@@ -148,7 +161,9 @@ func (p *Plan) planReports(f *Findings, x extent) {
 		p.addLogged(Warning, Action{Kind: Report, Offset: base}, "index files belong to no segment of the log and are removed", "")
 	}
 	for _, m := range f.missing {
-		p.addLogged(Error, onSegment(Report, m.base), "segment file is missing", "")
+		if m.base < x.end || !f.mayBeUnsynced(m.base) {
+			p.addLogged(Error, onSegment(Report, m.base), "segment file is missing", "")
+		}
 	}
 	for _, r := range x.rejected {
 		p.addLogged(Error, Action{Kind: Report, Offset: f.end.offsets[r.source]}, "ignoring an offset that the log cannot have reached",
@@ -167,7 +182,7 @@ func (p *Plan) planSegments(f *Findings, x extent) {
 			continue
 		case s.verified.tornTail > 0:
 			p.addLogged(Warning, onSegment(TruncateTail, s.base), "truncating a torn write at the end of the log",
-				fmt.Sprintf("%d bytes after offset %d", s.verified.tornTail, f.end.found))
+				fmt.Sprintf("%d bytes after offset %d", s.verified.tornTail, s.verified.end))
 			p.add(SyncSegment, s.base, "another crash must not bring the torn bytes back after new records")
 		default:
 			p.add(WriteIndexes, s.base, "the segment is not below the recovery point, so its indexes may be incomplete")
@@ -188,12 +203,25 @@ func (p *Plan) planSegments(f *Findings, x extent) {
 	}
 }
 
-// planLosses stores and quarantines the lost ranges, and creates the segments that delimit them. It returns the base
-// offsets of the log's segments afterwards.
-func (p *Plan) planLosses(f *Findings, x extent, lost losses) (bases []int64) {
-	if !f.lossFile.matches(lost.entries()) {
-		p.Actions = append(p.Actions, Action{Kind: WriteLosses, losses: lost, Reason: "later startups must tell these gaps from those of compaction"})
+// planLossFile stores the missing offsets. It precedes the actions that remove the evidence for them.
+func (p *Plan) planLossFile(f *Findings, lost, gaps losses) {
+	old := f.lossFile.Table()
+	t := checkpoint.LossTable{Lost: lost.entries(), Unclassified: old.Unclassified}
+	for _, gap := range gaps.entries() {
+		if slices.ContainsFunc(old.Skipped, func(l checkpoint.Loss) bool { return l.First <= gap.First && l.End == gap.End }) {
+			t.Skipped = append(t.Skipped, gap)
+		} else {
+			t.Unsynced = append(t.Unsynced, gap)
+		}
 	}
+	if !f.lossFile.matches(t) {
+		p.Actions = append(p.Actions, Action{Kind: WriteLosses, table: t, Reason: "later startups must tell these gaps from those of compaction"})
+	}
+}
+
+// planLosses quarantines the lost ranges, and creates the segments that delimit them. It returns the base offsets of the
+// log's segments afterwards.
+func (p *Plan) planLosses(f *Findings, x extent, lost losses) (bases []int64) {
 	if x.front >= 0 {
 		p.add(CreateSegment, x.front, "the first segment is missing, and the log still starts at its base offset")
 		p.add(SealSegment, x.front, "it is not the active segment")
@@ -215,8 +243,8 @@ func (p *Plan) planLosses(f *Findings, x extent, lost losses) (bases []int64) {
 		p.add(CreateSegment, x.end, "a log needs an active segment")
 		bases = append(bases, x.end)
 	}
-	for i, l := range lost {
-		p.Actions = append(p.Actions, Action{Kind: QuarantineLoss, Offset: l.first, losses: lost[i : i+1], Reason: "readers must not skip lost offsets silently"})
+	for _, l := range lost {
+		p.Actions = append(p.Actions, Action{Kind: QuarantineLoss, Offset: l.first, loss: l, Reason: "readers must not skip lost offsets silently"})
 	}
 	return bases
 }

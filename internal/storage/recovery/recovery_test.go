@@ -121,11 +121,14 @@ func TestPlans(t *testing.T) {
 		"truncate tail 4, sync segment 4, keep snapshot 4, write snapshot 5")
 	f("corrupt tail below the log end", func(l *testLog) { clean(l); tear(l) }, 6, "create segment 6, sync segment 6")
 	f("missing segment", func(l *testLog) { clean(l); l.remove(logName(2)) }, 6,
-		"report 2, remove files 2, write gregor-losses 0, quarantine loss 2, remove files 0, sync directory 0")
+		"report 2, write gregor-losses 0, remove files 2, quarantine loss 2, remove files 0, sync directory 0")
 	f("copy of a segment", func(l *testLog) { clean(l); l.write(logName(50), l.read(logName(0))) }, 6, "rename to .aside 50, sync directory 0")
 	f("impossible high watermark", func(l *testLog) { clean(l); l.HighWatermark = 99 }, 6, "report 99")
-	f("corrupt batch", func(l *testLog) { l.write(logName(4), append(make([]byte, len(batchAt(t, 4))), batchAt(t, 5)...)) }, 6,
-		"write indexes 4, keep snapshot 4, keep snapshot 6, resolve segment 4")
+	hole := func(l *testLog) { l.write(logName(4), append(make([]byte, len(batchAt(t, 4))), batchAt(t, 5)...)) }
+	f("corrupt batch", func(l *testLog) { hole(l); l.RecoveryPoint = 5 }, 6, "write indexes 4, keep snapshot 4, keep snapshot 6, resolve segment 4")
+	f("unsynced hole", hole, 0, "split at holes 4")
+	f("unsynced tail", func(l *testLog) { tear(l); l.HighWatermark = 6 }, 5,
+		"write gregor-losses 0, truncate tail 4, sync segment 4, remove files 6, keep snapshot 4, write snapshot 5, sync directory 0")
 	f("missing directory", func(l *testLog) { must(t, vfs.RemoveAll(l.mem, testDir)) }, 0, "create directory 4")
 	f("interrupted swap", func(l *testLog) { l.write(logName(0)+segment.SwapSuffix, batchAt(t, 3)) }, 0,
 		"remove files 0, sync directory 0, finish swap 0, sync directory 0")

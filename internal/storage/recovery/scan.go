@@ -24,14 +24,20 @@ type Findings struct {
 	// If one of these is set, the scan stopped there and only the fields above are valid.
 	swap     *interruptedSwap
 	overflow *segmentInfo // has offsets that do not fit its base offset
+	holed    *segmentInfo // has batches after a write that a power loss interrupted
+
+	hiddenAborts bool // recorded has new entries; see findHiddenAborts
+	cannotSplit  bool // the disk has no room to split such a segment, so its holes are quarantined
 
 	segments []*segmentInfo // those that belong to the log, ascending
 	foreign  []foreignFile
 	missing  []missingFile
 	strays   []int64 // base offsets of index files whose segment never was part of the log
 	losses   losses
+	gaps     losses // offsets that were lost before they were synced
 
 	superseded []int64 // base offsets of empty segments whose lost records are back in the file before them
+	unwritten  []int64 // base offsets of the segments without batches that follow such a gap
 
 	end         endOffsetInputs
 	logStart    int64 // from the checkpoint, or 0 if an earlier pass found that to be above the log end
@@ -50,7 +56,7 @@ type Findings struct {
 // A segmentInfo is what Scan found out about a segment. NewPlan uses only the plain fields.
 type segmentInfo struct {
 	base    int64
-	end     int64 // the offset after its last batch; set only if a loss overlaps the segment
+	end     int64 // the offset after its last batch; set only if a loss or a gap overlaps the segment
 	corrupt bool  // it has corrupt ranges, or batches are missing at its end
 
 	*segment.Segment
@@ -110,6 +116,7 @@ func Scan(o *Options, previous *Findings) (*Findings, error) {
 	h := hints{flippedBase: math.MaxInt64}
 	for {
 		s := scanner{Findings: newFindings(o, dir, original), hints: &h}
+		s.cannotSplit = previous != nil && previous.cannotSplit
 		if err = s.run(); err == nil && !s.retry {
 			return s.Findings, nil
 		}
@@ -138,6 +145,9 @@ func (f *Findings) abandon() {
 	}
 }
 
+// stopped reports whether the pass has ended before the log end.
+func (s *scanner) stopped() bool { return s.retry || s.overflow != nil || s.holed != nil }
+
 func (s *scanner) run() error {
 	o := s.options
 	s.trusted = (&producer.Snapshots{FS: o.FS, Dir: o.Dir, Offsets: s.dir.snapshots}).ReadOnly()
@@ -157,7 +167,7 @@ func (s *scanner) run() error {
 		scan = s.scanAfterCleanShutdown
 	}
 	x, err := scan()
-	if err != nil || s.retry || s.overflow != nil {
+	if err != nil || s.stopped() {
 		return err
 	}
 	if s.logStart > x.end {
@@ -188,14 +198,17 @@ func (s *scanner) readSmallFiles() (err error) {
 		s.firstEpoch = list[0].StartOffset
 	}
 	if contains(s.dir.names, checkpoint.Losses) {
-		list, err := checkpoint.ReadLosses(o.FS, filepath.Join(o.Dir, checkpoint.Losses))
+		table, err := checkpoint.ReadLossTable(o.FS, filepath.Join(o.Dir, checkpoint.Losses))
 		if tolerate(checkpoint.Losses, err) != nil {
 			return err
 		}
-		s.lossFile = &LossFile{list, err != nil}
+		s.lossFile = &LossFile{table, err != nil}
 		s.end.offsets[fromLoss] = s.lossFile.Latest().End
-		for _, l := range list {
+		for _, l := range table.Lost {
 			s.losses.add(l.First, l.End, ErrLost)
+		}
+		for _, l := range slices.Concat(table.Unsynced, table.Skipped) {
+			s.gaps.add(l.First, l.End, ErrLost)
 		}
 	}
 	if contains(s.dir.names, checkpoint.TransactionsFile) {
@@ -288,11 +301,11 @@ func (s *scanner) scanWithoutSegments() (x extent, err error) {
 	return x, s.replayProducers(nil, max(x.front, x.logStart), x.end)
 }
 
-// findSegmentEnds reads where the batches end in the segments that a loss overlaps. Only later offsets are lost.
+// findSegmentEnds reads where the batches end in the segments that a loss or a gap overlaps. Only later offsets are lost.
 func (s *scanner) findSegmentEnds(x extent) (err error) {
 	s.enableQuarantine(len(s.segments))
 	for i, seg := range s.segments[:x.kept] {
-		if end := x.endOf(s.segments, i); x.losses.overlap(seg.base, end) {
+		if end := x.endOf(s.segments, i); x.losses.overlap(seg.base, end) || x.gaps.overlap(seg.base, end) {
 			seg.EnableQuarantine(end)
 			if seg.end, err = seg.NextOffset(); err != nil {
 				return err

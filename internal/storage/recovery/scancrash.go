@@ -12,12 +12,18 @@ import (
 // A verifiedSegment is the outcome of reading a whole segment after a crash.
 type verifiedSegment struct {
 	pending  *segment.Recovery    // the rebuilt indexes, not yet written
+	end      int64                // the offset after its batches and quarantined ranges
 	tornTail int64                // bytes to truncate
 	aborts   []segment.AbortedTxn // derived from the markers
 	stored   []segment.AbortedTxn // from the old .txnindex file
 	lostEnd  []segment.AbortedTxn // those of stored whose markers were in batches that are missing at the end
 	open     []segment.OpenTxn    // at the end of the segment
 	closed   []segment.OpenTxn    // those that start before the segment and have their marker in it
+
+	// What a power loss has left of unsynced writes; see findUnwritten.
+	unwrittenTail bool
+	holes         []segment.Damage // valid batches follow them
+	fileSize      int64            // including the torn tail
 }
 
 // A crashScan reads the segments from the recovery point on.
@@ -37,10 +43,12 @@ func (s *scanner) scanAfterCrash() (x extent, err error) {
 		return x, err
 	}
 	n, err := c.readSegments(first)
-	if err != nil || s.retry || s.overflow != nil {
+	if err != nil || s.stopped() {
 		return x, err
 	}
-	s.exclude(n, "it has no batch, and the log did not reach its base offset")
+	if err := c.excludeUnwritten(n); err != nil {
+		return x, err
+	}
 	x = s.endAt(c.found, c.intact)
 	if err := s.findNeverBegun(x.losses); err != nil || s.retry {
 		return x, err
@@ -82,15 +90,15 @@ func (c *crashScan) begin(first int) (err error) {
 	return err
 }
 
-// readSegments reads the segments from position i on, and returns how many segments belong to the log. It stops after
-// a torn tail, and before an empty segment that the log never reached.
+// readSegments reads the segments from position i on, and returns how many segments belong to the log. It stops
+// before an empty segment with which the log does not continue.
 func (c *crashScan) readSegments(i int) (n int, err error) {
 	c.progress = c.options.Meter.add(handles(c.segments[i:]))
 	defer c.progress.end()
 	for ; i < len(c.segments); i++ {
 		seg := c.segments[i]
 		if i > 0 && seg.base > c.found {
-			if ok, err := c.continuesAt(i, c.found, c.intact); !ok || err != nil {
+			if ok, err := c.continuesAt(i, c.found, false); !ok || err != nil {
 				return i, err
 			}
 			if err := c.readGap(c.segments[i-1], seg.base); err != nil {
@@ -105,33 +113,44 @@ func (c *crashScan) readSegments(i int) (n int, err error) {
 		if err != nil {
 			return i, fmt.Errorf("%v: recover: %w", c.options.Partition, err)
 		}
-		if seg.verified.tornTail > 0 {
-			return i + 1, nil
+		if len(seg.verified.holes) > 0 {
+			c.holed = seg
+			return i, nil
 		}
 	}
 	return i, nil
 }
 
 // continuesAt reports whether a log whose batches end at found continues with segments[i]. It does if that segment or
-// a later one has a batch, or if the empty segment is what a crash leaves of a roll.
-func (c *crashScan) continuesAt(i int, found int64, intact bool) (bool, error) {
+// a later one has a batch, or if the empty segment is what a crash leaves of a roll, unless only unsynced records are
+// missing before it. corrupt means that bytes follow the batches which a power loss does not explain.
+func (c *crashScan) continuesAt(i int, found int64, corrupt bool) (bool, error) {
 	for _, s := range c.segments[i:] {
 		if ok, err := s.HasBatch(); ok || err != nil {
 			return ok, err
 		}
 	}
-	return c.reaches(c.segments[i].base, found, intact), nil
+	base := c.segments[i].base
+	return (corrupt || !c.isUnsyncedTail(max(found, c.logStart), base)) && c.reaches(base, found, c.intact && !corrupt), nil
 }
 
 // readGap determines whether the offsets between the end of previous and the next base offset are lost.
 func (c *crashScan) readGap(previous *segmentInfo, base int64) error {
 	// Above the recovery point, a gap is data that had not reached the disk when later segments had. That does not hold
 	// for a compacted log, nor for a gap so large that it made a roll or a split start the segment at a later offset.
-	if !c.options.Compact && base > c.recoveryPoint() && base-previous.base <= maxSegmentOffsets {
-		c.losses.add(c.found, base, ErrLost)
+	torn := previous.verified != nil && previous.verified.tornTail > 0
+	if torn || !c.options.Compact && base > c.recoveryPoint() && base-previous.base <= maxSegmentOffsets {
+		c.lose(c.found, base, ErrLost)
 	}
 	previous.EnableQuarantine(base)
 	d, lost, err := c.lostEnd(previous, base)
+	if lost && c.mayBeUnsynced(c.found) && !c.losses.overlap(c.found, base) {
+		c.gaps.add(c.found, base, d.Err)
+		previous.verified.lostEnd, lost = nil, false
+	}
+	if c.gaps.overlap(c.found, base) {
+		c.findHiddenAborts(c.found, base)
+	}
 	if err == nil && lost && d.End > c.producers.End {
 		previous.corrupt = true
 		err = c.applyCorruptRange(previous, d)

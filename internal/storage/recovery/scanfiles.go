@@ -136,7 +136,7 @@ func (s *scanner) findShortened() error {
 		}
 		// Compaction leaves empty segments, so there a single index could be a stray file.
 		if offsets > 0 && times > 0 || (offsets > 0 || times > 0) && !s.options.Compact {
-			s.losses.add(seg.base, s.nextBase(seg.base), fmt.Errorf("%w: %s is empty", ErrLost, s.logPath(seg.base)))
+			s.lose(seg.base, s.nextBase(seg.base), fmt.Errorf("%w: %s is empty", ErrLost, s.logPath(seg.base)))
 		}
 	}
 	return nil

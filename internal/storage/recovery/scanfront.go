@@ -57,14 +57,14 @@ func (s *scanner) findSuperseded() error {
 	return nil
 }
 
-// planSuperseded removes the segments that findSuperseded has excluded.
-func (p *Plan) planSuperseded(f *Findings) {
-	for _, base := range f.superseded {
+// planEmptySegments removes segments that have no batch and that Scan has excluded.
+func (p *Plan) planEmptySegments(bases []int64, reason string) {
+	for _, base := range bases {
 		var names []string
 		for _, kind := range []segment.Kind{segment.IndexFile, segment.TimeIndexFile, segment.TxnIndexFile, segment.LogFile} {
 			names = append(names, segment.Name(base, kind, ""))
 		}
-		p.addFiles(RemoveFiles, names, "the segment is empty, and a restored file has its offsets")
+		p.addFiles(RemoveFiles, names, reason)
 		p.add(SyncDir, 0, "the segment must be gone before the loss that explains it")
 	}
 }

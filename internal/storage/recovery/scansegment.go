@@ -23,7 +23,7 @@ type segmentScan struct {
 // readSegment verifies segments[i], rebuilds its indexes in memory, and applies its batches to the producer state and
 // the leader epochs.
 func (c *crashScan) readSegment(i int) (err error) {
-	seg, v := c.segments[i], &verifiedSegment{}
+	seg, v := c.segments[i], &verifiedSegment{fileSize: c.segments[i].Size()}
 	s := segmentScan{crashScan: c, seg: seg, i: i, isLast: i+1 == len(c.segments), size: seg.Size()}
 	seg.verified, c.found = v, max(c.found, seg.base)
 	if err := c.snapshotAt(seg.base); err != nil {
@@ -43,7 +43,7 @@ func (c *crashScan) readSegment(i int) (err error) {
 	if err := s.finish(limit); err != nil {
 		return err
 	}
-	v.tornTail, v.open = v.pending.Cut, c.producers.OpenTxns()
+	v.end, v.tornTail, v.open = c.found, v.pending.Cut, c.producers.OpenTxns()
 	c.intact = !s.short && seg.Size() > 0
 	c.progress.endSegment(s.size)
 	return nil
@@ -162,7 +162,7 @@ func (s *segmentScan) findBitFlip(b record.Batch, afterCorruption bool) (err err
 // batch if its producer retries it and another replica has the first copy.
 func (s *segmentScan) startsTornTail(d segment.Damage) (bool, error) {
 	if !s.unsyncedEnd {
-		return false, nil
+		return false, s.findUnwritten(d)
 	}
 	unwritten, err := s.seg.LooksUnwritten(d)
 	if err != nil {
@@ -180,11 +180,14 @@ func (s *segmentScan) startsTornTail(d segment.Damage) (bool, error) {
 
 // keepTail reports whether the corrupt bytes at the end of the segment held records, the first of which had the offset
 // first, and where those ended. They did if the log continues in the next segment, or if the log end is above them.
-// Otherwise they are a torn tail.
+// Otherwise, or if they were never synced, they are a torn tail.
 func (s *segmentScan) keepTail(first int64) (end int64, keep bool, err error) {
 	s.short = true
+	if s.seg.verified.unwrittenTail {
+		return first, false, nil
+	}
 	if !s.isLast {
-		keep, err = s.continuesAt(s.i+1, first, false)
+		keep, err = s.continuesAt(s.i+1, first, true)
 		return s.segments[s.i+1].base, keep, err
 	}
 	end = resolveLogEnd(s.inputs(first, false)).end
@@ -208,7 +211,7 @@ func (s *segmentScan) finish(nextBase int64) error {
 	}
 	end, err := s.seg.IndexedEnd(s.found, nextBase)
 	if end > 0 {
-		s.losses.add(s.found, nextBase, fmt.Errorf("%w: the indexes have entries up to offset %d", segment.ErrEndLost, end))
+		s.lose(s.found, nextBase, fmt.Errorf("%w: the indexes have entries up to offset %d", segment.ErrEndLost, end))
 	}
 	return err
 }

@@ -25,11 +25,11 @@ const (
 )
 
 // LooksUnwritten reports whether the first batch of a corrupt range looks like a write that did not reach the disk
-// completely: the file ends within it, or its start, its end or a whole sector consists of zeros. Records can contain
-// zeros too, so the result is false if a bit flip also explains the corruption.
+// completely: the file ends within it or with bytes that are no batch, or its start, its end or a whole sector consists
+// of zeros. Records can contain zeros too, so the result is false if a bit flip also explains the corruption.
 func (s *Segment) LooksUnwritten(d Damage) (bool, error) {
 	endsFile := d.end() >= s.size.Load()
-	if d.Size < record.HeaderSize {
+	if d.Size <= magicAt {
 		return endsFile, nil
 	}
 	f, err := s.log.acquire()
@@ -37,14 +37,20 @@ func (s *Segment) LooksUnwritten(d Damage) (bool, error) {
 		return false, err
 	}
 	defer f.release()
-	b := make(record.Batch, record.HeaderSize)
+	b := make(record.Batch, min(d.Size, record.HeaderSize))
 	if _, err := f.ReadAt(b, d.Position); err != nil {
 		return false, err
+	}
+	size := record.LogOverhead + int64(binary.BigEndian.Uint32(b[8:]))
+	if d.Size < record.HeaderSize {
+		return endsFile && (size != d.Size || b[magicAt] >= 2), nil // a whole message of an older format can be this small
 	}
 	if startsUnwritten(b, d) || allZero(b[magicAt:]) {
 		return true, nil
 	}
-	size := record.LogOverhead + int64(binary.BigEndian.Uint32(b[8:]))
+	if b[magicAt] > 2 && b.BaseOffset() != d.First { // no header is left, and the file may have grown over old blocks
+		return endsFile, nil
+	}
 	if b[magicAt] != 2 || size < record.HeaderSize || size > maxUnwritten {
 		return false, nil
 	}

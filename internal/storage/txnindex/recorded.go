@@ -82,6 +82,14 @@ func (r Recorded) with(u Undecided, o checkpoint.TransactionOutcome) Recorded {
 	return Recorded{list: append(slices.Clip(r.without(u).list), t)}
 }
 
+// WithAbort returns a copy in which u is aborted, unless u is already listed.
+func (r Recorded) WithAbort(u Undecided) (_ Recorded, added bool) {
+	if _, listed := r.find(u); listed {
+		return r, false
+	}
+	return r.with(u, checkpoint.Abort), true
+}
+
 // without returns a copy that does not list u.
 func (r Recorded) without(u Undecided) Recorded {
 	if !slices.ContainsFunc(r.list, u.is) {

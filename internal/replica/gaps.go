@@ -1,0 +1,47 @@
+package replica
+
+import (
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+// A power loss leaves gaps in a log where records were not synced yet; see commitlog.Log.ContinueAt. A replica that can get
+// the records from a leader or from a mirror's source fetches them again. Any other leader continues after them.
+
+// acceptGaps lets a new leader continue after its own gaps, and after the offsets that its election has found in use on
+// other replicas. It does nothing on a follower or a mirror. The caller must hold p.mu for writing.
+func (p *Partition) acceptGaps() {
+	log, s, err := p.leading(NoEpoch)
+	if err != nil || p.checkWritable(record.Client) != nil {
+		return
+	}
+	if err := log.ContinueAt(s.assigned.UsedOffsets, s.LeaderEpoch); err != nil {
+		p.topic.manager.o.Logger.Warn("cannot continue after lost offsets yet; the next append tries again", "partition", p.ID(), "err", err)
+	}
+}
+
+// refetchHoles truncates the log of a mirror's leader at its first hole. The caller must hold p.follows.
+func (p *Partition) refetchHoles(log *commitlog.Log) error {
+	if offset, found := log.FirstHole(); found {
+		if err := p.truncate(log, discard.Truncation{Offset: offset, Reason: discard.Unsynced, Detail: holeReason}); err != nil {
+			return err
+		}
+	}
+	return log.ForgetGaps()
+}
+
+const holeReason = "a power loss has taken unsynced records before these"
+
+func hasHole(log *commitlog.Log) bool {
+	_, found := log.FirstHole()
+	return found
+}
+
+// AcceptedGaps returns commitlog.Log.AcceptedGaps. It takes no lock.
+func (p *Partition) AcceptedGaps() []commitlog.Gap {
+	if log := p.log.Load(); log != nil {
+		return log.AcceptedGaps()
+	}
+	return nil
+}

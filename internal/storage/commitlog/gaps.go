@@ -1,0 +1,210 @@
+package commitlog
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+// Records that a power loss takes before they are synced leave gaps, which readers pass. A gap is pending from recovery
+// until the replica has a role, and gregor-losses lists it for that time:
+//
+//	a follower   truncates its log at FirstHole, calls ForgetGaps, and fetches the records again
+//	a leader     calls ContinueAt, which accepts the gaps, and writes an empty batch over the one at the log end
+//
+//	+-----------+       +---------+
+//	|  batches  | hole  | batches |  tail  :
+//	+-----------+       +---------+........:
+//	            ^ FirstHole       ^ log end
+
+// gaps is immutable.
+type gaps struct {
+	holes    []checkpoint.Loss // pending, and between two segments
+	tail     checkpoint.Loss   // pending, and after the last segment; the zero value if there is none
+	accepted []Gap             // since Open
+
+	// skipped are the accepted holes. They stay in gregor-losses, because an unexplained gap between two segments is a loss.
+	skipped []checkpoint.Loss
+}
+
+// A Gap is a range of offsets [First, End) whose records are lost, and after which this replica has continued as the leader.
+type Gap struct {
+	First, End int64
+	Accepted   time.Time
+}
+
+// newGaps returns the gaps of a log that ends at end, or nil.
+func newGaps(t checkpoint.LossTable, end int64) *gaps {
+	if len(t.Unsynced)+len(t.Skipped) == 0 {
+		return nil
+	}
+	g := &gaps{holes: t.Unsynced, skipped: t.Skipped}
+	if last := len(g.holes) - 1; last >= 0 && g.holes[last].End > end {
+		g.holes, g.tail = g.holes[:last], g.holes[last]
+	}
+	return g
+}
+
+// settled returns a copy without pending gaps.
+func (g *gaps) settled() *gaps {
+	return &gaps{accepted: slices.Clip(g.accepted), skipped: slices.Clip(g.skipped)}
+}
+
+func (g *gaps) pending() []checkpoint.Loss {
+	switch {
+	case g == nil:
+		return nil
+	case g.tail.End == 0:
+		return g.holes
+	}
+	return append(slices.Clip(g.holes), g.tail)
+}
+
+// HasPendingGaps reports whether ContinueAt or ForgetGaps is due. It takes no lock.
+func (l *Log) HasPendingGaps() bool {
+	g := l.gaps.Load()
+	return g != nil && (len(g.holes) > 0 || g.tail.End > 0)
+}
+
+// FirstHole returns the start of the first pending gap below the log end. It takes no lock.
+func (l *Log) FirstHole() (offset int64, found bool) {
+	if g := l.gaps.Load(); g != nil {
+		o := l.offsets.Load()
+		if i := slices.IndexFunc(g.holes, o.hasHole); i >= 0 {
+			return max(g.holes[i].First, o.LocalStart()), true
+		}
+	}
+	return 0, false
+}
+
+// hasHole reports whether a hole is still part of the log.
+func (o *Offsets) hasHole(h checkpoint.Loss) bool { return o.LocalStart() < h.End && h.End <= o.End }
+
+// LastGapEnd returns the end of the last gap, pending or accepted since Open, or 0.
+func (l *Log) LastGapEnd() (end int64) {
+	for _, g := range l.gaps.Load().pending() {
+		end = g.End
+	}
+	for _, g := range l.AcceptedGaps() {
+		end = max(end, g.End)
+	}
+	return end
+}
+
+// AcceptedGaps returns the gaps that were accepted since Open. The caller must not modify the list.
+func (l *Log) AcceptedGaps() []Gap {
+	if g := l.gaps.Load(); g != nil {
+		return g.accepted
+	}
+	return nil
+}
+
+// ForgetGaps drops the pending gaps of a log that has no hole and gets the later records from another replica.
+func (l *Log) ForgetGaps() error {
+	if !l.HasPendingGaps() {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usableLocked(); err != nil {
+		return err
+	}
+	before := l.gaps.Swap(l.gaps.Load().settled())
+	if err := l.storeLossesLocked(l.mu.losses.Table().Lost); err != nil {
+		l.gaps.Store(before)
+		return l.stepError("write "+checkpoint.Losses, err)
+	}
+	return nil
+}
+
+// ContinueAt prepares the log of a new leader. It accepts the pending gaps, and extends the log past them and at least to
+// offset, so that no offset is assigned twice. The extension is an empty batch, as compaction leaves it, so followers
+// and consumers need no special handling. It has the new leader epoch, by which a client or replica that has read the
+// lost records notices the loss. If ContinueAt fails, each AppendAsLeader repeats it first.
+func (l *Log) ContinueAt(offset int64, leaderEpoch int32) error {
+	if !l.HasPendingGaps() && offset <= l.offsets.Load().End {
+		return nil
+	}
+	l.mu.Lock()
+	l.raiseTailLocked(offset)
+	l.mu.Unlock()
+	if err := l.prepare(); err != nil {
+		return err
+	}
+	if err := l.takeSpace(diskspace.Completion, record.HeaderSize); err != nil {
+		return err
+	}
+	defer l.spaceDone(record.HeaderSize)
+	l.mu.Lock()
+	defer l.unlockRolled()
+	if err := l.usableLocked(); err != nil {
+		return err
+	}
+	return l.acceptGapsLocked(leaderEpoch, l.config.Load())
+}
+
+// raiseTailLocked makes the offsets from the log end to offset a pending gap.
+func (l *Log) raiseTailLocked(offset int64) {
+	var g gaps
+	if old := l.gaps.Load(); old != nil {
+		g = *old
+	}
+	if end := l.offsets.Load().End; offset > max(end, g.tail.End) {
+		g.tail = checkpoint.Loss{First: max(end, g.tail.First), End: offset}
+		l.gaps.Store(&g)
+	}
+}
+
+func (l *Log) acceptGapsLocked(leaderEpoch int32, c *Config) error {
+	g, o := l.gaps.Load(), l.offsets.Load()
+	if g == nil {
+		return nil
+	}
+	holes := slices.DeleteFunc(slices.Clone(g.holes), func(h checkpoint.Loss) bool { return !o.hasHole(h) })
+	lost, end := holes, g.tail.End
+	if end > o.End {
+		lost = append(slices.Clip(holes), checkpoint.Loss{First: o.End, End: end})
+	} else if len(holes) > 0 && holes[len(holes)-1].End == o.End {
+		end = o.End + 1 // readers pass a gap only by receiving a later batch
+	}
+	if err := l.fillLocked(end, leaderEpoch, c); err != nil {
+		return err
+	}
+	g = g.settled()
+	g.skipped = append(g.skipped, holes...)
+	for _, r := range lost {
+		g.accepted = append(g.accepted, Gap{r.First, r.End, l.now()})
+		l.logger.Warn("records that no available replica had on disk are lost; the log continues after their offsets",
+			"partition", l.partition, "first", r.First, "last", r.End-1)
+	}
+	l.gaps.Store(g)
+	l.runLater(l.storeAccepted)
+	return nil
+}
+
+// fillLocked appends empty batches up to end.
+func (l *Log) fillLocked(end int64, leaderEpoch int32, c *Config) error {
+	for first := l.offsets.Load().End; first < end; first = l.offsets.Load().End {
+		last := first + min(end-first, math.MaxInt32) - 1
+		l.epochs.Assign(leaderEpoch, first)
+		s := stampedSet{bytes: record.GapBatch(first, last, leaderEpoch, -1), first: first, last: last, maxTimestamp: -1}
+		if _, err := l.writeLocked(&s, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// storeAccepted updates gregor-losses, once the empty batch is on disk.
+func (l *Log) storeAccepted() {
+	err := l.Flush()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err == nil && l.usableLocked() == nil {
+		_ = l.storeLossesLocked(l.mu.losses.Table().Lost) // otherwise the gaps are pending again after a restart
+	}
+}

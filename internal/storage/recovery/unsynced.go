@@ -1,0 +1,145 @@
+package recovery
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// This file has the rules for records that a power loss has taken before they were synced. Their offsets are a gap, and
+// are not quarantined. The log ends after its last valid batch, and gregor-losses lists the gaps until the replica has
+// either fetched their records or continued after them; see commitlog.Log.ContinueAt.
+
+// mayBeUnsynced reports whether a power loss explains that the records from an offset on are missing. In a durable log,
+// the recovery point is only a lower limit for what was synced, so startsTornTail decides instead.
+func (f *Findings) mayBeUnsynced(offset int64) bool {
+	o := f.options
+	return !o.Clean && !o.Durable && offset >= o.RecoveryPoint
+}
+
+// isUnsyncedTail reports whether the offsets [first, end), which no batch follows, are a gap.
+func (f *Findings) isUnsyncedTail(first, end int64) bool {
+	return first < end && f.mayBeUnsynced(first) && f.lossFile.Latest().End <= first
+}
+
+// lose records that the offsets [first, end) are missing at the end of a segment.
+func (s *scanner) lose(first, end int64, cause error) {
+	if s.mayBeUnsynced(first) && !s.losses.overlap(first, end) {
+		s.gaps.add(first, end, cause)
+	} else {
+		s.losses.add(first, end, cause)
+	}
+}
+
+// findUnwritten checks whether a corrupt range of a segment is a write that a power loss has interrupted.
+func (s *segmentScan) findUnwritten(d segment.Damage) error {
+	endsFile := d.Position+d.Size == s.size
+	if !s.mayBeUnsynced(max(d.First, s.logStart)) || !endsFile && (d.First == d.End || s.cannotSplit) {
+		return nil
+	}
+	unwritten, err := s.seg.LooksUnwritten(d)
+	switch v := s.seg.verified; {
+	case endsFile:
+		v.unwrittenTail = unwritten
+	case unwritten:
+		v.holes = append(v.holes, d)
+	}
+	return err
+}
+
+// findHiddenAborts finds the open transactions whose ABORT marker a transaction index has in the gap [first, end). Their
+// outcome must be recorded, or the producer's next marker could commit them. A leader syncs its ABORT markers, so this
+// concerns the logs of followers and of earlier releases.
+func (c *crashScan) findHiddenAborts(first, end int64) {
+	for _, t := range c.producers.OpenTxns() {
+		aborted := func(a segment.AbortedTxn) bool {
+			return a.ProducerID == t.ProducerID && first <= a.LastOffset && a.LastOffset < end
+		}
+		if slices.ContainsFunc(c.segments, func(s *segmentInfo) bool { return s.verified != nil && slices.ContainsFunc(s.verified.stored, aborted) }) {
+			var added bool
+			c.recorded, added = c.recorded.WithAbort(txnindex.Undecided{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, EndOffset: end})
+			c.hiddenAborts = c.hiddenAborts || added
+		}
+	}
+}
+
+// excludeUnwritten takes the segments from position n on out of the log. They have no batch. Those that a roll has
+// created show how far the log had come.
+func (c *crashScan) excludeUnwritten(n int) error {
+	for _, seg := range c.segments[n:] {
+		unwritten, err := seg.LooksUnwritten(segment.Damage{Size: seg.Size(), First: seg.base})
+		switch {
+		case err != nil:
+			return err
+		case unwritten && c.reaches(seg.base, c.found, c.intact):
+			c.end.offsets[fromSegment] = max(c.end.offsets[fromSegment], seg.base)
+			c.unwritten = append(c.unwritten, seg.base)
+			seg.Abandon()
+		default:
+			c.foreign = append(c.foreign, foreignFile{seg, "it has no batch, and the log did not reach its base offset"})
+		}
+	}
+	c.segments = c.segments[:n]
+	return nil
+}
+
+// unsyncedRanges returns the gaps that lie after the last batch of a segment. The last one may be beyond the log end.
+func (f *Findings) unsyncedRanges(x extent) (gaps losses) {
+	for i, s := range f.segments[:x.kept] {
+		if end := x.endOf(f.segments, i); x.gaps.overlap(s.base, end) && !x.losses.overlap(s.end, end) {
+			gaps = append(gaps, x.gaps.in(max(s.end, x.logStart), end)...)
+		}
+	}
+	if reached := x.gaps.end(); reached > x.end {
+		gaps.add(x.end, reached, nil)
+	}
+	return gaps
+}
+
+// splitAtHoles copies the bytes after each hole of a segment to a segment of their own, so that all holes become torn
+// tails, which the next scan truncates. It begins with the last hole: the copied batches are then beyond the offsets of
+// the original segment, and count as part of its torn tail if a crash interrupts the split.
+func (a *applier) splitAtHoles(s *segmentInfo) error {
+	end := s.verified.fileSize
+	for _, hole := range slices.Backward(s.verified.holes) {
+		start := hole.Position + hole.Size
+		err := a.copyPart(s.base, start, end, hole.End)
+		if vfs.IsFull(err) {
+			a.f.cannotSplit = true
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		end = start
+	}
+	return nil
+}
+
+// copyPart makes the bytes [start, end) of the segment at from the segment at base.
+func (a *applier) copyPart(from, start, end, base int64) error {
+	source, err := a.FS.OpenFile(filepath.Join(a.Dir, logName(from)), os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	path := filepath.Join(a.Dir, logName(base))
+	part, err := a.FS.OpenFile(path+segment.CleanedSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.NewOffsetWriter(part, 0), io.NewSectionReader(source, start, end-start))
+	if err := errors.Join(err, part.Sync(), part.Close()); err != nil {
+		return errors.Join(err, a.FS.Remove(path+segment.CleanedSuffix))
+	}
+	if err := a.FS.Rename(path+segment.CleanedSuffix, path); err != nil {
+		return err
+	}
+	return a.FS.SyncDir(a.Dir)
+}
