@@ -9,6 +9,7 @@
 //	make sim COUNT=2000 REGISTRY=1
 //	go test ./internal/testkit/sim -run TestSeeds -first 4711 -seeds 1 -count 20 -history
 //	go test ./internal/testkit/sim -run TestStatusSeeds -seeds 1000
+//	go test ./internal/testkit/sim -run TestPowerCutSeeds -seeds 1000
 //	go test ./internal/testkit/sim -run TestPlanted -planted -timeout 0
 //
 // A run draws its settings (plan.go), and builds a cluster or grows one from a single node (growth.go). Clients then
@@ -27,6 +28,8 @@
 //  7. All faults end, and the cluster must recover within a time limit.
 //  8. The share group must finish its backlog, and each record must have been accepted or dead-lettered (shareaudit.go).
 //  9. No data may remain set aside (setaside.go).
+//  10. Unless the seed syncs each record, one node or all nodes lose their power and acknowledged records with it. Clients
+//     must resume, and the cluster must become healthy without an operator (powercut.go).
 //
 // Some seeds use tiered storage (tier.go) on an object store with faults of its own (bucket.go). They add a consumer of
 // old offsets (tierreads.go), a topic that expires and is recreated (expiring.go), a phase in which only the store

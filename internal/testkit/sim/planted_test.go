@@ -94,6 +94,17 @@ func TestPlantedWithTieredOperator(t *testing.T) {
 	planted.Find(t, tierOperatorPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestTieredOperatorSeeds", "-seeds=300")
 }
 
+// TestPlantedInPowerCut runs only the last phase of the ordinary seeds, which is the one that detects these faults.
+func TestPlantedInPowerCut(t *testing.T) {
+	faults := []planted.Fault{
+		{Name: "unsynced tail taken for corruption", Changes: [][3]string{{"../../storage/recovery/unsynced.go", "return !o.Clean &&", "return false && !o.Clean &&"}}},
+		{Name: "compacted log copied again", Changes: [][3]string{{"../../replica/rejoin.go", " && l.deleteRetentionMs < unsyncedMax.Milliseconds()", ""}}},
+		{Name: "winner reuses offsets", Changes: [][3]string{{"../../extension/bestlog/decide.go", "d.Used = c.committed", ""}}},
+		{Name: "emptied log loses its epoch", Changes: [][3]string{{"../../storage/epoch/cache.go", "end++", ""}}},
+	}
+	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestPowerCutSeeds", "-seeds=300")
+}
+
 func TestPlantedInStatus(t *testing.T) {
 	faults := []planted.Fault{
 		{Name: "status from the metadata alone", Changes: [][3]string{{"../../client/admin/partitionstatus.go", "if claimed == StatusOffline {", "if true {"}}},

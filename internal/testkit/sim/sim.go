@@ -57,6 +57,9 @@ type Options struct {
 	Focused bool // use tiered storage, and only the clients and phases that concern it (focused.go)
 	Status  bool // only check what is reported during and after lasting faults (status.go)
 
+	// PowerCut runs only the power loss without syncs (powercut.go), on a new cluster.
+	PowerCut bool
+
 	// Features makes the optional features more frequent (features.go).
 	Features bool
 
@@ -157,6 +160,7 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	} else if o.Status {
 		s.plan.checkStatus(s.rng)
 	}
+	s.plan.flush = s.plan.flush && !o.PowerCut
 	s.checker = newChecker(s.plan.lagMax, history)
 	if !o.Status {
 		s.plan.tier = drawTierPlan(seed, o)
@@ -176,6 +180,10 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 		s.runStatus()
 	case s.plan.focused:
 		s.runFocused(&r)
+	case o.PowerCut:
+		if s.build() && s.await("replication of the new topics", recoveryTimeout, s.healthy) {
+			s.cutPower()
+		}
 	default:
 		s.run(&r)
 	}
@@ -274,6 +282,9 @@ func (s *simulation) run(r *Result) {
 		s.auditFeatures()
 		s.auditSetAside()
 		s.emptyBucket()
+		if !s.plan.flush && s.checker.firstViolation() == nil {
+			s.cutPower()
+		}
 	}
 }
 

@@ -37,6 +37,8 @@ func TestFocusedSeeds(t *testing.T) { testSeeds(t, Options{Focused: true}) }
 
 func TestStatusSeeds(t *testing.T) { testSeeds(t, Options{Status: true}) }
 
+func TestPowerCutSeeds(t *testing.T) { testSeeds(t, Options{PowerCut: true}) }
+
 func TestOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true}) }
 
 func TestTieredOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true, Tiered: true}) }
@@ -180,7 +182,7 @@ func (s *totals) report(t *testing.T, o Options) {
 	if o.Status && s.Faults[statusChecked] == 0 {
 		t.Error("no fault caused an outage")
 	}
-	if o.Operator || o.Registry || o.Mirror || o.Undelete || o.Status {
+	if o.Operator || o.Registry || o.Mirror || o.Undelete || o.Status || o.PowerCut {
 		fmt.Fprintf(t.Output(), "%s%v of virtual time, %d records acknowledged\n%s\n", &b, s.Virtual.Round(time.Second), s.Acknowledged, s.progress())
 		return
 	}
