@@ -332,7 +332,7 @@ func TestTransactionsAfterPowerLoss(t *testing.T) {
 		for _, variant := range []struct {
 			nodes, version int
 			checkpointed   bool
-		}{{1, 1, false}, {1, 2, false}, {3, 1, false}, {3, 2, false}} {
+		}{{1, 1, false}, {1, 2, false}, {3, 1, false}, {3, 2, false}, {1, 1, true}, {1, 2, true}, {3, 1, true}, {3, 2, true}} {
 			if cmp.Or(test.version, variant.version) != variant.version || test.needsCheckpoint && !variant.checkpointed {
 				continue
 			}
