@@ -71,6 +71,14 @@ func (c *ControllerClient) Request(ctx context.Context, req kmsg.Request, max in
 	return c.Channel.client(target, req.Key()).Request(ctx, req, max)
 }
 
+// Source returns a quorum.Source that sends each request to the active controller, whatever address it is given.
+func (c *ControllerClient) Source() quorum.Source {
+	request := func(ctx context.Context, _ string, req kmsg.Request, max int16) (kmsg.Response, error) {
+		return c.Request(ctx, req, max)
+	}
+	return &MetadataSource{ClusterID: c.ClusterID, Request: request}
+}
+
 // awaitNewLeader returns when the quorum is known to have elected a leader after old, or when ctx is done.
 func (c *ControllerClient) awaitNewLeader(ctx context.Context, old quorum.LeaderAndEpoch) {
 	for {

@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/broker/component"
@@ -178,10 +176,7 @@ func (m *Member) Join(q *quorum.Quorum, clusterID string) {
 
 // CatchUp waits until this node has applied the changes that the active controller has committed. See quorum.Quorum.CatchUp.
 func (m *Member) CatchUp(ctx context.Context) error {
-	active := func(ctx context.Context, _ string, req kmsg.Request, max int16) (kmsg.Response, error) {
-		return m.Active.Request(ctx, req, max)
-	}
-	return m.quorum.CatchUp(ctx, &rpc.MetadataSource{ClusterID: m.Active.ClusterID, Request: active})
+	return m.quorum.CatchUp(ctx, m.Active.Source())
 }
 
 // dial connects to a controller. When the node connects to itself, it verifies its certificate against its advertised
