@@ -12,6 +12,12 @@ import confluent_kafka as kafka  # type: ignore[import-not-found, unused-ignore]
 PARTITIONS = 3
 INTERVAL = 0.4
 TIMEOUT = 60
+# The binding raises a fatal error as any of these, depending on the call and on the callbacks that follow the error.
+ERRORS: Any = (kafka.KafkaException, kafka.KafkaError, SystemError)
+
+
+def cause(error: object) -> object:
+    return getattr(error, "__cause__", None) or error
 
 
 class Client:
@@ -24,7 +30,7 @@ class Client:
         try:
             getattr(self, role)()
             self.emit("stopped")
-        except (kafka.KafkaException, RuntimeError) as error:
+        except (*ERRORS, RuntimeError) as error:
             self.emit("fatal", error)
 
     def emit(self, event: str, *details: object) -> None:
@@ -59,8 +65,8 @@ class Client:
                 self.send(producer, "compacted", sequence)
                 time.sleep(INTERVAL)
                 producer.poll(0)
-            except (kafka.KafkaException, SystemError) as error:  # a fatal error surfaces as SystemError if callbacks follow it
-                self.emit("fatal", error.__cause__ or error)
+            except ERRORS as error:
+                self.emit("fatal", cause(error))
                 producer = None
 
     def abandon(self) -> None:
@@ -89,8 +95,8 @@ class Client:
                     self.emit("committed", f"{self.name}:{sequence}")
                 else:
                     producer.abort_transaction()
-            except (kafka.KafkaException, SystemError) as error:
-                self.warn(error.__cause__ or error)
+            except ERRORS as error:
+                self.warn(cause(error))
                 producer = self.abort_or_drop(producer)
                 time.sleep(INTERVAL)
 
@@ -98,8 +104,8 @@ class Client:
         """Returns the producer if it can continue after an error, and otherwise None."""
         try:
             producer.abort_transaction()
-        except (kafka.KafkaException, SystemError) as error:
-            self.emit("fatal", error.__cause__ or error)
+        except ERRORS as error:
+            self.emit("fatal", cause(error))
             return None
         return producer
 
