@@ -24,7 +24,7 @@ const (
 	cutPlain     = "cut-plain"
 	cutCompacted = "cut-compacted"
 	cutSingle    = "cut-single"  // has one replica
-	cutEmptied   = "cut-emptied" // all its records are deleted before the power fails
+	cutEmptied   = "cut-emptied" // its records have expired, and are deleted before the power fails
 	cutTxns      = "cut-txns"
 
 	// checkpointLag is how long an acknowledged offset may take to reach the high watermark checkpoint of its leader.

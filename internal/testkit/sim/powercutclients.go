@@ -87,6 +87,12 @@ func (l *cutLedger) powerFailed(lossy bool) {
 	l.locked(cutEmptied, func(h *cutHistory) { h.paused, l.failedAt, l.lossy = false, time.Now(), lossy })
 }
 
+func (l *cutLedger) hasFailed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.failedAt.IsZero()
+}
+
 func (l *cutLedger) finish() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,7 +148,14 @@ func (l *cutLedger) produce(ctx context.Context, c *client, name string) {
 	for n := 0; ctx.Err() == nil; n++ {
 		if l.begin(name) {
 			value, sent := fmt.Sprint(n, " is the value"), time.Now()
-			if resp, ok := retry(ctx, c, produceRequest(name, 0, record.BuilderOptions{}, []byte(value), []byte(value)), 9, produceCode); ok {
+			r, b := record.Record{Timestamp: sent.UnixMilli(), Key: []byte(value), Value: []byte(value)}, record.NewBuilder(record.BuilderOptions{})
+			if name == cutEmptied && !l.hasFailed() {
+				r.Timestamp = 1
+			}
+			if err := b.Append(r); err != nil {
+				panic("BUG: " + err.Error())
+			}
+			if resp, ok := retry(ctx, c, batchRequest(name, 0, b.Build()), 9, produceCode); ok {
 				l.acknowledge(name, cutAck{value, resp.Topics[0].Partitions[0].BaseOffset, sent, time.Now()})
 			}
 		}
