@@ -99,12 +99,17 @@ func TestCheckLogDirectory(t *testing.T) {
 		x.Change(offlinetest.Log20, func(b []byte) []byte { return append(b, b[:40]...) })
 		x.Remove("../.kafka_cleanshutdown")
 	}, "note: /data/orders-0/00000000000000000020.log: byte 850 (offset 40): batch of 85 bytes is truncated")
-	f("torn below the high watermark", func(x *fixture) {
-		x.Change(offlinetest.Log20, func(b []byte) []byte { return b[:len(b)-40] })
-		x.Offsets(checkpoint.RecoveryPoints, 20)
-		x.Remove("../.kafka_cleanshutdown")
-	}, "damage: /data/orders-0/00000000000000000020.log: byte 765 (offset 38): batch of 85 bytes is truncated",
-		"note: /data/replication-offset-checkpoint")
+	tornWithRecoveryPoint := func(point int64) func(*fixture) {
+		return func(x *fixture) {
+			x.Change(offlinetest.Log20, func(b []byte) []byte { return b[:len(b)-40] })
+			x.Offsets(checkpoint.RecoveryPoints, point)
+			x.Remove("../.kafka_cleanshutdown")
+		}
+	}
+	const torn = "/data/orders-0/00000000000000000020.log: byte 765 (offset 38): batch of 85 bytes is truncated"
+	f("torn below the high watermark", tornWithRecoveryPoint(20), "note: "+torn, "note: /data/replication-offset-checkpoint")
+	f("torn below the recovery point", tornWithRecoveryPoint(40), "damage: "+torn,
+		"damage: /data/recovery-point-offset-checkpoint", "note: /data/replication-offset-checkpoint")
 	f("a segment that no broker created, past the end", func(x *fixture) {
 		x.Put("00000000000000000050.log", nil)
 		x.Put("../cleaner-offset-checkpoint", []byte("0\n0\n"))

@@ -25,7 +25,7 @@ func TestDumpKnownLosses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"Dumping /data/orders-0/gregor-losses\n0\n1\n20 40\n", "Dumping /data/orders-0/gregor-transactions\n0\n1\n4 9 19 UNDECIDED ",
+		"Dumping /data/orders-0/gregor-losses\n1\n1\n20 40\n", "Dumping /data/orders-0/gregor-transactions\n0\n1\n4 9 19 UNDECIDED ",
 		"Dumping /data/gregor-left-alone\n0\n1\nold 0 1\n", "Dumping /data/gregor-clean-state\n9 bytes of ",
 	} {
 		if !strings.Contains(out.String(), want) {

@@ -47,7 +47,8 @@ func TestCrash(t *testing.T) {
 
 // Seeds that have failed before.
 func TestCrashAgain(t *testing.T) {
-	newCrashWorld(t, 7365964219498148798).run() // the offset index points to a truncated batch that another has replaced
+	newCrashWorld(t, 7365964219498148798).run()  // the offset index points to a truncated batch that another has replaced
+	newCrashWorld(t, 16982066271465393974).run() // a truncation that a crash interrupts leaves a skipped hole after the log end
 }
 
 const crashesPerRun = 20

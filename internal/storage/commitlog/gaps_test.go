@@ -103,7 +103,9 @@ func TestUnsyncedRecordsLeaveGaps(t *testing.T) {
 				}
 				l.Abandon()
 				o.Clean = false
-				wantPendingGaps(t, openLog(t, o))
+				l = openLog(t, o)
+				wantPendingGaps(t, l)
+				l.Abandon()
 			}
 		})
 	}

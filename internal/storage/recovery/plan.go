@@ -114,7 +114,7 @@ func NewPlan(f *Findings) *Plan {
 		lost := f.lostRanges(x)
 		p.planReports(f, x)
 		p.planEmptySegments(f.superseded, "the segment is empty, and a restored file has its offsets")
-		p.planLossFile(f, lost, f.unsyncedRanges(x))
+		p.planLossFile(f, x, lost)
 		p.planEmptySegments(f.unwritten, "the segment is empty, and the unsynced records before it are lost")
 		p.planSegments(f, x)
 		p.planSnapshots(&f.snapshots)
@@ -204,11 +204,12 @@ func (p *Plan) planSegments(f *Findings, x extent) {
 }
 
 // planLossFile stores the missing offsets. It precedes the actions that remove the evidence for them.
-func (p *Plan) planLossFile(f *Findings, lost, gaps losses) {
+func (p *Plan) planLossFile(f *Findings, x extent, lost losses) {
 	old := f.lossFile.Table()
 	t := checkpoint.LossTable{Lost: lost.entries(), Unclassified: old.Unclassified}
-	for _, gap := range gaps.entries() {
-		if slices.ContainsFunc(old.Skipped, func(l checkpoint.Loss) bool { return l.First <= gap.First && l.End == gap.End }) {
+	for _, gap := range f.unsyncedRanges(x).entries() {
+		same := func(l checkpoint.Loss) bool { return l.First <= gap.First && l.End == gap.End }
+		if gap.End <= x.end && slices.ContainsFunc(old.Skipped, same) {
 			t.Skipped = append(t.Skipped, gap)
 		} else {
 			t.Unsynced = append(t.Unsynced, gap)
