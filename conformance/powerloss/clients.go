@@ -27,6 +27,9 @@ var librdkafkaClients string
 //	consume   a read_committed member of a group, for all three topics
 //	share     a member of a share group, for plain
 //
+// Transactions time out after the default of 60 s. The role abandon and clients with "finished" in their name have 10 s,
+// because the program waits for their transactions to end.
+//
 // A value is "NAME:SEQUENCE", and four consecutive values have the same key. The process prints these events:
 //
 //	acked NAME TOPIC PARTITION OFFSET VALUE

@@ -74,7 +74,8 @@ class Client:
 
     def transact(self, abandon: bool = False) -> None:
         """Commits no offsets, because send_offsets_to_transaction can hang after a restart of any broker, also of Kafka."""
-        settings = self.settings | {"transactional.id": self.id, "transaction.timeout.ms": 10_000 if abandon else 60_000}
+        timeout_ms = 10_000 if abandon or "finished" in self.name else 60_000
+        settings = self.settings | {"transactional.id": self.id, "transaction.timeout.ms": timeout_ms}
         producer: Any = None
         for sequence in itertools.count():
             if self.stopping and not abandon:

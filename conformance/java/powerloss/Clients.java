@@ -115,7 +115,7 @@ public class Clients {
 
     @SuppressWarnings("removal") // the constructor of ConsumerGroupMetadata saves a consumer that would never poll
     void transact(boolean abandon) throws InterruptedException {
-        var config = settings(Map.of("transactional.id", id, "transaction.timeout.ms", abandon ? 10_000 : 60_000, "max.block.ms", 300_000));
+        var config = settings(Map.of("transactional.id", id, "transaction.timeout.ms", abandon || name.contains("finished") ? 10_000 : 60_000, "max.block.ms", 300_000));
         KafkaProducer<String, String> producer = null;
         for (int sequence = 0; abandon || !stopping; sequence++) {
             try {
