@@ -46,9 +46,13 @@ func (x Transaction) isBehind(p Producer) bool {
 
 // needsEarlySync reports whether a change gives the transactional ID to a producer, or shows for the first time that this
 // producer uses transaction version 2. Once these are synced, a power loss can take an epoch only from an ID whose stored
-// state has that version.
+// state has that version. Before version 2, it also reports the end of a commit: a coordinator that has lost this record
+// repeats the COMMIT, which partitions cannot tell from that of the producer's next transaction.
 func needsEarlySync(from, to Transaction) bool {
-	return to.State == Empty || from.State == Empty && to.version >= 2
+	if to.version < 2 {
+		return to.State == Empty || to.State == CompleteCommit
+	}
+	return to.State == Empty || from.State == Empty
 }
 
 // syncSoon syncs the shard's log in the background. Calls that arrive during a sync share the next one.

@@ -146,6 +146,20 @@ func TestAbortIsSyncedFirst(t *testing.T) {
 	})
 }
 
+func TestCommitOfVersion1IsSyncedInTheBackground(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		p := h.begin(5)
+		h.want(h.Add(h.t.Context(), &AddRequest{ID: "x", Producer: p, Partitions: partitions, Version: 1})[0], nil)
+		h.syncGate = make(chan struct{})
+		h.end(p, true, 1)
+		h.markersAfter(time.Second)
+		h.want(h.logged()[len(h.logged())-1], "CompleteCommit 100/5")
+		close(h.syncGate)
+		synctest.Wait()
+		h.want(h.synced, len(h.logged()))
+	})
+}
+
 func TestCommitsAreNotSynced(t *testing.T) {
 	withHarness(t, func(h *harness) {
 		p := h.begin(5)
