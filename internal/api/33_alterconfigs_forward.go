@@ -19,14 +19,14 @@ import (
 func (s *Server) forwardConfigChanges(ctx context.Context, r *Request) ([]byte, error) {
 	local := s.alterLocalConfigs(r)
 	if len(local.results) == 0 && local.cordon == nil {
-		return s.Active.Forward(ctx, r)
+		return s.forwardAndAwait(ctx, r)
 	}
 	rest, resp := *r, local.rest.ResponseKind()
 	rest.Body = local.rest.AppendTo(nil)
 	var err error
 	if local.remaining > 0 { // log levels can be changed even while there is no controller
 		var body []byte
-		if body, err = s.Active.Forward(ctx, &rest); err == nil {
+		if body, err = s.forwardAndAwait(ctx, &rest); err == nil {
 			err = resp.ReadFrom(body)
 		}
 	}

@@ -85,9 +85,6 @@ func (s *Server) forwardOnce(ctx context.Context, a *api, r *Request, w *wire.Re
 	body, err := s.forwardProtected(ctx, a, r)
 	switch {
 	case err == nil:
-		if a.changesMetadata() {
-			s.awaitOwnChange(ctx)
-		}
 		w.Buf = append(w.Buf, s.throttleForwarded(r, body)...)
 	case errors.Is(err, rpc.ErrNoController):
 	case errors.Is(err, kerr.UnsupportedVersion): // the controller runs another release; the client reconnects and sends ApiVersions again
@@ -118,5 +115,14 @@ func (s *Server) sendToController(ctx context.Context, a *api, r *Request) ([]by
 	if a.forward != nil {
 		return a.forward(s, ctx, r)
 	}
-	return s.Active.Forward(ctx, r)
+	return s.forwardAndAwait(ctx, r)
+}
+
+// forwardAndAwait forwards a request and, if it is a change, waits until this broker has applied it.
+func (s *Server) forwardAndAwait(ctx context.Context, r *Request) ([]byte, error) {
+	body, err := s.Active.Forward(ctx, r)
+	if err == nil && s.apis[r.Key].changesMetadata() {
+		s.awaitOwnChange(ctx)
+	}
+	return body, err
 }
