@@ -121,6 +121,29 @@ func TestTornBatchBeforeValidBatch(t *testing.T) {
 	}
 }
 
+// A marker ends with its coordinator epoch and a zero, so an unwritten sector can take a single bit from it.
+func TestTornBatchThatLacksOneBit(t *testing.T) {
+	for inLastSector, want := range map[int]string{2: "", 1: "[1,2)"} {
+		last := record.EndTxnMarker(record.EndTxn{Type: record.ControlCommit, BaseOffset: 1, ProducerID: 7, CoordinatorEpoch: 1, LeaderEpoch: new(int32(0))})
+		last[len(last)-2] = 0
+		var first []byte
+		for size := 200; (len(first)+len(last))%512 != inLastSector; size++ {
+			first = replicated(t, spec{size: size}, 0, 0)
+		}
+		mem := vfs.NewMem()
+		o := testOptions(mem)
+		o.HighWatermark = 2
+		must(t, vfs.MkdirAll(mem, o.Dir, 0o755))
+		must(t, putFile(mem, dir+logName(0), append(first, last...)))
+		l, err := Open(o)
+		must(t, err)
+		if got := corruptOffsets(l); got != want {
+			t.Errorf("%d bytes in the last sector: got corrupt offsets %q, want %q", inLastSector, got, want)
+		}
+		l.Abandon()
+	}
+}
+
 // A roll holds the append lock, so it must not queue behind a sync that is already slow.
 func TestRollOfDurableLogDoesNotWaitForFlush(t *testing.T) {
 	mem := vfs.NewMem()

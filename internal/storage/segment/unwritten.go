@@ -26,7 +26,8 @@ const (
 
 // LooksUnwritten reports whether the first batch of a corrupt range looks like a write that did not reach the disk
 // completely: the file ends within it or with bytes that are no batch, or its start, its end or a whole sector consists
-// of zeros. Records can contain zeros too, so the result is false if a bit flip also explains the corruption.
+// of zeros. Records can contain zeros too, so the result is false if a bit flip also explains the corruption, unless that
+// bit is in the batch's last sector and the file has only zeros there.
 func (s *Segment) LooksUnwritten(d Damage) (bool, error) {
 	endsFile := d.end() >= s.size.Load()
 	if d.Size <= magicAt {
@@ -64,8 +65,15 @@ func (s *Segment) LooksUnwritten(d Damage) (bool, error) {
 	case size > d.Size:
 		return endsFile, nil
 	}
+	written := size
+	if last := size - (d.Position+size)%sectorSize; last > 0 {
+		sector := b[last:min(last+sectorSize, int64(len(b)))]
+		if (endsFile || len(sector) == sectorSize) && allZero(sector) {
+			written = last
+		}
+	}
 	b = b[:size]
-	return (endsUnwritten(b) || hasZeroSector(b, d.Position)) && !hasFlip(b), nil
+	return (endsUnwritten(b) || hasZeroSector(b, d.Position)) && !hasFlip(b, int(written)), nil
 }
 
 // startsUnwritten reports whether a header has only zeros in its first sector, where at least two bits should be set.
@@ -103,14 +111,15 @@ func hasZeroSector(b []byte, position int64) bool {
 	return false
 }
 
-// hasFlip reports whether the checksum of b is correct except for at most one bit, or one byte that is not zero now.
-func hasFlip(b record.Batch) bool {
+// hasFlip reports whether the checksum of b is correct except for at most one bit, or one byte that is not zero now, among
+// its first n bytes.
+func hasFlip(b record.Batch, n int) bool {
 	s := syndrome(b)
 	if bits.OnesCount32(s) <= 1 {
 		return true
 	}
 	for i := len(b) - 1; i >= checksummedAt; i-- {
-		if s = unshift(s); s <= 0xff && (bits.OnesCount32(s) == 1 || b[i] != 0 && len(b) <= maxByteSearch) {
+		if s = unshift(s); i < n && s <= 0xff && (bits.OnesCount32(s) == 1 || b[i] != 0 && len(b) <= maxByteSearch) {
 			return true
 		}
 	}
