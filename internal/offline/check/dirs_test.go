@@ -109,7 +109,7 @@ func TestCheckLogDirectory(t *testing.T) {
 	const torn = "/data/orders-0/00000000000000000020.log: byte 765 (offset 38): batch of 85 bytes is truncated"
 	f("torn below the high watermark", tornWithRecoveryPoint(20), "note: "+torn, "note: /data/replication-offset-checkpoint")
 	f("torn below the recovery point", tornWithRecoveryPoint(40), "damage: "+torn,
-		"damage: /data/recovery-point-offset-checkpoint", "note: /data/replication-offset-checkpoint")
+		"note: /data/recovery-point-offset-checkpoint", "note: /data/replication-offset-checkpoint")
 	f("a segment that no broker created, past the end", func(x *fixture) {
 		x.Put("00000000000000000050.log", nil)
 		x.Put("../cleaner-offset-checkpoint", []byte("0\n0\n"))

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
 // knownLosses holds the losses that gregor has recorded for a partition: offsets whose records are lost, and
@@ -62,6 +63,13 @@ func (k *knownLosses) marker(producerID, offset int64) {
 			return t.ProducerID == producerID && t.FirstOffset <= offset && offset < t.EndOffset
 		})
 	}
+}
+
+// isRecordedAbort reports whether an index entry stands for an aborted transaction whose marker is lost.
+func (k *knownLosses) isRecordedAbort(a segment.AbortedTxn) bool {
+	return slices.Contains(k.txns, checkpoint.LostTransaction{
+		ProducerID: a.ProducerID, FirstOffset: a.FirstOffset, EndOffset: a.LastOffset + 1, Outcome: checkpoint.Abort,
+	})
 }
 
 // without subtracts one offset range from a list of ranges.

@@ -75,6 +75,17 @@ func TestCheckKnownLosses(t *testing.T) {
 		open(x)
 		x.Undecided(checkpoint.LostTransaction{ProducerID: 7, FirstOffset: 40, EndOffset: 43})
 	}, "note: /data/orders-0/00000000000000000040.timeindex: the largest timestamp")
+	f("aborted in a gap, and a later marker", func(x *fixture) {
+		log := offlinetest.Batch(40, 3, record.BuilderOptions{Producer: &record.Producer{ID: 7, Epoch: 1}, Transactional: true})
+		open(x)
+		x.Put("00000000000000000040.log", append(log, record.EndTxnMarker(record.EndTxn{
+			Type: record.ControlAbort, BaseOffset: 50, ProducerID: 7, ProducerEpoch: 1, LeaderEpoch: new(int32(3)), Timestamp: 2000,
+		})...))
+		x.Put("00000000000000000040.txnindex", segment.EncodeAborted([]segment.AbortedTxn{{ProducerID: 7, FirstOffset: 40, LastOffset: 49, LastStableOffset: 40}}))
+		x.Undecided(checkpoint.LostTransaction{ProducerID: 7, FirstOffset: 40, EndOffset: 50, Outcome: checkpoint.Abort})
+		x.Offsets(checkpoint.RecoveryPoints, 51)
+	}, "note: /data/orders-0/00000000000000000040.log: byte 85 (offset 42): offsets 42-49 are missing",
+		"note: /data/orders-0/00000000000000000040.timeindex: the largest timestamp", "note: "+txns+" (offset 40)")
 	f("a digit of a decision", func(x *fixture) {
 		x.Undecided(checkpoint.LostTransaction{ProducerID: 4, FirstOffset: 9, EndOffset: 19})
 		x.Change(checkpoint.TransactionsFile, func(b []byte) []byte { return bytes.Replace(b, []byte(" 9 "), []byte(" 8 "), 1) })

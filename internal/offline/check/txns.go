@@ -23,6 +23,11 @@ func (w *txnWalk) batch(s *segmentCheck, b record.Batch, in batchInfo) {
 	if w.open == nil {
 		w.open, w.last = map[int64]int64{}, map[int64]int64{}
 	}
+	for _, t := range s.losses.txns { // gregor-transactions ends those whose marker is lost
+		if first, ok := w.open[t.ProducerID]; ok && first < t.EndOffset && t.EndOffset <= in.first {
+			delete(w.open, t.ProducerID)
+		}
+	}
 	id := b.ProducerID()
 	if !b.IsControl() && b.Count() == 0 {
 		w.emptiedEnd = in.last + 1
@@ -121,7 +126,7 @@ func (w *txnWalk) reportUnindexed(s *segmentCheck, want segment.AbortedTxn) {
 }
 
 func (w *txnWalk) reportUnmatched(s *segmentCheck, a segment.AbortedTxn) {
-	if !w.lost {
+	if !w.lost && !s.losses.isRecordedAbort(a) {
 		s.damage(s.partition.path(s.base, segment.TxnIndexFile), -1, a.LastOffset, "transaction index does not match the log: entry %+v has no ABORT marker at its last offset", a)
 	}
 }

@@ -218,7 +218,7 @@ func (x *Index) Repaired(v View, obsolete []Undecided) error {
 	return x.writeRecorded(v, r)
 }
 
-// Decide records an operator's decision about an undecided transaction. It is on disk when Decide returns nil.
+// Decide records a decision about an undecided transaction. It is on disk when Decide returns nil.
 func (x *Index) Decide(v View, u Undecided, commit bool) error {
 	outcome := checkpoint.Abort
 	if commit {
@@ -229,7 +229,7 @@ func (x *Index) Decide(v View, u Undecided, commit bool) error {
 		x.setRecorded(had)
 		return v.writeFailed("write "+checkpoint.TransactionsFile, err)
 	}
-	v.Logger.Warn("undecided transaction was decided by an operator", "partition", v.Partition, "producer", u.ProducerID, "first", u.FirstOffset, "outcome", outcome)
+	v.Logger.Warn("recorded the outcome of an undecided transaction", "partition", v.Partition, "producer", u.ProducerID, "first", u.FirstOffset, "outcome", outcome)
 	if commit {
 		return nil
 	}
