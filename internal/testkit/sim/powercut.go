@@ -51,7 +51,7 @@ func (s *simulation) cutPower() {
 	name := "power loss of all nodes without syncs"
 	if s.rng.IntN(3) == 0 {
 		name, c.victims = "power loss of one node without syncs", []*node{pick(s.rng, s.nodes)}
-	} else if s.rng.IntN(2) == 0 {
+	} else if s.rng.IntN(2) == 0 && !s.plan.repairs { // self-repair would move the replicas of the absent node within seconds
 		name, c.absent = name+", after one was shut down", pick(s.rng, s.nodes)
 	}
 	if !c.createTopics() {
@@ -107,7 +107,8 @@ func (c *powerCut) load() bool {
 		c.await("shutdown", serviceTimeout, c.absent.isDown)
 	}
 	for until := time.Now().Add(checkpointLag + upTo(c.rng, faultMax)); time.Now().Before(until); c.step() {
-		if n := pick(c.rng, c.nodes); c.rng.IntN(40) == 0 {
+		n := pick(c.rng, c.nodes)
+		if c.rng.IntN(40) == 0 {
 			writeBack(n.Disk, "/data", func(string) bool { return c.rng.IntN(4) == 0 })
 		}
 	}

@@ -222,6 +222,10 @@ func (l *cutLedger) consume(ctx context.Context, c *client, name string) {
 		if len(records) == 0 {
 			continue
 		}
+		// Kafka's consumer sends the leader epoch with a fetch, and validates its offset again if the leader has changed.
+		if again, ok := c.resumeAt(ctx, name); !ok || again != offset {
+			continue
+		}
 		l.locked(name, func(h *cutHistory) {
 			for _, r := range records {
 				h.read[string(r.Value)] = true

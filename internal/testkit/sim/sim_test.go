@@ -24,6 +24,7 @@ var (
 	tiered       = flag.Bool("tiered", false, "use tiered storage in all seeds")
 	focused      = flag.Bool("focused", false, "use tiered storage in all seeds, and only the clients and phases that concern it")
 	features     = flag.Bool("features", false, "use each of backups, a mirror, undeletes, the registry and security in half of the seeds")
+	powerCutOnly = flag.Bool("powercut", false, "run only the power loss without syncs")
 	withOperator = flag.Bool("operator", false, "run seeds with an operator who makes mistakes")
 	withRegistry = flag.Bool("registry", false, "run seeds with an operator and the schema registry")
 	withMirror   = flag.Bool("mirror", false, "run seeds with an operator, two clusters and a mirror")
@@ -88,7 +89,7 @@ func TestAccidentalClusterIsUnhealthy(t *testing.T) {
 }
 
 func flagOptions() Options {
-	return Options{Tiered: *tiered, Focused: *focused, Features: *features, Operator: *withOperator, Registry: *withRegistry, Mirror: *withMirror, Undelete: *withUndelete}
+	return Options{Tiered: *tiered, Focused: *focused, Features: *features, PowerCut: *powerCutOnly, Operator: *withOperator, Registry: *withRegistry, Mirror: *withMirror, Undelete: *withUndelete}
 }
 
 func seedCount() uint64 {

@@ -170,7 +170,8 @@ func (w *worker) start() error {
 	}
 	defer output.Close()
 	process := exec.Command(os.Args[0], "-test.run=^TestSweep$", "-test.timeout=0", "-worker", fmt.Sprint("-tiered=", *tiered), fmt.Sprint("-focused=", *focused), fmt.Sprint("-operator=", *withOperator),
-		fmt.Sprint("-features=", *features), fmt.Sprint("-registry=", *withRegistry), fmt.Sprint("-mirror=", *withMirror), fmt.Sprint("-undelete=", *withUndelete))
+		fmt.Sprint("-features=", *features), fmt.Sprint("-powercut=", *powerCutOnly),
+		fmt.Sprint("-registry=", *withRegistry), fmt.Sprint("-mirror=", *withMirror), fmt.Sprint("-undelete=", *withUndelete))
 	process.Env, process.Stderr = append(os.Environ(), "GOMAXPROCS=1"), output
 	seeds, errIn := process.StdinPipe()
 	results, errOut := process.StdoutPipe()
