@@ -195,7 +195,7 @@ func writeUndecidedTransaction(dir string) error {
 	}
 	log := batch(0, &record.Producer{ID: 7}, "transactional")
 	marker := record.EndTxnMarker(record.EndTxn{Type: record.ControlCommit, BaseOffset: 1, ProducerID: 7, Timestamp: 1700000000000})
-	clear(marker)
+	marker = bytes.Repeat([]byte{0xff}, len(marker)) // zeros would look like a page that a power loss left unwritten
 	log = append(append(log, marker...), batch(2, nil, "plain")...)
 	err = errors.Join(err, os.WriteFile(filepath.Join(dir, segment.Name(0, segment.LogFile, "")), log, 0o644))
 	return errors.Join(err, os.RemoveAll(filepath.Join(dir, "..", checkpoint.CleanShutdown)))
