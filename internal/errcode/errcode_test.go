@@ -16,6 +16,7 @@ import (
 var uncoded = map[string]string{
 	"coordinator.ErrBatchTooLarge":  "UNKNOWN_SERVER_ERROR: a client can do nothing about it, as in Kafka",
 	"coordinator.ErrUncertain":      "always joined with its cause, which has a code",
+	"coordinator.ErrIncomplete":     "only becomes the status of a transaction in an inquiry",
 	"replica.ErrIneligibleReplica":  "only received in AlterPartition responses",
 	"replica.ErrInvalidRequest":     "only received in AlterPartition responses",
 	"replica.ErrNewLeaderElected":   "only received in AlterPartition responses",
@@ -33,6 +34,7 @@ var uncoded = map[string]string{
 	"commitlog.ErrSegmentsChanged":  "only from compaction and repair, which retry",
 	"commitlog.ErrUnexpectedOffset": "only from appends by a follower, and from checkpoints of the remote log metadata",
 
+	"replica.ErrTransactionResolved":   "only for the markers of marker.Resolver, which no request carries",
 	"replica.ErrInvalidUpdateVersion":  "only received in AlterPartition responses",
 	"replica.ErrOperationNotAttempted": "only received in AlterPartition responses",
 	"commitlog.ErrInconsistentTopicID": "only from creating or loading a log, which leaves the partition offline",
