@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -74,7 +75,7 @@ func (c *testCluster) produceWithin(name, value string, timeout time.Duration) {
 // It returns the error code.
 func (c *testCluster) produceBatch(node int, partition int32) int16 {
 	b := record.NewBuilder(record.BuilderOptions{})
-	c.Must(b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: make([]byte, 1000)}))
+	c.Must(b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(strings.Repeat("v", 1000))}))
 	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 5000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b.Build()}}}}}
 	return request[*kmsg.ProduceResponse](c, node, 9092, 9, req).Topics[0].Partitions[0].ErrorCode
 }

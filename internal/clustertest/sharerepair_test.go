@@ -105,7 +105,7 @@ func TestShareGroupAheadOfLog(t *testing.T) {
 				c.produce("t", "b", "c", "d")
 				c.wantShared("a", "b", "c", "d")
 				c.commit(c.client(), "readers", 4)
-				c.Stop(2)
+				c.Kill(2) // after a shutdown, the controller would know its offsets, and the new leader would continue above them
 				c.Start(3)
 				time.Sleep(5 * time.Second)
 				plan, err := c.operator(1).PlanElections(c.Context(), true)
