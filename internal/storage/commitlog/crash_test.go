@@ -49,6 +49,8 @@ func TestCrash(t *testing.T) {
 func TestCrashAgain(t *testing.T) {
 	newCrashWorld(t, 7365964219498148798).run()  // the offset index points to a truncated batch that another has replaced
 	newCrashWorld(t, 16982066271465393974).run() // a truncation that a crash interrupts leaves a skipped hole after the log end
+	newCrashWorld(t, 17991595058460493162).run() // a clean shutdown precedes the storing of an accepted hole
+	newCrashWorld(t, 2775666510024846574).run()  // a new hole ends where a truncated one did
 }
 
 const crashesPerRun = 20
@@ -401,6 +403,8 @@ func (w *crashWorld) stop() {
 		w.log, w.end = l, l.Offsets().End // a gap at the end does not survive a restart
 		w.flushed = w.end
 		w.recoveryPoint = min(w.recoveryPoint, l.RecoveryPoint()) // as Open requires
+
+		w.did(l.ContinueAt(0, w.epoch)) // accepted gaps that were not stored yet are pending again, until the replica has a role
 	}
 	w.clean = false
 }

@@ -84,6 +84,15 @@ func (l *Log) FirstHole() (offset int64, found bool) {
 // hasHole reports whether a hole is still part of the log.
 func (o *Offsets) hasHole(h checkpoint.Loss) bool { return o.LocalStart() < h.End && h.End <= o.End }
 
+// dropSkippedLocked forgets the skipped holes that a truncation to end removes, because the log may reach their offsets again.
+func (l *Log) dropSkippedLocked(end int64) {
+	if old := l.gaps.Load(); old != nil {
+		g := *old
+		g.skipped = slices.DeleteFunc(slices.Clone(g.skipped), func(h checkpoint.Loss) bool { return h.End > end })
+		l.gaps.Store(&g)
+	}
+}
+
 // LastGapEnd returns the end of the last gap, pending or accepted since Open, or 0.
 func (l *Log) LastGapEnd() (end int64) {
 	for _, g := range l.gaps.Load().pending() {

@@ -187,6 +187,7 @@ func (l *Log) removeEndSourcesLocked(segments []*segment.Segment, offset int64) 
 	if err := l.mu.snapshots.RemoveIf(func(o int64) bool { return o > offset }); err != nil {
 		return err
 	}
+	l.dropSkippedLocked(offset)
 	if err := l.storeLossesLocked(lossesBelow(segments, offset)); err != nil {
 		return err
 	}

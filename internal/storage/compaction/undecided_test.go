@@ -1,6 +1,7 @@
 package compaction
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"testing"
@@ -11,8 +12,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// wipe overwrites the batch at an offset with zeros and reopens the log as if after a crash.
-func (g *testLog) wipe(offset int64) {
+// garble overwrites the batch at an offset and reopens the log as if after a crash. Zeros would be taken for a power loss.
+func (g *testLog) garble(offset int64) {
 	g.t.Helper()
 	for _, s := range g.log.Offsets().CleanSegments() {
 		for l, err := range s.Batches(0, s.Size()) {
@@ -24,7 +25,7 @@ func (g *testLog) wipe(offset int64) {
 			must(g.t, g.log.Close())
 			f, err := g.fs.OpenFile(s.Path(segment.LogFile), os.O_RDWR, 0)
 			must(g.t, err)
-			_, err = f.WriteAt(make([]byte, size), l.Position)
+			_, err = f.WriteAt(bytes.Repeat([]byte{0xff}, size), l.Position)
 			must(g.t, errors.Join(err, f.Close()))
 			g.open(false)
 			return
@@ -55,7 +56,7 @@ func TestCleanLeavesUndecided(t *testing.T) {
 		g.put(kind{}, "b", "a=3", "d=2")           // 10
 		g.roll()
 		g.put(kind{}, "y=1") // 13
-		g.wipe(6)
+		g.garble(6)
 		list, err := g.log.UndecidedTxns()
 		must(t, err)
 		if len(list) != 1 || list[0].ProducerID != 1 || list[0].FirstOffset != 2 {
