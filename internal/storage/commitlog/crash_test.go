@@ -51,6 +51,7 @@ func TestCrashAgain(t *testing.T) {
 	newCrashWorld(t, 16982066271465393974).run() // a truncation that a crash interrupts leaves a skipped hole after the log end
 	newCrashWorld(t, 17991595058460493162).run() // a clean shutdown precedes the storing of an accepted hole
 	newCrashWorld(t, 2775666510024846574).run()  // a new hole ends where a truncated one did
+	newCrashWorld(t, 67019309245828210).run()    // producers that an interrupted truncation has dropped return after another crash
 }
 
 const crashesPerRun = 20
@@ -342,9 +343,11 @@ func (w *crashWorld) cut(offset int64, truncate func(int64) error) {
 }
 
 // learnProducers takes the producer state from the log, because lost records may have set it back. Check verifies that
-// state against the batches.
+// state against the batches. A forgotten producer continues its sequence, because a client restarts it only with a new epoch.
 func (w *crashWorld) learnProducers() {
-	clear(w.sequences)
+	if w.log.Offsets().End == 0 { // a log that never had records requires the first sequence number
+		clear(w.sequences)
+	}
 	clear(w.open)
 	for _, p := range w.log.Producers() {
 		w.sequences[p.ProducerID] = p.LastSequence + 1
