@@ -33,6 +33,7 @@ func (p *piece) isLost() bool { return p.from == nil && p.batch == nil }
 // A rangePlan says how a corrupt range is replaced.
 type rangePlan struct {
 	segment.Damage
+	lowest int64 // no batch of the range begins below it; the log may start inside a batch
 	pieces []piece
 }
 
@@ -135,10 +136,18 @@ func (j *job) fillRanges() error {
 
 // planRange takes each batch of a corrupt range from the first copy that has it.
 func (j *job) planRange(s *segment.Segment, d segment.Damage) (rangePlan, error) {
-	plan := rangePlan{Damage: d}
+	plan := rangePlan{Damage: d, lowest: d.First}
 	at := max(d.First, j.log.Offsets().LogStart)
 	if at >= d.End {
 		return plan, nil
+	}
+	if d.Size == 0 && d.First == j.log.Offsets().LogStart { // recovery records no loss below the log start offset
+		next, err := s.NextOffset()
+		if err == nil {
+			plan.lowest = min(next, d.First)
+		} else if segment.IgnoreCorrupt(err) != nil {
+			return plan, err
+		}
 	}
 	h, err := j.holeAt(s, d)
 	if err != nil {
@@ -175,7 +184,7 @@ func (j *job) planRange(s *segment.Segment, d segment.Damage) (rangePlan, error)
 func (j *job) nextPiece(copies []*Copy, plan *rangePlan, at int64) (piece, error) {
 	lowest := at
 	if len(plan.pieces) == 0 {
-		lowest = plan.First // the log may start inside a batch
+		lowest = plan.lowest
 	}
 	lost := piece{first: at, end: plan.End}
 	for _, c := range copies {
