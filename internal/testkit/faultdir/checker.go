@@ -243,6 +243,10 @@ func (c *checker) records(id topic.Partition, want, have *PartitionReading, lost
 		if w := baseline[r.Offset]; c.scope.Markers[id] && lost.has(r.Offset) && r.Control >= 0 && w.Control == r.Control && w.Producer == r.Producer {
 			continue
 		}
+		if id.Topic == topic.TransactionState && lost.has(r.Offset) && r.Offset >= c.minEnd(id, want) {
+			c.notice("%v: the coordinator has stored at offset %d what it learned from a partition", id, r.Offset)
+			continue
+		}
 		if _, ok := baseline[r.Offset]; !ok && c.scope.Returned[id] {
 			c.notice("%v: offset %d is there again", id, r.Offset)
 			continue

@@ -4,25 +4,27 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // withoutRepeatedCompletion returns a reading without the records of a transaction that the coordinator has completed
 // for the second time. It must do that if __transaction_state has lost the record of the first completion. A repeated
-// marker is accepted only if it ends nothing, so that no consumer gets other records.
+// marker is accepted only if it ends nothing, so that no consumer gets other records. So is the ABORT of an open
+// transaction, which a leader writes if the coordinator has lost it.
 func (c *checker) withoutRepeatedCompletion(id topic.Partition, want, have *PartitionReading) *PartitionReading {
 	first := slices.IndexFunc(have.Uncommitted, func(r Record) bool { return r.Offset >= want.End })
 	if first < 0 || !c.scope.losesTransactionState() {
 		return have
 	}
 	for _, r := range have.Uncommitted[first:] {
-		if id.Topic != topic.TransactionState && (r.Control < 0 || want.hasOpenTransaction(r.Producer)) {
+		if id.Topic != topic.TransactionState && (r.Control < 0 || r.Control != int16(record.ControlAbort) && want.hasOpenTransaction(r.Producer)) {
 			return have
 		}
 	}
 	c.notice("%v: a transaction was completed again at offset %d", id, want.End)
 	trimmed := *have
-	trimmed.End, trimmed.LastStable, trimmed.Uncommitted = want.End, min(have.LastStable, want.End), have.Uncommitted[:first]
+	trimmed.End, trimmed.LastStable, trimmed.Uncommitted = want.End, min(have.LastStable, want.LastStable), have.Uncommitted[:first]
 	trimmed.Times, trimmed.Epochs = maps.Clone(have.Times), maps.Clone(have.Epochs)
 	for query, found := range have.Times {
 		if found.Offset >= want.End {

@@ -6,7 +6,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// An extra record at the log end is accepted only if it is a marker that ends nothing, and only if the coordinator
+// An extra record at the log end is accepted only if it is a marker that commits nothing, and only if the coordinator
 // has lost state.
 func TestRepeatedCompletion(t *testing.T) {
 	id := topic.Partition{Topic: "t"}
@@ -22,6 +22,8 @@ func TestRepeatedCompletion(t *testing.T) {
 	}
 	f(topic.TransactionState, marker, marker, true)
 	f(topic.TransactionState, data, marker, false)
+	f(topic.TransactionState, data, Record{Producer: 7}, true)
+	f(topic.ConsumerOffsets, data, Record{Producer: 7}, false)
 	f(topic.TransactionState, marker, data, false)
 	f(topic.ConsumerOffsets, marker, marker, false)
 }

@@ -47,7 +47,19 @@ func start(fs *vfs.Mem, dirs, set []string, limit time.Duration) (*server, error
 	if err != nil {
 		return nil, err
 	}
+	s.awaitTransactions()
 	return s, nil
+}
+
+// confirmTimeout limits the wait for open transactions to be confirmed. They never are if their coordinator is offline.
+const confirmTimeout = 10 * time.Second
+
+// awaitTransactions waits until the broker has confirmed or aborted its open transactions, so that the logs stay as they are.
+func (s *server) awaitTransactions() {
+	replicas := s.broker.API().Replicas
+	for until := time.Now().Add(confirmTimeout); len(replicas.UnconfirmedTransactions()) > 0 && time.Now().Before(until); {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // within runs f, and returns errHangs if f has not returned shortly after limit.
