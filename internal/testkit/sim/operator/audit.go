@@ -72,7 +72,7 @@ func (r *run) unreadable(records []commit) []commit {
 }
 
 // health runs `gregor cluster health`. If the result is "healthy" both before and after a consumer has tried, the consumer
-// must have read every committed record that a disk holds.
+// must have read every committed record that a disk holds, except those that only follow a hole.
 func (r *run) health() (*admin.Health, error) {
 	h, err := r.requestHealth()
 	if err != nil || !h.Healthy() {
@@ -89,6 +89,9 @@ func (r *run) health() (*admin.Health, error) {
 	for _, c := range r.unreadable(missing) {
 		held := r.checkDisks()[c.value]
 		if held.inTier && r.ledger.waived[c.value] { // the operator has chosen another history
+			continue
+		}
+		if held.onlyAfterHoles() {
 			continue
 		}
 		r.violate("the cluster is reported healthy, but %v is unreadable: it is in the logs of %v, and set aside on %v", c, held.inLog, held.setAside)
@@ -147,6 +150,8 @@ func (r *run) accountFor(missing []commit, found inventory) (outcomes map[string
 	outcomes = map[string]int{}
 	for _, c := range missing {
 		switch held := found[c.value]; {
+		case held.onlyAfterHoles():
+			outcomes["records after a hole that are set aside"]++
 		case !r.ledger.waived[c.value]:
 			return nil, fmt.Errorf("the best log is not served: %v is in the logs of %v, and set aside on %v", c, held.inLog, held.setAside)
 		case held.inTier:

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing/synctest"
 
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -20,6 +21,14 @@ type copies struct {
 	inLog    []*node // in the directory of a partition
 	setAside []*node // in a -stray directory
 	inTier   bool
+
+	afterHole int // how many of setAside follow records that a power loss has taken from the same log
+}
+
+// onlyAfterHoles reports whether no log had the record together with those before it. The partition may then continue without
+// it. Kafka deletes such a record, and gregor keeps it set aside.
+func (c copies) onlyAfterHoles() bool {
+	return len(c.inLog) == 0 && c.afterHole > 0 && c.afterHole == len(c.setAside)
 }
 
 // scan reads the segment files of the nodes while all other goroutines are blocked. It skips corrupt batches, and files
@@ -44,6 +53,9 @@ func scan(nodes ...*node) inventory {
 				c := found[v]
 				if strings.HasSuffix(dir, "-stray") {
 					c.setAside = append(c.setAside, n)
+					if discard.ReadNote(disk, dir, topic.Partition{}).Reason == discard.Unsynced {
+						c.afterHole++
+					}
 				} else {
 					c.inLog = append(c.inLog, n)
 				}
