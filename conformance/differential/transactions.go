@@ -21,6 +21,7 @@ type transactor struct {
 	epoch     int16
 	sequences map[[2]int32]int32 // by partition and epoch
 	rejected  [2]bool            // a batch for the partition has been rejected
+	written   [2]bool            // a batch for the partition has been accepted
 }
 
 // An identity is the producer ID, epoch and transaction version that a request uses.
@@ -118,6 +119,10 @@ func (x *transactor) produce(c identity) (string, int16) {
 		{Topic: x.name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p, Records: b.Build()}}},
 	}}).Topics[0].Partitions[0]
 	x.intentional = x.rejected[p] && (a.ErrorCode == kerr.OutOfOrderSequenceNumber.Code || a.ErrorCode == 0 && sequence > next)
+	if next == 0 && sequence > 0 { // gregor rejects this as the first batch of a log, and accepts it after only a marker
+		x.intentional = x.intentional || a.BaseOffset == 0 || a.ErrorCode == kerr.OutOfOrderSequenceNumber.Code && !x.written[p]
+	}
+	x.written[p] = x.written[p] || a.ErrorCode == 0
 	x.rejected[p] = x.rejected[p] || a.ErrorCode != 0
 	if a.ErrorCode == 0 {
 		x.sequences[key] = max(next, sequence+1)
