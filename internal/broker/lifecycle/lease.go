@@ -53,7 +53,7 @@ func (l *lease) renew(sent time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if sent.After(l.renewed) {
-		l.renewed, l.waited = sent, 0
+		l.renewed, l.waited = sent, max(l.ticked.Sub(sent), -l.interval()) // the next tick adds a whole interval
 		l.extendLocked(sent.Add(l.t.Lease))
 	}
 }
@@ -72,8 +72,9 @@ func (l *lease) tick(now, fetched time.Time) {
 	case l.waited >= l.t.Session:
 		l.extendLocked(now.Add(l.t.Lease))
 	case l.heldAt(now):
-		// The follower has last heard from this broker some time before its fetch arrived.
-		l.extendLocked(earlier(fetched.Add(l.t.Lease-l.interval()), l.renewed.Add(l.t.Session)))
+		// The follower has last heard from this broker some time before its fetch arrived. The limit reaches the tick at which
+		// the session has passed, so that writes do not wait in between.
+		l.extendLocked(earlier(fetched.Add(l.t.Lease-l.interval()), l.renewed.Add(l.t.Session+l.interval())))
 	}
 }
 
