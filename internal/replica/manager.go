@@ -150,6 +150,9 @@ func NewManager(o Options) *Manager {
 	if o.AlterPartition != nil {
 		m.alter = m.isrs.send
 	}
+	if o.Follow.MetadataCurrent != nil { // followers can start before the sweeper
+		m.comparedCopies.Store(&map[string]comparison{})
+	}
 	m.repairRequests = make(chan struct{}, 1)
 	m.unconfirmedAdded = make(chan struct{}, 1)
 	m.operations.New = func() any { return purgatory.New() }
@@ -173,7 +176,6 @@ func (m *Manager) Start() {
 		m.every(offlineInterval, func(context.Context) { stopped = m.storeStopped(stopped) })
 	}
 	if m.o.Follow.MetadataCurrent != nil {
-		m.comparedCopies.Store(&map[string]comparison{})
 		m.every(sweepInterval, (&sweeper{m: m}).round)
 	}
 }
