@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -59,10 +60,16 @@ func TestPausedLeaderDoesNotAcknowledge(t *testing.T) {
 					write := c.sendAcks1(int(leader), "t")
 					c.Node(int(leader)).Host.Thaw()
 					write.done.Wait()
-					c.Must(write.err)
-					p := write.resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-					c.wantCode("the write", p.ErrorCode, kerr.NotLeaderForPartition)
-					c.want("the leader in the response", p.CurrentLeader.LeaderID, next)
+					if write.err != nil && role == "active controller" {
+						// It may find its successor so late that it first sends its clients to other brokers.
+						time.Sleep(time.Millisecond) // it logs that afterwards
+						c.want("the node has closed the connection on purpose", strings.Contains(c.Node(int(leader)).Logged(), "this broker is isolated"), true)
+					} else {
+						c.Must(write.err)
+						p := write.resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+						c.wantCode("the write", p.ErrorCode, kerr.NotLeaderForPartition)
+						c.want("the leader in the response", p.CurrentLeader.LeaderID, next)
+					}
 					c.awaitISR(int(next), "t", 3, time.Minute)
 					c.wantValues("t", "first")
 				})
