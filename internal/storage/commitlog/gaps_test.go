@@ -270,6 +270,19 @@ func TestUpgradeLosses(t *testing.T) {
 	}
 }
 
+func TestUpgradeLossOfAllRecordsOnAFollower(t *testing.T) {
+	mem := vfs.NewMem()
+	o := testOptions(mem)
+	l := openLog(t, o)
+	must(t, l.SkipLost(3, 1))
+	_, err := l.AppendAsFollower(replicated(t, spec{}, 3, 1), 1)
+	must(t, errors.Join(err, l.Close(), vfs.WriteFileAtomic(mem, dir+checkpoint.Losses, []byte("0\n1\n0 3\n"))))
+	o.Clean, o.RecoveryPoint = true, 4
+	if got := recordStates(t, openLog(t, o)); got != "---r" {
+		t.Errorf("got %s, want a gap and one record", got)
+	}
+}
+
 func TestEmptiedLogKeepsItsEpoch(t *testing.T) {
 	o := testOptions(vfs.NewMem())
 	o.Config.RetentionMs = 1

@@ -59,9 +59,10 @@ func (l *Log) upgradeLosses(torn bool) (reopen bool) {
 }
 
 // wasTail recognizes a range that was the end of the log at a startup: a leader epoch had begun before it, and ends with it.
+// A follower that lost all its records has also lost that epoch, because it stored its epochs only with a flush.
 func (l *Log) wasTail(r checkpoint.Loss) bool {
 	epochs := l.epochs.Entries()
-	began := len(epochs) > 0 && epochs[0].StartOffset <= r.First
+	began := r.First == 0 || len(epochs) > 0 && epochs[0].StartOffset <= r.First
 	ended := r.End == l.Offsets().End || slices.ContainsFunc(epochs, func(e checkpoint.EpochEntry) bool { return e.StartOffset == r.End })
 	return began && ended && !l.config.Load().durable()
 }
@@ -81,7 +82,7 @@ func (l *Log) tornTails() (list []Quarantined) {
 			if d.Size == 0 || d.Position+d.Size < s.Size() || d.First == d.End {
 				continue
 			}
-			if unwritten, _ := s.LooksUnwritten(d); unwritten {
+			if unwritten, _ := s.LooksUnwritten(d, segment.AssumeFlipped); unwritten {
 				list = append(list, Quarantined{s.BaseOffset(), d})
 			}
 		}

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -121,25 +122,57 @@ func TestTornBatchBeforeValidBatch(t *testing.T) {
 	}
 }
 
-// A marker ends with its coordinator epoch and a zero, so an unwritten sector can take a single bit from it.
+// A marker ends with its coordinator epoch and a zero, so a torn write can take a single bit from it. In a durable log, the
+// zeros must start at a sector.
 func TestTornBatchThatLacksOneBit(t *testing.T) {
-	for inLastSector, want := range map[int]string{2: "", 1: "[1,2)"} {
-		last := record.EndTxnMarker(record.EndTxn{Type: record.ControlCommit, BaseOffset: 1, ProducerID: 7, CoordinatorEpoch: 1, LeaderEpoch: new(int32(0))})
-		last[len(last)-2] = 0
+	f := func(flushMessages int64, inLastSector int, want string) {
+		t.Helper()
+		torn := record.EndTxnMarker(record.EndTxn{Type: record.ControlCommit, BaseOffset: 1, ProducerID: 7, CoordinatorEpoch: 1, LeaderEpoch: new(int32(0))})
+		torn[len(torn)-2] = 0
 		var first []byte
-		for size := 200; (len(first)+len(last))%512 != inLastSector; size++ {
+		for size := 200; (len(first)+len(torn))%512 != inLastSector; size++ {
 			first = replicated(t, spec{size: size}, 0, 0)
 		}
 		mem := vfs.NewMem()
 		o := testOptions(mem)
-		o.HighWatermark = 2
+		o.HighWatermark, o.Config.FlushMessages = 1, flushMessages
 		must(t, vfs.MkdirAll(mem, o.Dir, 0o755))
-		must(t, putFile(mem, dir+logName(0), append(first, last...)))
+		must(t, putFile(mem, dir+logName(0), bytes.Join([][]byte{first, torn, make([]byte, 512), replicated(t, spec{}, 9, 0)}, nil)))
 		l, err := Open(o)
 		must(t, err)
+		defer l.Abandon()
 		if got := corruptOffsets(l); got != want {
-			t.Errorf("%d bytes in the last sector: got corrupt offsets %q, want %q", inLastSector, got, want)
+			t.Errorf("flush.messages=%d, %d bytes in the last sector: got corrupt offsets %q, want %q", flushMessages, inLastSector, got, want)
 		}
+	}
+	f(1, 2, "")
+	f(1, 1, "[1,9)")
+	f(1000, 2, "")
+	f(1000, 1, "")
+}
+
+// Whatever parts of its unsynced writes a disk keeps, none of them is taken for corruption.
+func TestRandomTornWritesLeaveOnlyGaps(t *testing.T) {
+	mem := vfs.NewMem()
+	o := testOptions(mem)
+	l := openLog(t, o)
+	const batches = 60
+	for i := range batches {
+		if i%3 == 2 {
+			mustMark(t, l, marker(1, 0, false, 1))
+		} else {
+			mustAppend(t, l, spec{producer: &record.Producer{ID: 1, BaseSequence: int32(i - i/3)}, txn: true, tag: strings.Repeat("v", i*i/3)}.build(t))
+		}
+	}
+	must(t, errors.Join(mem.SyncDir(dir), mem.SyncDir("/data"), mem.SyncDir("/")))
+	for seed := range uint64(300) {
+		o.FS, o.HighWatermark = mem.CrashClone(rand.New(rand.NewPCG(seed, 1))), int64(seed%(batches+1))
+		l := openLog(t, o)
+		must(t, l.ContinueAt(0, 1))
+		if got := l.Quarantine(); len(got) > 0 || l.Offsets().End < o.HighWatermark {
+			t.Errorf("seed %d: the log ends at %d, with the high watermark %d and the corrupt ranges %v", seed, l.Offsets().End, o.HighWatermark, got)
+		}
+		l.background.Wait()
 		l.Abandon()
 	}
 }

@@ -164,7 +164,7 @@ func (s *segmentScan) startsTornTail(d segment.Damage) (bool, error) {
 	if !s.unsyncedEnd {
 		return false, s.findUnwritten(d)
 	}
-	unwritten, err := s.seg.LooksUnwritten(d)
+	unwritten, err := s.seg.LooksUnwritten(d, segment.AssumeFlipped)
 	if err != nil {
 		return false, err
 	}

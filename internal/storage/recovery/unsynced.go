@@ -43,7 +43,7 @@ func (s *segmentScan) findUnwritten(d segment.Damage) error {
 	if !s.mayBeUnsynced(max(d.First, s.logStart)) || !endsFile && (d.First == d.End || s.cannotSplit) {
 		return nil
 	}
-	unwritten, err := s.seg.LooksUnwritten(d)
+	unwritten, err := s.seg.LooksUnwritten(d, segment.AssumeTorn)
 	switch v := s.seg.verified; {
 	case endsFile:
 		v.unwrittenTail = unwritten
@@ -73,7 +73,7 @@ func (c *crashScan) findHiddenAborts(first, end int64) {
 // created show how far the log had come.
 func (c *crashScan) excludeUnwritten(n int) error {
 	for _, seg := range c.segments[n:] {
-		unwritten, err := seg.LooksUnwritten(segment.Damage{Size: seg.Size(), First: seg.base})
+		unwritten, err := seg.LooksUnwritten(segment.Damage{Size: seg.Size(), First: seg.base}, segment.AssumeFlipped)
 		switch {
 		case err != nil:
 			return err

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"encoding/binary"
 	"hash/crc32"
 	"math/bits"
@@ -24,11 +25,21 @@ const (
 	checksummedAt = 21 // position of the first byte that the checksum of a v2 batch covers
 )
 
+// A Doubt says how to judge a corrupt batch that both a torn write and a bit flip explain.
+type Doubt bool
+
+const (
+	// AssumeTorn is for records that were not synced. A write may be torn at any byte.
+	AssumeTorn Doubt = false
+	// AssumeFlipped is for records that may have been synced. A write is torn only at the start of a sector.
+	AssumeFlipped Doubt = true
+)
+
 // LooksUnwritten reports whether the first batch of a corrupt range looks like a write that did not reach the disk
 // completely: the file ends within it or with bytes that are no batch, or its start, its end or a whole sector consists
-// of zeros. Records can contain zeros too, so the result is false if a bit flip also explains the corruption, unless that
-// bit is in the batch's last sector and the file has only zeros there.
-func (s *Segment) LooksUnwritten(d Damage) (bool, error) {
+// of zeros. Records can contain zeros too, so the result is false if a bit flip before the zeros at the end explains the
+// corruption.
+func (s *Segment) LooksUnwritten(d Damage, doubt Doubt) (bool, error) {
 	endsFile := d.end() >= s.size.Load()
 	if d.Size <= magicAt {
 		return endsFile, nil
@@ -46,7 +57,7 @@ func (s *Segment) LooksUnwritten(d Damage) (bool, error) {
 	if d.Size < record.HeaderSize {
 		return endsFile && (size != d.Size || b[magicAt] >= 2), nil // a whole message of an older format can be this small
 	}
-	if startsUnwritten(b, d) || allZero(b[magicAt:]) {
+	if startsUnwritten(b, d, doubt) || allZero(b[magicAt:]) {
 		return true, nil
 	}
 	if b[magicAt] > 2 && b.BaseOffset() != d.First { // no header is left, and the file may have grown over old blocks
@@ -66,20 +77,27 @@ func (s *Segment) LooksUnwritten(d Damage) (bool, error) {
 		return endsFile, nil
 	}
 	written := size
-	if last := size - (d.Position+size)%sectorSize; last > 0 {
+	if doubt == AssumeTorn {
+		written = int64(len(bytes.TrimRight(b[:size], "\x00")))
+	} else if last := size - (d.Position+size)%sectorSize; last > 0 {
 		sector := b[last:min(last+sectorSize, int64(len(b)))]
 		if (endsFile || len(sector) == sectorSize) && allZero(sector) {
 			written = last
 		}
 	}
 	b = b[:size]
-	return (endsUnwritten(b) || hasZeroSector(b, d.Position)) && !hasFlip(b, int(written)), nil
+	return (endsUnwritten(b) || hasZeroSector(b, d.Position, doubt)) && !hasFlip(b, int(written)), nil
 }
 
-// startsUnwritten reports whether a header has only zeros in its first sector, where at least two bits should be set.
-func startsUnwritten(head []byte, d Damage) bool {
+// startsUnwritten reports whether a header starts with zeros where bits should be set. With AssumeFlipped, the zeros must
+// fill its first sector and replace at least two bits.
+func startsUnwritten(head []byte, d Damage, doubt Doubt) bool {
 	var want [magicAt + 1]byte
 	binary.BigEndian.PutUint64(want[:], uint64(d.First))
+	if doubt == AssumeTorn {
+		zeros := len(head) - len(bytes.TrimLeft(head, "\x00"))
+		return zeros >= record.LogOverhead || !allZero(want[:min(zeros, 8)])
+	}
 	binary.BigEndian.PutUint32(want[8:], uint32(d.Size-record.LogOverhead))
 	want[magicAt] = 2
 	n, missing := min(sectorSize-d.Position%sectorSize, int64(len(want))), 0
@@ -102,7 +120,11 @@ func endsUnwritten(b record.Batch) bool {
 }
 
 // hasZeroSector reports whether b, which is at position in its file, contains a whole sector of zeros.
-func hasZeroSector(b []byte, position int64) bool {
+// AssumeTorn ignores the position, which changes when recovery splits a segment.
+func hasZeroSector(b []byte, position int64, doubt Doubt) bool {
+	if doubt == AssumeTorn {
+		return bytes.Contains(b, make([]byte, sectorSize))
+	}
 	for i := int(-position & (sectorSize - 1)); i+sectorSize <= len(b); i += sectorSize {
 		if allZero(b[i : i+sectorSize]) {
 			return true
