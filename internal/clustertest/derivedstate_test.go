@@ -21,7 +21,12 @@ import (
 // corruptSecondBatch overwrites the end of the second batch in partition 0 of a topic.
 func (c *testCluster) corruptSecondBatch(node int, name string) {
 	c.Helper()
-	disk, path := c.Node(node).Disk, "/data/"+name+"-0/"+segment.Name(0, segment.LogFile, "")
+	c.corruptSecondBatchOf(node, "/data/"+name+"-0/"+segment.Name(0, segment.LogFile, ""))
+}
+
+func (c *testCluster) corruptSecondBatchOf(node int, path string) {
+	c.Helper()
+	disk := c.Node(node).Disk
 	data, err := vfs.ReadFile(disk, path, 1<<20)
 	c.Must(err)
 	first, err := record.First(data)

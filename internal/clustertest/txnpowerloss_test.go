@@ -293,8 +293,9 @@ func TestTransactionsAfterPowerLoss(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name, steps, want string
-		version           int  // 0 for both
-		needsCheckpoint   bool // only the checkpoint shows the loss
+		version           int    // 0 for both
+		needsCheckpoint   bool   // only the checkpoint shows the loss
+		wantUnnoticed     string // with version 1, if no checkpoint shows the loss; empty if that makes no difference
 	}{
 		{name: "nothing lost", steps: "a A 1 cut b 2 commit", want: "abA2"},
 		{name: "nothing lost, commit only", steps: "a A 1 cut commit", want: "aA1"},
@@ -302,10 +303,11 @@ func TestTransactionsAfterPowerLoss(t *testing.T) {
 		{name: "nothing lost, timeout", steps: "a A 1 cut timeout", want: ""},
 		{name: "clean shutdown", steps: "a A 1 stop b commit", want: "abA1"},
 
-		{name: "commit marker lost, producer gone", steps: "a commit b A t| commit cut", want: "aA"},
-		{name: "commit marker lost, producer continues", steps: "a A t| commit cut b B commit", want: "bAB"},
+		{name: "commit marker lost, producer gone", steps: "a commit b A t| commit cut", want: "aA", wantUnnoticed: "a…A"},
+		{name: "commit marker lost, timeout", steps: "a commit b A t| commit cut timeout", want: "aA"},
+		{name: "commit marker lost, producer continues", steps: "a A t| commit cut b B commit", want: "bAB", wantUnnoticed: "abAB"},
 		{name: "commit marker lost, producer restarts", steps: "a A t| commit cut init b commit", want: "bA"},
-		{name: "commit marker of offsets lost", steps: "1 commit a 2 g| commit cut", want: "a1"},
+		{name: "commit marker of offsets lost", steps: "1 commit a 2 g| commit cut", want: "a1", wantUnnoticed: "a…"},
 		{name: "commit marker of offsets lost, producer continues", steps: "a 1 g| commit cut 2 commit", want: "a2"},
 		{name: "later transactions lost", steps: "a t| commit b commit c A cut abort init d commit", want: "d"},
 		{name: "abort is durable", steps: "a A 1 t| g| x| abort cut b commit", want: "b"},
@@ -313,11 +315,11 @@ func TestTransactionsAfterPowerLoss(t *testing.T) {
 
 		{name: "start lost, producer restarts", steps: "a commit x| b A 1 cut init c commit", want: "ac"},
 		{name: "start lost, producer gone", steps: "a commit x| b A 1 cut timeout", want: "a"},
-		{name: "start lost, producer continues", steps: "a commit x| b A 1 cut c commit", want: "abcA1", version: 2},
-		{name: "start lost, producer continues", steps: "a commit x| b A 1 cut c commit", want: "abcA1", version: 1, needsCheckpoint: true},
+		{name: "start lost, producer continues", steps: "a commit x| b A 1 cut c commit", want: "abcA1"},
+		{name: "first start lost, producer continues", steps: "x| a cut A commit", want: "aA"},
+		{name: "start after an abort lost, producer continues", steps: "a abort x| b cut A commit", want: "bA", needsCheckpoint: true},
 		{name: "start lost, producer aborts", steps: "a abort x| b A cut abort c commit", want: "c"},
-		{name: "one partition forgotten", steps: "a x| A cut commit", want: "aA", version: 2},
-		{name: "one partition forgotten", steps: "a x| A cut commit", want: "aA", version: 1, needsCheckpoint: true},
+		{name: "one partition forgotten", steps: "a x| A cut commit", want: "aA"},
 		{name: "owner is durable", steps: "x| init cut a commit", want: "a"},
 
 		{name: "epochs lost, producer gone", steps: "a commit x| b commit c commit d 1 cut", want: "abc", version: 2},
@@ -343,7 +345,11 @@ func TestTransactionsAfterPowerLoss(t *testing.T) {
 					s := startTxnScript(t, variant.nodes, variant.version)
 					s.checkpointed = variant.checkpointed
 					s.run(test.steps)
-					s.want("visible after "+test.steps, s.visible(), test.want)
+					want := test.want
+					if variant.version == 1 && !variant.checkpointed {
+						want = cmp.Or(test.wantUnnoticed, want)
+					}
+					s.want("visible after "+test.steps, s.visible(), want)
 				})
 			})
 		}
@@ -413,6 +419,7 @@ func TestCommitWaitsForConfirmation(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := startSpreadScript(t)
+		s.checkpointed = true
 		s.run("a t| commit")
 		s.powerOff()
 		s.Start(1, 3)
@@ -444,5 +451,55 @@ func TestCorruptCoordinatorAbortsNothing(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.wantCode("Produce", s.produceOnce(1, "t", "b"), nil)
 		s.want("committed", s.committed("t"), "…")
+	})
+}
+
+// The coordinator restarts in PrepareCommit, and cannot reach the leader of t, which has lost the marker. The producer's next
+// transaction has the same epoch, and must not become part of the repeated COMMIT.
+func TestRepeatedCommitCoversOnlyItsTransaction(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := startSpreadScript(t)
+		s.run("a")
+		s.Link(2, 1).SetRefusing(true)
+		s.Kill(1)
+		end := &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: s.id, ProducerEpoch: s.epoch, Commit: true}
+		s.wantCode("EndTxn", request[*kmsg.EndTxnResponse](s.testCluster, 2, 9092, 3, end).ErrorCode, nil)
+		s.Start(1)
+		s.awaitLeader(1, "t", 1, time.Minute)
+		time.Sleep(5 * time.Second)
+		s.want("committed", s.committed("t"), "a")
+		if code := s.produceOnce(1, "t", "b"); code == 0 {
+			t.Error("the leader has accepted a record before the coordinator's marker")
+		}
+	})
+}
+
+// A coordinator that could not tell at first, because it skipped corrupt offsets, is asked again.
+func TestAdmittedTransactionIsAskedAboutAgain(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const path = "/data/__transaction_state-1/00000000000000000000.log"
+		s := startSpreadScript(t)
+		s.setConfig(kmsg.ConfigResourceTypeBroker, "", "transaction.partition.verification.enable", "false")
+		for _, id := range []string{"y", "w", "u"} { // their coordinator is on node 3
+			req := &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}
+			s.wantCode("InitProducerId", request[*kmsg.InitProducerIDResponse](s.testCluster, 3, 9092, 4, req).ErrorCode, nil)
+		}
+		time.Sleep(time.Second)
+		s.id += 100
+		s.wantCode("Produce", s.produceOnce(1, "t", "a"), nil)
+		s.Stop(1, 3)
+		intact, err := vfs.ReadFile(s.Node(3).Disk, path, 1<<20)
+		s.Must(err)
+		s.corruptSecondBatchOf(3, path)
+		s.Start(1, 3)
+		time.Sleep(time.Minute)
+		s.want("while the coordinator is corrupt", s.committed("t"), "…")
+		s.Stop(3)
+		s.Must(vfs.WriteFileAtomic(s.Node(3).Disk, path, intact))
+		s.Start(3)
+		time.Sleep(time.Minute)
+		s.want("after its repair", s.committed("t"), "")
 	})
 }

@@ -283,7 +283,7 @@ func (p *Partition) Guard(producer record.Producer, ownEpoch bool) (*commitlog.V
 	if err := p.checkAppend(s, AppendOptions{Origin: record.Client, LeaderEpoch: NoEpoch}, 0); err != nil {
 		return nil, err
 	}
-	if p.unconfirmed.Load().find(producer.ID) != nil {
+	if u := p.unconfirmed.Load().find(producer.ID); u != nil && !u.isAdmitted() {
 		return nil, ErrTransactionUnconfirmed
 	}
 	return log.Guard(producer, ownEpoch)

@@ -37,7 +37,8 @@ type unconfirmedSet struct {
 	open     sync.Map  // from producer ID to *UnconfirmedTransaction; entries are only removed
 }
 
-// An UnconfirmedTransaction is an open transaction whose producer may not write to the partition until Release is called.
+// An UnconfirmedTransaction is an open transaction whose producer may not write to the partition until Admit or Release
+// is called.
 type UnconfirmedTransaction struct {
 	commitlog.ProducerInfo
 	Partition *Partition
@@ -46,22 +47,39 @@ type UnconfirmedTransaction struct {
 
 	idleSince time.Time // zero if unknown
 	set       *unconfirmedSet
-	released  chan struct{}
+	admitted  chan struct{}
+	admit     func() // closes admitted once
 }
 
-// Release lets the producer write again.
+// Admit lets the producer write again. The transaction stays unconfirmed until it does.
+func (u UnconfirmedTransaction) Admit() { u.admit() }
+
+// Release lets the producer write again, and forgets the transaction.
 func (u UnconfirmedTransaction) Release() {
-	if _, held := u.set.open.LoadAndDelete(u.ProducerID); held {
-		close(u.released)
+	u.set.open.Delete(u.ProducerID)
+	u.admit()
+}
+
+func (u UnconfirmedTransaction) isAdmitted() bool {
+	select {
+	case <-u.admitted:
+		return true
+	default:
+		return false
 	}
 }
 
 // IsOverdue reports whether the producer's requests no longer wait, but fail.
 func (u UnconfirmedTransaction) IsOverdue() bool { return time.Now().After(u.set.deadline) }
 
-// IsOpen reports whether the log has no marker for the transaction yet.
-func (u UnconfirmedTransaction) IsOpen() bool {
-	return slices.ContainsFunc(u.Partition.log.Load().Producers(), u.isSame)
+// IsOpen reports whether the log has neither a marker for the transaction nor newer records of it.
+func (u UnconfirmedTransaction) IsOpen() bool { return u.isAmong(u.Partition.log.Load().Producers()) }
+
+func (u UnconfirmedTransaction) isAmong(producers []commitlog.ProducerInfo) bool {
+	if u.isAdmitted() {
+		return slices.Contains(producers, u.ProducerInfo)
+	}
+	return slices.ContainsFunc(producers, u.isSame)
 }
 
 func (u UnconfirmedTransaction) isSame(other commitlog.ProducerInfo) bool {
@@ -97,7 +115,8 @@ func (p *Partition) holdUnconfirmed(old, s *PartitionState) {
 	}
 	set := &unconfirmedSet{deadline: time.Now().Add(confirmationWait)}
 	for _, info := range producersInTransaction(log) {
-		u := &UnconfirmedTransaction{ProducerInfo: info, Partition: p, Gap: info.TxnStartOffset < log.LastGapEnd(), set: set, released: make(chan struct{})}
+		u := &UnconfirmedTransaction{ProducerInfo: info, Partition: p, Gap: info.TxnStartOffset < log.LastGapEnd(), set: set, admitted: make(chan struct{})}
+		u.admit = sync.OnceFunc(func() { close(u.admitted) })
 		wasLoaded := p.loaded != nil && slices.ContainsFunc(p.loaded.open, u.isSame)
 		if wasLoaded && slices.Contains(p.loaded.open, info) {
 			u.idleSince = p.loaded.at
@@ -127,7 +146,7 @@ func (m *Manager) UnconfirmedTransactions() (list []UnconfirmedTransaction) {
 		open := producersInTransaction(p.log.Load())
 		for _, value := range set.open.Range {
 			u := *value.(*UnconfirmedTransaction)
-			if !slices.ContainsFunc(open, u.isSame) || p.topic.mirror.Load().ReadOnly() {
+			if !u.isAmong(open) || p.topic.mirror.Load().ReadOnly() {
 				u.Release()
 				continue
 			}
@@ -158,7 +177,7 @@ func (set *unconfirmedSet) find(producerID int64) *UnconfirmedTransaction {
 func (p *Partition) awaitConfirmed(producerID int64) {
 	if u := p.unconfirmed.Load().find(producerID); u != nil {
 		select {
-		case <-u.released:
+		case <-u.admitted:
 		case <-time.After(time.Until(u.set.deadline)):
 		}
 	}
@@ -178,7 +197,9 @@ func (p *Partition) checkConfirmed(set []byte, o *AppendOptions) error {
 	switch u := unconfirmed.find(b.ProducerID()); {
 	case o.IfUnconfirmed && (u == nil || !u.IsOpen()):
 		return ErrTransactionResolved
-	case u == nil:
+	case o.IfUnconfirmed && u.isAdmitted() && !producer.ParseMarker(b).Abort:
+		return ErrTransactionResolved // the coordinator's own COMMIT is not held back, so the next transaction can begin at any time
+	case u == nil || o.IfUnconfirmed || u.isAdmitted():
 		return nil
 	case o.Origin == record.Coordinator && producer.ParseMarker(b).Abort:
 		return nil

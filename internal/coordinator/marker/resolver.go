@@ -46,7 +46,7 @@ func (r *Resolver) Run(ctx context.Context) {
 		if list := r.Writer.replicas.UnconfirmedTransactions(); len(list) > 0 {
 			rounds++
 			if rounds%roundsPerWarning == 0 {
-				r.Logger.Warn("transactions from before a restart are waiting for their coordinators; check that all partitions of __transaction_state have a leader",
+				r.Logger.Warn("transactions from before a restart are waiting for their coordinators; check that all partitions of __transaction_state have a leader and are not corrupt",
 					"count", len(list), "partition", list[0].Partition.ID(), "producer", list[0].ProducerID)
 			}
 			r.resolve(ctx, list)
@@ -84,18 +84,23 @@ func (r *Resolver) resolve(ctx context.Context, list []replica.UnconfirmedTransa
 		})
 	}
 	requests.Wait()
-	var abandoned []replica.UnconfirmedTransaction
+	var entries []Entry
+	var ending []replica.UnconfirmedTransaction
 	for i, u := range list {
 		switch status := statuses[i]; {
-		case len(inquiries) == 0 || status == txn.Unknowable:
+		case len(inquiries) == 0:
 			u.Release()
-		case status == txn.Unavailable && unknowable[i] && u.IsOverdue(): // its coordinator may be one that cannot tell
-			u.Release()
-		case status == txn.NotFound || status == txn.Abandoned:
-			abandoned = append(abandoned, u)
+		case status == txn.Unknowable, status == txn.Unavailable && unknowable[i] && u.IsOverdue():
+			u.Admit() // its coordinator may be one that cannot tell until it is upgraded or repaired
+		case status == txn.NotFound || status == txn.Abandoned || status == txn.Committed:
+			// The marker keeps the producer's epoch, because only a coordinator may fence a producer.
+			ending, entries = append(ending, u), append(entries, Entry{u.Partition.ID(), coordinator.Marker{
+				ProducerID: u.ProducerID, ProducerEpoch: u.ProducerEpoch, CoordinatorEpoch: max(u.CoordinatorEpoch, 0),
+				Commit: status == txn.Committed, IfUnconfirmed: true,
+			}})
 		}
 	}
-	r.abort(ctx, abandoned)
+	r.end(ctx, ending, entries)
 }
 
 // newInquiries returns the inquiry for each leader of __transaction_state, which is -1 for the partitions that have none.
@@ -133,25 +138,21 @@ func (r *Resolver) inquire(ctx context.Context, broker int32, q *txn.Inquiry) []
 	return statuses
 }
 
-// abort writes ABORT markers. They keep the producer's epoch, because only a coordinator may fence a producer.
-func (r *Resolver) abort(ctx context.Context, list []replica.UnconfirmedTransaction) {
-	entries := make([]Entry, len(list))
-	for i, u := range list {
-		entries[i] = Entry{u.Partition.ID(), coordinator.Marker{
-			ProducerID: u.ProducerID, ProducerEpoch: u.ProducerEpoch, CoordinatorEpoch: max(u.CoordinatorEpoch, 0), IfUnconfirmed: true,
-		}}
-	}
+// end writes the marker of each transaction.
+func (r *Resolver) end(ctx context.Context, list []replica.UnconfirmedTransaction, entries []Entry) {
 	ctx, cancel := context.WithTimeout(ctx, inquiryTimeout) // one partition without followers must not delay the next round
 	defer cancel()
 	for i, err := range r.Writer.Write(ctx, entries) {
 		switch u := list[i]; {
 		case errors.Is(err, replica.ErrTransactionResolved), errors.Is(err, commitlog.ErrInvalidProducerEpoch):
 		case err == nil || !u.IsOpen():
-			r.Logger.Warn("aborted a transaction that its coordinator no longer tracks, as can happen after a power loss",
-				"partition", u.Partition.ID(), "producer", u.ProducerID, "epoch", u.ProducerEpoch, "first_offset", u.TxnStartOffset)
+			if !entries[i].Marker.Commit {
+				r.Logger.Warn("aborted a transaction that its coordinator no longer tracks, as can happen after a power loss",
+					"partition", u.Partition.ID(), "producer", u.ProducerID, "epoch", u.ProducerEpoch, "first_offset", u.TxnStartOffset)
+			}
 			u.Release()
 		default:
-			r.Logger.Debug("cannot abort a transaction yet", "partition", u.Partition.ID(), "producer", u.ProducerID, "err", err)
+			r.Logger.Debug("cannot end a transaction yet", "partition", u.Partition.ID(), "producer", u.ProducerID, "err", err)
 		}
 	}
 }

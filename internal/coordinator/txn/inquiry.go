@@ -36,13 +36,14 @@ func (o OpenTransaction) Where() topic.Partition {
 // The values are sent between brokers.
 type Status int8
 
-// The statuses. Only the shard that has the producer ID returns one of the last two.
+// The statuses. Only the shard that has the producer ID returns one of the last three.
 const (
 	NotFound    Status = iota // the shards are loaded, and none has the producer ID
 	Unknowable                // a shard has skipped corrupt offsets, or its broker does not serve inquiries
 	Unavailable               // a shard cannot respond yet; ask again
 	Abandoned                 // the coordinator will not end the transaction, or not with its true outcome
 	Tracked                   // the coordinator will end the transaction
+	Committed                 // likewise, but its COMMIT would also cover what the producer writes until then
 )
 
 // All returns the same status for every transaction of q.
@@ -119,7 +120,8 @@ func (s *shard) inquire(step *coordinator.Step, list []OpenTransaction, byProduc
 				next, _ = next.learn(o, step.NowMs())
 				learned, found[i] = true, Unavailable // until that is committed
 			} else {
-				found[i] = e.statusOf(o, e.began.After(asked.Add(-time.Duration(o.IdleMs)*time.Millisecond)))
+				beganLater := e.began.After(asked.Add(-time.Duration(o.IdleMs) * time.Millisecond))
+				found[i] = e.statusOf(o, beganLater && (o.Gap || !e.mayResume))
 			}
 		}
 		if learned && !e.writing && !e.isPrepared() && !s.o.Frozen {
@@ -154,6 +156,9 @@ func (x Transaction) statusOf(o OpenTransaction, beganLater bool) Status {
 	mayBeOther := x.version < 2 && (beganLater || x.State == PrepareCommit && x.loss >= likelyLoss)
 	if mayBeOther || !x.hasOpen(o.Where(), int(x.Producer.Epoch)-int(o.ProducerEpoch)) {
 		return Abandoned
+	}
+	if x.version < 2 && x.State == PrepareCommit {
+		return Committed
 	}
 	return Tracked
 }

@@ -13,7 +13,7 @@ type loss int8
 
 const (
 	noLoss       loss = iota
-	possibleLoss      // the record precedes a crash, and the producer's commits bump its epoch without a sync
+	possibleLoss      // the record precedes a crash
 	likelyLoss        // offsets of the partition were lost after the record
 	certainLoss       // a partition has a higher epoch, and its leader aborts that transaction
 )
@@ -24,21 +24,27 @@ type Tail struct {
 	GapEnd       int64 // the end of the latest range of offsets that is known to be lost, or 0
 }
 
-// lossAfter returns what may have been lost after x, the record at an offset.
+// lossAfter returns what may have been lost after x, the record at an offset. Before transaction version 2, a partition that has
+// lost an ABORT marker looks like one whose transaction the coordinator has lost. A crash alone is no reason to assume the latter.
 func (t Tail) lossAfter(x Transaction, offset int64) loss {
 	switch {
 	case offset < t.GapEnd:
 		return max(x.loss, likelyLoss)
-	case offset < t.RecoveredEnd && x.version >= 2 && x.State != Empty: // see needsEarlySync
+	case offset < t.RecoveredEnd && (x.version >= 2 || x.State != PrepareAbort && x.State != CompleteAbort):
 		return max(x.loss, possibleLoss)
 	}
 	return x.loss
 }
 
+// mayLackEpochs reports whether partitions may know a higher epoch than x has; see needsEarlySync.
+func (x Transaction) mayLackEpochs() bool {
+	return x.loss >= likelyLoss || x.loss == possibleLoss && x.version >= 2 && x.State != Empty
+}
+
 // isBehind reports whether p has an epoch from records that were lost. After a certain loss, that includes the current epoch,
 // because a timeout may have bumped it to the epoch of the aborted transaction.
 func (x Transaction) isBehind(p Producer) bool {
-	if x.loss == noLoss || p.ID != x.Producer.ID || p.isExhausted() {
+	if !x.mayLackEpochs() || p.ID != x.Producer.ID || p.isExhausted() {
 		return false
 	}
 	return p.Epoch > x.Producer.Epoch || p.Epoch == x.Producer.Epoch && x.loss == certainLoss
@@ -46,11 +52,11 @@ func (x Transaction) isBehind(p Producer) bool {
 
 // needsEarlySync reports whether a change gives the transactional ID to a producer, or shows for the first time that this
 // producer uses transaction version 2. Once these are synced, a power loss can take an epoch only from an ID whose stored
-// state has that version. Before version 2, it also reports the end of a commit: a coordinator that has lost this record
-// repeats the COMMIT, which partitions cannot tell from that of the producer's next transaction.
+// state has that version. Before version 2, it also reports the end of a transaction: a coordinator that has lost this record
+// repeats the marker, which partitions cannot tell from that of the producer's next transaction.
 func needsEarlySync(from, to Transaction) bool {
 	if to.version < 2 {
-		return to.State == Empty || to.State == CompleteCommit
+		return to.State == Empty || to.State == CompleteCommit || to.State == CompleteAbort
 	}
 	return to.State == Empty || from.State == Empty
 }

@@ -29,6 +29,7 @@ type entry struct {
 	writing        bool
 	markersWritten bool          // the transaction is prepared, and all its markers have been written
 	began          time.Time     // when this shard began the transaction, on the monotonic clock; zero if it may be older
+	mayResume      bool          // what began then may be the rest of a transaction whose start was lost
 	changed        chan struct{} // closed when the next write completes; nil if no request is waiting
 }
 
@@ -170,8 +171,8 @@ func (s *shard) committed(step *coordinator.Step, e *entry, next Transaction) {
 	if needsEarlySync(e.Transaction, next) {
 		s.syncSoon(step)
 	}
-	if next.State == Ongoing && e.State != Ongoing && next.loss == noLoss {
-		e.began = step.Now
+	if next.State == Ongoing && e.State != Ongoing {
+		e.began, e.mayResume = step.Now, next.loss != noLoss
 	}
 	e.Transaction, e.markersWritten = next, false
 }

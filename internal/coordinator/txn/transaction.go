@@ -98,7 +98,7 @@ func (x Transaction) initialized(expected Producer, timeoutMs int32, newID int64
 	case x.State == Ongoing:
 		return x.fenced(level), nil
 	case retry && !x.Producer.isExhausted():
-	case x.State != Dead && x.Producer.Epoch < maxProducerEpoch && (x.loss == noLoss || expected != NoProducer):
+	case x.State != Dead && x.Producer.Epoch < maxProducerEpoch && (!x.mayLackEpochs() || expected != NoProducer):
 		x.Producer.Epoch++
 		x.lastEpoch = expected.Epoch
 	case newID < 0:
