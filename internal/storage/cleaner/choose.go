@@ -123,6 +123,9 @@ func confirmedLayoutOf(l *commitlog.Log) *logLayout {
 func layoutWith(l *commitlog.Log, largest func(*segment.Segment) (int64, error)) *logLayout {
 	o := l.Offsets()
 	s := &logLayout{logStart: o.LogStart, lastStable: o.LastStable, highWatermark: o.HighWatermark, end: o.End}
+	if hole, found := l.FirstHole(); found { // a follower gives up the records after it, so they must not replace earlier ones
+		s.lastStable, s.highWatermark = min(s.lastStable, hole), min(s.highWatermark, hole)
+	}
 	for _, seg := range o.CleanSegments() {
 		s.segments = append(s.segments, segmentInfo{
 			base: seg.BaseOffset(), next: seg.Next, bytes: seg.Bytes, first: seg.FirstTimestamp,

@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // idleManager starts a Manager without logs, so its thread is idle until the backoff has passed.
@@ -96,6 +98,36 @@ func TestCleanNowKeepsToTheLastStableOffset(t *testing.T) {
 		if got := m.checkpoints.get("/a", orders0); got != 41 {
 			t.Errorf("checkpoint %d, want 41", got)
 		}
+	})
+}
+
+// A follower gives up the records after a hole, and its leader may lack them.
+func TestRecordsAfterAPendingHoleReplaceNothing(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, m := idleManager(t)
+		must(t, vfs.MkdirAll(s.fs, "/a/orders-0", 0o755))
+		for _, offset := range []int64{0, 1, 5, 6} {
+			b := record.NewBuilder(record.BuilderOptions{})
+			must(t, b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Key: []byte("k"), Value: []byte("v")}))
+			batch := record.Batch(b.Build())
+			batch.SetBaseOffset(offset)
+			batch.SetLeaderEpoch(0)
+			must(t, vfs.WriteFileAtomic(s.fs, fmt.Sprintf("/a/orders-0/%020d.log", offset), batch))
+		}
+		holes := checkpoint.LossTable{Unsynced: []checkpoint.Loss{{First: 2, End: 5}}}
+		must(t, holes.Write(s.fs, "/a/orders-0/"+checkpoint.Losses))
+		l := s.add("/a", orders0, compactedOnRequest())
+		l.SetHighWatermark(7)
+		f := func(want string) {
+			t.Helper()
+			_, err := m.CleanNow(t.Context(), orders0, true)
+			if got := fmt.Sprint(read(t, l)); err != nil || got != want {
+				t.Errorf("got %s (%v), want %s", got, err, want)
+			}
+		}
+		f("[0:k=v 1:k=v 5:k=v 6:k=v]")
+		must(t, l.ContinueAt(0, 1))
+		f("[6:k=v]")
 	})
 }
 
