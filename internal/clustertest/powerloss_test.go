@@ -190,3 +190,32 @@ func TestElectionRespectsKnownOffsets(t *testing.T) {
 		})
 	}
 }
+
+// Node 1 stops with a record that only it has, and a clean election replaces that record. A later power loss makes the next
+// election unclean, but the record is still known never to have been committed.
+func TestUncommittedTailOfAStoppedNodeAfterPowerLoss(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, "min.insync.replicas=2")
+		c.createTopic("t", 1, 2, 3)
+		c.produceKeys("a")
+		time.Sleep(time.Second)
+		client := c.client(kgo.DefaultProduceTopic("t"), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+		c.Must(client.Ping(c.Context()))
+		c.Link(1, 2).Cut()
+		c.Link(1, 3).Cut()
+		c.Must(client.ProduceSync(c.Context(), kgo.StringRecord("uncommitted")).FirstErr())
+		client.Close()
+		c.Kill(1)
+		c.Link(1, 2).Heal()
+		c.Link(1, 3).Heal()
+		c.want("offset after the failover", c.produceKeys("b"), 1)
+		c.writeBack(2, 3)
+		c.cutPower(2, 3)
+		c.Start(1, 2, 3)
+		c.awaitISR(1, "t", 3, time.Minute)
+		c.wantValues("t", "a", "b")
+		c.wantSetAside()
+		c.wantHealth(1, true, "")
+	})
+}

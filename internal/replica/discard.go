@@ -12,24 +12,35 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// tailReason returns why a follower removes the records from offset on, which its leader lacks. lastEpoch is the leader
-// epoch of the last of them. The follower's high watermark can show that they were committed, but not the opposite,
+// wasSuperseded reports whether a cleanly elected leader had already replaced the follower's diverging records before the
+// latest unclean election. That is so if the leader's log has a later epoch from the time of the clean elections.
+func (f *fetcher) wasSuperseded(w *followedPartition) (bool, error) {
+	before, id := w.p.leaderless.Load(), w.p.ID()
+	if before == nil || !before.CleanSince(w.LastEpoch) || w.p.State().assigned.CleanSince(w.LastEpoch) || recoveredSince(w.LeaderEpoch, w.LastEpoch) {
+		return false, nil
+	}
+	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, before.LeaderEpoch)
+	return w.LastEpoch < theirs.Epoch && theirs.Epoch < before.LeaderEpoch, err // a leader without such epochs repeats the requested one
+}
+
+// tailReason returns why a follower removes the records from offset on, which its leader lacks. superseded means that a cleanly
+// elected leader has lacked them. The follower's high watermark can show that they were committed, but not the opposite,
 // because it trails the leader's and is only checkpointed every few seconds.
-func tailReason(mp *metadata.Partition, offset, highWatermark int64, lastEpoch int32) discard.Reason {
-	if offset >= highWatermark && mp.CleanSince(lastEpoch) {
+func tailReason(offset, highWatermark int64, superseded bool) discard.Reason {
+	if offset >= highWatermark && superseded {
 		return discard.Uncommitted
 	}
 	return discard.Diverged
 }
 
 // truncateTail removes the records from offset on, which the leader lacks. At or past the log end it only drops leader
-// epochs that have no records. The caller must hold p.follows.
-func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View) error {
+// epochs that have no records. superseded is true if wasSuperseded has shown that for them. The caller must hold p.follows.
+func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View, superseded bool) error {
 	if offset >= v.End {
 		return log.TruncateTo(offset)
 	}
 	mp := p.State().assigned
-	reason := tailReason(mp, offset, v.HW, log.LastRecordEpoch())
+	reason := tailReason(offset, v.HW, superseded || mp.CleanSince(log.LastRecordEpoch()))
 	interrupted := func(e *discard.Entry) bool {
 		return e.ID() == p.ID() && e.Reason == discard.Diverged && e.Start <= offset && v.End <= e.End
 	}

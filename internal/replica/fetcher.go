@@ -447,7 +447,11 @@ func (f *fetcher) do(s *step) {
 	case stepSync:
 		f.recordFailure(w, w.sync())
 	case stepTruncate:
-		f.recordResult(w, w.p.truncateDiverging(&w.fetchState, *a.Diverging, a.LogStart))
+		superseded, err := f.wasSuperseded(w)
+		if err == nil {
+			err = w.p.truncateDiverging(&w.fetchState, *a.Diverging, a.LogStart, superseded)
+		}
+		f.recordResult(w, err)
 		if w.phase == phaseFetching && f.mayHaveReusedEpochs(w) {
 			w.reset(0)
 		}

@@ -53,7 +53,7 @@ func (p *Partition) startFollowing(f *fetchState) error {
 // leader's.
 func (p *Partition) truncateToHighWatermark(f *fetchState) error {
 	return p.asFollower(f, func(log *commitlog.Log, v *View) error {
-		if err := p.truncateTail(log, v.HW, v); err != nil {
+		if err := p.truncateTail(log, v.HW, v, false); err != nil {
 			return err
 		}
 		f.phase = phaseFetching
@@ -63,8 +63,8 @@ func (p *Partition) truncateToHighWatermark(f *fetchState) error {
 }
 
 // truncateDiverging removes the records that the leader does not have. leader is the diverging epoch from its fetch
-// response.
-func (p *Partition) truncateDiverging(f *fetchState, leader EpochEnd, leaderStart int64) error {
+// response. superseded is the result of wasSuperseded, and concerns the offsets from leader.End on.
+func (p *Partition) truncateDiverging(f *fetchState, leader EpochEnd, leaderStart int64, superseded bool) error {
 	return p.asFollower(f, func(log *commitlog.Log, v *View) error {
 		var ours EpochEnd
 		ours.Epoch, ours.End = log.EpochEndOffset(leader.Epoch)
@@ -75,7 +75,7 @@ func (p *Partition) truncateDiverging(f *fetchState, leader EpochEnd, leaderStar
 				return err
 			}
 		}
-		if err := p.truncateTail(log, t.Offset, v); err != nil {
+		if err := p.truncateTail(log, t.Offset, v, superseded && t.Offset >= leader.End); err != nil {
 			return err
 		}
 		f.setPosition(log.Offsets().End, log.LatestEpoch())
@@ -96,7 +96,7 @@ func (p *Partition) restart(f *fetchState, start, end int64) error {
 			err = p.truncate(log, discard.Truncation{Offset: r.Offset, Fully: true, Reason: discard.Retention})
 		case r.Truncate:
 			p.topic.manager.o.Logger.Warn("truncating the follower's log because the leader's log is shorter", "partition", p.ID(), "leader log end", end, "log end", v.End)
-			err = p.truncateTail(log, r.Offset, v)
+			err = p.truncateTail(log, r.Offset, v, false)
 		}
 		if err == nil {
 			f.setPosition(log.Offsets().End, log.LatestEpoch())

@@ -161,7 +161,7 @@ func TestStepOfEarlierAssignmentIsFenced(t *testing.T) {
 		stale := fetchState{assignment: p.assignment.Load()}
 		h.nodes[2].current().SetFetchers(2)
 		h.wantNoStall(time.Second, time.Second)
-		err := p.truncateDiverging(&stale, EpochEnd{}, 0)
+		err := p.truncateDiverging(&stale, EpochEnd{}, 0, false)
 		if err != errNotFollowing {
 			t.Errorf("got %v, want %v", err, errNotFollowing)
 		}

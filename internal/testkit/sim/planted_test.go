@@ -62,7 +62,7 @@ var tierPlants = []planted.Fault{
 
 // operatorPlants each remove one safeguard against an operator's mistakes.
 var operatorPlants = []planted.Fault{
-	{Name: "diverged records truncated", Changes: [][3]string{{"../../replica/discard.go", "offset >= highWatermark && mp.CleanSince(lastEpoch)", "true"}}},
+	{Name: "diverged records truncated", Changes: [][3]string{{"../../replica/discard.go", "offset >= highWatermark && superseded", "true"}}},
 	{Name: "logs not compared", Changes: [][3]string{{"../../extension/bestlog/compare.go", "slices.MinFunc(candidates, c.rank)", "candidates[0]"}}},
 	{Name: "cluster ID taken for an identity", Changes: [][3]string{{"../../quorum/lineage/claim.go", `case x.ID != "" && x.ID == y.ID:`, "case true:"}}},
 	{Name: "existing cluster forgotten", Changes: [][3]string{{"../../quorum/sighting.go", "others []neighbor) *sighting {", "others []neighbor) *sighting {\n\tlast = nil"}}},
