@@ -503,3 +503,22 @@ func TestAdmittedTransactionIsAskedAboutAgain(t *testing.T) {
 		s.want("after its repair", s.committed("t"), "")
 	})
 }
+
+// An abort waits for syncs, so a disk on which only those hang has stalled, and its broker gives up its partitions.
+func TestAbortOutlastsHangingSyncs(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := startTxnScript(t, 3, 2, assigned("t", 3, 1, 2), assigned(topic.TransactionState, 1, 2, 3))
+		s.run("a")
+		release := make(chan struct{})
+		defer close(release)
+		s.Node(3).Disk.SetHook(func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync && op.Name == firstSegment {
+				<-release
+			}
+			return nil
+		})
+		s.run("abort b commit")
+		s.want("committed", s.committed("t"), "b")
+	})
+}

@@ -86,7 +86,7 @@ func (p *Partition) startFlush(log *commitlog.Log) *leaderFlush {
 func (p *Partition) runFlush(log *commitlog.Log, f *leaderFlush) {
 	p.flushWanted.Store(false)
 	f.end = log.Offsets().End
-	f.err = log.FlushTo(f.end)
+	f.err = log.FlushForRequests(f.end)
 	p.flushing.Store(nil)
 	switch {
 	case f.err == nil:

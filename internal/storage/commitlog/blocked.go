@@ -1,8 +1,8 @@
 package commitlog
 
-// Blocked reports whether a write would have to wait now: for the append lock, for a sync that flush.messages requires,
-// or for the files of a new log. A busy log is often blocked for a moment, but then progress differs between calls.
-// Blocked never waits.
+// Blocked reports whether a write would have to wait now: for the append lock, for a sync that flush.messages or an
+// abort requires, or for the files of a new log. A busy log is often blocked for a moment, but then progress differs between
+// calls. Blocked never waits.
 func (l *Log) Blocked() (progress int64, blocked bool) {
 	end := l.Offsets().End
 	if !l.mu.TryLock() {
@@ -10,5 +10,5 @@ func (l *Log) Blocked() (progress int64, blocked bool) {
 	}
 	l.mu.Unlock()
 	due := l.flushTarget(end, l.config.Load()) > 0 // FlushDue would take the lock
-	return l.RecoveryPoint(), due || end == 0 || l.metadataPending.Load()
+	return l.RecoveryPoint(), due || l.flush.callers.Load() > 0 || end == 0 || l.metadataPending.Load()
 }

@@ -24,6 +24,7 @@ type flusher struct {
 	done    sync.Cond // signaled when a sync ends
 	running bool
 
+	callers   atomic.Int32 // of FlushForRequests
 	rolls     atomic.Int32 // calls of flushSealed whose work is not done
 	lastFlush atomic.Int64 // ms
 
@@ -71,6 +72,13 @@ func (l *Log) FlushTo(offset int64) error {
 			return err
 		}
 	}
+}
+
+// FlushForRequests is FlushTo for a sync that clients wait for, so that the log counts as Blocked meanwhile.
+func (l *Log) FlushForRequests(offset int64) error {
+	l.flush.callers.Add(1)
+	defer l.flush.callers.Add(-1)
+	return l.FlushTo(offset)
 }
 
 // Flush syncs everything that has been appended, including indexes, producer snapshots and file names, and moves the
