@@ -58,7 +58,8 @@ type topicName struct {
 	ownID bool
 }
 
-func (m *Manager) startLink(v *mirrorView) *link {
+// newLink returns a link whose tasks are not running.
+func (m *Manager) newLink(v *mirrorView) *link {
 	l := &link{
 		m: m, name: v.name, started: time.Now(), logger: m.o.Logger.With("mirror", v.name), cluster: source.New(m.sourceOptions(v.name, &v.Definition)),
 		polls: newSignal(), reports: newSignal(), promotions: newSignal(), recoveries: newSignal(), discoveries: newSignal(),
@@ -73,6 +74,11 @@ func (m *Manager) startLink(v *mirrorView) *link {
 	})
 	l.access, l.accessSyncs = access.New(m.accessOptions(v.name, l.cluster)), newSignal()
 	l.setView(v)
+	return l
+}
+
+func (m *Manager) startLink(v *mirrorView) *link {
+	l := m.newLink(v)
 	l.whileNeeded(l.promotions, l.promoteLed)
 	if !v.restores() {
 		m.tasks.Go(l.pollLoop)

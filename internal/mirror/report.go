@@ -25,15 +25,9 @@ func (l *link) report() {
 		if hosted == nil || p.state.State != mirroring.Mirroring || p.own().Failure != "" {
 			continue
 		}
-		s, change, o := hosted.MirrorStatus(), p.change(), offsetsOf(hosted)
+		s, o := hosted.MirrorStatus(), offsetsOf(hosted)
 		l.trends.observe(p.id(), s.SourceEnd-o.HighWatermark, v.Paused || l.advances(s, now), now)
-		switch {
-		case s.Failure != nil:
-			change.Fail, change.CopyAgain = s.Failure.Reason, s.Failure.CopyAgain
-			changes = append(changes, change)
-		case !s.Verified || o.End < 0:
-		case p.own().CaughtUp.Time == 0, s.CaughtUp-p.caughtUp(o.End) > p.tombstonesKept().Milliseconds()/caughtUpSteps:
-			change.CaughtUp = state.CaughtUp{Time: s.CaughtUp, End: o.End}
+		if change, due := reportOf(p, s, o.End); due {
 			changes = append(changes, change)
 		}
 		if o.LogStart < s.SourceStart && !v.LocalRetention && !l.remote.Load().md.IsRescue() {
@@ -47,6 +41,21 @@ func (l *link) report() {
 			l.logger.Debug("cannot follow the source's log start offset; retrying", "partition", hosted.ID(), "err", err)
 		}
 	}
+}
+
+// reportOf returns what the controller must store about a partition whose log has the given end, if anything.
+func reportOf(p partitionView, s replica.MirrorStatus, end int64) (_ state.PartitionChange, due bool) {
+	change := p.change()
+	switch {
+	case s.Failure != nil:
+		change.Fail, change.CopyAgain = s.Failure.Reason, s.Failure.CopyAgain
+		return change, true
+	case !s.Verified || end < 0:
+	case p.own().CaughtUp.Time == 0, s.CaughtUp-p.caughtUp(end) > p.tombstonesKept().Milliseconds()/caughtUpSteps:
+		change.CaughtUp = state.CaughtUp{Time: s.CaughtUp, End: end}
+		return change, true
+	}
+	return change, false
 }
 
 // offsetsOf returns the offsets of a leader's log. They are -1 if it is unavailable.

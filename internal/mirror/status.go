@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -104,7 +105,12 @@ func (l *link) partitionStatus(v *mirrorView, r *remote, p partitionView, now ti
 		s.Reason = cmp.Or(s.Reason, fmt.Sprintf("the local log is unavailable: %v", err))
 		return s
 	}
-	o, copied := log.Offsets(), hosted.MirrorStatus()
+	return l.copyStatus(v, r, p, log.Offsets(), hosted.MirrorStatus(), now)
+}
+
+// copyStatus returns the status of a partition whose log has the offsets o, and whose fetcher reports copied.
+func (l *link) copyStatus(v *mirrorView, r *remote, p partitionView, o *commitlog.Offsets, copied replica.MirrorStatus, now time.Time) mirroring.Partition {
+	s := storedStatus(v, p)
 	s.LogStart, s.HighWatermark, s.LogEnd = o.LogStart, o.HighWatermark, o.End
 	end := r.ends[p.id()]
 	if copied.Contact >= end.at {

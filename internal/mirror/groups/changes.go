@@ -59,11 +59,7 @@ func (e *leaderEpochs) agree(other *leaderEpochs, topic string, partition int32)
 func (r *round) copyChanges(ctx context.Context) {
 	groups := r.sortedGroups()
 	for _, g := range groups {
-		if g.share {
-			r.findShareChanges(ctx, g)
-		} else {
-			r.findChanges(g)
-		}
+		r.listChanges(ctx, g)
 	}
 	r.dropRecreated(ctx, groups)
 	r.lower(ctx, groups)
@@ -76,6 +72,15 @@ func (r *round) copyChanges(ctx context.Context) {
 		}
 	}
 	r.checked = checked
+}
+
+// listChanges sets the changes of a group of any type.
+func (r *round) listChanges(ctx context.Context, g *groupState) {
+	if g.share {
+		r.findShareChanges(ctx, g)
+	} else {
+		r.findChanges(g)
+	}
 }
 
 // isCopied reports whether the mirror has created the partition of an offset. Otherwise it fails the group.
