@@ -70,7 +70,7 @@ func checkSourceStart(p *replica.Partition, start source.Offset, configs map[str
 		return fmt.Errorf("cannot read the log start offset of %v at the source: %w", p.ID(), start.Err)
 	}
 	o := offsetsOf(p)
-	retained := o.LogStart + expiring(p, configs)
+	retained := retainedFrom(p, configs)
 	if retained < start.Offset && start.Offset < o.End {
 		return fmt.Errorf("the source has deleted the offsets %d to %d of %v, so the failback would delete them here; "+
 			"use --retention local to keep them, or delete them here first", retained, start.Offset-1, p.ID())

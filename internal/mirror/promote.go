@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,8 +13,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
-	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -319,22 +316,4 @@ func (l *link) addOutcome(ctx context.Context, c command, p *mirroring.Promotion
 			}
 		}
 	}
-}
-
-// expiring returns how many records of a mirrored partition are older than its retention.ms.
-func expiring(p *replica.Partition, configs map[string]string) int64 {
-	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
-	log, _, errLog := p.LeaderLog()
-	if err != nil || errLog != nil || ms < 0 || !log.Config().Delete {
-		return 0
-	}
-	o := log.Offsets()
-	kept, found, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(time.Now().UnixMilli()-ms, 0), Isolation: commitlog.ReadLogEnd})
-	switch {
-	case err != nil:
-		return 0
-	case !found:
-		return o.End - o.LogStart
-	}
-	return max(kept.Offset-o.LogStart, 0)
 }
