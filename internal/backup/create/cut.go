@@ -88,7 +88,15 @@ func (r *run) tryCut(ctx context.Context, window time.Duration) (*cut, error) {
 		return nil, err
 	}
 	c.align(tails, window)
-	if o.count < 2 && len(tails) > 0 {
+	c.checkReads(o.count, len(tails), compacted)
+	c.notes = append(c.notes, groups.finish(c.ends, tails)...)
+	return c, nil
+}
+
+// checkReads marks the cut for another attempt if there were too few polls to match the transactions of the tails, or if
+// compaction has removed records before they were copied.
+func (c *cut) checkReads(polls, tails int, compacted []*partition) {
+	if polls < 2 && tails > 0 {
 		c.split, c.notes = true, append(c.notes, "the cluster's offsets could not be read reliably, so a transaction may be restored in only some of its partitions")
 	}
 	var names []string
@@ -99,11 +107,9 @@ func (r *run) tryCut(ctx context.Context, window time.Duration) (*cut, error) {
 	}
 	if names != nil {
 		c.compacted = true
-		groups.gaps = append(groups.gaps, newGap("", "the keys of "+abbreviate(names)+" that were overwritten during the backup",
+		c.groups.gaps = append(c.groups.gaps, newGap("", "the keys of "+abbreviate(names)+" that were overwritten during the backup",
 			errors.New("compaction kept removing the newest records before they were read; raise min.compaction.lag.ms")))
 	}
-	c.notes = append(c.notes, groups.finish(c.ends, tails)...)
-	return c, nil
 }
 
 func abbreviate(names []string) string {

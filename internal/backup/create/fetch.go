@@ -97,7 +97,7 @@ func (f *fetcher) request(ctx context.Context, p *partition, send func(replica.L
 		switch {
 		case err == nil, ctx.Err() != nil, errors.Is(err, commitlog.ErrOffsetOutOfRange), isCorruption(err):
 			return cmp.Or(ctx.Err(), err)
-		case isFinal(err), attempt > 3 && (err == errDeleted || l == nil && f.r.impatient.Load()):
+		case f.r.givesUpEarly(err, attempt, l != nil):
 			return readError{err}
 		case time.Since(began) > f.r.Patience:
 			f.r.impatient.Store(true)
@@ -111,6 +111,11 @@ func (f *fetcher) request(ctx context.Context, p *partition, send func(replica.L
 			return err
 		}
 	}
+}
+
+// givesUpEarly reports whether a failed attempt ends a request before the patience has passed.
+func (r *run) givesUpEarly(err error, attempt int, hasLeader bool) bool {
+	return isFinal(err) || attempt > 3 && (err == errDeleted || !hasLeader && r.impatient.Load())
 }
 
 func isCorruption(err error) bool {

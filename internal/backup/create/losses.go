@@ -309,6 +309,11 @@ func (r *run) addRescueProblems(ctx context.Context, m *archive.Manifest) {
 	if err != nil {
 		m.Gaps = append(m.Gaps, newGap("", "the read-only broker's list of missing data", err))
 	}
+	r.addProblems(m, list)
+}
+
+// addProblems adds the problems of a read-only broker as gaps or notes.
+func (r *run) addProblems(m *archive.Manifest, list []problem.Problem) {
 	lacksGroups := false
 	for _, p := range list {
 		switch {
