@@ -47,12 +47,14 @@ faults: ## faults in log directories (COUNT=10000 SEED=1 ATONCE=2 FIXTURE=kraft 
 	go test ./internal/testkit/faultdir -run='^TestFaults$$' -count=1 -v -timeout=24h -faults.count=$(or $(COUNT),1000) -faults.seed=$(or $(SEED),1) \
 		-faults.atonce=$(or $(ATONCE),1) -faults.fixture='$(or $(FIXTURE),$(SUBJECT))' -faults.files='$(FILES)' -faults.one='$(FAULT)'
 
-sim: ## whole clusters through faults, on all cores; Ctrl-C prints the totals; failed seeds leave their logs in OUT (COUNT=10000 SEED=1 OUT=nightly-sim; TIERED=1 for tiered storage in all seeds; FOCUSED=1 for short seeds of only tiered storage; FEATURES=1 for more seeds with backups, a mirror, undeletes, the registry and ACLs; OPERATOR=1 for seeds with an operator who makes mistakes, which concern the tier with TIERED=1; REGISTRY=1 for those with the schema registry; MIRROR=1 for those with two clusters and a mirror; UNDELETE=1 for those that delete and undelete topics; TIMERS=1 for a week of default timers on slow disks, with NODES=1 DURATION=171h COUNT=1)
-ifeq ($(TIMERS),1)
-	go test ./internal/testkit/sim/longrun -run='^TestSeeds$$' -count=1 -v -timeout=0 -seeds=$(or $(COUNT),1) -first=$(or $(SEED),1) -nodes=$(or $(NODES),1) -duration=$(or $(DURATION),171h)
+sim: ## whole clusters through faults (PROFILE=ordinary COUNT=10000 SEED=1 OUT=nightly-sim); docs/internals/testing.md lists the profiles
+ifneq ($(filter timers timers-cluster,$(PROFILE)),)
+	go test ./internal/testkit/sim/longrun -run='^TestSeeds$$' -count=1 -v -timeout=0 -seeds=$(or $(COUNT),1) -first=$(or $(SEED),1) \
+		$(if $(filter timers,$(PROFILE)),-nodes=1 -duration=$(or $(DURATION),171h),-nodes=3 -duration=$(or $(DURATION),26h))
 else
 	go test -c -o $(or $(OUT),nightly-sim)/sim.test ./internal/testkit/sim
-	exec $(abspath $(or $(OUT),nightly-sim))/sim.test -test.v -test.timeout=0 -test.run='^TestSweep$$' -sweep=$(or $(OUT),nightly-sim) -seeds=$(or $(COUNT),10000) -first=$(or $(SEED),1) -tiered=$(or $(TIERED),0) -focused=$(or $(FOCUSED),0) -features=$(or $(FEATURES),0) -operator=$(or $(OPERATOR),0) -registry=$(or $(REGISTRY),0) -mirror=$(or $(MIRROR),0) -undelete=$(or $(UNDELETE),0)
+	exec $(abspath $(or $(OUT),nightly-sim))/sim.test -test.v -test.timeout=0 -test.run='^TestSweep$$' -sweep=$(or $(OUT),nightly-sim) \
+		-profile=$(or $(PROFILE),ordinary) -seeds=$(or $(COUNT),10000) -first=$(or $(SEED),1)
 endif
 
 memory: build ## oversized requests of every API against a broker with 512 MiB, 15 minutes at most (COUNT=620 SEED=1)

@@ -54,8 +54,8 @@ var scenarios = []scenario{
 }
 
 // unreadable lists, for a scenario and a reader, the writers whose records that library cannot read. A check fails if it can.
-// The cause is in the libraries: Python and Go count map entries in the message indexes, and JavaScript does not. Neither
-// does gregor produce.
+// Python and Go count map entries in the message indexes, and JavaScript and gregor produce do not. gregor's registry also
+// drops those entries from the schemas that it stores; see docs/internals/test-exceptions.md.
 var unreadable = map[[2]string][]string{
 	{"protobuf-nested-after-map", "go"}:         {"javascript", "gregor"},
 	{"protobuf-nested-after-map", "javascript"}: {"python", "go"},

@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
-// This file has the cases that the simulator has found (make sim MIRROR=1).
+// This file has the cases that the simulator has found (make sim PROFILE=mirror).
 
 // The former source has been behind since the promotion, and not only since the failback began.
 func TestLateFailbackMissesTombstone(t *testing.T) {

@@ -1,15 +1,8 @@
 // Package sim is a cluster simulator. It injects faults that a seed selects, and checks Kafka's guarantees. The network
 // and the disks are in memory, and time is the virtual time of testing/synctest. Only tests run it:
 //
-//	make sim COUNT=10000
-//	make sim COUNT=10000 TIERED=1
-//	make sim COUNT=10000 FOCUSED=1
-//	make sim COUNT=2000 FEATURES=1
-//	make sim COUNT=3000 OPERATOR=1
-//	make sim COUNT=2000 REGISTRY=1
-//	go test ./internal/testkit/sim -run TestSeeds -first 4711 -seeds 1 -count 20 -history
-//	go test ./internal/testkit/sim -run TestStatusSeeds -seeds 1000
-//	go test ./internal/testkit/sim -run TestPowerCutSeeds -seeds 1000
+//	make sim PROFILE=ordinary COUNT=10000
+//	go test ./internal/testkit/sim -run TestSeeds -profile ordinary -first 4711 -seeds 1 -count 20 -history
 //	go test ./internal/testkit/sim -run TestPlanted -planted -timeout 0
 //
 // A run draws its settings (plan.go), and builds a cluster or grows one from a single node (growth.go). Clients then

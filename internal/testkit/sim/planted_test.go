@@ -123,7 +123,7 @@ func TestPlantedInRegistry(t *testing.T) {
 		{Name: "recovery ignored", Changes: [][3]string{{"../../registry/follower.go", "c.Recoveries < t.Recoveries", "false"}}},
 		{Name: "replaced leader trusted", Changes: [][3]string{{"../../registry/serve.go", "s.readConfirmed(ctx, c)", "s.read(ctx, c)"}}},
 	}
-	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-registry")
+	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-profile=registry")
 }
 
 func TestPlantedInMirror(t *testing.T) {
@@ -135,7 +135,7 @@ func TestPlantedInMirror(t *testing.T) {
 		{Name: "promotion ignores lag", Changes: [][3]string{{"../../mirror/promote.go", "p.Obstacles = partitionObstacles(&s, before)", ""}}},
 		{Name: "outdated lag reported", Changes: [][3]string{{"../../mirror/status.go", "return s // the lag is unknown", ""}}},
 	}
-	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-mirror")
+	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-profile=mirror")
 }
 
 func TestPlantedInFeatures(t *testing.T) {
@@ -144,7 +144,7 @@ func TestPlantedInFeatures(t *testing.T) {
 		{Name: "undelete aborts committed transactions", Changes: [][3]string{{"../../undelete/transactions.go", "Committed: committed}", "Committed: false}"}}},
 		{Name: "share groups not mirrored", Changes: [][3]string{{"../../mirror/groups/changes.go", "r.findShareChanges(ctx, g)", ""}}},
 	}
-	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-features")
+	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-profile=features")
 }
 
 func TestPlantedInSchedules(t *testing.T) {
@@ -153,7 +153,7 @@ func TestPlantedInSchedules(t *testing.T) {
 }
 
 func TestPlantedInTier(t *testing.T) {
-	planted.Find(t, tierPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=1000", "-focused")
+	planted.Find(t, tierPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=1000", "-profile=focused")
 }
 
 func TestPlanted(t *testing.T) {

@@ -18,21 +18,13 @@ import (
 )
 
 var (
-	first        = flag.Uint64("first", 1, "the first seed")
-	seeds        = flag.Uint64("seeds", 16, "number of seeds")
-	history      = flag.Bool("history", false, "print the faults and broker logs of each failed run")
-	tiered       = flag.Bool("tiered", false, "use tiered storage in all seeds")
-	focused      = flag.Bool("focused", false, "use tiered storage in all seeds, and only the clients and phases that concern it")
-	features     = flag.Bool("features", false, "use each of backups, a mirror, undeletes, the registry and security in half of the seeds")
-	powerCutOnly = flag.Bool("powercut", false, "run only the power loss without syncs")
-	withOperator = flag.Bool("operator", false, "run seeds with an operator who makes mistakes")
-	withRegistry = flag.Bool("registry", false, "run seeds with an operator and the schema registry")
-	withMirror   = flag.Bool("mirror", false, "run seeds with an operator, two clusters and a mirror")
-	withUndelete = flag.Bool("undelete", false, "run seeds with an operator who deletes and undeletes topics")
-	maxFailures  = flag.Int("failures", 1, "number of failed seeds after which to stop")
+	first       = flag.Uint64("first", 1, "the first seed")
+	seeds       = flag.Uint64("seeds", 16, "number of seeds")
+	history     = flag.Bool("history", false, "print the faults and broker logs of each failed run")
+	maxFailures = flag.Int("failures", 1, "number of failed seeds after which to stop")
 )
 
-func TestSeeds(t *testing.T) { testSeeds(t, flagOptions()) }
+func TestSeeds(t *testing.T) { testSeeds(t, profiles[profile]) }
 
 func TestFocusedSeeds(t *testing.T) { testSeeds(t, Options{Focused: true}) }
 
@@ -45,7 +37,7 @@ func TestOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true}) }
 func TestTieredOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true, Tiered: true}) }
 
 // TestRegistry runs seeds with a leader of _schemas that is cut off, with damage to all its replicas, and with a recovery from an
-// outdated node. TestSeeds runs others with the flag -registry.
+// outdated node. TestSeeds runs others with -profile=registry.
 func TestRegistry(t *testing.T) {
 	defer tuneCollector()()
 	for _, c := range []struct {
@@ -59,7 +51,7 @@ func TestRegistry(t *testing.T) {
 	}
 }
 
-// TestMirrorSeeds runs few seeds, because each has two clusters. TestSeeds runs more with the flag -mirror.
+// TestMirrorSeeds runs few seeds, because each has two clusters. TestSeeds runs more with -profile=mirror.
 func TestMirrorSeeds(t *testing.T) {
 	defer tuneCollector()()
 	for seed := range min(seedCount(), 6) {
@@ -70,7 +62,7 @@ func TestMirrorSeeds(t *testing.T) {
 	}
 }
 
-// TestUndeleteSeeds runs few seeds. TestSeeds runs more with the flag -undelete.
+// TestUndeleteSeeds runs few seeds. TestSeeds runs more with -profile=undelete.
 func TestUndeleteSeeds(t *testing.T) {
 	defer tuneCollector()()
 	for seed := range min(seedCount(), 4) {
@@ -86,10 +78,6 @@ func TestAccidentalClusterIsUnhealthy(t *testing.T) {
 	if r.Violation != "" || r.Faults["empty a disk of an accidental cluster"] == 0 {
 		t.Errorf("got violation %q after %v, want none after an accidental cluster", r.Violation, r.Faults)
 	}
-}
-
-func flagOptions() Options {
-	return Options{Tiered: *tiered, Focused: *focused, Features: *features, PowerCut: *powerCutOnly, Operator: *withOperator, Registry: *withRegistry, Mirror: *withMirror, Undelete: *withUndelete}
 }
 
 func seedCount() uint64 {

@@ -80,7 +80,7 @@ func TestSweep(t *testing.T) {
 			fmt.Fprintln(t.Output(), sum.progress())
 		}
 	}
-	sum.report(t, flagOptions())
+	sum.report(t, profiles[profile])
 }
 
 // work is the main loop of a worker process. It writes the results to standard output, and the history to standard
@@ -97,7 +97,7 @@ func work(t *testing.T) {
 			debug.SetTraceback("all")
 			panic("the seed hangs")
 		})
-		result, err := json.Marshal(runSeed(t, seed, flagOptions(), os.Stderr))
+		result, err := json.Marshal(runSeed(t, seed, profiles[profile], os.Stderr))
 		watchdog.Stop()
 		if err != nil {
 			t.Fatal(err)
@@ -169,9 +169,7 @@ func (w *worker) start() error {
 		return err
 	}
 	defer output.Close()
-	process := exec.Command(os.Args[0], "-test.run=^TestSweep$", "-test.timeout=0", "-worker", fmt.Sprint("-tiered=", *tiered), fmt.Sprint("-focused=", *focused), fmt.Sprint("-operator=", *withOperator),
-		fmt.Sprint("-features=", *features), fmt.Sprint("-powercut=", *powerCutOnly),
-		fmt.Sprint("-registry=", *withRegistry), fmt.Sprint("-mirror=", *withMirror), fmt.Sprint("-undelete=", *withUndelete))
+	process := exec.Command(os.Args[0], "-test.run=^TestSweep$", "-test.timeout=0", "-worker", "-profile="+profile)
 	process.Env, process.Stderr = append(os.Environ(), "GOMAXPROCS=1"), output
 	seeds, errIn := process.StdinPipe()
 	results, errOut := process.StdoutPipe()

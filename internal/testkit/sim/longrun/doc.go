@@ -1,7 +1,7 @@
 // Package longrun simulates hours or days of a cluster with default intervals and slow disks, and checks that no
 // background task makes a client wait. It has only tests:
 //
-//	make sim TIMERS=1 COUNT=2
+//	make sim PROFILE=timers COUNT=2
 //	go test ./internal/testkit/sim/longrun -v -run TestSeeds -first 7 -nodes 3 -duration 26h
 //	go test ./internal/testkit/sim/longrun -run TestPlanted -planted -timeout 0
 //

@@ -1,0 +1,50 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"testing"
+)
+
+// profiles are the kinds of seeds that "make sim PROFILE=NAME" runs. docs/internals/testing.md describes them.
+var profiles = map[string]Options{
+	"ordinary":        {},
+	"features":        {Features: true},
+	"tiered":          {Tiered: true},
+	"focused":         {Focused: true},
+	"powercut":        {PowerCut: true},
+	"status":          {Status: true},
+	"operator":        {Operator: true},
+	"operator-tiered": {Operator: true, Tiered: true},
+	"registry":        {Registry: true},
+	"mirror":          {Mirror: true},
+	"undelete":        {Undelete: true},
+}
+
+var profile = "ordinary"
+
+func init() {
+	flag.Func("profile", "the kind of seeds that TestSeeds and TestSweep run", func(name string) error {
+		if _, found := profiles[name]; !found {
+			return fmt.Errorf("the profiles are %v", slices.Sorted(maps.Keys(profiles)))
+		}
+		profile = name
+		return nil
+	})
+}
+
+func TestProfilesAreDocumented(t *testing.T) {
+	manual, err := os.ReadFile("../../../docs/internals/testing.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name := range profiles {
+		if !regexp.MustCompile("(?m)^\\| `" + name + "` \\|").Match(manual) {
+			t.Errorf("the table of profiles has no row for %s", name)
+		}
+	}
+}
