@@ -53,7 +53,7 @@ func newEdit(before *Image) *edit {
 	img := *before
 	return &edit{
 		before: before, img: &img, delta: &Delta{Before: before, After: &img},
-		topics: before.topics.edit(), topicIDs: before.topicIDs.edit(), collisions: before.collisions.edit(), configs: before.configs.edit(),
+		topics: editOf(before.topics), topicIDs: editOf(before.topicIDs), collisions: editOf(before.collisions), configs: editOf(before.configs),
 		quotas: editKeys(before.clientQuotas), acls: editKeys(before.acls), scram: editKeys(before.scram), tokens: editKeys(before.tokens),
 		ownedTopics: map[*Topic]bool{}, pending: map[*Topic]map[int32]*Partition{},
 		ownedConfigs: map[ConfigResource]bool{}, changed: map[string]bool{}, brokers: map[int32]bool{},
@@ -320,7 +320,7 @@ func (e *edit) clearELR(r *ClearElrRecord) {
 		return
 	}
 	var all []*Topic
-	for _, t := range e.topics.all() {
+	for _, t := range entriesOf(e.topics.cowMap) {
 		all = append(all, t)
 	}
 	for _, t := range all {

@@ -11,6 +11,8 @@ const cowShards = 256
 
 // A cowMap is an immutable, sharded, copy-on-write map. The zero value is empty. Changing one of n entries copies about
 // n/256 entries and the array of shards. Changing many entries copies each shard at most once.
+//
+// Most operations are functions, because methods would be compiled again in every package that uses an Image.
 type cowMap[K comparable, V any] struct {
 	shards *[cowShards]map[K]V
 	seed   maphash.Seed // valid if shards is not nil
@@ -28,8 +30,8 @@ func (m cowMap[K, V]) at(k K) V {
 	return m.shards[m.shardOf(k)][k]
 }
 
-// all iterates over the entries in unspecified order.
-func (m cowMap[K, V]) all() iter.Seq2[K, V] {
+// entriesOf iterates over the entries in unspecified order.
+func entriesOf[K comparable, V any](m cowMap[K, V]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if m.shards == nil {
 			return
@@ -44,15 +46,15 @@ func (m cowMap[K, V]) all() iter.Seq2[K, V] {
 	}
 }
 
-// values iterates over the values in unspecified order.
-func (m cowMap[K, V]) values() iter.Seq[V] {
-	return func(yield func(V) bool) { m.all()(func(_ K, v V) bool { return yield(v) }) }
+// valuesOf iterates over the values in unspecified order.
+func valuesOf[K comparable, V any](m cowMap[K, V]) iter.Seq[V] {
+	return func(yield func(V) bool) { entriesOf(m)(func(_ K, v V) bool { return yield(v) }) }
 }
 
-// keys returns the keys in ascending order.
-func (m cowMap[K, V]) keys(compare func(a, b K) int) []K {
+// sortedKeys returns the keys in ascending order.
+func sortedKeys[K comparable, V any](m cowMap[K, V], compare func(a, b K) int) []K {
 	keys := make([]K, 0, m.size)
-	for k := range m.all() {
+	for k := range entriesOf(m) {
 		keys = append(keys, k)
 	}
 	slices.SortFunc(keys, compare)
@@ -66,7 +68,9 @@ type cowEdit[K comparable, V any] struct {
 	owned  [cowShards]bool // shards that were copied
 }
 
-func (m cowMap[K, V]) edit() cowEdit[K, V] { return cowEdit[K, V]{cowMap: m, shared: true} }
+func editOf[K comparable, V any](m cowMap[K, V]) cowEdit[K, V] {
+	return cowEdit[K, V]{cowMap: m, shared: true}
+}
 
 func (e *cowEdit[K, V]) shard(k K) map[K]V {
 	if e.shared {
@@ -109,7 +113,7 @@ type keyedEdit[K comparable, V any] struct {
 }
 
 func editKeys[K comparable, V any](m cowMap[K, *V]) keyedEdit[K, V] {
-	return keyedEdit[K, V]{cowEdit: m.edit()}
+	return keyedEdit[K, V]{cowEdit: editOf(m)}
 }
 
 // set stores a value, or removes the key if v is nil.

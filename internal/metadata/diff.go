@@ -34,12 +34,12 @@ func Diff(before, after *Image) *Delta {
 
 // differingKeys returns the keys for which two maps hold different values, in ascending order.
 func differingKeys[K comparable, V any](a, b cowMap[K, *V], compare func(a, b K) int) (keys []K) {
-	for k, old := range a.all() {
+	for k, old := range entriesOf(a) {
 		if now := b.at(k); old != now && !reflect.DeepEqual(old, now) {
 			keys = append(keys, k)
 		}
 	}
-	for k := range b.all() {
+	for k := range entriesOf(b) {
 		if a.at(k) == nil {
 			keys = append(keys, k)
 		}

@@ -188,7 +188,7 @@ func (i *Image) CollidingTopic(name string) string {
 }
 
 // Topics iterates over all topics in unspecified order.
-func (i *Image) Topics() iter.Seq[*Topic] { return i.topics.values() }
+func (i *Image) Topics() iter.Seq[*Topic] { return valuesOf(i.topics) }
 
 // TopicNames returns the names in ascending order. The caller may modify the result.
 func (i *Image) TopicNames() []string { return slices.Clone(i.order.names(i.topics)) }
@@ -226,7 +226,7 @@ func (i *Image) TopicConfigs(name string) map[string]string {
 
 // ConfigResources iterates over the resources that have configurations, in unspecified order.
 func (i *Image) ConfigResources() iter.Seq2[ConfigResource, map[string]string] {
-	return i.configs.all()
+	return entriesOf(i.configs)
 }
 
 // Feature returns the finalized level of a feature, 0 when it is not finalized.
@@ -236,25 +236,25 @@ func (i *Image) Feature(name string) int16 { return i.features[name] }
 func (i *Image) Features() map[string]int16 { return i.features }
 
 // ClientQuotas iterates over the quotas in unspecified order.
-func (i *Image) ClientQuotas() iter.Seq[*ClientQuota] { return i.clientQuotas.values() }
+func (i *Image) ClientQuotas() iter.Seq[*ClientQuota] { return valuesOf(i.clientQuotas) }
 
 // ClientQuota returns the quota of an entity, or nil.
 func (i *Image) ClientQuota(key QuotaKey) *ClientQuota { return i.clientQuotas.at(key) }
 
 // ACLs iterates over the access control entries in unspecified order.
-func (i *Image) ACLs() iter.Seq[*AccessControlEntryRecord] { return i.acls.values() }
+func (i *Image) ACLs() iter.Seq[*AccessControlEntryRecord] { return valuesOf(i.acls) }
 
 // ACL returns an access control entry, or nil.
 func (i *Image) ACL(id uuid.UUID) *AccessControlEntryRecord { return i.acls.at(id) }
 
 // ScramCredentials iterates over the SCRAM credentials in unspecified order.
-func (i *Image) ScramCredentials() iter.Seq[*UserScramCredentialRecord] { return i.scram.values() }
+func (i *Image) ScramCredentials() iter.Seq[*UserScramCredentialRecord] { return valuesOf(i.scram) }
 
 // Scram returns a SCRAM credential, or nil.
 func (i *Image) Scram(key ScramKey) *UserScramCredentialRecord { return i.scram.at(key) }
 
 // DelegationTokens iterates over the tokens in unspecified order, including expired ones that are not removed yet.
-func (i *Image) DelegationTokens() iter.Seq[*DelegationTokenRecord] { return i.tokens.values() }
+func (i *Image) DelegationTokens() iter.Seq[*DelegationTokenRecord] { return valuesOf(i.tokens) }
 
 // DelegationToken returns a token, or nil.
 func (i *Image) DelegationToken(id string) *DelegationTokenRecord { return i.tokens.at(id) }

@@ -114,7 +114,7 @@ func nonEmpty(list []int32) []int32 {
 func (i *Image) configRecords() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		var resources []ConfigResource
-		for r := range i.configs.all() {
+		for r := range entriesOf(i.configs) {
 			resources = append(resources, r)
 		}
 		for _, r := range compactResources(resources) {
@@ -131,7 +131,7 @@ func (i *Image) configRecords() iter.Seq[Record] {
 
 func (i *Image) quotaRecords() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		for _, key := range i.clientQuotas.keys(cmp.Compare) {
+		for _, key := range sortedKeys(i.clientQuotas, cmp.Compare) {
 			q := i.clientQuotas.at(key)
 			for _, limit := range slices.Sorted(maps.Keys(q.Limits)) {
 				if !yield(&ClientQuotaRecord{Entity: q.Entity, Key: limit, Value: q.Limits[limit]}) {
@@ -152,17 +152,17 @@ func (i *Image) producerRecords() iter.Seq[Record] {
 
 func (i *Image) securityRecords() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		for _, id := range i.acls.keys(uuid.Compare) {
+		for _, id := range sortedKeys(i.acls, uuid.Compare) {
 			if !yield(i.acls.at(id)) {
 				return
 			}
 		}
-		for _, key := range i.scram.keys(ScramKey.Compare) {
+		for _, key := range sortedKeys(i.scram, ScramKey.Compare) {
 			if !yield(i.scram.at(key)) {
 				return
 			}
 		}
-		for _, id := range i.tokens.keys(cmp.Compare) {
+		for _, id := range sortedKeys(i.tokens, cmp.Compare) {
 			if !yield(i.tokens.at(id)) {
 				return
 			}

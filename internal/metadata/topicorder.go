@@ -61,7 +61,7 @@ func (o *topicOrder) names(topics cowMap[string, *Topic]) []string {
 	}
 	names := make([]string, 0, topics.size)
 	if o.earlier == nil {
-		for name := range topics.all() {
+		for name := range entriesOf(topics) {
 			names = append(names, name)
 		}
 		slices.Sort(names)

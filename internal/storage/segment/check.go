@@ -45,18 +45,18 @@ func (s *Segment) newChecker(x ExportedIndexes) *checker {
 // leaveOut drops the index entries that point into ranges which were quarantined after the entries were written.
 func (c *checker) leaveOut(list []Damage) {
 	for _, d := range list {
-		c.offsets = offsetLayout.without(c.offsets, func(e offsetEntry) bool {
+		c.offsets = withoutEntries(offsetLayout, c.offsets, func(e offsetEntry) bool {
 			return int64(e.position) >= d.Position && int64(e.position) < d.end()
 		})
-		c.times = timeLayout.without(c.times, func(e timeEntry) bool {
+		c.times = withoutEntries(timeLayout, c.times, func(e timeEntry) bool {
 			offset := c.s.base + int64(e.offset)
 			return offset >= d.First && offset < d.End
 		})
 	}
 }
 
-// without returns a copy of the encoded entries b without those for which drop is true.
-func (l *layout[E]) without(b []byte, drop func(E) bool) (kept []byte) {
+// withoutEntries returns a copy of the encoded entries b without those for which drop is true.
+func withoutEntries[E entry[E]](l *layout[E], b []byte, drop func(E) bool) (kept []byte) {
 	for ; len(b) > 0; b = b[l.size:] {
 		if !drop(l.parse(b)) {
 			kept = append(kept, b[:l.size]...)

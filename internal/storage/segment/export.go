@@ -45,9 +45,9 @@ func (s *Segment) rebuildAndCheck(idx *indexes) (ExportedIndexes, error) {
 // rebuilt otherwise.
 func (s *Segment) encodeIndexes() (x ExportedIndexes, err error) {
 	err = s.withIndexes(func(idx *indexes) (err error) {
-		x.Offsets, err = idx.offsets.Load().encode(offsetLayout)
+		x.Offsets, err = encodeIndex(idx.offsets.Load(), offsetLayout)
 		if err == nil {
-			x.Times, err = idx.times.Load().encode(timeLayout)
+			x.Times, err = encodeIndex(idx.times.Load(), timeLayout)
 		}
 		return err
 	})

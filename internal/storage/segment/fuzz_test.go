@@ -32,7 +32,7 @@ func FuzzIndexDecode(f *testing.F) {
 }
 
 func checkDecode[E entry[E]](t *testing.T, l *layout[E], b []byte) {
-	entries, sound, err := l.decode(bytes.NewReader(b), int64(len(b)), func(E) bool { return true })
+	entries, sound, err := decodeIndex(l, bytes.NewReader(b), int64(len(b)), func(E) bool { return true })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,12 +19,12 @@ import (
 // TestGoldenEntries decodes and re-encodes index files that Kafka's own classes wrote for base offset 100.
 func TestGoldenEntries(t *testing.T) {
 	index, _ := hex.DecodeString("00000001000000000000003200001068")
-	offsets, sound, err := offsetLayout.decode(bytes.NewReader(index), int64(len(index)), anyOffset)
+	offsets, sound, err := decodeIndex(offsetLayout, bytes.NewReader(index), int64(len(index)), anyOffset)
 	if want := []offsetEntry{{1, 0}, {50, 4200}}; !slices.Equal(offsets, want) || !sound || err != nil {
 		t.Errorf(".index: got %v, %v, %v, want %v", offsets, sound, err, want)
 	}
 	timeindex, _ := hex.DecodeString("0000018bcfe56800000000010000018bcfe5680900000033")
-	times, sound, err := timeLayout.decode(bytes.NewReader(timeindex), int64(len(timeindex)), anyTime)
+	times, sound, err := decodeIndex(timeLayout, bytes.NewReader(timeindex), int64(len(timeindex)), anyTime)
 	if want := []timeEntry{{t0, 1}, {t0 + 9, 51}}; !slices.Equal(times, want) || !sound || err != nil {
 		t.Errorf(".timeindex: got %v, %v, %v, want %v", times, sound, err, want)
 	}

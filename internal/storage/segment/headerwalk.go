@@ -87,7 +87,7 @@ func (p *verifier) entryFrom(position int64) indexedPosition {
 	if p.offsets == nil {
 		p.offsets = p.loadOffsets()
 	}
-	e, ok, err := p.offsets.ceiling(byPosition, position)
+	e, ok, err := ceilingEntry(p.offsets, byPosition, position)
 	switch {
 	case err != nil:
 		return indexedPosition{-1, position + chunkSize}
@@ -109,7 +109,7 @@ func (s *Segment) uncheckedOffsets() *indexView[offsetEntry] {
 // storedOffsets returns the content of the .index file, or an empty index if its end is unreadable.
 func (s *Segment) storedOffsets() *indexView[offsetEntry] {
 	idx := newIndexes(false)
-	if idx.offsets.open(s, offsetLayout) != nil {
+	if openIndex(&idx.offsets, s, offsetLayout) != nil {
 		return &noOffsets
 	}
 	return idx.offsets.Load()

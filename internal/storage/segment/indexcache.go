@@ -67,12 +67,12 @@ func (ps *pageSet[E]) list() []*page[E] {
 	return *list
 }
 
-// add caches a page. An earlier copy, which is shorter if the file has grown, is no longer used and so gets evicted.
-func (ps *pageSet[E]) add(r entryRun[E]) {
+// addPage caches a page. An earlier copy, which is shorter if the file has grown, is no longer used and so gets evicted.
+func addPage[E entry[E]](ps *pageSet[E], r entryRun[E]) {
 	p := &page[E]{entryRun: r}
 	p.slot.cost = slotBytes + int64(cap(r.entries)*ps.layout.memory)
 	p.slot.drop = func() evict {
-		ps.remove(p)
+		removePage(ps, p)
 		return nil
 	}
 	ps.mu.Lock()
@@ -87,7 +87,7 @@ func (ps *pageSet[E]) add(r entryRun[E]) {
 	ps.segment.cfg.Indexes.cache.add(&p.slot)
 }
 
-func (ps *pageSet[E]) remove(p *page[E]) {
+func removePage[E entry[E]](ps *pageSet[E], p *page[E]) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	list := ps.list()
@@ -99,7 +99,7 @@ func (ps *pageSet[E]) remove(p *page[E]) {
 
 // readPage reads the page that starts with entry first. The error is errBadIndex unless its entries are in order, lead
 // up to the tail, and match the page's checksum if there is one.
-func (v *indexView[E]) readPage(first int) (entryRun[E], error) {
+func readPage[E entry[E]](v *indexView[E], first int) (entryRun[E], error) {
 	l := v.pages.layout
 	f, err := v.pages.segment.files.open(l.kind, os.O_RDONLY)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -121,7 +121,7 @@ func (v *indexView[E]) readPage(first int) (entryRun[E], error) {
 	if err != nil {
 		return entryRun[E]{}, err
 	}
-	entries, ordered := l.parseOrdered(b)
+	entries, ordered := parseOrdered(l, b)
 	if !ordered || v.sums != nil && v.sums[first/pageEntries] != crc32c.Checksum(b) {
 		return entryRun[E]{}, errBadIndex
 	}

@@ -59,19 +59,19 @@ type IndexedEnds struct {
 
 // ReadIndexedEnds reads the index files. Call it before Recover, which rebuilds them.
 func (s *Segment) ReadIndexedEnds() (*IndexedEnds, error) {
-	offsets, _, _, err := offsetLayout.load(s, func(offsetEntry) bool { return true })
-	times, _, _, timesErr := timeLayout.load(s, func(timeEntry) bool { return true })
+	offsets, _, _, err := loadIndex(offsetLayout, s, func(offsetEntry) bool { return true })
+	times, _, _, timesErr := loadIndex(timeLayout, s, func(timeEntry) bool { return true })
 	w := &IndexedEnds{base: s.base, next: s.base, offsets: offsets, times: times, largest: -1}
 	return w, errors.Join(err, timesErr)
 }
 
 // readIndexedEndsFrom is like ReadIndexedEnds, but reads only the ends of the files if they are below offset next.
 func (s *Segment) readIndexedEndsFrom(next int64) (*IndexedEnds, error) {
-	offsets, err := offsetLayout.readEnd(s)
+	offsets, err := readIndexEnd(offsetLayout, s)
 	if err != nil && err != errBadIndex {
 		return nil, err
 	}
-	times, err := timeLayout.readEnd(s)
+	times, err := readIndexEnd(timeLayout, s)
 	if err != nil && err != errBadIndex {
 		return nil, err
 	}

@@ -52,8 +52,8 @@ func (idx *indexes) hasPiece() bool { return len(idx.offsets.unstored())*offsetE
 
 // markStored records that the files have all entries, and frees the memory of all but the last ones.
 func (idx *indexes) markStored(s *Segment) {
-	idx.offsets.markStored(s, offsetLayout, idx.built)
-	idx.times.markStored(s, timeLayout, idx.built)
+	markStored(&idx.offsets, s, offsetLayout, idx.built)
+	markStored(&idx.times, s, timeLayout, idx.built)
 }
 
 // indexes returns the indexes. If their tails are not in memory, it loads them, or else rebuilds the indexes.
@@ -226,12 +226,12 @@ func (s *Segment) storeLocked(trim bool) error {
 		return err
 	}
 	idx := s.idx.Load()
-	changed, err := offsetLayout.store(s, &idx.offsets, trim)
+	changed, err := storeIndex(offsetLayout, s, &idx.offsets, trim)
 	s.index.unsynced = s.index.unsynced || changed
 	if err != nil {
 		return err
 	}
-	changed, err = timeLayout.store(s, &idx.times, trim)
+	changed, err = storeIndex(timeLayout, s, &idx.times, trim)
 	s.index.unsynced = s.index.unsynced || changed
 	if err != nil {
 		return err
@@ -252,7 +252,7 @@ func (s *Segment) maybeStorePieceLocked(idx *indexes) {
 // maybeReusePieceLocked is the counterpart of maybeStorePieceLocked for a recovery, which must not write yet. It frees the
 // buffered entries if the files already have them. From the first difference on, all entries stay in memory.
 func (s *Segment) maybeReusePieceLocked(idx *indexes) {
-	if len(idx.offsets.unstored()) == streamEntries && offsetLayout.has(s, &idx.offsets) && timeLayout.has(s, &idx.times) {
+	if len(idx.offsets.unstored()) == streamEntries && fileHas(offsetLayout, s, &idx.offsets) && fileHas(timeLayout, s, &idx.times) {
 		idx.markStored(s)
 	}
 }

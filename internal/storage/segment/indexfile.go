@@ -42,10 +42,10 @@ var (
 	timeLayout   = &layout[timeEntry]{TimeIndexFile, timeEntrySize, 16, parseTimeEntry, beforeTimes, false}
 )
 
-// decode reads an index file of the given size. Entries must be in order and satisfy accept. They may be followed by
+// decodeIndex reads an index file of the given size. Entries must be in order and satisfy accept. They may be followed by
 // the zeros that Kafka leaves after a crash, if the layout allows padding. For any other content sound is false, and no
 // entry of the file may be trusted.
-func (l *layout[E]) decode(r io.ReaderAt, size int64, accept func(E) bool) (entries []E, sound bool, err error) {
+func decodeIndex[E entry[E]](l *layout[E], r io.ReaderAt, size int64, accept func(E) bool) (entries []E, sound bool, err error) {
 	if size%int64(l.size) != 0 {
 		return nil, false, nil
 	}
@@ -109,8 +109,8 @@ var zeros [readChunk]byte
 
 func allZero(b []byte) bool { return bytes.Equal(b, zeros[:len(b)]) }
 
-// load reads a whole index file, to find out whether the log has lost batches. A missing file counts as empty.
-func (l *layout[E]) load(s *Segment, accept func(E) bool) (entries []E, found, sound bool, err error) {
+// loadIndex reads a whole index file, to find out whether the log has lost batches. A missing file counts as empty.
+func loadIndex[E entry[E]](l *layout[E], s *Segment, accept func(E) bool) (entries []E, found, sound bool, err error) {
 	f, err := s.files.open(l.kind, os.O_RDONLY)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, true, nil
@@ -123,12 +123,12 @@ func (l *layout[E]) load(s *Segment, accept func(E) bool) (entries []E, found, s
 	if err != nil {
 		return nil, false, false, err
 	}
-	entries, sound, err = l.decode(f, size, accept)
+	entries, sound, err = decodeIndex(l, f, size, accept)
 	return entries, true, sound, err
 }
 
 // parseOrdered parses consecutive entries. ordered is false if one does not follow its predecessor.
-func (l *layout[E]) parseOrdered(b []byte) (entries []E, ordered bool) {
+func parseOrdered[E entry[E]](l *layout[E], b []byte) (entries []E, ordered bool) {
 	entries = make([]E, len(b)/l.size)
 	last := l.before
 	for i := range entries {
@@ -141,7 +141,7 @@ func (l *layout[E]) parseOrdered(b []byte) (entries []E, ordered bool) {
 	return entries, true
 }
 
-func (l *layout[E]) encode(entries []E) []byte {
+func encodeEntries[E entry[E]](l *layout[E], entries []E) []byte {
 	return appendEntries(make([]byte, 0, len(entries)*l.size), entries)
 }
 
@@ -152,9 +152,9 @@ func appendEntries[E entry[E]](b []byte, entries []E) []byte {
 	return b
 }
 
-// readAt fills b from the index file, starting with entry first. The file is opened for each read, because a page
+// readEntriesAt fills b from the index file, starting with entry first. The file is opened for each read, because a page
 // serves megabytes of the log and descriptors can be scarce.
-func (l *layout[E]) readAt(s *Segment, b []byte, first int) error {
+func readEntriesAt[E entry[E]](l *layout[E], s *Segment, b []byte, first int) error {
 	f, err := s.files.open(l.kind, os.O_RDONLY)
 	if err != nil {
 		return err
@@ -164,32 +164,32 @@ func (l *layout[E]) readAt(s *Segment, b []byte, first int) error {
 	return err
 }
 
-// has reports whether the index file is readable and already has the unstored entries of x.
-func (l *layout[E]) has(s *Segment, x *pagedIndex[E]) bool {
-	want := l.encode(x.unstored())
+// fileHas reports whether the index file is readable and already has the unstored entries of x.
+func fileHas[E entry[E]](l *layout[E], s *Segment, x *pagedIndex[E]) bool {
+	want := encodeEntries(l, x.unstored())
 	got := make([]byte, len(want))
-	return len(want) == 0 || l.readAt(s, got, x.stored) == nil && bytes.Equal(got, want)
+	return len(want) == 0 || readEntriesAt(l, s, got, x.stored) == nil && bytes.Equal(got, want)
 }
 
-// write writes the unstored entries of x to their place in f.
-func (l *layout[E]) write(f vfs.File, x *pagedIndex[E]) error {
+// writeUnstored writes the unstored entries of x to their place in f.
+func writeUnstored[E entry[E]](l *layout[E], f vfs.File, x *pagedIndex[E]) error {
 	if len(x.unstored()) == 0 {
 		return nil
 	}
-	_, err := f.WriteAt(l.encode(x.unstored()), int64(x.stored)*int64(l.size))
+	_, err := f.WriteAt(encodeEntries(l, x.unstored()), int64(x.stored)*int64(l.size))
 	return err
 }
 
-// store writes the unstored entries of x to the index file. If trim is true, it also truncates the file after the last
+// storeIndex writes the unstored entries of x to the index file. If trim is true, it also truncates the file after the last
 // entry. changed reports whether the file needs a sync.
-func (l *layout[E]) store(s *Segment, x *pagedIndex[E], trim bool) (changed bool, err error) {
+func storeIndex[E entry[E]](l *layout[E], s *Segment, x *pagedIndex[E], trim bool) (changed bool, err error) {
 	f, err := s.files.open(l.kind, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	changed = len(x.unstored()) > 0
-	err = l.write(f, x)
+	err = writeUnstored(l, f, x)
 	if err != nil || !trim {
 		return changed, err
 	}

@@ -19,10 +19,10 @@ func (s *Segment) loadLocked() (*indexes, error) {
 	}
 	idx = newIndexes(false)
 	idx.generation = s.index.generation
-	if err := idx.offsets.open(s, offsetLayout); err != nil {
+	if err := openIndex(&idx.offsets, s, offsetLayout); err != nil {
 		return nil, err
 	}
-	if err := idx.times.open(s, timeLayout); err != nil {
+	if err := openIndex(&idx.times, s, timeLayout); err != nil {
 		return nil, err
 	}
 	if !s.coversLogLocked(idx) || idx.lastTime() == beforeTimes && s.hasTimestamp() {
@@ -55,20 +55,20 @@ func (s *Segment) hasTimestamp() bool {
 	return err == nil && fr.maxTimestamp >= 0
 }
 
-// open sets an empty index to the content of its file.
-func (x *pagedIndex[E]) open(s *Segment, l *layout[E]) error {
-	r, err := l.readEnd(s)
+// openIndex sets an empty index to the content of its file.
+func openIndex[E entry[E]](x *pagedIndex[E], s *Segment, l *layout[E]) error {
+	r, err := readIndexEnd(l, s)
 	if err != nil {
 		return err
 	}
 	x.Store(x.Load().withTail(r.first, r.entries, 0))
-	x.markStored(s, l, false)
+	markStored(x, s, l, false)
 	return nil
 }
 
-// readEnd returns the last endEntries entries of an index file. The error is errBadIndex if they are not in order, or
+// readIndexEnd returns the last endEntries entries of an index file. The error is errBadIndex if they are not in order, or
 // if the file is missing although the segment has batches.
-func (l *layout[E]) readEnd(s *Segment) (r entryRun[E], err error) {
+func readIndexEnd[E entry[E]](l *layout[E], s *Segment) (r entryRun[E], err error) {
 	f, err := s.files.open(l.kind, os.O_RDONLY)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && s.size.Load() == 0:
@@ -87,9 +87,9 @@ func (l *layout[E]) readEnd(s *Segment) (r entryRun[E], err error) {
 		return r, errBadIndex
 	}
 	count := int(size) / l.size
-	r, err = l.readBefore(f, count)
+	r, err = readBefore(l, f, count)
 	if err == errBadIndex && l.padding {
-		r, err = l.readBeforePadding(f, count)
+		r, err = readBeforePadding(l, f, count)
 	}
 	if err == io.EOF {
 		err = errBadIndex
@@ -98,7 +98,7 @@ func (l *layout[E]) readEnd(s *Segment) (r entryRun[E], err error) {
 }
 
 // readBefore returns up to endEntries entries before entry end.
-func (l *layout[E]) readBefore(f io.ReaderAt, end int) (entryRun[E], error) {
+func readBefore[E entry[E]](l *layout[E], f io.ReaderAt, end int) (entryRun[E], error) {
 	if end == 0 {
 		return entryRun[E]{}, nil
 	}
@@ -107,7 +107,7 @@ func (l *layout[E]) readBefore(f io.ReaderAt, end int) (entryRun[E], error) {
 	if _, err := f.ReadAt(b, int64(first*l.size)); err != nil {
 		return entryRun[E]{}, err
 	}
-	entries, ordered := l.parseOrdered(b)
+	entries, ordered := parseOrdered(l, b)
 	if !ordered {
 		return entryRun[E]{}, errBadIndex
 	}
@@ -116,7 +116,7 @@ func (l *layout[E]) readBefore(f io.ReaderAt, end int) (entryRun[E], error) {
 
 // readBeforePadding is readBefore for a file of count entries that ends in zeros, as Kafka preallocates it. It bisects
 // to find where they start.
-func (l *layout[E]) readBeforePadding(f io.ReaderAt, count int) (entryRun[E], error) {
+func readBeforePadding[E entry[E]](l *layout[E], f io.ReaderAt, count int) (entryRun[E], error) {
 	b := make([]byte, l.size)
 	low, high := 0, count
 	for at := count - 1; low < high; at = (low + high) / 2 {
@@ -129,5 +129,5 @@ func (l *layout[E]) readBeforePadding(f io.ReaderAt, count int) (entryRun[E], er
 			low = at + 1
 		}
 	}
-	return l.readBefore(f, low)
+	return readBefore(l, f, low)
 }

@@ -50,7 +50,7 @@ func (o *newIndexFiles) write(idx *indexes) {
 		o.err = o.create()
 	}
 	if o.err == nil {
-		o.err = errors.Join(offsetLayout.write(o.files[0], &idx.offsets), timeLayout.write(o.files[1], &idx.times))
+		o.err = errors.Join(writeUnstored(offsetLayout, o.files[0], &idx.offsets), writeUnstored(timeLayout, o.files[1], &idx.times))
 	}
 	idx.markStored(o.s)
 }

@@ -19,26 +19,26 @@ func (v *indexView[E]) view() []E {
 	if v.first == 0 {
 		return v.tail.view()
 	}
-	b, err := v.encode(v.pages.layout)
+	b, err := encodeIndex(v, v.pages.layout)
 	if err != nil {
 		panic(err)
 	}
-	entries, _ := v.pages.layout.parseOrdered(b)
+	entries, _ := parseOrdered(v.pages.layout, b)
 	return entries
 }
 
 func searchOffsets(list []offsetEntry, target int64) (offsetEntry, bool) {
-	e, ok, _ := noOffsets.withTail(0, list, 0).floor(byOffset, target)
+	e, ok, _ := floorEntry(noOffsets.withTail(0, list, 0), byOffset, target)
 	return e, ok
 }
 
 func searchPositions(list []offsetEntry, target int64) (offsetEntry, bool) {
-	e, ok, _ := noOffsets.withTail(0, list, 0).ceiling(byPosition, target)
+	e, ok, _ := ceilingEntry(noOffsets.withTail(0, list, 0), byPosition, target)
 	return e, ok
 }
 
 func searchTimes(list []timeEntry, target int64) (timeEntry, bool) {
-	e, ok, _ := noTimes.withTail(0, list, 0).floor(byTimestamp, target)
+	e, ok, _ := floorEntry(noTimes.withTail(0, list, 0), byTimestamp, target)
 	return e, ok
 }
 

@@ -29,18 +29,18 @@ func countUpTo[E any](list []E, key func(E) int64, target int64) int {
 	return low
 }
 
-// floor returns the last entry whose key is at most target.
-func (v *indexView[E]) floor(key func(E) int64, target int64) (e E, ok bool, err error) {
-	r, err := v.upTo(key, target)
+// floorEntry returns the last entry whose key is at most target.
+func floorEntry[E entry[E]](v *indexView[E], key func(E) int64, target int64) (e E, ok bool, err error) {
+	r, err := entriesUpTo(v, key, target)
 	if len(r.entries) == 0 {
 		return e, false, err
 	}
 	return r.last(), true, nil
 }
 
-// ceiling returns the first entry whose key is at least target.
-func (v *indexView[E]) ceiling(key func(E) int64, target int64) (e E, ok bool, err error) {
-	r, err := v.around(key, target-1)
+// ceilingEntry returns the first entry whose key is at least target.
+func ceilingEntry[E entry[E]](v *indexView[E], key func(E) int64, target int64) (e E, ok bool, err error) {
+	r, err := entriesAround(v, key, target-1)
 	n := countUpTo(r.entries, key, target-1)
 	if n == len(r.entries) {
 		return e, false, err
@@ -48,16 +48,16 @@ func (v *indexView[E]) ceiling(key func(E) int64, target int64) (e E, ok bool, e
 	return r.entries[n], true, nil
 }
 
-// upTo returns the part of a page or of the tail that ends with the last entry whose key is at most target.
-func (v *indexView[E]) upTo(key func(E) int64, target int64) (entryRun[E], error) {
-	r, err := v.around(key, target)
+// entriesUpTo returns the part of a page or of the tail that ends with the last entry whose key is at most target.
+func entriesUpTo[E entry[E]](v *indexView[E], key func(E) int64, target int64) (entryRun[E], error) {
+	r, err := entriesAround(v, key, target)
 	r.entries = r.entries[:countUpTo(r.entries, key, target)]
 	return r, err
 }
 
-// around returns the page or the tail that has both the last entry whose key is at most target and the next one, as far
+// entriesAround returns the page or the tail that has both the last entry whose key is at most target and the next one, as far
 // as they exist. It takes no lock and does not allocate unless it has to read.
-func (v *indexView[E]) around(key func(E) int64, target int64) (entryRun[E], error) {
+func entriesAround[E entry[E]](v *indexView[E], key func(E) int64, target int64) (entryRun[E], error) {
 	tail := v.tail.view()
 	if v.first == 0 || key(tail[0]) <= target {
 		return entryRun[E]{v.first, tail}, nil
@@ -72,11 +72,11 @@ func (v *indexView[E]) around(key func(E) int64, target int64) (entryRun[E], err
 		}
 	}
 	for reads := 0; g.low < g.high; reads++ {
-		r, err := v.readPage(g.guess(target, reads) / pageEntries * pageEntries)
+		r, err := readPage(v, g.guess(target, reads)/pageEntries*pageEntries)
 		if err != nil {
 			return entryRun[E]{}, err
 		}
-		v.pages.add(r)
+		addPage(v.pages, r)
 		if g.narrow(r.first, r.lastNumber(), key(r.entries[0]), key(r.last()), target) {
 			return r, nil
 		}

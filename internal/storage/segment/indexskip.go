@@ -6,14 +6,14 @@ package segment
 // skippedEntriesMax is the number of consecutive bad entries that a lookup skips.
 const skippedEntriesMax = 3
 
-// nearFloor is v.floor for one of the indexes in idx. If the entry is in a bad page that may be skipped, it returns the
+// nearFloor is floorEntry for one of the indexes in idx. If the entry is in a bad page that may be skipped, it returns the
 // last entry before that page and queues a rebuild.
 func nearFloor[E entry[E]](s *Segment, idx *indexes, v *indexView[E], key func(E) int64, target int64) (e E, ok bool, err error) {
-	e, ok, err = v.floor(key, target)
+	e, ok, err = floorEntry(v, key, target)
 	if err != errBadIndex || !s.defersRebuilds() {
 		return e, ok, err
 	}
-	e, ok, _, err = v.skipBadPages(key, target)
+	e, ok, _, err = skipBadPages(v, key, target)
 	if err == nil {
 		s.rebuildLater(idx)
 	}
@@ -25,7 +25,7 @@ const skippedPagesMax = 2
 
 // skipBadPages bisects the pages that are not bad. It returns their last entry whose key is at most target, if there is
 // one, and the entry that follows it in those pages or the tail. The tail must start above target.
-func (v *indexView[E]) skipBadPages(key func(E) int64, target int64) (floor E, ok bool, next E, err error) {
+func skipBadPages[E entry[E]](v *indexView[E], key func(E) int64, target int64) (floor E, ok bool, next E, err error) {
 	next = v.tail.view()[0]
 	bad := 0
 	for low, high := 0, (v.first+pageEntries-1)/pageEntries; low < high; {
@@ -33,7 +33,7 @@ func (v *indexView[E]) skipBadPages(key func(E) int64, target int64) (floor E, o
 		at := middle
 		var r entryRun[E]
 		for ; at < high; at++ {
-			r, err = v.readPage(at * pageEntries)
+			r, err = readPage(v, at*pageEntries)
 			if err == nil {
 				break
 			}
@@ -114,9 +114,9 @@ func (s *Segment) ceilingSkipping(idx *indexes, position int64) (offsetEntry, bo
 	s.rebuildLater(idx)
 	v := idx.offsets.Load()
 	for range 1 + skippedEntriesMax {
-		e, ok, err := v.ceiling(byPosition, position)
+		e, ok, err := ceilingEntry(v, byPosition, position)
 		if err == errBadIndex {
-			_, _, e, err = v.skipBadPages(byPosition, position-1)
+			_, _, e, err = skipBadPages(v, byPosition, position-1)
 			ok = err == nil
 		}
 		if !ok || s.checkOffsetEntry(e) == nil {

@@ -74,7 +74,7 @@ func TestSkipBadPages(t *testing.T) {
 				if target > page*pageEntries && target < (page+count)*pageEntries {
 					low, high = page*pageEntries+1, min((page+count)*pageEntries, v.first)+1
 				}
-				e, ok, next, err := v.skipBadPages(byOffset, int64(target))
+				e, ok, next, err := skipBadPages(v, byOffset, int64(target))
 				if err != nil || ok != (low > 1) || ok && int(e.offset) != low || int(next.offset) != high {
 					t.Errorf("%d pages from %d, offset %d: got %v, %v, %v, %v, want %d and %d", count, page, target, e, ok, next, err, low, high)
 				}

@@ -19,6 +19,9 @@ const keptEntries = 36
 //
 // Each page also has the first entry after it, so any two neighbors are on one page. Only the tail of a view changes,
 // and only by growing.
+//
+// The larger operations of the generic types are functions, because methods would be compiled again in every package that uses
+// a Segment.
 type indexView[E entry[E]] struct {
 	first int // Invariant: if first > 0, the tail is not empty and its first entry is in the file
 	tail  table[E]
@@ -48,11 +51,11 @@ func (v *indexView[E]) withTail(first int, tail []E, room int) *indexView[E] {
 	return next
 }
 
-// encode returns the whole index in the format of its file. It bypasses the cache.
-func (v *indexView[E]) encode(l *layout[E]) ([]byte, error) {
+// encodeIndex returns the whole index in the format of its file. It bypasses the cache.
+func encodeIndex[E entry[E]](v *indexView[E], l *layout[E]) ([]byte, error) {
 	b := slices.Grow([]byte(nil), v.count()*l.size)
 	for first := 0; first < v.first; first += pageEntries {
-		r, err := v.readPage(first)
+		r, err := readPage(v, first)
 		if err != nil {
 			return nil, err
 		}
@@ -91,7 +94,7 @@ func (x *pagedIndex[E]) unstored() []E {
 }
 
 // markStored records that all entries are in the file, and shortens the tail to keptEntries.
-func (x *pagedIndex[E]) markStored(s *Segment, l *layout[E], built bool) {
+func markStored[E entry[E]](x *pagedIndex[E], s *Segment, l *layout[E], built bool) {
 	v := x.Load()
 	x.stored = v.count()
 	tail := v.tail.view()
@@ -104,15 +107,15 @@ func (x *pagedIndex[E]) markStored(s *Segment, l *layout[E], built bool) {
 		next.pages = &pageSet[E]{segment: s, layout: l}
 	}
 	if built {
-		next.sums = l.extendSums(v.sums, entryRun[E]{v.first, tail[:drop+1]})
+		next.sums = extendSums(l, v.sums, entryRun[E]{v.first, tail[:drop+1]})
 	}
 	x.Store(next)
 }
 
 // extendSums returns the checksums of the pages up to the last entry of r, given those up to its first entry.
-func (l *layout[E]) extendSums(sums []uint32, r entryRun[E]) []uint32 {
+func extendSums[E entry[E]](l *layout[E], sums []uint32, r entryRun[E]) []uint32 {
 	sums = slices.Clone(sums)
-	b := l.encode(r.entries)
+	b := encodeEntries(l, r.entries)
 	for at := r.first; at < r.lastNumber(); {
 		if at%pageEntries == 0 {
 			sums = append(sums, crc32c.Checksum(b[:l.size]))
@@ -126,7 +129,7 @@ func (l *layout[E]) extendSums(sums []uint32, r entryRun[E]) []uint32 {
 
 // setPrefix makes x a copy of old that ends with r, the result of a search in old. It shares no cached page with old,
 // because the file is about to change.
-func (x *pagedIndex[E]) setPrefix(old *pagedIndex[E], r entryRun[E]) {
+func setPrefix[E entry[E]](x *pagedIndex[E], old *pagedIndex[E], r entryRun[E]) {
 	v := old.Load().withTail(r.first, r.entries, 0)
 	if v.sums != nil {
 		v.sums = v.sums[:(r.first+pageEntries-1)/pageEntries]

@@ -36,11 +36,11 @@ func (s *Segment) IndexSizes() (offsets, times int64, err error) {
 // that ends before them has lost data.
 func (s *Segment) LastIndexed() (position, offset int64, err error) {
 	position, offset = -1, -1
-	offsets, err := offsetLayout.lastEntries(s)
+	offsets, err := lastEntries(offsetLayout, s)
 	if n := len(offsets); n > 0 {
 		position, offset = int64(offsets[n-1].position), s.base+int64(offsets[n-1].offset)
 	}
-	times, timesErr := timeLayout.lastEntries(s)
+	times, timesErr := lastEntries(timeLayout, s)
 	if n := len(times); n > 0 {
 		offset = max(offset, s.base+int64(times[n-1].offset))
 	}
@@ -48,12 +48,12 @@ func (s *Segment) LastIndexed() (position, offset int64, err error) {
 }
 
 // lastEntries returns the entries at the end of an index file. It reads the whole file only if that end is corrupt.
-func (l *layout[E]) lastEntries(s *Segment) ([]E, error) {
-	end, err := l.readEnd(s)
+func lastEntries[E entry[E]](l *layout[E], s *Segment) ([]E, error) {
+	end, err := readIndexEnd(l, s)
 	if err != errBadIndex {
 		return end.entries, err
 	}
-	entries, _, _, err := l.load(s, func(E) bool { return true })
+	entries, _, _, err := loadIndex(l, s, func(E) bool { return true })
 	return entries, err
 }
 
@@ -62,7 +62,7 @@ func (l *layout[E]) lastEntries(s *Segment) ([]E, error) {
 // not used, because after a crash it may still have entries for truncated batches, and those cannot be distinguished
 // from entries for the batches that replaced them.
 func (s *Segment) TimeIndexHas(last, timestamp int64) (bool, error) {
-	times, _, _, err := timeLayout.load(s, func(timeEntry) bool { return true })
+	times, _, _, err := loadIndex(timeLayout, s, func(timeEntry) bool { return true })
 	return slices.ContainsFunc(times, func(e timeEntry) bool {
 		return e.timestamp == timestamp && s.base+int64(e.offset) == last && e.offset != 0 // an entry torn by a crash has offset 0
 	}), err

@@ -433,7 +433,7 @@ func (s *Segment) walkToEnd(sc *scanner, fr frame) (next, position int64, err er
 func (s *Segment) UpperBound(startPosition int64, size int) (offset int64, ok bool) {
 	var e offsetEntry
 	err := s.withIndexes(func(idx *indexes) (err error) {
-		e, ok, err = idx.offsets.Load().ceiling(byPosition, startPosition+int64(size))
+		e, ok, err = ceilingEntry(idx.offsets.Load(), byPosition, startPosition+int64(size))
 		if ok && !idx.built {
 			err = s.checkOffsetEntry(e)
 		}

@@ -62,20 +62,20 @@ func (s *Segment) truncateIndexes(fr frame, offset int64) error {
 	idx := s.idx.Load()
 	// Kafka up to 4.0 could index the offset of any record, so an entry for fr may be below offset.
 	limit := min(offset, fr.base) - s.base
-	offsets, err := idx.offsets.Load().upTo(byOffset, limit-1)
+	offsets, err := entriesUpTo(idx.offsets.Load(), byOffset, limit-1)
 	if len(offsets.entries) > 0 && byPosition(offsets.last()) >= fr.position {
-		offsets, err = idx.offsets.Load().upTo(byPosition, fr.position-1)
+		offsets, err = entriesUpTo(idx.offsets.Load(), byPosition, fr.position-1)
 	}
 	if err != nil {
 		return err
 	}
-	times, err := idx.times.Load().upTo(byTimeOffset, limit-1)
+	times, err := entriesUpTo(idx.times.Load(), byTimeOffset, limit-1)
 	if err != nil {
 		return err
 	}
 	shorter := newIndexes(idx.built)
-	shorter.offsets.setPrefix(&idx.offsets, offsets)
-	shorter.times.setPrefix(&idx.times, times)
+	setPrefix(&shorter.offsets, &idx.offsets, offsets)
+	setPrefix(&shorter.times, &idx.times, times)
 	s.replaceLocked(shorter)
 	if err := s.storeLocked(true); err != nil {
 		return err
