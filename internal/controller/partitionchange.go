@@ -1,9 +1,11 @@
 package controller
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -265,8 +267,20 @@ func (c *partitionChange) directories() []uuid.UUID {
 	return dirs
 }
 
+// checkRoles returns an error unless the leader is in the ISR, and the ISR and the ELR are separate sets of replicas.
+func checkRoles(p *metadata.Partition) error {
+	strangers := exclude(slices.Concat(p.ISR, p.ELR), p.Replicas)
+	if len(strangers) > 0 || len(exclude(p.ELR, p.ISR)) < len(p.ELR) || p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, p.Leader) {
+		return fmt.Errorf("a partition has the replicas %v, the leader %d, the ISR %v and the ELR %v", p.Replicas, p.Leader, p.ISR, p.ELR)
+	}
+	return nil
+}
+
 // difference returns the record that changes the partition to after, or nil if there is no difference.
 func (c *partitionChange) difference(after *metadata.Partition) *metadata.PartitionChangeRecord {
+	if invariant.Enabled() && checkRoles(c.before) == nil {
+		invariant.Assert(checkRoles(after))
+	}
 	r, changed := metadata.NewPartitionChangeRecord(), false
 	set := func(field *[]int32, before, after []int32) {
 		if !slices.Equal(before, after) {

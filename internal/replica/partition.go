@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -431,6 +432,9 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	if s == old {
 		p.mu.Unlock()
 		return false
+	}
+	if invariant.Enabled() {
+		invariant.Assert(s.checkAfter(old))
 	}
 	p.setTierCheck(old, s)
 	p.enterEpoch(p.log.Load(), s)

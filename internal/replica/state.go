@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -27,6 +28,19 @@ type PartitionState struct {
 
 	assigned   *metadata.Partition // its ISR and epochs may be older than those above
 	leadership *leadership         // nil unless this broker is the leader and has followers
+}
+
+// checkAfter returns an error if s breaks an invariant. old is the previous state, or nil.
+func (s *PartitionState) checkAfter(old *PartitionState) error {
+	switch {
+	case old != nil && (s.LeaderEpoch < old.LeaderEpoch || s.PartitionEpoch < old.PartitionEpoch):
+		return fmt.Errorf("the epochs of a partition go back from %d and %d to %d and %d", old.LeaderEpoch, old.PartitionEpoch, s.LeaderEpoch, s.PartitionEpoch)
+	case s.Pending != nil && (s.Pending.LeaderEpoch != s.LeaderEpoch || s.Pending.PartitionEpoch != s.PartitionEpoch):
+		return fmt.Errorf("the pending ISR change %+v is not for the epochs %d and %d", *s.Pending, s.LeaderEpoch, s.PartitionEpoch)
+	case s.Leading && s.Removed, !s.Leading && s.leadership != nil:
+		return fmt.Errorf("a partition has contradictory roles: %+v", *s)
+	}
+	return nil
 }
 
 // A View is the other input to a PartitionState's decisions: the current time, settings, log offsets and brokers.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/invariant"
 )
 
 // A shard is the state of one partition of __transaction_state. It implements coordinator.StateMachine.
@@ -151,6 +152,9 @@ func (s *shard) reject(step *coordinator.Step, rejection result, reply func(resu
 }
 
 func (s *shard) write(step *coordinator.Step, e *entry, next Transaction, reply func(result)) {
+	if invariant.Enabled() {
+		invariant.Assert(next.checkAfter(e.Transaction))
+	}
 	s.ids[e.ID], e.writing, next.updatedMs = e, true, step.NowMs()
 	s.timers.Cancel(e.ID)
 	step.Write([]coordinator.Record{next.record(s.o.Level(), s.o.ReadsTags())}, func(step *coordinator.Step, _ int64, err error) {

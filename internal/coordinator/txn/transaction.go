@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -56,6 +57,14 @@ type Transaction struct {
 	lastEpoch          int16 // the epoch before the last bump, which identifies a retried InitProducerId; else -1
 	version            int16 // transaction version of the last change
 	loss               loss
+}
+
+// checkAfter returns an error if the transition from old to x breaks an invariant.
+func (x Transaction) checkAfter(old Transaction) error {
+	if len(x.Partitions) > 0 && x.State != Ongoing && !x.isPrepared() || x.Producer.ID == old.Producer.ID && x.Producer.Epoch < old.Producer.Epoch {
+		return fmt.Errorf("a transaction changes from %+v to %+v", old, x)
+	}
+	return nil
 }
 
 func deadTransaction(id string) Transaction {

@@ -12,7 +12,7 @@ func (l *Log) Check() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o := l.offsets.Load()
-	errs := []error{o.check(), l.epochs.Check(o.End)}
+	errs := []error{o.checkOrder(), o.checkEnd(), l.epochs.Check(o.End)}
 	for i, s := range o.segments {
 		if err := s.Check(); err != nil {
 			errs = append(errs, err)
@@ -35,7 +35,7 @@ func (l *Log) Check() error {
 	return nil
 }
 
-func (o *Offsets) check() error {
+func (o *Offsets) checkOrder() error {
 	if o.LogStart > o.LastStable || o.LastStable > o.HighWatermark || o.HighWatermark > o.End {
 		return fmt.Errorf("offsets out of order: log start %d, last stable %d, high watermark %d, end %d",
 			o.LogStart, o.LastStable, o.HighWatermark, o.End)
@@ -45,11 +45,14 @@ func (o *Offsets) check() error {
 			return fmt.Errorf("segments are out of order: %d follows %d", o.segments[i].BaseOffset(), o.segments[i-1].BaseOffset())
 		}
 	}
-	active := o.active()
-	if o.End < active.BaseOffset() {
-		return fmt.Errorf("log end offset %d is below the active segment %d", o.End, active.BaseOffset())
+	if o.End < o.ActiveBase() {
+		return fmt.Errorf("log end offset %d is below the active segment %d", o.End, o.ActiveBase())
 	}
-	if o.end.Segment != active || o.end.Position != active.Size() {
+	return nil
+}
+
+func (o *Offsets) checkEnd() error {
+	if active := o.active(); o.end.Segment != active || o.end.Position != active.Size() {
 		return fmt.Errorf("log end is at byte %d, but the active segment has %d bytes", o.end.Position, active.Size())
 	}
 	return nil

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -126,6 +127,9 @@ func (w *offsets) publish(o *Offsets, producers *producer.State) {
 		}
 	}
 	o.LastStable = o.lastStable.Offset
+	if invariant.Enabled() {
+		invariant.Assert(o.checkOrder())
+	}
 	if old := w.Swap(o); w.onStable != nil && o.stableBase() > old.stableBase() {
 		w.onStable()
 	}

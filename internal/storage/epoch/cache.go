@@ -2,11 +2,13 @@ package epoch
 
 import (
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -103,6 +105,9 @@ func (c *Cache) Entries() []checkpoint.EpochEntry { return *c.entries.Load() }
 func (c *Cache) store(entries []checkpoint.EpochEntry) {
 	c.entries.Store(&entries)
 	c.dirty.Store(true)
+	if invariant.Enabled() {
+		invariant.Assert(c.Check(math.MaxInt64))
+	}
 }
 
 // Sync writes the file if the cache has changed.

@@ -12,12 +12,15 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/testkit/race"
 )
 
-// Test is synctest.Test. With the race detector, it sets GOMAXPROCS to 1 until the last bubble has ended.
+// Test is synctest.Test with the assertions of package invariant. With the race detector, it sets GOMAXPROCS to 1 until
+// the last bubble has ended.
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
+	invariant.Enable()
 	if race.Enabled {
 		running.enter()
 		defer running.leave()
