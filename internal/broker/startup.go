@@ -134,6 +134,9 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		RackAware:    rackAware(c),
 		RemoteReader: b.tier.MakeReader(c),
 		FastFailover: b.timings.Fast,
+		OnLateLog: func(p *replica.Partition) {
+			b.directories.CompareReplica(p.ID(), p.TopicID(), b.replicas.Image().Partition(p.ID()), b.logs)
+		},
 
 		LeadersAwaitTier:    b.tier != nil && !b.isReadOnly(),
 		ConfirmTransactions: !b.isReadOnly(),

@@ -89,6 +89,24 @@ func TestFullDiskGivesUpLeadership(t *testing.T) {
 
 // Replicas fill up at the same time, because they hold the same data. min.insync.replicas of them must stay in the ISR,
 // even if that needs a withdrawn one. A restart must not leave a replica withdrawn.
+// The log is created long after the last change of its partition, and the metadata still names the replaced disk.
+func TestReplicaOnAReplacedDiskThatIsFullAtFirst(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		c.createTopic("t", 1, 2, 3)
+		c.produce("t", "a")
+		c.Stop(3)
+		c.Node(3).ReplaceDisk()
+		c.Node(3).FailDisk(syscall.ENOSPC, func(op vfs.Op) bool { return op.Kind == vfs.OpMkdir && op.Name == "/data/t-0" })
+		c.Start(3)
+		time.Sleep(5 * time.Second)
+		c.awaitISR(1, "t", 2, time.Second)
+		c.Node(3).RepairDisk()
+		c.awaitISR(1, "t", 3, 20*time.Second)
+	})
+}
+
 func TestAllDisksFull(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -34,6 +34,9 @@ func (p *Partition) createDeferred(now time.Time) *commitlog.Log {
 	p.enterEpoch(log, p.state.Load())
 	if p.log.CompareAndSwap(nil, log) {
 		p.enterEpoch(log, p.state.Load()) // the state may have changed while the log was nil
+		if notify := p.topic.manager.o.OnLateLog; notify != nil {
+			notify(p)
+		}
 	}
 	return p.log.Load()
 }

@@ -60,6 +60,9 @@ type Options struct {
 	// Resign also calls it. Coordinators use it to load and unload their shards.
 	OnChange func(p topic.Partition, s *PartitionState)
 
+	// OnLateLog, if not nil, is called when a log has been created after the Apply that assigned its partition.
+	OnLateLog func(*Partition)
+
 	// KeepDeleted, if not nil, takes over the logs of deleted topics that have a grace period. Apply calls it after it has
 	// stopped their replicas, and before it looks for the logs of new ones.
 	KeepDeleted func(*metadata.Delta)

@@ -224,14 +224,18 @@ func (r *DirectoryReports) nextAssigned() (partitions []topic.Partition, list []
 func (r *DirectoryReports) Compare(d *metadata.Delta, logs *logdir.Manager) {
 	for _, c := range d.ChangedTopics {
 		for n, change := range c.Partitions() {
-			if !slices.Contains(change.New.Replicas, r.opts.Broker) {
-				continue
-			}
-			p := topic.Partition{Topic: c.New.Name, Partition: n}
-			known, _ := change.New.Directory(r.opts.Broker)
-			if dir, ok := logs.DirectoryID(p); ok && dir != known && known != uuid.Lost {
-				r.Assigned(p, c.New.ID, dir)
-			}
+			r.CompareReplica(topic.Partition{Topic: c.New.Name, Partition: n}, c.New.ID, change.New, logs)
 		}
+	}
+}
+
+// CompareReplica is Compare for one partition, whose metadata mp may be nil.
+func (r *DirectoryReports) CompareReplica(p topic.Partition, topicID uuid.UUID, mp *metadata.Partition, logs *logdir.Manager) {
+	if mp == nil || !slices.Contains(mp.Replicas, r.opts.Broker) {
+		return
+	}
+	known, _ := mp.Directory(r.opts.Broker)
+	if dir, ok := logs.DirectoryID(p); ok && dir != known && known != uuid.Lost {
+		r.Assigned(p, topicID, dir)
 	}
 }
