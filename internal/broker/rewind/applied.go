@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"maps"
 	"path/filepath"
@@ -15,15 +16,15 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/broker/component"
-	"github.com/gregor-kafka/gregor/internal/broker/settings"
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/problem"
-	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
-	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
-	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -35,13 +36,37 @@ const (
 // Options are the parts of a broker that a Tracker uses.
 type Options struct {
 	FS         vfs.FS
-	Logs       *logdir.Manager
-	Replicas   *replica.Manager
-	Quorum     *quorum.Quorum
-	Settings   *settings.Settings
+	Logs       Logs
+	Replicas   Replicas
+	Quorum     Quorum
+	Settings   Settings
 	Controller rpc.ProducerIDSource
 	Logger     *slog.Logger
 	Started    *component.Stack
+}
+
+// Logs is the part of logdir.Manager that a Tracker uses.
+type Logs interface {
+	NodeID() int32
+	OnlineDataDirs() []string
+	Logs() iter.Seq2[topic.Partition, *commitlog.Log]
+}
+
+// Replicas is the part of replica.Manager that this package uses.
+type Replicas interface {
+	HasStopped() bool
+}
+
+// Quorum is the part of quorum.Quorum that a Tracker uses.
+type Quorum interface {
+	Image() *metadata.Image
+	Ancestry() metalog.Ancestry
+}
+
+// Settings is the part of settings.Settings that a Tracker uses.
+type Settings interface {
+	Now() *config.Broker
+	UpdateLostTiering(*metadata.Image, ownership.Rewind)
 }
 
 // A Tracker keeps ownership.AppliedFile up to date. Each log directory has its own writer, so that a full or stalled disk

@@ -13,7 +13,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/problem"
-	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 )
 
@@ -96,7 +95,7 @@ func (tr *Tracker) skipProducerIDs(ctx context.Context) {
 type UnusedProducerIDs struct {
 	Tracker    *Tracker
 	Controller rpc.ProducerIDSource
-	Replicas   *replica.Manager
+	Replicas   Replicas
 	Now        func() time.Time
 }
 
