@@ -32,6 +32,7 @@ type checkpoints struct {
 type dirCheckpoint struct {
 	mu      sync.Mutex
 	entries map[topic.Partition]int64 // nil until the file has been read
+	limits  map[topic.Partition]int64 // the files have no higher offsets; see setWithLimit
 	offline bool                      // the file is no longer read or written
 }
 
@@ -46,7 +47,7 @@ func (c *checkpoints) lock(dir string) *dirCheckpoint {
 	c.mu.Lock()
 	d := c.mu.dirs[dir]
 	if d == nil {
-		d = new(dirCheckpoint)
+		d = &dirCheckpoint{limits: map[topic.Partition]int64{}}
 		c.mu.dirs[dir] = d
 	}
 	c.mu.Unlock()
@@ -67,6 +68,18 @@ func (c *checkpoints) get(dir string, p topic.Partition) int64 {
 // set records the offsets at which cleanings ended.
 func (c *checkpoints) set(dir string, offsets map[topic.Partition]int64) error {
 	return c.change(dir, func(entries map[topic.Partition]int64) { maps.Copy(entries, offsets) })
+}
+
+// setWithLimit is set for one log, but stores at most limit, which is where the log's corrupt or lost records begin. An
+// operator may put those back while the broker is stopped, and the tombstones that were kept for them must then be applied.
+func (c *checkpoints) setWithLimit(dir string, p topic.Partition, offset, limit int64) error {
+	d := c.lock(dir)
+	delete(d.limits, p)
+	if limit < offset {
+		d.limits[p] = limit
+	}
+	d.mu.Unlock()
+	return c.set(dir, map[topic.Partition]int64{p: offset})
 }
 
 // lower limits the entry of a truncated log to offset.
@@ -116,7 +129,13 @@ func (c *checkpoints) carry(p topic.Partition, from, to string) error {
 	if offset == noCheckpoint {
 		return c.forget(to, p)
 	}
-	return c.set(to, map[topic.Partition]int64{p: offset})
+	d := c.lock(from)
+	limit, limited := d.limits[p]
+	d.mu.Unlock()
+	if !limited {
+		limit = offset
+	}
+	return c.setWithLimit(to, p, offset, limit)
 }
 
 // dropDir discards the entries of an offline directory and stops all access to its file.
@@ -139,8 +158,14 @@ func (c *checkpoints) change(dir string, change func(map[topic.Partition]int64))
 	if maps.Equal(entries, next) {
 		return nil
 	}
+	stored := maps.Clone(next)
+	for p, limit := range d.limits {
+		if stored[p] > limit {
+			stored[p] = limit
+		}
+	}
 	for _, path := range []string{filepath.Join(dir, checkpoint.CleanerCopy), c.path(dir)} {
-		if err := checkpoint.WriteOffsets(c.fs, path, next); err != nil {
+		if err := checkpoint.WriteOffsets(c.fs, path, stored); err != nil {
 			return err
 		}
 	}

@@ -131,6 +131,24 @@ func TestRecordsAfterAPendingHoleReplaceNothing(t *testing.T) {
 	})
 }
 
+// An operator may put lost records back while the broker is stopped, so the next process must clean from there again.
+func TestStoredCheckpointStaysAtALoss(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, m := idleManager(t)
+		l := s.add("/a", orders0, compactedOnRequest())
+		s.fill(l, 5, 1)
+		s.append(l, "k0", "v")
+		must(t, l.SkipLost(10, 0))
+		s.fill(l, 5, 2)
+		_, err := m.CleanNow(t.Context(), orders0, true)
+		must(t, err)
+		running, restarted := m.checkpoints.get("/a", orders0), newCheckpoints(s.fs, m.logger).get("/a", orders0)
+		if running != 20 || restarted != 5 {
+			t.Errorf("the checkpoint is %d, and %d after a restart; want 20 and 5", running, restarted)
+		}
+	})
+}
+
 // An offset map that is too small for all keys causes several rounds, which are reported as one cleaning. Outcomes that
 // were returned for earlier rounds are not modified afterwards.
 func TestCleanNowInRounds(t *testing.T) {

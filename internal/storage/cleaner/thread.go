@@ -10,7 +10,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/compaction"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A pool is the set of goroutines that run with one configuration: the cleaner threads and the retention loop.
@@ -165,5 +164,10 @@ func (m *Manager) saveCheckpoint(c *cleaning, end int64) error {
 	if m.states.isAborted(&c.task) {
 		return context.Canceled
 	}
-	return m.checkpoints.set(c.dir, map[topic.Partition]int64{c.log.Partition(): max(end, c.cleanTo)})
+	end = max(end, c.cleanTo)
+	limit := end
+	if corrupt := c.log.Quarantine(); len(corrupt) > 0 {
+		limit = corrupt[0].Segment
+	}
+	return m.checkpoints.setWithLimit(c.dir, c.log.Partition(), end, limit)
 }
