@@ -66,7 +66,9 @@ func (l *Log) StoreTxnSummaries() error {
 	old, err := vfs.ReadFile(l.fs, path, summaryFileSizeMax)
 	current = bytes.Equal(old, data) || errors.Is(err, fs.ErrNotExist) && len(file.Segments) == 0
 
-	l.files.Lock() // excludes a truncation and a rename of the directory
+	if !l.files.TryLock() { // excludes a truncation and a rename of the directory
+		return nil // the next call tries again; one task serves all logs, and a compaction may be waiting for a slow sync
+	}
 	defer l.files.Unlock()
 	l.summaries.Lock()
 	defer l.summaries.Unlock()
