@@ -10,7 +10,7 @@ import (
 func TestPlantedInHealth(t *testing.T) {
 	change := func(file, from, to string) [3]string { return [3]string{"../" + file, from, to} }
 	find := func(tests, name string, changes ...[3]string) {
-		planted.Find(t, []planted.Fault{{Name: name, Changes: changes}}, regexp.MustCompile(`\w+_test.go:\d+: (after|node) .*`), "-timeout=2m", "-run="+tests)
+		planted.Find(t, []planted.Fault{{Name: name, Changes: changes}}, regexp.MustCompile(`\w+_test.go:\d+: (after|node) .*`), "./disks", "./monitoring", "./replication", "./tiers", "-timeout=2m", "-run="+tests)
 	}
 	find("TestFullDiskGivesUp", "no replica is withdrawn",
 		change("controller/withdrawal.go", "return id != broker && ", "return false && "))
@@ -49,14 +49,14 @@ func TestPlantedInReplication(t *testing.T) {
 		{Name: "a follower keeps undecided transactions", Changes: [][3]string{{"../replica/rejoin.go", "case len(l.undecided) > 0:", "case false:"}}},
 		{Name: "markers are not kept", Changes: [][3]string{{"../storage/compaction/rewrite.go", " && !r.plan.KeepTombstones", ""}}},
 		{Name: "log of an earlier assignment is kept", Changes: [][3]string{{"../replica/rejoin.go", "case l.newlyAdded && ", "case false && "}}},
-	}, regexp.MustCompile(`\w+_test.go:\d+: (t has|CORRUPT_MESSAGE|the record was|node \d has).*`), "-run=TestFlushMessages|TestHangingSync|TestCompact|TestFollowerFetchesUndecided")
+	}, regexp.MustCompile(`\w+_test.go:\d+: (t has|CORRUPT_MESSAGE|the record was|node \d has).*`), "./disks", "./features", "./replication", "-run=TestFlushMessages|TestHangingSync|TestCompact|TestFollowerFetchesUndecided")
 }
 
 func TestPlantedAbsence(t *testing.T) {
 	planted.Find(t, []planted.Fault{
 		{Name: "a trimmed metadata log goes unnoticed", Changes: [][3]string{{"../broker/dircheck/checker.go", "e.Trimmed = q.Trimmed()", ""}}},
 		{Name: "logs outlive changes during startup", Changes: [][3]string{{"../broker/metadata.go", "b.dirs.DeleteOutdatedLogs(b.logs, d.After)", ""}}},
-	}, regexp.MustCompile(`--- FAIL: Test\w+`), "-run", "TestReturnAfterMetadataLogIsTrimmed|TestTopicRecreatedWhileLogsLoad")
+	}, regexp.MustCompile(`--- FAIL: Test\w+`), "./replication", "-run", "TestReturnAfterMetadataLogIsTrimmed|TestTopicRecreatedWhileLogsLoad")
 }
 
 func TestPlantedPlacementFaults(t *testing.T) {
@@ -64,11 +64,11 @@ func TestPlantedPlacementFaults(t *testing.T) {
 		{Name: "fenced brokers get no internal replicas", Changes: [][3]string{{"../api/newtopic.go", "(*metadata.Broker).Cordoned", "func(b *metadata.Broker) bool { return !b.Active() }"}}},
 		{Name: "the controller does no upkeep", Changes: [][3]string{{"../controller/upkeep.go", "range upkeepSteps", "range upkeepSteps[:0]"}}},
 		{Name: "a cordon is acknowledged early", Changes: [][3]string{{"../api/33_alterconfigs_cordon.go", "for !s.cordonRegistered(value)", "for false"}}},
-	}, regexp.MustCompile(`--- FAIL: \w+`), "-run=^TestInternalTopics|^TestCordon")
+	}, regexp.MustCompile(`--- FAIL: \w+`), "./disks", "./features", "./replication", "-run=^TestInternalTopics|^TestCordon")
 }
 
 func TestPlantedThrottleFaults(t *testing.T) {
 	planted.Find(t, []planted.Fault{
 		{Name: "a follower waits out its whole debt", Changes: [][3]string{{"../replica/fetcher.go", "min(f.quota.Debt(), throttleRecheck)", "f.quota.Debt()"}}},
-	}, regexp.MustCompile(`--- FAIL: \w+`), "-run=^TestThrottleLifted")
+	}, regexp.MustCompile(`--- FAIL: \w+`), "./replication", "-run=^TestThrottleLifted")
 }

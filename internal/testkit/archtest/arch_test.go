@@ -84,6 +84,7 @@ var order = [][]string{
 	{"internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim"}, // only tests run them
 	{"internal/launch", "internal/readonly"},
 	{"internal/client/kafkatools"},
+	{"internal/testkit/cluster/harness"}, // only tests import it
 	{"cmd", "conformance", "bench", "examples", "internal/clustertest", "internal/testkit/tooltest"},
 }
 
@@ -128,12 +129,12 @@ var importers = map[string][]string{
 }
 
 // knowsCodes lists the packages that may use the protocol's error codes.
-var knowsCodes = []string{"internal/errcode", "internal/api", "internal/rpc", "internal/mirror/source", "internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "conformance", "bench"}
+var knowsCodes = []string{"internal/errcode", "internal/api", "internal/rpc", "internal/mirror/source", "internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster/harness", "conformance", "bench"}
 
 // speaksKafka lists the packages that may use the protocol's request and response structs.
 var speaksKafka = []string{
 	"internal/peer", "internal/rpc", "internal/mirror/source", "internal/backup/create", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
-	"internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster", ".", "gregortest", "cmd", "conformance", "bench",
+	"internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster", "internal/testkit/cluster/harness", ".", "gregortest", "cmd", "conformance", "bench",
 }
 
 func TestImports(t *testing.T) {

@@ -99,7 +99,11 @@ func hasTest(t *testing.T, sources map[string]string, pkg, name string) bool {
 		}
 	}
 	if _, read := sources[pkg]; !read {
-		paths, err := filepath.Glob(filepath.Join("../../..", pkg, "*_test.go"))
+		files := "*_test.go"
+		if pkg == "internal/clustertest" {
+			files = "*/*_test.go"
+		}
+		paths, err := filepath.Glob(filepath.Join("../../..", pkg, files))
 		if err != nil {
 			t.Fatal(err)
 		}

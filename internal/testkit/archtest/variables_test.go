@@ -35,6 +35,7 @@ var shared = map[string]string{
 	"internal/storage/segment.scanBytes":     "counts the chunks in use for a metric of the process; no decision depends on it",
 	"internal/tier/backup.compressors":       bufferPool,
 	"vfs.direntBuffers":                      bufferPool,
+	"internal/invariant.enabled":             "for tests; it only switches assertions on",
 	"internal/testkit/bubble.running":        "for tests; GOMAXPROCS is process-wide",
 	"internal/testkit/golden.archives":       "for tests; the unpacked archives never change",
 	"internal/web.families":                  "filled during package initialization, for the test that writes docs/metrics.md",

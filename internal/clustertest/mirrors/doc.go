@@ -1,0 +1,2 @@
+// Package mirrors has the cluster tests of mirrors.
+package mirrors

@@ -1,0 +1,2 @@
+// Package monitoring has the cluster tests of health, status and metrics.
+package monitoring

@@ -1,0 +1,104 @@
+package monitoring
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
+	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+)
+
+func TestStatusWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	f := func(name string, fail, recover func(*cluster.Node)) {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := harness.Start(t, 3)
+				c.CreateTopic("survivor", 1, 2, 3)
+				c.CreateTopic("lost", 2, 3, 1)
+				c.WantStatus(c.Operator(1), "survivor", admin.StatusOK, "")
+				fail(c.Node(2))
+				fail(c.Node(3))
+				time.Sleep(3 * time.Second)
+
+				began := time.Now()
+				client, err := admin.Connect(c.Context(), admin.Brokers{Addresses: []string{cluster.Addr(2), cluster.Addr(3), cluster.Addr(1)}, Dial: c.Dial})
+				c.Must(err)
+				defer client.Close()
+				h, err := client.Health(c.Context())
+				c.Must(err)
+				if h.Healthy() || h.Problems[0].Kind != admin.NoController || time.Since(began) > 5*time.Second {
+					t.Errorf("got %+v after %v, want no controller within 5s", h, time.Since(began))
+				}
+				for _, p := range h.Problems {
+					c.Want("cause and remedy of "+p.Message, p.Cause != "" && p.Remedy != "", true)
+				}
+				c.WantStatus(client, "survivor", admin.StatusUnknown, "broker 1 cannot confirm that it is still the leader")
+				c.WantStatus(client, "lost", admin.StatusUnknown, ", does not respond")
+				o, err := client.Overview(c.Context())
+				c.Must(err)
+				c.Want("the counts are unconfirmed", o.Unconfirmed, true)
+				described, err := client.DescribeCluster(c.Context())
+				c.Must(err)
+				c.Want("the description marks them", strings.Count(render.Cluster(described), "unknown, last"), 6)
+				began = time.Now()
+				if _, err := client.FindHangingTransactions(c.Context(), func(string) {}); err == nil || time.Since(began) > 5*time.Second {
+					t.Errorf("the search for hanging transactions: got %v after %v", err, time.Since(began))
+				}
+				if err := client.ExplainGroup(c.Context(), "g", new(any)); admin.NotFound(err) {
+					t.Errorf("a group's coordinator may be unavailable, but: %v", err)
+				}
+
+				var recovering sync.WaitGroup
+				recovering.Go(func() { recover(c.Node(2)) })
+				recover(c.Node(3))
+				recovering.Wait()
+				time.Sleep(15 * time.Second)
+				c.WantStatus(client, "lost", admin.StatusOK, "")
+			})
+		})
+	}
+	f("killed", (*cluster.Node).Kill, (*cluster.Node).Start)
+	f("frozen", func(n *cluster.Node) { n.Host.Freeze() }, func(n *cluster.Node) { n.Host.Thaw() })
+}
+
+// Until replica.lag.time.max.ms has passed, the metadata does not show that a follower cannot reach its leader.
+func TestStatusWhileFollowerIsCutOff(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3, harness.WithHTTP)
+		c.AddBroker()
+		c.AddBroker()
+		c.CreateTopic("t", 4, 5)
+		c.AwaitTopic("t", 4, 5)
+		client := c.Operator(1)
+		const sample = `gregor_health_problems{kind="replication",severity="warning"}`
+		c.Link(5, 4).Cut()
+		c.WantCode("Produce", c.ProduceBatch(4, 0), kerr.RequestTimedOut)
+		time.Sleep(3 * time.Second)
+		const reason = "the in-sync replica on broker 5 lags by more than 7s"
+		c.WantStatus(client, "t", admin.StatusImpaired, reason)
+		c.WantHealth(1, false, "broker 4: partitions whose writes with acks=all fail: 1, the first is t-0, because "+reason)
+		c.AwaitBody(4, "/health", reason)
+		c.Want("metric", c.Metric(4, sample), 1)
+
+		c.Link(5, 4).Heal()
+		time.Sleep(5 * time.Second)
+		c.WantStatus(client, "t", admin.StatusOK, "")
+		c.Want("metric", c.Metric(4, sample), 0)
+	})
+}
+
+func TestStatusOnFullDisk(t *testing.T) {
+	harness.WithSmallDisks(t, 1, "", func(c *harness.SmallCluster) {
+		c.Flood(harness.SmallDiskSize)
+		c.WantStatus(c.Operator(1), "t", admin.StatusImpaired, "the leader's disk is full")
+	})
+}
