@@ -1,7 +1,5 @@
 package replica
 
-import "slices"
-
 // LeaderEpoch returns the partition's leader epoch, and whether this broker leads in it with a usable log.
 func (p *Partition) LeaderEpoch() (epoch int32, leads bool) {
 	_, s, err := p.elected(NoEpoch)
@@ -9,8 +7,8 @@ func (p *Partition) LeaderEpoch() (epoch int32, leads bool) {
 }
 
 // AdvanceLogStart raises the log start offset for remote retention, at most to the high watermark, and stores it. It
-// returns the lowest log start offset of the in-sync replicas, or -1 while one of them is unknown. It fails unless this
-// broker leads in the given epoch.
+// returns the lowest log start offset of the in-sync and eligible replicas, or -1 while one of them is unknown. It fails
+// unless this broker leads in the given epoch.
 func (p *Partition) AdvanceLogStart(epoch int32, offset int64) (replicated int64, err error) {
 	log, _, err := p.leading(epoch)
 	if err != nil {
@@ -31,7 +29,7 @@ func (p *Partition) AdvanceLogStart(epoch int32, offset int64) (replicated int64
 	s := p.State()
 	if s.leadership != nil {
 		for _, r := range s.leadership.followers {
-			if slices.Contains(s.MaximalISR(), r.ID) {
+			if s.mayBeElected(r.ID) {
 				replicated = min(replicated, r.LogStart)
 			}
 		}

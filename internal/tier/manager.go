@@ -27,7 +27,7 @@ type Replica interface {
 	Log() (*commitlog.Log, error)
 	// LeaderEpoch returns the leader epoch, and whether this broker leads in it.
 	LeaderEpoch() (epoch int32, leads bool)
-	// AdvanceLogStart raises the leader's log start offset, and returns the lowest one of the in-sync replicas.
+	// AdvanceLogStart raises the leader's log start offset, and returns the lowest one of the replicas that may be elected.
 	AdvanceLogStart(epoch int32, offset int64) (replicated int64, err error)
 	// AwaitsTier reports whether the leader may lack uploaded records, and so rejects requests until Resume. With
 	// searchBucket, the catalog may lack them too.

@@ -166,7 +166,7 @@ func (p *policy) explain(out *plan) string {
 	case p.frozen:
 		return "deletion is frozen; gregor cluster health names the cause and the remedy"
 	case out.dueSegments > 0:
-		return fmt.Sprintf("deleting %s, after the in-sync replicas have moved their log start to %d", human.Count(out.dueSegments, "segment"), out.logStart)
+		return fmt.Sprintf("deleting %s, after the in-sync and eligible replicas have moved their log start to %d", human.Count(out.dueSegments, "segment"), out.logStart)
 	case out.oldest == nil:
 		return ""
 	}

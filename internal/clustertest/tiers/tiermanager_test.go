@@ -2,6 +2,7 @@ package tiers
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,4 +49,20 @@ func TestTopicDeletedWhileItsOnlyReplicaIsDown(t *testing.T) {
 		c.Must(err)
 		c.AwaitUploaded(0)
 	})
+}
+
+// An eligible leader replica that is down can be elected with its earlier log start offset, and must then find its segments.
+func TestRemoteRetentionWaitsForEligibleReplicas(t *testing.T) {
+	t.Parallel()
+	harness.WithStore(t, func(c harness.StoreCluster) {
+		c.CreateTiered(1, 2)
+		c.MoveToTier(1, "a", "b")
+		c.Stop(2)
+		c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "1000")
+		c.AwaitBody(1, "/tier?topic=t", `"logStart": 2`)
+		time.Sleep(5 * time.Second)
+		c.Want("objects while node 2 is down", len(c.Store.Keys("t-")), 6)
+		c.Start(2)
+		c.AwaitUploaded(0)
+	}, "min.insync.replicas=2")
 }
