@@ -44,7 +44,8 @@ type txnScript struct {
 	writtenOut map[int]map[string][]byte // the files on each node that a cut takes back, with their contents
 }
 
-const scriptTimeout = 10 * time.Minute
+// scriptTimeout is the transaction timeout. It is longer than any other wait of these tests.
+const scriptTimeout = 3 * time.Minute
 
 var scriptTopics = map[string]string{"t|": "t", "u|": "u", "g|": topic.ConsumerOffsets, "x|": topic.TransactionState}
 
