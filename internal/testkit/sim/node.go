@@ -191,6 +191,10 @@ func (n *node) healthy(all []*node) error {
 			if surplus || len(p.Replicas) < replicationFactor || len(p.ISR) < len(p.Replicas) || len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
 				return fmt.Errorf("%s-%d is %+v", t.Name, i, *p)
 			}
+			hosted, err := n.broker().API().Replicas.Partition(topic.Partition{Topic: t.Name, Partition: int32(i)})
+			if err == nil && hosted.State().Pending != nil {
+				return fmt.Errorf("%s-%d has a pending ISR change", t.Name, i)
+			}
 		}
 	}
 	return nil
