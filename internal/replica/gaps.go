@@ -21,14 +21,19 @@ func (p *Partition) acceptGaps() {
 	}
 }
 
-// refetchHoles truncates the log of a mirror's leader at its first hole. The caller must hold p.follows.
-func (p *Partition) refetchHoles(log *commitlog.Log) error {
-	if offset, found := log.FirstHole(); found {
-		if err := p.truncate(log, discard.Truncation{Offset: offset, Reason: discard.Unsynced, Detail: holeReason}); err != nil {
-			return err
-		}
+// cutMirrorAtHole truncates the log of a mirror's leader at its first hole. The hole may have had an ABORT marker, so consumers
+// must not read past it, even while the source is unreachable. The caller must hold p.follows.
+func (p *Partition) cutMirrorAtHole(s *PartitionState) error {
+	log := p.log.Load()
+	if log == nil || !s.Leading || !p.topic.mirror.Load().ReadOnly() {
+		return nil
 	}
-	return log.ForgetGaps()
+	offset, found := log.FirstHole()
+	if !found {
+		return nil
+	}
+	defer p.enterEpoch(log, s) // a truncation drops it
+	return p.topic.manager.o.Logs.Truncate(p.ID(), discard.Truncation{Offset: offset, Reason: discard.Unsynced, Detail: holeReason})
 }
 
 const holeReason = "a power loss has taken unsynced records before these"

@@ -128,12 +128,15 @@ func (p *Partition) asMirror(in *fetchState, f func(*commitlog.Log, *PartitionSt
 }
 
 func (f *fetcher) startMirrored(w *followedPartition) error {
-	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, _ *PartitionState, order *MirrorOrder) error {
+	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, order *MirrorOrder) error {
 		f.report(w, func(*MirrorStatus) {})
 		if w.p.MirrorStatus().Failure != nil {
 			return errNotFollowing
 		}
-		if err := w.p.refetchHoles(log); err != nil {
+		if err := w.p.cutMirrorAtHole(s); err != nil { // in case that failed at the election
+			return err
+		}
+		if err := log.ForgetGaps(); err != nil {
 			return err
 		}
 		o := log.Offsets()

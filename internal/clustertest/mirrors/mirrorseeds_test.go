@@ -2,15 +2,19 @@ package mirrors
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // This file has the cases that the simulator has found (make sim PROFILE=mirror).
@@ -54,6 +58,33 @@ func TestMirrorWithCorruptOnlyReplica(t *testing.T) {
 		target.AwaitFailure("offsets 1 to 1 are corrupt")
 		target.Want("promotion", strings.Contains(promotionError(target), "corrupt"), true)
 		target.Mirror(mirroring.Recover)
+		target.AwaitCaughtUp()
+		target.WantCopyOf(source, "t")
+	})
+}
+
+// A power loss leaves a hole where the ABORT marker was, and the source is unreachable. The next COMMIT must not reveal the record.
+func TestMirrorServesNothingPastAHole(t *testing.T) {
+	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
+		const path = "/data/t-0/00000000000000000000.log"
+		source.Create("t", 1)
+		source.Write("t", "a")
+		client := source.Transact("x", "t", new(kgo.TryAbort), "aborted")
+		target.Must(client.BeginTransaction())
+		target.Must(harness.WriteWith(target.Context(), client, "t", "committed"))
+		target.Must(client.EndTransaction(target.Context(), kgo.TryCommit))
+		target.MirrorFrom(source, nil)
+		target.AwaitCaughtUp()
+		_, batches, _ := target.Fetch(topic.Partition{Topic: "t"}, 0)
+		target.Kill(1)
+		clear(batches[2])
+		disk := target.Node(1).Disk
+		target.Must(vfs.WriteFileAtomic(disk, path, slices.Concat(batches...)))
+		target.Must(vfs.WriteFileAtomic(disk, strings.TrimSuffix(path, "log")+"txnindex", nil))
+		heal := target.CutFrom(source)
+		target.Start(1)
+		target.Want("without the source", target.Committed("t"), "a")
+		heal()
 		target.AwaitCaughtUp()
 		target.WantCopyOf(source, "t")
 	})
