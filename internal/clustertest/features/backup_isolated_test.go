@@ -43,7 +43,7 @@ func TestBackupIgnoresIsolatedLeader(t *testing.T) {
 func TestBackupIgnoresIsolatedFollower(t *testing.T) {
 	harness.WithSites(t, 3, 1, func(s, _ *harness.Site) {
 		s.Create("t", 1)
-		follower, others := &harness.Site{s.TestCluster, s.Nodes[:1]}, &harness.Site{s.TestCluster, s.Nodes[1:]}
+		follower, others := &harness.Site{TestCluster: s.TestCluster, Nodes: s.Nodes[:1]}, &harness.Site{TestCluster: s.TestCluster, Nodes: s.Nodes[1:]}
 		s.LeadWith("t", int32(others.Running()))
 		s.Cleanup(follower.CutFrom(others))
 		s.AwaitISR(others.Running(), "t", 2, time.Minute)

@@ -479,7 +479,7 @@ func TestUndeleteDuringSelfRepair(t *testing.T) {
 	for _, wait := range []time.Duration{0, time.Minute} {
 		t.Run(fmt.Sprint("after ", wait), func(t *testing.T) {
 			harness.WithRepair(t, 1, 4, harness.StuckRepair+harness.WithGrace, func(c *harness.RepairCluster) {
-				s := &harness.Site{c.TestCluster, []int{1}}
+				s := &harness.Site{TestCluster: c.TestCluster, Nodes: []int{1}}
 				c.Fill([]int32{1, 2})
 				c.Kill(2)
 				c.AwaitMoves()

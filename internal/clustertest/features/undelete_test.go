@@ -231,7 +231,7 @@ func TestNoGracePeriodWithABrokerThatHasNone(t *testing.T) {
 		c := harness.Start(t, 1, harness.BothRoles, "controller.quorum.voters=1@n1:9093", harness.WithGrace)
 		c.Brokers = append(c.Brokers, "gregor.undelete.grace.ms=0")
 		c.AddBroker()
-		s := &harness.Site{c, []int{1}}
+		s := &harness.Site{TestCluster: c, Nodes: []int{1}}
 		s.Create("t", 2)
 		s.Drop("t")
 		wantError(s.TestCluster, s.TryUndelete("t", uuid.Zero, ""), "broker 2 does not keep deleted topics")
@@ -243,7 +243,7 @@ func TestNoGracePeriodWithABrokerThatHasNone(t *testing.T) {
 
 func TestDeletedTopicsGiveWay(t *testing.T) {
 	harness.WithSmallDisks(t, 1, harness.WithGrace, func(c *harness.SmallCluster) {
-		s := &harness.Site{c.TestCluster, []int{1}}
+		s := &harness.Site{TestCluster: c.TestCluster, Nodes: []int{1}}
 		s.Create("first", 1)
 		write := func(name string, bytes int) {
 			client := s.Kafka(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordRetries(0), kgo.DisableIdempotentWrite())
@@ -299,7 +299,7 @@ func TestUndeleteKeepsShareState(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := harness.Start(t, 1, harness.WithGrace, "offsets.topic.num.partitions=1 share.coordinator.state.topic.num.partitions=1")
-		s := &harness.Site{c, []int{1}}
+		s := &harness.Site{TestCluster: c, Nodes: []int{1}}
 		c.CreateForShares("t", 1)
 		c.WantShared()
 		c.Produce("t", "a")
@@ -320,7 +320,7 @@ func TestUndeleteKeepsShareState(t *testing.T) {
 func TestUndeleteTieredTopic(t *testing.T) {
 	t.Parallel()
 	harness.WithStore(t, func(c harness.StoreCluster) {
-		s := &harness.Site{c.TestCluster, []int{1, 2, 3}}
+		s := &harness.Site{TestCluster: c.TestCluster, Nodes: []int{1, 2, 3}}
 		c.CreateTiered(2, 3)
 		c.MoveToTier(2, "a", "b")
 		c.Kill(3)

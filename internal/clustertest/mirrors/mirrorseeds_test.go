@@ -126,7 +126,7 @@ func TestMirrorReachesDeposedLeader(t *testing.T) {
 			source.Link(other, 13).Cut()
 		}
 		time.Sleep(10 * time.Second)
-		majority := &harness.Site{source.TestCluster, []int{11, 12}}
+		majority := &harness.Site{TestCluster: source.TestCluster, Nodes: []int{11, 12}}
 		majority.Write("t", "b", "c")
 		target.Link(1, 13).SetRefusing(true)
 		target.Start(1)

@@ -25,7 +25,7 @@ import (
 func withHeapLimit(t *testing.T, heap int64, settings string, test func(harness.StoreCluster)) {
 	defer record.SetDecompressionMemory(record.DefaultDecompressionMemory)
 	bubble.Test(t, func(t *testing.T) {
-		c := harness.StoreCluster{new(harness.TestCluster), storetest.New()}
+		c := harness.StoreCluster{TestCluster: new(harness.TestCluster), Store: storetest.New()}
 		c.Cluster = cluster.New(t, func(ctx context.Context, env cluster.Env) (cluster.Broker, error) {
 			parsed, _, err := config.Parse(nil, "", env.Settings)
 			if err != nil {
