@@ -31,7 +31,7 @@ func TestReceiveNotices(t *testing.T) {
 		wantError(t, receive(4, "c", extension.StoppedProblem+": why", 1), "")
 		time.Sleep(noticeLifetime)
 		f("at the end of the lifetime", 2, true)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		f("afterwards", 0, false)
 	})
 	run(t, "limit", []*node{n}, func(t *testing.T, _ *network) {

@@ -75,7 +75,7 @@ func TestScan(t *testing.T) {
 		time.Sleep(lagPatience - 1)
 		b.recheck("owner")
 		b.wantDiscarded()
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		b.failOn(storetest.Put, "discarded")
 		b.recheck("owner")
 		b.store.Heal()

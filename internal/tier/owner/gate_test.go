@@ -119,7 +119,7 @@ func TestCheck(t *testing.T) {
 		b.restore(theirs.Generation, backup.ID(ours.Generation))
 		time.Sleep(tracesAgeMax)
 		wantResult(t, "with recent traces", b.gate.CheckDeletion(t.Context()), "")
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		wantResult(t, "later", b.gate.CheckDeletion(t.Context()), "replaced")
 	})
 }

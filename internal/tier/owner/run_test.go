@@ -38,7 +38,7 @@ func TestPresenceWrites(t *testing.T) {
 			before := b.own().Sequence
 			time.Sleep(d - 1)
 			early := b.own().Sequence
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			if got := b.own(); early != before || got.Sequence != before+1 || got.Newest != wantNewest || got.Upload != wantUpload || got.Metadata != current {
 				t.Errorf("%s: got %+v after sequence %d, want one write after %v", name, got, before, d)
 			}

@@ -350,7 +350,7 @@ func TestUnreadablePresence(t *testing.T) {
 				b.put(crashed().stopped())
 			}
 			b.recheck("unverified")
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			b.recheck(want)
 			if got := strings.Count(b.output.String(), "without an unreadable state object"); (got == 1) != (want == "candidate") {
 				t.Errorf("got the messages %q", b.output.String())
@@ -377,7 +377,7 @@ func TestCatalogDuringVerification(t *testing.T) {
 			b.start()
 			time.Sleep(catalogPatience - 1)
 			b.recheck("unverified")
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			b.recheck(want)
 		})
 	}
