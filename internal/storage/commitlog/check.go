@@ -45,13 +45,14 @@ func (o *Offsets) checkOrder() error {
 			return fmt.Errorf("segments are out of order: %d follows %d", o.segments[i].BaseOffset(), o.segments[i-1].BaseOffset())
 		}
 	}
-	if o.End < o.ActiveBase() {
-		return fmt.Errorf("log end offset %d is below the active segment %d", o.End, o.ActiveBase())
-	}
 	return nil
 }
 
+// checkEnd holds only between operations, because a follower rolls to the base offset of a batch before it appends that batch.
 func (o *Offsets) checkEnd() error {
+	if o.End < o.ActiveBase() {
+		return fmt.Errorf("log end offset %d is below the active segment %d", o.End, o.ActiveBase())
+	}
 	if active := o.active(); o.end.Segment != active || o.end.Position != active.Size() {
 		return fmt.Errorf("log end is at byte %d, but the active segment has %d bytes", o.end.Position, active.Size())
 	}
