@@ -32,8 +32,11 @@ billing_resumes() { "$GREGOR" consume archive -b "$BROKER" --group billing --cou
 
 etags_of() { s3_request "$1?list-type=2" | grep -o '<\(Key\|ETag\)>[^<]*'; } # BUCKET
 
+# A slow store can still complete a request that a broker has abandoned during its shutdown.
+is_idle() { etags_of "$1" >"$TIERED/etags" && sleep 4 && etags_of "$1" | cmp - "$TIERED/etags"; } # BUCKET
+
 restores_copy() { # BUCKET
-  etags_of "$1" >"$TIERED/etags" && s3_request "$1-copy" -X PUT &&
+  await 30 is_idle "$1" && s3_request "$1-copy" -X PUT &&
     tier_command restore "$1" --to "$(s3_url "$1-copy")" --data "$TIERED/$1-copy" && serve_archive "$GREGOR" "$1-copy" "$1-copy" &&
     reads_all archive && billing_resumes && is_healthy && stop "$ARCHIVE_PID" && etags_of "$1" | cmp - "$TIERED/etags"
 }
