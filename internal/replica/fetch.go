@@ -334,7 +334,7 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 		err = s.checkFetch(req, f.LeaderEpoch)
 	}
 	if err == nil && req.Follower != nil && hasHole(log) {
-		err = ErrNotLeaderOrFollower // a follower must not pass offsets that refetchHoles will fill
+		err = ErrNotLeaderOrFollower // a follower must not pass offsets that the mirror will fetch again
 	}
 	if err == nil && f.LastFetchedEpoch >= 0 {
 		err = p.checkDivergence(log, f)

@@ -29,7 +29,7 @@ const inquiryTimeout = 2 * time.Second
 const roundsPerWarning = 120
 
 // A Resolver asks the transaction coordinators about the unconfirmed transactions of the partitions that this broker
-// leads, and aborts those that no coordinator will end (docs/decisions/0024).
+// leads. It aborts those that no coordinator will end, and commits those with the status txn.Committed (docs/decisions/0024).
 type Resolver struct {
 	Writer   *Writer
 	Metadata func() *metadata.Image

@@ -116,7 +116,7 @@ func (p *partition) recordDeletions(ctx context.Context, list []*candidate) erro
 	return nil
 }
 
-// awaitLogStart waits until no in-sync replica offers the records before an offset. A new leader learns that from the
+// awaitLogStart waits until no in-sync or eligible replica offers the records before an offset. A new leader learns that from the
 // first fetches of its followers.
 func (p *partition) awaitLogStart(ctx context.Context, offset int64) error {
 	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
@@ -126,7 +126,7 @@ func (p *partition) awaitLogStart(ctx context.Context, offset int64) error {
 		return err == nil && replicated >= offset || p.unchanged() != nil
 	})
 	if err != nil {
-		return fmt.Errorf("the in-sync replicas have not moved their log start to %d; repeat the command: %w", offset, err)
+		return fmt.Errorf("the in-sync and eligible replicas have not moved their log start to %d; repeat the command: %w", offset, err)
 	}
 	return p.unchanged()
 }
