@@ -41,12 +41,23 @@ func groups(s *target) func() string {
 	return func() string {
 		a := pick(s, g.actors...)
 		what := mostly(s, pick(s, moves...), g.leave, g.leave, g.fetchAs, g.delete, g.deleteOffset)(a)
-		state := g.describe()
+		state := g.describeSettled()
 		for _, o := range g.actors {
 			what += g.joined(o)
 		}
 		return fmt.Sprintf("%s %s | %s offsets=%v", a.name, what, state, g.offsets())
 	}
+}
+
+// describeSettled is describe after a step. If the last member has just left a group with pending members, Kafka begins a
+// rebalance whose timeout is zero, and its timer thread ends that rebalance a moment after the response.
+func (g *groupScenario) describeSettled() string {
+	wasRebalancing := g.state == "PreparingRebalance"
+	state := g.describe()
+	for began := time.Now(); !wasRebalancing && g.isDeserted() && time.Since(began) < 20*g.patience; state = g.describe() {
+		time.Sleep(time.Millisecond)
+	}
+	return state
 }
 
 // describe returns the state of the group. It identifies a static member by its instance ID, and any other member by

@@ -145,7 +145,7 @@ func compareAll(p scenario, first, end uint64) (seeds, equalSteps uint64) {
 				equal.Add(uint64(n))
 				if d != "" {
 					differing.Add(1)
-					log.Printf("seed %d\n%s", seed, d)
+					fmt.Printf("seed %d differs:\n%s\n", seed, d) // a CI run keeps only the standard output
 				}
 			}
 		})
