@@ -6,9 +6,13 @@
 //	}
 //
 // The assertions are off in production and in benchmarks. They may therefore be expensive, and cannot stop a broker.
+// A cheap check that protects data also runs in production, and returns a Violation.
 package invariant
 
-import "sync/atomic"
+import (
+	"fmt"
+	"sync/atomic"
+)
 
 var enabled atomic.Bool
 
@@ -23,4 +27,14 @@ func Assert(err error) {
 	if err != nil {
 		panic("BUG: " + err.Error())
 	}
+}
+
+// Violation returns the error for a broken invariant, with which the caller fails only its own log, task or connection.
+// If the assertions are on, it panics instead, because a retry or a failover would hide the error from the test.
+func Violation(format string, args ...any) error {
+	err := fmt.Errorf("BUG: "+format, args...)
+	if Enabled() {
+		panic(err.Error())
+	}
+	return err
 }

@@ -2,8 +2,8 @@ package wire
 
 import (
 	"cmp"
-	"fmt"
 
+	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
@@ -53,7 +53,7 @@ func (c *Conn) sendFile(f *file) error {
 	}
 	n, err := f.body.WriteTo(c.stream)
 	if err == nil && n != int64(f.body.Size()) {
-		panic(fmt.Sprintf("BUG: body of %d bytes wrote %d", f.body.Size(), n))
+		return invariant.Violation("body of %d bytes wrote %d", f.body.Size(), n)
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -404,7 +405,7 @@ func (l *Log) applyProducersLocked(set []byte, at segment.Place) error {
 	for len(set) > 0 {
 		b, err := record.First(set)
 		if err != nil {
-			panic("BUG: cannot parse a set that was just written: " + err.Error())
+			return invariant.Violation("cannot parse a set that was just written: %v", err)
 		}
 		if b.ProducerID() >= 0 {
 			at.Offset = b.BaseOffset()

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
 )
@@ -114,7 +115,7 @@ func (l *Log) replaceable(v *CleanerView, cleaned, old []*segment.Segment) error
 		return fmt.Errorf("%v: %w", l.partition, ErrSegmentsChanged)
 	}
 	if cleaned[0].BaseOffset() != old[0].BaseOffset() || cleaned[len(cleaned)-1].BaseOffset() >= o.segments[i+len(old)].BaseOffset() {
-		panic("BUG: cleaned segments do not fit in the place of the old ones")
+		return l.fail("replace segments", invariant.Violation("cleaned segments do not fit in the place of the old ones"))
 	}
 	return nil
 }

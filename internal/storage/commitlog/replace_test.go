@@ -159,6 +159,24 @@ func TestReplaceSegmentsChanged(t *testing.T) {
 	})
 }
 
+// A bug of the cleaner fails one log. It changes no file, and does not count as a fault of the disk.
+func TestReplaceSegmentsRejectsOutputOfOtherSegments(t *testing.T) {
+	fsys := vfs.NewMem()
+	l := segmentedLog(t, fsys)
+	v := l.CleanerView()
+	defer v.Release()
+	c := copyTo(t, l, v.Segments[1:2], onlyB)
+	before := namesIn(t, fsys, l)
+	err := l.ReplaceSegments(v, []*segment.Segment{c}, segmentsOf(v.Segments[:1]))
+	if l.Failed() == nil || vfs.FaultOf(err) != vfs.ValueFault || !strings.Contains(err.Error(), "BUG: ") {
+		t.Errorf("got %v, want a violated invariant that fails the log", err)
+	}
+	if after := namesIn(t, fsys, l); after != before {
+		t.Errorf("got the files %s, want %s", after, before)
+	}
+	must(t, c.Remove())
+}
+
 // Appends and rolls do not count as changes.
 func TestReplaceSegmentsDuringAppends(t *testing.T) {
 	l := segmentedLog(t, vfs.NewMem())

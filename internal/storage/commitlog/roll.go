@@ -2,11 +2,11 @@ package commitlog
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -120,7 +120,7 @@ const rollForRetention = "retention"
 func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	old := l.offsets.Load()
 	if active := old.active(); base <= active.BaseOffset() {
-		return l.fail("roll", fmt.Errorf("BUG: new segment at %d, active one at %d", base, active.BaseOffset()))
+		return l.fail("roll", invariant.Violation("new segment at %d, active one at %d", base, active.BaseOffset()))
 	}
 	// The indexes and the producer snapshot of batches that are about to be deleted must not keep a disk full.
 	dispensable := func(err error) bool { return reason == rollForRetention && vfs.IsFull(err) }
