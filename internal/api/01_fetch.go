@@ -75,7 +75,8 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	if err := f.read(r.Body); err != nil {
 		return err
 	}
-	f.req.Copies = f.req.Copies || f.brokerRead || strings.HasPrefix(r.ClientID, extension.MirrorClientPrefix)
+	f.req.FollowsStart = strings.HasPrefix(r.ClientID, extension.MirrorClientPrefix)
+	f.req.Copies = f.req.Copies || f.brokerRead || f.req.FollowsStart
 	if s.Authorizer != nil {
 		f.authorize(r)
 	}

@@ -233,10 +233,13 @@ func (f *fetcher) checkComplete(w *followedPartition, records []byte, sourceStar
 	}
 	o := log.Offsets()
 	if o.LogStart == o.End {
-		if sourceStart < o.End && w.p.isUnproven(order) { // the source may have other records below the log end
-			return 0, errUnproven
+		switch {
+		case sourceStart >= o.End || !w.p.isUnproven(order):
+			return now, nil
+		case sourceStart < 0:
+			return 0, ErrOffsetNotAvailable // the source's new leader has not heard from its followers yet
 		}
-		return now, nil
+		return 0, errUnproven // the source may have other records below the log end
 	}
 	caughtUp = w.p.caughtUp(order, o.End)
 	gap, found := firstGap(records, w.Offset)

@@ -83,7 +83,7 @@ type Partition struct {
 	// followers guards the follower positions in state, and proposals of ISR changes. It is locked after mu and before
 	// the log's mutex.
 	followers sync.Mutex
-	// progress is held in addition to followers while a follower's LogEnd or CaughtUpMs changes, so either lock suffices to
+	// progress is held in addition to followers while a follower's offsets or CaughtUpMs change, so either lock suffices to
 	// read them. Unlike followers, it is never held during a wait for the disk. It is locked last.
 	progress sync.Mutex
 

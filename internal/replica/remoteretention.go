@@ -27,12 +27,5 @@ func (p *Partition) AdvanceLogStart(epoch int32, offset int64) (replicated int64
 	p.followers.Lock()
 	defer p.followers.Unlock()
 	s := p.State()
-	if s.leadership != nil {
-		for _, r := range s.leadership.followers {
-			if s.mayBeElected(r.ID) {
-				replicated = min(replicated, r.LogStart)
-			}
-		}
-	}
-	return replicated, s.CheckLeader(epoch)
+	return s.ReplicatedStart(replicated), s.CheckLeader(epoch)
 }

@@ -169,6 +169,20 @@ func (s *PartitionState) LowWatermark(v *View) int64 {
 	return low
 }
 
+// ReplicatedStart returns the lowest log start offset of the leader, which has start, and of the followers that may be
+// elected. It is -1 while one of those is unknown.
+func (s *PartitionState) ReplicatedStart(start int64) int64 {
+	if s.leadership == nil {
+		return start
+	}
+	for i := range s.leadership.followers {
+		if r := &s.leadership.followers[i]; s.mayBeElected(r.ID) {
+			start = min(start, r.LogStart)
+		}
+	}
+	return start
+}
+
 // mayBeElected reports whether a follower may be in the ISR or the ELR. AlterPartition responses lack the ELR, so a
 // follower that has left the ISR counts until the metadata says whether it has joined the ELR.
 func (s *PartitionState) mayBeElected(id int32) bool {

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -196,6 +198,30 @@ func TestSourceStartPassesMirror(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMirrorKeepsRecordsWhoseDeletionAnElectionUndoes(t *testing.T) {
+	harness.WithSites(t, 3, 1, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.Write("t", "a", "b", "c")
+		target.MirrorFrom(source, nil)
+		target.AwaitCaughtUp()
+		former, others := source.SplitAtLeader()
+		former.CutFrom(others)
+		req := &kmsg.DeleteRecordsRequest{TimeoutMillis: 2000, Topics: []kmsg.DeleteRecordsRequestTopic{
+			{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 2}}},
+		}}
+		resp := source.Request(former.Nodes[0], 9092, 2, req).(*kmsg.DeleteRecordsResponse)
+		source.Want("DeleteRecords", resp.Topics[0].Partitions[0].ErrorCode, kerr.RequestTimedOut.Code)
+		source.Kill(former.Nodes...)
+		others.Write("t", "d")
+		target.AwaitCaughtUp()
+		others.Want("records at the source", others.Committed("t"), "a b c d")
+		target.Want("records", target.Committed("t"), "a b c d")
+
+		others.Must(others.DeleteBefore("t", 2))
+		target.AwaitStatus(func(m mirroring.Mirror) bool { return m.Topics[0].Partitions[0].LogStart == 2 })
+	})
 }
 
 // The marker of the open transaction is among the missed offsets, and the producer's next marker is a commit.
