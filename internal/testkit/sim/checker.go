@@ -253,6 +253,8 @@ type liveReplica struct {
 	node  int32
 	state *replica.PartitionState
 	log   *commitlog.Log
+
+	partition *replica.Partition
 }
 
 func (r liveReplica) String() string {
@@ -277,7 +279,7 @@ func replicasOfTopic(nodes []*node, p topic.Partition, id uuid.UUID) (list []liv
 			continue
 		}
 		if log, err := hosted.Log(); err == nil {
-			list = append(list, liveReplica{n.id, hosted.State(), log})
+			list = append(list, liveReplica{n.id, hosted.State(), log, hosted})
 		}
 	}
 	return list
@@ -348,7 +350,9 @@ func (l *ledger) check(r liveReplica, n *node) error {
 	case r.state != l.stalled.state || o.HighWatermark != l.stalled.highWatermark || o.HighWatermark == o.End || r.state.Pending != nil || len(r.state.ISR) < 2:
 		l.stalled = stall{r.state, o.HighWatermark, time.Now()}
 	case time.Since(l.stalled.since) > 2*l.lagMax:
-		return fmt.Errorf("node %d keeps the ISR %v, although a follower has lagged for %v", r.node, r.state.ISR, 2*l.lagMax)
+		_, _, err := r.partition.LeaderLog()
+		return fmt.Errorf("node %d keeps the ISR %v, although a follower has lagged for %v (followers %+v, error of the leader: %v)",
+			r.node, r.state.ISR, 2*l.lagMax, r.partition.Followers(), err)
 	}
 	return nil
 }

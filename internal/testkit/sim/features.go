@@ -95,6 +95,9 @@ func (s *simulation) startFeatureClients(ctx context.Context) {
 
 // auditFeatures checks the plan's features. The cluster must have settled, and all clients must have been told to stop.
 func (s *simulation) auditFeatures() {
+	if s.plan.features.backups || s.plan.features.mirror {
+		s.outlastShareLocks()
+	}
 	if s.plan.features.registry {
 		s.auditRegistry()
 	}

@@ -51,6 +51,14 @@ func (s *simulation) auditShares() int {
 	return int(dead.Load())
 }
 
+// outlastShareLocks waits until the locks of the stopped share consumers have expired. A record at its delivery limit then becomes
+// a dead letter, which moves the start offset. A copy can be compared with the cluster only after that last change.
+func (s *simulation) outlastShareLocks() {
+	for until := time.Now().Add(lockDuration + time.Second); time.Now().Before(until); {
+		s.step()
+	}
+}
+
 // checkStartOffsets returns an error unless the share group's start offsets have reached ends.
 func (c *client) checkStartOffsets(s *simulation, ends [transactors]int64) error {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: shareGroupName}}}
