@@ -30,7 +30,7 @@ func hashKey(key []byte) keyHash {
 
 type missingRecord struct {
 	offset  int64
-	deletes bool // it is a tombstone outside a transaction, and no earlier record of its key has been found in the log
+	deletes bool // it is a tombstone outside a transaction, and no earlier value of its key has been found in the log
 }
 
 func newMissingRecords(aborted func(record.Batch) bool) *missingRecords {
@@ -123,7 +123,7 @@ func (m *missingRecords) visit(b record.Batch, open map[int64]servedTxn) bool {
 		switch {
 		case !found || r.Key == nil:
 		case r.Offset < missing.offset:
-			m.keys[key] = missingRecord{offset: missing.offset}
+			m.keys[key] = missingRecord{missing.offset, missing.deletes && r.Value == nil}
 		case b.IsTransactional():
 			txn.supersedes[key] = true
 		default:

@@ -72,6 +72,9 @@ func TestCompactionExplainsMissingRecords(t *testing.T) {
 	}
 	f("(a) b", false)
 	f("(a) b a", true)
+	f("a- (a-) b", true)
+	f("a- (a) b", false)
+	f("a- a (a-) b", false)
 	f("(a) a (a) b", false)
 	f("(a) (a-) b", true)
 	f("a (a-) b", false)

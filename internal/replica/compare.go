@@ -19,6 +19,20 @@ type servedLog struct {
 	compacted  bool
 	// read returns the committed batch that contains an offset, or else the next one, or nil. It is valid until the next call.
 	read func(offset int64) (record.Batch, error)
+	// epochEnd returns the offset at which the log continues with a later leader epoch, or -1 if that is unknown.
+	epochEnd  func(epoch int32) int64
+	epochEnds map[int32]int64 // its results so far
+}
+
+// replaced reports whether a later leader has assigned the offsets of b again. Unlike the batches at those offsets, the leader
+// epochs still show that after compaction.
+func (l *servedLog) replaced(b record.Batch) bool {
+	end, known := l.epochEnds[b.LeaderEpoch()]
+	if !known {
+		end = l.epochEnd(b.LeaderEpoch())
+		l.epochEnds[b.LeaderEpoch()] = end
+	}
+	return end >= 0 && end <= b.BaseOffset()
 }
 
 // has reports whether the log serves each intact batch of e. If e is a former replica of the same partition, the log may
@@ -27,6 +41,7 @@ func (l *servedLog) has(ctx context.Context, e *discard.Entry, formerReplica boo
 	// A missing batch is explained only if the log continues the history of e up to there. That is shown by a batch, at or
 	// after it, that is equal or has only been followed by clean elections.
 	lastGone, lastShared := int64(-1), int64(-1)
+	l.epochEnds = map[int32]int64{}
 	outcomes := txnOutcomes{copy: e.Batches(), served: l}
 	missing := newMissingRecords(func(b record.Batch) bool { return outcomes.aborted(ctx, b) })
 	for b, err := range e.Batches() {
@@ -51,7 +66,8 @@ func (l *servedLog) has(ctx context.Context, e *discard.Entry, formerReplica boo
 		case l.compacted && found != nil && (found.BaseOffset() > offset || found.LeaderEpoch() == b.LeaderEpoch()):
 			lastGone = max(lastGone, offset)
 			rewritten := found.LastOffset() == offset && found.BaseOffset() == b.BaseOffset() // only compaction does that
-			if !rewritten && !missing.add(b) {
+			uncommitted := clean && l.replaced(b)
+			if !rewritten && !uncommitted && !missing.add(b) {
 				return false
 			}
 		case !clean, found == nil, found.BaseOffset() > offset, found.LeaderEpoch() == b.LeaderEpoch():

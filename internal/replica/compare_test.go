@@ -1,0 +1,88 @@
+package replica
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// servedFrom builds a log with one word for each offset: a leader epoch, followed by a word for keyedBatch. An epoch alone is a
+// gap, and _ is an offset below the log start. The partition is in epoch 3.
+func servedFrom(t *testing.T, text string) (l *servedLog, data []byte) {
+	words := strings.Fields(text)
+	l = &servedLog{partition: &metadata.Partition{LeaderEpoch: 3}, start: int64(strings.Count(text, "_")), end: int64(len(words))}
+	epochs := make([]int, len(words))
+	for offset, word := range words {
+		epochs[offset], _ = strconv.Atoi(word[:1])
+		if len(word) > 1 {
+			b := keyedBatch(t, word[1:])
+			b.SetBaseOffset(int64(offset))
+			b.SetLeaderEpoch(int32(epochs[offset]))
+			data = append(data, b...)
+		}
+	}
+	l.read = func(offset int64) (record.Batch, error) {
+		for b := range record.Batches(data) {
+			if b.LastOffset() >= offset {
+				return b, nil
+			}
+		}
+		return nil, nil
+	}
+	l.epochEnd = func(epoch int32) int64 {
+		for offset, e := range epochs {
+			if e > int(epoch) {
+				return int64(offset)
+			}
+		}
+		return -1
+	}
+	return l, data
+}
+
+func TestRedundantCopies(t *testing.T) {
+	f := func(name, copied, served, facts string, want bool) {
+		t.Helper()
+		const dir = "/t-0.0123456789abcdef0123456789abcdef-stray"
+		fsys := vfs.NewMem()
+		_, data := servedFrom(t, copied)
+		wantError(t, fsys.Mkdir(dir, 0o755), nil)
+		wantError(t, vfs.WriteFileAtomic(fsys, dir+"/00000000000000000000.log", data), nil)
+		e := discard.ReadEntry(fsys, dir, discard.ReadNote(fsys, dir, topic.Partition{Topic: "t"}))
+		l, _ := servedFrom(t, served)
+		l.compacted = strings.Contains(facts, "compacted")
+		if !strings.Contains(facts, "unclean") {
+			l.partition.CleanEpochs = l.partition.LeaderEpoch
+		}
+		if got := l.has(t.Context(), e, !strings.Contains(facts, "foreign")); got != want {
+			t.Errorf("%s: got %t, want %t", name, got, want)
+		}
+	}
+	f("prefix", "1a 1b", "1a 1b 2c", "unclean foreign", true)
+	f("one equal batch", "1a", "1a", "unclean foreign", true)
+	f("other records in the same epoch", "1a 1b", "1a 1c", "", false)
+	f("gap", "1a 1b", "1a 1 2c", "", false)
+
+	f("expired", "1a 1b", "_ _ 2c", "", true)
+	f("expired in another topic", "1a 1b", "_ 1b", "foreign", false)
+	f("expired before an equal batch", "1a 1b", "_ 1b", "unclean", true)
+	f("expired or replaced", "1a 1b", "_ _ 2c", "unclean", false)
+
+	f("uncommitted tail", "1a 1b", "1a", "", true)
+	f("replaced tail", "1a 1b", "1a 2c", "", true)
+	f("lost tail", "1a 1b", "1a", "unclean", false)
+	f("lost and replaced tail", "1a 1b", "1a 2c", "unclean", false)
+
+	f("superseded key", "1a 1b", "1 1b 1a", "compacted", true)
+	f("lost key", "1a 1b", "1 1b 1c", "compacted", false)
+	f("lost key at the end of its epoch", "1a 1b", "1a 1 2c", "compacted", false)
+	f("tail replaced by compacted records", "1a 1b", "1a 2 2c", "compacted", true)
+	f("whole log replaced by compacted records", "1a", "2 2c", "compacted", true)
+	f("lost tail replaced by compacted records", "1a 1b", "1a 2 2c", "compacted unclean", false)
+}
