@@ -343,7 +343,7 @@ func (l *ledger) check(r liveReplica, n *node) error {
 		return fmt.Errorf("node %d is in the ISR, but still has deleted records below offset %d", r.node, l.deleted)
 	case l.committed > o.LogStart && r.log.EpochForOffset(l.committed-1) != l.committedEpoch:
 		return fmt.Errorf("node %d is in the ISR, but its record at offset %d differs from the committed one", r.node, l.committed-1)
-	case r.node != l.state.Leader || !r.state.Leading:
+	case r.node != l.state.Leader || !r.state.Leading || n.isExiting():
 		return nil
 	case n.faults.hang.Load() != nil: // the high watermark waits for the leader's own disk, not for a follower
 		l.stalled = stall{}

@@ -110,6 +110,16 @@ func (n *node) broker() *broker.Broker {
 	return n.process.broker.Load()
 }
 
+// isExiting reports whether the running broker has failed and is shutting down by itself. start checks that it had a reason.
+func (n *node) isExiting() bool {
+	select {
+	case <-n.broker().Done():
+		return true
+	default:
+		return false
+	}
+}
+
 func (n *node) supervise() {
 	if n.process != nil && n.process.ended.Load() {
 		n.kill() // releases whatever the exited process still holds
