@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"bytes"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -26,37 +27,47 @@ func must(t *testing.T, err error) {
 // batchAt returns a batch with one record of producer 7.
 func batchAt(t *testing.T, offset int64) record.Batch {
 	b := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{ID: 7, BaseSequence: int32(offset)}})
-	must(t, b.Append(record.Record{Timestamp: 1000 + offset, Value: make([]byte, 1000)}))
+	must(t, b.Append(record.Record{Timestamp: 1000 + offset, Value: bytes.Repeat([]byte("v"), 1000)}))
 	batch := record.Batch(b.Build())
 	batch.SetBaseOffset(offset)
 	batch.SetLeaderEpoch(0)
 	return batch
 }
 
-// A testLog is a directory with segments at 0, n and 2n, each with n batches, and all indexes and snapshots.
+// A testLog is a partition directory with all indexes and snapshots.
 type testLog struct {
 	*testing.T
 	Options
 	mem *vfs.Mem
 }
 
+// newTestLog has segments at 0, n and 2n, each with n batches.
 func newTestLog(t *testing.T, n int64) *testLog {
+	files := map[int64][]byte{}
+	for offset := range 3 * n {
+		base := offset - offset%n
+		files[base] = append(files[base], batchAt(t, offset)...)
+	}
+	l := newLogOf(t, files)
+	l.RecoveryPoint, l.HighWatermark = 2*n, 2*n
+	return l
+}
+
+// newLogOf writes .log files by their base offsets, and lets a recovery add the indexes and snapshots.
+func newLogOf(t *testing.T, files map[int64][]byte) *testLog {
 	l := &testLog{T: t, mem: vfs.NewMem()}
 	l.Options = Options{FS: l.mem, Dir: testDir, Logger: slog.New(slog.DiscardHandler), OnCorruption: func(string, segment.Damage) {}}
 	must(t, vfs.MkdirAll(l.mem, testDir, 0o755))
-	for base := int64(0); base < 3*n; base += n {
-		var file []byte
-		for i := range n {
-			file = append(file, batchAt(t, base+i)...)
-		}
-		l.write(logName(base), file)
+	for base, data := range files {
+		l.write(logName(base), data)
 	}
-	r, err := Run(&l.Options)
+	o := l.Options
+	o.Compact = true // offsets that the files skip are not lost
+	r, err := Run(&o)
 	must(t, err)
 	for _, s := range r.Segments {
 		must(t, s.Close())
 	}
-	l.RecoveryPoint, l.HighWatermark = 2*n, 2*n
 	return l
 }
 
