@@ -422,7 +422,7 @@ func (l *callLeader) Fetch(ctx context.Context, q *LeaderFetch) (*LeaderResponse
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(to.ctx, cancel)()
-	if q.Follower.ID < 0 {
+	if q.Follower.ID < 0 || q.SessionEpoch == FinalEpoch {
 		return to.consume(ctx, q)
 	}
 	s, incremental, err := openSession(to.sessions, q)
@@ -453,12 +453,16 @@ func (l *callLeader) Fetch(ctx context.Context, q *LeaderFetch) (*LeaderResponse
 	return a, nil
 }
 
-// consume serves a repairer, which reads one partition as a consumer without a session.
+// consume serves fetchOnce, which reads one partition without a session.
 func (l *incarnation) consume(ctx context.Context, q *LeaderFetch) (*LeaderResponse, error) {
 	p := q.Partitions[0]
 	parts := []*FetchPartition{{TopicID: p.TopicID, Index: p.Index, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, LastFetchedEpoch: p.LastEpoch, MaxBytes: q.PartitionMax}}
 	defer Release(parts)
-	if err := l.Manager.Fetch(ctx, &FetchRequest{MaxBytes: q.MaxBytes, AnyReplica: true}, parts); err != nil {
+	req := &FetchRequest{MaxBytes: q.MaxBytes, AnyReplica: true}
+	if q.Follower.ID >= 0 {
+		req = &FetchRequest{MaxBytes: q.MaxBytes, Isolation: commitlog.ReadLogEnd, Follower: &q.Follower}
+	}
+	if err := l.Manager.Fetch(ctx, req, parts); err != nil {
 		return nil, err
 	}
 	return &LeaderResponse{Partitions: []ResponsePartition{responseOf(parts[0])}}, nil

@@ -89,3 +89,22 @@ func TestDelayed(t *testing.T) {
 		t.Errorf("%d fetches and %d produces wait after the end, want none", f, p)
 	}
 }
+
+func TestLagsAndElections(t *testing.T) {
+	withSweepers(t, 3, func(t *testing.T, h *replicaHarness) {
+		m := h.nodes[1].current()
+		h.nodes[3].kill(nil)
+		wantError(t, h.nodes[1].append(t, 0, "a", "b"), nil)
+		time.Sleep(3 * time.Second)
+		if lags := m.Lags(); len(lags) != 2 || lags[2] != (Lag{}) || lags[3].Records != 2 || lags[3].Time < 3*time.Second {
+			t.Errorf("lags: %v", lags)
+		}
+		h.lead(0, 1)
+		h.lead(0, 2)
+		h.lead(0, metadata.NoLeader)
+		h.electUnclean(3)
+		if all, unclean := m.Count(LeaderElections), m.Count(UncleanLeaderElections); all != 2 || unclean != 1 || len(m.Lags()) > 0 {
+			t.Errorf("got %d elections, of which %d were unclean, and a follower's lags %v", all, unclean, m.Lags())
+		}
+	})
+}
