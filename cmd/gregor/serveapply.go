@@ -42,7 +42,7 @@ func (f *startupFile) prepare(process *broker.Process, logger *slog.Logger) erro
 		return err
 	}
 	f.logger = logger
-	f.pending.Store(new(problem.New("applying "+f.path, "if this lasts, see the node's log")))
+	f.pending.Store(new(problem.ApplyPending.New("applying "+f.path, "if this lasts, see the node's log")))
 	process.Serving = func(contact func() broker.Contact) { f.contact.Store(&contact) }
 	process.Pending = f.pending.Load
 	return nil
@@ -73,7 +73,7 @@ func (f *startupFile) attempt(ctx context.Context) (applied bool) {
 		return true
 	}
 	// Health checks need no authentication, so the names of users and the cluster's messages stay in the log.
-	f.pending.Store(new(problem.New(f.path+" has not been applied", "the node's log has the cause; the node reads the file again until it succeeds")))
+	f.pending.Store(new(problem.ApplyPending.New(f.path+" has not been applied", "the node's log has the cause; the node reads the file again until it succeeds")))
 	if ctx.Err() == nil && err.Error() != f.logged {
 		f.logged = err.Error()
 		f.logger.Warn("cannot apply the file yet, so the node serves clients but is not ready", "file", f.path, "err", err)

@@ -38,7 +38,7 @@ func (b *Broker) foreignVolumeProblems() []problem.Problem {
 	if len(list) == 0 || b.quorum.Leader().ID >= 0 { // only a quorum that has started meets other nodes
 		return nil
 	}
-	return problem.Classify(problem.Error, problem.OtherCluster, list...)
+	return list
 }
 
 func (b *Broker) historyProblems() []problem.Problem {

@@ -27,7 +27,7 @@ func TestPlantedInHealth(t *testing.T) {
 	find("TestStalledDisk", "a broker without metadata keeps new partitions",
 		change("controller/heartbeat.go", "case h.Unwritable, len(h.StalledDirs) > 0:", "case false:"))
 	find("TestHealthFollows|TestHealthOfDedicated", "health ignores the cluster",
-		change("broker/health.go", "h.Add(problem.Error, problem.Membership, slices.Concat(standing.Problems, ", "h.Add(problem.Error, problem.Membership, slices.Concat("))
+		change("broker/health.go", "h.Add(slices.Concat(standing.Problems, ", "h.Add(slices.Concat("))
 	find("TestCleanShutdownKeeps", "the previous epoch is unknown at registration",
 		change("storage/logdir/open.go", "m.previousEpoch = m.readPreviousEpoch()", ""))
 	find("TestRequestsDoNotWait", "requests wait for the controller",

@@ -21,9 +21,6 @@ type NodeProblem struct {
 	Detail *problem.Problem `json:"detail,omitempty"` // nil if the node or the controller runs an earlier release
 }
 
-// StoppedProblem starts the text of a node that is ahead of the quorum.
-const StoppedProblem = "stopped until a recovery"
-
 const ancestryCodec = "for each epoch: the epoch (int32), its start offset (int64) and the checksum of its first batch (uint32)"
 
 var _ = declare(
@@ -53,3 +50,11 @@ var _ = declare(
 		Purpose: "describes, copies or replaces one node's metadata log during a recovery; reports a node's problems to a controller",
 	},
 )
+
+// Problem returns Detail, or else what Text says.
+func (p NodeProblem) Problem() problem.Problem {
+	if p.Detail != nil {
+		return *p.Detail
+	}
+	return problem.FromLine(p.Text)
+}

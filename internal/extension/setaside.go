@@ -5,9 +5,6 @@ import "time"
 // SetAsideTag is the tagged field with which `gregor set-aside` lists and removes data.
 const SetAsideTag = 10_200
 
-// SetAsideProblem starts the line of StorageProblemsTag that reports data which is set aside.
-const SetAsideProblem = "data is set aside"
-
 var _ = declare(
 	Entry{
 		Kind: TaggedField, In: "DescribeLogDirs", Number: SetAsideTag, Permission: describeCluster,

@@ -88,7 +88,7 @@ func TestSupervisorFollowsLifecycle(t *testing.T) {
 		f.after(func() {}) // a recovery without progress runs into the timeout
 		f.after(func() { f.status, f.full = statusOf(web.Running, 0, false), true; f.Ready() })
 		f.after(func() { f.full = false }, "READY=1", "STATUS=ready")
-		f.after(func() { f.status.Add(problem.Error, problem.Disk, problem.New("a\nMAINPID=1", "b")) }, `STATUS=running, but not ready: a\nMAINPID=1; b`)
+		f.after(func() { f.status.Add(problem.DiskFull.New("a\nMAINPID=1", "b")) }, `STATUS=running, but not ready: a\nMAINPID=1; b`)
 		f.after(func() { f.status.Problems = nil; interrupt() }, "STOPPING=1", "EXTEND_TIMEOUT_USEC=30000000", "STATUS=shutting down")
 		f.after(func() {})
 		f.Close(errors.New("x" + strings.Repeat("é", 4000)))

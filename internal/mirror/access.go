@@ -37,20 +37,20 @@ func (l *link) syncAccessForPromotion(ctx context.Context, p *mirroring.Promotio
 }
 
 // accessProblems passes the problems with ACLs and quotas to add. Only the mirror's coordinator has any.
-func (l *link) accessProblems(add func(problem.Severity, problem.Problem)) {
+func (l *link) accessProblems(add func(problem.Problem)) {
 	if !l.coordinates(l.view.Load()) {
 		return
 	}
 	s := l.access.Status()
 	for _, cause := range s.Notices {
-		add(problem.Notice, problem.New(cause, "see "+manual))
-	}
-	severity := problem.Notice
-	if s.Repeated {
-		severity = problem.Warning
+		add(problem.MirrorAccessSkipped.New(cause, "see "+manual))
 	}
 	for _, cause := range s.Problems {
-		add(severity, problem.New(cause, "the earlier copies stay in effect; check the source and the mirror's rights ("+manual+")"))
+		p := problem.MirrorAccessFailing.New(cause, "the earlier copies stay in effect; check the source and the mirror's rights ("+manual+")")
+		if !s.Repeated {
+			p = p.AsNotice()
+		}
+		add(p)
 	}
 }
 

@@ -33,7 +33,7 @@ func replacedRemedy(name string) string {
 		"makes this copy writable (%s#failed-partitions)", name, manual)
 }
 
-// Problems returns the classified problems of this broker's part of all mirrors. It never waits for a disk or for another node.
+// Problems returns the problems of this broker's part of all mirrors. It never waits for a disk or for another node.
 func (m *Manager) Problems() (list []problem.Problem) {
 	for _, l := range m.sortedLinks() {
 		list = append(list, l.problems(new(l.local(nil, false)))...)
@@ -43,7 +43,7 @@ func (m *Manager) Problems() (list []problem.Problem) {
 
 // A finding collects the partitions that have one kind of problem.
 type finding struct {
-	severity       problem.Severity
+	code           problem.Code
 	cause, remedy  string
 	example        string
 	partitionNames []string
@@ -62,44 +62,44 @@ func (l *link) problems(s *mirroring.Mirror) (list []problem.Problem) {
 	if v.restores() {
 		return l.restoreProblems(v)
 	}
-	add := func(severity problem.Severity, p problem.Problem) {
+	add := func(p problem.Problem) {
 		p.Cause = fmt.Sprintf("mirror %s: %s", l.name, p.Cause)
-		list = append(list, problem.Classify(severity, problem.Mirror, p)...)
+		list = append(list, p)
 	}
 	for _, f := range l.partitionFindings(s) {
 		if n := len(f.partitionNames); n > 0 {
-			add(f.severity, problem.New(fmt.Sprintf("%s: %d, the first is %s", f.cause, n, f.example), f.remedy).Affecting(f.partitionNames))
+			add(f.code.New(fmt.Sprintf("%s: %d, the first is %s", f.cause, n, f.example), f.remedy).Affecting(f.partitionNames))
 		}
 	}
 	reported := len(list) > 0 && l.remote.Load().err != nil // all tasks fail while the source is unreachable
 	if v.Paused && !v.Closed && v.coordinator == l.m.o.NodeID {
-		add(problem.Notice, problem.New("it is paused", "run gregor mirror resume "+l.name))
+		add(problem.MirrorPaused.New("it is paused", "run gregor mirror resume "+l.name))
 	}
 	if !reported && l.coordinates(v) && d.err != nil && time.Since(d.failingSince) > stallMax {
-		add(problem.Warning, problem.New(fmt.Sprintf("cannot look for new topics: %v", d.err), "check the source and the connection to it ("+manual+")"))
+		add(problem.MirrorTopicsFailing.New(fmt.Sprintf("cannot look for new topics: %v", d.err), "check the source and the connection to it ("+manual+")"))
 	}
 	if names := slices.Sorted(maps.Keys(d.skipped)); l.coordinates(v) && len(names) > 0 {
 		cause := fmt.Sprintf("topics that it cannot follow: %d, the first is %.249q: %s", len(names), names[0], d.skipped[names[0]])
-		add(problem.Warning, problem.New(cause, "remove the cause, or exclude them with gregor mirror alter "+l.name+" --exclude"))
+		add(problem.MirrorTopicsFailing.New(cause, "remove the cause, or exclude them with gregor mirror alter "+l.name+" --exclude"))
 	}
 	l.accessProblems(add)
 	if since := max(s.Groups.Synced, l.started.UnixMilli()); !reported && s.Groups.Error != "" && !v.Paused && !v.Closed && time.Since(time.UnixMilli(since)) > stallMax {
-		add(problem.Warning, problem.New("cannot copy the offsets of groups: "+s.Groups.Error, "check the source and the mirror's rights ("+manual+")"))
+		add(problem.MirrorGroupsFailing.New("cannot copy the offsets of groups: "+s.Groups.Error, "check the source and the mirror's rights ("+manual+")"))
 	}
 	return list
 }
 
 func (l *link) partitionFindings(s *mirroring.Mirror) []*finding {
 	describe := "run gregor mirror describe " + l.name + " (" + manual + ")"
-	failed := &finding{severity: problem.Warning, cause: "partitions that have failed and keep their records", remedy: recoverRemedy(l.name)}
-	gone := &finding{severity: problem.Warning, cause: failed.cause, remedy: replacedRemedy(l.name)}
-	stalled := &finding{severity: problem.Warning, cause: "partitions that are not being copied", remedy: describe}
-	late := &finding{severity: problem.Warning, cause: "compacted partitions that may miss tombstones",
+	failed := &finding{code: problem.MirrorFailed, cause: "partitions that have failed and keep their records", remedy: recoverRemedy(l.name)}
+	gone := &finding{code: problem.MirrorFailed, cause: failed.cause, remedy: replacedRemedy(l.name)}
+	stalled := &finding{code: problem.MirrorStalled, cause: "partitions that are not being copied", remedy: describe}
+	late := &finding{code: problem.MirrorTombstonesLate, cause: "compacted partitions that may miss tombstones",
 		remedy: "let the mirror catch up, or raise delete.retention.ms at the source; otherwise they must be copied again"}
-	missed := &finding{severity: problem.Warning, cause: "partitions that have missed records", remedy: "raise the retention at the source, or the mirror's bandwidth limit"}
-	written := &finding{severity: problem.Warning, cause: "promoted partitions that the source has written to",
+	missed := &finding{code: problem.MirrorMissedRecords, cause: "partitions that have missed records", remedy: "raise the retention at the source, or the mirror's bandwidth limit"}
+	written := &finding{code: problem.MirrorSourceWritten, cause: "promoted partitions that the source has written to",
 		remedy: "move the remaining producers, and copy those records yourself; gregor mirror delete " + l.name + " ends this check"}
-	promoting := &finding{severity: problem.Warning, cause: "partitions whose promotion is not complete", remedy: describe}
+	promoting := &finding{code: problem.MirrorPromoting, cause: "partitions whose promotion is not complete", remedy: describe}
 	v, now := l.view.Load(), time.Now()
 	for _, t := range s.Topics {
 		id, added := l.addedAfterPromotion(v, t)

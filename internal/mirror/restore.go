@@ -131,5 +131,5 @@ func (l *link) restoreProblems(v *mirrorView) []problem.Problem {
 	}
 	cause := fmt.Sprintf("topics that are incomplete and read-only while they are restored from backup %.300q: %d, the first is %s",
 		v.Backup, len(incomplete), incomplete[0].Name)
-	return problem.Classify(problem.Warning, problem.Mirror, problem.New(cause, restoreRemedy(l.name)))
+	return []problem.Problem{problem.RestoreIncomplete.New(cause, restoreRemedy(l.name))}
 }

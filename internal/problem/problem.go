@@ -3,13 +3,13 @@
 package problem
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 )
 
 // A Problem is a lasting fault, together with what an operator can do about it.
 type Problem struct {
+	Code     Code     `json:"code"`
 	Kind     Kind     `json:"kind"`
 	Severity Severity `json:"severity"`
 	Cause    string   `json:"cause"`
@@ -37,7 +37,7 @@ const (
 // A Kind is the part of a node that has a problem.
 type Kind string
 
-// The kinds of problems. docs/monitoring.md describes them.
+// The kinds of problems. docs/problems.md lists their codes.
 const (
 	Startup         Kind = "startup"
 	Membership      Kind = "membership"
@@ -59,23 +59,13 @@ func Kinds() []Kind {
 	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry, Mirror}
 }
 
-// New returns a problem that is not yet classified.
-func New(cause, remedy string) Problem { return Problem{Cause: cause, Remedy: remedy} }
-
-// Classify returns copies of the problems with a severity and a kind.
-func Classify(severity Severity, kind Kind, list ...Problem) []Problem {
-	list = slices.Clone(list)
-	for i := range list {
-		list[i].Severity, list[i].Kind = severity, kind
-	}
-	return list
+// AsNotice returns p as a notice, for a situation in which no client is affected and no data is at risk.
+func (p Problem) AsNotice() Problem {
+	p.Severity = Notice
+	return p
 }
 
-const (
-	affectedStart = "; affected partitions: "
-	affectedMore  = " and more"
-	affectedMax   = 20
-)
+const affectedMax = 20
 
 // Affecting returns p restricted to the named partitions.
 func (p Problem) Affecting(names []string) Problem {
@@ -85,12 +75,15 @@ func (p Problem) Affecting(names []string) Problem {
 
 // String returns the problem as one line. Clients of earlier releases receive only this form.
 func (p Problem) String() string {
-	line := fmt.Sprintf("%s; %s", p.Cause, p.Remedy)
+	line := p.Cause
+	if p.Remedy != "" {
+		line += "; " + p.Remedy
+	}
 	if len(p.Partitions) > 0 {
-		line += affectedStart + strings.Join(p.Partitions, ", ")
+		line += "; affected partitions: " + strings.Join(p.Partitions, ", ")
 	}
 	if p.MorePartitions {
-		line += affectedMore
+		line += " and more"
 	}
 	return line
 }
@@ -102,17 +95,6 @@ func (f *Failure) Error() string { return f.String() }
 
 // Err returns p as a *Failure.
 func (p Problem) Err() error { return &Failure{p} }
-
-// Affects reports whether the line of a problem names a partition as affected, and whether it names all affected
-// partitions.
-func Affects(line, partition string) (named, complete bool) {
-	i := strings.LastIndex(line, affectedStart)
-	if i < 0 {
-		return false, false
-	}
-	names, more := strings.CutSuffix(line[i+len(affectedStart):], affectedMore)
-	return slices.Contains(strings.Split(names, ", "), partition), !more
-}
 
 // Lines returns the lines of the problems that have one of the severities, or of all if none is given.
 func Lines(list []Problem, severities ...Severity) (lines []string) {

@@ -130,16 +130,16 @@ func (q *Quorum) heldBack() error {
 	case s == nil || q.hasFollowed():
 		return nil
 	case !formed:
-		return problem.New(fmt.Sprintf("this controller has no metadata, and has seen an existing cluster at %s, so it does not form a new one", s.Address),
+		return problem.EmptyController.New(fmt.Sprintf("this controller has no metadata, and has seen an existing cluster at %s, so it does not form a new one", s.Address),
 			`start that cluster's voters, or see "Lost quorum" in docs/recovery.md; to abandon that cluster, stop this node and delete `+q.sightingPath()).Err()
 	case s.Foreign:
-		return problem.New(fmt.Sprintf("the volume %s belongs to another cluster than the one that was running at %s (%v), although the cluster IDs are equal",
+		return problem.ForeignVolume.New(fmt.Sprintf("the volume %s belongs to another cluster than the one that was running at %s (%v), although the cluster IDs are equal",
 			q.opts.Dir, s.Address, s.Claim.History), foreignRemedy).Err()
 	}
 	cause := fmt.Sprintf("the metadata log in %s is outdated: the controller at %s has committed up to offset %d in epoch %d; "+
 		"this node (directory ID %v) waits for a leader that has that metadata",
 		q.opts.Dir, s.Address, s.Claim.Committed.Offset, s.Claim.Committed.Epoch, q.identity().DirectoryID)
-	return problem.New(cause, `see "Outdated or copied controller" in docs/recovery.md`).Err()
+	return problem.OutdatedController.New(cause, `see "Outdated or copied controller" in docs/recovery.md`).Err()
 }
 
 // startAdmission records that raft is running, and continues the work of Admit in the background.
@@ -176,9 +176,9 @@ func (q *Quorum) findSplit() {
 	var split *problem.Problem
 	for _, n := range q.neighbors(q.link.life, q.neighborAddresses()) {
 		if q.checkHistory(Identity{NodeID: n.node}, n.facts) != nil && n.facts.HasLeader {
-			split = new(problem.New(fmt.Sprintf("two clusters are running with the same cluster ID: the controller at %s belongs to the other one", n.address), foreignRemedy))
+			split = new(problem.SplitCluster.New(fmt.Sprintf("two clusters are running with the same cluster ID: the controller at %s belongs to the other one", n.address), foreignRemedy))
 		} else if n.facts != nil && n.facts.Claim.ClusterID == q.opts.ClusterID && q.branch().separateFrom(n.facts.Branch) {
-			split = new(problem.New(fmt.Sprintf("two clusters are running since a takeover or recovery: the controller at %s belongs to the other one", n.address),
+			split = new(problem.SplitCluster.New(fmt.Sprintf("two clusters are running since a takeover or recovery: the controller at %s belongs to the other one", n.address),
 				"run gregor cluster recover, and choose one with --from"))
 		}
 	}

@@ -166,7 +166,7 @@ func (q *Quorum) HistoryProblems() []problem.Problem {
 	if c == nil || time.Since(c.at) > conflictLifetime {
 		return nil
 	}
-	return []problem.Problem{problem.New(c.err.Error(), foreignRemedy)}
+	return []problem.Problem{problem.ForeignVolume.New(c.err.Error(), foreignRemedy)}
 }
 
 // Recheck returns a connection between voters that fails if this node, which has no history ID yet, later receives

@@ -155,10 +155,10 @@ func (v *View) readIdentity(d *Dir) {
 		d.meta = checkpoint.MetaProperties{NodeID: checkpoint.NoNode}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		v.warn(problem.Metadata, "the cluster and the node of a directory are unknown: "+human.ErrorLine(err), "make sure that it is the directory that you mean")
+		v.warn(problem.ReadOnlyMetadata, "the cluster and the node of a directory are unknown: "+human.ErrorLine(err), "make sure that it is the directory that you mean")
 	}
 	if note, _ := checkpoint.ReadRestoreNote(v.fs, d.Path); note != nil && !note.Complete {
-		v.warn(problem.Metadata, d.Path+" is the result of an interrupted restore, so it is incomplete", "repeat the restore")
+		v.warn(problem.ReadOnlyMetadata, d.Path+" is the result of an interrupted restore, so it is incomplete", "repeat the restore")
 	}
 }
 
@@ -173,7 +173,7 @@ func (v *View) hideOthers(d *Dir, names []string) error {
 			listed = append(listed, human.Printable(name))
 		}
 	}
-	v.warnOf(listed, problem.SetAside, fmt.Sprintf("directories in %s are not served, because they are deleted, stray or unfinished copies, or have no segment: %d", d.Path, len(listed)),
+	v.warnOf(listed, problem.ReadOnlyUnserved, fmt.Sprintf("directories in %s are not served, because they are deleted, stray or unfinished copies, or have no segment: %d", d.Path, len(listed)),
 		`see "Deleted and stray partitions" in docs/read-only.md`)
 	return nil
 }
@@ -193,7 +193,7 @@ func (v *View) identifyCluster(context.Context) error {
 		}
 	}
 	if len(unknown) > 0 && len(v.Dirs) > 1 {
-		v.warn(problem.OtherCluster, "these directories have no cluster ID, and are assumed to be of the same cluster as the others: "+strings.Join(unknown, ", "),
+		v.warn(problem.ReadOnlyUnidentified, "these directories have no cluster ID, and are assumed to be of the same cluster as the others: "+strings.Join(unknown, ", "),
 			"if they are not, serve them separately")
 	}
 	if first != nil {

@@ -125,7 +125,7 @@ func (v *View) mayVerify(loaded []*Replica) bool {
 		}
 	}
 	if size > VerifiedBytesMax && !v.o.VerifyAll {
-		v.warn(problem.CorruptData, fmt.Sprintf("replicas were chosen without verifying their %s, so one with a corrupt batch may be served although another is intact", human.Bytes(size)),
+		v.warn(problem.ReadOnlyCorrupt, fmt.Sprintf("replicas were chosen without verifying their %s, so one with a corrupt batch may be served although another is intact", human.Bytes(size)),
 			"if a read fails, restart with --verify-replicas")
 		return false
 	}

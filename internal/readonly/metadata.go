@@ -29,7 +29,7 @@ func (v *View) readMetadata(context.Context) error {
 				"to serve the records with the remaining metadata, or without any, add --accept-metadata-loss", d.Path, err)
 		}
 		if err != nil {
-			v.warn(problem.Security, fmt.Sprintf("the metadata log in %s cannot be read completely, so its ACLs, users and configs may not apply: %s", d.Path, human.ErrorLine(err)),
+			v.warn(problem.ReadOnlyUnprotected, fmt.Sprintf("the metadata log in %s cannot be read completely, so its ACLs, users and configs may not apply: %s", d.Path, human.ErrorLine(err)),
 				"add the directory of a node with an intact metadata log")
 		}
 		if img == nil || img.Feature(metadata.MetadataVersion) == 0 {
@@ -46,7 +46,7 @@ func (v *View) readMetadata(context.Context) error {
 		}
 	}
 	if v.MetadataDir == "" {
-		v.warn(problem.Metadata, "the directories have no metadata log, so ACLs, users and topic configs are unknown, and there may be further topics and partitions",
+		v.warn(problem.ReadOnlyMetadata, "the directories have no metadata log, so ACLs, users and topic configs are unknown, and there may be further topics and partitions",
 			"if the cluster used KRaft, add --data with a node's metadata.log.dir")
 	}
 	return nil

@@ -123,37 +123,37 @@ func (v *View) chooseReplicas(context.Context) (err error) {
 // caveats lists what a reader must know about a replica that is served.
 var caveats = []struct {
 	applies       func(*Replica) bool
-	kind          problem.Kind
+	code          problem.Code
 	cause, remedy string
 }{
 	{
-		func(r *Replica) bool { return r.Damaged || r.readErr != nil }, problem.CorruptData,
+		func(r *Replica) bool { return r.Damaged || r.readErr != nil }, problem.ReadOnlyCorrupt,
 		"partitions have corrupt or lost offsets, whose reads fail", "add the directory of another replica, or read from the next offset after them",
 	},
 	{
-		func(r *Replica) bool { return r.truncated > 0 }, problem.CorruptData,
+		func(r *Replica) bool { return r.truncated > 0 }, problem.ReadOnlyCorrupt,
 		"partitions end in an incomplete write, which is not served", "add the directory of another replica, which may have those records",
 	},
 	{
-		(*Replica).wasOutOfSync, problem.Replication,
+		(*Replica).wasOutOfSync, problem.ReadOnlyLogEnd,
 		"partitions are served from a replica that was not in sync, and may lack committed records", "add the directory of an in-sync replica",
 	},
 	{
-		(*Replica).mayBeUncommitted, problem.Replication,
+		(*Replica).mayBeUncommitted, problem.ReadOnlyLogEnd,
 		"partitions have records above their checkpointed high watermark, which are served although they may not have been committed",
 		"expect that their producers may have sent them again",
 	},
 	{
-		func(r *Replica) bool { return r.openTransaction }, problem.Replication,
+		func(r *Replica) bool { return r.openTransaction }, problem.ReadOnlyLogEnd,
 		"partitions have an open transaction, at which read_committed consumers stop", "read the records after it with isolation.level=read_uncommitted",
 	},
 	{
-		func(r *Replica) bool { return r.topic.startsEmpty() && r.dir.missedRename }, problem.OfflineReplicas,
+		func(r *Replica) bool { return r.topic.startsEmpty() && r.dir.missedRename }, problem.ReadOnlyMissing,
 		"partitions of the coordinators are from before a topic was renamed, so their groups have no offsets for its new name",
 		"add the directory of a broker that has seen the undelete",
 	},
 	{
-		func(r *Replica) bool { return r.lacksRemote }, problem.TieredStorage,
+		func(r *Replica) bool { return r.lacksRemote }, problem.ReadOnlyLocal,
 		"partitions have older records in tiered storage, which are not served", "add --tier, or the cluster's settings for tiered storage",
 	},
 }
@@ -196,10 +196,10 @@ func (v *View) reportServed() {
 		}
 	}
 	const remedy = "add --data with the directories of other brokers"
-	v.warnOf(absent, problem.OfflineReplicas, fmt.Sprintf("partitions have no leader, because no directory has a usable replica: %d", len(absent)), remedy)
-	v.warnOf(groupless, problem.OfflineReplicas, "the committed offsets of some groups are unknown, and those groups appear as new, because their coordinator's partitions are missing", remedy)
+	v.warnOf(absent, problem.ReadOnlyMissing, fmt.Sprintf("partitions have no leader, because no directory has a usable replica: %d", len(absent)), remedy)
+	v.warnOf(groupless, problem.ReadOnlyMissing, "the committed offsets of some groups are unknown, and those groups appear as new, because their coordinator's partitions are missing", remedy)
 	for i, c := range caveats {
-		v.warnOf(affected[i], c.kind, fmt.Sprintf("%s: %d", c.cause, len(affected[i])), c.remedy)
+		v.warnOf(affected[i], c.code, fmt.Sprintf("%s: %d", c.cause, len(affected[i])), c.remedy)
 	}
 }
 

@@ -107,7 +107,7 @@ func (v *View) configureAccess(set map[string]string) {
 	}
 	v.Access = authentication + "; " + authorization
 	if authorizer == "" && slices.ContainsFunc(config.SplitList(listeners), isOpenToNetwork) {
-		v.warn(problem.Security, "every host that reaches "+listeners+" can read all records, because there is no authentication and there are no ACLs",
+		v.warn(problem.ReadOnlyUnprotected, "every host that reaches "+listeners+" can read all records, because there is no authentication and there are no ACLs",
 			"listen on 127.0.0.1, or configure listeners that authenticate")
 	}
 }

@@ -68,7 +68,7 @@ func Open(ctx context.Context, o Options) (*View, error) {
 		v.logger = slog.New(slog.DiscardHandler)
 	}
 	v.fs = overlay.New(overlay.Options{Base: o.FS, MemoryMax: changesInMemoryMax, TempFS: o.FS, TempDir: o.TempDir})
-	v.report(problem.Notice, problem.Metadata, "this broker is read-only, and forgets the offsets that groups commit when it stops",
+	v.report(problem.ReadOnly, "this broker is read-only, and forgets the offsets that groups commit when it stops",
 		"to keep the data, mirror it or back it up (docs/read-only.md)", nil)
 	v.logger.Info("reading the data directories; what recovery changes, it changes only in memory or in a temporary file", "dirs", o.Dirs)
 	steps := []func(context.Context) error{
@@ -90,24 +90,22 @@ func Open(ctx context.Context, o Options) (*View, error) {
 // Close discards all changes.
 func (v *View) Close() error { return v.fs.Close() }
 
-func (v *View) report(severity problem.Severity, kind problem.Kind, cause, remedy string, partitions []string) {
-	found := problem.New(cause, remedy).Affecting(partitions)
+func (v *View) report(code problem.Code, cause, remedy string, partitions []string) {
+	found := code.New(cause, remedy).Affecting(partitions)
 	for _, name := range partitions {
 		p, _ := topic.ParsePartition(name) // the zero value matches nothing
-		if topic.StoresGroups(p.Topic) && (kind == problem.CorruptData || kind == problem.OfflineReplicas) {
+		if topic.StoresGroups(p.Topic) && (code == problem.ReadOnlyCorrupt || code == problem.ReadOnlyMissing) {
 			found.GroupLosses = append(found.GroupLosses, name)
 		}
 	}
-	v.Problems = append(v.Problems, problem.Classify(severity, kind, found)...)
+	v.Problems = append(v.Problems, found)
 }
 
-func (v *View) warn(kind problem.Kind, cause, remedy string) {
-	v.report(problem.Warning, kind, cause, remedy, nil)
-}
+func (v *View) warn(code problem.Code, cause, remedy string) { v.report(code, cause, remedy, nil) }
 
 // warnOf reports a problem of some partitions, unless there are none.
-func (v *View) warnOf(partitions []string, kind problem.Kind, cause, remedy string) {
+func (v *View) warnOf(partitions []string, code problem.Code, cause, remedy string) {
 	if len(partitions) > 0 {
-		v.report(problem.Warning, kind, cause, remedy, partitions)
+		v.report(code, cause, remedy, partitions)
 	}
 }

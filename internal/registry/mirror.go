@@ -16,7 +16,7 @@ import (
 
 // mirrorProblem says why the registry is read-only while t.Mirror is set.
 func mirrorProblem(t host.Topic) problem.Problem {
-	return problem.New(fmt.Sprintf("the schema registry is read-only, because mirror %s copies %s from another cluster", t.Mirror, topic.Schemas),
+	return problem.RegistryReadOnly.New(fmt.Sprintf("the schema registry is read-only, because mirror %s copies %s from another cluster", t.Mirror, topic.Schemas),
 		"make changes in the source's registry, or promote the mirror first")
 }
 

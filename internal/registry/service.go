@@ -101,7 +101,7 @@ func (s *Service) Close() {
 const lossRemedy = "the registry serves what it has and accepts no changes; restore the topic, or run gregor schemas accept-loss (docs/schema-registry.md#lost-schemas)"
 
 func lossProblem(loss string) problem.Problem {
-	return problem.New(fmt.Sprintf("the schema registry cannot guarantee that IDs are unique, because of the topic %s: %s", topic.Schemas, loss), lossRemedy)
+	return problem.SchemasLost.New(fmt.Sprintf("the schema registry cannot guarantee that IDs are unique, because of the topic %s: %s", topic.Schemas, loss), lossRemedy)
 }
 
 // Status implements host.Registry.
@@ -122,26 +122,26 @@ func (s *Service) Status() host.Status {
 	t, _ := s.node.Topic()
 	switch unwritten := s.unwritten.Load(); {
 	case t.Unsuitable != nil:
-		status.Warnings = append(status.Warnings, *t.Unsuitable)
+		status.Problems = append(status.Problems, *t.Unsuitable)
 	case v.loss != "":
-		status.Warnings = append(status.Warnings, lossProblem(v.loss))
+		status.Problems = append(status.Problems, lossProblem(v.loss))
 	case v.failure.lasts():
-		status.Warnings = append(status.Warnings, problem.New(fmt.Sprintf("the schema registry cannot read %s: %v", topic.Schemas, v.failure.err),
+		status.Problems = append(status.Problems, problem.RegistryFailing.New(fmt.Sprintf("the schema registry cannot read %s: %v", topic.Schemas, v.failure.err),
 			"check that the topic has a leader, and that this broker's principal may read it"))
 	case unwritten.lasts():
-		status.Warnings = append(status.Warnings, problem.New(fmt.Sprintf("the schema registry cannot store changes: %v", unwritten.err), "run gregor cluster health"))
+		status.Problems = append(status.Problems, problem.RegistryFailing.New(fmt.Sprintf("the schema registry cannot store changes: %v", unwritten.err), "run gregor cluster health"))
 	}
 	if checkpoint, _ := v.state.Checkpoint(); checkpoint.ImportsOnly && v.loss == "" {
-		status.Warnings = append(status.Warnings, problem.New("the schema registry accepts only imports, until its lost schemas are restored",
+		status.Problems = append(status.Problems, problem.SchemasLost.New("the schema registry accepts only imports, until its lost schemas are restored",
 			"restore them, and run gregor schemas accept-loss --execute (docs/schema-registry.md#lost-schemas)"))
 	}
 	if t.Mirror != "" {
-		status.Notices = append(status.Notices, mirrorProblem(t))
+		status.Problems = append(status.Problems, mirrorProblem(t))
 	} else if others := s.others.Load(); others != nil {
-		status.Notices = append(status.Notices, *others)
+		status.Problems = append(status.Problems, *others)
 	}
 	if skipped := v.state.Skipped(); skipped.Count > 0 {
-		status.Notices = append(status.Notices, problem.New(fmt.Sprintf("records of %s that the schema registry has ignored: %d, the last at %s", topic.Schemas, skipped.Count, skipped.Last),
+		status.Problems = append(status.Problems, problem.RegistryRecordsIgnored.New(fmt.Sprintf("records of %s that the schema registry has ignored: %d, the last at %s", topic.Schemas, skipped.Count, skipped.Last),
 			"they hold no schemas; check them with gregor consume"))
 	}
 	return status

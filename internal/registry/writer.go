@@ -97,7 +97,7 @@ func (s *Service) checkWritable(ctx context.Context, t host.Topic, state *store.
 	case err != nil && !wroteLast: // Confluent's registry writes a record when it starts
 		return fmt.Errorf("%w; cannot tell whether another registry is running, because the group %s is unavailable: %w", host.ErrNotAppended, group, err)
 	case members > 0:
-		p := problem.New(fmt.Sprintf("the schema registry serves only reads, because another one writes to %s: the group %s has members", topic.Schemas, group),
+		p := problem.RegistryReadOnly.New(fmt.Sprintf("the schema registry serves only reads, because another one writes to %s: the group %s has members", topic.Schemas, group),
 			"stop the other registry to complete the takeover")
 		s.others.Store(&p)
 		return model.Errorf(model.NotPermitted, "%v", p)

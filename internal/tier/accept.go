@@ -56,10 +56,10 @@ func (r *lossReport) add(p *partition, found time.Time, detail string) {
 }
 
 // problems returns the one problem of the report, or nil. remedy ends where the command that accepts the loss follows.
-func (r *lossReport) problems(summary, remedy string, kind lossKind) []problem.Problem {
+func (r *lossReport) problems(code problem.Code, summary, remedy string, kind lossKind) []problem.Problem {
 	if r.first == nil {
 		return nil
 	}
 	remedy = fmt.Sprintf("%s `gregor configs set cluster %s=%s%d`", remedy, AcceptKey, kind.prefix(r.first.id.TopicID), r.found.UnixMilli())
-	return []problem.Problem{problem.New(summary+": "+r.detail, remedy).Affecting(r.names)}
+	return []problem.Problem{code.New(summary+": "+r.detail, remedy).Affecting(r.names)}
 }

@@ -7,8 +7,7 @@ import (
 )
 
 // A cause returns the problems for one reason why tiered storage does not work, or nil. It must not wait for a disk or for
-// the store. "gregor tier status" shows the start of a cause of the form "tiered storage SUMMARY: DETAILS" as the status
-// of the partitions that the broker leads.
+// the store.
 type cause func(m *Manager, partitions []*partition) []problem.Problem
 
 // causes returns the causes in the order of their problems.

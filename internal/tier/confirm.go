@@ -128,7 +128,7 @@ func (m *Manager) confirmationProblems(partitions []*partition) []problem.Proble
 	if n == 0 {
 		return nil
 	}
-	return []problem.Problem{problem.New(
+	return []problem.Problem{problem.TierUploadsUnreadable.New(
 		fmt.Sprintf("tiered storage has unreadable uploads: this broker keeps its local copies of them; partitions: %d, the first is %s", n, first),
 		"give all brokers the same tier and key pairs, and put the objects back or delete those records")}
 }

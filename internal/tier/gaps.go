@@ -176,7 +176,7 @@ func (m *Manager) gapProblems(partitions []*partition) []problem.Problem {
 		}
 		r.add(p, s.mismatch.found, detail)
 	}
-	return r.problems("tiered storage has a gap", "consumers wait at the gap, and deletion is frozen in both tiers; run `gregor tier rebuild`; "+
+	return r.problems(problem.TierGap, "tiered storage has a gap", "consumers wait at the gap, and deletion is frozen in both tiers; run `gregor tier rebuild`; "+
 		"if the bucket lacks the offsets too, give them up with", lossOfGaps)
 }
 
@@ -194,13 +194,13 @@ func (m *Manager) untieredProblems(partitions []*partition) []problem.Problem {
 	img := m.o.Cluster.Image()
 	for _, p := range partitions {
 		if p.keepsRemoteRecords(img) {
-			return []problem.Problem{problem.New(
+			return []problem.Problem{problem.TierConfigLost.New(
 				fmt.Sprintf("topic %s has remote records, but its tiering config is lost, so uploads and retention have stopped", p.id.Topic),
 				fmt.Sprintf("run `gregor configs set topic %s remote.storage.enable=true retention.ms=-1 retention.bytes=-1` and then set the retention that it had, "+
 					"or delete the remote records with remote.log.delete.on.disable=true", p.id.Topic))}
 		}
 		if p.progress().mismatch.untiered {
-			return []problem.Problem{problem.New(
+			return []problem.Problem{problem.TierConfigLost.New(
 				fmt.Sprintf("topic %s has remote segments, but neither remote.storage.enable=true nor remote.log.delete.on.disable=true; "+
 					"the objects are kept in case metadata was lost", p.id.Topic),
 				fmt.Sprintf("delete them with `gregor configs set topic %s remote.log.delete.on.disable=true`, "+

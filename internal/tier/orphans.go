@@ -215,5 +215,5 @@ func (m *Manager) orphanProblems(partitions []*partition) []problem.Problem {
 		}
 		r.add(p, t.began, fmt.Sprintf("topic %s with ID %v is not in the metadata, which does not record its deletion", p.id.Topic, p.id.TopicID))
 	}
-	return r.problems("remote segments of an unknown topic are kept", "if metadata was lost, copy the topic with `gregor tier restore --to`; delete the objects with", lossOfTopic)
+	return r.problems(problem.TierUnknownTopic, "remote segments of an unknown topic are kept", "if metadata was lost, copy the topic with `gregor tier restore --to`; delete the objects with", lossOfTopic)
 }

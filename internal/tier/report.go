@@ -142,19 +142,19 @@ func lagging(list []*partition) (names []string, first string) {
 // jobProblems describes a failing store, or else failing, stalled or lagging jobs.
 func (m *Manager) jobProblems(partitions []*partition) (list []problem.Problem) {
 	if failure := m.monitor.describe(); failure != "" {
-		return []problem.Problem{problem.New(failure, "check the store, the network and the credentials")}
+		return []problem.Problem{problem.TierStoreFailing.New(failure, "check the store, the network and the credentials")}
 	}
 	if names, first := m.failing(partitions); len(names) > 0 {
 		cause := fmt.Sprintf("partitions whose tiering fails: %d, the first is %s", len(names), first)
-		list = append(list, problem.New(cause, "gregor explain TOPIC shows each").Affecting(names))
+		list = append(list, problem.TierPartitionsFailing.New(cause, "gregor explain TOPIC shows each").Affecting(names))
 	}
 	if n, oldest := m.o.Store.writes.stalled(); n > 0 {
-		list = append(list, problem.New(fmt.Sprintf("tiered storage has stalled requests: %d; %s", n, oldest), "check the store and the network"))
+		list = append(list, problem.TierRequestsStalled.New(fmt.Sprintf("tiered storage has stalled requests: %d; %s", n, oldest), "check the store and the network"))
 	}
 	if names, first := lagging(partitions); len(names) > 0 {
 		cause := fmt.Sprintf("partitions that are written faster than they are uploaded: %d, the first is %s", len(names), first)
 		const remedy = "check the store's speed, remote.log.manager.copy.max.bytes.per.second and remote.log.manager.copier.thread.pool.size"
-		list = append(list, problem.New(cause, remedy).Affecting(names))
+		list = append(list, problem.TierUploadsLagging.New(cause, remedy).Affecting(names))
 	}
 	return list
 }

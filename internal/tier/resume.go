@@ -202,6 +202,6 @@ func (m *Manager) waitingProblems(partitions []*partition) []problem.Problem {
 		}
 		r.add(p, t.began, detail)
 	}
-	return r.problems("tiered storage delays a leader", "make the store and __remote_log_metadata available, "+
+	return r.problems(problem.TierDelaysLeader, "tiered storage delays a leader", "make the store and __remote_log_metadata available, "+
 		"or accept that offsets may be reused and producer state lost with", lossOfEnd)
 }

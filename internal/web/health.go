@@ -41,10 +41,8 @@ type Health struct {
 	Problems []problem.Problem
 }
 
-// Add classifies problems and appends them.
-func (h *Health) Add(severity problem.Severity, kind problem.Kind, list ...problem.Problem) {
-	h.Problems = append(h.Problems, problem.Classify(severity, kind, list...)...)
-}
+// Add appends problems.
+func (h *Health) Add(list ...problem.Problem) { h.Problems = append(h.Problems, list...) }
 
 // Reasons says why the broker is not ready.
 func (h Health) Reasons() []string { return problem.Lines(h.Problems, problem.Error) }

@@ -130,33 +130,6 @@ type Quota struct {
 	Limits map[string]float64 `json:"limits"`
 }
 
-// A Gap is something that a backup lacks because it could not be read.
-type Gap struct {
-	Topic  string `json:"topic,omitempty"` // if it concerns one topic
-	What   string `json:"what"`
-	Reason string `json:"reason"`
-
-	// HeldBy is the ID of an earlier backup that has what the cluster has lost since. A prune keeps that backup.
-	HeldBy string `json:"heldBy,omitempty"`
-}
-
-func (g Gap) String() string { return g.What + ": " + g.Reason }
-
-// UnreadFrom is the Gap.What of a partition that a backup has given up. Such a partition may have the objects of an earlier backup,
-// which were not compared with the cluster.
-func UnreadFrom(id topic.Partition, offset int64) string {
-	return fmt.Sprintf("the records of %v from offset %d", id, offset)
-}
-
-// GapSet returns the What of each gap.
-func (m *Manifest) GapSet() map[string]bool {
-	set := make(map[string]bool, len(m.Gaps))
-	for _, g := range m.Gaps {
-		set[g.What] = true
-	}
-	return set
-}
-
 // A Summary has the totals of a backup. It holds no name, so that it can be stored as plain text.
 type Summary struct {
 	ID         string    `json:"id"`

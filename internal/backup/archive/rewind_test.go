@@ -178,7 +178,7 @@ func TestWhichBackupIsRestored(t *testing.T) {
 
 func TestRestoreWarnsOfSelectedGaps(t *testing.T) {
 	r := open(t, storetest.New())
-	m := &Manifest{ClusterID: "cluster", Time: time.UnixMilli(5), Gaps: []Gap{{What: "ACLs"}, {Topic: "a", What: "a"}, {Topic: "b", What: "b"}}}
+	m := &Manifest{ClusterID: "cluster", Time: time.UnixMilli(5), Gaps: []Gap{{What: "ACLs"}, {Missing: Missing{Topic: "a"}, What: "a"}, {Missing: Missing{Topic: "b"}, What: "b"}}}
 	if err := r.Write(t.Context(), m, nil); err != nil {
 		t.Fatal(err)
 	}

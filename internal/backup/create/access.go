@@ -14,7 +14,7 @@ import (
 func (r *run) addGap(what string, reason error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.gaps = append(r.gaps, newGap("", what, reason))
+	r.gaps = append(r.gaps, newGap(archive.SettingsUnread, "", what, reason))
 }
 
 func (r *run) addNote(note string) {

@@ -58,7 +58,7 @@ func TestLossesSinceBackup(t *testing.T) {
 	f("-bc", "a!c", nil, "offsets 1 to 1 of t-0")
 	f("--c", "a!c", nil, "")
 	f("a", "a!c", nil, "")
-	f("abc", "a!c", func(in inputs) { in.m.Gaps = []archive.Gap{{What: "offsets 1 to 1 of t-0"}} }, "")
+	f("abc", "a!c", func(in inputs) { in.m.Gaps = []archive.Gap{{Missing: archive.Corrupt(in.p.id, 1, 1)}} }, "")
 	f("a", "a", func(in inputs) { in.m.Topics[0].Partitions = append(in.m.Topics[0].Partitions, nil, nil) }, "partitions 1 to 2 of topic t")
 }
 
@@ -75,14 +75,14 @@ func TestHasRead(t *testing.T) {
 		m.Gaps = []archive.Gap{gap}
 		wantPrinted(t, fmt.Sprint(newBaseline(m, "").hasRead(&archive.Topic{Name: name}, index), hasReadGroups(m)), want)
 	}
-	unread := archive.Gap{Topic: "t", What: archive.UnreadFrom(topic.Partition{Topic: "t"}, 5)}
-	f(archive.Gap{What: "the ACLs"}, "t", 0, "true true")
+	unread := archive.Gap{Missing: archive.UnreadFrom(topic.Partition{Topic: "t"}, 5)}
+	f(archive.Gap{Missing: archive.Missing{Code: archive.SettingsUnread}}, "t", 0, "true true")
 	f(unread, "t", 0, "false true")
 	f(unread, "t", 1, "true true")
 	f(unread, "new", 0, "true true")
-	f(archive.Gap{Topic: "groups", What: "topic groups"}, "groups", 0, "false true")
-	f(archive.Gap{What: "some groups"}, "t", 0, "true false")
-	f(archive.Gap{What: "the offsets of 1 group", HeldBy: "b0"}, "t", 0, "true true")
+	f(archive.Gap{Missing: archive.Missing{Code: archive.TopicUnread, Topic: "groups"}}, "groups", 0, "false true")
+	f(archive.Gap{Missing: archive.Missing{Code: archive.GroupsUnread}}, "t", 0, "true false")
+	f(archive.Gap{Missing: archive.Missing{Code: archive.LostByCluster}, HeldBy: "b0"}, "t", 0, "true true")
 }
 
 func TestGroupsBehind(t *testing.T) {
@@ -121,7 +121,7 @@ func TestVanishedTopics(t *testing.T) {
 	f(&archive.Manifest{}, nil, 1, 0)
 	f(&archive.Manifest{HistoryID: "b"}, nil, 0, 1)
 	f(&archive.Manifest{HistoryID: "b"}, []string{"t"}, 0, 0)
-	f(&archive.Manifest{Gaps: []archive.Gap{{Topic: "t"}}}, nil, 0, 1)
+	f(&archive.Manifest{Gaps: []archive.Gap{{Missing: archive.Missing{Topic: "t"}}}}, nil, 0, 1)
 }
 
 func TestProblemsOfReadOnlyBroker(t *testing.T) {

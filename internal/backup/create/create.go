@@ -197,7 +197,7 @@ func (r *run) manifest(ends offsets) *archive.Manifest {
 	defer r.mu.Unlock()
 	m := &archive.Manifest{Brokers: slices.Collect(maps.Keys(r.metadata.Brokers)), Gaps: slices.Clone(r.gaps), Notes: slices.Clone(r.notes)}
 	if r.unconfirmed {
-		m.Gaps = append(m.Gaps, newGap("", "any topics and records that only the other brokers know", errUnconfirmed))
+		m.Gaps = append(m.Gaps, newGap(archive.Incomplete, "", "any topics and records that only the other brokers know", errUnconfirmed))
 	}
 	m.InternalPartitions = map[string]int32{}
 	for _, name := range []string{topic.ConsumerOffsets, topic.ShareGroupState} {
@@ -230,8 +230,8 @@ func (r *run) manifest(ends offsets) *archive.Manifest {
 	return m
 }
 
-func newGap(topic, what string, reason error) archive.Gap {
-	return archive.Gap{Topic: topic, What: what, Reason: reasonOf(reason)}
+func newGap(code archive.GapCode, topic, what string, reason error) archive.Gap {
+	return archive.Gap{Missing: archive.Missing{Code: code, Topic: topic}, What: what, Reason: reasonOf(reason)}
 }
 
 func reasonOf(err error) string {

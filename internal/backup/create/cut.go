@@ -107,7 +107,7 @@ func (c *cut) checkReads(polls, tails int, compacted []*partition) {
 	}
 	if names != nil {
 		c.compacted = true
-		c.groups.gaps = append(c.groups.gaps, newGap("", "the keys of "+abbreviate(names)+" that were overwritten during the backup",
+		c.groups.gaps = append(c.groups.gaps, newGap(archive.Incomplete, "", "the keys of "+abbreviate(names)+" that were overwritten during the backup",
 			errors.New("compaction kept removing the newest records before they were read; raise min.compaction.lag.ms")))
 	}
 }

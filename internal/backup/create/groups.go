@@ -65,7 +65,7 @@ func (r *run) readGroups(ctx context.Context) (*groupOffsets, error) {
 		err = cmp.Or(err, fmt.Errorf("%v is unavailable: %w", logs[i].id, logs[i].err))
 	}
 	if err != nil {
-		g.gaps = append(g.gaps, newGap("", "some groups", err))
+		g.gaps = append(g.gaps, newGap(archive.GroupsUnread, "", "some groups", err))
 	}
 	failed := map[string]error{}
 	r.retry(ctx, func() (failure error) {
@@ -87,7 +87,7 @@ func (r *run) readGroups(ctx context.Context) (*groupOffsets, error) {
 		return failure
 	})
 	for _, id := range slices.Sorted(maps.Keys(failed)) {
-		g.gaps = append(g.gaps, newGap("", "the offsets of group "+id, failed[id]))
+		g.gaps = append(g.gaps, newGap(archive.GroupsUnread, "", "the offsets of group "+id, failed[id]))
 	}
 	return g, ctx.Err()
 }

@@ -29,7 +29,7 @@ const namesMax = 20
 type baseline struct {
 	id     string
 	same   func(*archive.Topic) *archive.Topic // see archive.Manifest.Index
-	unread map[string]bool                     // see archive.Manifest.GapSet
+	unread map[archive.Missing]bool            // see archive.Manifest.GapSet
 	forked bool                                // the cluster is known to have another history ID, so a restore lies between the two
 }
 
@@ -47,7 +47,7 @@ func isForked(m *archive.Manifest, historyID string) bool {
 func (b *baseline) hasRead(t *archive.Topic, index int32) bool {
 	old := b.same(t)
 	if old == nil {
-		return !b.unread["topic "+t.Name]
+		return !b.unread[archive.Missing{Code: archive.TopicUnread, Topic: t.Name}]
 	}
 	p := partitionOf(old, index)
 	return p == nil || !b.unread[archive.UnreadFrom(topic.Partition{Topic: old.Name, Partition: index}, p.End)]
@@ -117,7 +117,7 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 	f.r.mu.Lock()
 	defer f.r.mu.Unlock()
 	add := func(what string) {
-		p.losses = append(p.losses, archive.Gap{Topic: t.Name, What: what, Reason: fmt.Sprintf("backup %s has them, but the cluster no longer does", b.id), HeldBy: b.id})
+		p.losses = append(p.losses, heldGap(b.id, t.Name, what, "but the cluster no longer does"))
 	}
 	if what != "" {
 		add(what)
@@ -127,7 +127,7 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 	}
 	was := old.Partitions[p.id.Partition]
 	for _, lost := range p.lost {
-		if lost[0] < was.End && lost[1] >= was.Start && !b.unread[corruptOffsets(p.id, lost)] {
+		if lost[0] < was.End && lost[1] >= was.Start && !b.unread[archive.Corrupt(p.id, lost[0], lost[1])] {
 			p.intactIn = b.id
 		}
 	}
@@ -135,6 +135,14 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 		add(fmt.Sprintf("partitions %d to %d of topic %s", len(t.partitions), len(old.Partitions)-1, t.Name))
 	}
 	return len(p.losses) > 0, nil
+}
+
+// heldGap describes something that an earlier backup has and the cluster has lost.
+func heldGap(backup, topic, what, why string) archive.Gap {
+	return archive.Gap{
+		Missing: archive.Missing{Code: archive.LostByCluster, Topic: topic},
+		What:    what, Reason: fmt.Sprintf("backup %s has them, %s", backup, why), HeldBy: backup,
+	}
 }
 
 // missingOldest describes the records of an earlier backup that are below the start of the copy although the cluster has not deleted
@@ -247,8 +255,8 @@ func (r *run) addVanished(m *archive.Manifest) {
 	switch {
 	case len(gone) == 0:
 	case isForked(previous, m.HistoryID):
-		m.Gaps = append(m.Gaps, archive.Gap{What: fmt.Sprintf("%s, such as %s", human.Count(len(gone), "topic"), names),
-			Reason: fmt.Sprintf("backup %s has them, but the cluster has been restored since and lacks them", previous.ID), HeldBy: previous.ID})
+		m.Gaps = append(m.Gaps, heldGap(previous.ID, "", fmt.Sprintf("%s, such as %s", human.Count(len(gone), "topic"), names),
+			"but the cluster has been restored since and lacks them"))
 	default:
 		m.Notes = append(m.Notes, fmt.Sprintf("topics of backup %s that were deleted since, or that the backup's principal may no longer describe: %d, such as %s",
 			previous.ID, len(gone), names))
@@ -307,7 +315,7 @@ func (r *run) addRescueProblems(ctx context.Context, m *archive.Manifest) {
 	}
 	list, err := r.Cluster.Problems(ctx, source.ReadOnlyBroker)
 	if err != nil {
-		m.Gaps = append(m.Gaps, newGap("", "the read-only broker's list of missing data", err))
+		m.Gaps = append(m.Gaps, newGap(archive.Incomplete, "", "the read-only broker's list of missing data", err))
 	}
 	r.addProblems(m, list)
 }
@@ -318,9 +326,9 @@ func (r *run) addProblems(m *archive.Manifest, list []problem.Problem) {
 	for _, p := range list {
 		switch {
 		case len(knownGroupLosses(p)) > 0 && !r.SkipGroups && !lacksGroups:
-			m.Gaps, lacksGroups = append(m.Gaps, archive.Gap{What: "some groups", Reason: p.Cause}), true
+			m.Gaps, lacksGroups = append(m.Gaps, archive.Gap{Missing: archive.Missing{Code: archive.GroupsUnread}, What: "some groups", Reason: p.Cause}), true
 		case p.Kind == problem.TieredStorage && p.Severity != problem.Notice:
-			m.Gaps = append(m.Gaps, archive.Gap{What: "records in tiered storage", Reason: p.Cause})
+			m.Gaps = append(m.Gaps, archive.Gap{Missing: archive.Missing{Code: archive.Incomplete}, What: "records in tiered storage", Reason: p.Cause})
 		case p.Severity != problem.Notice:
 			m.Notes = append(m.Notes, "the read-only broker reports: "+p.Cause)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/backup/create"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // forge takes a backup, and stores a changed copy of its manifest as the newest one.
@@ -66,7 +67,7 @@ func TestLossIsFoundWithoutReuse(t *testing.T) {
 		"unread in the previous backup": func(f *fixture, _ *create.Options) {
 			m := newest(f)
 			m.Topics[0].Partitions[0] = new(archive.Partition)
-			m.Gaps = []archive.Gap{{Topic: "orders", What: "the records of orders-0 from offset 0"}}
+			m.Gaps = []archive.Gap{{Missing: archive.UnreadFrom(topic.Partition{Topic: "orders"}, 0)}}
 			f.commit(m)
 		},
 	} {

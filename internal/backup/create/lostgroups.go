@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
@@ -34,9 +33,7 @@ func (r *run) addLostGroups(ctx context.Context, m *archive.Manifest, baselines 
 			continue
 		}
 		what := fmt.Sprintf("the offsets of %s, such as %q", human.Count(len(behind), "group"), behind[0])
-		addGap := func(reason, heldBy string) {
-			m.Gaps = append(m.Gaps, archive.Gap{What: what, Reason: fmt.Sprintf("backup %s has them, and %s", earlier.ID, reason), HeldBy: heldBy})
-		}
+		addLoss := func(why string) { m.Gaps = append(m.Gaps, heldGap(earlier.ID, "", what, "and "+why)) }
 		addNote := func(doubt string) {
 			m.Notes = append(m.Notes, fmt.Sprintf("%s, are gone or lower than in backup %s; %s", what, earlier.ID, doubt))
 		}
@@ -46,16 +43,17 @@ func (r *run) addLostGroups(ctx context.Context, m *archive.Manifest, baselines 
 		unreported := slices.IndexFunc(losses, func(loss string) bool { return !slices.Contains(reported, loss) })
 		switch {
 		case isForked(earlier, m.HistoryID):
-			addGap("the cluster has been restored since", earlier.ID)
+			addLoss("the cluster has been restored since")
 		case truncated != "":
-			addGap(truncated+" has been truncated since", earlier.ID)
+			addLoss(truncated + " has been truncated since")
 		case unreported >= 0:
-			addGap("a broker reports a possible loss: "+losses[unreported], earlier.ID)
+			addLoss("a broker reports a possible loss: " + losses[unreported])
 			m.GroupLosses = losses
 		case errors.Is(err, source.ErrDenied):
 			addNote("the principal lacks the permissions to tell whether they were lost")
 		case err != nil:
-			addGap(reasonOf(err), "")
+			m.Gaps = append(m.Gaps, archive.Gap{Missing: archive.Missing{Code: archive.GroupsUnread}, What: what,
+				Reason: fmt.Sprintf("backup %s has them, and %s", earlier.ID, reasonOf(err))})
 		case len(losses) > 0:
 			addNote("an earlier backup has already reported this possible loss: " + losses[0])
 		}
@@ -80,7 +78,7 @@ func (r *run) groupBaselines(ctx context.Context) ([]*archive.Manifest, error) {
 }
 
 func hasReadGroups(m *archive.Manifest) bool {
-	return !slices.ContainsFunc(m.Gaps, func(g archive.Gap) bool { return g.Topic == "" && g.HeldBy == "" && strings.Contains(g.What, "group") })
+	return !slices.ContainsFunc(m.Gaps, func(g archive.Gap) bool { return g.Code == archive.GroupsUnread })
 }
 
 // groupsBehind returns the groups that have an offset in an earlier backup, and none or a lower one in m although m has its topic.

@@ -57,12 +57,12 @@ func corruptOffsets(id topic.Partition, lost [2]int64) string {
 
 func (p *partition) gaps(end int64) (list []archive.Gap) {
 	for _, lost := range p.lost {
-		list = append(list, archive.Gap{Topic: p.id.Topic, What: corruptOffsets(p.id, lost), HeldBy: p.intactIn,
+		list = append(list, archive.Gap{Missing: archive.Corrupt(p.id, lost[0], lost[1]), What: corruptOffsets(p.id, lost), HeldBy: p.intactIn,
 			Reason: "they are corrupt in the cluster; transactions that overlap them may be incomplete"})
 	}
 	list = append(list, p.losses...)
 	if p.err != nil {
-		list = append(list, newGap(p.id.Topic, archive.UnreadFrom(p.id, end), p.err))
+		list = append(list, archive.Gap{Missing: archive.UnreadFrom(p.id, end), What: fmt.Sprintf("the records of %v from offset %d", p.id, end), Reason: reasonOf(p.err)})
 	}
 	return list
 }
@@ -134,7 +134,7 @@ func (r *run) discover(ctx context.Context) error {
 	for _, name := range added {
 		t := newTopicCopy(md.Topics[name], configs[name])
 		if restoring[name] != nil {
-			t.gaps = append(t.gaps, newGap(name, "some records of topic "+name, restoring[name]))
+			t.gaps = append(t.gaps, newGap(archive.Incomplete, name, "some records of topic "+name, restoring[name]))
 		}
 		r.topics[name] = t
 	}
@@ -180,9 +180,9 @@ func newTopicCopy(from *source.Topic, c source.Configs) *topicCopy {
 	}
 	err := cmp.Or(from.Err, topic.ValidateName(from.Name))
 	if err != nil {
-		t.gaps = append(t.gaps, newGap(t.Name, "topic "+t.Name, err))
+		t.gaps = append(t.gaps, newGap(archive.TopicUnread, t.Name, "topic "+t.Name, err))
 	} else if c.Err != nil {
-		t.gaps = append(t.gaps, newGap(t.Name, "the configs of topic "+t.Name, c.Err))
+		t.gaps = append(t.gaps, newGap(archive.SettingsUnread, t.Name, "the configs of topic "+t.Name, c.Err))
 	}
 	return t
 }

@@ -44,7 +44,7 @@ func (w *Watch) SlowProblems() (list []problem.Problem) {
 	for _, s := range w.current.Load().slow {
 		cause := fmt.Sprintf("the disk of log directory %s is slow: a background operation on %s has not returned within %v "+
 			"(gregor.disk.stall.timeout.ms)", s.dir, s.file, w.timeout)
-		list = append(list, problem.New(cause, "check the device and its load"))
+		list = append(list, problem.DiskSlow.New(cause, "check the device and its load"))
 	}
 	return list
 }

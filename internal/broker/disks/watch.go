@@ -256,9 +256,9 @@ func (w *Watch) logChanges(before, now []diskProblem) {
 func (w *Watch) explain(p diskProblem) problem.Problem {
 	if p.stalled {
 		cause := fmt.Sprintf("the disk of log directory %s has stalled: a write or sync did not return within %v (gregor.disk.stall.timeout.ms)", p.path, w.timeout)
-		return problem.New(cause, "check the device and the kernel log")
+		return problem.DiskStalled.New(cause, "check the device and the kernel log")
 	}
-	return problem.New(fmt.Sprintf("the disk of log directory %s is full", p.path), "free space, enlarge the disk or lower the retention")
+	return problem.DiskFull.New(fmt.Sprintf("the disk of log directory %s is full", p.path), "free space, enlarge the disk or lower the retention")
 }
 
 // StalledDirs reports for each log directory whether its disk has stalled.

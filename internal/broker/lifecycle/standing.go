@@ -58,12 +58,12 @@ type Standing struct {
 const QuorumRemedy = "a majority of the voters must be running and reachable from this node"
 
 var (
-	notRegistered = problem.New("this broker was unregistered, or another process has registered with its node.id",
+	notRegistered = problem.Unregistered.New("this broker was unregistered, or another process has registered with its node.id",
 		"stop this broker, or restart it to register again")
-	replaced = problem.New("another process has registered with this node.id, possibly on a copy of this disk, so this broker leads no partition and keeps its logs",
+	replaced = problem.DuplicateNode.New("another process has registered with this node.id, possibly on a copy of this disk, so this broker leads no partition and keeps its logs",
 		"stop the process with the older data")
-	fenced     = problem.New("this broker is fenced, so clients are not sent to it", "the controller unfences it when its heartbeats arrive again")
-	notElected = problem.New("no controller has been elected yet", QuorumRemedy)
+	fenced     = problem.Fenced.New("this broker is fenced, so clients are not sent to it", "the controller unfences it when its heartbeats arrive again")
+	notElected = problem.NoController.New("no controller has been elected yet", QuorumRemedy)
 )
 
 // StandingOf derives the standing of a node.
@@ -107,5 +107,5 @@ func brokerStanding(f Facts, t Timings, now time.Time) Standing {
 }
 
 func noController(silence time.Duration) problem.Problem {
-	return problem.New(fmt.Sprintf("no active controller for %v", silence.Round(time.Second)), QuorumRemedy)
+	return problem.NoController.New(fmt.Sprintf("no active controller for %v", silence.Round(time.Second)), QuorumRemedy)
 }

@@ -53,7 +53,7 @@ func (m *Member) KafkaVoterProblems() []problem.Problem {
 		return nil
 	}
 	cause := fmt.Sprintf("waiting because other voters run Apache Kafka (%s)", strings.Join(m.kafka.addresses, ", "))
-	return []problem.Problem{problem.New(cause, kafkaVotersRemedy)}
+	return []problem.Problem{problem.KafkaVoters.New(cause, kafkaVotersRemedy)}
 }
 
 // record stores a result, and reports whether it should be logged.

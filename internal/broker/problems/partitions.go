@@ -74,9 +74,9 @@ func (l *losses) add(id topic.Partition, ranges []string) {
 	}
 }
 
-func (l *losses) problem(cause, remedy string) []problem.Problem {
+func (l *losses) problem(code problem.Code, cause, remedy string) []problem.Problem {
 	slices.Sort(l.partitions)
-	found := problem.New(cause, remedy).Affecting(slices.Compact(l.partitions))
+	found := code.New(cause, remedy).Affecting(slices.Compact(l.partitions))
 	found.GroupLosses = slices.Sorted(slices.Values(l.ofGroups))
 	return []problem.Problem{found}
 }
@@ -98,7 +98,7 @@ func (l *Leaderships) Unrepaired() []problem.Problem {
 		remedy = "run gregor tier rebuild for " + topic.RemoteLogMetadata + ", and for other topics " + remedy
 	}
 	cause := fmt.Sprintf("corrupt or lost ranges that are not repaired yet: %d, the first is %s", len(found.ranges), slices.Min(found.ranges))
-	return found.problem(cause, "start any replica that is down, and if this persists, "+remedy)
+	return found.problem(problem.RecordsCorrupt, cause, "start any replica that is down, and if this persists, "+remedy)
 }
 
 // listedRangesMax limits the ranges that MissingOldest names.
@@ -119,7 +119,7 @@ func (l *Leaderships) MissingOldest() []problem.Problem {
 	if more := len(found.ranges) - listedRangesMax; more > 0 {
 		cause += fmt.Sprintf(" and %d more ranges, which gregor check lists", more)
 	}
-	return found.problem(cause, "nothing is needed if they were removed on purpose; to get the records back, start a replica that has them, "+
+	return found.problem(problem.OldestMissing, cause, "nothing is needed if they were removed on purpose; to get the records back, start a replica that has them, "+
 		"or stop this broker and put the files back or run gregor repair --from")
 }
 
@@ -141,5 +141,5 @@ func (l *Leaderships) Uncommitted() []problem.Problem {
 		return nil
 	}
 	cause := fmt.Sprintf("partitions whose writes with acks=all fail: %d, the first is %v, because %s", count, first, why)
-	return []problem.Problem{problem.New(cause, "start the followers that are down, or check their disks and their connections to this broker")}
+	return []problem.Problem{problem.WritesFailing.New(cause, "start the followers that are down, or check their disks and their connections to this broker")}
 }

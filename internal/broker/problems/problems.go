@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/broker/disks"
-	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -29,12 +28,12 @@ func Loading(p logdir.Progress) problem.Problem {
 	if p.Left > 0 {
 		cause += fmt.Sprintf(", about %v left", p.Left.Round(time.Second))
 	}
-	return problem.New(cause, "wait, because a restart would begin again")
+	return problem.LoadingLogs.New(cause, "wait, because a restart would begin again")
 }
 
 // Frozen describes a committed metadata change that cannot be applied.
 func Frozen(err error) problem.Problem {
-	return problem.New(fmt.Sprintf("metadata is frozen because a committed change cannot be applied: %v", err),
+	return problem.MetadataFrozen.New(fmt.Sprintf("metadata is frozen because a committed change cannot be applied: %v", err),
 		"restart this node, which then names the record; upgrade it first if other nodes run a newer release")
 }
 
@@ -42,12 +41,12 @@ func Frozen(err error) problem.Problem {
 func Storage(logs *logdir.Manager, watch *disks.Watch, q *quorum.Quorum) (list []problem.Problem) {
 	for _, d := range logs.Statuses() {
 		if d.Err != nil {
-			list = append(list, problem.New(fmt.Sprintf("log directory %s is offline: %v", d.Path, d.Err), "repair or replace the disk, then restart the broker"))
+			list = append(list, problem.DiskOffline.New(fmt.Sprintf("log directory %s is offline: %v", d.Path, d.Err), "repair or replace the disk, then restart the broker"))
 		}
 	}
 	list = append(list, watch.Problems()...)
 	if err := q.Stalled(); err != nil {
-		list = append(list, problem.New(err.Error(), "check the device and the kernel log"))
+		list = append(list, problem.DiskStalled.New(err.Error(), "check the device and the kernel log"))
 	}
 	return list
 }
@@ -63,7 +62,7 @@ func OfflineReplicas(replicas *replica.Manager) []problem.Problem {
 	}
 	first := slices.MinFunc(slices.Collect(maps.Keys(offline)), topic.Partition.Compare)
 	cause := fmt.Sprintf("offline replicas: %d, the first is %v: %v", len(offline), first, offline[first])
-	return []problem.Problem{problem.New(cause, "the broker's log has the cause of each")}
+	return []problem.Problem{problem.ReplicasOffline.New(cause, "the broker's log has the cause of each")}
 }
 
 // SetAside reports directories that may hold committed records which the cluster does not serve. The node stays ready.
@@ -72,13 +71,13 @@ func SetAside(logs *logdir.Manager, dedicatedController bool) []problem.Problem 
 	if len(list) == 0 {
 		return nil
 	}
-	cause := fmt.Sprintf("%s and may hold committed records that the cluster lacks; directories: %d, the first is %s (%s)",
-		extension.SetAsideProblem, len(list), list[0].Path, list[0].Detail)
+	cause := fmt.Sprintf("data is set aside and may hold committed records that the cluster lacks; directories: %d, the first is %s (%s)",
+		len(list), list[0].Path, list[0].Detail)
 	remedy := "see gregor set-aside list, save what you need with gregor dump, and then run gregor set-aside remove"
 	if dedicatedController {
 		remedy += "; for this dedicated controller, run the commands on its machine with --data"
 	}
-	found := problem.New(cause, remedy)
+	found := problem.RecordsSetAside.New(cause, remedy)
 	for _, e := range list {
 		if topic.StoresGroups(e.Topic) {
 			found.GroupLosses = append(found.GroupLosses, "the directory "+filepath.Base(e.Path)+", which is set aside")

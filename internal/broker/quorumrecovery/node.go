@@ -15,7 +15,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/member"
 	"github.com/gregor-kafka/gregor/internal/broker/rewind"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -185,11 +184,11 @@ func (r *Node) Complete(ctx context.Context, s Startup) error {
 	if r.diverged == "" || !r.opts.Mode.Clustered() {
 		return nil
 	}
-	why := problem.New(r.diverged, divergedRemedy)
+	why := problem.VotersLostMetadata.New(r.diverged, divergedRemedy)
 	r.opts.Logger.Error("this node has stopped to keep its metadata, and waits for a recovery", "err", r.diverged, "remedy", divergedRemedy)
 	r.UseLocalUsers()
 	r.stopped.Store(&why)
-	announced := problem.Classify(problem.Error, problem.Metadata, problem.New(extension.StoppedProblem+": "+r.diverged, divergedRemedy))
+	announced := []problem.Problem{problem.VotersLostMetadata.New("stopped until a recovery: "+r.diverged, divergedRemedy)}
 	s.Announce(func() []problem.Problem { return announced })
 	if r.config.Bool("gregor.accept.metadata.loss") && !r.takeOver {
 		r.Agent.AcceptLoss(ctx)

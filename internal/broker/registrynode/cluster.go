@@ -68,10 +68,10 @@ func describe(img *metadata.Image, c *config.Broker) host.Topic {
 	}
 	switch policy := c.WithRegistry(t.Owned).TopicNamed(topic.Schemas, img.TopicConfigs(topic.Schemas)).List("cleanup.policy"); {
 	case len(found.Partitions) > 1:
-		t.Unsuitable = new(problem.New(fmt.Sprintf("the schema registry cannot use %s, because it has %d partitions", topic.Schemas, len(found.Partitions)),
+		t.Unsuitable = new(problem.RegistryTopicUnsuitable.New(fmt.Sprintf("the schema registry cannot use %s, because it has %d partitions", topic.Schemas, len(found.Partitions)),
 			"copy its records to a topic with one partition, and recreate it from that (docs/schema-registry.md#take-over-from-another-registry)"))
 	case slices.Contains(policy, "delete"):
-		t.Unsuitable = new(problem.New(fmt.Sprintf("the schema registry cannot use %s, because its cleanup.policy deletes old records", topic.Schemas),
+		t.Unsuitable = new(problem.RegistryTopicUnsuitable.New(fmt.Sprintf("the schema registry cannot use %s, because its cleanup.policy deletes old records", topic.Schemas),
 			fmt.Sprintf("run gregor configs set topic:%s cleanup.policy=compact", topic.Schemas)))
 	}
 	return t

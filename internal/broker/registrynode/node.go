@@ -206,7 +206,7 @@ func (n *Node) Status() host.Status {
 		return host.Status{}
 	}
 	s := n.registry.Status()
-	s.Warnings = append(s.Warnings, unvalidatedReplicas(n.o.Quorum.Image())...)
+	s.Problems = append(s.Problems, unvalidatedReplicas(n.o.Quorum.Image())...)
 	return s
 }
 

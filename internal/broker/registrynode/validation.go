@@ -36,7 +36,7 @@ func unvalidatedReplicas(img *metadata.Image) (list []problem.Problem) {
 		if len(names) > 0 {
 			cause := fmt.Sprintf("broker %d does not validate records, because it runs Apache Kafka or a gregor without the registry, but has "+
 				"replicas of topics with schema validation: %d, the first is %s", b.ID, len(names), slices.Min(names))
-			list = append(list, problem.New(cause, "move those replicas to other brokers, or remove the topics' configs for validation"))
+			list = append(list, problem.RecordsUnvalidated.New(cause, "move those replicas to other brokers, or remove the topics' configs for validation"))
 		}
 	}
 	return list

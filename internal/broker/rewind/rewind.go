@@ -43,7 +43,7 @@ func (tr *Tracker) Problems() []problem.Problem {
 
 func describeRewind(r ownership.Rewind, img *metadata.Image, c *config.Broker) (list []problem.Problem) {
 	if r.NeedsRecovery() {
-		list = append(list, problem.New("the log directories were used with newer metadata than the cluster has, so retention and compaction are suspended",
+		list = append(list, problem.MetadataWentBack.New("the log directories were used with newer metadata than the cluster has, so retention and compaction are suspended",
 			"run gregor cluster recover, and repeat recent changes of configs, ACLs and users; "+rewindManual))
 	}
 	if len(r.Shortened) == 0 {
@@ -58,7 +58,7 @@ func describeRewind(r ownership.Rewind, img *metadata.Image, c *config.Broker) (
 		}
 	}
 	cause := fmt.Sprintf("retention and compaction are suspended, because the metadata has gone back to settings that delete more records; topics: %d", len(r.Shortened))
-	return append(list, problem.New(cause, fmt.Sprintf("to keep the records, run: %s; %s", strings.Join(commands, "; "), rewindManual)))
+	return append(list, problem.RetentionWentBack.New(cause, fmt.Sprintf("to keep the records, run: %s; %s", strings.Join(commands, "; "), rewindManual)))
 }
 
 // handleRewind logs what the startup has found, and starts to skip the producer IDs that have been used.

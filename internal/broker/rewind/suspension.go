@@ -47,7 +47,7 @@ func (tr *Tracker) suspensionProblems() (list []problem.Problem) {
 	for _, other := range tr.otherReports().Brokers {
 		if other.Fenced {
 			cause := fmt.Sprintf("retention and compaction are suspended, because broker %d has reported that the metadata has gone back", other.ID)
-			list = append(list, problem.New(cause, "start that broker to see the remedy; "+rewindManual))
+			list = append(list, problem.MetadataWentBack.New(cause, "start that broker to see the remedy; "+rewindManual))
 		}
 	}
 	return list

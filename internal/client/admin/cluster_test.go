@@ -74,7 +74,7 @@ func TestHealthAsNodesFail(t *testing.T) {
 
 		f.cluster.Node(3).Kill()
 		time.Sleep(30 * time.Second)
-		f.equal(f.problemKinds(), []admin.ProblemKind{admin.LaggingVoter, admin.OfflineBroker, admin.Offline, admin.UnderReplicated})
+		f.equal(f.problemKinds(), []admin.ProblemKind{admin.OfflineBroker, admin.LaggingVoter, admin.Offline, admin.UnderReplicated})
 		f.equal(f.describeCluster().Nodes[2], admin.Node{ID: 3, Quorum: admin.Voter, Replicas: 2})
 		f.fails(errorOf(f.admin.PlanRebalance(f.Context())), nil, "broker 3 has replicas but is offline")
 

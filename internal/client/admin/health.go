@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 // Health is the result of a health check.
@@ -21,6 +22,7 @@ type Health struct {
 	Voters     int       `json:"voters"`
 	Partitions int       `json:"partitions"`
 	Problems   []Problem `json:"problems,omitempty"` // causes come before their effects
+	Notices    []Problem `json:"notices,omitempty"`  // their messages are among Warnings too
 
 	// Warnings name settings that put data at risk, and groups whose offsets disagreed with the log. A user may have chosen
 	// either, so they do not make the cluster unhealthy.
@@ -61,7 +63,8 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	if blind != nil && (h.Healthy() || Denied(blind)) { // otherwise the verdict is known, and a connection may just have timed out
 		return nil, blind
 	}
-	h.Warnings = slices.Concat(partly, noticesOf(s.storageProblems), settings, groups)
+	notices, messages := noticesOf(s.storageProblems)
+	h.Notices, h.Warnings = notices, slices.Concat(partly, messages, settings, groups)
 	return h, nil
 }
 
@@ -71,25 +74,27 @@ func (c *Client) settingWarnings(ctx context.Context, s *clusterState) []string 
 }
 
 func (s *clusterState) problems() []Problem {
-	ofNodes := []ProblemKind{Unresponsive, StorageFailure, SetAsideData, SecurityFailure, MirrorFailure}
+	ofNodes := []ProblemKind{Unresponsive, StoppedNode, StorageFailure, SetAsideData, SecurityFailure, MirrorFailure}
 	if s.quorumErr == nil || unauthorized(s.quorumErr) { // otherwise all brokers repeat that there is no controller
 		ofNodes = append(ofNodes, DetachedNode)
 	}
-	offline := s.partitionProblem(Offline, "offline partitions (no leader)", "start the brokers that have their replicas",
+	offline := s.partitionProblem(problem.PartitionsOffline, "offline partitions (no leader)", "start the brokers that have their replicas",
 		func(p kadm.PartitionDetail) bool { return p.Leader < 0 })
-	lagging := s.partitionProblem(UnderReplicated, "under-replicated partitions", "start the replicas that are down, or wait until they have caught up",
+	lagging := s.partitionProblem(problem.UnderReplicated, "under-replicated partitions", "start the replicas that are down, or wait until they have caught up",
 		func(p kadm.PartitionDetail) bool { return p.Leader >= 0 && len(p.ISR) < len(p.Replicas) })
-	return slices.Concat(s.quorumProblems(), s.nodeProblems(), problemsOf(s.storageProblems, ofNodes...), s.offlineBrokers(), s.elections,
-		offline, s.unavailable, problemsOf(s.storageProblems, UnavailablePartitions), lagging)
+	return groupByCause(slices.Concat(s.quorumProblems(), s.nodeProblems(), problemsOf(s.storageProblems, ofNodes...), s.offlineBrokers(), s.elections,
+		offline, s.unavailable, s.failingWrites(), lagging))
 }
 
 func (s *clusterState) quorumProblems() (list []Problem) {
 	if unauthorized(s.quorumErr) {
-		return []Problem{newProblem(Unauthorized, "the quorum and the disks were not checked", "that needs the permission Describe on the cluster")}
+		return []Problem{newProblem(problem.Unauthorized, "the quorum and the disks were not checked", "that needs the permission Describe on the cluster")}
 	}
 	if s.quorumErr != nil {
-		return []Problem{newProblem(NoController, fmt.Sprintf("no active controller responds (%v)", s.quorumErr),
-			"without a majority of the voters, metadata cannot change and brokers may report stale state; start the voters that are down")}
+		p := newProblem(problem.NoController, "no active controller responds",
+			"without a majority of the voters, metadata cannot change and brokers may report stale state; start the voters that are down")
+		p.Detail = s.quorumErr.Error()
+		return []Problem{p}
 	}
 	var now int64 // by the active controller's clock
 	for _, v := range s.quorum.CurrentVoters {
@@ -97,8 +102,8 @@ func (s *clusterState) quorumProblems() (list []Problem) {
 	}
 	for _, v := range s.quorum.CurrentVoters {
 		if now-v.LastCaughtUpTimestamp > voterLagMax.Milliseconds() {
-			list = append(list, newProblem(LaggingVoter, fmt.Sprintf("voter %d lags the active controller by more than %v", v.ReplicaID, voterLagMax),
-				s.laggingVoterRemedy(v)))
+			list = append(list, newProblem(problem.VoterLagging, fmt.Sprintf("voter %d lags the active controller by more than %v", v.ReplicaID, voterLagMax),
+				s.laggingVoterRemedy(v)).failureOf(v.ReplicaID))
 		}
 	}
 	return list
@@ -119,14 +124,14 @@ func (s *clusterState) offlineBrokers() (list []Problem) {
 	nodes := s.nodes()
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		if _, online := s.brokers[id]; !online && nodes[id].Replicas > 0 {
-			list = append(list, newProblem(OfflineBroker, fmt.Sprintf("broker %d is offline or fenced and has %s", id, human.Count(nodes[id].Replicas, "replica")),
-				"start it, or check its /health endpoint if it is running"))
+			list = append(list, newProblem(problem.NodeOffline, fmt.Sprintf("broker %d is offline or fenced and has %s", id, human.Count(nodes[id].Replicas, "replica")),
+				"start it, or check its /health endpoint if it is running").failureOf(id))
 		}
 	}
 	for _, id := range s.unchecked {
 		if nodes[id] == nil || nodes[id].Replicas == 0 {
-			list = append(list, newProblem(OfflineBroker, fmt.Sprintf("broker %d is offline or fenced, and may have replicas of topics that this user may not describe", id),
-				"start it, or run gregor cluster unregister if it is retired"))
+			list = append(list, newProblem(problem.NodeOffline, fmt.Sprintf("broker %d is offline or fenced, and may have replicas of topics that this user may not describe", id),
+				"start it, or run gregor cluster unregister if it is retired").failureOf(id))
 		}
 	}
 	return list
@@ -134,11 +139,17 @@ func (s *clusterState) offlineBrokers() (list []Problem) {
 
 // partitionProblem returns one problem that names the affected partitions, or nil if none is affected. Its
 // message ends with their names.
-func (s *clusterState) partitionProblem(kind ProblemKind, label, remedy string, affected func(kadm.PartitionDetail) bool) []Problem {
+func (s *clusterState) partitionProblem(code problem.Code, label, remedy string, affected func(kadm.PartitionDetail) bool) []Problem {
 	var names []string
+	var nodes []int32
 	for _, p := range s.partitions {
 		if affected(p) {
 			names = append(names, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+			if code == problem.PartitionsUnavailable {
+				nodes = append(nodes, p.Leader)
+			} else {
+				nodes = append(nodes, s.lackingReplicas(p)...)
+			}
 		}
 	}
 	if len(names) == 0 {
@@ -148,7 +159,7 @@ func (s *clusterState) partitionProblem(kind ProblemKind, label, remedy string, 
 		names = append(names[:partitionsNamedMax], fmt.Sprintf("and %d more", more))
 	}
 	cause := label + ": " + strings.Join(names, ", ")
-	return []Problem{{Kind: kind, Message: cause, Cause: cause, Remedy: remedy}}
+	return []Problem{{Code: code, Kind: kindOf(code), Message: cause, Cause: cause, Remedy: remedy, nodes: nodes}}
 }
 
 // nodeProblems returns what stopped nodes and dedicated controllers have reported to the active controller.
@@ -161,18 +172,10 @@ func (s *clusterState) nodeProblems() (list []Problem) {
 		}
 	})
 	if err != nil {
-		return []Problem{newProblem(StoppedNode, fmt.Sprintf("cannot decode the problems that nodes have reported (%v)", err), "check the log of each node")}
+		return []Problem{newProblem(problem.Unclassified, fmt.Sprintf("cannot decode the problems that nodes have reported (%v)", err), "check the log of each node")}
 	}
 	for _, p := range reported {
-		node := fmt.Sprintf("node %d at %s", p.Node, p.Address)
-		found := reportedLine(node, p.Text)
-		if p.Detail != nil {
-			found = reportedProblem(node, *p.Detail)
-		}
-		if strings.HasPrefix(p.Text, extension.StoppedProblem) {
-			found.Kind = StoppedNode
-		}
-		list = append(list, found)
+		list = append(list, reportedProblem(p.Node, fmt.Sprintf("node %d at %s", p.Node, p.Address), p.Problem()))
 	}
 	return list
 }

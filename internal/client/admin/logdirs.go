@@ -38,8 +38,9 @@ func (c *Client) storageProblems(ctx context.Context, brokers map[int32]kgo.Brok
 				found[i], err = problemsIn(id, resp)
 			}
 			if err != nil {
-				cause := fmt.Sprintf("broker %d does not respond (%s)", id, contactFailure(cmp.Or(c.outage.brokers[id], err)))
-				found[i] = []brokerProblem{{Problem: newProblem(Unresponsive, cause, "check its process, its network and its disks"), broker: id}}
+				p := newProblem(problem.NodeUnresponsive, fmt.Sprintf("broker %d does not respond", id), "check its process, its network and its disks")
+				p.Detail = contactFailure(cmp.Or(c.outage.brokers[id], err))
+				found[i] = []brokerProblem{{Problem: p.failureOf(id), broker: id}}
 			}
 		})
 	}
@@ -58,13 +59,13 @@ func problemsIn(id int32, resp *kmsg.DescribeLogDirsResponse) (list []brokerProb
 		}
 	} else if text, found := extension.Find(&resp.UnknownTags, extension.StorageProblemsTag); found {
 		for line := range strings.SplitSeq(string(text), "\n") {
-			list = append(list, brokerProblem{Problem: reportedLine(node, line), broker: id})
+			reported = append(reported, problem.FromLine(line))
 		}
 	} else {
 		reported = offlineDirProblems(resp)
 	}
 	for _, p := range reported {
-		list = append(list, brokerProblem{reportedProblem(node, p), id, p.Severity == problem.Notice})
+		list = append(list, brokerProblem{reportedProblem(id, node, p), id, p})
 	}
 	return list, nil
 }
@@ -72,7 +73,7 @@ func problemsIn(id int32, resp *kmsg.DescribeLogDirsResponse) (list []brokerProb
 func offlineDirProblems(resp *kmsg.DescribeLogDirsResponse) (list []problem.Problem) {
 	for _, d := range resp.Dirs {
 		if d.ErrorCode == kerr.KafkaStorageError.Code {
-			list = append(list, problem.New(fmt.Sprintf("log directory %s is offline", d.Dir), "repair or replace the disk, then restart the broker"))
+			list = append(list, problem.DiskOffline.New(fmt.Sprintf("log directory %s is offline", d.Dir), "repair or replace the disk, then restart the broker"))
 		}
 	}
 	return list

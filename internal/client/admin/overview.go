@@ -54,7 +54,8 @@ func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Warnings = slices.Concat(partly, noticesOf(s.storageProblems), settings)
+	_, notices := noticesOf(s.storageProblems)
+	o.Warnings = slices.Concat(partly, notices, settings)
 	o.summarize(s)
 	return o, nil
 }

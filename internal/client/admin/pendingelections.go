@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -116,5 +117,7 @@ func (w *electionWait) problem() Problem {
 	}
 	cause := fmt.Sprintf("the leader election of %s waits%s for %s, which may have records that the available replicas lack",
 		somePartitions(w.partitions), limit, strings.Join(names, " and "))
-	return newProblem(WaitingElection, cause, "bring the missing replicas online, or compare the others with `gregor cluster elect-leaders --unclean --all --dry-run`")
+	p := newProblem(problem.ElectionWaiting, cause, "bring the missing replicas online, or compare the others with `gregor cluster elect-leaders --unclean --all --dry-run`")
+	p.nodes = w.brokers
+	return p
 }

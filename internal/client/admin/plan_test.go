@@ -112,18 +112,22 @@ func TestProblems(t *testing.T) {
 	s.quorum.CurrentVoters = []kmsg.DescribeQuorumResponseTopicPartitionReplicaState{
 		{ReplicaID: 1, LastCaughtUpTimestamp: 9000}, {ReplicaID: 2, LastCaughtUpTimestamp: -1}, {ReplicaID: 3, LastCaughtUpTimestamp: 4000},
 	}
-	const offline, lagging = "offline partitions (no leader): lone-0", "under-replicated partitions: t-0, t-1, t-2, t-3, t-4, and 2 more"
-	want := []Problem{
-		newProblem(LaggingVoter, "voter 2 lags the active controller by more than 5s", "start it, or check its network and its metadata disk"),
-		newProblem(OfflineBroker, "broker 2 is offline or fenced and has 8 replicas", "start it, or check its /health endpoint if it is running"),
-		{Offline, offline, offline, "start the brokers that have their replicas"},
-		{UnderReplicated, lagging, lagging, "start the replicas that are down, or wait until they have caught up"},
+	want := []string{
+		"offline-broker<: broker 2 is offline or fenced and has 8 replicas; start it, or check its /health endpoint if it is running",
+		"lagging-voter<node-offline: voter 2 lags the active controller by more than 5s; start it, or check its network and its metadata disk",
+		"offline-partitions<node-offline: offline partitions (no leader): lone-0; start the brokers that have their replicas",
+		"under-replicated-partitions<node-offline: under-replicated partitions: t-0, t-1, t-2, t-3, t-4, and 2 more; " +
+			"start the replicas that are down, or wait until they have caught up",
 	}
-	if got := s.problems(); !slices.Equal(got, want) {
+	var got []string
+	for _, p := range s.problems() {
+		got = append(got, fmt.Sprintf("%s<%s: %s; %s", p.Kind, p.CausedBy, p.Cause, p.Remedy))
+	}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	s.quorumErr = errors.New("late")
-	if got := s.problems()[0]; got.Kind != NoController || !strings.HasPrefix(got.Message, "no active controller responds (late)") {
+	if got := s.problems()[0]; got.Kind != NoController || got.Cause != "no active controller responds" || got.Detail != "late" {
 		t.Errorf("got %q, want the quorum error first", got)
 	}
 	if _, err := planRebalance(s); err == nil {

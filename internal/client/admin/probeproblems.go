@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/advertised"
 	"github.com/gregor-kafka/gregor/internal/neterr"
 	"github.com/gregor-kafka/gregor/internal/probetopic"
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 // report adds the result of a finished probe to h.
@@ -30,10 +31,12 @@ func (p *brokerProbe) report(h *ProbedHealth) {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("broker %d at %s was not probed, because all its log directories are cordoned", p.id, p.address))
 	case unauthorized(p.err):
 		result.Status = ProbeSkipped
-		h.Problems = append(h.Problems, newProblem(ProbeDenied, cause, probePermissions))
+		denied := newProblem(problem.Unauthorized, cause, probePermissions)
+		denied.Kind = ProbeDenied
+		h.Problems = append(h.Problems, denied)
 	default:
 		result.Status = ProbeFailure
-		h.Problems = append(h.Problems, newProblem(ProbeFailed, cause, p.remedy()))
+		h.Problems = append(h.Problems, newProblem(problem.ProbeFailed, cause, p.remedy()))
 	}
 	if p.deleteErr != nil {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("cannot delete the probe's topic %s (%s): a later probe deletes it",

@@ -2,18 +2,24 @@ package admin
 
 import (
 	"slices"
-	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
-// A Problem is one reason why a cluster is unhealthy.
+// A Problem is one reason why a cluster is unhealthy, or a notice.
 type Problem struct {
-	Kind    ProblemKind `json:"kind"`
-	Message string      `json:"message"` // the cause and, for most kinds, the remedy
-	Cause   string      `json:"cause"`
-	Remedy  string      `json:"remedy,omitempty"` // empty only if a broker of an earlier release has sent it as part of the cause
+	Code    problem.Code `json:"code"`
+	Kind    ProblemKind  `json:"kind"`
+	Message string       `json:"message"` // the cause and, for most kinds, the remedy
+	Cause   string       `json:"cause"`
+	Remedy  string       `json:"remedy,omitempty"` // empty only if a broker of an earlier release has sent it as part of the cause
+	Detail  string       `json:"detail,omitempty"` // the error of a failed request
+
+	// CausedBy is set if the problem is a consequence of the nearest one before it that is none itself.
+	CausedBy problem.Code `json:"causedBy,omitempty"`
+
+	nodes []int32 // whose failures would together explain the problem
+	fails bool    // the problem is a failure of its only node
 }
 
 // A ProblemKind classifies a Problem.
@@ -37,39 +43,51 @@ const (
 	UnderReplicated       ProblemKind = "under-replicated-partitions"
 )
 
-func newProblem(kind ProblemKind, cause, remedy string) Problem {
-	return Problem{Kind: kind, Message: cause + ": " + remedy, Cause: cause, Remedy: remedy}
+// kindOf returns the ProblemKind of a problem that a command finds itself.
+func kindOf(code problem.Code) ProblemKind {
+	return map[problem.Code]ProblemKind{
+		problem.Unauthorized: Unauthorized, problem.NoController: NoController, problem.VoterLagging: LaggingVoter,
+		problem.Unclassified: StoppedNode, problem.NodeUnresponsive: Unresponsive, problem.NodeOffline: OfflineBroker,
+		problem.ElectionWaiting: WaitingElection, problem.PartitionsOffline: Offline, problem.PartitionsUnavailable: UnavailablePartitions,
+		problem.UnderReplicated: UnderReplicated, problem.ProbeFailed: ProbeFailed,
+	}[code]
+}
+
+func newProblem(code problem.Code, cause, remedy string) Problem {
+	return Problem{Code: code, Kind: kindOf(code), Message: cause + ": " + remedy, Cause: cause, Remedy: remedy}
 }
 
 // A brokerProblem is a Problem of one broker.
 type brokerProblem struct {
 	Problem
-	broker int32
-	notice bool // it does not make the cluster unhealthy
+	broker   int32
+	reported problem.Problem
 }
+
+func (p brokerProblem) isNotice() bool { return p.reported.Severity == problem.Notice }
 
 // problemsOf returns the problems that have one of the kinds, without the notices.
 func problemsOf(list []brokerProblem, kinds ...ProblemKind) (problems []Problem) {
 	for _, p := range list {
-		if !p.notice && slices.Contains(kinds, p.Kind) {
+		if !p.isNotice() && slices.Contains(kinds, p.Kind) {
 			problems = append(problems, p.Problem)
 		}
 	}
 	return problems
 }
 
-// noticesOf returns the messages of the notices.
-func noticesOf(list []brokerProblem) (messages []string) {
+// noticesOf returns the notices and their messages.
+func noticesOf(list []brokerProblem) (notices []Problem, messages []string) {
 	for _, p := range list {
-		if p.notice {
-			messages = append(messages, p.Message)
+		if p.isNotice() {
+			notices, messages = append(notices, p.Problem), append(messages, p.Message)
 		}
 	}
-	return messages
+	return notices, messages
 }
 
 // reportedProblem converts a problem that a node has reported. node names the node.
-func reportedProblem(node string, p problem.Problem) Problem {
+func reportedProblem(id int32, node string, p problem.Problem) Problem {
 	kind := StorageFailure
 	switch p.Kind {
 	case problem.SetAside:
@@ -83,14 +101,12 @@ func reportedProblem(node string, p problem.Problem) Problem {
 	case problem.Mirror:
 		kind = MirrorFailure
 	}
-	return Problem{Kind: kind, Message: node + ": " + p.String(), Cause: node + ": " + p.Cause, Remedy: p.Remedy}
-}
-
-// reportedLine converts a problem that a node has reported only as a line of text.
-func reportedLine(node, line string) Problem {
-	kind := StorageFailure
-	if strings.HasPrefix(line, extension.SetAsideProblem) {
-		kind = SetAsideData
+	if p.Code == problem.VotersLostMetadata {
+		kind = StoppedNode
 	}
-	return Problem{Kind: kind, Message: node + ": " + line, Cause: node + ": " + line}
+	found := Problem{Code: p.Code, Kind: kind, Message: node + ": " + p.String(), Cause: node + ": " + p.Cause, Remedy: p.Remedy}
+	if p.Severity == problem.Error {
+		return found.failureOf(id)
+	}
+	return found
 }

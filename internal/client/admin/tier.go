@@ -83,7 +83,8 @@ func (c *Client) TierStatus(ctx context.Context, selected ...Selection) (*TierSt
 			unknown = "unknown: the leader's problems need Describe on the cluster"
 		}
 	})
-	status.Problems = append(status.Problems, problemsOf(c.storageProblems(ctx, s.brokers), Unresponsive, StorageFailure, SetAsideData)...)
+	reported := c.storageProblems(ctx, s.brokers)
+	status.Problems = append(status.Problems, problemsOf(reported, Unresponsive, StorageFailure, SetAsideData)...)
 	requests.Wait()
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -103,7 +104,7 @@ func (c *Client) TierStatus(ctx context.Context, selected ...Selection) (*TierSt
 			p.Problem = fmt.Sprintf("ListOffsets failed (first failure: %v)", errs[failed])
 		default:
 			p.Pending = max(p.HighWatermark-max(p.TieredEnd+1, p.LogStart), 0)
-			p.Problem = cmp.Or(p.problemAmong(status.Problems), unknown)
+			p.Problem = cmp.Or(p.problemAmong(reported), unknown)
 		}
 		status.Partitions = append(status.Partitions, p)
 	}

@@ -4,64 +4,57 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // problemAmong returns how the brokers' problems affect the partition, or "" if they do not. The leader's come first.
-func (p *TieredPartition) problemAmong(problems []Problem) string {
-	name, leader := topic.Partition{Topic: p.Topic, Partition: p.Partition}.String(), fmt.Sprintf("broker %d", p.Leader)
+func (p *TieredPartition) problemAmong(problems []brokerProblem) string {
+	name := topic.Partition{Topic: p.Topic, Partition: p.Partition}.String()
 	var certain, possible, elsewhere string
-	for _, reported := range problems {
-		if reported.Kind == Unresponsive && strings.HasPrefix(reported.Message, leader+" ") {
+	for _, b := range problems {
+		summary, partial := summarizeTierProblem(b.Code)
+		named, complete := slices.Contains(b.reported.Partitions, name), len(b.reported.Partitions) > 0 && !b.reported.MorePartitions
+		switch leads := b.broker == p.Leader; {
+		case leads && b.Code == problem.NodeUnresponsive:
 			return "unknown: the leader does not report its problems"
-		}
-		broker, line, _ := strings.Cut(reported.Message, ": ")
-		summary, partial := summarizeTierProblem(line)
-		if summary == "" {
-			continue
-		}
-		switch named, complete := problem.Affects(line, name); {
-		case complete && !named:
-		case broker == leader && (named || !partial):
+		case summary == "", complete && !named:
+		case leads && (named || !partial):
 			certain = cmp.Or(certain, summary)
-		case broker == leader:
+		case leads:
 			possible = cmp.Or(possible, summary+" for some partitions of the leader")
-		case named || summary == storeFailing: // the leader uses the same store, and may not have noticed yet
-			elsewhere = cmp.Or(elsewhere, summary+" on "+broker)
+		case named || b.Code == problem.TierStoreFailing: // the leader uses the same store, and may not have noticed yet
+			elsewhere = cmp.Or(elsewhere, fmt.Sprintf("%s on broker %d", summary, b.broker))
 		}
 	}
 	return cmp.Or(certain, possible, elsewhere)
 }
 
-const storeFailing = "the object store is failing"
-
-// summarizeTierProblem returns the short form of a broker's problem, or "" if it is not about the tier. partial is true if
-// it may affect only some partitions. A broker reports its problems as text, so they are recognized by their first words.
-func summarizeTierProblem(line string) (summary string, partial bool) {
-	starts := func(words string) bool { return strings.HasPrefix(line, words) }
-	head, _, _ := strings.Cut(line, ": ")
-	switch {
-	case starts("object store "):
-		return storeFailing, false
-	case starts("tiered storage cannot create " + topic.RemoteLogMetadata), starts("tiered storage cannot read "), starts("tiered storage is unavailable"):
-		return "the leader has a problem with " + topic.RemoteLogMetadata, false
-	case starts("tiered storage "):
-		return head, false
-	case starts(extension.RemoteReadProblem), starts(extension.RemoteCorruptionProblem):
-		return head, true
-	case starts("partitions whose tiering fails"):
-		return "tiering fails", true
-	case starts("partitions that are written faster"):
-		return "uploads lag", true
+// summarizeTierProblem returns the short form of a broker's problem, or "" if it does not affect the tiering of partitions. partial is
+// true if it may affect only some of them.
+func summarizeTierProblem(code problem.Code) (summary string, partial bool) {
+	ofBroker := map[problem.Code]string{
+		problem.TierStoreFailing:      "the object store is failing",
+		problem.TierMetadataFailing:   "the leader has a problem with " + topic.RemoteLogMetadata,
+		problem.TierFrozen:            "tiered storage is frozen",
+		problem.TierGap:               "tiered storage has a gap",
+		problem.TierDelaysLeader:      "tiered storage delays a leader",
+		problem.TierRequestsStalled:   "tiered storage has stalled requests",
+		problem.TierUploadsUnreadable: "tiered storage has unreadable uploads",
+		problem.TierBackupFailing:     "tiered storage cannot store the backup of the cluster's state",
 	}
-	return "", false
+	ofPartitions := map[problem.Code]string{
+		problem.TierReadsFailing:      "remote reads fail",
+		problem.TierObjectsCorrupt:    "remote objects are corrupt or missing",
+		problem.TierPartitionsFailing: "tiering fails",
+		problem.TierUploadsLagging:    "uploads lag",
+	}
+	return cmp.Or(ofBroker[code], ofPartitions[code]), ofPartitions[code] != ""
 }
 
 // problemsAreHidden reports whether a broker denies this user the request that returns its problems.

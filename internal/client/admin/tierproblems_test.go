@@ -1,23 +1,30 @@
 package admin
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/problem"
+)
 
 func TestProblemOfATieredPartition(t *testing.T) {
-	f := func(kind ProblemKind, message, want string) {
+	f := func(broker int32, code problem.Code, affected, want string) {
 		t.Helper()
+		names, more := strings.CutSuffix(affected, " and more")
+		reported := brokerProblem{Problem{Code: code}, broker, problem.Problem{Partitions: strings.Fields(names), MorePartitions: more}}
 		p := TieredPartition{Topic: "t", Leader: 1}
-		if got := p.problemAmong([]Problem{{Kind: kind, Message: message}}); got != want {
-			t.Errorf("%s: got %q, want %q", message, got, want)
+		if got := p.problemAmong([]brokerProblem{reported}); got != want {
+			t.Errorf("%s on broker %d for %q: got %q, want %q", code, broker, affected, got, want)
 		}
 	}
-	f(Unresponsive, "broker 1 does not respond (EOF): check", "unknown: the leader does not report its problems")
-	f(Unresponsive, "broker 11 does not respond (EOF): check", "")
-	f(StorageFailure, "broker 1: log directory /d is offline", "")
-	f(StorageFailure, "broker 1: tiered storage is frozen: why", "tiered storage is frozen")
-	f(StorageFailure, "broker 2: object store s3://b has been failing", "the object store is failing on broker 2")
-	f(StorageFailure, "broker 1: remote reads fail: why; affected partitions: a-0, t-0", "remote reads fail")
-	f(StorageFailure, "broker 2: remote reads fail: why; affected partitions: t-0", "remote reads fail on broker 2")
-	f(StorageFailure, "broker 1: remote reads fail: why; affected partitions: at-0", "")
-	f(StorageFailure, "broker 1: remote reads fail: why; affected partitions: a-0 and more", "remote reads fail for some partitions of the leader")
-	f(StorageFailure, "broker 1: partitions whose tiering fails: 1, the first is a-0", "tiering fails for some partitions of the leader")
+	f(1, problem.NodeUnresponsive, "", "unknown: the leader does not report its problems")
+	f(11, problem.NodeUnresponsive, "", "")
+	f(1, problem.DiskOffline, "", "")
+	f(1, problem.TierFrozen, "", "tiered storage is frozen")
+	f(2, problem.TierStoreFailing, "", "the object store is failing on broker 2")
+	f(1, problem.TierReadsFailing, "a-0 t-0", "remote reads fail")
+	f(2, problem.TierReadsFailing, "t-0", "remote reads fail on broker 2")
+	f(1, problem.TierReadsFailing, "at-0", "")
+	f(1, problem.TierReadsFailing, "a-0 and more", "remote reads fail for some partitions of the leader")
+	f(1, problem.TierPartitionsFailing, "", "tiering fails for some partitions of the leader")
 }

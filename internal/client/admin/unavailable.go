@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -23,7 +24,7 @@ const leaderCheckTimeout = 2 * time.Second
 func (c *Client) unavailablePartitions(ctx context.Context, s *clusterState) []Problem {
 	var suspects, healthy []int32
 	for _, id := range s.brokerIDs() {
-		reported := func(p brokerProblem) bool { return p.Kind == StorageFailure && !p.notice && p.broker == id }
+		reported := func(p brokerProblem) bool { return p.Kind == StorageFailure && !p.isNotice() && p.broker == id }
 		if slices.ContainsFunc(s.storageProblems, reported) {
 			suspects = append(suspects, id)
 		} else {
@@ -76,10 +77,10 @@ func (c *Client) checkLeader(ctx context.Context, s *clusterState, broker int32)
 	rejected, err := c.rejectedPartitions(ctx, s, broker)
 	if err != nil {
 		label := fmt.Sprintf("partitions that may be unavailable (their leader, broker %d, does not return their offsets: %v)", broker, err)
-		return s.partitionProblem(UnavailablePartitions, label, remedy, func(p kadm.PartitionDetail) bool { return p.Leader == broker })
+		return s.partitionProblem(problem.PartitionsUnavailable, label, remedy, func(p kadm.PartitionDetail) bool { return p.Leader == broker })
 	}
 	label := fmt.Sprintf("unavailable partitions (their leader, broker %d, does not serve them; %s)", broker, remedy)
-	return s.partitionProblem(UnavailablePartitions, label, remedy, func(p kadm.PartitionDetail) bool {
+	return s.partitionProblem(problem.PartitionsUnavailable, label, remedy, func(p kadm.PartitionDetail) bool {
 		return rejected[topic.Partition{Topic: p.Topic, Partition: p.Partition}]
 	})
 }

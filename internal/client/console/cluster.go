@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 func clusterRoutes() []route {
@@ -45,6 +46,8 @@ type clusterNotice struct {
 	Class, Label string
 	Parts        []string // text and commands in turn
 	Link         link
+	Code         problem.Code
+	Details      []string // a failed request, and consequences
 }
 
 // clusterNoticeOf returns a notice for a message that has its commands in backticks.
@@ -101,11 +104,20 @@ func clusterPage(r *request) (*page, error) {
 // clusterNotices returns the problems, then the warnings, and then the status of self-repair.
 func clusterNotices(o *admin.Overview) (list []clusterNotice) {
 	for _, p := range o.Problems {
+		if p.CausedBy != "" {
+			cause := &list[len(list)-1]
+			cause.Details = append(cause.Details, shorten(2000, p.AsConsequence()))
+			continue
+		}
 		message := p.Message
 		if !strings.Contains(message, p.Remedy) {
 			message += "; " + p.Remedy
 		}
 		n := clusterNoticeOf("bad", "Problem", message)
+		n.Code = p.Code
+		if p.Detail != "" {
+			n.Details = []string{shorten(2000, p.Detail)}
+		}
 		switch p.Kind {
 		case admin.Unauthorized:
 			n.Class, n.Label = "", "Limited view"

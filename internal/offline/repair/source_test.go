@@ -145,7 +145,7 @@ func TestAddedPartitionIsNotFilledFromAnotherBranch(t *testing.T) {
 
 func TestPartialBackupOfAnotherBranchIsNotUsed(t *testing.T) {
 	const own, other history = "x y", "p q"
-	gaps := []archive.Gap{{Topic: "orders", What: archive.UnreadFrom(orders, 2)}}
+	gaps := []archive.Gap{{Missing: archive.UnreadFrom(orders, 2)}}
 	m := own.inMemory(t)
 	writeMetadata(t, m, "data", "original", "orders", 0, []int32{1})
 	mustDo(t, vfs.RemoveAll(m, "data/orders-0"))

@@ -96,7 +96,7 @@ func (a *Agent) NodeProblems() (list []extension.NodeProblem) {
 
 // AnyNodeIsAhead reports whether a node has recently told this controller that it has metadata which the quorum has lost.
 func (a *Agent) AnyNodeIsAhead() bool {
-	return slices.ContainsFunc(a.NodeProblems(), func(p extension.NodeProblem) bool { return strings.HasPrefix(p.Text, extension.StoppedProblem) })
+	return slices.ContainsFunc(a.NodeProblems(), func(p extension.NodeProblem) bool { return p.Problem().Code == problem.VotersLostMetadata })
 }
 
 // Announce keeps sending this node's problems, while it has any, until ctx ends. One empty notice ends them. They go to all

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
@@ -24,11 +23,11 @@ func TestReceiveNotices(t *testing.T) {
 				t.Errorf("%s: got %v, want %d problems and a node ahead: %t", when, got, wantProblems, wantAhead)
 			}
 		}
-		wantError(t, receive(4, "d", extension.StoppedProblem, 1), "another cluster")
-		wantError(t, receive(4, "c", extension.StoppedProblem, noticeSizeMax+1), "too long")
+		wantError(t, receive(4, "d", "stopped until a recovery", 1), "another cluster")
+		wantError(t, receive(4, "c", "stopped until a recovery", noticeSizeMax+1), "too long")
 		wantError(t, receive(5, "c", "slow disk", noticeSizeMax), "")
 		f("with another problem", 1, false)
-		wantError(t, receive(4, "c", extension.StoppedProblem+": why", 1), "")
+		wantError(t, receive(4, "c", "stopped until a recovery: why", 1), "")
 		time.Sleep(noticeLifetime)
 		f("at the end of the lifetime", 2, true)
 		time.Sleep(time.Nanosecond)
@@ -71,7 +70,7 @@ func TestAnnounce(t *testing.T) {
 			}
 		}
 		ofSize := func(size int) problem.Problem {
-			return problem.New(strings.Repeat("x", size+1-len(problem.New("x", "y").String())), "y")
+			return problem.DiskFull.New(strings.Repeat("x", size+1-len(problem.DiskFull.New("x", "y").String())), "y")
 		}
 		f("healthy", 0, false)
 		f("longest problem with details", 2, true, ofSize(noticeSizeMax/3))

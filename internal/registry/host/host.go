@@ -50,7 +50,7 @@ var ErrNotCurrent = errors.New("the schema registry is not up to date")
 type Status struct {
 	Started, Loaded    bool
 	Subjects, Versions int
-	Warnings, Notices  []problem.Problem
+	Problems           []problem.Problem
 	Responses          map[int]int64 // by HTTP status
 	RejectedBatches    int64
 }

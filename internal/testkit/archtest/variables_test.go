@@ -39,6 +39,7 @@ var shared = map[string]string{
 	"internal/testkit/bubble.running":        "for tests; GOMAXPROCS is process-wide",
 	"internal/testkit/golden.archives":       "for tests; the unpacked archives never change",
 	"internal/web.families":                  "filled during package initialization, for the test that writes docs/metrics.md",
+	"internal/problem.definitions":           "filled during package initialization",
 	"internal/extension.entries":             "filled during package initialization",
 	"internal/storage/segment.defaultCaches": "for programs that read segments without a broker; brokers have their own",
 	"vfs.locked":                             "the kernel tracks fcntl locks per process",

@@ -117,7 +117,7 @@ func (w *Writer) Problems() []problem.Problem {
 		err = *skipped
 	}
 	if err != nil && w.Age()-w.o.Interval > overdue {
-		return []problem.Problem{problem.New(fmt.Sprintf("tiered storage cannot store the backup of the cluster's state: %v", err),
+		return []problem.Problem{problem.TierBackupFailing.New(fmt.Sprintf("tiered storage cannot store the backup of the cluster's state: %v", err),
 			"check the store and the group coordinators; until a backup succeeds, a restore has older configs and group offsets")}
 	}
 	return nil

@@ -176,7 +176,7 @@ func (r *replay) lossProblems() []problem.Problem {
 	at, _ := lost[0].progress()
 	cause := fmt.Sprintf("remote log metadata is incomplete: %d of %d partitions of %s have lost records, such as partition %d before offset %d",
 		len(lost), r.count, topic.RemoteLogMetadata, lost[0].index, at.missedBefore)
-	return []problem.Problem{problem.New(cause, "run gregor tier rebuild")}
+	return []problem.Problem{problem.TierMetadataLost.New(cause, "run gregor tier rebuild")}
 }
 
 // Peek returns what has been replayed of p so far, even if the replay is stuck, and the partition of the topic that has

@@ -192,7 +192,7 @@ func (f *failure) lasting() error {
 // Problems says why remote log metadata cannot be read, if that has lasted for a while.
 func (c *Catalog) Problems() (list []problem.Problem) {
 	if err := c.creation.lasting(); err != nil {
-		list = append(list, problem.New(fmt.Sprintf("tiered storage cannot create %s: %v", topic.RemoteLogMetadata, err),
+		list = append(list, problem.TierMetadataFailing.New(fmt.Sprintf("tiered storage cannot create %s: %v", topic.RemoteLogMetadata, err),
 			"check that the controller is active, and that enough brokers run for remote.log.metadata.topic.replication.factor"))
 	}
 	r := c.replay.Load()
@@ -200,7 +200,7 @@ func (c *Catalog) Problems() (list []problem.Problem) {
 		return list
 	}
 	if err := r.misplaced.Load(); err != nil {
-		list = append(list, problem.New(fmt.Sprintf("tiered storage is unavailable: %v", *err), "see docs/internal-topics.md"))
+		list = append(list, problem.TierMetadataFailing.New(fmt.Sprintf("tiered storage is unavailable: %v", *err), "see docs/internal-topics.md"))
 	}
 	first, count := "", 0
 	for _, s := range r.shards {
@@ -213,7 +213,7 @@ func (c *Catalog) Problems() (list []problem.Problem) {
 	}
 	if count > 0 {
 		cause := fmt.Sprintf("tiered storage cannot read %d of %d partitions of its metadata: %s", count, len(r.shards), first)
-		list = append(list, problem.New(cause, "if a batch is corrupt on all replicas, run gregor tier rebuild"))
+		list = append(list, problem.TierMetadataFailing.New(cause, "if a batch is corrupt on all replicas, run gregor tier rebuild"))
 	}
 	return append(list, r.lossProblems()...)
 }

@@ -256,7 +256,7 @@ func (s *status) problems() []problem.Problem {
 	if s.token != "" {
 		remedy = fmt.Sprintf("only if %s, run: gregor configs set cluster %s=%s (%s)", causeOf(s.err).claimIf(), ClaimKey, s.token, remedy)
 	}
-	return []problem.Problem{problem.New(human.Printable(strings.ReplaceAll(s.err.Error(), "\n", "; ")), human.Printable(remedy))}
+	return []problem.Problem{problem.TierFrozen.New(human.Printable(strings.ReplaceAll(s.err.Error(), "\n", "; ")), human.Printable(remedy))}
 }
 
 // Problems says why the tier is frozen. It never blocks.

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -38,14 +37,14 @@ func (r *Reader) Health() (h Health) {
 	h.Failing, h.Corrupt = slices.Compact(h.Failing), slices.Compact(h.Corrupt)
 	if len(failures) > 0 {
 		f := slices.MinFunc(failures, func(a, b remote.Failure) int { return a.Since.Compare(b.Since) })
-		cause := fmt.Sprintf("%s: for %s in %s: %s", extension.RemoteReadProblem, human.Duration(time.Since(f.Since)), nameOf(&f.Segment), human.ErrorLine(f.Err))
+		cause := fmt.Sprintf("remote reads fail: for %s in %s: %s", human.Duration(time.Since(f.Since)), nameOf(&f.Segment), human.ErrorLine(f.Err))
 		const remedy = "check the store, the object's storage class, the permissions and the encryption keys"
-		h.Problems = append(h.Problems, problem.New(cause, remedy).Affecting(h.Failing))
+		h.Problems = append(h.Problems, problem.TierReadsFailing.New(cause, remedy).Affecting(h.Failing))
 	}
 	if len(corruptions) > 0 {
-		cause := fmt.Sprintf("%s: %d found, the first is %s", extension.RemoteCorruptionProblem, len(corruptions), human.ErrorLine(&corruptions[0].CorruptError))
+		cause := fmt.Sprintf("remote objects are corrupt or missing: %d found, the first is %s", len(corruptions), human.ErrorLine(&corruptions[0].CorruptError))
 		const remedy = "put the object back, or give up its records with gregor topics delete-records"
-		h.Problems = append(h.Problems, problem.New(cause, remedy).Affecting(h.Corrupt))
+		h.Problems = append(h.Problems, problem.TierObjectsCorrupt.New(cause, remedy).Affecting(h.Corrupt))
 	}
 	return h
 }
@@ -54,9 +53,9 @@ func (r *Reader) Health() (h Health) {
 func (h Health) Summary(p topic.Partition) string {
 	switch {
 	case slices.Contains(h.Corrupt, p.String()):
-		return extension.RemoteCorruptionProblem
+		return "remote objects are corrupt or missing"
 	case slices.Contains(h.Failing, p.String()):
-		return extension.RemoteReadProblem
+		return "remote reads fail"
 	}
 	return ""
 }

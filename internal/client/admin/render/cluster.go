@@ -22,17 +22,27 @@ func Cluster(c *admin.Cluster) string {
 	return fmt.Sprintf("cluster %s, %s\n", c.ID, human.Count(c.Partitions, "partition")) + indent(nodes) + problems(c.Problems) + repairSummary(c.Repair)
 }
 
-// problems returns the message of each problem. A remedy that is not part of it follows on an indented line.
+// problems returns the message and the code of each problem. Its consequences, its detail, and a remedy that is not part of the
+// message follow on indented lines.
 func problems(list []admin.Problem) string {
 	var text []string
 	for _, p := range list {
-		text = append(text, p.Message)
+		if p.CausedBy != "" {
+			text = append(text, "  "+withCode(p.AsConsequence(), p))
+			continue
+		}
+		text = append(text, withCode(p.Message, p))
 		if !strings.Contains(p.Message, p.Remedy) {
 			text = append(text, "  "+p.Remedy)
+		}
+		if p.Detail != "" {
+			text = append(text, "  detail: "+p.Detail)
 		}
 	}
 	return lines(text, func(line string) string { return line })
 }
+
+func withCode(text string, p admin.Problem) string { return fmt.Sprintf("%s [%s]", text, p.Code) }
 
 // Health returns one line per problem, or a summary line if there is none, followed by the warnings.
 func Health(h *admin.Health) string {
@@ -41,7 +51,13 @@ func Health(h *admin.Health) string {
 		text = fmt.Sprintf("healthy: %s, %s, %s with all replicas in sync\n",
 			human.Count(h.Brokers, "broker"), human.Count(h.Voters, "voter"), human.Count(h.Partitions, "partition"))
 	}
-	return text + warnings(h.Warnings)
+	list := slices.Clone(h.Warnings)
+	for _, p := range h.Notices {
+		if i := slices.Index(list, p.Message); i >= 0 {
+			list[i] = withCode(p.Message, p)
+		}
+	}
+	return text + warnings(list)
 }
 
 func warnings(list []string) string {
