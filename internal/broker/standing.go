@@ -43,6 +43,14 @@ func (b *Broker) standingFacts() lifecycle.Facts {
 	return f
 }
 
+// confirmMetadata waits until this node has applied all that the active controller has committed.
+func (b *Broker) confirmMetadata(ctx context.Context) error {
+	if !b.mode.Clustered() {
+		return nil
+	}
+	return b.member.CatchUp(ctx)
+}
+
 // hasUnappliedMetadata returns Facts.Unapplied.
 func (b *Broker) hasUnappliedMetadata() bool {
 	return b.frozen.Load() != nil || b.applier.Ahead() != nil

@@ -120,7 +120,7 @@ func (b *Broker) makeTier(_ context.Context, c *config.Broker) error {
 	}
 	return b.tier.Make(c, tiering.Options{
 		Env: b.env, FS: b.fs, Settings: b.settings, Logs: b.logs, Quorum: b.quorum, Image: b.image, Standing: b.standing, Rewind: &b.rewind,
-		Peers: b.links.NewPeers("remote-log-metadata", "connections for remote log metadata"), TopicCreator: b.topicCreator,
+		Peers: b.links.NewPeers("remote-log-metadata", "connections for remote log metadata"), TopicCreator: b.topicCreator, CatchUp: b.confirmMetadata,
 		Pools: b.pools, Web: b.web, SeriesLimits: b.seriesLimits, MetadataCurrent: b.metadataCurrent, Logger: b.logger, Started: &b.started,
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"math"
 	"net/url"
-	"slices"
 	"strconv"
 )
 
@@ -14,40 +13,11 @@ const RestoredDefaultsKey = "gregor.restored.defaults"
 // Defaults holds values of the broker keys that decide which records and group offsets are deleted.
 type Defaults map[string]string
 
-// keepsAsMuch has the keys of Defaults. Each function reports whether the value a keeps all that the value b keeps.
-var keepsAsMuch = map[string]func(a, b string) bool{
-	"log.retention.ms":                  isAsHigh,
-	"log.retention.bytes":               isAsHigh,
-	"log.cleaner.delete.retention.ms":   isAsHigh,
-	"log.cleaner.min.compaction.lag.ms": isAsHigh,
-	"log.cleaner.max.compaction.lag.ms": isAsHigh,
-	"offsets.retention.minutes":         isAsHigh,
-	"log.cleanup.policy":                isSubset,
-	"log.message.timestamp.type":        isSame,
-	"gregor.compaction.strategy":        isSame,
-	"gregor.compaction.strategy.header": isSame,
-}
-
-// isAsHigh compares two valid limits. A negative one is unlimited.
-func isAsHigh(a, b string) bool {
-	x, _ := parseLong(a)
-	y, _ := parseLong(b)
-	return x < 0 || y >= 0 && x >= y
-}
-
-func isSubset(a, b string) bool {
-	x, _ := parseList(a)
-	y, _ := parseList(b)
-	return !slices.ContainsFunc(x, func(item string) bool { return !slices.Contains(y, item) })
-}
-
-func isSame(a, b string) bool { return a == b }
-
 // Defaults returns the values that are in effect on this broker.
 func (b *Broker) Defaults() Defaults {
 	d := Defaults{}
-	for name := range keepsAsMuch {
-		d[name], _ = b.effective(name)
+	for _, k := range deletingKeys {
+		d[k.broker], _ = b.effective(k.broker)
 	}
 	return d
 }
@@ -60,12 +30,13 @@ func UnlimitedDefaults() Defaults {
 // Extend takes each of the values that d lacks, or that keeps something which the value in d deletes. It ignores other
 // keys and invalid values.
 func (d Defaults) Extend(values map[string]string) {
-	for name, keeps := range keepsAsMuch {
+	for _, key := range deletingKeys {
+		name := key.broker
 		text, given := values[name]
 		k, _ := Lookup(ScopeBroker, name)
 		value, err := k.canonical(text)
 		own, known := d[name]
-		if given && err == nil && (!known || !keeps(own, value)) {
+		if given && err == nil && (!known || DeletesMore(name, own, value)) {
 			d[name] = value
 		}
 	}

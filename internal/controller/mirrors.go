@@ -200,7 +200,7 @@ func rememberEpochs(records []metadata.Record, img *metadata.Image, deleted []*m
 	cluster := state.ClusterOf(img)
 	for _, t := range deleted {
 		for _, p := range t.Partitions {
-			if p.LeaderEpoch >= state.EpochMargin {
+			if p.LeaderEpoch >= metadata.EpochMargin {
 				cluster.LeaderEpoch, cluster.PartitionEpoch = max(cluster.LeaderEpoch, p.LeaderEpoch+1), max(cluster.PartitionEpoch, p.PartitionEpoch+1)
 			}
 		}

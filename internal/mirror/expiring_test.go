@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
 func TestExpiring(t *testing.T) {
@@ -16,12 +16,12 @@ func TestExpiring(t *testing.T) {
 			for _, letter := range letters {
 				written.end = log.Offsets().End
 				if letter == '-' {
-					f.must(log.ContinueAt(written.end+10, sourceEpoch+state.EpochMargin))
+					f.must(log.ContinueAt(written.end+10, sourceEpoch+metadata.EpochMargin))
 					continue
 				}
 				written.write(map[rune]time.Duration{'o': 2 * time.Hour}[letter], nil)
 				b := written.batches[len(written.batches)-1]
-				b.SetLeaderEpoch(sourceEpoch + state.EpochMargin)
+				b.SetLeaderEpoch(sourceEpoch + metadata.EpochMargin)
 				_, err := log.AppendMirrored(b, math.MaxInt32)
 				f.must(err)
 			}

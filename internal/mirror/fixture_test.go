@@ -105,7 +105,7 @@ func topicRecords(name string, id uuid.UUID, leaders ...int32) []metadata.Record
 	for n, leader := range leaders {
 		replicas := []int32{cmp.Or(max(leader, 0), 2)}
 		list = append(list, &metadata.PartitionRecord{TopicID: id, PartitionID: int32(n), Leader: leader, Replicas: replicas, ISR: replicas,
-			LeaderEpoch: sourceEpoch + state.EpochMargin, Directories: make([]uuid.UUID, 1)})
+			LeaderEpoch: sourceEpoch + metadata.EpochMargin, Directories: make([]uuid.UUID, 1)})
 	}
 	return list
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -125,7 +126,7 @@ func TestEarlierPromotionsHaveNoLag(t *testing.T) {
 
 func TestLeaderEndsPromotion(t *testing.T) {
 	begin := func(f *fixture) {
-		f.topic.Epoch = sourceEpoch + state.EpochMargin
+		f.topic.Epoch = sourceEpoch + metadata.EpochMargin
 		promoting(f)
 	}
 	scenario(t, "open transactions are listed first", func(f *fixture) {

@@ -37,7 +37,7 @@ func (r Retention) ReplacedPolicy(next Retention) bool {
 }
 
 func (r Retention) addsPolicyTo(other Retention) bool {
-	return r.has("delete") && !other.has("delete") || r.has("compact") && !other.has("compact")
+	return config.DeletesMore("cleanup.policy", r.Policy, other.Policy)
 }
 
 // ShortenedBy returns the changes to next, as key=value, after which it keeps all records that r keeps. None of them deletes
@@ -50,7 +50,7 @@ func (r Retention) ShortenedBy(next Retention) (list []string) {
 		list = append(list, "cleanup.policy="+r.Policy)
 	}
 	limit := func(policy, key string, before, after int64) {
-		if r.has(policy) && next.has(policy) && after >= 0 && (before < 0 || after < before) {
+		if r.has(policy) && next.has(policy) && config.DeletesMore(key, fmt.Sprint(after), fmt.Sprint(before)) {
 			list = append(list, fmt.Sprintf("%s=%d", key, before))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -24,15 +25,14 @@ type servedLog struct {
 	epochEnds map[int32]int64 // its results so far
 }
 
-// replaced reports whether a later leader has assigned the offsets of b again. Unlike the batches at those offsets, the leader
-// epochs still show that after compaction.
+// replaced reports whether a later leader has assigned the offsets of b again.
 func (l *servedLog) replaced(b record.Batch) bool {
 	end, known := l.epochEnds[b.LeaderEpoch()]
 	if !known {
 		end = l.epochEnd(b.LeaderEpoch())
 		l.epochEnds[b.LeaderEpoch()] = end
 	}
-	return end >= 0 && end <= b.BaseOffset()
+	return logmatch.EpochEndsBefore(end, b.BaseOffset()+1)
 }
 
 // has reports whether the log serves each intact batch of e. If e is a former replica of the same partition, the log may
@@ -53,7 +53,7 @@ func (l *servedLog) has(ctx context.Context, e *discard.Entry, formerReplica boo
 		if offset >= l.start && offset < l.end {
 			found, err = l.read(offset)
 		}
-		equal := found != nil && found.LastOffset() == offset && found.CRC() == b.CRC()
+		equal := logmatch.SameRecords(found, b)
 		if equal || clean {
 			lastShared = max(lastShared, offset)
 		}
@@ -65,7 +65,7 @@ func (l *servedLog) has(ctx context.Context, e *discard.Entry, formerReplica boo
 			lastGone = max(lastGone, offset)
 		case l.compacted && found != nil && (found.BaseOffset() > offset || found.LeaderEpoch() == b.LeaderEpoch()):
 			lastGone = max(lastGone, offset)
-			rewritten := found.LastOffset() == offset && found.BaseOffset() == b.BaseOffset() // only compaction does that
+			rewritten := found.LastOffset() == offset && logmatch.Compare(b, found, true) == logmatch.Unknown
 			uncommitted := clean && l.replaced(b)
 			if !rewritten && !uncommitted && !missing.add(b) {
 				return false

@@ -4,10 +4,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -80,9 +83,37 @@ func TestRedundantCopies(t *testing.T) {
 	f("lost and replaced tail", "1a 1b", "1a 2c", "unclean", false)
 
 	f("superseded key", "1a 1b", "1 1b 1a", "compacted", true)
+	f("another key in the same epoch", "1a 1b", "1a 1c", "compacted", false)
 	f("lost key", "1a 1b", "1 1b 1c", "compacted", false)
 	f("lost key at the end of its epoch", "1a 1b", "1a 1 2c", "compacted", false)
 	f("tail replaced by compacted records", "1a 1b", "1a 2 2c", "compacted", true)
 	f("whole log replaced by compacted records", "1a", "2 2c", "compacted", true)
 	f("lost tail replaced by compacted records", "1a 1b", "1a 2 2c", "compacted unclean", false)
+}
+
+func TestMirrorAgreesOnHistories(t *testing.T) {
+	for _, h := range logtest.Histories() {
+		if got := compareBatches(h.Earlier, h.Later, 1, h.Compacted); got != h.Want {
+			t.Errorf("%s: got %d, want %d", h.Name, got, h.Want)
+		}
+	}
+}
+
+func TestFollowerAgreesOnHistories(t *testing.T) {
+	for _, history := range logtest.Histories() {
+		withHarness(t, 2, func(t *testing.T, h *replicaHarness) {
+			h.config.Compact = history.Compacted
+			h.create("t", 1, 1)
+			h.setEpoch(metadata.NoLeader, 2)
+			for i, b := range []record.Batch{history.Later, history.Earlier} {
+				_, err := h.nodes[int32(i+1)].log(0).AppendAsFollower(b, 2)
+				wantError(t, err, nil)
+			}
+			h.setEpoch(1, metadata.RecoveryEpoch(2))
+			time.Sleep(5 * time.Second)
+			if kept := h.nodes[2].logs.SetAsideEntries(); (len(kept) > 0) != (history.Want == logmatch.Different) {
+				t.Errorf("%s: the follower has set aside %d directories", history.Name, len(kept))
+			}
+		})
+	}
 }

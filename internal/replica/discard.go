@@ -16,7 +16,7 @@ import (
 // latest unclean election. That is so if the leader's log has a later epoch from the time of the clean elections.
 func (f *fetcher) wasSuperseded(w *followedPartition) (bool, error) {
 	before, id := w.p.leaderless.Load(), w.p.ID()
-	if before == nil || !before.CleanSince(w.LastEpoch) || w.p.State().assigned.CleanSince(w.LastEpoch) || recoveredSince(w.LeaderEpoch, w.LastEpoch) {
+	if before == nil || !before.CleanSince(w.LastEpoch) || w.p.State().assigned.CleanSince(w.LastEpoch) || metadata.RecoveredSince(w.LeaderEpoch, w.LastEpoch) {
 		return false, nil
 	}
 	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, before.LeaderEpoch)

@@ -27,7 +27,7 @@ func (m *Manager) LeaderlessLogs() []bestlog.Report {
 			return
 		}
 		position := PositionOf(log)
-		if epoch := reports[i].LeaderEpoch; recoveredSince(epoch, epoch-1) {
+		if epoch := reports[i].LeaderEpoch; metadata.RecoveredSince(epoch, epoch-1) {
 			position.SetStart(log.Offsets().LogStart)
 		}
 		reports[i].Position = position

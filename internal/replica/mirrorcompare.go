@@ -9,34 +9,27 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
 // This file compares a mirrored partition with its source.
 
-// A likeness is the result of comparing a batch of the copy with the source's.
-type likeness int8
-
-const (
-	different likeness = iota
-	equal
-	rewritten // compaction has changed or removed it on one side
-)
-
 // compareBatches compares what both sides return for an offset: the batch that contains it, the next one, or nil.
-func compareBatches(ours, theirs record.Batch, offset int64, compacted bool) likeness {
-	switch {
-	case ours == nil || theirs == nil || firstOffset(ours) > offset || firstOffset(theirs) > offset:
-		if compacted {
-			return rewritten
-		}
-		return different
-	case !isSameBatch(ours, theirs, compacted), theirs.LeaderEpoch() > ours.LeaderEpoch(): // see stampEpochs
-		return different
-	case ours.CRC() != theirs.CRC():
-		return rewritten
+func compareBatches(ours, theirs record.Batch, offset int64, compacted bool) logmatch.Likeness {
+	ours, theirs = containing(ours, offset), containing(theirs, offset)
+	if !compacted && (ours == nil || theirs == nil) {
+		return logmatch.Different
 	}
-	return equal
+	return logmatch.CompareMirrored(ours, theirs, compacted)
+}
+
+// containing returns the result of a read at an offset, or nil if it starts after that offset.
+func containing(b record.Batch, offset int64) record.Batch {
+	if b == nil || firstOffset(b) > offset {
+		return nil
+	}
+	return b
 }
 
 // firstOffset is record.Batch.FirstOffset for batches that may be malformed.
@@ -67,8 +60,8 @@ func (f *fetcher) compareLast(w *followedPartition, records []byte) ([]byte, err
 	}
 	last, reachesBack := w.Offset, firstOffset(theirs) <= w.Offset
 	switch likeness := compareBatches(ours, theirs, last, log.Config().Compact); {
-	case likeness == equal:
-	case likeness == different && ours != nil, reachesBack && theirs.LastOffset() != last:
+	case likeness == logmatch.Same:
+	case likeness == logmatch.Different && ours != nil, reachesBack && theirs.LastOffset() != last:
 		return nil, diverged("the source has another record at offset %d", last)
 	default:
 		if err := cmp.Or(f.compareEpochs(w, log), f.compareTail(w, last)); err != nil {
@@ -110,7 +103,7 @@ func (f *fetcher) compareEpochs(w *followedPartition, log *commitlog.Log) error 
 		return diverged("the source is in leader epoch %d, but offset %d has epoch %d here", w.LeaderEpoch, end-1, epoch)
 	}
 	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, epoch)
-	if err == nil && theirs.End >= 0 && theirs.End < end {
+	if err == nil && logmatch.EpochEndsBefore(theirs.End, end) {
 		return diverged("leader epoch %d ends at offset %d at the source, and at %d here", epoch, theirs.End, end)
 	}
 	return err
@@ -164,7 +157,7 @@ func (s SourcePartition) PlanRecovery(ctx context.Context) (keep int64, whole bo
 		if ignoreUnavailable(err) != nil {
 			return 0, false, err
 		}
-		if compareBatches(ours, theirs, offset, false) == equal {
+		if compareBatches(ours, theirs, offset, false) == logmatch.Same {
 			keep, low = ours.NextOffset(), ours.NextOffset()
 		} else {
 			high = offset
@@ -242,9 +235,9 @@ func countBatch(ours, theirs record.Batch, compacted bool, c *mirroring.Comparis
 	}
 	c.Next = max(c.Next, first)
 	switch compareBatches(ours, theirs, c.Next, compacted) {
-	case equal:
+	case logmatch.Same:
 		c.Batches++
-	case rewritten:
+	case logmatch.Unknown:
 		c.Compacted++
 	default:
 		c.Difference = fmt.Sprintf("the batches at offset %d differ", c.Next)

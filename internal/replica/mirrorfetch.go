@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
@@ -203,7 +204,7 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sen
 	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, _ *MirrorOrder) error {
 		before := log.Offsets()
 		lastTimestamp := stampEpochs(records, log.LastRecordEpoch())
-		err := w.p.appendFetched(log, records, s.LeaderEpoch-state.EpochMarginMin, log.AppendMirrored)
+		err := w.p.appendFetched(log, records, s.LeaderEpoch-metadata.EpochMarginMin, log.AppendMirrored)
 		after := log.Offsets()
 		if after.End != before.End {
 			w.Offset = after.End

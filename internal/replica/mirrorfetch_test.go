@@ -80,7 +80,7 @@ func withMirroredLog(t *testing.T, name, copied, source, facts string, test func
 			}
 			replicas := []int32{testNode}
 			m.apply(&metadata.TopicRecord{Name: "t", TopicID: topicID(1)}, state.Record(state.TopicKey(topicID(1)), m.topic),
-				&metadata.PartitionRecord{TopicID: topicID(1), Leader: testNode, Replicas: replicas, ISR: replicas, LeaderEpoch: sourceEpoch + state.EpochMargin})
+				&metadata.PartitionRecord{TopicID: topicID(1), Leader: testNode, Replicas: replicas, ISR: replicas, LeaderEpoch: sourceEpoch + metadata.EpochMargin})
 			m.p = m.partition("t")
 			ours, data := servedFrom(t, copied)
 			_, err := m.p.AppendRestored(t.Context(), &mirroring.Batches{LogStart: ours.start, After: ours.start, Records: data})

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -66,7 +66,7 @@ func (p *Partition) appendRestored(log *commitlog.Log, s *PartitionState, b *mir
 		}
 	}
 	stampEpochs(b.Records, log.LastRecordEpoch())
-	err := p.appendFetched(log, b.Records, s.LeaderEpoch-state.EpochMarginMin, log.AppendMirrored)
+	err := p.appendFetched(log, b.Records, s.LeaderEpoch-metadata.EpochMarginMin, log.AppendMirrored)
 	p.publishMirrored(log, s, int(max(log.Offsets().End-before.End, 0)), len(b.Records))
 	_, overlaps := errors.AsType[*commitlog.UnexpectedOffsetError](err)
 	if overlaps || errors.Is(err, errLaterEpoch) || errors.Is(err, commitlog.ErrOffsetsOutOfOrder) {

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -21,7 +23,7 @@ func (f *fetcher) mayHaveReusedEpochs(w *followedPartition) bool {
 }
 
 func (f *fetcher) isFromBeforeRecovery(w *followedPartition) bool {
-	return recoveredSince(w.LeaderEpoch, w.LastEpoch) && !slices.Contains(w.p.State().ISR, f.m.o.NodeID)
+	return metadata.RecoveredSince(w.LeaderEpoch, w.LastEpoch) && !slices.Contains(w.p.State().ISR, f.m.o.NodeID)
 }
 
 // compareWithLeader compares the last batch that, by their leader epochs, both logs have in common. If it differs, the
@@ -50,7 +52,7 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 	}
 	return w.p.asFollower(&w.fetchState, func(log *commitlog.Log, _ *View) error {
 		ours, err := batchAt(log, offset, commitlog.ReadLogEnd, nil)
-		if ours == nil || theirs.BaseOffset() > offset || isSameBatch(ours, theirs, log.Config().Compact) {
+		if logmatch.Compare(containing(ours, offset), containing(theirs, offset), log.Config().Compact) != logmatch.Different {
 			return ignoreUnavailable(err)
 		}
 		w.setPosition(0, -1)
@@ -65,15 +67,4 @@ func ignoreUnavailable(err error) error {
 		return nil
 	}
 	return err
-}
-
-// isSameBatch reports whether two batches are copies of one. Compaction changes a batch's checksum if it removes records or
-// sets the delete horizon, but keeps its offsets and its producer.
-func isSameBatch(a, b record.Batch, compacted bool) bool {
-	rewritten := func(b record.Batch) bool {
-		_, hasHorizon := b.DeleteHorizon()
-		return compacted && (hasHorizon || b.Count() <= b.LastOffsetDelta())
-	}
-	return a.BaseOffset() == b.BaseOffset() && a.LastOffset() == b.LastOffset() && a.ProducerID() == b.ProducerID() &&
-		(a.CRC() == b.CRC() || rewritten(a) || rewritten(b))
 }

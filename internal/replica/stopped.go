@@ -23,16 +23,11 @@ func (e *aheadError) Error() string {
 
 func (e *aheadError) Unwrap() error { return ErrOffline }
 
-// recoveredSince reports whether a recovery has raised a partition's leader epoch since the given one.
-func recoveredSince(leaderEpoch, epoch int32) bool {
-	return leaderEpoch >= metadata.RecoveryEpoch(epoch)
-}
-
 // stopIfAhead stops a replica whose log is ahead of the metadata, or was so before a restart. An only replica continues,
 // because no leader can truncate it.
 func (p *Partition) stopIfAhead(log *commitlog.Log, mp *metadata.Partition) {
 	stored, listed := p.topic.manager.stoppedAtStartup()[p.ID()]
-	wasAhead := listed && int64(log.LastRecordEpoch()) == stored && !recoveredSince(mp.LeaderEpoch, int32(stored))
+	wasAhead := listed && int64(log.LastRecordEpoch()) == stored && !metadata.RecoveredSince(mp.LeaderEpoch, int32(stored))
 	if wasAhead || len(mp.Replicas) > 1 && log.HasRecordsAfter(mp.LeaderEpoch) {
 		p.stop(log, mp)
 	}
@@ -50,7 +45,7 @@ func (p *Partition) stop(log *commitlog.Log, mp *metadata.Partition) error {
 
 // resumeIfRecovered lets a stopped replica continue once no leader can reuse the epochs of its log.
 func (p *Partition) resumeIfRecovered(mp *metadata.Partition) {
-	if e := p.ahead.Load(); e != nil && recoveredSince(mp.LeaderEpoch, e.logEpoch) {
+	if e := p.ahead.Load(); e != nil && metadata.RecoveredSince(mp.LeaderEpoch, e.logEpoch) {
 		p.ahead.Store(nil)
 		p.topic.manager.stopped.Add(-1)
 	}

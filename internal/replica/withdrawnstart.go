@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 )
@@ -57,7 +58,7 @@ func (p *Partition) mayAdoptStart(log *commitlog.Log, s *PartitionState) bool {
 		return false
 	}
 	last := log.LastRecordEpoch()
-	return s.assigned.CleanSince(last) && !recoveredSince(s.LeaderEpoch, last) && !p.suspended() && !p.retentionOutdated() && !m.HasStopped()
+	return s.assigned.CleanSince(last) && !metadata.RecoveredSince(s.LeaderEpoch, last) && !p.suspended() && !p.retentionOutdated() && !m.HasStopped()
 }
 
 // adoptStart deletes the records below the log start offset that the leader has reported in a leader epoch.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
@@ -157,4 +158,19 @@ func (r *Repository) Batches(ctx context.Context, p *Partition, from int64) iter
 			}
 		}
 	}
+}
+
+// LastBatches returns the headers of the batches in the last object that a partition needs.
+func (r *Repository) LastBatches(ctx context.Context, p *Partition) (tail logmatch.Tail, _ error) {
+	objects := p.Needed()
+	if len(objects) == 0 {
+		return nil, nil
+	}
+	for b, err := range r.Batches(ctx, p, objects[len(objects)-1].First) {
+		if err != nil {
+			return nil, err
+		}
+		tail = append(tail, logmatch.Header(b))
+	}
+	return tail, nil
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 )
 
 // A restore to a time lies between two backups. This file takes from the earlier one what was deleted or replaced before the later one.
@@ -123,29 +123,18 @@ func (r *Repository) joinPartition(ctx context.Context, s *Snapshot, v interval,
 
 // differ reports whether p is known not to continue was, as after a restore of the cluster.
 func (r *Repository) differ(ctx context.Context, was, p *Partition, compacted bool) (bool, error) {
-	switch {
-	case len(was.Needed()) == 0 || sharedObject(was, p) >= 0 || was.End <= p.Start:
+	if len(was.Needed()) == 0 || sharedObject(was, p) >= 0 {
 		return false, nil
-	case p.End < was.End:
-		return true, nil
 	}
-	ours, err := r.headerAt(ctx, was, was.End-1)
-	if err != nil {
-		return false, err
+	v := logmatch.View{Start: p.Start, End: p.End, EpochEnd: -1}
+	if known := logmatch.Relate(was.End, v); known != logmatch.Undecided {
+		return known.IsLoss(), nil
 	}
-	theirs, err := r.headerAt(ctx, p, was.End-1)
-	if compacted && ours != nil && theirs != nil { // the cleaner rewrites batches, but keeps their leader epochs
-		return ours.BaseOffset() == theirs.BaseOffset() && ours.LeaderEpoch() != theirs.LeaderEpoch(), err
+	tail, err := r.LastBatches(ctx, was)
+	if len(tail) > 0 {
+		v.Batch, err = tail.Compare(r.Batches(ctx, p, tail[0].BaseOffset()), compacted)
 	}
-	return ours != nil && theirs != nil && !slices.Equal(ours, theirs), err
-}
-
-// headerAt returns the header of the batch that has an offset, or of the next one, or nil. It includes the checksum.
-func (r *Repository) headerAt(ctx context.Context, p *Partition, offset int64) (record.Batch, error) {
-	for b, err := range r.Batches(ctx, p, offset) {
-		return slices.Clone(b[:min(len(b), record.HeaderSize)]), err
-	}
-	return nil, nil
+	return logmatch.Relate(was.End, v).IsLoss(), err
 }
 
 // precedingObjects returns how many objects of was lead up to the first one of p without a gap, or -1.

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
 )
 
 // Both tails end at offset 10. The first one has a commit marker at offset 5, decided at the times 1 to 2 in producer epoch 1.
@@ -185,5 +187,16 @@ func TestRestoreWarnsOfSelectedGaps(t *testing.T) {
 	s := must(r.Choose(t.Context(), Selection{Topics: func(name, _ string) bool { return name == "a" }}))
 	if want := []string{"the backup lacks ACLs: ", "the backup lacks a: "}; !slices.Equal(s.Warnings, want) {
 		t.Errorf("got %q, want %q", s.Warnings, want)
+	}
+}
+
+func TestRestoreAgreesOnHistories(t *testing.T) {
+	for _, h := range logtest.Histories() {
+		r := open(t, storetest.New())
+		was := write(t, r, 1000, map[string]*testLog{"t": {h.Earlier, 2}}).Partition("t", 0)
+		p := write(t, r, 2000, map[string]*testLog{"t": {h.Later, 2}}).Partition("t", 0)
+		if got := must(r.differ(t.Context(), was, p, h.Compacted)); got != (h.Want == logmatch.Different) {
+			t.Errorf("%s: differ: %t", h.Name, got)
+		}
 	}
 }

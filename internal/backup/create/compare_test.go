@@ -8,6 +8,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
+	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -48,10 +50,11 @@ func TestLossesSinceBackup(t *testing.T) {
 	f("ab", "a.c", nil, "")
 	f("ab", "a.c", func(in inputs) { in.l.epochEnd = 1 }, replaced)
 	f("ab", "ab", func(in inputs) { in.l.epochEnd = 1 }, "") // equal batches count for more than leader epochs
-	f("ab", "ax", epochEnds(-1), "")
-	f("ab", "ax", epochEnds(2), "")
-	f("ab", "ax", epochEnds(1), replaced)
-	f("ab", "ax", epochEnds(0), replaced)
+	f("ab", "ax", epochEnds(2), replaced)                    // a rollback repeats the leader epochs
+	f("ab", "a.c", epochEnds(-1), "")
+	f("ab", "a.c", epochEnds(2), "")
+	f("ab", "a.c", epochEnds(1), replaced)
+	f("ab", "a.c", epochEnds(0), replaced)
 	f("abc", "-?c", nil, "offsets 1 to 1 of t-0")
 	f("ab", "???d", nil, "offsets 0 to 1 of t-0")
 	f("abc", "a!c", nil, "offsets 1 to 1 of t-0")
@@ -137,4 +140,32 @@ func TestProblemsOfReadOnlyBroker(t *testing.T) {
 	f(false, "[records in tiered storage: gone] 0", problem.Problem{Kind: problem.TieredStorage, Severity: problem.Warning, Cause: "gone"})
 	f(false, "[] 0", problem.Problem{Kind: problem.TieredStorage, Severity: problem.Notice})
 	f(false, "[] 1", problem.Problem{Kind: problem.CorruptData, Severity: problem.Warning})
+}
+
+// isReplaced backs up one log into a single object, and reports whether the next backup finds it replaced by another.
+func isReplaced(t *testing.T, earlier, later *fakeLeader, compacted bool) bool {
+	f, old := newFetcher(t, earlier), &partition{id: topic.Partition{Topic: "t"}}
+	wantPrinted(t, f.copy(t.Context(), old, earlier.end), "<nil>")
+	f.leaders[0] = later
+	lost, err := f.lostSince(t.Context(), &partition{id: old.id, compacted: compacted}, manifestWith(old.log).Topics[0], false)
+	wantPrinted(t, err, "<nil>")
+	return lost != ""
+}
+
+func TestBackupAgreesOnHistories(t *testing.T) {
+	for _, h := range logtest.Histories() {
+		earlier, later := leaderOf(".."), leaderOf("..")
+		earlier.batches[1], later.batches[1] = h.Earlier, h.Later
+		if got := isReplaced(t, earlier, later, h.Compacted); got != (h.Want == logmatch.Different) {
+			t.Errorf("%s: replaced: %t", h.Name, got)
+		}
+	}
+}
+
+func TestRollbackShowsBeforeCompactedBatches(t *testing.T) {
+	for later, want := range map[string]bool{"ab.d": false, "...d": false, "ax.d": true, "x..d": true, "!bxd": true, "!b.d": false} {
+		if got := isReplaced(t, leaderOf("abc"), leaderOf(later), true); got != want {
+			t.Errorf("abc, then %s: replaced: %t", later, got)
+		}
+	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
@@ -81,11 +82,11 @@ type copier struct {
 	began time.Time
 	out   *archive.Appender
 
-	next   int64  // the offset to fetch
-	last   int64  // the last offset of the last batch
-	digest string // of that batch, if it is in an earlier object
-	header string // of that batch otherwise; it includes the checksum, and costs less than a digest of each fetch
-	epoch  int32  // the highest one in the batches
+	next   int64        // the offset to fetch
+	last   int64        // the last offset of the last batch
+	digest string       // of that batch, if it is in an earlier object
+	header record.Batch // of that batch otherwise; it costs less than a digest of each fetch
+	epoch  int32        // the highest one in the batches
 }
 
 func (c *copier) extend(ctx context.Context, end int64) error {
@@ -130,7 +131,7 @@ func (c *copier) extend(ctx context.Context, end int64) error {
 
 // checkPrefix returns errNoPrefix unless the leader has the last batch that was copied.
 func (c *copier) checkPrefix(ctx context.Context) error {
-	if c.digest == "" && c.header == "" {
+	if c.digest == "" && c.header == nil {
 		c.failed = false
 		return nil
 	}
@@ -146,13 +147,11 @@ func (c *copier) checkPrefix(ctx context.Context) error {
 	if err != nil || invalid != nil {
 		return errNoPrefix
 	}
-	if headerOf(first) != c.header && archive.Digest(first) != c.digest {
+	if logmatch.Compare(first, c.header, false) != logmatch.Same && archive.Digest(first) != c.digest {
 		return errNoPrefix
 	}
 	return nil
 }
-
-func headerOf(b record.Batch) string { return string(b[:min(len(b), record.HeaderSize)]) }
 
 // highWatermark returns the end of the log, or 0 if the request fails.
 func (c *copier) highWatermark(ctx context.Context) int64 {
@@ -191,7 +190,7 @@ func (c *copier) add(ctx context.Context, set []byte, end int64) error {
 			c.next = end
 			break
 		}
-		if (c.digest != "" || c.header != "") && last == nil && first <= c.last {
+		if (c.digest != "" || c.header != nil) && last == nil && first <= c.last {
 			return errNoPrefix
 		}
 		if err := c.out.Add(ctx, b); err != nil {
@@ -200,7 +199,7 @@ func (c *copier) add(ctx context.Context, set []byte, end int64) error {
 		last, c.next, c.epoch = b, b.NextOffset(), max(c.epoch, b.LeaderEpoch())
 	}
 	if last != nil {
-		c.last, c.digest, c.header = last.LastOffset(), "", headerOf(last)
+		c.last, c.digest, c.header = last.LastOffset(), "", logmatch.Header(last)
 	}
 	return nil
 }

@@ -5,17 +5,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -169,73 +171,93 @@ func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Top
 	if last == nil && p.log.End >= old.End {
 		return "", nil
 	}
-	var start, end int64
+	v := logmatch.View{EpochEnd: -1}
 	err := f.request(ctx, p, func(l replica.Leader) (err error) {
-		start, end, err = l.LogOffsets(ctx, p.id.Topic, p.id.Partition, -1)
+		v.Start, v.End, err = l.LogOffsets(ctx, p.id.Topic, p.id.Partition, -1)
 		return err
 	})
 	switch {
 	case err != nil:
 		return "", err
-	case end < old.End:
-		return fmt.Sprintf("offsets %d to %d of %v", end, old.End-1, p.id), nil
-	case last == nil || last.Last < start || last.Last >= end:
+	case logmatch.Relate(old.End, v) == logmatch.Short:
+		return fmt.Sprintf("offsets %d to %d of %v", v.End, old.End-1, p.id), nil
+	case last == nil || logmatch.Relate(last.Last+1, v) != logmatch.Undecided:
 		return "", nil
 	}
-	replaced, known := false, false
-	if !p.compacted && !from.Compacted() {
-		replaced, known, err = f.hasOtherBatch(ctx, p, last, end)
+	v.Batch, err = f.compareLast(ctx, p, old, v, p.compacted || from.Compacted())
+	if v.Batch == logmatch.Unknown && err == nil {
+		v.EpochEnd, err = f.epochEnd(ctx, p, old, forked)
 	}
-	if !known && err == nil {
-		replaced, err = f.hasOtherEpoch(ctx, p, old, forked)
+	if err != nil || !logmatch.Relate(min(old.End, last.Last+1), v).IsLoss() {
+		return "", err
 	}
-	if replaced {
-		return fmt.Sprintf("the former records of %v before offset %d", p.id, old.End), nil
-	}
-	return "", err
+	return fmt.Sprintf("the former records of %v before offset %d", p.id, old.End), nil
 }
 
-// hasOtherBatch reports whether a log that ends at end has another batch in the place of an object's last one. That is not known if
-// the cleaner may have changed it, which is possible even if the topic is no longer compacted.
-func (f *fetcher) hasOtherBatch(ctx context.Context, p *partition, o *archive.Object, end int64) (other, known bool, _ error) {
-	set, err := f.fetch(ctx, p, o.Last, end, 1)
-	if errors.Is(err, commitlog.ErrOffsetOutOfRange) || isCorruption(err) { // it has expired meanwhile, or the copy reports it
-		return false, false, nil
+// compareLast compares the last batches of an earlier backup with the log. It reads that backup only if its digest does not match.
+func (f *fetcher) compareLast(ctx context.Context, p *partition, old *archive.Partition, v logmatch.View, compacted bool) (logmatch.Likeness, error) {
+	last, intact := old.Objects[len(old.Objects)-1], false
+	for b, err := range f.readable(ctx, p, last.Last, last.Last, v.End) {
+		if err != nil || archive.Digest(b) == last.LastBatch {
+			return logmatch.Same, err
+		}
+		intact = b.BaseOffset() <= last.Last && !logmatch.Rewritten(b)
 	}
-	if err != nil {
-		return false, false, err
+	tail, err := f.r.Repository.LastBatches(ctx, old)
+	unreadable := errors.Is(err, archive.ErrCorrupt) || errors.Is(err, archive.ErrMissing) || errors.Is(err, archive.ErrNoKey)
+	switch {
+	case unreadable && intact: // the backup's other objects may have the last copy
+		return logmatch.Different, nil
+	case unreadable:
+		return logmatch.Unknown, nil
+	case len(tail) == 0:
+		return logmatch.Unknown, err
 	}
-	b, err := record.First(set)
-	if err != nil {
-		return false, false, readError{err}
-	}
-	if archive.Digest(b) == o.LastBatch {
-		return false, true, nil
-	}
-	_, hasHorizon := b.DeleteHorizon()
-	untouched := !hasHorizon && !hasGap(b, o.Last)
-	return untouched, untouched, nil
+	return tail.Compare(f.readable(ctx, p, max(tail[0].BaseOffset(), v.Start), last.Last, v.End), compacted)
 }
 
-// hasOtherEpoch reports whether the leader epochs show that the log cannot have had the last batch of an earlier backup. Only they
-// show the replacement of a log whose batches the cleaner has rewritten or removed.
-func (f *fetcher) hasOtherEpoch(ctx context.Context, p *partition, old *archive.Partition, forked bool) (bool, error) {
+// readable yields the batches for the offsets first to last of a log that ends at end. It leaves out offsets that are corrupt or have
+// expired meanwhile, and continues with the last one.
+func (f *fetcher) readable(ctx context.Context, p *partition, first, last, end int64) iter.Seq2[record.Batch, error] {
+	return func(yield func(record.Batch, error) bool) {
+		size := fetchSize
+		if first == last {
+			size = 1
+		}
+		for at := first; at <= last; {
+			set, err := f.fetch(ctx, p, at, end, size)
+			if err != nil && !errors.Is(err, commitlog.ErrOffsetOutOfRange) && !isCorruption(err) {
+				yield(nil, err)
+				return
+			}
+			at = max(at+1, last)
+			for b := range record.Batches(set) {
+				if at = b.NextOffset(); !yield(b, nil) || at > last {
+					return
+				}
+			}
+		}
+	}
+}
+
+// epochEnd returns where the leader epoch of an earlier backup's last batch ends in the log, or -1.
+func (f *fetcher) epochEnd(ctx context.Context, p *partition, old *archive.Partition, forked bool) (int64, error) {
 	last := old.Objects[len(old.Objects)-1]
 	if last.LastEpoch < 0 {
-		return false, nil
+		return -1, nil
 	}
 	// Two restored clusters can use the same leader epochs. If the batch has an epoch that both began to use only after their
 	// restores, the earlier cluster wrote it, and this one cannot have inherited it.
-	sinceRestore := func(current int32) bool { return last.LastEpoch > checkpoint.EpochBeforeRestore(current) }
+	sinceRestore := func(current int32) bool { return last.LastEpoch > metadata.EpochBeforeJump(current) }
 	if forked && sinceRestore(old.LeaderEpoch) && sinceRestore(p.epoch) {
-		return true, nil
+		return 0, nil
 	}
 	var found replica.EpochEnd
 	err := f.request(ctx, p, func(l replica.Leader) (err error) {
 		found, err = l.EpochEnd(ctx, p.id.Topic, p.id.Partition, -1, last.LastEpoch)
 		return err
 	})
-	return err == nil && found.End >= 0 && found.End < min(old.End, last.Last+1), err
+	return found.End, err
 }
 
 // addVanished names the topics that the previous backup has and m lacks. After a restore, they count as lost instead of deleted.

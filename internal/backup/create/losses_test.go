@@ -13,7 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/backup/create"
-	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -159,7 +159,7 @@ func TestCompactedLogOfAnotherHistoryIsReplaced(t *testing.T) {
 		// The earlier backup is of a restored copy, which has written nothing.
 		f.forge(func(m *archive.Manifest) {
 			log := m.Topics[0].Partitions[0]
-			m.HistoryID, log.Objects[0].LastBatch, log.LeaderEpoch = "other", "other", checkpoint.RestoreEpochMargin
+			m.HistoryID, log.Objects[0].LastBatch, log.LeaderEpoch = "other", "other", metadata.EpochMargin
 		})
 		f.wantUnread(create.Options{})
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -142,7 +143,7 @@ func (r *run) truncatedSince(ctx context.Context, earlier *archive.Manifest) (st
 		if err != nil {
 			return "", fmt.Errorf("%v cannot be checked for a loss: %w", p.id, err)
 		}
-		if found.End >= 0 && found.End < was.End {
+		if logmatch.EpochEndsBefore(found.End, was.End) {
 			return p.id.String(), nil
 		}
 	}

@@ -64,7 +64,7 @@ func describe(img *metadata.Image, c *config.Broker) host.Topic {
 	}
 	t.ID, t.Leader, t.Epoch = found.ID, found.Partitions[0].Leader, found.Partitions[0].LeaderEpoch
 	if t.Mirror == "" { // a copy gets its last schemas from the source
-		t.Recoveries = t.Epoch / metadata.RecoveryEpoch(0)
+		t.Recoveries = metadata.Recoveries(t.Epoch)
 	}
 	switch policy := c.WithRegistry(t.Owned).TopicNamed(topic.Schemas, img.TopicConfigs(topic.Schemas)).List("cleanup.policy"); {
 	case len(found.Partitions) > 1:

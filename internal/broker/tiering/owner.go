@@ -51,9 +51,11 @@ func (c gateCluster) Facts() owner.Facts {
 	s := c.ts.opts.Standing()
 	return owner.Facts{
 		Image: c.ts.opts.Quorum.Image(), LogEnd: c.ts.opts.Quorum.LogEnd(), Ancestry: c.ts.opts.Quorum.Ancestry(), Member: s.Problems == nil && !s.CutOff,
-		Claim: c.ts.opts.Settings.Now().String("gregor.tier.claim"), Standalone: !c.ts.opts.Quorum.Mode().Shared(),
+		Claim: c.ts.opts.Settings.Now().String("gregor.tier.claim"),
 	}
 }
+
+func (c gateCluster) CatchUp(ctx context.Context) error { return c.ts.opts.CatchUp(ctx) }
 
 func (c gateCluster) SyncCatalog(p remote.Partition) bool {
 	t := c.ts.opts.Quorum.Image().Topic(topic.RemoteLogMetadata)

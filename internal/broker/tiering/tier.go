@@ -39,6 +39,7 @@ type Options struct {
 	Quorum          *quorum.Quorum
 	Image           func() *metadata.Image // the metadata that clients are served with
 	Standing        func() lifecycle.Standing
+	CatchUp         func(context.Context) error // see owner.Cluster
 	Rewind          *rewind.Tracker
 	Peers           *rpc.Peers
 	TopicCreator    *rpc.TopicCreator

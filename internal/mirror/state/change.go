@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -79,10 +80,10 @@ type Result struct {
 // EpochFor returns the leader epoch that a mirrored partition needs when it has epoch own, and its source has epoch source.
 // It is raised well before the leader has to wait for that.
 func EpochFor(own, source int32) int32 {
-	if int64(own)-int64(source) >= (EpochMargin+EpochMarginMin)/2 {
+	if int64(own)-int64(source) >= (metadata.EpochMargin+metadata.EpochMarginMin)/2 {
 		return own
 	}
-	return max(source, 0) + EpochMargin
+	return max(source, 0) + metadata.EpochMargin
 }
 
 // ConfigKeys returns the topic configs that a mirror copies. The others concern placement, replication, throttles, tiered storage

@@ -22,14 +22,6 @@ var Resource = metadata.ConfigResource{Type: metadata.ResourceBroker, Name: exte
 // ValueMax is the longest value that Kafka reads.
 const ValueMax = 1<<15 - 1
 
-// A mirrored partition's leader epoch stays above the source's, so that the epochs that clients see never decrease, even if the
-// source holds elections that the mirror never learns of. The distance is set to EpochMargin whenever it is below
-// EpochMarginMin.
-const (
-	EpochMargin    = 10_000
-	EpochMarginMin = 5_000
-)
-
 // A Mirror is a stored mirror.
 type Mirror struct {
 	mirroring.Definition

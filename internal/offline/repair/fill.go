@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -199,7 +200,7 @@ func (j *job) nextPiece(copies []*Copy, plan *rangePlan, at int64) (piece, error
 			}
 			p.end, p.size = f.End, p.size+int64(len(f.Batch))
 			p.transactional = p.transactional || f.Batch != nil && f.Batch.IsTransactional()
-			p.compacted = p.compacted || f.Batch == nil || hasHorizon(f.Batch) || f.Batch.Magic() == 2 && int64(f.Batch.Count()) < f.End-f.First
+			p.compacted = p.compacted || f.Batch == nil || logmatch.Rewritten(f.Batch)
 		}
 		if p.end > at {
 			return p, j.fs.failed()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -35,46 +36,18 @@ func (j *job) holeAt(s *segment.Segment, d segment.Damage) (h hole, err error) {
 	} else if saved, err := readAt(j.fs, asideName(j.corruptStem(d), 1), 0, record.HeaderSize); err == nil {
 		header = saved // an earlier repair has set the bytes aside
 	}
-	if header.Magic() == 2 && header.BaseOffset() == d.First && header.CRC() != 0 && header.MaxTimestamp() > 0 && header.Count() > 0 {
+	if header.Magic() == 2 && header.BaseOffset() == d.First && logmatch.StampOf(header).CRC != 0 && header.MaxTimestamp() > 0 && header.Count() > 0 {
 		h.header = header
 	}
 	return h, err
 }
 
-// A likeness is the result of comparing a batch with a copy.
-type likeness int8
-
-const (
-	unknown likeness = iota
-	same
-	different
-)
-
-func (j *job) compare(local record.Batch, c *Copy) (likeness, error) {
+func (j *job) compare(local record.Batch, c *Copy) (logmatch.Likeness, error) {
 	if local == nil || isRepairMarker(local) {
-		return unknown, nil
+		return logmatch.Unknown, nil
 	}
 	other, err := c.batchAt(local.LastOffset())
-	switch {
-	case other == nil:
-		return unknown, err
-	case other.LastOffset() == local.LastOffset() && other.LeaderEpoch() == local.LeaderEpoch() && other.CRC() == local.CRC():
-		return same, nil
-	case !j.config.Compact:
-		return different, nil
-	case local.Magic() < 2 || other.Magic() < 2: // compaction keeps no field of these formats
-		return unknown, nil
-	case other.LastOffset() != local.LastOffset() || other.LeaderEpoch() != local.LeaderEpoch() || other.ProducerID() != local.ProducerID():
-		return different, nil
-	case other.Count() == local.Count() && other.Attributes() == local.Attributes() && !hasHorizon(local):
-		return different, nil
-	}
-	return unknown, nil // compaction has changed one of them
-}
-
-func hasHorizon(b record.Batch) bool {
-	_, ok := b.DeleteHorizon()
-	return ok
+	return logmatch.Compare(local, other, j.config.Compact), err
 }
 
 // sharedEnd returns the offset up to which a copy may fill a hole. If that is less than the end of the hole, it also returns
@@ -88,9 +61,9 @@ func (j *job) sharedEnd(c *Copy, h *hole) (end int64, reason string, _ error) {
 	switch {
 	case err != nil:
 		return h.First, "", err
-	case before == different:
+	case before == logmatch.Different:
 		return h.First, otherBatch(h.before), nil
-	case after == same:
+	case after == logmatch.Same:
 		return h.End, "", nil
 	}
 	end = h.End
@@ -102,7 +75,7 @@ func (j *job) sharedEnd(c *Copy, h *hole) (end int64, reason string, _ error) {
 		if end < min(h.End, c.End) {
 			reason = fork + ", and no local file shows that this log had the same records"
 		}
-	case after == different:
+	case after == logmatch.Different:
 		return h.First, otherBatch(h.after), nil
 	}
 	found := false
@@ -118,7 +91,7 @@ func (j *job) sharedEnd(c *Copy, h *hole) (end int64, reason string, _ error) {
 			return h.First, misfit, nil
 		}
 	}
-	if found && before == unknown && (j.TopicID.IsZero() || c.TopicID.IsZero()) {
+	if found && before == logmatch.Unknown && (j.TopicID.IsZero() || c.TopicID.IsZero()) {
 		j.out.warn("%s: only its name shows that %s is the same partition, because there is no topic ID and no common batch to compare", j.Path, c.Name)
 	}
 	return end, reason, nil
@@ -130,7 +103,7 @@ func otherBatch(local record.Batch) string {
 
 // misfit returns why a batch cannot have been in a hole, or "".
 func (j *job) misfit(b record.Batch, h *hole) string {
-	if was := h.header; was != nil && !j.config.Compact && b.BaseOffset() == h.First && !mayBeCorruptFormOf(was.CRC(), b.CRC()) {
+	if was := h.header; was != nil && !j.config.Compact && b.BaseOffset() == h.First && !logmatch.Resembles(was, b) {
 		return fmt.Sprintf("its batch at offset %d does not resemble the corrupt one", h.First)
 	}
 	epoch := b.LeaderEpoch()
@@ -158,17 +131,6 @@ func (j *job) misfit(b record.Batch, h *hole) string {
 		return fmt.Sprintf("it has leader epoch %d at offset %d, which does not fit the leader epochs of this log", epoch, b.BaseOffset())
 	}
 	return ""
-}
-
-// mayBeCorruptFormOf reports whether two checksums differ in one byte at most, apart from zeros in the first.
-func mayBeCorruptFormOf(found, original uint32) bool {
-	changed := 0
-	for ; found != 0; found, original = found>>8, original>>8 {
-		if byte(found) != 0 && byte(found) != byte(original) {
-			changed++
-		}
-	}
-	return changed <= 1
 }
 
 // usablePart returns the part of a copy that may fill a hole, or nil. It warns about the rest.

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -179,7 +180,7 @@ func (j *job) storedEpoch(offset int64) (epoch int32, last bool) {
 type epochSuspect struct {
 	path             string
 	position, offset int64
-	crc              uint32
+	header           record.Batch
 	epoch, want      int32
 	before, after    int32 // the epochs of its neighbors
 }
@@ -202,7 +203,7 @@ func (j *job) correctEpochs(bases []int64) error {
 			if err != nil {
 				return err
 			}
-			wrong = wrong || b != nil && b.CRC() == s.crc && b.LeaderEpoch() == s.want
+			wrong = wrong || logmatch.SameRecords(b, s.header) && b.LeaderEpoch() == s.want
 		}
 		lastAlone := len(suspects) == 1 && s.after == math.MaxInt32 && s.epoch > s.want // nothing shows which of the two is right
 		if !wrong && !lastAlone && !j.epochsWrong && !j.config.Tiered && j.findings.isCorrupt(s.path) {
@@ -250,7 +251,7 @@ func (j *job) findEpochSuspects(bases []int64) (suspects []epochSuspect, _ error
 			want, _ := j.storedEpoch(b.LastOffset())
 			wasSuspect = want >= 0 && want != b.LeaderEpoch() && reported[place{path, span.Position}]
 			if wasSuspect {
-				suspects = append(suspects, epochSuspect{path, span.Position, b.BaseOffset(), b.CRC(), b.LeaderEpoch(), want, previous, math.MaxInt32})
+				suspects = append(suspects, epochSuspect{path, span.Position, b.BaseOffset(), logmatch.Header(b), b.LeaderEpoch(), want, previous, math.MaxInt32})
 			}
 			previous = b.LeaderEpoch()
 			return true
@@ -319,7 +320,7 @@ func (j *job) isForeign(c *Copy, base, end int64) (bool, error) {
 	entries, _ := files.DecodeOffsets(data, base)
 	size, indexMatches := int64(0), false
 	for f, err := range c.walk(max(base, j.dir.offset(checkpoint.LogStartOffsets, j.Partition)), end, j.config.Compact) {
-		if err != nil || f.Lost || f.Batch != nil && f.Batch.CRC() == first.CRC() {
+		if err != nil || f.Lost || logmatch.SameContent(f.Batch, first) {
 			return false, err
 		}
 		if n := len(entries); n > 0 && f.Batch != nil && entries[n-1].Position == size {

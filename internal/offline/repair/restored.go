@@ -6,6 +6,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
@@ -24,7 +25,7 @@ func (j *job) currentEpoch() int32 {
 		epoch = j.epochs[n-1].Epoch
 	}
 	if j.hasRestoreNote() {
-		epoch = max(epoch, checkpoint.RestoredEpochMin)
+		epoch = max(epoch, metadata.JumpedEpochMin)
 	}
 	return epoch
 }
@@ -36,19 +37,19 @@ func (j *job) hasRestoreNote() bool {
 // precedesRestore reports whether a leader epoch is from before the partition's last restore. It does not depend on the
 // restore's note, which a broker that has joined later lacks.
 func (j *job) precedesRestore(epoch int32) bool {
-	return epoch < checkpoint.EpochBeforeRestore(j.currentEpoch())
+	return epoch < metadata.EpochBeforeJump(j.currentEpoch())
 }
 
 // wasRestored reports whether the topic may have come from a restore. A partition that was added since has low epochs, so the others
 // count too. A topic that was created since has an ID that no earlier history has.
 func (j *job) wasRestored() bool {
 	isRestored := func(t *metadata.Topic) bool {
-		return slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p != nil && p.LeaderEpoch >= checkpoint.RestoredEpochMin })
+		return slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p != nil && p.LeaderEpoch >= metadata.JumpedEpochMin })
 	}
 	if j.assignment != nil {
 		return isRestored(j.dir.image.Topic(j.Partition.Topic))
 	}
-	if j.hasRestoreNote() || j.currentEpoch() >= checkpoint.RestoredEpochMin {
+	if j.hasRestoreNote() || j.currentEpoch() >= metadata.JumpedEpochMin {
 		return true
 	}
 	return j.dir.image != nil && slices.ContainsFunc(slices.Collect(j.dir.image.Topics()), isRestored)
@@ -70,11 +71,11 @@ func (j *job) fork(c *Copy) string {
 	case differ(own, other):
 		return "a restore lies between its cluster and this one"
 	case j.assignment != nil && j.precedesRestore(epoch):
-		return "it is from before this directory was restored"
+		return "it is from before this directory was restored, recovered or mirrored"
 	case c.Unread && j.wasRestored():
-		return "it could not read this partition, so it may have records from before this directory was restored"
+		return "it could not read this partition, so it may have records from before this directory was restored, recovered or mirrored"
 	case (own == "" || other == "") && j.wasRestored():
-		return "no metadata log or history ID shows whether it is from before this directory was restored"
+		return "no metadata log or history ID shows whether it is from before this directory was restored, recovered or mirrored"
 	}
 	return ""
 }
@@ -113,7 +114,7 @@ func (h *hole) hadBatch(b record.Batch) bool {
 	if was == nil || b.BaseOffset() != h.First {
 		return false
 	}
-	return was.CRC() == b.CRC() || was.LeaderEpoch() == b.LeaderEpoch() && was.MaxTimestamp() == b.MaxTimestamp() && mayBeCorruptFormOf(was.CRC(), b.CRC())
+	return logmatch.SameRecords(was, b) || was.LeaderEpoch() == b.LeaderEpoch() && was.MaxTimestamp() == b.MaxTimestamp() && logmatch.Resembles(was, b)
 }
 
 // epochMayBeGuessed reports whether leader-epoch-checkpoint may have been rebuilt after an offset was lost. Such a file

@@ -149,7 +149,7 @@ func (p *plan) addArchived(from *archive.Topic) {
 	for i, log := range from.Partitions {
 		planned := &plannedPartition{
 			id: remote.Partition{Topic: t.name, TopicID: t.id, Index: int32(i)}, archived: log,
-			replicas: log.Replicas, leaderEpoch: log.LeaderEpoch + checkpoint.RestoreEpochMargin, start: log.Start, end: log.End,
+			replicas: log.Replicas, leaderEpoch: log.LeaderEpoch + metadata.EpochMargin, start: log.Start, end: log.End,
 		}
 		for _, o := range log.Objects {
 			if o.ProducerIDMax < math.MaxInt64/2 { // a higher ID was invented by a client, and no cluster will reach it

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -60,7 +61,7 @@ func (p *plan) planLogs(ctx context.Context) error {
 		case !isInternal(log.id.Topic) && !p.restoresSchemasTo(log.id.Topic):
 			log.lacks(old.LogStart, old.HighWatermark-1, notTiered)
 		}
-		log.leaderEpoch += checkpoint.RestoreEpochMargin
+		log.leaderEpoch += metadata.EpochMargin
 		if errors.Is(err, errUnusable) {
 			unusable.Store(true)
 			return nil

@@ -21,8 +21,6 @@ import (
 )
 
 const (
-	// producerIDMargin is the distance between the highest producer ID in the bucket and those of the new cluster.
-	producerIDMargin = 1_000_000_000
 
 	// brokerEpoch is in the registration and in the clean shutdown marker of every broker. Otherwise the controller would
 	// assume that all replicas have lost records, and would elect none of them.
@@ -169,7 +167,7 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 			records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: t.name, Name: key, Value: new(t.configs[key])})
 		}
 	}
-	records = append(records, &metadata.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: producerID + producerIDMargin})
+	records = append(records, &metadata.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: producerID + metadata.SkippedIDs})
 	records = append(records, lineage.History{ID: uuid.From(p.o.Random).String()}.Record()) // keeps the old cluster's volumes out
 	img, _, err := metadata.NewImage(cmp.Or(p.o.ClusterID, p.old.ClusterID)).Apply(records, int64(len(records))-1, 1)
 	return img, err

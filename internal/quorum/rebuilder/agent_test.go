@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/testkit/metatest"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -36,7 +37,7 @@ func TestAcceptOrder(t *testing.T) {
 	f("newer epoch", broker(4, newer), "c", orderFor(4, recovered), true, "")
 	f("new node", broker(4, emptyLog), "", orderFor(4, recovered), true, "")
 	f("already applied", broker(4, recovered), "c", orderFor(4, recovered), false, "")
-	f("other recovery in the same epoch", broker(4, logOf(million, skipped+10, 6)), "c", orderFor(4, recovered), false, "another recovery")
+	f("other recovery in the same epoch", broker(4, logOf(million, metadata.SkippedIDs+10, 6)), "c", orderFor(4, recovered), false, "another recovery")
 	f("other node", broker(4, newer), "c", orderFor(5, recovered), false, "is for node 5")
 	f("other cluster", broker(4, newer), "d", orderFor(4, recovered), false, "of cluster c, but")
 	f("no cluster", broker(4, emptyLog), "", &Order{Node: 4}, false, "is for node 4")

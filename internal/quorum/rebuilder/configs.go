@@ -3,8 +3,6 @@ package rebuilder
 import (
 	"cmp"
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -46,7 +44,7 @@ func extraConfigs(kept, other *metadata.Image) (deleting, harmless []string) {
 			_, shared := other.Configs(r)[key]
 			switch {
 			case shared, isOwnKey(key):
-			case canDelete(key, value):
+			case config.CanDelete(key, value):
 				deleting = append(deleting, describeConfig(kept, other, r, key))
 			default:
 				harmless = append(harmless, describeConfig(kept, other, r, key))
@@ -54,19 +52,6 @@ func extraConfigs(kept, other *metadata.Image) (deleting, harmless []string) {
 		}
 	}
 	return deleting, harmless
-}
-
-// canDelete reports whether a topic config or its broker default can make retention or compaction delete records.
-func canDelete(key, value string) bool {
-	keys := []string{"retention.ms", "retention.bytes", "cleanup.policy", "min.compaction.lag.ms"}
-	return value != "-1" && slices.ContainsFunc(keys, func(suffix string) bool { return strings.HasSuffix(key, suffix) })
-}
-
-// keepsAsMuch reports whether two retention limits are numbers, and the first is not below the second.
-func keepsAsMuch(limit, other string) bool {
-	a, errA := strconv.ParseUint(limit, 10, 64)
-	b, errB := strconv.ParseUint(other, 10, 64)
-	return errA == nil && errB == nil && a >= b
 }
 
 // describeConfig shows both values of a config, unless it is sensitive or unknown.
@@ -96,7 +81,7 @@ func describeConfig(kept, other *metadata.Image, r metadata.ConfigResource, key 
 	if !set && known {
 		value = k.Default // the brokers' own default is not known here
 	}
-	if canDelete(key, value) && !keepsAsMuch(value, other.Configs(r)[key]) {
+	if theirs, set := other.Configs(r)[key]; config.CanDelete(key, value) && (!set || config.DeletesMore(key, value, theirs)) {
 		text += ", which can delete records"
 	}
 	return text

@@ -36,7 +36,7 @@ var (
 	newer     = logOf(2, 20, 2, 2)
 	fork      = logOf(2, 15, 3, 3) // of another leader in the same epoch
 	idleFork  = logOf(3, 12, 4)    // has only an election
-	recovered = logOf(million, skipped+10, 5)
+	recovered = logOf(million, metadata.SkippedIDs+10, 5)
 )
 
 func must[T any](v T, err error) T {

@@ -10,10 +10,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 )
 
-// skipped is how many offsets and producer IDs a recovery leaves unused, because the lost nodes may have used them.
-// Broker epochs are offsets.
-const skipped = 1_000_000_000
-
 // A rewrite turns the chosen metadata into the first snapshot of the new quorum.
 type rewrite struct {
 	epoch          int32
@@ -31,10 +27,10 @@ func (s *survey) snapshot(p *rebuild.Plan, lost []int32, o metalog.Options) ([]b
 	w.elr = source.Image.Feature(metadata.ELRVersion) > 0
 	for _, r := range s.reports {
 		w.surveyed = append(w.surveyed, r.ID)
-		end.Offset, w.nextProducerID = max(end.Offset, r.EndOffset+skipped), max(w.nextProducerID, r.NextProducerID+skipped)
+		end.Offset, w.nextProducerID = max(end.Offset, r.EndOffset+metadata.SkippedIDs), max(w.nextProducerID, r.NextProducerID+metadata.SkippedIDs)
 	}
 	// The chosen log may predate earlier recoveries, of which only the epochs in partitions' logs still tell.
-	floor := int64(p.Epoch/metadata.RecoveryEpoch(0)) * skipped
+	floor := int64(metadata.Recoveries(p.Epoch)) * metadata.SkippedIDs
 	end.Offset, w.nextProducerID = max(end.Offset, floor), max(w.nextProducerID, floor)
 	var voters []metalog.VoterInfo
 	if !p.Static {

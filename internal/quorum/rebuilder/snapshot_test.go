@@ -52,7 +52,7 @@ func TestSnapshot(t *testing.T) {
 	}
 	source := changed(&metadata.ProducerIdsRecord{NextProducerID: 1000})
 	c := snapshot(mode.Voter, []int32{3}, controller(1, older).with(func(n *node) { n.NextProducerID = 7000 }), broker(4, source))
-	if c.End != (metalog.OffsetAndEpoch{Offset: skipped + 20, Epoch: million}) || c.Image.NextProducerID != skipped+7000 || !c.Includes(&newer.Extent) {
+	if c.End != (metalog.OffsetAndEpoch{Offset: metadata.SkippedIDs + 20, Epoch: million}) || c.Image.NextProducerID != metadata.SkippedIDs+7000 || !c.Includes(&newer.Extent) {
 		t.Errorf("got %+v and the producer ID %d, want a continuation far above all reports", c.Extent, c.Image.NextProducerID)
 	}
 	if c.Image.NumTopics() != 2 || c.Image.Broker(3) != nil || !c.Image.Broker(4).Fenced || !reflect.DeepEqual(c.Voters, []metalog.VoterInfo{voterOf(1)}) {
@@ -60,7 +60,7 @@ func TestSnapshot(t *testing.T) {
 	}
 
 	c = snapshot(mode.Standalone, nil, controller(1, older).with(func(n *node) { n.UsedEpoch = 2 * million }))
-	if c.End.Offset != 3*skipped || c.Image.NextProducerID != 3*skipped || c.Image.Broker(4).Fenced {
+	if c.End.Offset != 3*metadata.SkippedIDs || c.Image.NextProducerID != 3*metadata.SkippedIDs || c.Image.Broker(4).Fenced {
 		t.Errorf("third recovery of a standalone node: got %+v, the producer ID %d and %+v", c.End, c.Image.NextProducerID, c.Image.Broker(4))
 	}
 

@@ -8,23 +8,6 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-const (
-	// RestoreEpochMargin is what a restore adds to the leader epoch of each partition. Clients that outlive the lost cluster ignore
-	// metadata with a lower leader epoch than they have seen.
-	RestoreEpochMargin = 10_000
-	// RestoredEpochMin is the lowest leader epoch of a restored partition.
-	RestoredEpochMin = RestoreEpochMargin - 1
-)
-
-// EpochBeforeRestore returns a leader epoch that separates those before a partition's last restore from those after it, or -1 if
-// its current epoch shows no restore.
-func EpochBeforeRestore(current int32) int32 {
-	if current < RestoredEpochMin {
-		return -1
-	}
-	return current - RestoreEpochMargin/2
-}
-
 // A RestoreNote tells a node about the restore that has written its log directory.
 type RestoreNote struct {
 	Complete bool `json:"complete"`

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -192,7 +193,7 @@ func (t *tailer) consume(k *cursor, batches []byte) error {
 		switch {
 		case err != nil:
 			return fmt.Errorf("offset %d: %w", k.at.next, err)
-		case k.verifying && (b.BaseOffset() != k.at.base || b.LeaderEpoch() != k.at.epoch || b.CRC() != k.at.crc):
+		case k.verifying && logmatch.StampOf(b) != logmatch.Stamp{BaseOffset: k.at.base, LeaderEpoch: k.at.epoch, CRC: k.at.crc}:
 			t.startOver(k)
 			return nil
 		case k.verifying:
@@ -223,7 +224,8 @@ func (t *tailer) applyBatch(s *shard, b record.Batch) {
 			}
 		}
 	}
-	s.at.next, s.at.base, s.at.epoch, s.at.crc = b.NextOffset(), b.BaseOffset(), b.LeaderEpoch(), b.CRC()
+	last := logmatch.StampOf(b)
+	s.at.next, s.at.base, s.at.epoch, s.at.crc = b.NextOffset(), last.BaseOffset, last.LeaderEpoch, last.CRC
 	if t.r.unsaved.Add(int64(b.Count())) >= saveRecords {
 		select {
 		case t.r.save <- struct{}{}:

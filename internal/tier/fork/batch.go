@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 )
@@ -21,20 +22,8 @@ func batchesDiffer(ctx context.Context, storage *remote.Storage, a, b *remote.Se
 	return Differ(headers[0], headers[1]), nil
 }
 
-// Differ reports whether two headers from the same offset are those of different batches. A batch that compaction has
-// changed or removed (nil) shows nothing, because replicas compact independently.
-func Differ(a, b record.Batch) bool {
-	for _, h := range []record.Batch{a, b} {
-		if h == nil {
-			return false
-		}
-		_, cleaned := h.DeleteHorizon()
-		if cleaned || h.Count() != h.LastOffsetDelta()+1 {
-			return false
-		}
-	}
-	return a.BaseOffset() != b.BaseOffset() || a.CRC() != b.CRC()
-}
+// Differ reports whether two results of HeaderAt are known to be of different batches. A tiered topic may once have been compacted.
+func Differ(a, b record.Batch) bool { return logmatch.Compare(a, b, true) == logmatch.Different }
 
 // HeaderAt returns the header of the batch that has an offset, or nil if there is none.
 func HeaderAt(ctx context.Context, storage *remote.Storage, s *remote.Segment, offset int64) (record.Batch, error) {

@@ -28,7 +28,8 @@ type Facts struct {
 	Member   bool                   // the broker is registered, unfenced and in contact with the controller
 	Claim    string                 // the value of ClaimKey
 
-	Standalone bool // no other node has the metadata log
+	// confirmed means that the broker has all metadata that the active controller had committed when the tier was read.
+	confirmed bool
 }
 
 // identity has the zero Generation until a topic is tiered.
@@ -82,6 +83,17 @@ func (f *Facts) lacks(p *peer) bool {
 func (f *Facts) mayLag(p metalog.Point) bool {
 	return p.Offset > f.Image.Offset+1 && p.Epoch >= f.Image.Epoch
 }
+
+// lacking returns the freeze for a point of the metadata log that this broker lacks. A broker that is cut off from the controller
+// can still read the newer points that the others record, so only a confirmed view shows a rollback.
+func (f *Facts) lacking(p metalog.Point, rollback error) error {
+	if f.mayLag(p) && !f.confirmed {
+		return errLagging
+	}
+	return rollback
+}
+
+var errLagging = frozen(lagging, "it was used with metadata that this broker has not received, and no active controller confirms whether that metadata exists")
 
 // registered reports whether a peer is the latest process of its node.
 func (f *Facts) registered(p *peer) bool {

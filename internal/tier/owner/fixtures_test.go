@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
@@ -127,6 +128,7 @@ type broker struct {
 	facts            atomic.Pointer[Facts]
 	hasTier, rival   atomic.Bool
 	outOfSync        atomic.Bool // its replica of the catalog
+	confirms         atomic.Bool // the active controller responds to CatchUp
 	opened, failures atomic.Int32
 	output           strings.Builder
 }
@@ -296,4 +298,8 @@ func (b *broker) backUp(end metalog.Point) string {
 	name := fmt.Sprintf("c/%v/metadata/%010d-%019d-0", ours.Generation, end.Epoch, end.Offset-1)
 	b.store.Set(tierPrefix+remote.StatePrefix+name, []byte("backup"))
 	return name
+}
+
+func (b *broker) CatchUp(ctx context.Context) error {
+	return backoff.Retry(ctx, backoff.Fixed(10*time.Millisecond), b.confirms.Load)
 }

@@ -42,8 +42,6 @@ func (c cause) claimIf() string {
 type freeze struct {
 	cause cause
 	text  string // what is wrong, and the remedy other than a claim
-
-	mayLag bool // a delay of this broker's metadata would explain it
 }
 
 func frozen(c cause, format string, args ...any) error {

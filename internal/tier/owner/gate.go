@@ -19,6 +19,8 @@ import (
 // A Cluster is what a Gate needs of its broker.
 type Cluster interface {
 	Facts() Facts
+	// CatchUp waits until the broker has applied all that the active controller has committed.
+	CatchUp(context.Context) error
 	// SyncCatalog syncs this broker's replica of the catalog's records about a partition. It returns false if the broker
 	// has no in-sync replica of them.
 	SyncCatalog(remote.Partition) bool

@@ -107,11 +107,12 @@ func (v *verifier) checkTraces(ctx context.Context) error {
 	}
 	// A backup has no epoch checksum, so this cluster's log may grow past it. The finding is stored once a second check has
 	// shown that the broker does not merely lag.
-	if v.lacked == end {
+	err = v.facts.lacking(end, errOutdated(v.o.URL))
+	if v.lacked == end && err != errLagging {
 		return v.enter(ctx, roleOutdated)
 	}
 	v.lacked = end
-	return v.facts.lacking(end, errOutdated(v.o.URL))
+	return err
 }
 
 // checkUploads finds a return to a snapshot after which the cluster uploaded segments without changing its metadata. The

@@ -124,7 +124,10 @@ func (r *runner) check(parent context.Context) {
 	if (err == nil || causeOf(err) == deletesOnly) && r.tracesWanted.Swap(false) {
 		err = cmp.Or(v.checkTraces(ctx), err)
 	}
-	err, r.lastClaim = r.allowForLag(err), v.facts.Claim
+	if reported := r.status.Load().err; causeOf(err) == lagging && causeOf(reported) == diverged {
+		err = reported // a missing confirmation does not end a known rollback
+	}
+	r.lastClaim = v.facts.Claim
 	if r.claimable != unverified && causeOf(err) == r.claimable && v.facts.Claim == claimToken(v.self, r.freezes) {
 		r.o.Logger.Warn("claiming the tier for this cluster, as "+ClaimKey+" requests", "store", r.o.URL, "overrides", err)
 		err = v.claim(parent, r.claimable, v.facts.Claim)

@@ -160,21 +160,3 @@ func TestPublish(t *testing.T) {
 	f("outage after joining again", owner, rejoined, down, "unverified new")
 	f("outage during a freeze", status{err: rolledBack, rival: true}, same, down, "diverged rival token")
 }
-
-func TestAllowForLag(t *testing.T) {
-	f := func(name string, old cause, age time.Duration, change func(*Facts), want string) {
-		run(t, name, func(t *testing.T, b *broker) {
-			r := b.newRunner()
-			r.status.Store(&status{err: frozen(old, "x"), since: time.Now().Add(-age)})
-			change(&r.v.facts)
-			wantResult(t, name, r.allowForLag(r.v.facts.lacking(ahead, frozen(diverged, "x"))), want)
-		})
-	}
-	same := func(*Facts) {}
-	f("first check", unverified, lagMax, same, "lagging")
-	f("within the limit", lagging, lagMax-1, same, "lagging")
-	f("at the limit", lagging, lagMax, same, "diverged")
-	f("no controller", lagging, lagMax, func(f *Facts) { f.Member = false }, "lagging")
-	f("already reported", diverged, 0, same, "diverged")
-	f("standalone", unverified, 0, func(f *Facts) { f.Standalone = true }, "diverged")
-}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -215,17 +214,18 @@ func (v *verifier) checkRivals(ctx context.Context) error {
 	return err
 }
 
-// catchUp reloads the facts for a short time while the broker's metadata may be lagging.
+// catchUp has the active controller confirm the facts if the broker's metadata may be lagging.
 func (v *verifier) catchUp(ctx context.Context, lags func() bool) {
+	if !lags() {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, lagPatience)
 	defer cancel()
-	_ = backoff.Retry(ctx, backoff.Exponential(10*time.Millisecond, lagPatience/4), func() bool { // the caller reports what remains
-		f := v.o.Cluster.Facts()
-		if f.identity() == v.facts.identity() {
-			v.facts = f
-		}
-		return !lags()
-	})
+	err := v.o.Cluster.CatchUp(ctx)
+	if f := v.o.Cluster.Facts(); f.identity() == v.facts.identity() {
+		v.facts = f
+		v.facts.confirmed = err == nil && f.Member
+	}
 }
 
 // nextWrite returns when the presence must be written again.

@@ -321,6 +321,7 @@ func TestLag(t *testing.T) {
 			prepare(b)
 			b.start()
 			b.change(catchUp)
+			b.confirms.Store(true)
 			b.after(lagPatience/2, "owner")
 			if b.opened.Load() != 1 || b.output.Len() > 0 {
 				t.Errorf("got the messages %q, want no freeze", b.output.String())
@@ -331,7 +332,11 @@ func TestLag(t *testing.T) {
 			b.start()
 			b.after(lagPatience-1, "unverified")
 			b.after(1, "lagging")
-			b.after(lagMax+retryMax, "diverged")
+			b.after(time.Minute, "lagging")
+			b.confirms.Store(true)
+			b.after(retryMax, "diverged")
+			b.confirms.Store(false)
+			b.after(time.Minute, "diverged")
 			if name == "backup" { // the log may grow past the backup
 				b.wantRole(roleOutdated)
 			}
