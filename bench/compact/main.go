@@ -20,6 +20,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/compaction"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -152,7 +153,7 @@ func (o *options) plan(l *commitlog.Log) compaction.Plan {
 func (o *options) clean(l *commitlog.Log, limit time.Duration) error {
 	before, cpu := residentBytes(), cputime.Used()
 	c := compaction.New(compaction.Options{MapBytes: o.mapBytes, LoadFactor: 0.9, BufferBytes: 512 << 10, MaxMessageBytes: 1 << 20})
-	r, err := c.Clean(context.Background(), l, o.plan(l))
+	r, err := c.Clean(context.Background(), hold.Unchecked(), l, o.plan(l))
 	if err != nil {
 		return err
 	}
@@ -196,7 +197,7 @@ func (o *options) latencies() error {
 	go func() {
 		c := compaction.New(compaction.Options{MapBytes: o.mapBytes, LoadFactor: 0.9, BufferBytes: 512 << 10, Throttle: throttle.New(o.throttle)})
 		for ctx.Err() == nil {
-			if _, err := c.Clean(ctx, l, o.plan(l)); err != nil && ctx.Err() == nil {
+			if _, err := c.Clean(ctx, hold.Unchecked(), l, o.plan(l)); err != nil && ctx.Err() == nil {
 				done <- err
 				return
 			}

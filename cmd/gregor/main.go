@@ -59,6 +59,7 @@ func rootCommand() *cobra.Command {
 		configsCommand(),
 		featuresCommand(),
 		logDirsCommand(),
+		holdsCommand(),
 		setAsideCommand(),
 		tierCommand(),
 		backupCommand(),

@@ -99,7 +99,7 @@ docs/schema-registry.md explains how. Without --execute the command only describ
 		a.Execute = true
 		return show(render.SchemaLoss, func(c *call) (schemas.Loss, error) { return f.registry.AcceptLoss(c.ctx, a) })(c)
 	})
-	cmd.Flags().Int32Var(&a.NextID, "next-id", 0, "give out IDs from this `ID` on; needed if the highest ID so far is not certain")
+	cmd.Flags().Int32Var(&a.NextID, "next-id", 0, "give out IDs from this `ID` on, instead of one that the registry chooses")
 	cmd.Flags().BoolVar(&a.ImportsOnly, "imports-only", false, "keep rejecting clients' new schemas until this command runs again, so that the lost ones can be restored first")
 	addExecuteFlags("accept the loss", cmd)
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/inspect"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
@@ -40,6 +41,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/share"
 	"github.com/gregor-kafka/gregor/internal/silentnode"
@@ -117,6 +119,9 @@ type Deps struct {
 
 	// Diagnose returns an item of `gregor support-bundle` in gzip format. It may be nil.
 	Diagnose func(context.Context, extension.DiagnosticsQuery) ([]byte, error)
+
+	// Holds lists and accepts the holds of this broker. It may be nil.
+	Holds func(context.Context, security.Caller, hold.Request) hold.Response
 
 	// Mirrors serves the commands of gregor mirror. It may be nil.
 	Mirrors func(context.Context, mirroring.Request) mirroring.Response

@@ -13,7 +13,7 @@ import (
 func (b *Broker) makeCleaner(c *config.Broker) {
 	b.cleaner = cleaner.NewManager(cleaner.ManagerOptions{
 		FS: b.fs, Config: b.pools.CleanerConfig(c), Random: b.env.Random("keys of the cleaner"), Logger: b.logger,
-		OutOfSync: b.outOfSync, Suspended: b.retentionSuspended,
+		OutOfSync: b.outOfSync, Holds: b.isHeld,
 	})
 }
 

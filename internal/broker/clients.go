@@ -79,6 +79,7 @@ func (b *Broker) newAPI() *api.Server {
 		Problems:     func() []problem.Problem { return b.health().Problems }, Service: b.service,
 		ConversionMemory: budget.ConversionShare.Of(b.env.Memory()),
 
+		Holds:    b.serveHolds,
 		Health:   b.describeHealth,
 		History:  b.history.Report,
 		Diagnose: b.diagnostics.Get,

@@ -31,7 +31,7 @@ func (b *Broker) makeKeeper(context.Context, *config.Broker) error {
 		NodeID: b.logs.NodeID(), Logs: b.logs, LogConfig: b.settings.LogConfig, Controller: b.controller,
 		Peers:         b.links.NewQueryPeers("undelete", "connections for undeletes"),
 		RemoteDeleted: b.tier.DeletedEnd,
-		Outdated:      func() bool { return b.isReadOnly() || b.standingFacts().Outdated }, Now: b.env.Now, Logger: b.logger,
+		Holds:         b.isHeld, Now: b.env.Now, Logger: b.logger,
 	})
 	return nil
 }

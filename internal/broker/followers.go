@@ -27,8 +27,6 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 		Leader:            b.links.Leader,
 		BrokerEpoch:       func() int64 { return b.lifecycle.Epoch() },
 		Leased:            func() bool { return b.lifecycle.Leased() },
-		MetadataCurrent:   func() bool { return b.standing().Current },
-		Suspended:         b.rewind.MetadataOutdated,
 		RetentionOutdated: b.rewind.RetentionOutdated,
 		Tier:              b.tier.FollowOptions(),
 		FetchersPerLeader: c.Int("num.replica.fetchers"),

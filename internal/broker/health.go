@@ -61,7 +61,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	h.Add(b.disks.SlowProblems()...)
 	h.Add(b.rewind.Problems()...)
 	h.Add(b.tier.Problems()...)
-	h.Add(problems.SetAside(b.logs, b.replicas == nil)...)
+	h.Add(problems.SetAside(b.logs, b.replicas)...)
 	h.Add(b.quorum.SplitProblems()...)
 	h.Add(b.channels.Problems()...)
 	if b.isReadOnly() {

@@ -18,9 +18,6 @@ type ReadOnly struct {
 
 func (b *Broker) isReadOnly() bool { return b.process.ReadOnly != nil }
 
-// retentionSuspended reports whether retention and compaction must delete nothing for now.
-func (b *Broker) retentionSuspended() bool { return b.isReadOnly() || b.rewind.MetadataOutdated() }
-
 // rejectChanges makes the API reject changes, including the commands that arrive in tagged fields.
 func (b *Broker) rejectChanges(d *api.Deps) {
 	const reason = "this broker is read-only (gregor serve --read-only)"

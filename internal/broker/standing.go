@@ -16,29 +16,20 @@ func (b *Broker) standing() lifecycle.Standing {
 	return lifecycle.StandingOf(b.standingFacts(), b.timings, time.Now())
 }
 
-// metadataCurrent decides whether the metrics, the health checks and the status of partitions may rely on the metadata. Unlike
-// Standing.Current, it ignores that the metadata has gone back. That state lasts on all brokers until an operator ends it,
-// and their leaders and ISRs are valid meanwhile.
-func (b *Broker) metadataCurrent() bool {
-	f := b.standingFacts()
-	f.Outdated = false
-	return lifecycle.StandingOf(f, b.timings, time.Now()).Current
-}
+// metadataCurrent decides whether the metrics, the health checks and the status of partitions may rely on the metadata.
+func (b *Broker) metadataCurrent() bool { return b.standing().Current }
 
 func (b *Broker) standingFacts() lifecycle.Facts {
 	f := lifecycle.Facts{Unapplied: b.hasUnappliedMetadata()}
 	switch {
 	case b.lifecycle != nil:
 		f.Role, f.Self = lifecycle.Broker, b.quorum.Image().Broker(b.logs.NodeID())
-		f.Outdated = b.rewind.MetadataOutdated()
 		f.Heartbeats, f.LeaderHeard = b.lifecycle.Heartbeats(), b.quorum.LeaderHeard()
 	case b.mode.Clustered():
 		f.Role = lifecycle.Controller
 		if seen := b.controllerSeen.Load(); seen != nil {
 			f.LeaderSeen = *seen
 		}
-	default:
-		f.Outdated = b.rewind.Current().Pending()
 	}
 	return f
 }

@@ -75,7 +75,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	}
 	lc.OnMoved = func(p topic.Partition, topicID, dirID uuid.UUID) { b.directories.Assigned(p, topicID, dirID) }
 	b.makeCleaner(c)
-	lc.Cleaner, lc.RetentionSuspended = b.cleaner, b.retentionSuspended
+	lc.Cleaner, lc.Holds = b.cleaner, b.isHeld
 	if b.isReadOnly() {
 		lc.RetentionInterval, lc.ScrubInterval = 0, 0
 	}
@@ -119,7 +119,7 @@ func (b *Broker) makeTier(_ context.Context, c *config.Broker) error {
 		return nil
 	}
 	return b.tier.Make(c, tiering.Options{
-		Env: b.env, FS: b.fs, Settings: b.settings, Logs: b.logs, Quorum: b.quorum, Image: b.image, Standing: b.standing, Rewind: &b.rewind,
+		Env: b.env, FS: b.fs, Settings: b.settings, Logs: b.logs, Quorum: b.quorum, Image: b.image, Standing: b.standing, Holds: b.isHeld,
 		Peers: b.links.NewPeers("remote-log-metadata", "connections for remote log metadata"), TopicCreator: b.topicCreator, CatchUp: b.confirmMetadata,
 		Pools: b.pools, Web: b.web, SeriesLimits: b.seriesLimits, MetadataCurrent: b.metadataCurrent, Logger: b.logger, Started: &b.started,
 	})
@@ -134,6 +134,10 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		RackAware:    rackAware(c),
 		RemoteReader: b.tier.MakeReader(c),
 		FastFailover: b.timings.Fast,
+		Holds:        b.isHeld,
+		UncleanElections: func(name string) bool {
+			return b.settings.Now().Topic(b.replicas.Image().TopicConfigs(name)).Bool("unclean.leader.election.enable")
+		},
 		OnLateLog: func(p *replica.Partition) {
 			b.directories.CompareReplica(p.ID(), p.TopicID(), b.replicas.Image().Partition(p.ID()), b.logs)
 		},
@@ -160,9 +164,7 @@ func (b *Broker) makeRegistry(_ context.Context, c *config.Broker) error {
 		Groups: b.coordinators.Groups, TopicCreator: b.topicCreator, Controller: b.controller, Channels: b.channels, Web: b.web,
 		Current: b.metadataCurrent, Connections: b.pools.Descriptors.Registry, Now: b.env.Now, ReadOnly: b.isReadOnly(),
 		TierContested: func() bool { return b.tier.IsContested() },
-		WentBack: func() bool {
-			return b.rewind.MetadataOutdated() || b.tier.HasRival() || b.recovery.Agent.AnyNodeIsAhead()
-		},
+		Holds:         b.isHeld,
 	})
 	b.tier.BackUpSchemas(b.registry.Snapshot)
 	return nil

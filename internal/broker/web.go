@@ -60,7 +60,7 @@ func (b *Broker) serveWeb(_ context.Context, c *config.Broker) error {
 // cannot hold a socket or its path is too long for one.
 func (b *Broker) serveSocket(context.Context, *config.Broker) error {
 	b.web.Collect(
-		web.Broker(b.logs.ClusterID(), b.logs.NodeID(), b.health), web.Logs(b.logs, b.seriesLimits, b.tier.Corruptions),
+		web.Broker(b.logs.ClusterID(), b.logs.NodeID(), b.health), web.Logs(b.logs, b.seriesLimits, b.tier.Corruptions, b.needsOperator),
 		web.StalledDirs(func() map[string]bool { return b.disks.StalledDirs(b.logs.Statuses()) }),
 		web.SlowDirs(func() map[string]bool { return b.disks.SlowDirs(b.logs.Statuses()) }),
 		web.DiskQueue(b.disks.Queue), web.Descriptors(b.descriptorUse), web.Authentication(b.channels.Describe),

@@ -85,7 +85,8 @@ func (s *sessions) register(img *metadata.Image, r Registration, g decisionConte
 func (s *partitionChanges) afterRestart(t *metadata.Topic, p *metadata.Partition, r Registration, unclean bool) *partitionChange {
 	dir := implicitDirectory(p, r)
 	inELR := unclean && slices.Contains(p.ELR, r.ID)
-	if !isInSync(p, r.ID) && dir == nil && !inELR {
+	givesUp := slices.Equal(p.Replicas, []int32{r.ID}) && hasOnlyNewDisks(s.img.Broker(r.ID), r) && s.rules(t.Name).Unclean
+	if !isInSync(p, r.ID) && dir == nil && !inELR && !givesUp {
 		return nil
 	}
 	c := s.of(t, p).without(r.ID)
@@ -94,8 +95,14 @@ func (s *partitionChanges) afterRestart(t *metadata.Topic, p *metadata.Partition
 		c.lost = r.ID
 		c.verifyOnlyReplica(t)
 	}
+	if givesUp {
+		c.giveUpLostDisk()
+	}
 	return c
 }
+
+// hasOnlyNewDisks tells a replaced machine from a broker of which one disk has failed. old may be nil.
+func hasOnlyNewDisks(old *metadata.Broker, r Registration) bool { return old == nil || isOther(old, r) }
 
 // isOther reports whether a registration comes from a different broker than the registered one: they share no log
 // directory.

@@ -142,3 +142,12 @@ func cordonDirectories(img *metadata.Image, broker int32, brokerEpoch int64, dir
 	change.BrokerID, change.BrokerEpoch, change.CordonedLogDirs = broker, brokerEpoch, cordoned
 	return []metadata.Record{change}, nil
 }
+
+// giveUpLostDisk lets an unclean election choose the only replica of a partition although its broker runs without the replica's disk.
+// The broker creates the log in another directory, and continues after the tier if there is one.
+func (c *partitionChange) giveUpLostDisk() {
+	b := c.set.broker(c.replicas[0])
+	if len(c.replicas) == 1 && reportsLogs(b) && len(b.LogDirs) > 0 && !b.Serves(c.directory(b.ID)) {
+		c.moved, c.movedOn, c.recovery = &b.LogDirs[0], b.ID, metadata.Recovering
+	}
+}

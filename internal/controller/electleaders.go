@@ -92,7 +92,7 @@ func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, do
 	if kind == ElectUnclean {
 		d := best(at)
 		c.election, c.best, c.used = electUnclean, d.Best, d.Used
-		c.giveUpLostDisk(t)
+		c.giveUpLostDisk()
 	}
 	r, after := c.record()
 	switch {

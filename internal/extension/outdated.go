@@ -9,7 +9,8 @@ const (
 var _ = declare(
 	Entry{
 		Kind: TaggedField, In: "BrokerHeartbeat", Number: OutdatedTag, Permission: clusterAction,
-		Codec:   "request: the topics whose settings delete more than the lost ones, separated by commas, or `*`",
+		Codec: "request: the topics whose settings delete more than the lost ones, separated by commas, or `*`; " +
+			"an entry `!` limits the report to those topics and to the entries `!TOPIC`",
 		Purpose: "the broker has noticed that the metadata has gone back",
 	},
 	Entry{

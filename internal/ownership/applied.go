@@ -43,6 +43,8 @@ type Rewind struct {
 	NextProducerID int64 `json:"nextProducerId,omitempty"`
 	// Shortened has the lost Retention of each topic whose current one deletes more, by name.
 	Shortened map[string]Retention `json:"shortened,omitempty"`
+	// Uncompared means that no log directory knew its last settings. It is kept only while a replica is ahead of the metadata.
+	Uncompared bool `json:"uncompared,omitempty"`
 }
 
 // NewApplied describes an image. c must include its dynamic broker configs.
@@ -101,6 +103,7 @@ func FindRewind(stored []*Applied, topics map[string]bool, img *metadata.Image, 
 		found = found.Remaining(img, c)
 		r.RecoveryEpoch, r.NextProducerID = max(r.RecoveryEpoch, found.RecoveryEpoch), max(r.NextProducerID, found.NextProducerID)
 		maps.Copy(r.Shortened, found.Shortened)
+		r.Uncompared = r.Uncompared || found.Uncompared
 	}
 	history := lineage.Of(img).ID
 	for _, a := range stored {
@@ -117,7 +120,7 @@ func FindRewind(stored []*Applied, topics map[string]bool, img *metadata.Image, 
 
 // lost returns everything that the loss of this metadata may require.
 func (a *Applied) lost(topics map[string]bool) Rewind {
-	r := Rewind{metadata.RecoveryEpoch(a.Position.Epoch), a.NextProducerID, map[string]Retention{}}
+	r := Rewind{metadata.RecoveryEpoch(a.Position.Epoch), a.NextProducerID, map[string]Retention{}, false}
 	for name := range topics {
 		if a.Outdated[name] {
 			continue

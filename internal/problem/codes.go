@@ -108,6 +108,8 @@ var (
 		"A background operation takes long, but no client waits for it.")
 	ReplicasOffline = define("replicas-offline", OfflineReplicas, Error, "recovery.md#offline-replicas-on-a-running-broker",
 		"The log of a replica is missing or has failed.")
+	DiskLost = define("disk-lost", OfflineReplicas, Error, "recovery.md#only-replica-on-a-lost-disk",
+		"The disk with the only replica of a partition is missing or has failed.")
 	CatchingUp = define("catching-up", Replication, Error, "monitoring.md#health-checks",
 		"Replicas of the node are not in sync. Only `/health/in-sync` and `/health/rejoined` report this.")
 	WritesFailing = define("writes-failing", Replication, Warning, "recovery.md#under-replicated-partitions",
@@ -120,6 +122,8 @@ var (
 		"A power loss has left a gap, which consumers skip.")
 	RecordsSetAside = define("records-set-aside", SetAside, Warning, "set-aside.md",
 		"Records are set aside that may be committed and that the cluster lacks.")
+	RecordsKept = define("records-kept", SetAside, Notice, "set-aside.md#automatic-removal",
+		"Records are set aside, but the topic allows unclean elections, or compaction explains the difference.")
 )
 
 // The problems of tiered storage.

@@ -22,6 +22,15 @@ type Problem struct {
 	// GroupLosses names each place where the problem may have cost the offsets of groups, such as a corrupt range of
 	// __consumer_offsets. A place keeps its name while the problem lasts, so that backups can tell a new one.
 	GroupLosses []string `json:"groupLosses,omitempty"`
+
+	Override Override `json:"-"`
+}
+
+// An Override says how an operator can end a problem by giving data up. It is zero if that is not possible.
+type Override struct {
+	Token string // for the component that has reported the problem
+	Topic string // empty if it concerns the whole cluster
+	Cost  string
 }
 
 // A Severity says which checks a problem fails.

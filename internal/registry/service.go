@@ -98,7 +98,7 @@ func (s *Service) Close() {
 	s.tasks.Wait()
 }
 
-const lossRemedy = "the registry serves what it has and accepts no changes; restore the topic, or run gregor schemas accept-loss (docs/schema-registry.md#lost-schemas)"
+const lossRemedy = "the registry serves what it has and accepts no changes; restore the topic, or run gregor holds accept or gregor schemas accept-loss (docs/schema-registry.md#lost-schemas)"
 
 func lossProblem(loss string) problem.Problem {
 	return problem.SchemasLost.New(fmt.Sprintf("the schema registry cannot guarantee that IDs are unique, because of the topic %s: %s", topic.Schemas, loss), lossRemedy)

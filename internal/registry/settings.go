@@ -2,8 +2,10 @@ package registry
 
 import (
 	"encoding/json"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/registry/model"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
@@ -95,7 +97,7 @@ type lossReport struct {
 	Loss      string `json:"loss"`             // empty if there is none
 	HighestID int32  `json:"highestId"`        // that is known to have been given out, in any context
 	Certain   bool   `json:"certain"`          // no higher one was given out
-	NextID    int32  `json:"nextId,omitempty"` // missing if it is not certain, and the request names none
+	NextID    int32  `json:"nextId,omitempty"` // missing if no ID is safe, and the request names none
 	Accepted  bool   `json:"accepted"`
 
 	ImportsOnly bool     `json:"importsOnly"`         // after this request
@@ -124,6 +126,8 @@ func (c *call) acceptLoss() ([]byte, error) {
 		r.NextID = int32(next)
 	case r.Certain:
 		r.NextID = r.HighestID + 1
+	default:
+		r.NextID = unusedID(r.HighestID, c.service.node.Now())
 	}
 	if r.Accepted = c.body.Get("execute").IsTrue() && r.Loss != ""; !r.Accepted {
 		return json.Marshal(r)
@@ -134,4 +138,15 @@ func (c *call) acceptLoss() ([]byte, error) {
 	r.ImportsOnly = c.body.Get("importsOnly").IsTrue()
 	c.change.AcceptLoss(c.Progress, r.NextID-1, r.ImportsOnly)
 	return json.Marshal(r)
+}
+
+// unusedID returns an ID above those that a lost history has given out after the highest known one, or 0 if there is no room. It grows
+// with the time, because the same snapshot can be restored again after this registry has used the result.
+func unusedID(highest int32, now time.Time) int32 {
+	const start = 1_767_225_600 // of the year 2026
+	next := max(int64(highest), now.Unix()-start) + failoverGap
+	if next > math.MaxInt32-failoverGap {
+		return 0
+	}
+	return int32(next)
 }

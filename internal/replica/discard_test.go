@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
@@ -15,7 +16,7 @@ import (
 func withSweepers(t *testing.T, n int, f func(t *testing.T, h *replicaHarness)) {
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
-		h := newReplicaHarness(t, n, func(o *Options) { o.Follow.MetadataCurrent = func() bool { return true } })
+		h := newReplicaHarness(t, n, func(o *Options) { o.Holds = func(problem.Code, string) bool { return false } })
 		h.create("t", 1, 1)
 		f(t, h)
 	})

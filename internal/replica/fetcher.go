@@ -22,12 +22,7 @@ type FollowOptions struct {
 	BrokerEpoch func() int64
 	// Leased reports whether the controller cannot have replaced this broker for silence. It must not block. Nil means always.
 	Leased func() bool
-	// MetadataCurrent reports whether the metadata is recent enough to delete data by it. If it is nil, nothing that was
-	// set aside is removed automatically.
-	MetadataCurrent func() bool
-	// Suspended reports whether retention is suspended because the metadata has gone back. RetentionOutdated reports whether
-	// a topic's retention is then known to delete too much. Both may be nil.
-	Suspended         func() bool
+	// RetentionOutdated reports whether the metadata has gone back to settings that delete more of a topic. It may be nil.
 	RetentionOutdated func(topic string) bool
 	// Tier is nil on a broker without tiered storage.
 	Tier *FollowTier

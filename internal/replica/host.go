@@ -93,7 +93,7 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 	case fault == vfs.ProcessFault || fault == vfs.SpaceFault:
 		p.deferred = &deferredLog{create: create}
 	case m.isOnlyReplicaWithoutDisk(mp):
-		err = fmt.Errorf("%v: %w: %w", id, err, errOnlyDiskMissing)
+		err = fmt.Errorf("%v: %w: %w", id, err, ErrOnlyDiskMissing)
 	}
 	return p, err
 }
@@ -112,8 +112,9 @@ func (m *Manager) hostOnNewDisk(p *Partition, mp *metadata.Partition) error {
 	return err
 }
 
-var errOnlyDiskMissing = errors.New("the disk with the only replica is missing or has failed; mount or restore it and restart the broker, " +
-	`or give up the records as described under "Only replica on a lost disk" in docs/recovery.md`)
+// ErrOnlyDiskMissing is among the reasons of Manager.Offline.
+var ErrOnlyDiskMissing = errors.New("the disk with the only replica is missing or has failed; mount or restore it and restart the broker, " +
+	`or give up the records with gregor holds accept; see "Only replica on a lost disk" in docs/recovery.md`)
 
 // isOnlyReplicaWithoutDisk reports whether a hosted partition has no other replica, and its directory is not online.
 func (m *Manager) isOnlyReplicaWithoutDisk(mp *metadata.Partition) bool {

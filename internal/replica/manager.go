@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -69,6 +70,13 @@ type Options struct {
 
 	Follow FollowOptions
 
+	// Holds stops the deletions that rely on the metadata. If it is nil, nothing is held, but nothing that was set aside is removed
+	// automatically either.
+	Holds hold.Gate
+
+	// UncleanElections returns a topic's unclean.leader.election.enable. It may be nil.
+	UncleanElections func(topicName string) bool
+
 	// RemoteReader serves consumers from tiered storage. It is nil if the broker has none.
 	RemoteReader *reader.Reader
 
@@ -113,8 +121,9 @@ type Manager struct {
 	offline        atomic.Pointer[map[topic.Partition]error]
 	comparedCopies atomic.Pointer[map[string]comparison] // sweeper.tried after its last round; nil without a sweeper
 
-	stopped          atomic.Int32 // replicas that are ahead of the metadata
-	deletedCopies    sync.Map     // paths of former replicas whose topic was deleted
+	stopped          stoppedTopics
+	copyAges         sync.Map // from the path of a directory that is set aside to its copyAge
+	deletedCopies    sync.Map // paths of former replicas whose topic was deleted
 	stoppedAtStartup func() map[topic.Partition]int64
 
 	unconfirmed      sync.Map      // from *Partition to its *unconfirmedSet
@@ -153,7 +162,7 @@ func NewManager(o Options) *Manager {
 	if o.AlterPartition != nil {
 		m.alter = m.isrs.send
 	}
-	if o.Follow.MetadataCurrent != nil { // followers can start before the sweeper
+	if o.Holds != nil && o.Follow.Leader != nil { // followers can start before the sweeper
 		m.comparedCopies.Store(&map[string]comparison{})
 	}
 	m.repairRequests = make(chan struct{}, 1)
@@ -178,7 +187,7 @@ func (m *Manager) Start() {
 		m.every(epochSyncInterval, m.syncEpochs)
 		m.every(offlineInterval, func(context.Context) { stopped = m.storeStopped(stopped) })
 	}
-	if m.o.Follow.MetadataCurrent != nil {
+	if m.o.Holds != nil {
 		m.every(sweepInterval, (&sweeper{m: m}).round)
 	}
 }
@@ -309,7 +318,7 @@ func (m *Manager) deleteTopics(deleted []*metadata.Topic) (gone []*Partition) {
 func (m *Manager) remove(p *Partition) {
 	p.markRemoved()
 	if p.ahead.Load() != nil {
-		m.stopped.Add(-1)
+		m.stopped.count(p.topic.Name, -1)
 	}
 	m.fetchers.follow(p)
 	m.o.OnChange(p.ID(), p.State())

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -13,8 +14,7 @@ import (
 // offset must not spread to the replicas that still have the records.
 
 func (p *Partition) suspended() bool {
-	suspended := p.topic.manager.o.Follow.Suspended
-	return suspended != nil && suspended()
+	return p.topic.manager.o.Holds.Stops(hold.AdoptLogStart, p.topic.Name)
 }
 
 func (p *Partition) retentionOutdated() bool {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 )
@@ -15,7 +16,7 @@ import (
 // and otherwise after as long as it has been trying, because a comparison can read a whole log.
 const sweepInterval = 2 * time.Second
 
-// A sweeper removes data that was set aside once the cluster is known to have it. Only one goroutine uses it.
+// A sweeper removes data that was set aside once the cluster is known to have it, or it has expired. Only one goroutine uses it.
 type sweeper struct {
 	m     *Manager
 	tried map[string]comparison // by path
@@ -31,10 +32,16 @@ func (s *sweeper) round(ctx context.Context) {
 	s.tried = map[string]comparison{}
 	entries := s.m.o.Logs.SetAsideEntries()
 	short := s.m.shortOfSpace(entries)
+	s.m.forgetRemoved(entries)
 	for _, e := range entries {
-		if ctx.Err() != nil || !s.m.o.Follow.MetadataCurrent() {
-			s.tried = before
+		if ctx.Err() != nil {
 			return
+		}
+		if s.m.o.Holds.Stops(hold.RemoveCopy, s.m.heldAs(e)) {
+			if last, tried := before[e.Path]; tried {
+				s.tried[e.Path] = last
+			}
+			continue
 		}
 		var err error
 		_, deleted := s.m.deletedCopies.LoadAndDelete(e.Path)
@@ -42,7 +49,9 @@ func (s *sweeper) round(ctx context.Context) {
 		case e.Reason == discard.Unrecorded || e.Reason == discard.Skipped:
 		case e.Reason == discard.TopicDeleted || deleted:
 			err = s.m.o.Logs.RemoveSetAside(e.Path, discard.Requested)
-		case s.isRedundant(ctx, e, before[e.Path], short[filepath.Dir(e.Path)]):
+		case s.hasExpired(ctx, e):
+			err = s.m.o.Logs.RemoveSetAside(e.Path, discard.Retention)
+		case s.m.o.Follow.Leader != nil && s.isRedundant(ctx, e, before[e.Path], short[filepath.Dir(e.Path)]):
 			err = s.m.o.Logs.RemoveSetAside(e.Path, discard.Redundant)
 		}
 		if err != nil && ctx.Err() == nil {
@@ -105,7 +114,7 @@ func (s *sweeper) isRedundant(ctx context.Context, e *discard.Entry, last compar
 	}
 	last.next = time.Now().Add(time.Since(last.first))
 	// The comparison can take minutes, and its result counts only if the partition has not changed meanwhile.
-	return s.compare(ctx, e, img.Topic(e.Topic), mp) && s.m.o.Follow.MetadataCurrent() && s.m.Image().Partition(e.ID()) == mp
+	return s.compare(ctx, e, img.Topic(e.Topic), mp) && !s.m.o.Holds.Stops(hold.RemoveCopy, s.m.heldAs(e)) && s.m.Image().Partition(e.ID()) == mp
 }
 
 // isFullyReplicated reports whether all replicas are in sync, except those that a reassignment is adding.

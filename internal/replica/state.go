@@ -52,7 +52,7 @@ type View struct {
 	HW           int64
 	End          int64
 	Brokers      Brokers
-	Suspended    bool // see FollowOptions.Suspended; set only for ExpandISR
+	Suspended    bool // a hold stops hold.AdoptLogStart; set only for ExpandISR
 }
 
 // Brokers looks up broker registrations. *metadata.Image implements it.

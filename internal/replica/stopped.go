@@ -3,6 +3,9 @@ package replica
 import (
 	"fmt"
 	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -37,7 +40,7 @@ func (p *Partition) stopIfAhead(log *commitlog.Log, mp *metadata.Partition) {
 func (p *Partition) stop(log *commitlog.Log, mp *metadata.Partition) error {
 	m, err := p.topic.manager, &aheadError{log.LastRecordEpoch()}
 	if p.ahead.Swap(err) == nil {
-		m.stopped.Add(1)
+		m.stopped.count(p.topic.Name, 1)
 	}
 	m.o.Logger.Error("replica is ahead of the cluster metadata", "partition", p.ID(), "leader epoch in the metadata", mp.LeaderEpoch, "err", err)
 	return err
@@ -47,12 +50,43 @@ func (p *Partition) stop(log *commitlog.Log, mp *metadata.Partition) error {
 func (p *Partition) resumeIfRecovered(mp *metadata.Partition) {
 	if e := p.ahead.Load(); e != nil && metadata.RecoveredSince(mp.LeaderEpoch, e.logEpoch) {
 		p.ahead.Store(nil)
-		p.topic.manager.stopped.Add(-1)
+		p.topic.manager.stopped.count(p.topic.Name, -1)
 	}
 }
 
 // HasStopped reports whether any replica is stopped.
-func (m *Manager) HasStopped() bool { return m.stopped.Load() > 0 }
+func (m *Manager) HasStopped() bool { return len(m.StoppedTopics()) > 0 }
+
+// StoppedTopics returns the topics that have a stopped replica, in order. It takes no lock, and the caller must not modify the list.
+func (m *Manager) StoppedTopics() []string {
+	if names := m.stopped.names.Load(); names != nil {
+		return *names
+	}
+	return nil
+}
+
+// stoppedTopics counts the stopped replicas of each topic.
+type stoppedTopics struct {
+	names atomic.Pointer[[]string]
+
+	mu       sync.Mutex
+	replicas map[string]int
+}
+
+func (s *stoppedTopics) count(name string, change int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.replicas == nil {
+		s.replicas = map[string]int{}
+	}
+	before := len(s.replicas)
+	if s.replicas[name] += change; s.replicas[name] == 0 {
+		delete(s.replicas, name)
+	}
+	if len(s.replicas) != before {
+		s.names.Store(new(slices.Sorted(maps.Keys(s.replicas))))
+	}
+}
 
 // stoppedEpochs returns the last leader epoch in the log of each stopped replica.
 func (m *Manager) stoppedEpochs() map[topic.Partition]int64 {

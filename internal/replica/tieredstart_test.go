@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -75,7 +76,7 @@ func (f *followerTier) upload(t *testing.T, localStart int64) {
 		wantError(t, err, nil)
 		if u == nil {
 			log.SetTieredEnd(localStart - 1)
-			_, err = log.DeleteOldSegments(time.Now())
+			_, err = log.DeleteOldSegments(hold.Unchecked(), time.Now())
 			wantError(t, err, nil)
 			log.SetTieredEnd(end)
 			return

@@ -26,7 +26,7 @@ func (m *Manager) findOffline(context.Context) {
 				offline = map[topic.Partition]error{}
 			}
 			if mp := m.Image().Partition(p.ID()); mp != nil && m.isOnlyReplicaWithoutDisk(mp) {
-				err = fmt.Errorf("%w: %w", err, errOnlyDiskMissing)
+				err = fmt.Errorf("%w: %w", err, ErrOnlyDiskMissing)
 			}
 			offline[p.ID()] = err
 		}

@@ -28,13 +28,20 @@ const (
 func (k lossKind) prefix(topicID uuid.UUID) string { return fmt.Sprintf("%s:%v@", k, topicID) }
 
 // accepts reports whether the operator has accepted a loss that was found at the given time.
-func (s Settings) accepts(kind lossKind, topicID uuid.UUID, found time.Time) bool {
-	return slices.ContainsFunc(s.AcceptedLosses, func(entry string) bool {
+func (m *Manager) accepts(kind lossKind, topicID uuid.UUID, found time.Time) bool {
+	entries := slices.Clip(m.Settings().AcceptedLosses)
+	for entry := range m.accepted.Range {
+		entries = append(entries, entry.(string))
+	}
+	return slices.ContainsFunc(entries, func(entry string) bool {
 		text, matches := strings.CutPrefix(entry, kind.prefix(topicID))
 		until, err := strconv.ParseInt(text, 10, 64)
 		return matches && err == nil && found.UnixMilli() <= until
 	})
 }
+
+// Accept acts like an entry of AcceptKey until this broker stops.
+func (m *Manager) Accept(entry string) { m.accepted.Store(entry, true) }
 
 // A lossReport collects the partitions that have one kind of problem. It offers to accept the loss only for the topic that
 // it names.
@@ -60,6 +67,16 @@ func (r *lossReport) problems(code problem.Code, summary, remedy string, kind lo
 	if r.first == nil {
 		return nil
 	}
-	remedy = fmt.Sprintf("%s `gregor configs set cluster %s=%s%d`", remedy, AcceptKey, kind.prefix(r.first.id.TopicID), r.found.UnixMilli())
-	return []problem.Problem{code.New(summary+": "+r.detail, remedy).Affecting(r.names)}
+	entry := fmt.Sprint(kind.prefix(r.first.id.TopicID), r.found.UnixMilli())
+	p := code.New(summary+": "+r.detail, fmt.Sprintf("%s `gregor holds accept` or `gregor configs set cluster %s=%s`", remedy, AcceptKey, entry))
+	p.Override = problem.Override{Token: entry, Topic: r.first.id.Topic, Cost: kind.cost()}
+	return []problem.Problem{p.Affecting(r.names)}
+}
+
+func (k lossKind) cost() string {
+	return map[lossKind]string{
+		lossOfGaps:  "the topic's logs start after their gaps, and the remote records before those are deleted",
+		lossOfEnd:   "offsets of the topic may be assigned again, and its producer state is lost",
+		lossOfTopic: "the topic's remote segments are deleted",
+	}[k]
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
@@ -53,7 +54,7 @@ func (m *Manager) deleteDue(p *partition) error {
 		return cmp.Or(err, errWaiting)
 	}
 	err = m.deleteSegments(p, t, batch, func() bool {
-		return p.leads(t) && m.o.Cluster.Current() && !(rules.dropAll != noReason && log.Tiered())
+		return p.leads(t) && !(rules.dropAll != noReason && log.Tiered())
 	})
 	if err == nil && len(batch) == deleteBatch {
 		m.deletions.wake(p)
@@ -61,6 +62,18 @@ func (m *Manager) deleteDue(p *partition) error {
 		m.surveys.wake(p)
 	}
 	return err
+}
+
+// heldAs returns the topic whose holds stop the partition's deletions. Lost metadata may explain an orphan under any name.
+func (p *partition) heldAs() string {
+	if p.orphan != nil {
+		return hold.AnyTopic
+	}
+	return p.id.Topic
+}
+
+func (m *Manager) isHeld(topic string) bool {
+	return m.o.Cluster.Holds().Stops(hold.DeleteRemote, topic)
 }
 
 // A dueSegment is a segment that has a reason to be deleted.
@@ -86,7 +99,8 @@ func (m *Manager) deleteSegments(p *partition, t *tenure, batch []dueSegment, al
 	deleted, failures := map[reason]int{}, 0
 	for i := 0; i < len(batch) && failures < deleteFailuresMax; i++ {
 		seg := &batch[i].Segment
-		if !allowed() {
+		permit := m.o.Cluster.Holds().Permit(hold.DeleteRemote, p.heldAs())
+		if !allowed() || permit.Check(hold.DeleteRemote) != nil {
 			err = cmp.Or(err, errWaiting)
 			break
 		}
@@ -94,7 +108,7 @@ func (m *Manager) deleteSegments(p *partition, t *tenure, batch []dueSegment, al
 			continue
 		}
 		m.count(p, func(c *Counters) { c.DeleteRequests.Add(1) })
-		if failed := m.deleteSegment(t.ctx, seg); failed != nil {
+		if failed := m.deleteSegment(t.ctx, permit, seg); failed != nil {
 			m.count(p, func(c *Counters) { c.DeleteErrors.Add(1) })
 			err, failures = cmp.Or(err, failed), failures+1
 			if seg.State != remote.DeleteStarted { // skipping it could leave a gap in the remote log
@@ -136,7 +150,10 @@ func (m *Manager) isAbandoned(p *partition, t *tenure, seg *remote.Segment) bool
 
 // deleteSegment removes a segment's objects between its two records. The Storage deletes only under its own prefix, so
 // the objects of the cluster that this one was restored from stay.
-func (m *Manager) deleteSegment(ctx context.Context, seg *remote.Segment) error {
+func (m *Manager) deleteSegment(ctx context.Context, permit hold.Permit, seg *remote.Segment) error {
+	if err := permit.Check(hold.DeleteRemote); err != nil {
+		return err
+	}
 	if seg.State == remote.CopyStarted {
 		if err := m.abortUpload(ctx, seg); err != nil {
 			return err

@@ -75,7 +75,7 @@ func (m *Manager) skippable(p *partition, x *extent, view *catalog.View, g gap, 
 	if seg, ok := view.LastDeleted(); ok {
 		deletedEnd = seg.End + 1
 	}
-	return x.reasonToSkip(g, deletedEnd, m.Settings().accepts(lossOfGaps, p.id.TopicID, found))
+	return x.reasonToSkip(g, deletedEnd, m.accepts(lossOfGaps, p.id.TopicID, found))
 }
 
 // skipGap gives up the first gap of a log, if there is a reason and the bucket has none of its offsets. At the start of the
@@ -104,7 +104,7 @@ func (m *Manager) skipGap(p *partition, t *tenure, log *commitlog.Log) error {
 		return err
 	case len(stored) > 0:
 		return fmt.Errorf("the offsets are not given up, because the bucket has %d to %d", stored[0].Start, stored[0].End)
-	case !p.leads(t) || !m.o.Cluster.Current():
+	case !p.leads(t) || m.isHeld(p.id.Topic):
 		return errWaiting
 	}
 	if why == lossAccepted {

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
@@ -276,7 +277,7 @@ func (n *node) write(epoch int32, counts ...int) {
 
 // dropLocal runs local retention.
 func (n *node) dropLocal() {
-	_, err := n.log.DeleteOldSegments(time.Now())
+	_, err := n.log.DeleteOldSegments(hold.Unchecked(), time.Now())
 	n.must(err)
 	synctest.Wait()
 }
@@ -310,3 +311,5 @@ func (w *world) failOn(op storetest.Op, part string, f storetest.Fault) {
 		return storetest.Fault{}
 	})
 }
+
+func (n *node) Holds() hold.Gate { return func(problem.Code, string) bool { return n.stale.Load() } }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -46,9 +47,10 @@ type Cluster interface {
 	Replicas(f func(Replica))
 	// Image returns the metadata that the replicas follow.
 	Image() *metadata.Image
-	// Current reports whether this broker is unfenced and in contact with the controller. Otherwise its metadata may
-	// be outdated, and it deletes nothing.
+	// Current reports whether this broker is unfenced and in contact with the controller.
 	Current() bool
+	// Holds returns the gate that permits deletions.
+	Holds() hold.Gate
 	// RemovedTopics returns those of the topics whose deletion the metadata log records.
 	RemovedTopics(ids map[uuid.UUID]bool) (map[uuid.UUID]bool, error)
 }
@@ -112,6 +114,8 @@ type Manager struct {
 	orphans    map[remote.Partition]*partition // of topics that are not in the metadata
 	removed    map[uuid.UUID]time.Time         // topics whose deletion this broker has seen, and when
 	counters   map[string]*Counters            // by topic
+
+	accepted sync.Map // the arguments of Accept
 }
 
 // New returns a Manager that does nothing until Start.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
@@ -77,7 +78,7 @@ func (m *Manager) orphanLocked(id remote.Partition) *partition {
 // findOrphans updates the orphans from the catalog's partitions, and wakes the deletions that are this broker's turn.
 // complete is false if the catalog has not replayed all partitions.
 func (m *Manager) findOrphans(views []*catalog.View, complete bool) {
-	img, current, grace := m.o.Cluster.Image(), m.o.Cluster.Current(), m.Settings().grace()
+	img, current, grace := m.o.Cluster.Image(), !m.isHeld(hold.AnyTopic), m.Settings().grace()
 	found, unchecked := map[*partition]*catalog.View{}, map[uuid.UUID]bool{}
 	m.mu.Lock()
 	for _, v := range views {
@@ -112,7 +113,7 @@ func (m *Manager) findOrphans(views []*catalog.View, complete bool) {
 		if !current || t == nil {
 			continue
 		}
-		if m.Settings().accepts(lossOfTopic, p.id.TopicID, t.began) {
+		if m.accepts(lossOfTopic, p.id.TopicID, t.began) {
 			o.accepted.Store(true)
 			o.active.Store(true)
 		}

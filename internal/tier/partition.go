@@ -165,7 +165,7 @@ func (m *Manager) load(p *partition) error {
 		return nil
 	}
 	view, err := m.awaitCatalog(p, t)
-	waived := m.Settings().accepts(lossOfEnd, p.id.TopicID, t.began)
+	waived := m.accepts(lossOfEnd, p.id.TopicID, t.began)
 	if err == nil {
 		err = m.resume(p, t, view, waived)
 	} else if waived || m.servesWithoutCatalog(p, t, err) {
@@ -267,7 +267,7 @@ func (m *Manager) untrack(p *partition, log *commitlog.Log) {
 
 // applyRetention raises the log start offset past the remote segments that have expired, and wakes their deletion.
 func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) error {
-	if !m.o.Cluster.Current() || m.o.Gate.Permits(owner.Expire) != nil {
+	if m.isHeld(p.id.Topic) || m.o.Gate.Permits(owner.Expire) != nil {
 		return errWaiting
 	}
 	rules, view, err := m.policy(p, t, log)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -33,7 +34,7 @@ func (k *Keeper) Run(ctx context.Context) {
 			}
 			continue
 		}
-		err := k.shorten(ctx, k.listOf(img).topics)
+		err := k.shorten(ctx, k.o.Holds.Permit(hold.Purge, hold.AnyTopic), k.listOf(img).topics)
 		if err != nil && !failing && ctx.Err() == nil {
 			k.o.Logger.Warn("cannot end the grace period of deleted topics, so their data stays; retrying", "err", err)
 		}
@@ -42,8 +43,8 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-func (k *Keeper) shorten(ctx context.Context, topics []*state.Topic) error {
-	if k.o.Outdated() {
+func (k *Keeper) shorten(ctx context.Context, permit hold.Permit, topics []*state.Topic) error {
+	if permit.Check(hold.Purge) != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -47,7 +48,7 @@ func TestShorten(t *testing.T) {
 			time.Sleep(after)
 			f.disk.free += shortfall(f.k.o.Logs.Spaces()[0]) - lacking
 			prepare(f)
-			f.must(f.k.shorten(f.Context(), f.k.listOf(f.img).topics))
+			f.must(f.k.shorten(f.Context(), f.k.o.Holds.Permit(hold.Purge, hold.AnyTopic), f.k.listOf(f.img).topics))
 			f.wantChanges(changes)
 			f.want(strings.Count(f.logged.String(), "disk space is short"), fmt.Sprint(warnings))
 		})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -60,7 +61,7 @@ func scenario(t *testing.T, name string, test func(f *fixture)) {
 			f.must(logs.Load(t.Context(), logdir.LoadOptions{}))
 			f.k = NewKeeper(Options{
 				NodeID: 1, Logs: logs, Controller: f, Peers: f, Now: time.Now, Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
-				LogConfig: func(*metadata.Image, string) commitlog.Config { return commitlog.DefaultConfig() }, Outdated: func() bool { return f.outdated },
+				LogConfig: func(*metadata.Image, string) commitlog.Config { return commitlog.DefaultConfig() }, Holds: func(problem.Code, string) bool { return f.outdated },
 			})
 			f.apply(&metadata.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 11, Features: state.Announce(time.Minute)})
 			test(f)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -32,11 +33,10 @@ type Options struct {
 	// RemoteDeleted returns the offset after the last remote segment of a partition whose deletion has begun, or 0.
 	RemoteDeleted func(topicName string, id uuid.UUID, partition int32) (end int64, _ error)
 
-	// Outdated reports whether the cluster's metadata has gone back, so that a listed topic may have been undeleted. No
-	// grace period is ended meanwhile.
-	Outdated func() bool
-	Now      func() time.Time
-	Logger   *slog.Logger
+	// Holds keeps grace periods from ending, because lost metadata may have undeleted a listed topic.
+	Holds  hold.Gate
+	Now    func() time.Time
+	Logger *slog.Logger
 }
 
 // A Keeper keeps a broker's logs of deleted topics. All methods may be called concurrently, except KeepDeleted and Applied.

@@ -3,6 +3,7 @@ package web
 import (
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -51,7 +52,7 @@ func logStates(logs []*commitlog.Log) []logState {
 }
 
 // Logs collects the metrics of the log directories: partitions, disk space, corruption and loading progress.
-func Logs(m *logdir.Manager, limits SeriesLimits, remote func() []reader.Corruption) Collector {
+func Logs(m *logdir.Manager, limits SeriesLimits, remote func() []reader.Corruption, needsOperator func(*discard.Entry) bool) Collector {
 	return func(w *metrics.Writer) {
 		dirs := m.Dirs()
 		var logs []*commitlog.Log
@@ -75,7 +76,7 @@ func Logs(m *logdir.Manager, limits SeriesLimits, remote func() []reader.Corrupt
 		w.Begin(flushTimes)
 		w.Histogram(m.FlushTimes())
 		corrupt.write(w)
-		writeSetAside(w, m.SetAsideEntries())
+		writeSetAside(w, m.SetAsideEntries(), needsOperator)
 		writeScrub(w, m.Scrubber().Progress(), m.Scrubber().Last())
 		writeDirs(w, dirs)
 		writeSpace(w, m.Spaces())

@@ -21,7 +21,6 @@ const (
 type Facts struct {
 	Role      Role
 	Unapplied bool // committed metadata changes have failed to apply, or wait for a stalled disk
-	Outdated  bool // a log or a log directory shows that the metadata has gone back
 
 	// These fields are for a Broker.
 	Self        *metadata.Broker // the registration of its node ID in the local image, or nil
@@ -79,7 +78,7 @@ func StandingOf(f Facts, t Timings, now time.Time) Standing {
 			return Standing{Problems: []problem.Problem{noController(silence)}}
 		}
 	}
-	return Standing{Current: !f.Unapplied && !f.Outdated, HasQuorum: true}
+	return Standing{Current: !f.Unapplied, HasQuorum: true}
 }
 
 // brokerStanding uses both the heartbeats and the quorum. A controller on this node responds to heartbeats until it
@@ -101,7 +100,7 @@ func brokerStanding(f Facts, t Timings, now time.Time) Standing {
 	case f.Self.Fenced:
 		s.Problems = []problem.Problem{fenced}
 	default:
-		s.Current = !f.Unapplied && !f.Outdated && now.Sub(h.Renewed) < t.Lease && leaderSilence < t.Lease
+		s.Current = !f.Unapplied && now.Sub(h.Renewed) < t.Lease && leaderSilence < t.Lease
 	}
 	return s
 }

@@ -93,7 +93,7 @@ func (l *Leaderships) Unrepaired() []problem.Problem {
 	if len(found.ranges) == 0 {
 		return nil
 	}
-	remedy := `see "Corrupt data" in docs/recovery.md`
+	remedy := `give them up with gregor holds accept; see "Corrupt data" in docs/recovery.md`
 	if inCatalog {
 		remedy = "run gregor tier rebuild for " + topic.RemoteLogMetadata + ", and for other topics " + remedy
 	}

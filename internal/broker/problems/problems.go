@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -62,22 +63,39 @@ func OfflineReplicas(replicas *replica.Manager) []problem.Problem {
 	}
 	first := slices.MinFunc(slices.Collect(maps.Keys(offline)), topic.Partition.Compare)
 	cause := fmt.Sprintf("offline replicas: %d, the first is %v: %v", len(offline), first, offline[first])
-	return []problem.Problem{problem.ReplicasOffline.New(cause, "the broker's log has the cause of each")}
+	code := problem.ReplicasOffline
+	if errors.Is(offline[first], replica.ErrOnlyDiskMissing) {
+		code = problem.DiskLost
+	}
+	return []problem.Problem{code.New(cause, "the broker's log has the cause of each")}
 }
 
 // SetAside reports directories that may hold committed records which the cluster does not serve. The node stays ready.
-func SetAside(logs *logdir.Manager, dedicatedController bool) []problem.Problem {
-	list := slices.DeleteFunc(logs.SetAsideEntries(), func(e *discard.Entry) bool { return !e.Unserved() })
+// A dedicated controller passes nil for replicas.
+func SetAside(logs *logdir.Manager, replicas *replica.Manager) []problem.Problem {
+	var lacked, kept []*discard.Entry
+	for _, e := range logs.SetAsideEntries() {
+		if replicas.NeedsOperator(e) {
+			lacked = append(lacked, e)
+		} else if e.Unserved() {
+			kept = append(kept, e)
+		}
+	}
+	remedy := "see gregor holds list, save what you need with gregor dump, and then run gregor holds accept"
+	if replicas == nil {
+		remedy = "see gregor set-aside list, save what you need with gregor dump, and then run gregor set-aside remove; " +
+			"for this dedicated controller, run the commands on its machine with --data"
+	}
+	return slices.Concat(
+		setAside(problem.RecordsSetAside, lacked, "data is set aside and may hold committed records that the cluster lacks", remedy),
+		setAside(problem.RecordsKept, kept, "data that Kafka would have deleted is set aside", "no action is needed; gregor holds accept frees its space"))
+}
+
+func setAside(code problem.Code, list []*discard.Entry, summary, remedy string) []problem.Problem {
 	if len(list) == 0 {
 		return nil
 	}
-	cause := fmt.Sprintf("data is set aside and may hold committed records that the cluster lacks; directories: %d, the first is %s (%s)",
-		len(list), list[0].Path, list[0].Detail)
-	remedy := "see gregor set-aside list, save what you need with gregor dump, and then run gregor set-aside remove"
-	if dedicatedController {
-		remedy += "; for this dedicated controller, run the commands on its machine with --data"
-	}
-	found := problem.RecordsSetAside.New(cause, remedy)
+	found := code.New(fmt.Sprintf("%s; directories: %d, the first is %s (%s)", summary, len(list), list[0].Path, list[0].Detail), remedy)
 	for _, e := range list {
 		if topic.StoresGroups(e.Topic) {
 			found.GroupLosses = append(found.GroupLosses, "the directory "+filepath.Base(e.Path)+", which is set aside")

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/problem"
@@ -81,10 +82,10 @@ func describe(img *metadata.Image, c *config.Broker) host.Topic {
 func (c *cluster) Current() bool { return c.o.Current() }
 
 // WentBack implements host.Cluster.
-func (c *cluster) WentBack() bool { return c.o.WentBack() }
+func (c *cluster) WentBack() bool { return c.o.Holds.Stops(hold.IssueIDs, hold.AnyTopic) }
 
 // MayHaveGoneBack implements host.Cluster.
-func (c *cluster) MayHaveGoneBack() bool { return c.o.WentBack() || c.o.TierContested() }
+func (c *cluster) MayHaveGoneBack() bool { return c.WentBack() || c.o.TierContested() }
 
 // CreateTopic implements host.Cluster.
 func (c *cluster) CreateTopic(ctx context.Context) error {

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
@@ -70,8 +71,9 @@ type Options struct {
 	ReadOnly    bool // see host.Node
 	Now         func() time.Time
 
-	Current, WentBack func() bool // see host.Cluster
-	TierContested     func() bool // see tiering.Tier.IsContested
+	Holds         hold.Gate
+	Current       func() bool // see host.Cluster
+	TierContested func() bool // see tiering.Tier.IsContested
 }
 
 // Bind opens gregor.registry.listener, if it is set. It returns nil if maker is nil or the node is not a broker.

@@ -6,10 +6,8 @@ import (
 	"io/fs"
 	"iter"
 	"log/slog"
-	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,7 +52,7 @@ type Logs interface {
 
 // Replicas is the part of replica.Manager that this package uses.
 type Replicas interface {
-	HasStopped() bool
+	StoppedTopics() []string
 }
 
 // Quorum is the part of quorum.Quorum that a Tracker uses.
@@ -75,15 +73,16 @@ type Tracker struct {
 	// Start sets opts before latest. Methods that can be called earlier read it only if latest is not nil.
 	opts Options
 
-	latest  atomic.Pointer[appliedState]       // nil until the logs are loaded
-	others  atomic.Pointer[suspension.Reports] // likewise
-	writers []chan struct{}
+	latest   atomic.Pointer[appliedState]       // nil until the logs are loaded
+	others   atomic.Pointer[suspension.Reports] // likewise
+	writers  []chan struct{}
+	changing sync.Mutex // held while latest is replaced after Start
 }
 
 // An appliedState is the state after one metadata change.
 type appliedState struct {
 	rewind   ownership.Rewind
-	report   *suspension.Report
+	image    *metadata.Image
 	problems []problem.Problem
 	encode   func() ([]byte, error)
 }
@@ -127,7 +126,10 @@ func (tr *Tracker) Start(o Options) {
 	}
 	img := tr.opts.Quorum.Image()
 	tr.LoadReports(img)
-	tr.setApplied(img, ownership.FindRewind(stored, topics, img, tr.opts.Quorum.Ancestry(), tr.opts.Settings.Now()))
+	r := ownership.FindRewind(stored, topics, img, tr.opts.Quorum.Ancestry(), tr.opts.Settings.Now())
+	r.Uncompared = r.Uncompared || len(stored) == 0
+	tr.opts.Settings.UpdateLostTiering(img, r)
+	tr.setApplied(img, r)
 	tr.handleRewind()
 }
 
@@ -142,25 +144,32 @@ func readApplied(fsys vfs.FS, dir string) (*ownership.Applied, error) {
 // Record records a change whose loss the logs would not show. The logs must already have its configs, because it may
 // resume retention.
 func (tr *Tracker) Record(d *metadata.Delta) {
+	tr.changing.Lock()
+	defer tr.changing.Unlock()
 	r := tr.Current()
 	recovered := r.NeedsRecovery() && d.After.Epoch >= r.RecoveryEpoch
 	if !recovered && !d.ProducerIDs && len(d.Configs)+len(d.DeletedTopics)+len(d.ACLs)+len(d.Scram) == 0 {
 		return
 	}
-	tr.setApplied(d.After, r.Remaining(d.After, tr.opts.Settings.Now()))
+	r.Uncompared = r.Uncompared && len(tr.opts.Replicas.StoppedTopics()) > 0
+	r = r.Remaining(d.After, tr.opts.Settings.Now())
+	tr.opts.Settings.UpdateLostTiering(d.After, r)
+	tr.store(d.After, r)
+}
+
+func (tr *Tracker) store(img *metadata.Image, r ownership.Rewind) {
+	tr.setApplied(img, r)
 	for _, changed := range tr.writers {
 		component.Signal(changed)
 	}
 }
 
 func (tr *Tracker) setApplied(img *metadata.Image, r ownership.Rewind) {
-	tr.opts.Settings.UpdateLostTiering(img, r)
 	c, others := tr.opts.Settings.Now(), tr.otherReports()
-	report := suspension.NewReport(strings.Join(slices.Sorted(maps.Keys(r.Shortened)), ","))
 	encode := func() ([]byte, error) {
 		return ownership.NewApplied(img, tr.opts.Quorum.Ancestry(), c, r, others).Encode()
 	}
-	tr.latest.Store(&appliedState{r, report, describeRewind(r, img, c), sync.OnceValues(encode)})
+	tr.latest.Store(&appliedState{r, img, describeRewind(r, img, c), sync.OnceValues(encode)})
 }
 
 // storeApplied writes the latest state after each signal, including one that is pending at shutdown.

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -36,7 +37,7 @@ func TestStartWithoutLoss(t *testing.T) {
 		run(t, name, func(t *testing.T, n *node) {
 			prepare(n)
 			n.start()
-			if n.MetadataOutdated() || n.Current().Pending() || len(n.Problems()) > 0 || strings.Count(n.output.String(), "\n") != wantWarnings {
+			if n.Concerns(hold.AnyTopic) || n.Current().Pending() || len(n.Problems()) > 0 || strings.Count(n.output.String(), "\n") != wantWarnings {
 				t.Errorf("got %+v and the messages %q, want no suspension and %d warnings", n.Current(), n.output.String(), wantWarnings)
 			}
 		})
@@ -56,7 +57,7 @@ func TestSuspensionLastsUntilRecoveryAndRepair(t *testing.T) {
 				t.Helper()
 				synctest.Wait()
 				r := n.Current()
-				if r.NeedsRecovery() != recovery || n.RetentionOutdated("topic-1") != shortened || n.MetadataOutdated() != (recovery || shortened) {
+				if r.NeedsRecovery() != recovery || n.RetentionOutdated("topic-1") != shortened || n.Concerns(hold.AnyTopic) != (recovery || shortened) {
 					t.Fatalf("%s: got %+v, want a recovery: %t, outdated retention: %t", when, r, recovery, shortened)
 				}
 			}

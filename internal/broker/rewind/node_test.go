@@ -47,7 +47,6 @@ type node struct {
 
 func (n *node) NodeID() int32                                       { return 1 }
 func (n *node) Logs() iter.Seq2[topic.Partition, *commitlog.Log]    { return maps.All(n.logs) }
-func (n *node) HasStopped() bool                                    { return n.stopped.Load() }
 func (n *node) Image() *metadata.Image                              { return n.img }
 func (n *node) Ancestry() metalog.Ancestry                          { return nil }
 func (n *node) Now() *config.Broker                                 { return defaults() }
@@ -140,4 +139,11 @@ func topicConfig(name, key, value string) metadata.Record {
 
 func producerIDs(next int64) metadata.Record {
 	return &metadata.ProducerIdsRecord{BrokerID: 1, NextProducerID: next}
+}
+
+func (n *node) StoppedTopics() []string {
+	if n.stopped.Load() {
+		return []string{"topic-1"}
+	}
+	return nil
 }

@@ -58,7 +58,7 @@ func describeRewind(r ownership.Rewind, img *metadata.Image, c *config.Broker) (
 		}
 	}
 	cause := fmt.Sprintf("retention and compaction are suspended, because the metadata has gone back to settings that delete more records; topics: %d", len(r.Shortened))
-	return append(list, problem.RetentionWentBack.New(cause, fmt.Sprintf("to keep the records, run: %s; %s", strings.Join(commands, "; "), rewindManual)))
+	return append(list, problem.RetentionWentBack.New(cause, fmt.Sprintf("to keep the records, run: %s; to give them up, run gregor holds accept; %s", strings.Join(commands, "; "), rewindManual)))
 }
 
 // handleRewind logs what the startup has found, and starts to skip the producer IDs that have been used.
@@ -103,7 +103,7 @@ type UnusedProducerIDs struct {
 func (u UnusedProducerIDs) AllocateProducerIDs(ctx context.Context, broker int32, brokerEpoch int64) (first int64, count int, err error) {
 	const idBits, timeBits = 40, 22
 	first, count, err = u.Controller.AllocateProducerIDs(ctx, broker, brokerEpoch)
-	if u.Tracker.Current().NeedsRecovery() || u.Replicas.HasStopped() {
+	if u.Tracker.Current().NeedsRecovery() || len(u.Replicas.StoppedTopics()) > 0 {
 		first += (1 + u.Now().Unix()%(1<<timeBits)) << idBits
 	}
 	return first, count, err

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/problem"
@@ -95,7 +96,7 @@ func TestUnusedProducerIDs(t *testing.T) {
 
 func TestTrackerBeforeStart(t *testing.T) {
 	var tr Tracker
-	if tr.Current().Pending() || tr.Problems() != nil || tr.MetadataOutdated() || tr.RetentionOutdated("a") || tr.OutdatedReport() != nil {
+	if tr.Current().Pending() || tr.Problems() != nil || tr.Concerns(hold.AnyTopic) || tr.RetentionOutdated("a") || tr.OutdatedReport() != nil {
 		t.Error("a Tracker that has not started reports a loss")
 	}
 }
@@ -104,7 +105,7 @@ func TestStoppedReplicaSuspendsRetention(t *testing.T) {
 	run(t, "without a lost file", func(t *testing.T, n *node) {
 		n.start()
 		n.stopped.Store(true)
-		if r := n.OutdatedReport(); r == nil || r.Topics != "" || !n.MetadataOutdated() {
+		if r := n.OutdatedReport(); r == nil || r.Topics != "" || !n.Concerns(hold.AnyTopic) {
 			t.Errorf("got the report %+v, want one without topics", r)
 		}
 	})
@@ -117,8 +118,8 @@ func TestReportsOfOtherBrokers(t *testing.T) {
 			n.commit(1, &b)
 			n.commit(1, suspension.Changes(n.img, n.img.Broker(b.BrokerID), suspension.NewReport("topic-1"), true)...)
 			n.LoadReports(n.img)
-			if n.MetadataOutdated() != wantSuspended || n.RetentionOutdated("topic-1") != wantSuspended || len(n.Problems()) != wantProblems {
-				t.Errorf("got suspended: %t with %v, want %t with %d problems", n.MetadataOutdated(), n.Problems(), wantSuspended, wantProblems)
+			if n.Concerns(hold.AnyTopic) != wantSuspended || n.RetentionOutdated("topic-1") != wantSuspended || len(n.Problems()) != wantProblems {
+				t.Errorf("got suspended: %t with %v, want %t with %d problems", n.Concerns(hold.AnyTopic), n.Problems(), wantSuspended, wantProblems)
 			}
 			if n.RetentionOutdated("topic-2") || n.OutdatedReport() != nil {
 				t.Error("the report covers another topic, or counts as this broker's own")

@@ -2,16 +2,36 @@ package rewind
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 )
 
-// MetadataOutdated reports whether a log or a log directory of any broker has shown that the metadata has gone back. The
-// retention and the cleanup policy of any topic may then be ones that a user has since replaced.
-func (tr *Tracker) MetadataOutdated() bool {
-	return tr.OutdatedReport() != nil || len(tr.otherReports().Brokers) > 0
+// Concerns reports whether any broker has found that the metadata of a topic, or of hold.AnyTopic, has gone back. The retention and
+// the cleanup policy may then be ones that a user has since replaced.
+func (tr *Tracker) Concerns(topic string) bool {
+	s, others := tr.latest.Load(), tr.otherReports()
+	if s == nil {
+		return false
+	}
+	ahead := tr.opts.Replicas.StoppedTopics()
+	if topic == hold.AnyTopic {
+		return s.rewind.Pending() || len(ahead) > 0 || len(others.Brokers) > 0
+	}
+	_, shortened := s.rewind.Shortened[topic]
+	_, isAhead := slices.BinarySearch(ahead, topic)
+	return shortened || isAhead || s.concernsAll(ahead) || others.Concerns(topic)
+}
+
+// concernsAll reports whether the settings of any topic may be lost. A replica that is ahead shows only lost elections, if the log
+// directories know which settings they were last used with.
+func (s *appliedState) concernsAll(ahead []string) bool {
+	return s.rewind.NeedsRecovery() || len(ahead) > 0 && s.rewind.Uncompared
 }
 
 // RetentionOutdated reports whether any broker has found that a topic's settings delete more than the lost ones.
@@ -23,10 +43,16 @@ func (tr *Tracker) RetentionOutdated(topic string) bool {
 // OutdatedReport returns nil unless this broker itself has noticed that the metadata has gone back.
 func (tr *Tracker) OutdatedReport() *suspension.Report {
 	s := tr.latest.Load()
-	if s == nil || !s.rewind.Pending() && !tr.opts.Replicas.HasStopped() {
+	if s == nil {
 		return nil
 	}
-	return s.report
+	switch shortened, ahead := slices.Sorted(maps.Keys(s.rewind.Shortened)), tr.opts.Replicas.StoppedTopics(); {
+	case s.concernsAll(ahead):
+		return suspension.NewReport(strings.Join(shortened, ","))
+	case len(shortened)+len(ahead) > 0:
+		return suspension.NewLimitedReport(shortened, ahead)
+	}
+	return nil
 }
 
 func (tr *Tracker) otherReports() *suspension.Reports {

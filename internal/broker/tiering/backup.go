@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
@@ -65,7 +66,7 @@ func (ts *Tier) StartBackup(_ context.Context, c *config.Broker) error {
 
 // backupPermitted returns an error while a backup from this broker could replace a better one.
 func (ts *Tier) backupPermitted(ctx context.Context) error {
-	if ts.opts.Rewind.MetadataOutdated() {
+	if ts.opts.Holds.Stops(hold.ReplaceBackup, hold.AnyTopic) {
 		return errors.New("the metadata has gone back, so the previous backup is kept; the backup resumes when that is resolved (docs/recovery.md#restored-metadata)")
 	}
 	return ts.Gate.Await(ctx, owner.Destroy)

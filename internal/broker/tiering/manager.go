@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -96,6 +97,8 @@ func (c tierCluster) Replicas(f func(tier.Replica)) {
 func (c tierCluster) Image() *metadata.Image { return c.ts.opts.Image() }
 
 func (c tierCluster) Current() bool { return c.ts.opts.Standing().Current }
+
+func (c tierCluster) Holds() hold.Gate { return c.ts.opts.Holds }
 
 func (c tierCluster) RemovedTopics(ids map[uuid.UUID]bool) (map[uuid.UUID]bool, error) {
 	return c.ts.opts.Quorum.RemovedTopics(ids)

@@ -10,9 +10,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/coordinators"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
-	"github.com/gregor-kafka/gregor/internal/broker/rewind"
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -40,7 +40,7 @@ type Options struct {
 	Image           func() *metadata.Image // the metadata that clients are served with
 	Standing        func() lifecycle.Standing
 	CatchUp         func(context.Context) error // see owner.Cluster
-	Rewind          *rewind.Tracker
+	Holds           hold.Gate
 	Peers           *rpc.Peers
 	TopicCreator    *rpc.TopicCreator
 	Pools           *budget.Pools

@@ -162,15 +162,16 @@ func (s *clusterState) partitionProblem(code problem.Code, label, remedy string,
 	return []Problem{{Code: code, Kind: kindOf(code), Message: cause, Cause: cause, Remedy: remedy, nodes: nodes}}
 }
 
-// nodeProblems returns what stopped nodes and dedicated controllers have reported to the active controller.
+// announced returns what stopped nodes and dedicated controllers have reported to the active controller.
+func (s *clusterState) announced() (list []extension.NodeProblem, err error) {
+	if value, found := extension.Find(&s.quorum.UnknownTags, extension.NodeProblemsTag); found {
+		err = json.Unmarshal(value, &list)
+	}
+	return list, err
+}
+
 func (s *clusterState) nodeProblems() (list []Problem) {
-	var reported []extension.NodeProblem
-	var err error
-	s.quorum.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == extension.NodeProblemsTag {
-			err = json.Unmarshal(value, &reported)
-		}
-	})
+	reported, err := s.announced()
 	if err != nil {
 		return []Problem{newProblem(problem.Unclassified, fmt.Sprintf("cannot decode the problems that nodes have reported (%v)", err), "check the log of each node")}
 	}

@@ -9,13 +9,15 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // An Overview extends the result of DescribeCluster with the warnings of Health, the quorum and the disks.
 type Overview struct {
 	Cluster
-	Warnings []string `json:"warnings,omitempty"`
+	Warnings []string    `json:"warnings,omitempty"`
+	Holds    []hold.Hold `json:"holds,omitempty"` // of the brokers that respond
 
 	Topics          int `json:"topics"` // without the internal ones
 	UnderReplicated int `json:"underReplicated"`
@@ -47,6 +49,7 @@ func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 	o := &Overview{Brokers: map[int32]*BrokerContact{}}
 	var partly, settings []string
 	s, err := c.survey(ctx, o.surveyBrokers,
+		func(ctx context.Context, c *Client, s *clusterState) { o.Holds, _ = c.holdsOf(ctx, s) },
 		func(ctx context.Context, c *Client, s *clusterState) {
 			partly, _ = c.visibility(ctx, max(len(s.partitions), 1))
 		},
@@ -56,6 +59,7 @@ func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 	}
 	_, notices := noticesOf(s.storageProblems)
 	o.Warnings = slices.Concat(partly, notices, settings)
+	o.Holds = append(o.Holds, s.announcedHolds()...)
 	o.summarize(s)
 	return o, nil
 }

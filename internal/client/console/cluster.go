@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/problem"
 )
@@ -130,6 +131,7 @@ func clusterNotices(o *admin.Overview) (list []clusterNotice) {
 		}
 		list = append(list, n)
 	}
+	list = append(list, holdNotices(o.Holds)...)
 	for _, n := range diskNotices(o.Disks) {
 		n.Link = link{Label: "Disks", URL: "disks"}
 		list = append(list, n)
@@ -241,4 +243,22 @@ func quorumListing() listing[quorumRow] {
 		plainColumn[row]("Node"), plainColumn[row]("Role"), {label: "Log end offset", numeric: true}, {label: "Lag", numeric: true},
 		{label: "Last caught up", numeric: true},
 	}}
+}
+
+// holdsShownMax limits the holds on the page of the cluster.
+const holdsShownMax = 20
+
+func holdNotices(holds []hold.Hold) (list []clusterNotice) {
+	for _, h := range holds[:min(len(holds), holdsShownMax)] {
+		n := clusterNoticeOf("warn", "Hold", h.Scope()+": "+h.Cause)
+		n.Code, n.Details = h.Code, h.Details()
+		if h.Remedy == "" {
+			n.Details = append(n.Details, "command: gregor holds accept "+h.ID)
+		}
+		list = append(list, n)
+	}
+	if more := len(holds) - holdsShownMax; more > 0 {
+		list = append(list, clusterNoticeOf("warn", "Holds", fmt.Sprintf("`gregor holds list` shows %d more", more)))
+	}
+	return list
 }

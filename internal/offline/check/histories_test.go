@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
@@ -245,7 +246,7 @@ func (h *history) operate() error {
 		d := []time.Duration{time.Second, 70 * time.Second, 6 * time.Minute}[h.rng.IntN(3)]
 		h.trace("wait %v", d)
 		time.Sleep(d)
-		_, err := h.log.DeleteOldSegments(time.Now())
+		_, err := h.log.DeleteOldSegments(hold.Unchecked(), time.Now())
 		h.log.ExpireProducers(time.Now())
 		return err
 	case n < 27:
@@ -397,7 +398,7 @@ func TestProducerContinuesAfterOnlyAMarker(t *testing.T) {
 func TestCompactedTxnIndexIsNotCorrupt(t *testing.T) {
 	withHistory(t, func(h *history) {
 		h.do(h.write(1), h.log.Roll(), h.end(1, true), h.write(2), h.end(2, false), h.log.Roll(), h.write(0), h.log.IncrementLogStart(1))
-		_, deleteErr := h.log.DeleteOldSegments(time.Now())
+		_, deleteErr := h.log.DeleteOldSegments(hold.Unchecked(), time.Now())
 		_, cleanErr := h.cleaner.CleanNow(h.Context(), historyPartition, false)
 		h.do(deleteErr, cleanErr)
 		h.restart(h.stop)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/offline/offlinetest"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -140,7 +141,7 @@ func TestCheckWithRunningBroker(t *testing.T) {
 			_, err := l.AppendAsLeader(set.Build(), i/1000, commitlog.AppendOptions{Origin: record.Client})
 			if err == nil && i%50 == 0 {
 				l.IncrementHighWatermark(l.Offsets().End)
-				_, err = l.DeleteOldSegments(time.Now())
+				_, err = l.DeleteOldSegments(hold.Unchecked(), time.Now())
 			}
 			if err != nil {
 				t.Error(err)

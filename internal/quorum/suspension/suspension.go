@@ -2,6 +2,7 @@ package suspension
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,7 +11,9 @@ import (
 )
 
 const (
-	allTopics     = "*"
+	allTopics = "*"
+	// limit begins the entries that limit a report to the topics that it lists. Earlier releases take them for unknown topics.
+	limit         = "!"
 	topicsSizeMax = 16 << 10 // Kafka limits the value of a config to 32,767 bytes
 )
 
@@ -28,6 +31,19 @@ func NewReport(topics string) *Report {
 		topics = allTopics
 	}
 	return &Report{topics}
+}
+
+// NewLimitedReport returns a Report that concerns only the given topics: those whose settings delete more, and those with a replica that
+// is ahead of the metadata.
+func NewLimitedReport(shortened, ahead []string) *Report {
+	entries := append(slices.Clip(shortened), limit)
+	for _, name := range ahead {
+		entries = append(entries, limit+name)
+	}
+	if text := strings.Join(entries, ","); len(text) <= topicsSizeMax {
+		return &Report{text}
+	}
+	return NewReport(strings.Join(shortened, ","))
 }
 
 func keyOf(broker int32) string { return extension.OutdatedKeyPrefix + strconv.Itoa(int(broker)) }
@@ -53,8 +69,9 @@ func Changes(img *metadata.Image, b *metadata.Broker, r *Report, ready bool) []m
 
 // Reports summarizes the stored reports of several brokers.
 type Reports struct {
-	Brokers []*metadata.Broker
-	topics  map[string]bool
+	Brokers   []*metadata.Broker
+	topics    map[string]bool
+	unlimited bool // some report concerns all topics
 }
 
 // OfOthers returns the reports of all registered brokers except self. It ignores the report of a broker that has since been
@@ -67,6 +84,7 @@ func OfOthers(img *metadata.Image, self int32) *Reports {
 			continue
 		}
 		r.Brokers = append(r.Brokers, b)
+		r.unlimited = r.unlimited || !strings.Contains(topics, limit)
 		for name := range strings.SplitSeq(topics, ",") {
 			r.topics[name] = true
 		}
@@ -79,3 +97,8 @@ func (r *Reports) Names(topic string) bool { return r.topics[topic] }
 
 // Covers is like Names, but is also true if a broker had too many topics to name.
 func (r *Reports) Covers(topic string) bool { return r.topics[topic] || r.topics[allTopics] }
+
+// Concerns reports whether the settings of a topic may be outdated.
+func (r *Reports) Concerns(topic string) bool {
+	return r.unlimited || r.topics[topic] || r.topics[limit+topic]
+}

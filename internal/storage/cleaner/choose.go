@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -49,7 +50,7 @@ type choice struct {
 func (m *Manager) choose(now time.Time) choice {
 	found := choice{at: now, skipped: make(map[Skip]int), corrected: make(map[string]map[topic.Partition]int64)}
 	for l, dir := range m.logs.Placed() {
-		if !l.Config().Compact || l.Size() == 0 || m.suspended() {
+		if !l.Config().Compact || l.Size() == 0 || m.holds.Stops(hold.Compact, l.Partition().Topic) {
 			continue
 		}
 		c, skip := m.assessLog(l, dir, now, layoutOf)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/compaction"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -65,7 +66,7 @@ func (m *Manager) prepareForced(p topic.Partition, roll bool) error {
 		return fmt.Errorf("%v: %w", p, ErrUnknownPartition)
 	case !l.Config().Compact:
 		return fmt.Errorf("%v: %w", p, ErrNotCompacted)
-	case m.suspended():
+	case m.holds.Stops(hold.Compact, p.Topic):
 		return fmt.Errorf("%v: %w", p, ErrSuspended)
 	case roll:
 		return l.Roll()

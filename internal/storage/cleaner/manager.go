@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/throttle"
@@ -37,8 +38,8 @@ type ManagerOptions struct {
 	// OutOfSync returns the assigned replicas of a partition that are not in its ISR. Tombstones and transaction
 	// markers are kept while there are any. A nil function means that partitions have no other replicas.
 	OutOfSync func(topic.Partition) []int32
-	// Suspended, if not nil, reports whether compaction and retention must remove nothing for now.
-	Suspended func() bool
+	// Holds decides whether compaction and retention may remove records. It may be nil.
+	Holds hold.Gate
 }
 
 // A Manager runs the cleaner threads of a broker and deletes old segments of compacted logs (Kafka's LogCleaner and
@@ -54,7 +55,7 @@ type Manager struct {
 	throttle *throttle.Throttler
 	maps     *memlimit.Budget // for the offset maps of the threads and of a forced cleaning
 
-	suspended func() bool
+	holds     hold.Gate
 	outOfSync func(topic.Partition) []int32
 
 	states      *states
@@ -96,11 +97,8 @@ func NewManager(o ManagerOptions) *Manager {
 	if o.OutOfSync == nil {
 		o.OutOfSync = func(topic.Partition) []int32 { return nil }
 	}
-	if o.Suspended == nil {
-		o.Suspended = func() bool { return false }
-	}
 	m := &Manager{
-		fs: o.FS, logger: o.Logger, now: o.Now, random: o.Random, outOfSync: o.OutOfSync, suspended: o.Suspended,
+		fs: o.FS, logger: o.Logger, now: o.Now, random: o.Random, outOfSync: o.OutOfSync, holds: o.Holds,
 		throttle:    throttle.New(o.Config.BytesPerSecond),
 		maps:        memlimit.NewBudget(o.Config.DedupeBytes),
 		states:      newStates(),

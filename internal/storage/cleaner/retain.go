@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 )
 
@@ -26,7 +27,7 @@ func (m *Manager) runRetention(ctx context.Context, interval time.Duration) {
 
 func (m *Manager) retainAll(ctx context.Context, now time.Time) {
 	for l, dir := range m.logs.Placed() {
-		if ctx.Err() != nil || m.suspended() {
+		if ctx.Err() != nil {
 			return
 		}
 		if c := l.Config(); c.Compact && mayExpire(l, &c) {
@@ -55,10 +56,11 @@ func (m *Manager) retain(l *commitlog.Log, dir string, now time.Time) {
 	var n int
 	var err error
 	if placed, _ := m.logs.Place(p); placed == l {
-		n, err = l.DeleteOldSegments(now)
+		n, err = l.DeleteOldSegments(m.holds.Permit(hold.Expire, p.Topic), now)
 	}
 	m.states.end(p, t)
 	switch {
+	case err == hold.ErrHeld:
 	case err != nil:
 		m.handleError(p, l, dir, err)
 	case n > 0:

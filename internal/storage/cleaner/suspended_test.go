@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
@@ -12,7 +13,7 @@ func TestCleanNowWhileSuspended(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s, m := idleManager(t)
 		synctest.Wait()
-		m.suspended = func() bool { return true }
+		m.holds = func(problem.Code, string) bool { return true }
 		l := s.add("/a", orders0, compactedOnRequest())
 		s.fill(l, 10, 3)
 		_, err := m.CleanNow(t.Context(), orders0, true)

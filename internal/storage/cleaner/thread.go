@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/compaction"
 )
@@ -133,7 +134,7 @@ var errNoProgress = errors.New("log cleaning made no progress")
 func (m *Manager) clean(cleaner *compaction.Cleaner, c *cleaning) (*Outcome, error) {
 	p := c.log.Partition()
 	before := c.log.Size()
-	result, err := cleaner.Clean(c.ctx, c.log, c.plan)
+	result, err := cleaner.Clean(c.ctx, m.holds.Permit(hold.Compact, p.Topic), c.log, c.plan)
 	if err == nil && result.EndOffset <= c.plan.FirstDirty {
 		err = fmt.Errorf("%w: it ended at its start offset %d", errNoProgress, result.EndOffset)
 	}
@@ -141,7 +142,7 @@ func (m *Manager) clean(cleaner *compaction.Cleaner, c *cleaning) (*Outcome, err
 		err = m.saveCheckpoint(c, result.EndOffset)
 	}
 	out := newOutcome(c, &result, before, c.log.Size(), m.now(), err)
-	if err != nil && (m.states.isAborted(&c.task) || c.ctx.Err() != nil) {
+	if err != nil && (err == hold.ErrHeld || m.states.isAborted(&c.task) || c.ctx.Err() != nil) {
 		err = context.Canceled
 	}
 	m.recordOutcome(p, out, err)

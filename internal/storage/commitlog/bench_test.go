@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/cputime"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -89,7 +90,7 @@ func BenchmarkAppend(b *testing.B) {
 				a.append(b)
 				if written += len(a.set); written > 1<<28 {
 					written = 0
-					if _, err := l.DeleteOldSegments(testTime); err != nil {
+					if _, err := l.DeleteOldSegments(hold.Unchecked(), testTime); err != nil {
 						b.Fatal(err)
 					}
 				}

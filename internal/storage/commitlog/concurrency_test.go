@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -45,7 +46,7 @@ func TestReadersConcurrentWithWriter(t *testing.T) {
 		if err := l.FlushTo(l.Offsets().End); err != nil {
 			t.Error(err)
 		}
-		if _, err := l.DeleteOldSegments(testTime.Add(time.Hour)); err != nil {
+		if _, err := l.DeleteOldSegments(hold.Unchecked(), testTime.Add(time.Hour)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -123,7 +124,7 @@ func TestRenameAndDeleteDuringFlushes(t *testing.T) {
 			concurrently(func() error { return l.FlushTo(l.Offsets().End) })
 			concurrently(func() error {
 				l.SetHighWatermark(l.Offsets().End)
-				return errOnly(l.DeleteOldSegments(testTime))
+				return errOnly(l.DeleteOldSegments(hold.Unchecked(), testTime))
 			})
 			for n := range 20 {
 				must(t, l.RenameDir(filepath.Join(root, fmt.Sprint("t-", (n+1)%2))))

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -357,7 +358,7 @@ func (w *crashWorld) learnProducers() {
 
 func (w *crashWorld) retain() {
 	w.trace("retention")
-	_, err := w.log.DeleteOldSegments(w.now)
+	_, err := w.log.DeleteOldSegments(hold.Unchecked(), w.now)
 	w.logStart = w.log.Offsets().LogStart
 	if w.did(err) {
 		w.checkpoint()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -46,7 +47,7 @@ func TestFullDisk(t *testing.T) {
 	if values, end := readAll(t, l, 0, ReadUncommitted); len(values) != n || end != int64(n) {
 		t.Errorf("%d of %d records are read", len(values), n)
 	}
-	deleted, err := l.DeleteOldSegments(time.Now())
+	deleted, err := l.DeleteOldSegments(hold.Unchecked(), time.Now())
 	if err != nil || deleted == 0 {
 		t.Fatalf("deleted %d segments, %v", deleted, err)
 	}
@@ -55,7 +56,7 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("%d appends with room again", more)
 	}
 	mustCheck(t, l)
-	if _, err := l.DeleteOldSegments(time.Now()); err != nil {
+	if _, err := l.DeleteOldSegments(hold.Unchecked(), time.Now()); err != nil {
 		t.Error(err)
 	}
 	must(t, l.Close())

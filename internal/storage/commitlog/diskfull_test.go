@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -68,7 +69,7 @@ func TestDiskFullAtEveryStep(t *testing.T) {
 		}
 		l.SetHighWatermark(l.Offsets().End)
 		must(t, l.IncrementLogStart(1))
-		_, err = l.DeleteOldSegments(testTime)
+		_, err = l.DeleteOldSegments(hold.Unchecked(), testTime)
 		must(t, err)
 		mustCheck(t, l)
 		if err := l.Flush(); err != nil && l.Failed() != nil {
@@ -143,7 +144,7 @@ func TestDiskMarkedFull(t *testing.T) {
 	must(t, l.Flush())
 	must(t, l.IncrementLogStart(1))
 	must(t, l.Roll())
-	_, err := l.DeleteOldSegments(testTime)
+	_, err := l.DeleteOldSegments(hold.Unchecked(), testTime)
 	must(t, err)
 	o.Disk.Space = nil
 	if info := mustAppend(t, l, spec{}.build(t)); info.FirstOffset != 1 {

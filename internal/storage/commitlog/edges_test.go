@@ -3,6 +3,7 @@ package commitlog
 import (
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -35,7 +36,7 @@ func TestCheckOfTxnOpenSinceOffsetZero(t *testing.T) {
 	must(t, l.Roll())
 	data(1, "kept")
 	must(t, l.IncrementLogStart(1))
-	if n, err := l.DeleteOldSegments(testTime); n != 1 || err != nil || l.Producers()[0].TxnStartOffset != 0 {
+	if n, err := l.DeleteOldSegments(hold.Unchecked(), testTime); n != 1 || err != nil || l.Producers()[0].TxnStartOffset != 0 {
 		t.Fatalf("deleted %d segments, %v; producers %+v", n, err, l.Producers())
 	}
 	mustCheck(t, l)

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -289,7 +290,7 @@ func TestEmptiedLogKeepsItsEpoch(t *testing.T) {
 	l := openLog(t, o)
 	_, err := l.AppendAsLeader(spec{timestamp: 1}.build(t), 3, AppendOptions{Commits: true})
 	must(t, err)
-	_, err = l.DeleteOldSegments(testTime)
+	_, err = l.DeleteOldSegments(hold.Unchecked(), testTime)
 	must(t, err)
 	for start := range 4 {
 		must(t, l.Close())

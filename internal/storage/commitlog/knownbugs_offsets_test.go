@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -37,7 +38,7 @@ func TestKAFKA5584(t *testing.T) {
 	c := l.Config()
 	c.RetentionMs, c.RetentionBytes = -1, 1<<30
 	l.SetConfig(c)
-	if n, err := l.DeleteOldSegments(testTime); err != nil || n != 2 {
+	if n, err := l.DeleteOldSegments(hold.Unchecked(), testTime); err != nil || n != 2 {
 		t.Errorf("deleted %d segments, %v, want 2", n, err)
 	}
 	must(t, l.Close())
@@ -144,7 +145,7 @@ func TestKAFKA5634(t *testing.T) {
 			must(t, l.Roll())
 		}
 		l.SetHighWatermark(2)
-		n, err := l.DeleteOldSegments(testTime.Add(time.Hour))
+		n, err := l.DeleteOldSegments(hold.Unchecked(), testTime.Add(time.Hour))
 		if start := l.Offsets().LogStart; err != nil || n != 2 || start != 2 {
 			t.Errorf("%s: deleted %d, %v, log start %d, want 2 up to the high watermark 2", name, n, err, start)
 		}
@@ -166,11 +167,11 @@ func TestKAFKA12177(t *testing.T) {
 	c.RetentionBytes, c.RetentionMs = 3*size, 5000
 	l.SetConfig(c)
 	// Two below the log start, one by size, one more by time.
-	n, err := l.DeleteOldSegments(testTime.Add(8500 * time.Millisecond))
+	n, err := l.DeleteOldSegments(hold.Unchecked(), testTime.Add(8500*time.Millisecond))
 	if start := l.Offsets().LogStart; err != nil || n != 4 || start != 4 {
 		t.Errorf("first pass: deleted %d, %v, log start %d, want 4 and 4", n, err, start)
 	}
-	if n, err = l.DeleteOldSegments(testTime.Add(8500 * time.Millisecond)); n != 0 || err != nil {
+	if n, err = l.DeleteOldSegments(hold.Unchecked(), testTime.Add(8500*time.Millisecond)); n != 0 || err != nil {
 		t.Errorf("second pass: deleted %d, %v, want none", n, err)
 	}
 }

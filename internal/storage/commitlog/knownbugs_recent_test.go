@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -50,7 +51,7 @@ func TestKAFKA20979(t *testing.T) {
 	o.FS, o.Clean, o.RecoveryPoint = crashed, true, l.RecoveryPoint()
 	l = openLog(t, o)
 	l.SetHighWatermark(2)
-	if n, err := l.DeleteOldSegments(testTime); n != 0 || err != nil || l.Offsets().End != 2 {
+	if n, err := l.DeleteOldSegments(hold.Unchecked(), testTime); n != 0 || err != nil || l.Offsets().End != 2 {
 		t.Errorf("%d segments deleted, %v; log end %d, want 2", n, err, l.Offsets().End)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -290,7 +291,7 @@ func TestKAFKA10207(t *testing.T) {
 	}
 	l := wantSix(t, o)
 	l.SetHighWatermark(6)
-	if n, err := l.DeleteOldSegments(testTime); n != 0 || err != nil {
+	if n, err := l.DeleteOldSegments(hold.Unchecked(), testTime); n != 0 || err != nil {
 		t.Errorf("%d segments deleted, %v", n, err)
 	}
 }

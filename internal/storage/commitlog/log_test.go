@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -373,7 +374,7 @@ func TestRetention(t *testing.T) {
 	}
 	r, err := l.Read(0, 1<<20, ReadUncommitted, segment.WholeFirst)
 	must(t, err)
-	n, err := l.DeleteOldSegments(testTime.Add(2001 * time.Millisecond))
+	n, err := l.DeleteOldSegments(hold.Unchecked(), testTime.Add(2001*time.Millisecond))
 	if err != nil || n != 2 {
 		t.Errorf("deleted %d, %v; want 2", n, err)
 	}
@@ -395,12 +396,12 @@ func TestRetention(t *testing.T) {
 	}
 
 	// When everything has expired, only an empty active segment remains.
-	n, err = l.DeleteOldSegments(testTime.Add(time.Hour))
+	n, err = l.DeleteOldSegments(hold.Unchecked(), testTime.Add(time.Hour))
 	if err != nil || n != 2 {
 		t.Errorf("deleted %d, %v; want 2", n, err)
 	}
 	wantOffsets(t, l, 4, 4, 4, 4)
-	if n, _ = l.DeleteOldSegments(testTime.Add(time.Hour)); n != 0 || !slices.Equal(bases(l), []int64{4}) {
+	if n, _ = l.DeleteOldSegments(hold.Unchecked(), testTime.Add(time.Hour)); n != 0 || !slices.Equal(bases(l), []int64{4}) {
 		t.Errorf("deleted %d, segments %v", n, bases(l))
 	}
 	mustAppend(t, l, spec{}.build(t))
@@ -419,7 +420,7 @@ func TestIncrementLogStart(t *testing.T) {
 	must(t, l.IncrementLogStart(6))
 	must(t, l.IncrementLogStart(2)) // it never decreases
 	wantOffsets(t, l, 6, 9, 9, 12)
-	if n, err := l.DeleteOldSegments(testTime); err != nil || n != 1 {
+	if n, err := l.DeleteOldSegments(hold.Unchecked(), testTime); err != nil || n != 1 {
 		t.Errorf("deleted %d, %v; want 1", n, err)
 	}
 	if got, _ := readAll(t, l, 6, ReadUncommitted); len(got) != 2 {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -250,7 +251,7 @@ func TestLossesAreRemovedWithTheirRecords(t *testing.T) {
 	must(t, err)
 	l.SetHighWatermark(6)
 	must(t, l.IncrementLogStart(4))
-	if n, err := l.DeleteOldSegments(testTime); n != 1 || err != nil {
+	if n, err := l.DeleteOldSegments(hold.Unchecked(), testTime); n != 1 || err != nil {
 		t.Errorf("deleted %d, %v", n, err)
 	}
 	if q := reopened(o, l); len(q) > 0 {

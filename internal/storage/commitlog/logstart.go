@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -61,7 +62,10 @@ func (l *Log) raiseLogStartLocked(offset int64, segments []*segment.Segment) {
 }
 
 // DeleteOldSegments deletes the segments that retention allows at the given time, and returns their number.
-func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
+func (l *Log) DeleteOldSegments(permit hold.Permit, now time.Time) (int, error) {
+	if err := permit.Check(hold.Expire); err != nil {
+		return 0, err
+	}
 	if err := l.prepare(); err != nil {
 		return 0, err
 	}

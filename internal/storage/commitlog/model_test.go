@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -159,7 +160,7 @@ func (m *model) retain(t *rapid.T) {
 	m.config.RetentionMs = rapid.SampledFrom([]int64{-1, 100}).Draw(t, "retention ms")
 	m.log.SetConfig(m.config)
 	now := testTime.Add(time.Duration(rapid.IntRange(0, 200).Draw(t, "now")) * time.Millisecond)
-	_, err := m.log.DeleteOldSegments(now)
+	_, err := m.log.DeleteOldSegments(hold.Unchecked(), now)
 	m.must(err)
 	start := m.log.Offsets().LogStart
 	if start < m.start || start > m.end {
@@ -170,7 +171,7 @@ func (m *model) retain(t *rapid.T) {
 	if rest := m.log.Size() - segments[0].Size; len(segments) > 1 && m.config.RetentionBytes >= 0 && rest >= m.config.RetentionBytes {
 		m.t.Fatalf("%d bytes are left in %d segments, the first has %d: retention.bytes=%d", m.log.Size(), len(segments), segments[0].Size, m.config.RetentionBytes)
 	}
-	if n, err := m.log.DeleteOldSegments(now); n > 0 || err != nil {
+	if n, err := m.log.DeleteOldSegments(hold.Unchecked(), now); n > 0 || err != nil {
 		m.t.Fatalf("a second pass deletes %d, %v", n, err)
 	}
 	m.config.RetentionBytes, m.config.RetentionMs = -1, -1

@@ -100,6 +100,7 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 		case p.first < m.next:
 			err = boundaryError(p.batch)
 		case p.batch != nil:
+			complete = complete && !givesUp(p.batch, d)
 			size, count = size+int64(p.batch.Size()), count+p.recordCount()
 			_, hasHorizon := p.batch.DeleteHorizon()
 			mayHaveGrown = mayHaveGrown || hasHorizon
@@ -120,6 +121,12 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 		m.incomplete = append(m.incomplete, d)
 	}
 	return nil
+}
+
+// givesUp reports whether a batch only covers the offsets of a range whose loss was accepted, so that the corrupt bytes are still all
+// that is left of its records.
+func givesUp(b record.Batch, d segment.Damage) bool {
+	return b.Count() == 0 && b.MaxTimestamp() < 0 && b.ProducerID() < 0 && d.Size != int64(b.Size())
 }
 
 // pieces yields what replaces the offsets [first, end).

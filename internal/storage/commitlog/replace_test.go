@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -147,7 +148,7 @@ func TestReplaceSegmentsChanged(t *testing.T) {
 	f("truncated fully", func(l *Log) { must(t, l.TruncateFullyAndStartAt(10)) })
 	f("deleted", func(l *Log) {
 		must(t, l.IncrementLogStart(2))
-		if _, err := l.DeleteOldSegments(testTime); err != nil {
+		if _, err := l.DeleteOldSegments(hold.Unchecked(), testTime); err != nil {
 			t.Fatal(err)
 		}
 	})

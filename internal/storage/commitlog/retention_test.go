@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -129,7 +130,7 @@ func TestRetentionCrash(t *testing.T) {
 			}
 			return nil
 		})
-		_, err = l.DeleteOldSegments(testTime)
+		_, err = l.DeleteOldSegments(hold.Unchecked(), testTime)
 		must(t, err)
 		fsys.SetHook(nil)
 		if left == nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -34,7 +35,7 @@ func TestRetentionReadsOnlyNeededTimestamps(t *testing.T) {
 			}
 			return nil
 		})
-		deleted, err := l.DeleteOldSegments(testTime.Add(segments * time.Millisecond))
+		deleted, err := l.DeleteOldSegments(hold.Unchecked(), testTime.Add(segments*time.Millisecond))
 		mem.SetHook(nil)
 		if err != nil || deleted != wantDeleted || len(read) > wantRead {
 			t.Errorf("retention.ms=%d: deleted %d segments and read %v with error %v, want %d and at most %d", retentionMs, deleted, read, err, wantDeleted, wantRead)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/testkit/cputime"
 )
 
@@ -29,7 +30,7 @@ func BenchmarkRoll(b *testing.B) {
 			a.append(b)
 		}
 		if len(held)%64 == 0 {
-			_, err := l.DeleteOldSegments(time.Now())
+			_, err := l.DeleteOldSegments(hold.Unchecked(), time.Now())
 			must(b, err)
 		}
 		floor += cputime.OfThread(func() { makeFiles(b, scratch, len(held)) })

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -73,7 +74,7 @@ func TestSnapshotOfTransactionWithoutBeginning(t *testing.T) {
 	mustAppend(t, l, spec{records: 4}.build(t))
 	l.SetHighWatermark(8)
 	must(t, l.IncrementLogStart(6))
-	if n, err := l.DeleteOldSegments(testTime); n != 1 || err != nil {
+	if n, err := l.DeleteOldSegments(hold.Unchecked(), testTime); n != 1 || err != nil {
 		t.Fatalf("%d segments deleted, %v", n, err)
 	}
 	must(t, l.Close())

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -56,7 +57,7 @@ func TestRetentionWithStaleTimeIndex(t *testing.T) {
 				}
 				return readErr
 			})
-			_, err := l.DeleteOldSegments(now)
+			_, err := l.DeleteOldSegments(hold.Unchecked(), now)
 			mem.SetHook(nil)
 			if err != nil || l.Offsets().LogStart != wantStart {
 				t.Errorf("tiered=%v: got the log start %d, %v, want %d", tiered, l.Offsets().LogStart, err, wantStart)

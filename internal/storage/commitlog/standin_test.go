@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -43,7 +44,7 @@ func wantExpiry(t *testing.T, l *Log, hour int, start int64) {
 	t.Helper()
 	l.SetHighWatermark(l.Offsets().End)
 	for i, want := range []int64{0, start} {
-		_, err := l.DeleteOldSegments(atHour(hour).Add(time.Duration(i) * time.Second))
+		_, err := l.DeleteOldSegments(hold.Unchecked(), atHour(hour).Add(time.Duration(i)*time.Second))
 		must(t, err)
 		if got := l.Offsets().LogStart; got != want {
 			t.Errorf("log start offset %d s after hour %d: got %d, want %d", i, hour, got, want)
@@ -89,7 +90,7 @@ func TestSkippedLossExpiresWithTheNextRecords(t *testing.T) {
 		mustAppend(t, l, spec{records: 10, timestamp: atHour(1).UnixMilli()}.build(t))
 		must(t, l.Roll())
 		if restart {
-			_, err := l.DeleteOldSegments(atHour(9))
+			_, err := l.DeleteOldSegments(hold.Unchecked(), atHour(9))
 			must(t, err)
 			l = reopenWithout(t, l, o)
 		}

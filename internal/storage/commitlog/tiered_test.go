@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -43,7 +44,7 @@ func addSegments(t *testing.T, l *Log, s spec, epochs ...int32) {
 
 func retainAt(t *testing.T, l *Log, now time.Time) {
 	t.Helper()
-	_, err := l.DeleteOldSegments(now)
+	_, err := l.DeleteOldSegments(hold.Unchecked(), now)
 	must(t, err)
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -122,7 +123,10 @@ type run struct {
 // After commitlog.ErrSegmentsChanged or a *commitlog.DiskFullError the caller may retry later. An error that matches
 // commitlog.ErrStorage is a failure of the log. record.ErrCorrupt means that the log has corruption that cannot be
 // skipped. All other errors come from the file system.
-func (c *Cleaner) Clean(ctx context.Context, l *commitlog.Log, p Plan) (Result, error) {
+func (c *Cleaner) Clean(ctx context.Context, permit hold.Permit, l *commitlog.Log, p Plan) (Result, error) {
+	if err := permit.Check(hold.Compact); err != nil {
+		return Result{}, err
+	}
 	r := c.newRun(ctx, l, p)
 	defer r.view.Release()
 	err := r.clean(c.o.MapBytes, c.o.LoadFactor)

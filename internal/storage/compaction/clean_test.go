@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
@@ -152,7 +153,7 @@ func TestCleanRejectsStalePlans(t *testing.T) {
 		g.put(kind{producer: 1, txn: true}, "b=1") // 4
 		g.roll()
 		g.put(kind{}, "c=1") // 5
-		if _, err := New(g.options).Clean(t.Context(), g.log, Plan{FirstDirty: dirty, FirstUncleanable: uncleanable}); !errors.Is(err, want) {
+		if _, err := New(g.options).Clean(t.Context(), hold.Unchecked(), g.log, Plan{FirstDirty: dirty, FirstUncleanable: uncleanable}); !errors.Is(err, want) {
 			t.Errorf("[%d,%d): got %v, want %v", dirty, uncleanable, err, want)
 		}
 	}

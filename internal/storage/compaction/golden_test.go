@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -64,12 +65,12 @@ func TestGoldenCompaction(t *testing.T) {
 			before := strings.Replace(p.stage, "after", "before", 1)
 			dir := filepath.Join("/", before, p.partition.String())
 			l := openGolden(t, fs, dir, &p, topics[p.partition.Topic].Configs)
-			r, err := New(Options{MapBytes: 4 << 20, BufferBytes: 1 << 12, Now: func() time.Time { return p.now }}).Clean(t.Context(), l, p.Plan)
+			r, err := New(Options{MapBytes: 4 << 20, BufferBytes: 1 << 12, Now: func() time.Time { return p.now }}).Clean(t.Context(), hold.Unchecked(), l, p.Plan)
 			must(t, err)
 			if r.EndOffset != p.FirstUncleanable {
 				t.Errorf("end %d, want %d", r.EndOffset, p.FirstUncleanable)
 			}
-			_, err = l.DeleteOldSegments(p.now)
+			_, err = l.DeleteOldSegments(hold.Unchecked(), p.now)
 			must(t, err)
 			must(t, l.Check())
 			must(t, l.Close())
@@ -190,9 +191,9 @@ func TestGoldenOldFormats(t *testing.T) {
 			dir := filepath.Join("/data", p.partition.String())
 			l := openGolden(t, fs, dir, &p, topics[p.partition.Topic].Configs)
 			formats := formatsOf(t, fs, dir)
-			_, err := New(Options{MapBytes: 4 << 20, BufferBytes: 1 << 12, Now: func() time.Time { return p.now }}).Clean(t.Context(), l, p.Plan)
+			_, err := New(Options{MapBytes: 4 << 20, BufferBytes: 1 << 12, Now: func() time.Time { return p.now }}).Clean(t.Context(), hold.Unchecked(), l, p.Plan)
 			must(t, err)
-			_, err = l.DeleteOldSegments(p.now)
+			_, err = l.DeleteOldSegments(hold.Unchecked(), p.now)
 			must(t, err)
 			must(t, l.Check())
 			must(t, l.Close())

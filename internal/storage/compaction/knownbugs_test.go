@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
@@ -70,7 +71,7 @@ func TestKAFKA13194HighWatermarkInASealedSegment(t *testing.T) {
 	g.roll()
 	p := g.plan()
 	g.log.SetHighWatermark(1)
-	if _, err := New(g.options).Clean(t.Context(), g.log, p); !errors.Is(err, commitlog.ErrSegmentsChanged) {
+	if _, err := New(g.options).Clean(t.Context(), hold.Unchecked(), g.log, p); !errors.Is(err, commitlog.ErrSegmentsChanged) {
 		t.Errorf("got %v", err)
 	}
 	g.clean()
@@ -117,7 +118,7 @@ func TestKAFKA7400LogStartBeyondSegments(t *testing.T) {
 		g.roll()
 	}
 	must(t, g.log.IncrementLogStart(3))
-	if n, err := g.log.DeleteOldSegments(g.now); n != 1 || err != nil {
+	if n, err := g.log.DeleteOldSegments(hold.Unchecked(), g.now); n != 1 || err != nil {
 		t.Errorf("%d segments deleted, %v", n, err)
 	}
 	g.clean()

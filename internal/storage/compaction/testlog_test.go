@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -179,7 +180,7 @@ func (g *testLog) tryClean(ctx context.Context) (Result, error) {
 	if p.FirstDirty >= p.FirstUncleanable {
 		return Result{EndOffset: p.FirstDirty}, nil
 	}
-	r, err := New(g.options).Clean(ctx, g.log, p)
+	r, err := New(g.options).Clean(ctx, hold.Unchecked(), g.log, p)
 	g.background()
 	if err == nil {
 		if r.EndOffset <= p.FirstDirty || r.EndOffset > p.FirstUncleanable {

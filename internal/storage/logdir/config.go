@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
@@ -78,8 +79,8 @@ type Config struct {
 	// Cleaner compacts the logs. If it is nil, compacted logs are neither compacted nor subject to retention.
 	Cleaner Cleaner
 
-	// RetentionSuspended, if not nil, reports whether retention must delete nothing for now.
-	RetentionSuspended func() bool
+	// Holds decides whether retention may delete segments. It may be nil.
+	Holds hold.Gate
 
 	// OnMoved, if not nil, is called after a partition has moved to another directory.
 	OnMoved func(p topic.Partition, topicID, dirID uuid.UUID)
@@ -134,9 +135,6 @@ func (c *Config) complete() {
 			_, err := open()
 			return err
 		}
-	}
-	if c.RetentionSuspended == nil {
-		c.RetentionSuspended = func() bool { return false }
 	}
 	if c.Cleaner == nil {
 		c.Cleaner = noCleaner{}

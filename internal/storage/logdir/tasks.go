@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -102,7 +103,7 @@ func (m *Manager) everyAfter(ctx context.Context, delay, interval time.Duration,
 // compacted logs.
 func (m *Manager) retain(now time.Time) {
 	for _, e := range m.registry.entries() {
-		if m.halted.Load() || m.cfg.RetentionSuspended() {
+		if m.halted.Load() {
 			return
 		}
 		if e.log.Config().Compact {
@@ -128,8 +129,9 @@ func (m *Manager) RetentionSchedule() (next time.Time, interval time.Duration) {
 
 // retainLog deletes old segments of a log. If that fails the log, the log reports the failure itself.
 func (m *Manager) retainLog(l *commitlog.Log, now time.Time) {
-	n, err := l.DeleteOldSegments(now)
+	n, err := l.DeleteOldSegments(m.cfg.Holds.Permit(hold.Expire, l.Partition().Topic), now)
 	switch {
+	case err == hold.ErrHeld:
 	case err != nil && m.isServing(l):
 		m.logger.Error("retention failed", "partition", l.Partition(), "err", err)
 	case n > 0:

@@ -13,7 +13,7 @@ const module = "github.com/gregor-kafka/gregor"
 // subdirectory of a listed package (vfs/vfstest, coordinator/group) belongs to that package's layer and may import it.
 var order = [][]string{
 	{"internal/problem", "internal/invariant", "internal/schema"},
-	{"internal/schema/jsontree"},
+	{"internal/schema/jsontree", "internal/hold"},
 	{"internal/schema/avro", "internal/schema/jsonschema", "internal/schema/protobuf"},
 	{"internal/schema/formats"},
 	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics", "internal/probetopic"},

@@ -153,3 +153,16 @@ func TestDestroyers(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestOnlyTheGateGrantsPermits(t *testing.T) {
+	c := checkModule(t)
+	for _, p := range c.packages {
+		for _, d := range c.uses(p, func(importPath, name string) bool {
+			return importPath == module+"/internal/hold" && name == "Unchecked"
+		}) {
+			if !strings.HasPrefix(d.by, "bench/") && !strings.HasPrefix(d.by, "internal/testkit/") {
+				t.Errorf("%s: %s must get its permit from the broker's hold.Gate", d.at, d.by)
+			}
+		}
+	}
+}

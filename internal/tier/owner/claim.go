@@ -21,6 +21,18 @@ func claimToken(s session, n int) string {
 	return fmt.Sprintf("%x", sum[:6])
 }
 
+// Claim acts like a value of ClaimKey.
+func (g *Gate) Claim(token string) {
+	g.claim.Store(&token)
+	g.Hurry()
+}
+
+// isClaimed reports whether an operator has given a token in either way.
+func (r *runner) isClaimed(token string) bool {
+	given := r.claim.Load()
+	return r.v.facts.Claim == token || given != nil && *given == token
+}
+
 // claim makes this cluster the owner of the place that the last step has listed. The other brokers of the cluster then
 // find no reason for a freeze, and those of any rival do. It deletes no segment and no backup, and may be repeated.
 func (v *verifier) claim(ctx context.Context, c cause, token string) error {

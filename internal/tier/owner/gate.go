@@ -106,7 +106,8 @@ type Gate struct {
 	ended  chan struct{}
 
 	checkWanted, tracesWanted, news atomic.Bool
-	displaced                       atomic.Bool // CheckPlace has found another place
+	displaced                       atomic.Bool            // CheckPlace has found another place
+	claim                           atomic.Pointer[string] // the last argument of Claim
 	uploaded                        atomic.Pointer[remote.Segment]
 	checking                        atomic.Pointer[time.Time] // since when, or nil
 }
@@ -256,9 +257,13 @@ func (s *status) problems() []problem.Problem {
 	}
 	remedy := "see docs/tier-recovery.md"
 	if s.token != "" {
-		remedy = fmt.Sprintf("only if %s, run: gregor configs set cluster %s=%s (%s)", causeOf(s.err).claimIf(), ClaimKey, s.token, remedy)
+		remedy = fmt.Sprintf("only if %s, run gregor holds accept, or: gregor configs set cluster %s=%s (%s)", causeOf(s.err).claimIf(), ClaimKey, s.token, remedy)
 	}
-	return []problem.Problem{problem.TierFrozen.New(human.Printable(strings.ReplaceAll(s.err.Error(), "\n", "; ")), human.Printable(remedy))}
+	p := problem.TierFrozen.New(human.Printable(strings.ReplaceAll(s.err.Error(), "\n", "; ")), human.Printable(remedy))
+	if s.token != "" {
+		p.Override = problem.Override{Token: s.token, Cost: "this cluster claims the tier as it is; that is right only if " + causeOf(s.err).claimIf()}
+	}
+	return []problem.Problem{p}
 }
 
 // Problems says why the tier is frozen. It never blocks.

@@ -128,9 +128,9 @@ func (r *runner) check(parent context.Context) {
 		err = reported // a missing confirmation does not end a known rollback
 	}
 	r.lastClaim = v.facts.Claim
-	if r.claimable != unverified && causeOf(err) == r.claimable && v.facts.Claim == claimToken(v.self, r.freezes) {
-		r.o.Logger.Warn("claiming the tier for this cluster, as "+ClaimKey+" requests", "store", r.o.URL, "overrides", err)
-		err = v.claim(parent, r.claimable, v.facts.Claim)
+	if token := claimToken(v.self, r.freezes); r.claimable != unverified && causeOf(err) == r.claimable && r.isClaimed(token) {
+		r.o.Logger.Warn("claiming the tier for this cluster, as an operator requests", "store", r.o.URL, "overrides", err)
+		err = v.claim(parent, r.claimable, token)
 		if err == nil {
 			r.claimable = unverified
 			err = v.verify(ctx)

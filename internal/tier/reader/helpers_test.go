@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -156,7 +157,7 @@ func (f *fixture) tier(script string) []remote.Segment {
 
 func (f *fixture) deleteLocal() {
 	f.Helper()
-	_, err := f.log.DeleteOldSegments(time.Now())
+	_, err := f.log.DeleteOldSegments(hold.Unchecked(), time.Now())
 	f.must(err)
 	if f.log.Offsets().LocalStart() != f.log.TieredEnd()+1 {
 		f.Fatalf("the local log starts at %d, and the tiered end is %d", f.log.Offsets().LocalStart(), f.log.TieredEnd())

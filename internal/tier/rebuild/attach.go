@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/parallel"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -181,7 +182,7 @@ func (p *partition) attach(ctx context.Context, segments []remote.Segment) error
 // unchanged returns an error unless the log on which the choice of segments rests is still the partition's log.
 func (p *partition) unchanged() error {
 	epoch, leads := p.replica.LeaderEpoch()
-	if !leads || epoch != p.epoch || !p.log.Tiered() || !p.Cluster.Current() {
+	if !leads || epoch != p.epoch || !p.log.Tiered() || p.Cluster.Holds().Stops(hold.DeleteRemote, hold.AnyTopic) {
 		return errChanged
 	}
 	return nil

@@ -1,0 +1,79 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// Holds returns the open losses of this broker's replicas.
+func (m *Manager) Holds() (list []hold.Hold) {
+	add := func(id topic.Partition, h hold.Hold) {
+		h.Topic, h.Partition = id.Topic, &id.Partition
+		list = append(list, h)
+	}
+	for _, e := range m.o.Logs.SetAsideEntries() {
+		if e.Unserved() {
+			add(e.ID(), m.setAsideHold(e))
+		}
+	}
+	m.Partitions(func(p *Partition) {
+		if mp := p.State().assigned; mp != nil && p.log.Load() == nil && m.isOnlyReplicaWithoutDisk(mp) {
+			h := hold.New(problem.DiskLost, "the disk with the only replica is missing or has failed", p.PartitionID(), mp.Directories)
+			h.Blocks, h.Cost = "all requests for the partition", "the partition continues without the records on that disk, and assigns their offsets again"
+			h.Accept = func(context.Context) error { return nil } // the command then requests an unclean election
+			add(p.ID(), h)
+		}
+		for _, h := range p.lostRangeHolds() {
+			add(p.ID(), h)
+		}
+	})
+	return list
+}
+
+func (m *Manager) setAsideHold(e *discard.Entry) hold.Hold {
+	code := problem.RecordsKept
+	if m.NeedsOperator(e) {
+		code = problem.RecordsSetAside
+	}
+	h := hold.New(code, fmt.Sprintf("%s is set aside: %s", e.Path, e.Detail), m.o.NodeID, e.Path)
+	h.Cost = fmt.Sprintf("the directory and its %s of records are deleted", human.Bytes(e.Size))
+	h.Accept = func(context.Context) error { return m.o.Logs.RemoveSetAside(e.Path, discard.Requested) }
+	return h
+}
+
+// lostRangeHolds returns the corrupt or lost offsets of a leader, and those of a follower that no in-sync replica can repair.
+func (p *Partition) lostRangeHolds() (list []hold.Hold) {
+	log, s, err := p.hosted()
+	if err != nil {
+		return nil
+	}
+	for _, d := range log.Quarantine() {
+		first, oldest := max(d.First, log.Offsets().LogStart), d.First <= log.Offsets().LogStart
+		if d.End <= first || !s.Leading && (oldest || p.repairStatusOf(d.Segment) != corruptEverywhere) {
+			continue
+		}
+		h := hold.New(problem.RecordsCorrupt, fmt.Sprintf("offsets %d-%d are corrupt or lost", first, d.End-1), p.PartitionID(), first, d.End)
+		if earliest, waiting := p.EarliestOffset(log); waiting == nil && d.End <= earliest {
+			h.Code = problem.OldestMissing
+		} else {
+			h.Blocks = "consumers at these offsets"
+		}
+		if p.topic.Name == topic.RemoteLogMetadata {
+			h.Remedy = "run gregor tier rebuild"
+		} else {
+			h.Cost = "consumers skip these offsets for good"
+			if absent := len(s.Replicas()) - len(s.ISR); absent > 0 {
+				h.Cost += fmt.Sprintf(", although %s out of sync may have them", human.Count(absent, "replica"))
+			}
+			h.Accept = func(ctx context.Context) error { return p.giveUp(ctx, first, d.End) }
+		}
+		list = append(list, h)
+	}
+	return list
+}
