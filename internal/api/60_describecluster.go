@@ -24,26 +24,9 @@ func (s *Server) describeCluster(ctx context.Context, r *Request, req *kmsg.Desc
 	if resp.ErrorCode != 0 {
 		return resp, nil
 	}
-	if order, ok := extension.Find(&req.UnknownTags, extension.TierRebuildTag); ok {
-		return resp, s.serveTierRebuild(ctx, r, order, resp)
+	if complete, err := s.serveClusterCalls(ctx, r, req, resp); complete {
+		return resp, err
 	}
-	if request, ok := extension.Find(&req.UnknownTags, extension.RegistryTag); ok {
-		s.serveRegistry(ctx, r, request, resp)
-		return resp, nil
-	}
-	if request, ok := extension.Find(&req.UnknownTags, extension.MirrorTag); ok && s.Mirrors != nil {
-		s.serveMirror(ctx, r, request, resp)
-		return resp, nil
-	}
-	if request, ok := extension.Find(&req.UnknownTags, extension.UndeleteTag); ok && s.DeletedTopics != nil {
-		s.serveDeleted(ctx, r, request, resp)
-		return resp, nil
-	}
-	if err := s.addDiagnostics(ctx, r, req, resp); err != nil {
-		return nil, err
-	}
-	s.addGroupView(ctx, r, req, resp)
-	s.addHistory(r, req, resp)
 	img := s.Metadata()
 	resp.ControllerID = s.controllerID(img)
 	for _, b := range img.Brokers() {
@@ -55,7 +38,7 @@ func (s *Server) describeCluster(ctx context.Context, r *Request, req *kmsg.Desc
 		broker.NodeID, broker.Host, broker.Port, broker.Rack, broker.IsFenced = b.ID, host, port, b.Rack, b.Fenced
 		resp.Brokers = append(resp.Brokers, broker)
 	}
-	return resp, s.addExplanation(ctx, r, req, resp)
+	return resp, nil
 }
 
 // describeControllers handles DescribeCluster on a controller listener. It lists the voters.
@@ -70,7 +53,8 @@ func (s *Server) describeControllers(ctx context.Context, r *Request, req *kmsg.
 			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: v.ID, Host: host, Port: int32(port)})
 		}
 	}
-	return resp, s.addDiagnostics(ctx, r, req, resp)
+	_, err := s.serveClusterCalls(ctx, r, req, resp)
+	return resp, err
 }
 
 // addHealth adds extension.HealthTag to the response if the request has it. The reasons name paths and topics, so they need the

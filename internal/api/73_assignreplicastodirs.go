@@ -13,32 +13,10 @@ import (
 
 // assignReplicasToDirs records the log directory of each of a broker's replicas (KIP-858).
 func (s *Server) assignReplicasToDirs(ctx context.Context, _ *Request, req *kmsg.AssignReplicasToDirsRequest) (*kmsg.AssignReplicasToDirsResponse, error) {
+	if resp := s.serveControllerCall(ctx, req); resp != nil {
+		return resp, nil
+	}
 	resp := kmsg.NewPtrAssignReplicasToDirsResponse()
-	if report, found := extension.Find(&req.UnknownTags, extension.SelfRepairTag); found && s.Repair != nil && len(req.Directories) == 0 {
-		resp.ErrorCode = s.reportDisks(req, report)
-		resp.UnknownTags.Set(extension.SelfRepairTag, nil)
-		return resp, nil
-	}
-	if reports, found := extension.Find(&req.UnknownTags, extension.LogPositionsTag); found && len(req.Directories) == 0 {
-		resp.ErrorCode = s.reportLogs(ctx, req, reports)
-		resp.UnknownTags.Set(extension.LogPositionsTag, nil)
-		return resp, nil
-	}
-	if w, found := extension.Find(&req.UnknownTags, extension.RegistryProgressTag); found && len(req.Directories) == 0 {
-		w, resp.ErrorCode = s.storeRegistryProgress(ctx, w)
-		resp.UnknownTags.Set(extension.RegistryProgressTag, w)
-		return resp, nil
-	}
-	if change, found := extension.Find(&req.UnknownTags, extension.MirrorChangeTag); found && len(req.Directories) == 0 {
-		change, resp.ErrorCode = s.changeMirror(ctx, change)
-		resp.UnknownTags.Set(extension.MirrorChangeTag, change)
-		return resp, nil
-	}
-	if change, found := extension.Find(&req.UnknownTags, extension.UndeleteChangeTag); found && len(req.Directories) == 0 {
-		change, resp.ErrorCode = s.changeDeleted(ctx, change)
-		resp.UnknownTags.Set(extension.UndeleteChangeTag, change)
-		return resp, nil
-	}
 	results, err := s.Brokers.AssignDirectories(ctx, req.BrokerID, req.BrokerEpoch, assignmentsOf(req))
 	resp.ErrorCode = errcode.Of(err)
 	if err != nil {

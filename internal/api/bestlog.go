@@ -15,13 +15,13 @@ import (
 
 // This file serves the tagged fields of best-log elections. Each needs the permission of the request that carries it.
 
-// reportLogs passes the log positions in an AssignReplicasToDirs request to the controller, and returns the error code.
-func (s *Server) reportLogs(ctx context.Context, req *kmsg.AssignReplicasToDirsRequest, encoded []byte) int16 {
+// reportLogs passes the log positions in an AssignReplicasToDirs request to the controller.
+func (s *Server) reportLogs(ctx context.Context, req *kmsg.AssignReplicasToDirsRequest, encoded []byte) error {
 	reports, err := bestlog.DecodeReports(encoded)
 	if err != nil {
-		return kerr.InvalidRequest.Code
+		return kerr.InvalidRequest
 	}
-	return errcode.Of(s.Controller.ReportLogs(ctx, req.BrokerID, req.BrokerEpoch, reports))
+	return s.Controller.ReportLogs(ctx, req.BrokerID, req.BrokerEpoch, reports)
 }
 
 // addElectionStatus adds extension.ElectionStatusTag to the response if the request has it. It covers the partitions that

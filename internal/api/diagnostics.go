@@ -6,27 +6,19 @@ import (
 	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
-// addDiagnostics adds extension.DiagnosticsTag to the response if the request has it.
-func (s *Server) addDiagnostics(ctx context.Context, r *Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) error {
-	query, requested := extension.Find(&req.UnknownTags, extension.DiagnosticsTag)
-	if !requested || s.Diagnose == nil {
-		return nil
+// serveDiagnostics answers extension.DiagnosticsTag.
+func (s *Server) serveDiagnostics(ctx context.Context, r *Request, query []byte) ([]byte, error) {
+	if s.Diagnose == nil {
+		return nil, errNotServed
 	}
 	item, err := s.diagnose(ctx, r, query)
-	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = errcode.Of(err), errcode.Message(err)
-		return nil
-	}
-	value := append(binary.BigEndian.AppendUint32(nil, uint32(s.NodeID)), item...)
-	resp.UnknownTags.Set(extension.DiagnosticsTag, value)
-	return r.Reserve(2 * int64(len(value))) // the value, and its copy in the encoded response
+	return append(binary.BigEndian.AppendUint32(nil, uint32(s.NodeID)), item...), err
 }
 
 // diagnose needs an administrator's permission, because the metrics name all topics, groups and clients, and a profile

@@ -6,10 +6,8 @@ import (
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -25,32 +23,13 @@ type Explainer interface {
 	ExplainGroup(ctx context.Context, id string, mayDescribe func(topic string) bool) ([]byte, error)
 }
 
-// addExplanation adds extension.ExplainTopicTag, extension.ExplainGroupTag or extension.ShareRepairsTag to the response if
-// the request has it.
-func (s *Server) addExplanation(ctx context.Context, r *Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) error {
-	name, isTopic := extension.Find(&req.UnknownTags, extension.ExplainTopicTag)
-	id, isGroup := extension.Find(&req.UnknownTags, extension.ExplainGroupTag)
-	var report []byte
-	var err error
-	switch {
-	case s.Explainer == nil || !isTopic && !isGroup:
-		return s.addShareRepairs(r, req, resp)
-	case isTopic:
-		report, err = s.explainTopic(r, string(name))
-		resp.UnknownTags.Set(extension.ExplainTopicTag, report)
-	default:
-		report, err = s.explainGroup(ctx, r, string(id))
-		resp.UnknownTags.Set(extension.ExplainGroupTag, report)
-	}
-	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = errcode.Of(err), errcode.Message(err)
-	}
-	return r.Reserve(2 * int64(len(report))) // the value, and its copy in the encoded response
-}
-
 // explainTopic needs the permissions of DescribeProducers, DescribeConfigs and DescribeLogDirs, because the report has open
 // transactions, configs, paths and the names of other topics.
-func (s *Server) explainTopic(r *Request, name string) ([]byte, error) {
+func (s *Server) explainTopic(_ context.Context, r *Request, body []byte) ([]byte, error) {
+	if s.Explainer == nil {
+		return nil, errNotServed
+	}
+	name := string(body)
 	switch err := topic.ValidateName(name); {
 	case err != nil:
 		return nil, errcode.New(kerr.InvalidTopicException, "the name of the topic to explain is invalid")
@@ -66,7 +45,11 @@ func (s *Server) explainTopic(r *Request, name string) ([]byte, error) {
 	return report, nil
 }
 
-func (s *Server) explainGroup(ctx context.Context, r *Request, id string) ([]byte, error) {
+func (s *Server) explainGroup(ctx context.Context, r *Request, body []byte) ([]byte, error) {
+	if s.Explainer == nil {
+		return nil, errNotServed
+	}
+	id := string(body)
 	switch {
 	case len(id) > math.MaxInt16:
 		return nil, errcode.New(kerr.InvalidGroupID, "the ID of the group to explain is too long")
@@ -83,15 +66,7 @@ func (s *Server) explainGroup(ctx context.Context, r *Request, id string) ([]byt
 	return report, nil
 }
 
-// addGroupView adds extension.GroupViewTag to the response if the request has it. Only other brokers may request it.
-func (s *Server) addGroupView(ctx context.Context, r *Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
-	req.UnknownTags.Each(func(tag uint32, id []byte) {
-		switch {
-		case tag != extension.GroupViewTag:
-		case !s.authorizeSilently(r, acl.ClusterAction, acl.Cluster, acl.ClusterName):
-			resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
-		default:
-			resp.UnknownTags.Set(extension.GroupViewTag, rpc.ViewGroup(ctx, s.Groups, s.Shares, string(id)).Encode())
-		}
-	})
+// serveGroupView answers extension.GroupViewTag.
+func (s *Server) serveGroupView(ctx context.Context, _ *Request, id []byte) ([]byte, error) {
+	return rpc.ViewGroup(ctx, s.Groups, s.Shares, string(id)).Encode(), nil
 }

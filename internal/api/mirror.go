@@ -2,25 +2,18 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // serveMirror answers extension.MirrorTag.
-func (s *Server) serveMirror(ctx context.Context, r *Request, encoded []byte, resp *kmsg.DescribeClusterResponse) {
-	var request mirroring.Request
-	if json.Unmarshal(encoded, &request) != nil {
-		resp.ErrorCode = kerr.InvalidRequest.Code
-		return
+func (s *Server) serveMirror(ctx context.Context, r *Request, request mirroring.Request) (none mirroring.Response, _ error) {
+	if s.Mirrors == nil {
+		return none, errNotServed
 	}
 	operation := acl.Alter
 	switch {
@@ -30,18 +23,12 @@ func (s *Server) serveMirror(ctx context.Context, r *Request, encoded []byte, re
 		operation = acl.Describe
 	}
 	if !s.authorize(r, operation, acl.Cluster, acl.ClusterName) {
-		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
-		return
+		return none, kerr.ClusterAuthorizationFailed
 	}
 	if denied := s.missingRestoreRights(r, request); denied != nil {
-		encoded, _ = json.Marshal(mirroring.Response{Plan: &mirroring.Plan{Problems: denied}}) // its types cannot fail
-		resp.UnknownTags.Set(extension.MirrorTag, encoded)
-		return
+		return mirroring.Response{Plan: &mirroring.Plan{Problems: denied}}, nil
 	}
-	r.Account.Waiting(true)
-	defer r.Account.Waiting(false)
-	encoded, _ = json.Marshal(s.Mirrors(ctx, request)) // its types cannot fail
-	resp.UnknownTags.Set(extension.MirrorTag, encoded)
+	return s.Mirrors(ctx, request), nil
 }
 
 // restoreDenialsMax limits the missing permissions that one response lists.
@@ -63,15 +50,4 @@ func (s *Server) missingRestoreRights(r *Request, request mirroring.Request) (de
 		need(acl.Read, acl.Group, id, "Read on group")
 	}
 	return denied
-}
-
-// changeMirror answers extension.MirrorChangeTag with the result and an error code.
-func (s *Server) changeMirror(ctx context.Context, encoded []byte) ([]byte, int16) {
-	var change state.Change
-	if json.Unmarshal(encoded, &change) != nil {
-		return nil, kerr.InvalidRequest.Code
-	}
-	result, err := s.Controller.ChangeMirror(ctx, change)
-	encoded, _ = json.Marshal(result) // its types cannot fail
-	return encoded, errcode.Of(err)
 }

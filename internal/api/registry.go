@@ -2,13 +2,11 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/errcode"
@@ -25,38 +23,19 @@ import (
 )
 
 // serveRegistry answers extension.RegistryTag. The response lacks the tag if the cluster has no registry.
-func (s *Server) serveRegistry(ctx context.Context, r *Request, encoded []byte, resp *kmsg.DescribeClusterResponse) {
-	var request extension.RegistryRequest
-	switch err := json.Unmarshal(encoded, &request); {
+func (s *Server) serveRegistry(ctx context.Context, r *Request, request extension.RegistryRequest) (none extension.RegistryResponse, _ error) {
+	switch {
 	case s.Registry == nil || !progress.Enabled(s.Metadata()) && request.Principal == "":
-		return
-	case err != nil:
-		resp.ErrorCode = kerr.InvalidRequest.Code
-		return
+		return none, errNotServed
 	case request.Principal != "" && !s.authorize(r, acl.ClusterAction, acl.Cluster, acl.ClusterName):
-		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
-		return
+		return none, kerr.ClusterAuthorizationFailed
 	}
 	caller := r.Caller
 	if request.Principal != "" {
 		address, _ := netip.ParseAddr(request.Address) // without one, only ACLs for all hosts match
 		caller = security.Caller{Principal: security.Principal(request.Principal), Addr: address}
 	}
-	r.Account.Waiting(true)
-	defer r.Account.Waiting(false)
-	encoded, _ = json.Marshal(s.Registry.Serve(ctx, caller, request)) // its types cannot fail
-	resp.UnknownTags.Set(extension.RegistryTag, encoded)
-}
-
-// storeRegistryProgress answers extension.RegistryProgressTag with the stored progress and an error code.
-func (s *Server) storeRegistryProgress(ctx context.Context, encoded []byte) ([]byte, int16) {
-	var w extension.RegistryProgress
-	if json.Unmarshal(encoded, &w) != nil {
-		return nil, kerr.InvalidRequest.Code
-	}
-	stored, err := s.Controller.StoreRegistryProgress(ctx, w)
-	encoded, _ = json.Marshal(stored) // its types cannot fail
-	return encoded, errcode.Of(err)
+	return s.Registry.Serve(ctx, caller, request), nil
 }
 
 var errNoValidation = errcode.New(kerr.InvalidRecord, "the topic requires schema validation, but this broker is a Go program without the package schemaregistry")

@@ -15,13 +15,16 @@ import (
 
 // This file serves the tagged field extension.SelfRepairTag. Each message needs the permission of the request that carries it.
 
-// reportDisks stores the disk report in an AssignReplicasToDirs request, and returns the error code.
-func (s *Server) reportDisks(req *kmsg.AssignReplicasToDirsRequest, encoded []byte) int16 {
+// reportDisks stores the disk report in an AssignReplicasToDirs request.
+func (s *Server) reportDisks(req *kmsg.AssignReplicasToDirsRequest, encoded []byte) error {
+	if s.Repair == nil {
+		return errNotServed
+	}
 	report, err := selfrepair.DecodeReport(encoded)
 	if err != nil {
-		return kerr.InvalidRequest.Code
+		return kerr.InvalidRequest
 	}
-	return errcode.Of(s.Repair.Report(req.BrokerID, req.BrokerEpoch, report))
+	return s.Repair.Report(req.BrokerID, req.BrokerEpoch, report)
 }
 
 // commandRepair carries out the command in an AlterPartitionReassignments request.

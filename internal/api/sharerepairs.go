@@ -1,25 +1,21 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
-// addShareRepairs serves extension.ShareRepairsTag.
-func (s *Server) addShareRepairs(r *Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) error {
-	id, wanted := extension.Find(&req.UnknownTags, extension.ShareRepairsTag)
-	if !wanted || s.Shares == nil {
-		return nil
+// serveShareRepairs answers extension.ShareRepairsTag.
+func (s *Server) serveShareRepairs(_ context.Context, r *Request, id []byte) ([]byte, error) {
+	if s.Shares == nil {
+		return nil, errNotServed
 	}
 	list := slices.DeleteFunc(s.Shares.Repairs().RecentRepairs(string(id)), func(repair extension.ShareRepair) bool {
 		return !s.canSeeTopic(r, repair.Topic) || !s.authorizeSilently(r, acl.Describe, acl.Group, repair.Group)
 	})
-	value, _ := json.Marshal(list) // its types cannot fail
-	resp.UnknownTags.Set(extension.ShareRepairsTag, value)
-	return r.Reserve(2 * int64(len(value)))
+	return json.Marshal(list)
 }

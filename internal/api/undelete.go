@@ -3,39 +3,26 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // serveDeleted answers extension.UndeleteTag.
-func (s *Server) serveDeleted(ctx context.Context, r *Request, encoded []byte, resp *kmsg.DescribeClusterResponse) {
-	var request undeletion.Request
-	if json.Unmarshal(encoded, &request) != nil {
-		resp.ErrorCode = kerr.InvalidRequest.Code
-		return
+func (s *Server) serveDeleted(ctx context.Context, r *Request, request undeletion.Request) (none undeletion.Response, _ error) {
+	if s.DeletedTopics == nil {
+		return none, errNotServed
 	}
 	request.As = cmp.Or(request.As, request.Topic)
 	if err := s.authorizeDeleted(r, &request); err != nil {
-		resp.ErrorCode = errcode.Of(err)
-		return
+		return none, err
 	}
-	r.Account.Waiting(true)
-	defer r.Account.Waiting(false)
 	response := s.DeletedTopics(ctx, request)
 	if l := response.Listing; l != nil {
 		l.Topics = slices.DeleteFunc(l.Topics, func(t undeletion.Topic) bool { return !s.authorizeSilently(r, acl.Describe, acl.Topic, t.Name) })
 	}
-	encoded, _ = json.Marshal(response) // its types cannot fail
-	resp.UnknownTags.Set(extension.UndeleteTag, encoded)
+	return response, nil
 }
 
 // authorizeDeleted checks a request about deleted topics. Another name has other ACLs, so the caller must be able to read the
@@ -60,15 +47,4 @@ func (s *Server) authorizeDeleted(r *Request, request *undeletion.Request) error
 		return err
 	}
 	return s.require(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
-}
-
-// changeDeleted answers extension.UndeleteChangeTag with the result and an error code.
-func (s *Server) changeDeleted(ctx context.Context, encoded []byte) ([]byte, int16) {
-	var change state.Change
-	if json.Unmarshal(encoded, &change) != nil {
-		return nil, kerr.InvalidRequest.Code
-	}
-	result, err := s.Controller.ChangeDeleted(ctx, change)
-	encoded, _ = json.Marshal(result) // its types cannot fail
-	return encoded, errcode.Of(err)
 }

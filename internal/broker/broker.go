@@ -24,6 +24,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/broker/links"
 	"github.com/gregor-kafka/gregor/internal/broker/member"
+	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/broker/quorumrecovery"
 	"github.com/gregor-kafka/gregor/internal/broker/registrynode"
 	"github.com/gregor-kafka/gregor/internal/broker/rewind"
@@ -111,6 +112,7 @@ type Broker struct {
 	applier      applier.Applier
 	skipped      atomic.Pointer[metadata.Image] // the newest image while applyUnlessReplaced skips changes, otherwise nil
 	rewind       rewind.Tracker
+	stored       problems.StoredState
 	recovery     quorumrecovery.Node
 	controller   metadataController
 	failovers    *controller.FailoverTimes

@@ -21,6 +21,8 @@ func (b *Broker) isHeld(code problem.Code, topic string) bool {
 		return !b.metadataCurrent()
 	case problem.MetadataWentBack:
 		return b.rewind.Concerns(topic)
+	case problem.StateUnreadable:
+		return b.stored.Problems() != nil
 	case problem.VotersLostMetadata:
 		return b.recovery.Agent.AnyNodeIsAhead()
 	case problem.TierFrozen:

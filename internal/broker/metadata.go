@@ -42,6 +42,7 @@ func (b *Broker) followMetadata(_ context.Context, c *config.Broker) error {
 
 // apply applies one metadata delta to the broker's components. The applier calls it for each delta, in order.
 func (b *Broker) apply(d *metadata.Delta) {
+	b.stored.Apply(d)
 	b.dirs.DeleteOutdatedLogs(b.logs, d.After)
 	if b.settings.ChangedBy(d) {
 		b.reconfigure(d.After)

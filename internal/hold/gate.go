@@ -52,6 +52,7 @@ var rules = []struct {
 	{problem.ReadOnly, Expire | Compact | RemoveCopy | Purge},
 	{problem.MetadataStale, DeleteRemote | RemoveCopy},
 	{problem.MetadataWentBack, all},
+	{problem.StateUnreadable, Purge | IssueIDs},
 	{problem.VotersLostMetadata, IssueIDs},
 	{problem.TierFrozen, IssueIDs},
 }

@@ -88,6 +88,8 @@ var (
 var (
 	MetadataFrozen = define("metadata-frozen", Metadata, Error, "recovery.md#startup-is-rejected",
 		"A committed metadata change cannot be applied.")
+	StateUnreadable = define("state-unreadable", Metadata, Warning, "upgrading.md",
+		"The node cannot decode the stored state of a mirror, a deleted topic, the registry or the history ID.")
 	VotersLostMetadata = define("voters-lost-metadata", Metadata, Error, "recovery.md#the-voters-have-lost-metadata",
 		"The node has stopped, because it has committed metadata that the quorum lacks.")
 	MetadataWentBack = define("metadata-went-back", Metadata, Warning, "recovery.md#restored-metadata",

@@ -10,8 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
-	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
@@ -111,26 +109,4 @@ func (p *Peers) CountMembers(ctx context.Context, coordinator int32, group strin
 		return "", 0, errUnexpectedResponse
 	}
 	return groups[0].ProtocolType, len(groups[0].Members), kerr.ErrorForCode(groups[0].ErrorCode)
-}
-
-var errNoRegistryProgress = errors.New("it runs Apache Kafka or an earlier gregor release; upgrade the controllers")
-
-// StoreRegistryProgress sends the progress to the active controller. It retries until ctx is done while none responds.
-func (c *ClusterController) StoreRegistryProgress(ctx context.Context, w extension.RegistryProgress) (stored extension.RegistryProgress, err error) {
-	encoded, _ := json.Marshal(w)                                                                       // its types cannot fail
-	_ = backoff.Retry(ctx, backoff.Exponential(allocateBackoffMin, 5*allocateBackoffMax), func() bool { // err is more specific
-		if c.Active.Leads() {
-			stored, err = c.Controller.StoreRegistryProgress(ctx, w)
-			return controller.KindOf(err) != controller.NotController
-		}
-		req := assignmentRequest(c.NodeID, c.BrokerEpoch(), nil)
-		req.UnknownTags.Set(extension.RegistryProgressTag, encoded)
-		var resp *kmsg.AssignReplicasToDirsResponse
-		if resp, err = exchangeReport(ctx, c.Active, req, errNoRegistryProgress); err == nil {
-			result, _ := extension.Find(&resp.UnknownTags, extension.RegistryProgressTag)
-			err = json.Unmarshal(result, &stored)
-		}
-		return err == nil || err == errNoRegistryProgress || err == kerr.ClusterAuthorizationFailed
-	})
-	return stored, err
 }

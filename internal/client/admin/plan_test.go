@@ -128,7 +128,7 @@ func TestProblems(t *testing.T) {
 	}
 	s.quorumErr = errors.New("late")
 	if got := s.problems()[0]; got.Kind != NoController || got.Cause != "no active controller responds" || got.Detail != "late" {
-		t.Errorf("got %q, want the quorum error first", got)
+		t.Errorf("got %+v, want the quorum error first", got)
 	}
 	if _, err := planRebalance(s); err == nil {
 		t.Error("planned a rebalance although broker 2 is offline")

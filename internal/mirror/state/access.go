@@ -67,7 +67,7 @@ func Quotas(img *metadata.Image, mirror string) (list []Quota) {
 	}
 	slices.Sort(keys)
 	for _, key := range keys {
-		if q := read[Quota](img, key); q.Mirror == mirror {
+		if q := quotaTable.Get(img, key); q.Mirror == mirror {
 			list = append(list, *q)
 		}
 	}
@@ -88,7 +88,7 @@ func FollowQuota(img *metadata.Image, mirror string, created int64, source Quota
 	if local := img.ClientQuota(metadata.QuotaKeyOf(source.Entity)); local != nil {
 		u.Before = local.Limits
 	}
-	stored := orZero(read[Quota](img, QuotaKey(mirror, created, source.Entity))).Limits
+	stored := orZero(quotaTable.Get(img, QuotaKey(mirror, created, source.Entity))).Limits
 	for key, value := range u.Before {
 		if copied, ok := stored[key]; !ok || copied != value {
 			u.After[key] = value

@@ -183,14 +183,17 @@ func PartitionKey(id uuid.UUID, partition int32) string {
 	return extension.MirrorPartitionKey + id.String() + "." + strconv.Itoa(int(partition))
 }
 
-func read[T any](img *metadata.Image, key string) *T {
-	text := img.Configs(Resource)[key]
-	if text == "" {
-		return nil
-	}
-	v := new(T)
-	_ = json.Unmarshal([]byte(text), v) // only Record writes it
-	return v
+var (
+	clusterTable   = metadata.Table[Cluster]{Resource: Resource, Prefix: extension.MirrorClusterKey}
+	mirrorTable    = metadata.Table[Mirror]{Resource: Resource, Prefix: extension.MirrorKey}
+	topicTable     = metadata.Table[Topic]{Resource: Resource, Prefix: extension.MirrorTopicKey}
+	partitionTable = metadata.Table[Partition]{Resource: Resource, Prefix: extension.MirrorPartitionKey}
+	quotaTable     = metadata.Table[Quota]{Resource: Resource, Prefix: extension.MirrorQuotaKey}
+)
+
+// Tables returns the tables of this package.
+func Tables() []metadata.AnyTable {
+	return []metadata.AnyTable{clusterTable, mirrorTable, topicTable, partitionTable, quotaTable}
 }
 
 func orZero[T any](v *T) (zero T) {
@@ -202,23 +205,23 @@ func orZero[T any](v *T) (zero T) {
 
 // ClusterOf returns the stored Cluster, or the zero value.
 func ClusterOf(img *metadata.Image) Cluster {
-	return orZero(read[Cluster](img, extension.MirrorClusterKey))
+	return orZero(clusterTable.Get(img, extension.MirrorClusterKey))
 }
 
 // MirrorOf returns the named mirror, or nil.
-func MirrorOf(img *metadata.Image, name string) *Mirror { return read[Mirror](img, MirrorKey(name)) }
+func MirrorOf(img *metadata.Image, name string) *Mirror { return mirrorTable.Get(img, MirrorKey(name)) }
 
 // TopicOf returns nil for a topic that belongs to no mirror. t may be nil.
 func TopicOf(img *metadata.Image, t *metadata.Topic) *Topic {
 	if t == nil || !Used(img) {
 		return nil
 	}
-	return read[Topic](img, TopicKey(t.ID))
+	return topicTable.Get(img, TopicKey(t.ID))
 }
 
 // PartitionOf returns the stored Partition, or the zero value.
 func PartitionOf(img *metadata.Image, id uuid.UUID, partition int32) Partition {
-	return orZero(read[Partition](img, PartitionKey(id, partition)))
+	return orZero(partitionTable.Get(img, PartitionKey(id, partition)))
 }
 
 // Names returns the names of all mirrors, sorted.

@@ -1,6 +1,7 @@
 package lineage
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
@@ -54,8 +55,11 @@ func (h History) Record() metadata.Record {
 	return &metadata.ConfigRecord{ResourceType: resource.Type, ResourceName: resource.Name, Name: extension.HistoryIDKey, Value: new(string(value))}
 }
 
+// Table stores the History.
+var Table = metadata.Table[History]{Resource: resource, Prefix: extension.HistoryIDKey}
+
 // Of returns the History in an image. Its ID is empty if there is none.
-func Of(img *metadata.Image) History { return parse(img.Configs(resource)[extension.HistoryIDKey]) }
+func Of(img *metadata.Image) History { return *cmp.Or(Table.Get(img, Table.Prefix), new(History)) }
 
 // In returns the History that a record stores. Its ID is empty for any other record.
 func In(r metadata.Record) History {

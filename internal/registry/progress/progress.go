@@ -2,6 +2,7 @@
 package progress
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -16,10 +17,12 @@ func Exists(img *metadata.Image) bool {
 	return img.Configs(resource)[extension.RegistryProgressKey] != ""
 }
 
+// Table stores the progress.
+var Table = metadata.Table[extension.RegistryProgress]{Resource: resource, Prefix: extension.RegistryProgressKey}
+
 // Of returns the stored progress, or the zero value.
-func Of(img *metadata.Image) (w extension.RegistryProgress) {
-	_ = json.Unmarshal([]byte(img.Configs(resource)[extension.RegistryProgressKey]), &w) // only Changes writes it
-	return w
+func Of(img *metadata.Image) extension.RegistryProgress {
+	return *cmp.Or(Table.Get(img, Table.Prefix), new(extension.RegistryProgress))
 }
 
 // Changes returns the records that advance the stored progress to w.

@@ -49,6 +49,7 @@ func TestUnlistedExtensions(t *testing.T) {
 	f(`p; func f() { r.UnknownTags.Set(7, nil); tags.Set(mine, nil); extension.Find(tags, 7) }`, 3)
 	f(`p; func (r taggedRequest) f() { tags.Set(r.tag, nil) }; var _ = taggedRequest{tag: extension.MirrorTag}`, 0)
 	f(`p; func (r other) f() { tags.Set(r.tag, nil) }; var _ = taggedRequest{tag: 7}`, 2)
+	f(`p; func f() { tags.Set(call.tag, nil) }; var _, _ = jsonCall{tag: 7}, []clusterCall{{tag: 8}, {tag: extension.MirrorTag}}`, 2)
 	f(`p; const myTag, tagMine, MyKey, myFeature = 10_000, 10001, 26490, "gregor.x"`, 4)
 	f(`p; const replicaStateTag, EnableKey, HelloKey = 1, "gregor.x", extension.HelloKey`, 0)
 	f(`p; var f = metadata.BrokerFeature{Name: "gregor.x"}`, 1)
@@ -57,6 +58,7 @@ func TestUnlistedExtensions(t *testing.T) {
 
 var (
 	numberName  = regexp.MustCompile(`^tag[A-Z]|Tag$|Key$`)
+	callType    = regexp.MustCompile(`^taggedRequest$|Call$`)
 	tagsSetCall = regexp.MustCompile(`[tT]ags\.Set$`)
 )
 
@@ -64,9 +66,9 @@ var (
 func unlistedExtensions(file *ast.File) (found []ast.Expr) {
 	listed := make(map[string]bool)
 	var declared []*ast.Ident
-	checkedField := "" // the tag of a taggedRequest is checked where one is made
+	checkedField := "" // the tag of a taggedRequest or a call is checked where one is made
 	wantConstant := func(e ast.Expr) {
-		if text := types.ExprString(e); !strings.HasPrefix(text, "extension.") && text != checkedField {
+		if text := types.ExprString(e); !strings.HasPrefix(text, "extension.") && text != checkedField && text != "call.tag" {
 			found = append(found, e)
 		}
 	}
@@ -89,7 +91,7 @@ func unlistedExtensions(file *ast.File) (found []ast.Expr) {
 				if ok && n.Type != nil && declaresExtension(types.ExprString(n.Type), types.ExprString(pair.Value)) {
 					found = append(found, pair.Value)
 				}
-				if ok && n.Type != nil && types.ExprString(n.Type) == "taggedRequest" && types.ExprString(pair.Key) == "tag" {
+				if ok && (n.Type == nil || callType.MatchString(types.ExprString(n.Type))) && types.ExprString(pair.Key) == "tag" {
 					wantConstant(pair.Value)
 				}
 			}

@@ -130,14 +130,15 @@ func UndeletedKey(id uuid.UUID) string { return extension.UndeletedKey + id.Stri
 
 func has(img *metadata.Image, key string) bool { return img.Configs(Resource)[key] != "" }
 
-func read[T any](img *metadata.Image, key string) *T {
-	text := img.Configs(Resource)[key]
-	if text == "" {
-		return nil
-	}
-	v := new(T)
-	_ = json.Unmarshal([]byte(text), v) // only Record writes it
-	return v
+var (
+	topicTable     = metadata.Table[Topic]{Resource: Resource, Prefix: extension.UndeleteTopicKey}
+	outcomesTable  = metadata.Table[Outcomes]{Resource: Resource, Prefix: extension.UndeleteOutcomesKey}
+	undeletedTable = metadata.Table[Undeleted]{Resource: Resource, Prefix: extension.UndeletedKey}
+)
+
+// Tables returns the tables of this package.
+func Tables() []metadata.AnyTable {
+	return []metadata.AnyTable{topicTable, outcomesTable, undeletedTable}
 }
 
 // IsDeleted reports whether a topic is in its grace period.
@@ -158,7 +159,7 @@ func Holds(img *metadata.Image, id uuid.UUID) bool {
 
 // TopicOf returns a deleted topic, or nil.
 func TopicOf(img *metadata.Image, id uuid.UUID) *Topic {
-	t := read[Topic](img, topicKey(id))
+	t := topicTable.Get(img, topicKey(id))
 	if t != nil {
 		t.ID = id
 	}
@@ -209,7 +210,7 @@ func DetailsOf(img *metadata.Image, t *Topic) (*Details, error) {
 
 // OutcomesOf returns the stored Outcomes, or empty ones.
 func OutcomesOf(img *metadata.Image, id uuid.UUID) *Outcomes {
-	return cmp.Or(read[Outcomes](img, OutcomesKey(id)), new(Outcomes))
+	return cmp.Or(outcomesTable.Get(img, OutcomesKey(id)), new(Outcomes))
 }
 
 // UndeletedOf returns nil for a topic that has never been undeleted.
@@ -217,7 +218,7 @@ func UndeletedOf(img *metadata.Image, id uuid.UUID) *Undeleted {
 	if !Used(img) {
 		return nil
 	}
-	return read[Undeleted](img, UndeletedKey(id))
+	return undeletedTable.Get(img, UndeletedKey(id))
 }
 
 // MissedDeletion reports whether a log with a topic's ID and the given name is left from before a deletion, and must be kept.

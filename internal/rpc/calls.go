@@ -1,0 +1,107 @@
+package rpc
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
+	mirrorstate "github.com/gregor-kafka/gregor/internal/mirror/state"
+	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
+)
+
+// A jsonCall is a request of gregor's own, which travels as JSON in a tagged field.
+type jsonCall struct {
+	tag         uint32
+	unsupported error // the result if the other node does not know the tag
+}
+
+// askBroker sends a call to another broker once.
+func askBroker[A any](ctx context.Context, p *Peers, broker int32, call jsonCall, request any) (response A, _ error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	encoded, _ := json.Marshal(request) // its types cannot fail
+	req.UnknownTags.Set(call.tag, encoded)
+	received, err := p.Request(ctx, broker, req, 1)
+	if err != nil {
+		return response, err
+	}
+	resp := received.(*kmsg.DescribeClusterResponse)
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return response, err
+	}
+	encoded, found := extension.Find(&resp.UnknownTags, call.tag)
+	if !found {
+		return response, call.unsupported
+	}
+	err = json.Unmarshal(encoded, &response)
+	return response, err
+}
+
+// askController sends a call to the active controller, or passes it to local if that is this node. It retries until ctx is done while
+// none responds.
+func askController[Q, A any](ctx context.Context, c *ClusterController, call jsonCall, request Q, local func(context.Context, Q) (A, error)) (response A, err error) {
+	encoded, _ := json.Marshal(request) // its types cannot fail
+
+	_ = backoff.Retry(ctx, backoff.Exponential(allocateBackoffMin, 5*allocateBackoffMax), func() bool { // err is more specific
+		if c.Active.Leads() {
+			response, err = local(ctx, request)
+			return controller.KindOf(err) != controller.NotController
+		}
+		req := assignmentRequest(c.NodeID, c.BrokerEpoch(), nil)
+		req.UnknownTags.Set(call.tag, encoded)
+		var resp *kmsg.AssignReplicasToDirsResponse
+		if resp, err = exchangeReport(ctx, c.Active, req, call.unsupported); err == nil {
+			result, _ := extension.Find(&resp.UnknownTags, call.tag)
+			err = json.Unmarshal(result, &response)
+		}
+		return err == nil || err == call.unsupported || err == kerr.ClusterAuthorizationFailed
+	})
+	return response, err
+}
+
+func fromController[A any](response A, err error) (A, error) {
+	if err != nil {
+		err = fmt.Errorf("the active controller: %w", err)
+	}
+	return response, err
+}
+
+// The errors for a node that does not know a call.
+var (
+	ErrNoUndelete         = errors.New("it runs Apache Kafka or a gregor release that cannot undelete topics; upgrade all nodes")
+	errNoMirroring        = errors.New("it runs Apache Kafka or a gregor release without mirroring; upgrade all nodes")
+	errNoRegistryProgress = errors.New("it runs Apache Kafka or an earlier gregor release; upgrade the controllers")
+)
+
+// AskMirror sends a query about a mirror to another broker.
+func (p *Peers) AskMirror(ctx context.Context, broker int32, r mirroring.Request) (mirroring.Response, error) {
+	return askBroker[mirroring.Response](ctx, p, broker, jsonCall{tag: extension.MirrorTag, unsupported: errNoMirroring}, r)
+}
+
+// AskDeleted sends a request about a deleted topic to another broker.
+func (p *Peers) AskDeleted(ctx context.Context, broker int32, r undeletion.Request) (undeletion.Response, error) {
+	return askBroker[undeletion.Response](ctx, p, broker, jsonCall{tag: extension.UndeleteTag, unsupported: ErrNoUndelete}, r)
+}
+
+// ChangeMirror sends a change of a mirror to the active controller.
+func (c *ClusterController) ChangeMirror(ctx context.Context, change mirrorstate.Change) (mirrorstate.Result, error) {
+	return fromController(askController(ctx, c, jsonCall{tag: extension.MirrorChangeTag, unsupported: errNoMirroring}, change, c.Controller.ChangeMirror))
+}
+
+// ChangeDeleted sends a change of the deleted topics to the active controller.
+func (c *ClusterController) ChangeDeleted(ctx context.Context, change undeletestate.Change) (undeletestate.Result, error) {
+	return fromController(askController(ctx, c, jsonCall{tag: extension.UndeleteChangeTag, unsupported: ErrNoUndelete}, change, c.Controller.ChangeDeleted))
+}
+
+// StoreRegistryProgress sends the schema registry's progress to the active controller.
+func (c *ClusterController) StoreRegistryProgress(ctx context.Context, w extension.RegistryProgress) (extension.RegistryProgress, error) {
+	return askController(ctx, c, jsonCall{tag: extension.RegistryProgressTag, unsupported: errNoRegistryProgress}, w, c.Controller.StoreRegistryProgress)
+}
