@@ -1,11 +1,8 @@
 package ownership
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"hash/crc32"
 	"maps"
 
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -14,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/textfile"
 )
 
 // AppliedFile is the file in each log directory that holds an Applied.
@@ -78,17 +76,13 @@ func endOf(img *metadata.Image) metalog.OffsetAndEpoch {
 // Encode returns a line with a CRC-32, followed by the JSON that it covers.
 func (a *Applied) Encode() ([]byte, error) {
 	body, err := json.Marshal(a)
-	return withChecksum(append(body, '\n')), err
-}
-
-func withChecksum(body []byte) []byte {
-	return fmt.Appendf(nil, "%08x\n%s", crc32.ChecksumIEEE(body), body)
+	return textfile.WithChecksum(append(body, '\n')), err
 }
 
 // DecodeApplied is the inverse of Encode.
 func DecodeApplied(data []byte) (*Applied, error) {
-	_, body, _ := bytes.Cut(data, []byte("\n"))
-	if !bytes.Equal(data, withChecksum(body)) {
+	body, intact := textfile.CutChecksum(data)
+	if !intact {
 		return nil, errors.New("checksum mismatch")
 	}
 	a := new(Applied)

@@ -11,13 +11,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"maps"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/textfile"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -47,8 +47,6 @@ func Key(storage *remote.Storage, topicID uuid.UUID) string {
 var errChecksum = errors.New("the list of discarded uploads has a wrong checksum; restore the object, " +
 	"or delete it after you have moved those uploads out of the tier")
 
-func checksumOf(text []byte) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE(text)) }
-
 // Read returns the record of a topic, which is empty if there is none. A corrupt one gives a *remote.CorruptError.
 func Read(ctx context.Context, storage *remote.Storage, topicID uuid.UUID) (r Record, _ error) {
 	names, err := storage.ListState(ctx, directory+topicID.String()) // a frozen tier reports a missing object as an outage
@@ -66,8 +64,8 @@ func Read(ctx context.Context, storage *remote.Storage, topicID uuid.UUID) (r Re
 	if err != nil {
 		return r, fmt.Errorf("get %s: %w", key, err)
 	}
-	sum, text, _ := bytes.Cut(data, []byte("\n"))
-	if string(sum) != checksumOf(text) || json.Unmarshal(text, &r) != nil {
+	text, intact := textfile.CutChecksum(data)
+	if !intact || json.Unmarshal(text, &r) != nil {
 		return Record{}, &remote.CorruptError{Object: key, Position: -1, End: -1, Err: errChecksum}
 	}
 	return r, nil
@@ -99,6 +97,6 @@ func Update(ctx context.Context, storage *remote.Storage, store objectstore.Stor
 		return nil
 	}
 	text, _ := json.Marshal(next) // no field can fail
-	data := fmt.Appendf(nil, "%s\n%s", checksumOf(text), text)
+	data := textfile.WithChecksum(text)
 	return store.Put(ctx, Key(storage, topicID), bytes.NewReader(data), int64(len(data)))
 }

@@ -1,14 +1,12 @@
 package owner
 
 import (
-	"bytes"
 	"encoding/json"
-	"fmt"
-	"hash/crc32"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/textfile"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -69,18 +67,16 @@ func (u upload) segment() remote.Segment {
 	return remote.Segment{Partition: remote.Partition{Topic: u.Topic, TopicID: topicID, Index: u.Partition}, ID: id, Start: u.Start, End: -1}
 }
 
-func checksumOf(text []byte) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE(text)) }
-
 // encode returns a line with a CRC-32, followed by the JSON that it covers.
 func (p *presence) encode() []byte {
 	text, _ := json.Marshal(p) // no field can fail
-	return fmt.Appendf(nil, "%s\n%s", checksumOf(text), text)
+	return textfile.WithChecksum(text)
 }
 
 // decodePresence is the inverse of encode. Corrupt data counts as an owner that may be running, with Sequence 0.
 func decodePresence(data []byte) (p presence) {
-	sum, text, _ := bytes.Cut(data, []byte("\n"))
-	if string(sum) != checksumOf(text) || json.Unmarshal(text, &p) != nil {
+	text, intact := textfile.CutChecksum(data)
+	if !intact || json.Unmarshal(text, &p) != nil {
 		return presence{Role: roleOwner}
 	}
 	return p
