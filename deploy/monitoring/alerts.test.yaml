@@ -994,3 +994,37 @@ tests:
               summary: "Mirror m cannot copy the offsets of groups."
               runbook: docs/runbook.md#gregormirrorgroupsnotcopied
       - {alertname: GregorMirrorGroupsNotCopied, eval_time: 59m, exp_alerts: []}
+  - name: a problem with a code
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x10
+      - series: 'gregor_health_problems{job="j", instance="a", kind="mirror", severity="warning"}'
+        values: 1x10
+      - series: 'gregor_problems{job="j", instance="a", code="mirror-failed", kind="mirror", severity="warning"}'
+        values: 1x10
+    alert_rule_test:
+      - alertname: GregorHealthWarning
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", kind: mirror, code: mirror-failed}
+            exp_annotations:
+              summary: "Node 1 reports the problem mirror-failed."
+              runbook: docs/runbook.md#gregorhealthwarning
+  - name: a pod that fails at a new address, beside a cluster with the same ID
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", namespace="staging", pod="p", instance="s", cluster_id="c", node_id="1"}'
+        values: 1x180
+      - series: 'gregor_info{job="j", namespace="prod", pod="p", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x10 stale
+      - series: 'up{job="j", namespace="prod", pod="p", instance="b"}'
+        values: _x11 0x170
+      - series: 'up{job="j", namespace="prod", pod="not-gregor", instance="c"}'
+        values: 0x180
+    promql_expr_test:
+      - expr: count by (alertname, namespace) (ALERTS{alertname=~"GregorNodeDown|GregorClusterDown", alertstate="firing"})
+        eval_time: 170m
+        exp_samples:
+          - {labels: '{alertname="GregorNodeDown", namespace="prod"}', value: 1}
+          - {labels: '{alertname="GregorClusterDown", namespace="prod"}', value: 1}

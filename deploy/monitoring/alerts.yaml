@@ -1,16 +1,19 @@
 # Prometheus alert rules for gregor. docs/runbook.md explains each alert, and alerts.test.yaml has the unit tests.
 #
 # Every rule joins with gregor_info. This adds the cluster and node IDs, and it leaves out Apache Kafka brokers that
-# report the same metric names. The rules therefore work with any job name and with several clusters.
+# report the same metric names. The rules therefore work with any job name and with several clusters. Clusters that share an
+# ID, as those of the container image do by default, must differ in the label "namespace".
 #
 # A node omits the gauges that depend on the metadata while it has no controller, and a dead node reports nothing. The
 # availability rules fire in these cases, so that missing series are never taken for good news.
 groups:
   - name: gregor-availability
     rules:
+      # A replaced pod has a new address, but keeps its name.
       - alert: GregorNodeDown
         expr: |
-          up == 0 and on (job, instance) present_over_time(gregor_info[7d])
+          (up == 0 and on (job, instance) present_over_time(gregor_info[7d]))
+          or (up{pod!=""} == 0 and on (job, namespace, pod) present_over_time(gregor_info[7d]))
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -19,14 +22,18 @@ groups:
       # After the first hour, the alert continues for as long as a target is down or starting whose last cluster was this one.
       - alert: GregorClusterDown
         expr: |
-          group by (cluster_id) (
+          group by (namespace, cluster_id) (
             present_over_time(gregor_info{cluster_id!=""}[1h])
             or (
               topk by (job, instance) (1, max_over_time(timestamp(gregor_info{cluster_id!=""})[7d:1h]))
               and on (job, instance) (up == 0 or gregor_quorum_available == 0)
             )
+            or (
+              topk by (job, namespace, pod) (1, max_over_time(timestamp(gregor_info{cluster_id!="", pod!=""})[7d:1h]))
+              and on (job, namespace, pod) (up == 0 or gregor_quorum_available == 0)
+            )
           )
-          unless on (cluster_id) gregor_info
+          unless on (namespace, cluster_id) gregor_info
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -43,30 +50,37 @@ groups:
         annotations:
           summary: "Node {{ or $labels.node_id $labels.instance }} is not ready."
           runbook: docs/runbook.md#gregornodenotready
-      # A node that is starting or has lost the controller is the subject of the other rules in this group.
+      # A node that is starting or has lost the controller is the subject of the other rules in this group. Earlier
+      # releases report only the kind of a problem.
       - alert: GregorHealthError
         expr: |
-          (gregor_health_problems{severity="error", kind!~"startup|membership"} > 0)
+          (
+            gregor_problems{severity="error", kind!~"startup|membership"}
+            or on (job, instance, kind) gregor_health_problems{severity="error", kind!~"startup|membership"} > 0
+          )
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Node {{ $labels.node_id }} cannot do its work because of a problem of the kind {{ $labels.kind }}."
+          summary: "Node {{ $labels.node_id }} cannot do its work because of {{ with $labels.code }}the problem {{ . }}{{ else }}a problem of the kind {{ $labels.kind }}{{ end }}."
           runbook: docs/runbook.md#gregorhealtherror
       - alert: GregorHealthWarning
         expr: |
-          (gregor_health_problems{severity="warning"} > 0)
+          (
+            gregor_problems{severity="warning"}
+            or on (job, instance, kind) gregor_health_problems{severity="warning"} > 0
+          )
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node_id }} reports a problem of the kind {{ $labels.kind }}."
+          summary: "Node {{ $labels.node_id }} reports {{ with $labels.code }}the problem {{ . }}{{ else }}a problem of the kind {{ $labels.kind }}{{ end }}."
           runbook: docs/runbook.md#gregorhealthwarning
       # In earlier versions of gregor, a broker without a vote keeps reporting the last leader that it knew.
       - alert: GregorQuorumLost
         expr: |
-          group by (cluster_id) (gregor_info)
-          unless on (cluster_id) (
+          group by (namespace, cluster_id) (gregor_info)
+          unless on (namespace, cluster_id) (
             (kafka_server_raft_metrics_current_leader >= 0 unless on (job, instance) gregor_quorum_available == 0)
             * on (job, instance) group_left (cluster_id) gregor_info
           )
@@ -77,7 +91,7 @@ groups:
           runbook: docs/runbook.md#gregorquorumlost
       - alert: GregorSeveralActiveControllers
         expr: |
-          sum by (cluster_id) (
+          sum by (namespace, cluster_id) (
             kafka_controller_kafkacontroller_activecontrollercount
             * on (job, instance) group_left (cluster_id) gregor_info
           ) > 1
@@ -88,7 +102,7 @@ groups:
           runbook: docs/runbook.md#gregorseveralactivecontrollers
       - alert: GregorVoterUnreachable
         expr: |
-          group by (cluster_id, voter) (
+          group by (namespace, cluster_id, voter) (
             (gregor_quorum_voter_reachable == 0)
             * on (job, instance) group_left (cluster_id) gregor_info
           )
@@ -109,7 +123,7 @@ groups:
       # Any node with current metadata counts, because the active controller may be a Kafka node or may not be scraped.
       - alert: GregorBrokerFenced
         expr: |
-          max by (cluster_id) (
+          max by (namespace, cluster_id) (
             kafka_controller_kafkacontroller_fencedbrokercount
             * on (job, instance) group_left (cluster_id) gregor_info
             and on (job, instance) (gregor_metadata_current == 1 or kafka_controller_kafkacontroller_activecontrollercount == 1)
@@ -123,7 +137,7 @@ groups:
     rules:
       - alert: GregorOfflinePartitions
         expr: |
-          max by (cluster_id) (
+          max by (namespace, cluster_id) (
             kafka_controller_kafkacontroller_offlinepartitionscount
             * on (job, instance) group_left (cluster_id) gregor_info
             and on (job, instance) (gregor_metadata_current == 1 or kafka_controller_kafkacontroller_activecontrollercount == 1)
@@ -135,7 +149,7 @@ groups:
           runbook: docs/runbook.md#gregorofflinepartitions
       - alert: GregorUnderMinISR
         expr: |
-          sum by (cluster_id) (
+          sum by (namespace, cluster_id) (
             kafka_server_replicamanager_underminisrpartitioncount
             * on (job, instance) group_left (cluster_id) gregor_info
           ) > 0
@@ -146,7 +160,7 @@ groups:
           runbook: docs/runbook.md#gregorunderminisr
       - alert: GregorUnderReplicatedPartitions
         expr: |
-          sum by (cluster_id) (
+          sum by (namespace, cluster_id) (
             kafka_server_replicamanager_underreplicatedpartitions
             * on (job, instance) group_left (cluster_id) gregor_info
           ) > 0
@@ -157,7 +171,7 @@ groups:
           runbook: docs/runbook.md#gregorunderreplicatedpartitions
       - alert: GregorUncleanLeaderElection
         expr: |
-          max by (cluster_id) (
+          max by (namespace, cluster_id) (
             (
               increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m]) > 0
               # An election during a broker's startup precedes its first scrape, so increase() does not count it.
@@ -331,7 +345,7 @@ groups:
       # A lag of 1 is ignored, because many clients do not commit past the marker of the last transaction.
       - alert: GregorConsumerGroupStuck
         expr: |
-          sum by (cluster_id, consumergroup, topic) (
+          sum by (namespace, cluster_id, consumergroup, topic) (
             (
               kafka_consumergroup_lag > 1
               and delta(kafka_consumergroup_current_offset[5m]) == 0
@@ -346,7 +360,7 @@ groups:
           runbook: docs/runbook.md#gregorconsumergroupstuck
       - alert: GregorConsumerLagUnknown
         expr: |
-          group by (cluster_id, node_id) (
+          group by (namespace, cluster_id, node_id) (
             (
               gregor_group_lag_unknown_partitions > 0
               or gregor_group_coordinator_partitions_loading + gregor_group_coordinator_partitions_unresponsive > 0
@@ -413,7 +427,7 @@ groups:
     rules:
       - alert: GregorMirrorFailed
         expr: |
-          sum by (cluster_id, mirror) (
+          sum by (namespace, cluster_id, mirror) (
             gregor_mirror_partitions{state="failed"} * on (job, instance) group_left (cluster_id) gregor_info
           ) > 0
         for: 1m
@@ -423,7 +437,7 @@ groups:
           runbook: docs/runbook.md#gregormirrorfailed
       - alert: GregorMirrorLagUnknown
         expr: |
-          sum by (cluster_id, mirror) (
+          sum by (namespace, cluster_id, mirror) (
             gregor_mirror_lag_unknown_partitions * on (job, instance) group_left (cluster_id) gregor_info
           ) > 0
         for: 5m
@@ -433,7 +447,7 @@ groups:
           runbook: docs/runbook.md#gregormirrorlagunknown
       - alert: GregorMirrorBehind
         expr: |
-          max by (cluster_id, mirror) (
+          max by (namespace, cluster_id, mirror) (
             gregor_mirror_lag_seconds * on (job, instance) group_left (cluster_id) gregor_info
           ) > 300
         for: 10m
@@ -445,13 +459,13 @@ groups:
       # all nodes with the largest sum of the day that ended an hour ago.
       - alert: GregorMirrorMissedRecords
         expr: |
-          sum by (cluster_id, mirror) (gregor_mirror_missed_records * on (job, instance) group_left (cluster_id) gregor_info)
+          sum by (namespace, cluster_id, mirror) (gregor_mirror_missed_records * on (job, instance) group_left (cluster_id) gregor_info)
           > (
             max_over_time(
-              sum by (cluster_id, mirror) (gregor_mirror_missed_records * on (job, instance) group_left (cluster_id) gregor_info)[1d:5m]
+              sum by (namespace, cluster_id, mirror) (gregor_mirror_missed_records * on (job, instance) group_left (cluster_id) gregor_info)[1d:5m]
               offset 1h
             )
-            or 0 * group by (cluster_id, mirror) (gregor_mirror_missed_records * on (job, instance) group_left (cluster_id) gregor_info)
+            or 0 * group by (namespace, cluster_id, mirror) (gregor_mirror_missed_records * on (job, instance) group_left (cluster_id) gregor_info)
           )
         labels: {severity: critical}
         annotations:
@@ -459,7 +473,7 @@ groups:
           runbook: docs/runbook.md#gregormirrormissedrecords
       - alert: GregorMirrorGroupsNotCopied
         expr: |
-          max by (cluster_id, mirror) (
+          max by (namespace, cluster_id, mirror) (
             gregor_mirror_groups_sync_failing * on (job, instance) group_left (cluster_id) gregor_info
           ) > 0
         for: 10m
