@@ -52,7 +52,7 @@ func (q *Quorum) Admit(ctx context.Context) error {
 		original := slices.IndexFunc(others, func(n neighbor) bool { return n.runsAs(q.identity()) })
 		if original >= 0 {
 			return fmt.Errorf("%s is a copy of the directory of a running controller: %v is at %s; stop that controller first, "+
-				"or give this node an empty directory and its own node.id", q.opts.Dir, q.identity(), others[original].address)
+				"or give this node an empty directory and its own node.id; "+copyRemedy, q.opts.Dir, q.identity(), others[original].address)
 		}
 		q.review(others)
 		seen := a.seen.Load()
@@ -77,6 +77,7 @@ func (q *Quorum) neighborAddresses() []string {
 // review updates and stores what holds this controller back.
 func (q *Quorum) review(others []neighbor) {
 	a, own, end := &q.admission, q.Claim(), q.endPosition()
+	q.findMoves(others)
 	others = slices.DeleteFunc(others, func(n neighbor) bool { return n.runsAs(q.identity()) })
 	seen := nextSighting(own, end, a.seen.Load(), others)
 	outdated := seen != nil && own.Formed && !seen.Foreign
@@ -166,6 +167,7 @@ func (q *Quorum) watchNeighbors() {
 		if !q.sleep(neighborInterval) {
 			return
 		}
+		q.forgetMoves()
 		q.findSplit()
 	}
 }

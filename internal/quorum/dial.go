@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
@@ -83,29 +82,6 @@ func (q *Quorum) logRejection(err error) {
 		q.opts.Logger.Error("another voter rejected this controller's connection", "err", rejected)
 	}
 }
-
-// locate returns the address and directory id of a voter. controller.quorum.voters takes precedence over the log,
-// because the operator wrote it for this node's view of the network.
-func (q *Quorum) locate(id int32) (address string, directory uuid.UUID, err error) {
-	voter, votes := q.VoterInfo(id)
-	address = voter.Address()
-	if heard := q.leaderHint.Load(); address == "" && heard != nil && heard.ID == id {
-		address = heard.Address
-	}
-	if address == "" && id == q.opts.NodeID {
-		address = q.OwnVoterInfo().Address()
-	}
-	if i := slices.IndexFunc(q.opts.peers.Voters, func(v Voter) bool { return v.ID == id }); i >= 0 {
-		address = q.opts.peers.Voters[i].Address
-	}
-	if address == "" || !votes && q.log.Voters() != nil {
-		return "", uuid.Zero, fmt.Errorf("the address of voter %d is unknown", id)
-	}
-	return address, voter.DirectoryID, nil
-}
-
-// SetLeaderHint supplies the leader's address for the case that neither the log nor the configuration has it.
-func (q *Quorum) SetLeaderHint(l LeaderAndEpoch) { q.leaderHint.Store(&l) }
 
 func (q *Quorum) identity() Identity {
 	return Identity{NodeID: q.opts.NodeID, DirectoryID: q.opts.peers.DirectoryID}

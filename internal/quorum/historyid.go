@@ -64,6 +64,9 @@ func (q *Quorum) Claim() lineage.Claim {
 	if c.History.ID == "" {
 		c.History.Origin = q.origin()
 	}
+	if q.mode.Clustered() {
+		c.History = c.History.OfCopy(q.opts.peers.CopyName)
+	}
 	return c
 }
 
@@ -117,7 +120,7 @@ func (q *Quorum) checkCaller(h Hello) error {
 		return nil
 	}
 	if q.isCopy(q.link.life, h.From, h.Facts.Address) {
-		return fmt.Errorf("%v is already running, so the node at %s has a copy of its directory; stop that node", h.From, h.Facts.Address)
+		return fmt.Errorf("%v is already running, so the node at %s has a copy of its directory; stop that node; "+copyRemedy, h.From, h.Facts.Address)
 	}
 	own, seen := q.Claim(), q.admission.seen.Load()
 	if !own.Formed && !h.Facts.Claim.Formed && seen != nil {
@@ -153,6 +156,8 @@ func (q *Quorum) reportConflict(node string, err error) error {
 	q.history.conflict.Store(c)
 	return err
 }
+
+const copyRemedy = `to run copies of all disks as a separate cluster, set gregor.copy.name; see "Staging copy" in docs/cluster.md`
 
 const foreignRemedy = `give the node that has the wrong volume its own volume or an empty one; see "Volume of another cluster" in docs/recovery.md`
 

@@ -248,14 +248,3 @@ func (q *Quorum) mayStand() error {
 	}
 	return nil
 }
-
-// Addresses returns the host:port of every controller that may know the leader.
-func (q *Quorum) Addresses() []string {
-	all := slices.Clone(q.opts.peers.Bootstrap)
-	for _, v := range slices.Concat(q.Voters(), q.opts.peers.Voters) {
-		if !slices.Contains(all, v.Address) {
-			all = append(all, v.Address)
-		}
-	}
-	return all
-}

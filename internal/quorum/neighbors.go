@@ -65,7 +65,7 @@ func (q *Quorum) neighbors(ctx context.Context, addresses []string) (list []neig
 func (q *Quorum) isCopy(ctx context.Context, claimant Identity, address string) bool {
 	voter, _ := q.VoterInfo(claimant.NodeID)
 	switch {
-	case voter.Identity != claimant || voter.Address() == address:
+	case voter.Identity != claimant || voter.Address() == address || q.loggedAddress(voter) == "":
 		return false
 	case voter.Identity == q.identity():
 		return address != q.OwnVoterInfo().Address()

@@ -59,6 +59,8 @@ const defaultSnapshotBytes = 1 << 20
 type Peers struct {
 	// Voters is controller.quorum.voters, which may include this node. Voters that are stored in the log override it.
 	Voters []Voter
+	// Discovered means that Voters is not configured, but was found at the Bootstrap addresses when the cluster formed.
+	Discovered bool
 
 	// Source makes this node an observer. An observer finds the leader through Voters and Bootstrap
 	// (controller.quorum.bootstrap.servers, as host:port), of which at least one must not be empty.
@@ -68,6 +70,8 @@ type Peers struct {
 	DirectoryID uuid.UUID // id of this node's metadata directory
 	// Endpoints are this controller's advertised listeners. Without any, a new log does not store the voters.
 	Endpoints []metadata.Endpoint
+	// CopyName is gregor.copy.name. A copy has a history of its own, and uses only the configured addresses of controllers.
+	CopyName string
 	// TakeOver announces that the caller is going to call Quorum.TakeOver, unless this node is already the only voter.
 	TakeOver bool
 	// FirstRecords are appended to the feature levels when this node bootstraps a cluster.

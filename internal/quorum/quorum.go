@@ -68,6 +68,7 @@ type Quorum struct {
 	announced   atomic.Pointer[announcement]   // see announcedLeader
 	heartbeat   atomic.Pointer[time.Time]      // see IsActiveVoter
 	newLeaders  broadcast                      // woken when the announced epoch increases
+	moves       sync.Map                       // from a move to the new address
 	suspended   atomic.Bool                    // see monitor.checkDisk
 	suspensions broadcast                      // woken repeatedly while this voter is suspended
 

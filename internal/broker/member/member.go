@@ -119,6 +119,7 @@ func QuorumTuning(c *config.Broker) (quorum.Tuning, error) {
 func (m *Member) QuorumPeers(c *config.Broker, found *logdir.Inspection, takeOver bool) *quorum.Peers {
 	p := &quorum.Peers{
 		Voters: m.voters, Bootstrap: m.bootstrap, Dial: m.dial, Tuning: m.tuning, TakeOver: takeOver,
+		Discovered: len(c.List("controller.quorum.voters")) == 0, CopyName: c.String("gregor.copy.name"),
 		FastFailover: m.fastElections(found.ClusterID),
 	}
 	if m.mode == mode.Observer {

@@ -37,11 +37,12 @@ type controllerRegistrar struct {
 	kafka       *kafkaVoters
 	logger      *slog.Logger
 
-	wantsVote atomic.Bool           // cleared once it is a voter, so that a removed voter does not add itself again until it restarts
-	known     bool                  // a leader has responded
-	votes     bool                  // it is a voter according to that response
-	hint      quorum.LeaderAndEpoch // the leader according to another controller
-	turn      int
+	wantsVote  atomic.Bool           // cleared once it is a voter, so that a removed voter does not add itself again until it restarts
+	mayReplace bool                  // it requests the vote of a lost disk that had its node ID and address
+	known      bool                  // a leader has responded
+	votes      bool                  // it is a voter according to that response
+	hint       quorum.LeaderAndEpoch // the leader according to another controller
+	turn       int
 }
 
 // startRegistrar starts the controllerRegistrar.
@@ -55,6 +56,7 @@ func (m *Member) startRegistrar(c *config.Broker) {
 		k.protocols = append(k.protocols, l.Endpoint.SecurityProtocol)
 	}
 	k.wantsVote.Store(c.WantsVote())
+	k.mayReplace = !c.IsSet("controller.quorum.auto.join.enable")
 	m.registrar = k
 	m.opts.Started.Background("controller registration", k.run)
 }
@@ -145,13 +147,18 @@ func (k *controllerRegistrar) announce(ctx context.Context, leader quorum.Leader
 	}
 	k.quorum.SetLeaderHint(hint)
 	k.known, k.votes = true, votes
-	if votes {
+	lost, listed := k.quorum.VoterInfo(own.NodeID)
+	replaces := listed && !lost.DirectoryID.IsZero() && lost.Identity != own.Identity
+	switch {
+	case votes:
 		k.wantsVote.Store(false)
+	case replaces && k.mayReplace && lost.Address() == own.Address() && k.isRegistered(k.quorum.Image(), own.NodeID): // so the log is current
+		k.wantsVote.Store(true)
 	}
 	if !k.wantsVote.Load() {
 		return nil
 	}
-	if lost, ok := k.quorum.VoterInfo(own.NodeID); ok && !lost.DirectoryID.IsZero() && lost.Identity != own.Identity {
+	if replaces {
 		if err := k.source.RemoveVoter(ctx, leader.Address, lost.Identity); err != nil {
 			return err
 		}

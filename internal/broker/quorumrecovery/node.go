@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
@@ -280,6 +281,7 @@ func (r *Node) Describe(report *rebuilder.Report) {
 			report.StoppedReplicas, report.UsedEpoch = replicas.AheadOfMetadata()
 		}
 	}
+	report.History = lineage.History{ID: report.History}.OfCopy(r.config.String("gregor.copy.name")).ID
 	lost := r.opts.Rewind.Current()
 	report.DataAhead, report.ShortenedTopics = lost.NeedsRecovery(), len(lost.Shortened)
 	report.UsedEpoch, report.NextProducerID = max(report.UsedEpoch, lost.RecoveryEpoch-1), max(report.NextProducerID, lost.NextProducerID)

@@ -179,7 +179,8 @@ func TestVoterWithEmptyDisk(t *testing.T) {
 	}
 	f(harness.ThreeVoters, true)
 	f(harness.ThreeServers+" controller.quorum.auto.join.enable=true", true)
-	f(harness.ThreeServers, false)
+	f(harness.ThreeServers, true)
+	f(harness.ThreeServers+" controller.quorum.auto.join.enable=false", false)
 }
 
 func TestTwoVotersComeBackWithTheirDisks(t *testing.T) {

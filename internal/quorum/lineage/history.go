@@ -37,6 +37,16 @@ type History struct {
 // formedWithID reports whether every log of this history that has committed metadata also has the ID.
 func (h History) formedWithID() bool { return h.ID != "" && h.Added == Position{} }
 
+// OfCopy returns the history with which a copy of the cluster presents itself to other nodes. It is h if name is empty.
+func (h History) OfCopy(name string) History {
+	for _, field := range []*string{&h.ID, &h.Origin} {
+		if name != "" && *field != "" {
+			*field += "/" + name
+		}
+	}
+	return h
+}
+
 // String names the history in messages.
 func (h History) String() string {
 	if h.ID == "" {

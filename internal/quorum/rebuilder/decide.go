@@ -80,9 +80,14 @@ func (r *Report) hasNewerData() bool { return r.StoppedReplicas > 0 || r.DataAhe
 // checkNeeded returns why there must be no recovery, or nil.
 func (s *survey) checkNeeded(branches int) error {
 	leader := s.leader()
-	follower := s.find(func(r *Report) bool { return r.Leader != metalog.NoNode && s.report(r.Leader) == nil })
+	follower := s.find(func(r *Report) bool {
+		// A node that only has the ID of the leader is not that leader.
+		return r.Leader != metalog.NoNode && (s.report(r.Leader) == nil || leader == nil)
+	})
 	stopped := s.find(func(r *Report) bool { return r.State == rebuild.Stopped || r.hasNewerData() })
 	switch {
+	case s.twice != nil:
+		return s.twice
 	case s.restarting:
 		return errors.New("a node is still restarting after an earlier recovery; repeat the command")
 	case follower != nil:

@@ -29,6 +29,7 @@ type survey struct {
 	reports    []*Report // sorted by node ID
 	missing    []rebuild.Missing
 	restarting bool                    // a node is applying an earlier Order
+	twice      error                   // two controllers have responded with one node ID
 	copies     map[int32]*metalog.Copy // of the heads; nil if no controller has responded
 }
 
@@ -92,7 +93,7 @@ func (a *Agent) surveyOnce(ctx context.Context) (*survey, error) {
 func (s *survey) unasked(asked map[string]bool) (peers []Peer) {
 	for _, r := range s.reports {
 		for _, p := range slices.Backward(r.Peers) { // the configured addresses come first, and may lack the node ID
-			if !asked[p.Address] && s.wants(p.ID, p) {
+			if !asked[p.Address] && (s.wants(p.ID, p) || p.Controller && p.Address != s.report(p.ID).Self.Address()) {
 				asked[p.Address], peers = true, append(peers, p)
 			}
 		}
@@ -117,10 +118,13 @@ func (s *survey) add(p Peer, r *Report, err error) {
 	if slices.ContainsFunc(s.reports, func(o *Report) bool { return differ(o.ClusterID, r.ClusterID) || differ(o.History, r.History) }) {
 		err = fmt.Errorf("the node belongs to a cluster that formed separately (cluster ID %s)", r.ClusterID)
 	}
-	switch {
+	switch known := s.report(r.ID); {
 	case err != nil:
 		s.restarting = s.restarting || errors.Is(err, errRestarting)
 		s.missing = append(s.missing, rebuild.Missing{ID: p.ID, Address: p.Address, Error: err.Error()})
+	case known != nil && known.Self.Address() != "" && r.Self.Address() != "" && known.Self.Address() != r.Self.Address():
+		s.twice = fmt.Errorf("node %d runs at both %s and %s, so the survey has reached a cluster and a copy of it; stop the copy, or set gregor.copy.name on it",
+			r.ID, known.Self.Address(), r.Self.Address())
 	case s.wants(r.ID, p):
 		s.reports = slices.DeleteFunc(s.reports, func(old *Report) bool { return old.ID == r.ID })
 		s.reports = append(s.reports, r)

@@ -1,0 +1,88 @@
+package quorum
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// A voter is a node ID and a directory ID, which each handshake verifies. Its address only says where to try. The operator's files
+// take precedence over the log, which may be from before a move or from another machine.
+
+// locate returns the address and directory id of a voter.
+func (q *Quorum) locate(id int32) (address string, directory uuid.UUID, err error) {
+	p := q.opts.peers
+	voter, votes := q.VoterInfo(id)
+	address = q.loggedAddress(voter)
+	if moved, found := q.moves.Load(move{id, voter.Address()}); found {
+		address = moved.(string)
+	}
+	if heard := q.leaderHint.Load(); address == "" && heard != nil && heard.ID == id {
+		address = heard.Address
+	}
+	if address == "" && id == q.opts.NodeID {
+		address = q.OwnVoterInfo().Address()
+	}
+	if i := slices.IndexFunc(p.Voters, func(v Voter) bool { return v.ID == id }); i >= 0 && (!p.Discovered || address == "") {
+		address = p.Voters[i].Address
+	}
+	if address == "" || !votes && q.log.Voters() != nil {
+		return "", uuid.Zero, fmt.Errorf("the address of voter %d is unknown", id)
+	}
+	return address, voter.DirectoryID, nil
+}
+
+// loggedAddress returns a voter's address in the log, or "" if this cluster is a copy and the address may be that of its original.
+func (q *Quorum) loggedAddress(voter VoterInfo) string {
+	p, address := q.opts.peers, voter.Address()
+	if p.CopyName != "" && !slices.Contains(p.Bootstrap, address) && !slices.Contains(p.Voters, Voter{voter.NodeID, address}) {
+		return ""
+	}
+	return address
+}
+
+// A move is a voter that is no longer at the address in the log.
+type move struct {
+	voter int32
+	from  string
+}
+
+// findMoves records the voters that run at a configured address instead of the one in the log. If most have moved, there is no leader
+// to which they could report that.
+func (q *Quorum) findMoves(others []neighbor) {
+	for _, n := range others {
+		voter, _ := q.VoterInfo(n.node)
+		stays := slices.ContainsFunc(others, func(o neighbor) bool { return o.node == n.node && o.address == voter.Address() })
+		switch key := (move{n.node, voter.Address()}); {
+		case stays:
+			q.moves.Delete(key)
+		case n.runsAs(voter.Identity) && n.facts.Address == n.address && lineage.Compare(q.Claim(), n.facts.Claim) == nil:
+			q.moves.Store(key, n.address)
+		}
+	}
+}
+
+// forgetMoves drops the moves that the log has, so that a voter can return to its earlier address.
+func (q *Quorum) forgetMoves() {
+	for key := range q.moves.Range {
+		if voter, _ := q.VoterInfo(key.(move).voter); voter.Address() != key.(move).from {
+			q.moves.Delete(key)
+		}
+	}
+}
+
+// SetLeaderHint supplies the leader's address for the case that neither the log nor the configuration has it.
+func (q *Quorum) SetLeaderHint(l LeaderAndEpoch) { q.leaderHint.Store(&l) }
+
+// Addresses returns the host:port of every controller that may know the leader.
+func (q *Quorum) Addresses() []string {
+	all := slices.Clone(q.opts.peers.Bootstrap)
+	for _, v := range slices.Concat(q.Voters(), q.opts.peers.Voters) {
+		if !slices.Contains(all, v.Address) {
+			all = append(all, v.Address)
+		}
+	}
+	return all
+}
