@@ -200,3 +200,37 @@ func TestRetentionExplains(t *testing.T) {
 	f(true, -1, 0, true)
 	f(false, 0, 0, false)
 }
+
+func TestSetAsideFollowsTheTopicsSettings(t *testing.T) {
+	f := func(facts string, wantOperator bool, want string) {
+		t.Run(facts, func(t *testing.T) {
+			has := func(fact string) bool { return strings.Contains(facts, fact) }
+			bubble.Test(t, func(t *testing.T) {
+				h := newReplicaHarness(t, 2, func(o *Options) {
+					o.Holds = func(_ problem.Code, name string) bool { return has("hold on " + name + ".") }
+					o.UncleanElections = func(string) bool { return has("unclean") }
+				})
+				h.config.RetentionMs, h.config.Delete = 20_000, !has("kept for ever")
+				h.create("t", 1, 1)
+				a, b := h.nodes[1], h.nodes[2]
+				b.kill(nil)
+				wantError(t, a.append(t, 0, "last copy"), nil)
+				a.stop(t)
+				b.start()
+				h.electUnclean(2)
+				a.start()
+				time.Sleep(19 * time.Second)
+				if holds := a.current().Holds(); len(holds) != 1 || (holds[0].Code == problem.RecordsSetAside) != wantOperator {
+					t.Errorf("holds within the retention: %+v", holds)
+				}
+				time.Sleep(2 * sweepInterval)
+				a.wantSetAside(t, want)
+			})
+		})
+	}
+	f("defaults", true, "")
+	f("unclean", false, "")
+	f("kept for ever", true, "diverged 0..1")
+	f("hold on t.", true, "diverged 0..1")
+	f("hold on u.", true, "")
+}

@@ -101,12 +101,20 @@ func TestTrackerBeforeStart(t *testing.T) {
 	}
 }
 
-func TestStoppedReplicaSuspendsRetention(t *testing.T) {
-	run(t, "without a lost file", func(t *testing.T, n *node) {
+func TestStoppedReplicaHoldsItsTopic(t *testing.T) {
+	run(t, "the last settings are unknown", func(t *testing.T, n *node) {
 		n.start()
 		n.stopped.Store(true)
-		if r := n.OutdatedReport(); r == nil || r.Topics != "" || !n.Concerns(hold.AnyTopic) {
-			t.Errorf("got the report %+v, want one without topics", r)
+		if r := n.OutdatedReport(); r == nil || r.Topics != "" || !n.Concerns("topic-2") {
+			t.Errorf("got the report %+v, want one for all topics", r)
+		}
+	})
+	run(t, "no setting is lost", func(t *testing.T, n *node) {
+		n.start()
+		n.Record(&metadata.Delta{After: n.Image(), ProducerIDs: true})
+		n.stopped.Store(true)
+		if r := n.OutdatedReport(); r == nil || r.Topics != "!,!topic-1" || !n.Concerns("topic-1") || !n.Concerns(hold.AnyTopic) || n.Concerns("topic-2") {
+			t.Errorf("got the report %+v, want one for topic-1", r)
 		}
 	})
 }

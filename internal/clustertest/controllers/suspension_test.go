@@ -111,3 +111,24 @@ func TestOutdatedPolicyIsNotDemandedAfterRecovery(t *testing.T) {
 		}
 	})
 }
+
+func TestLostRetentionHoldsOnlyItsTopic(t *testing.T) {
+	harness.RunSupervised(t, func(c *harness.TestCluster) {
+		restoreShortRetention(c)
+		startAllAndSettle(c)
+		c.RecoverAndSettle()
+		c.CreateTopic("other", 1, 2, 3)
+		c.SetConfig(kmsg.ConfigResourceTypeTopic, "other", "retention.ms", "1000")
+		c.Produce("other", "a")
+		time.Sleep(time.Minute)
+		c.Want("the log start of another topic", c.LogStart("other", 1), 1)
+		c.WantLogStarts(0, 1, 2, 3)
+
+		c.Must(c.TryAccept("retention-went-back t"))
+		c.Stop(2)
+		c.Start(2)
+		time.Sleep(time.Minute)
+		c.WantLogStarts(1, 1, 2, 3)
+		c.WantHealth(1, true, "")
+	})
+}

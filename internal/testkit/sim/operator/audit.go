@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 // readTimeout is how long a consumer retries, because a new leader needs a moment to learn its high watermark.
@@ -167,6 +168,6 @@ func (r *run) accountFor(missing []commit, found inventory) (outcomes map[string
 	return outcomes, nil
 }
 
-func isLostRange(p admin.Problem) bool { return strings.Contains(p.Message, "corrupt or lost ranges") }
+func isLostRange(p admin.Problem) bool { return p.Code == problem.RecordsCorrupt }
 
 func isSetAside(p admin.Problem) bool { return p.Kind == admin.SetAsideData }

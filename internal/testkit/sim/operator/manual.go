@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -263,13 +265,7 @@ func (r *run) removeSetAside() {
 		if r.allowed.deletion && slices.ContainsFunc(h.Problems, isLostRange) {
 			r.deleteRecords()
 		}
-		r.command("set-aside remove", func(ctx context.Context, c *admin.Client) error {
-			list, err := c.ListSetAside(ctx)
-			for _, dir := range list {
-				err = errors.Join(err, c.RemoveSetAside(ctx, dir))
-			}
-			return err
-		})
+		r.acceptHolds(func(h hold.Hold) bool { return h.Code == problem.RecordsSetAside || h.Code == problem.RecordsKept })
 		return fmt.Errorf("the health check reports %v", h.Problems)
 	})
 }
@@ -287,4 +283,13 @@ func (r *run) moveSetAsideAway(n *node) {
 			must(disk.SyncDir(logDir))
 		}
 	}
+}
+
+// acceptHolds runs gregor holds accept for the matching holds. Accepting any other would hide a loss that no incident explains.
+func (r *run) acceptHolds(matches func(hold.Hold) bool) {
+	r.command("holds accept", func(ctx context.Context, c *admin.Client) error {
+		list, unknown := c.ListHolds(ctx)
+		_, err := c.AcceptHolds(ctx, slices.DeleteFunc(list, func(h hold.Hold) bool { return !matches(h) || h.Remedy != "" }))
+		return errors.Join(unknown, err)
+	})
 }

@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"fmt"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -11,14 +10,13 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
 const (
-	registryPort = 8081
-
-	// gapAdoption is how long the other replicas may take to adopt a gap, according to the manual.
 	gapAdoption = 10 * time.Minute
 )
 
@@ -117,48 +115,8 @@ func (r *run) clearLostOffsets() {
 		if err != nil || !slices.ContainsFunc(h.Problems, isLostRangeOfSchemas) {
 			return
 		}
-		r.acceptLostOffsets()
-	}
-}
-
-// acceptLostOffsets takes the next step of "Offsets that no replica has", for _schemas. It rebuilds a follower's replica instead of
-// adding one, because there may be no spare broker.
-func (r *run) acceptLostOffsets() {
-	dir := path.Join(logDir, schemasPartition.String())
-	losses := path.Join(dir, "gregor-losses")
-	n, action, remove := r.registryLeader(), "delete gregor-losses of _schemas", losses
-	has := func(file string) func(*node) bool {
-		return func(n *node) bool {
-			return slices.ContainsFunc(files(n.disk(), dir), func(name string) bool { return strings.HasPrefix(name, file) })
-		}
-	}
-	brokers := shuffled(r.fork(), r.brokers)
-	if i := slices.IndexFunc(brokers, has(losses)); i >= 0 {
-		n = brokers[i]
-	} else {
-		brokers = without(brokers, n)
-		n, action, remove = brokers[max(0, slices.IndexFunc(brokers, has(dir)))], "rebuild a replica of _schemas", dir
-	}
-	stop(n)
-	r.record(action, "at", n)
-	r.changeDisks(func() {
-		if remove == dir {
-			must(vfs.RemoveAll(n.disk(), dir))
-		} else {
-			_ = n.disk().Remove(losses) // a repair may have removed it meanwhile
-		}
-	})
-	start(n)
-	r.await("restarting", 2*patience, func() error { return ready(n) })
-	time.Sleep(5 * time.Second)
-	if remove == losses {
-		r.await("adopting the gap in _schemas", gapAdoption, func() error {
-			h, err := r.health()
-			if err == nil && slices.ContainsFunc(h.Problems, isLostRangeOfSchemas) {
-				err = fmt.Errorf("the health check reports %v", h.Problems)
-			}
-			return err
-		})
+		r.acceptHolds(func(h hold.Hold) bool { return h.Topic == topic.Schemas && h.Code == problem.RecordsCorrupt })
+		time.Sleep(5 * time.Second)
 	}
 }
 

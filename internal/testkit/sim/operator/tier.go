@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 // mistakeTime is the longest time until the operator notices a mistake. It exceeds the grace period of unfinished uploads
@@ -109,8 +110,6 @@ func (r *run) endure() {
 	_, _ = r.health() // it must not say "healthy" while records are unreadable
 }
 
-var claimSetting = regexp.MustCompile(`gregor\.tier\.claim=\w+`)
-
 // applyTierRemedies runs the commands that the health check names, as far as the incident may require them.
 func (r *run) applyTierRemedies() {
 	h, err := r.requestHealth()
@@ -119,9 +118,8 @@ func (r *run) applyTierRemedies() {
 	}
 	advice := fmt.Sprint(h.Problems)
 	r.restarted = time.Now()
-	claim := claimSetting.FindString(advice)
-	if r.allowed.claim && claim != "" {
-		r.setConfig("claim the tier", clusterDefaults, claim)
+	if r.allowed.claim && slices.ContainsFunc(h.Problems, func(p admin.Problem) bool { return p.Code == problem.TierFrozen }) {
+		r.acceptHolds(func(h hold.Hold) bool { return h.Code == problem.TierFrozen })
 	}
 	if r.allowed.rebuild && strings.Contains(advice, "gregor tier rebuild") {
 		r.command("tier rebuild", r.rebuild)

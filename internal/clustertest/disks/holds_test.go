@@ -1,0 +1,131 @@
+package disks
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+func corruptEverywhere(c *harness.TestCluster) {
+	time.Sleep(time.Second)
+	c.Stop(c.IDs()...)
+	for _, id := range c.IDs() {
+		c.CorruptSecondBatch(id, "t")
+	}
+	c.Start(c.IDs()...)
+	time.Sleep(10 * time.Second)
+	c.Values(c.FastClient(), "t")
+	time.Sleep(15 * time.Second)
+}
+
+func TestAcceptLostRange(t *testing.T) {
+	f := func(name, policy string, replicas []int32, values ...string) {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := harness.Start(t, len(replicas))
+				c.CreateTopic("t", replicas...)
+				for _, v := range values {
+					c.Produce("t", v)
+				}
+				c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "min.compaction.lag.ms", "3600000")
+				c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", policy)
+				corruptEverywhere(c)
+				c.WantHealth(1, false, "gregor holds accept")
+				c.Must(c.TryAccept("records-corrupt t-0"))
+				c.Want("the principal is logged", len(c.Logged(0, "accepted a loss", "User:ANONYMOUS")) > 0, true)
+				c.WantHealth(1, true, "")
+
+				c.Stop(c.IDs()...)
+				c.Start(c.IDs()...)
+				time.Sleep(15 * time.Second)
+				c.WantValues("t", slices.Delete(values, 1, 2)...)
+				c.WantHolds()
+				for _, id := range c.IDs() {
+					c.Want("batches, of which one is empty", len(c.Batches(id, harness.T0)), len(values))
+					_, err := c.Node(id).Disk.Stat("/data/t-0/00000000000000000001-1.corrupt.aside")
+					c.Must(err)
+				}
+			})
+		})
+	}
+	t.Parallel()
+	f("one replica", "delete", []int32{1}, "first", "second", "third")
+	f("at the log end", "delete", []int32{1}, "first", "second")
+	f("three compacted replicas", "compact", []int32{2, 1, 3}, "first", "second", "third")
+}
+
+// Without the loss, the producer's next COMMIT would expose the aborted record.
+func TestLostMarkerIsNotAccepted(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.New(t)
+		s := c.StartSite(1, 1, "")
+		s.Create("t", 1)
+		s.Transact("x", "t", new(kgo.TryAbort), "aborted")
+		s.Transact("x", "t", new(kgo.TryCommit), "committed")
+		corruptEverywhere(c)
+		s.WantOne([]string{fmt.Sprint(c.TryAccept("records-corrupt t-0"))}, "a transaction may have ended")
+		c.WantHolds("records-corrupt t-0")
+	})
+}
+
+func TestAcceptMissingDirectory(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 1)
+		c.CreateTopic("t", 1)
+		c.Produce("t", "lost")
+		c.Stop(1)
+		c.Must(vfs.RemoveAll(c.Node(1).Disk, "/data/t-0"))
+		c.Start(1)
+		c.Produce("t", "new")
+		c.Must(c.TryAccept("oldest-missing t-0"))
+		c.WantValues("t", "new")
+	})
+}
+
+func TestAcceptingNeedsAlter(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.New(t)
+		s := c.StartSite(1, 1, harness.WithSuperUser)
+		s.ChangeACLs(true, "Allow ANONYMOUS Describe Cluster kafka-cluster", "Allow ANONYMOUS ClusterAction Cluster kafka-cluster")
+		s.RestartWith(harness.WithACLs)
+		c.WantHolds()
+		_, err := c.Operator(1).AcceptHolds(c.Context(), []hold.Hold{{ID: "any", Nodes: []int32{1}}})
+		c.Want(fmt.Sprint(err, " is a denial"), errors.Is(err, kerr.ClusterAuthorizationFailed), true)
+	})
+}
+
+func TestOnlyReplicaOnAReplacedDisk(t *testing.T) {
+	t.Parallel()
+	for _, unclean := range []bool{false, true} {
+		bubble.Test(t, func(t *testing.T) {
+			c := harness.Start(t, 3, fmt.Sprint("unclean.leader.election.enable=", unclean))
+			c.CreateTopic("t", 3)
+			c.Produce("t", "lost")
+			c.Node(3).ReplaceDisk()
+			c.Start(3)
+			time.Sleep(15 * time.Second)
+			if !unclean {
+				c.WantHealth(1, false, "[disk-lost]")
+				c.Must(c.TryAccept("disk-lost t-0"))
+				time.Sleep(10 * time.Second)
+			}
+			c.Produce("t", "new")
+			c.WantValues("t", "new")
+			c.WantHealth(1, true, "")
+		})
+	}
+}
