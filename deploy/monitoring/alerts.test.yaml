@@ -143,6 +143,23 @@ tests:
               summary: "Node 1 reports a problem of the kind security."
               runbook: docs/runbook.md#gregorhealthwarning
       - {alertname: GregorHealthWarning, eval_time: 59m, exp_alerts: []}
+  - name: a problem with a code
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x10
+      - series: 'gregor_health_problems{job="j", instance="a", kind="mirror", severity="warning"}'
+        values: 1x10
+      - series: 'gregor_problems{job="j", instance="a", code="mirror-failed", kind="mirror", severity="warning"}'
+        values: 1x10
+    alert_rule_test:
+      - alertname: GregorHealthWarning
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", kind: mirror, code: mirror-failed}
+            exp_annotations:
+              summary: "Node 1 reports the problem mirror-failed."
+              runbook: docs/runbook.md#gregorhealthwarning
   - name: GregorQuorumLost
     interval: 1m
     input_series:
@@ -994,23 +1011,6 @@ tests:
               summary: "Mirror m cannot copy the offsets of groups."
               runbook: docs/runbook.md#gregormirrorgroupsnotcopied
       - {alertname: GregorMirrorGroupsNotCopied, eval_time: 59m, exp_alerts: []}
-  - name: a problem with a code
-    interval: 1m
-    input_series:
-      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
-        values: 1x10
-      - series: 'gregor_health_problems{job="j", instance="a", kind="mirror", severity="warning"}'
-        values: 1x10
-      - series: 'gregor_problems{job="j", instance="a", code="mirror-failed", kind="mirror", severity="warning"}'
-        values: 1x10
-    alert_rule_test:
-      - alertname: GregorHealthWarning
-        eval_time: 9m
-        exp_alerts:
-          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", kind: mirror, code: mirror-failed}
-            exp_annotations:
-              summary: "Node 1 reports the problem mirror-failed."
-              runbook: docs/runbook.md#gregorhealthwarning
   - name: a pod that fails at a new address, beside a cluster with the same ID
     interval: 1m
     input_series:

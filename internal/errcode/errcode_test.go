@@ -34,6 +34,7 @@ var uncoded = map[string]string{
 	"commitlog.ErrSegmentsChanged":  "only from compaction and repair, which retry",
 	"commitlog.ErrUnexpectedOffset": "only from appends by a follower, and from checkpoints of the remote log metadata",
 
+	"replica.ErrOnlyDiskMissing":       "only explains ErrOffline in health checks",
 	"replica.ErrTransactionResolved":   "only for the markers of marker.Resolver, which no request carries",
 	"replica.ErrInvalidUpdateVersion":  "only received in AlterPartition responses",
 	"replica.ErrOperationNotAttempted": "only received in AlterPartition responses",

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/segment"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
 // giveUp lets consumers pass the offsets [first, end), as far as the other in-sync replicas lack them too. The log starts after lost
@@ -87,7 +87,8 @@ func checkNoMarkerIn(ctx context.Context, log *commitlog.Log, first, end int64) 
 		if b == nil || b.BaseOffset() >= first {
 			break
 		}
-		if at = b.NextOffset(); b.IsControl() {
+		at = b.NextOffset()
+		if b.IsControl() {
 			delete(open, b.ProducerID())
 		} else if b.IsTransactional() {
 			open[b.ProducerID()] = true

@@ -80,7 +80,8 @@ func (s *stoppedTopics) count(name string, change int) {
 		s.replicas = map[string]int{}
 	}
 	before := len(s.replicas)
-	if s.replicas[name] += change; s.replicas[name] == 0 {
+	s.replicas[name] += change
+	if s.replicas[name] == 0 {
 		delete(s.replicas, name)
 	}
 	if len(s.replicas) != before {

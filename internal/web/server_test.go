@@ -315,16 +315,16 @@ func TestHealth(t *testing.T) {
 	}
 	h.Add(problem.LoadingLogs.New("loading logs", "wait"))
 	const loading = `{"ready": false, "state": "recovery", "reasons": ["loading logs; wait"],
-		"problems": [{"kind": "startup", "severity": "error", "cause": "loading logs", "remedy": "wait"}]}`
+		"problems": [{"code":"loading-logs","kind": "startup", "severity": "error", "cause": "loading logs", "remedy": "wait"}]}`
 	f("/health", 503, loading)
 	f("/health/live", 200, loading)
 	h = Health{State: Running}
 	f("/health", 200, `{"ready": true, "state": "running"}`)
 	h.Add(problem.TierUploadsLagging.New("uploads lag", "check the store").Affecting([]string{"t-0"}))
 	f("/health", 200, `{"ready": true, "state": "running", "warnings": ["uploads lag; check the store; affected partitions: t-0"],
-		"problems": [{"kind": "tiered-storage", "severity": "warning", "cause": "uploads lag", "remedy": "check the store", "partitions": ["t-0"]}]}`)
+		"problems": [{"code":"tier-uploads-lagging","kind": "tiered-storage", "severity": "warning", "cause": "uploads lag", "remedy": "check the store", "partitions": ["t-0"]}]}`)
 	h = Health{State: Running}
 	h.Add(problem.DiskOffline.New("log directory d1 is offline", "replace it"))
 	f("/health", 503, `{"ready": false, "state": "running", "reasons": ["log directory d1 is offline; replace it"],
-		"problems": [{"kind": "disk", "severity": "error", "cause": "log directory d1 is offline", "remedy": "replace it"}]}`)
+		"problems": [{"code":"disk-offline","kind": "disk", "severity": "error", "cause": "log directory d1 is offline", "remedy": "replace it"}]}`)
 }

@@ -117,7 +117,7 @@ func TestRewindBetweenBackups(t *testing.T) {
 	f("delete", 3, []int64{36}, 35, "0..2", "its later records were deleted")
 	f("delete", 3, nil, 35, "0..2", "its later records were deleted")
 	f("compact", 0, []int64{10, 20, 30}, 35, "0..3", "")
-	f("compact", 0, []int64{10, 21, 30}, 35, "0..3", "") // the cleaner may have rewritten the batch
+	f("compact", 0, []int64{10, 21, 30}, 35, "0..3", "has the former ones")
 	f("compact", 0, []int64{10, 20, 40}, 35, "0..2", "is compacted")
 	f("compact", 2, []int64{30}, 35, "2..3", "has earlier records")
 }

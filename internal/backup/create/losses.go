@@ -213,7 +213,11 @@ func (f *fetcher) compareLast(ctx context.Context, p *partition, old *archive.Pa
 	case len(tail) == 0:
 		return logmatch.Unknown, err
 	}
-	return tail.Compare(f.readable(ctx, p, max(tail[0].BaseOffset(), v.Start), last.Last, v.End), compacted)
+	likeness, err := tail.Compare(f.readable(ctx, p, max(tail[0].BaseOffset(), v.Start), last.Last, v.End), compacted)
+	if likeness == logmatch.Different {
+		return likeness, err
+	}
+	return logmatch.Unknown, err // the tail can end before the batch of the digest
 }
 
 // readable yields the batches for the offsets first to last of a log that ends at end. It leaves out offsets that are corrupt or have
@@ -232,7 +236,8 @@ func (f *fetcher) readable(ctx context.Context, p *partition, first, last, end i
 			}
 			at = max(at+1, last)
 			for b := range record.Batches(set) {
-				if at = b.NextOffset(); !yield(b, nil) || at > last {
+				at = b.NextOffset()
+				if !yield(b, nil) || at > last {
 					return
 				}
 			}

@@ -18,7 +18,8 @@ func TestUnreadableStateIsAProblem(t *testing.T) {
 			t.Fatal(err)
 		}
 		img = next
-		if s.Apply(d); len(s.Problems()) != want {
+		s.Apply(d)
+		if len(s.Problems()) != want {
 			t.Errorf("%s=%s: got %v, want %d problems", key, value, s.Problems(), want)
 		}
 	}

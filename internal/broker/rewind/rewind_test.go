@@ -35,7 +35,7 @@ func TestDescribeRewind(t *testing.T) {
 	}
 	f(ownership.Rewind{}, 0, 0)
 	f(ownership.Rewind{RecoveryEpoch: 1}, 1, 0, "gregor cluster recover")
-	f(ownership.Rewind{Shortened: map[string]ownership.Retention{"a": forever}}, 1, 1, "topic:a retention.ms=-1; see")
+	f(ownership.Rewind{Shortened: map[string]ownership.Retention{"a": forever}}, 1, 1, "topic:a retention.ms=-1; to give them up")
 	f(ownership.Rewind{Shortened: map[string]ownership.Retention{"a": {Policy: "compact"}}}, 1, 1, "topic:a cleanup.policy=;", "which was compact")
 	f(ownership.Rewind{RecoveryEpoch: 1, Shortened: many}, 2, 20, "topics: 21")
 }

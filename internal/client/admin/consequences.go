@@ -10,7 +10,7 @@ import (
 
 // failureOf marks p as a reason why a node does not do its work.
 func (p Problem) failureOf(node int32) Problem {
-	p.nodes, p.fails = []int32{node}, true
+	p.Node, p.nodes, p.fails = &node, []int32{node}, true
 	return p
 }
 

@@ -10,7 +10,8 @@ import (
 type Problem struct {
 	Code    problem.Code `json:"code"`
 	Kind    ProblemKind  `json:"kind"`
-	Message string       `json:"message"` // the cause and, for most kinds, the remedy
+	Node    *int32       `json:"node,omitempty"` // if it concerns one node
+	Message string       `json:"message"`        // the cause and, for most kinds, the remedy
 	Cause   string       `json:"cause"`
 	Remedy  string       `json:"remedy,omitempty"` // empty only if a broker of an earlier release has sent it as part of the cause
 	Detail  string       `json:"detail,omitempty"` // the error of a failed request
@@ -104,7 +105,7 @@ func reportedProblem(id int32, node string, p problem.Problem) Problem {
 	if p.Code == problem.VotersLostMetadata {
 		kind = StoppedNode
 	}
-	found := Problem{Code: p.Code, Kind: kind, Message: node + ": " + p.String(), Cause: node + ": " + p.Cause, Remedy: p.Remedy}
+	found := Problem{Code: p.Code, Kind: kind, Node: &id, Message: node + ": " + p.String(), Cause: node + ": " + p.Cause, Remedy: p.Remedy}
 	if p.Severity == problem.Error {
 		return found.failureOf(id)
 	}

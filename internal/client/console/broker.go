@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
@@ -91,10 +90,8 @@ func brokerPage(r *request) (*page, error) {
 	return p, brokerConfigs(r, client, p, data, v)
 }
 
-// problemConcerns reports whether a problem affects a node. The messages of problems about one node start with the node.
 func problemConcerns(p admin.Problem, id int32) bool {
-	words := strings.Fields(p.Message)
-	return p.Kind == admin.NoController || len(words) > 1 && (words[0] == "broker" || words[0] == "voter") && strings.TrimSuffix(words[1], ":") == strconv.Itoa(int(id))
+	return p.Kind == admin.NoController || p.Node != nil && *p.Node == id
 }
 
 // brokerConfigs adds the configs that are set or, with the parameter all or a filter, all configs.

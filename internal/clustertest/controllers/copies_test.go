@@ -52,17 +52,18 @@ func TestNamedCopyRunsBesideItsOriginal(t *testing.T) {
 			before := c.FirstPartition(1, "t")
 			copyDisks(c, copied+" gregor.copy.name=staging")
 			c.WantCode("Produce to the original", c.ProduceBatch(1, 0), nil)
-			for range 2 {
+			for round := range 2 {
 				c.Start(4, 5, 6)
 				time.Sleep(40 * time.Second)
 				c.WantCode("Produce to the copy", c.ProduceBatch(3+int(c.FirstPartition(4, "t").Leader), 0), nil)
 				c.WantHealth(4, true, "3 brokers, 3 voters, 1 partition")
 				c.WantRecovery(4, rebuild.Request{Execute: true}, "the quorum works")
+				c.Want("batches of the copy", len(c.Batches(4, harness.T0)), 4+round)
 				c.Stop(4, 5, 6)
 			}
 			c.WantHealth(1, true, "3 brokers, 3 voters")
 			c.Want("the original's leader epoch", c.FirstPartition(1, "t").LeaderEpoch, before.LeaderEpoch)
-			c.Want("batches of the original and the copy", fmt.Sprint(len(c.Batches(1, harness.T0)), len(c.Batches(4, harness.T0))), "4 5")
+			c.Want("batches of the original", len(c.Batches(1, harness.T0)), 4)
 		})
 	}
 }

@@ -34,7 +34,7 @@ func TestAcceptLostRange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := harness.Start(t, len(replicas))
-				c.CreateTopic("t", replicas...)
+				c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.Assigned("t", replicas...)))
 				for _, v := range values {
 					c.Produce("t", v)
 				}
@@ -84,7 +84,7 @@ func TestAcceptMissingDirectory(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := harness.Start(t, 1)
-		c.CreateTopic("t", 1)
+		c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.Assigned("t", 1)))
 		c.Produce("t", "lost")
 		c.Stop(1)
 		c.Must(vfs.RemoveAll(c.Node(1).Disk, "/data/t-0"))

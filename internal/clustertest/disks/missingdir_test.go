@@ -159,7 +159,7 @@ func TestGroupOffsetsThatAnUncleanElectionDropsAreALoss(t *testing.T) {
 		time.Sleep(6 * time.Minute) // until the periodic unclean election
 		wantPartialBackup(s, repository, "__consumer_offsets-0 has been truncated")
 		s.Start(ahead)
-		s.WantProblem("set aside")
+		s.WantHealth(ahead, true, "[records-kept]")
 		wantHeld(s, repository, first.ID)
 	})
 }

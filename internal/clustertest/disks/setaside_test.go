@@ -88,7 +88,10 @@ func TestUncleanElectionSetsRecordsAside(t *testing.T) {
 		c.Want("offsets", []int64{kept.StartOffset, kept.EndOffset}, []int64{1, 3})
 		wantInSegments(c, 4, kept.Path, "last copy")
 		c.WantValues("t", "first", "other")
-		c.WantHealth(1, false, "gregor set-aside list")
+		c.WantHealth(1, true, "[records-kept]")
+		c.Want("metric with unclean elections", c.Metric(4, "gregor_set_aside_unserved_directories"), 0)
+		c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "false")
+		c.WantHealth(1, false, "gregor holds list")
 		c.AwaitHealth(4, "", time.Second)
 		c.Want("metric", c.Metric(4, "gregor_set_aside_unserved_directories"), 1)
 

@@ -328,8 +328,8 @@ func TestRestoreIncludesSchemas(t *testing.T) {
 		r.WantError("POST /subjects/s4/versions", registrytest.Numbered(4), 50001, "comes from a backup")
 		c.WantHealth(1, false, "comes from a backup")
 
-		// The old cluster may have given out IDs after its last backup, so the operator must name the next one.
-		r.WantError("POST /gregor/accept-loss", `{"execute":true}`, 42205, "name the next one")
+		// The old cluster may have given out IDs after its last backup, so the registry skips many unless the operator names the next one.
+		r.Want("POST /gregor/accept-loss", `{}`, `{"accepted":false,"certain":false,"nextId":100003}`)
 		r.WantError("POST /gregor/accept-loss", `{"execute":true,"nextId":3}`, 42205, "above 3")
 		r.Want("POST /gregor/accept-loss", `{"execute":true,"nextId":100}`, `{"accepted":true,"certain":false}`)
 		c.Register(2, 4, 100)
@@ -372,7 +372,9 @@ func TestRestoreWithoutSchemasStopsWrites(t *testing.T) {
 				r := c.Registry(1)
 				r.Want("GET /subjects", "", "[]")
 				r.WantError("POST /subjects/s2/versions", registrytest.Numbered(2), 50001, "comes from a backup")
-				r.WantError("POST /gregor/accept-loss", `{"execute":true}`, 42205, "name the next one")
+				c.Must(c.TryAccept("schemas-lost cluster"))
+				r.WantError("POST /gregor/accept-loss", `{"nextId":99999}`, 42205, "must be an integer above")
+				r.Want("POST /subjects/s2/versions", registrytest.Numbered(2), `{"version":1}`)
 			})
 		})
 	}

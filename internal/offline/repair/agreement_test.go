@@ -8,7 +8,7 @@ import (
 
 func TestRepairAgreesOnHistories(t *testing.T) {
 	for _, h := range logtest.Histories() {
-		var j job
+		j := job{partition: new(partition)}
 		j.config.Compact = h.Compacted
 		got, err := j.compare(h.Earlier, &Copy{End: 2, Read: func(int64) ([]byte, error) { return h.Later, nil }})
 		if got != h.Want || err != nil {

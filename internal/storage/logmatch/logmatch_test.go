@@ -111,7 +111,8 @@ func TestRelateAgainstAModel(t *testing.T) {
 		justified := map[logmatch.Relation]bool{
 			logmatch.Contains: continues, logmatch.Short: !continues, logmatch.Forked: !continues, logmatch.Expired: l.start >= end, logmatch.Undecided: cleaned,
 		}
-		if seen[got] = true; !justified[got] {
+		seen[got] = true
+		if !justified[got] {
 			t.Fatalf("seed %d: got relation %d for %+v in %+v", seed, got, last, l)
 		}
 	}

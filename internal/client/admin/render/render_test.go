@@ -61,7 +61,7 @@ func TestTopicsText(t *testing.T) {
 }
 
 func TestClusterText(t *testing.T) {
-	problems := []admin.Problem{{Message: "first"}, {Message: "second"}}
+	problems := []admin.Problem{{Code: "a", Message: "first", Detail: "EOF"}, {Code: "b", Cause: "second", CausedBy: "a"}}
 	wantText(t, Cluster(&admin.Cluster{ID: "c", Partitions: 6, Problems: problems, Nodes: []admin.Node{
 		{ID: 1, Address: "a:9092", Rack: "r", Quorum: admin.ActiveController, Replicas: 6, InSync: 5, Leaders: 4}, {ID: 2},
 	}}),
@@ -69,10 +69,10 @@ func TestClusterText(t *testing.T) {
 		"  NODE  SERVES AT  RACK  QUORUM      REPLICAS  IN SYNC  LEADS",
 		"  1     a:9092     r     controller  6         5        4",
 		"  2     -          -     -           0         0        0",
-		"first", "second")
+		"first [a]", "  detail: EOF", "  second [b]")
 	wantText(t, Health(&admin.Health{Brokers: 4, Voters: 3, Partitions: 6, Warnings: []string{"risky"}}),
 		"healthy: 4 brokers, 3 voters, 6 partitions with all replicas in sync", "warning: risky")
-	wantText(t, Health(&admin.Health{Problems: problems, Warnings: []string{"risky"}}), "first", "second", "warning: risky")
+	wantText(t, Health(&admin.Health{Problems: problems, Warnings: []string{"risky"}}), "first [a]", "  detail: EOF", "  second [b]", "warning: risky")
 	wantText(t, AddedVoter(&admin.VoterChange{Node: 4, Voters: 5}), "node 4 is one of 5 voters")
 	wantText(t, RemovedVoter(&admin.VoterChange{Node: 4, Voters: 2}), "node 4 is no longer a voter; voters left: 2")
 }

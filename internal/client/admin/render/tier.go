@@ -9,7 +9,7 @@ import (
 // TierStatus returns the problems of the brokers, followed by a table with one row per tiered partition.
 func TierStatus(s *admin.TierStatus) (text string) {
 	for _, p := range s.Problems {
-		text += "problem: " + human.Printable(p.Message) + "\n"
+		text += "problem: " + human.Printable(withCode(p.Message, p)) + "\n"
 	}
 	if len(s.Partitions) == 0 {
 		return text + "no topic has remote.storage.enable=true\n"

@@ -16,9 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-const (
-	gapAdoption = 10 * time.Minute
-)
+const registryPort = 8081
 
 var registryIncidents = []incident{
 	{"failovers of the registry", 8, (*run).disturbRegistry},
