@@ -125,18 +125,12 @@ func poseAsControllerWithoutKey(c *harness.TestCluster, id int) {
 	}()
 }
 
-// A quorum that is lost during an upgrade can be recovered, although its controllers have no keys yet.
-func TestEarlierControllersNeedNoSignature(t *testing.T) {
+func TestControllerWithoutKeyPermitsNothing(t *testing.T) {
 	harness.RunSupervised(t, func(c *harness.TestCluster) {
 		c.StartSeparate("")
-		served := func() bool {
-			time.Sleep(10 * time.Second)
-			return callRecoverNode(c, "n2:9092", map[string]any{"copy": true}, nil) == nil
-		}
-		c.Kill(4, 5)
+		c.Kill(4, 5, 6)
 		poseAsControllerWithoutKey(c, 4)
-		c.Want("served while one controller has a key", served(), false)
-		c.Kill(6)
-		c.Want("served while none has", served(), true)
+		time.Sleep(10 * time.Second)
+		c.Want("served", callRecoverNode(c, "n2:9092", map[string]any{"copy": true}, nil) == nil, false)
 	})
 }

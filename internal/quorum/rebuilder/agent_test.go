@@ -93,7 +93,7 @@ func TestBrokerListener(t *testing.T) {
 		})
 	}
 	current := func() []*node { return []*node{controller(1, older)} }
-	earlier := func() []*node {
+	keyless := func() []*node {
 		return []*node{controller(2, older).with(func(n *node) { n.respond = func(string) (any, error) { return nodeResponse{}, nil } })}
 	}
 	copying, ordering := nodeRequest{Copy: true}, nodeRequest{Order: orderFor(4, recovered)}
@@ -106,10 +106,8 @@ func TestBrokerListener(t *testing.T) {
 	f("unsigned copy", broker(4, older), copying, "not signed", current())
 	f("order with a wrong signature", broker(4, older), ordering, "not signed", current(), "wrong")
 	f("no controller", broker(4, older), ordering, "none of its controllers [controller:1 controller:2 controller:3] responds", nil, "right")
-	f("mixed releases", broker(4, older), ordering, "not signed", append(current(), earlier()...))
-	f("earlier release, copy", broker(4, older), copying, "", earlier())
-	f("earlier release, copy with a leader", broker(4, older).follows(2), copying, "the quorum works", earlier())
-	f("earlier release, order with a leader", broker(4, older).follows(2), ordering, "", earlier())
+	f("one empty key", broker(4, older), ordering, "not signed", append(current(), keyless()...), "")
+	f("only an empty key", broker(4, older), copying, "cannot verify", keyless(), "")
 }
 
 func TestControllerListener(t *testing.T) {

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 )
 
 // In Kafka, only a controller listener gives access to the metadata log, which holds credentials. A broker's listener may
@@ -52,8 +50,7 @@ func (r *nodeRequest) isSigned(key string, digest []byte) bool {
 	return slices.ContainsFunc(r.Signatures, func(got []byte) bool { return hmac.Equal(got, want) })
 }
 
-// verify returns an error unless a request is signed with the key of one of this node's controllers. If all that respond
-// run a release without keys, no coordinator can sign, so that release's rule applies.
+// verify returns an error unless a request is signed with the key of one of this node's controllers.
 func (a *Agent) verify(ctx context.Context, r *nodeRequest) error {
 	c, err := a.ReadCopy()
 	if err != nil {
@@ -63,45 +60,37 @@ func (a *Agent) verify(ctx context.Context, r *nodeRequest) error {
 	addresses, digest := controllerAddresses(own.Peers), r.digest(own.ID)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	keys := make(chan *string)
+	keys := make(chan string)
 	for _, address := range addresses {
 		go func() { keys <- a.fetchKey(ctx, address) }()
 	}
-	var valid, withKey, withoutKey bool
+	var valid, responded bool
 	for range addresses {
-		switch key := <-keys; {
-		case key == nil:
-		case *key == "":
-			withoutKey = true
-		case r.isSigned(*key, digest):
+		key := <-keys
+		responded = responded || key != ""
+		if key != "" && r.isSigned(key, digest) {
 			valid = true
 			cancel()
-		default:
-			withKey = true
 		}
 	}
 	switch {
 	case valid:
 		return nil
-	case withKey:
+	case responded:
 		return errors.New("the request for the metadata is not signed with a controller's key; repeat gregor cluster recover " +
-			"through a node that runs the newest release and can reach the controller listeners")
-	case !withoutKey:
-		return fmt.Errorf("node %d cannot verify the request for its metadata, because none of its controllers %v responds; "+
-			"start a controller at one of these addresses, or restart the node with the new addresses", own.ID, addresses)
-	case r.Copy && own.Leader != metalog.NoNode:
-		return errors.New("the quorum works, so only a controller listener serves the metadata")
+			"through a node that can reach the controller listeners")
 	}
-	return nil
+	return fmt.Errorf("node %d cannot verify the request for its metadata, because none of its controllers %v responds; "+
+		"start a controller at one of these addresses, or restart the node with the new addresses", own.ID, addresses)
 }
 
-// fetchKey returns nil if the controller does not respond, and an empty key if it runs an earlier release.
-func (a *Agent) fetchKey(ctx context.Context, address string) *string {
+// fetchKey returns "" if the controller does not respond.
+func (a *Agent) fetchKey(ctx context.Context, address string) string {
 	resp, err := a.request(ctx, &Peer{Address: address, Controller: true}, keyTimeout, nodeRequest{KeyOnly: true})
 	if err != nil {
-		return nil
+		return ""
 	}
-	return &resp.Key
+	return resp.Key
 }
 
 func controllerAddresses(peers []Peer) (addresses []string) {
