@@ -51,7 +51,7 @@ func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View, supe
 		// Other logs show that the metadata is outdated. Here, elections have only overtaken the epochs of the log.
 		return p.stop(log, mp)
 	}
-	return p.truncate(log, discard.Truncation{Offset: offset, Reason: reason,
+	return p.truncate(log, discard.Truncation{Offset: offset, Reason: reason, Lost: endOfCommittedLosses(log) > offset,
 		Detail: fmt.Sprintf("broker %d, the leader in epoch %d, lacks these records; the high watermark here was %d", mp.Leader, mp.LeaderEpoch, v.HW)})
 }
 
@@ -89,7 +89,7 @@ func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leader
 // truncate removes records from the follower's log. The caller must hold p.follows.
 func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
 	defer p.fetches.WakeAll() // consumers may be waiting on this follower at a removed offset
-	if log.Size() == 0 {
+	if log.Size() == 0 && !t.Lost {
 		t.Reason = discard.Derived
 	}
 	defer p.enterEpoch(log, p.State()) // a truncation drops the epoch of a mirror's leader

@@ -40,6 +40,8 @@ type fetchState struct {
 
 	responded        bool  // a response has been applied
 	firstLeaderStart int64 // the log start offset in the first one
+
+	leaderLacksLost bool // the leader never had some committed offsets that this log has lost
 }
 
 // newFetchState returns the initial state of a follower in a leader epoch. latestEpoch is the last leader epoch in its

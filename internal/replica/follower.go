@@ -35,7 +35,7 @@ func (p *Partition) asFollower(in *fetchState, f func(log *commitlog.Log, v *Vie
 // startFollowing prepares the log and sets f to the position at which fetching starts in f's leader epoch.
 func (p *Partition) startFollowing(f *fetchState) error {
 	return p.asFollower(f, func(log *commitlog.Log, v *View) error {
-		if err := p.prepareLog(log, v); err != nil {
+		if err := p.prepareLog(log, f, v); err != nil {
 			return err
 		}
 		if err := p.checkRoomToCopy(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 )
 
 // A follower must not join the ISR with a log that lacks records or holds deleted ones. This file decides what a
@@ -125,21 +126,40 @@ func (l *followerLog) refetch(offset int64, committed bool, reason string) rejoi
 var errAwaitsRepair = errors.New("waiting for corrupt segments to be repaired from other replicas")
 
 // confirmLeader checks that the leader serves the partition, before a follower gives up the records after a corrupt range
-// or a hole.
+// or a hole. It also sets w.leaderLacksLost.
 // After a power loss on all nodes, the metadata still names a leader that has crashed too, and this log may win the
 // best-log election.
 func (f *fetcher) confirmLeader(w *followedPartition) error {
+	w.leaderLacksLost = false
 	log, s, err := w.p.hosted()
 	if err != nil || len(log.Quarantine()) == 0 && !log.HasPendingGaps() || isReliedOn(s.assigned, f.m.o.NodeID) {
 		return nil // startFollowing reports the error
 	}
 	id := w.p.ID()
+	if end := endOfCommittedLosses(log); end > 0 {
+		if epoch := log.EpochForOffset(end - 1); epoch >= 0 && !s.assigned.CleanSince(epoch) {
+			theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, epoch)
+			w.leaderLacksLost = err == nil && logmatch.EpochEndsBefore(theirs.End, end)
+			return err
+		}
+	}
 	_, err = f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, w.LeaderEpoch)
 	return err
 }
 
+// endOfCommittedLosses returns the offset after the last committed one that is corrupt or lost, or 0.
+func endOfCommittedLosses(log *commitlog.Log) (end int64) {
+	o := log.Offsets()
+	for _, d := range log.Quarantine() {
+		if committed := min(d.End, o.HighWatermark); committed > max(d.First, o.LogStart) {
+			end = max(end, committed)
+		}
+	}
+	return end
+}
+
 // prepareLog applies planRejoin to the log. The caller must hold p.follows.
-func (p *Partition) prepareLog(log *commitlog.Log, v *View) error {
+func (p *Partition) prepareLog(log *commitlog.Log, f *fetchState, v *View) error {
 	m, assigned := p.topic.manager, p.State().assigned
 	adding := slices.Contains(assigned.AddingReplicas, m.o.NodeID)
 	l := followerLog{
@@ -159,15 +179,15 @@ func (p *Partition) prepareLog(log *commitlog.Log, v *View) error {
 		if err := p.truncate(log, discard.Truncation{Offset: plan.offset, Reason: discard.Unsynced, Detail: plan.reason}); err != nil {
 			return err
 		}
-		return p.prepareLog(log, new(p.fullView(log, log.Offsets())))
+		return p.prepareLog(log, f, new(p.fullView(log, log.Offsets())))
 	case truncateLog:
 		m.o.Logger.Warn("truncating the follower's log to fetch records from the leader again", "partition", p.ID(), "reason", plan.reason,
 			"to", plan.offset, "high watermark", v.HW, "log end", v.End)
-		err = p.truncate(log, discard.Truncation{Offset: plan.offset, Reason: discard.Rebuilt, Detail: plan.reason})
+		err = p.truncate(log, discard.Truncation{Offset: plan.offset, Reason: discard.Rebuilt, Detail: plan.reason, Lost: f.leaderLacksLost})
 	case copyLog:
 		m.o.Logger.Warn("discarding the follower's log to copy it from the leader again", "partition", p.ID(), "reason", plan.reason,
 			"log start", v.LogStart, "log end", v.End)
-		err = p.truncate(log, discard.Truncation{Fully: true, Offset: plan.offset, Reason: discard.Rebuilt, Detail: plan.reason})
+		err = p.truncate(log, discard.Truncation{Fully: true, Offset: plan.offset, Reason: discard.Rebuilt, Detail: plan.reason, Lost: f.leaderLacksLost})
 	}
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ func readAge(ctx context.Context, e *discard.Entry) (_ copyAge, known bool) {
 		}
 		newestMs, epoch, size = max(newestMs, b.MaxTimestamp()), max(epoch, b.LeaderEpoch()), size+int64(b.Size())
 	}
-	if newestMs < 0 || size < e.Size {
+	if newestMs < 0 || size < e.Size || e.Lost {
 		newestMs = max(newestMs, cmp.Or(e.Time, time.Now()).UnixMilli())
 	}
 	return copyAge{time.UnixMilli(newestMs), epoch}, e.Err == nil && ctx.Err() == nil
@@ -77,7 +77,7 @@ func (m *Manager) NeedsOperator(e *discard.Entry) bool {
 	switch {
 	case !e.Unserved() || m == nil || !m.isOfLiveTopic(e):
 		return e.Unserved()
-	case e.Reason == discard.Diverged:
+	case e.Reason == discard.Diverged || e.Lost:
 		return m.o.UncleanElections == nil || !m.o.UncleanElections(e.Topic)
 	}
 	// Clean elections have passed on all committed records. Once tombstones can have expired, no comparison can confirm that.

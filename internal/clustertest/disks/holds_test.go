@@ -129,3 +129,39 @@ func TestOnlyReplicaOnAReplacedDisk(t *testing.T) {
 		})
 	}
 }
+
+func TestLostRangeOutlastsAnElection(t *testing.T) {
+	t.Parallel()
+	for _, replicated := range [][]string{nil, {"replicated"}} {
+		bubble.Test(t, func(t *testing.T) {
+			c := harness.Start(t, 3)
+			c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.Assigned("t", 2, 3)))
+			for _, v := range replicated {
+				c.Produce("t", v)
+			}
+			const file = "/data/t-0/00000000000000000000.log"
+			time.Sleep(time.Second)
+			before, err := vfs.ReadFile(c.Node(2).Disk, file, 1<<20)
+			c.Must(err)
+			c.Stop(3)
+			c.Produce("t", "lost")
+			c.Stop(2)
+			c.Must(vfs.WriteFileAtomic(c.Node(2).Disk, file, before))
+			c.Start(3)
+			c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true")
+			c.Produce("t", "new")
+			c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "false")
+			for range 2 {
+				c.Start(2)
+				time.Sleep(20 * time.Second)
+				c.WantHealth(1, false, "that the leader lacks too")
+				c.Stop(2)
+			}
+			c.Start(2)
+			time.Sleep(5 * time.Second)
+			c.Must(c.TryAccept("records-set-aside t-0"))
+			c.WantHealth(1, true, "")
+			c.WantValues("t", append(replicated, "new")...)
+		})
+	}
+}

@@ -61,11 +61,11 @@ var otherDataSuffixes = []string{checkpoint.SnapshotSuffix, segment.SwapSuffix, 
 // Empty reports whether the directory is known to hold no record.
 func (e *Entry) Empty() bool { return e.Err == nil && e.Size == 0 }
 
-// Unserved reports whether the directory may hold committed records that the cluster should serve but does not.
-func (e *Entry) Unserved() bool { return e.Reason.Unserved() && !e.Empty() }
+// Unserved reports whether the directory may hold, or notes the loss of, committed records that the cluster should serve but does not.
+func (e *Entry) Unserved() bool { return e.Reason.Unserved() && (!e.Empty() || e.Lost) }
 
-// Comparable reports whether Batches yields all that is readable in the directory.
-func (e *Entry) Comparable() bool { return e.Err == nil && !e.unknownFiles }
+// Comparable reports whether Batches yields all that is readable in the directory, and no lost records belong to it.
+func (e *Entry) Comparable() bool { return e.Err == nil && !e.unknownFiles && !e.Lost }
 
 // Batches yields the intact batches, segment by segment and starting with the last segment. It skips corrupt ranges. A
 // batch is valid until the next one is yielded.

@@ -30,6 +30,9 @@ type Note struct {
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
 
+	// Lost means that the replica had lost committed records that its leader lacks too. The note reports that, even without records.
+	Lost bool `json:"lost,omitempty"`
+
 	// Renamed means that the directory was the replica itself. Otherwise the replica has stayed in its place.
 	Renamed bool `json:"renamed"`
 }

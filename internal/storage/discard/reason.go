@@ -29,6 +29,7 @@ const (
 type Truncation struct {
 	Offset int64 // the new log end offset
 	Fully  bool  // remove the records below Offset too
+	Lost   bool  // see Note.Lost
 	Reason Reason
 	Detail string // for the Note, if the records are set aside
 }

@@ -56,6 +56,10 @@ func (m *Manager) truncateAside(p topic.Partition, t discard.Truncation) error {
 // It runs before the high watermark is lowered, because that may be all that shows that the records were committed.
 func (m *Manager) prepareAside(e entry, t discard.Truncation) (path string, err error) {
 	n := m.noteFor(e.log, t.Reason, t.Detail)
+	if t.Lost {
+		n.Lost = true
+		n.Detail += "; this replica had lost committed records that the leader lacks too"
+	}
 	if t.Fully {
 		return discard.Create(m.cfg.FS, e.dir.path, e.log.TopicID(), n)
 	}
