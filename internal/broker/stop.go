@@ -21,6 +21,8 @@ func (b *Broker) stop(ctx context.Context) error {
 const (
 	// StopTimeoutMax is the longest limit that Process.LimitShutdown sets. Kubernetes kills a pod after 30 seconds by default.
 	StopTimeoutMax = 25 * time.Second
+	// restartTimeout replaces that limit before a restart. No supervisor is about to kill the process, and a timeout would end it.
+	restartTimeout = 2 * time.Minute
 	// stopTimePerReplica covers a written log's producer snapshot, indexes and share of the controlled shutdown.
 	stopTimePerReplica = 500 * time.Microsecond
 )
@@ -34,6 +36,9 @@ func stopTimeoutFor(replicas int) time.Duration {
 func (b *Broker) limitStop(ctx context.Context) (context.Context, context.CancelFunc) {
 	if !b.process.LimitShutdown {
 		return ctx, func() {}
+	}
+	if b.recovery.Restarting() != nil {
+		return context.WithTimeout(ctx, restartTimeout)
 	}
 	replicas := 0
 	if b.replicas != nil {
