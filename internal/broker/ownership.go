@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
 	"github.com/gregor-kafka/gregor/internal/broker/quorumrecovery"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
@@ -39,6 +40,7 @@ func (b *Broker) checkOwnership(c *config.Broker, found logdir.Inspection) error
 	var peers *quorum.Peers
 	if b.mode.Clustered() {
 		peers = b.member.QuorumPeers(c, &found, b.recovery.TakeOver())
+		peers.AcceptLoss = dircheck.Permissions(c).AcceptLoss
 	}
 	q, err := quorum.Read(quorum.Options{
 		FS: b.fs, Dir: c.MetadataLogDir(), NodeID: found.NodeID, ClusterID: found.ClusterID, Logger: b.logger,

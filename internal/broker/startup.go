@@ -22,6 +22,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -203,9 +204,13 @@ func (b *Broker) rewindOptions() rewind.Options {
 	}
 }
 
-func (b *Broker) checkRewind(context.Context, *config.Broker) error {
+func (b *Broker) checkRewind(ctx context.Context, c *config.Broker) error {
 	b.rewind.Start(b.rewindOptions())
-	return nil
+	// A recovery ends the hold on remote segments and deleted topics, which the lost metadata may have needed.
+	if b.isReadOnly() || c.Tier() != nil || len(undeletestate.Topics(b.quorum.Image())) > 0 {
+		return nil
+	}
+	return b.recovery.RecoverSingleNode(ctx)
 }
 
 func (b *Broker) serve(_ context.Context, c *config.Broker) error {

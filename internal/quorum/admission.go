@@ -44,7 +44,10 @@ func (q *Quorum) Admit(ctx context.Context) error {
 	}
 	a := &q.admission
 	a.watch, a.stored = true, q.loadSighting()
-	if !q.opts.peers.TakeOver {
+	ofAnotherCluster := a.stored != nil && (a.stored.Foreign || !q.Claim().Formed)
+	if q.opts.peers.AcceptLoss && ofAnotherCluster {
+		q.opts.Logger.Warn("giving up the cluster that this controller has seen, unless it responds (--accept-metadata-loss)", "address", a.stored.Address)
+	} else if !q.opts.peers.TakeOver {
 		a.seen.Store(a.stored)
 	}
 	for {
@@ -132,7 +135,7 @@ func (q *Quorum) heldBack() error {
 		return nil
 	case !formed:
 		return problem.EmptyController.New(fmt.Sprintf("this controller has no metadata, and has seen an existing cluster at %s, so it does not form a new one", s.Address),
-			`start that cluster's voters, or see "Lost quorum" in docs/recovery.md; to abandon that cluster, stop this node and delete `+q.sightingPath()).Err()
+			`start that cluster's voters, or see "Lost quorum" in docs/recovery.md; to abandon that cluster, restart this node once with --accept-metadata-loss`).Err()
 	case s.Foreign:
 		return problem.ForeignVolume.New(fmt.Sprintf("the volume %s belongs to another cluster than the one that was running at %s (%v), although the cluster IDs are equal",
 			q.opts.Dir, s.Address, s.Claim.History), foreignRemedy).Err()

@@ -74,6 +74,8 @@ type Peers struct {
 	CopyName string
 	// TakeOver announces that the caller is going to call Quorum.TakeOver, unless this node is already the only voter.
 	TakeOver bool
+	// AcceptLoss gives up another cluster that this controller has seen before, unless it still responds.
+	AcceptLoss bool
 	// FirstRecords are appended to the feature levels when this node bootstraps a cluster.
 	FirstRecords []metadata.Record
 

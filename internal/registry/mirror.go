@@ -40,17 +40,9 @@ func (s *Service) skipIDsAfterFailover(ctx context.Context, t host.Topic, v *vie
 	if c, _ := v.state.Checkpoint(); t.Failover <= c.Failover || t.Mirror != "" || t.ID.IsZero() || v.lossAt(t) != "" || s.node.MayHaveGoneBack() {
 		return nil
 	}
-	if err := s.checkWritable(ctx, t, v.state); err != nil {
-		return err
-	}
-	w, change := t.Progress.Merge(v.state.Progress()), v.state.Begin()
+	w := t.Progress.Merge(v.state.Progress())
 	floor := min(max(w.HighestID, w.HighestOtherID), math.MaxInt32-failoverGap) + failoverGap
-	change.SkipIDs(floor, t.Failover)
-	if err := s.commit(ctx, t, change); err != nil {
-		return err
-	}
-	s.node.Logger.Info("the schema registry skips IDs, because the mirror's source may have given out more before the failover", "highest_skipped_id", floor)
-	return host.ErrNotAppended
+	return s.skipIDs(ctx, t, v.state, floor, t.Failover, "the mirror's source may have given out more before the failover")
 }
 
 // copyWait is how long a request waits for a schema that a mirror may be about to copy.

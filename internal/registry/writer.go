@@ -55,6 +55,9 @@ func (s *Service) writeOnce(ctx context.Context, decide decision) error {
 	if t.Leader != s.node.ID && !t.ID.IsZero() {
 		return errMoved
 	}
+	if err := s.skipIDsAfterRecovery(ctx, t, v.state); err != nil {
+		return err
+	}
 	if err := s.skipIDsAfterFailover(ctx, t, v); err != nil {
 		return err
 	}
@@ -75,6 +78,36 @@ func (s *Service) writeOnce(ctx context.Context, decide decision) error {
 		return host.ErrNotAppended
 	}
 	return s.commit(ctx, t, change)
+}
+
+// skipIDsAfterRecovery is like skipIDsAfterFailover for a single node whose metadata was recovered, if nothing shows a loss. In a
+// cluster that is left to the operator, because an absent replica may have later schemas.
+func (s *Service) skipIDsAfterRecovery(ctx context.Context, t host.Topic, state *store.State) error {
+	onlyRecovered := isRecoveredSince(state, t) && state.Loss(t.Progress) == "" && !s.node.MayHaveGoneBack()
+	if !s.node.Single || !onlyRecovered || t.Mirror != "" {
+		return nil
+	}
+	w := t.Progress.Merge(state.Progress())
+	next := unusedID(max(w.HighestID, w.HighestOtherID), s.node.Now())
+	if next == 0 {
+		return nil
+	}
+	c, _ := state.Checkpoint()
+	return s.skipIDs(ctx, t, state, next-1, c.Failover, "the metadata was recovered, and cannot show the highest one")
+}
+
+// skipIDs writes a checkpoint with store.Change.SkipIDs. It then returns host.ErrNotAppended, so that the caller starts again.
+func (s *Service) skipIDs(ctx context.Context, t host.Topic, state *store.State, floor, failover int32, reason string) error {
+	if err := s.checkWritable(ctx, t, state); err != nil {
+		return err
+	}
+	change := state.Begin()
+	change.SkipIDs(floor, failover)
+	if err := s.commit(ctx, t, change); err != nil {
+		return err
+	}
+	s.node.Logger.Info("the schema registry skips IDs, because "+reason, "highest_skipped_id", floor)
+	return host.ErrNotAppended
 }
 
 // checkWritable returns why the leader must not append.

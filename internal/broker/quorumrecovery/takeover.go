@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -90,4 +91,20 @@ func (r *Node) continueAlone(ctx context.Context, s Startup, flag string, former
 		s.Dirs.Result = checked
 	}
 	return err
+}
+
+// RecoverSingleNode raises the epochs and producer IDs if the metadata of a node outside a cluster has gone back. No other node can
+// have the newer metadata, so an operator would have nothing to choose. The result matches ErrRestart, or is nil.
+func (r *Node) RecoverSingleNode(ctx context.Context) error {
+	if r.opts.Mode.Clustered() || r.order != nil || !r.opts.Rewind.Current().NeedsRecovery() {
+		return nil
+	}
+	p, err := r.Agent.Recover(ctx, rebuild.Request{Execute: true}, "this single node recovers by itself; repeat recent changes of configs, ACLs and users")
+	if err == nil && !p.Executed {
+		err = errors.New(p.Refusal)
+	}
+	if err != nil {
+		r.opts.Logger.Warn("cannot recover the metadata automatically", "err", err)
+	}
+	return r.Restarting()
 }

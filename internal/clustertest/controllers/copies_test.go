@@ -55,10 +55,11 @@ func TestNamedCopyRunsBesideItsOriginal(t *testing.T) {
 			for round := range 2 {
 				c.Start(4, 5, 6)
 				time.Sleep(40 * time.Second)
-				c.WantCode("Produce to the copy", c.ProduceBatch(3+int(c.FirstPartition(4, "t").Leader), 0), nil)
+				leader := 3 + int(c.FirstPartition(4, "t").Leader)
+				c.WantCode("Produce to the copy", c.ProduceBatch(leader, 0), nil)
 				c.WantHealth(4, true, "3 brokers, 3 voters, 1 partition")
 				c.WantRecovery(4, rebuild.Request{Execute: true}, "the quorum works")
-				c.Want("batches of the copy", len(c.Batches(4, harness.T0)), 4+round)
+				c.Want("batches of the copy", len(c.Batches(leader, harness.T0)), 4+round)
 				c.Stop(4, 5, 6)
 			}
 			c.WantHealth(1, true, "3 brokers, 3 voters")

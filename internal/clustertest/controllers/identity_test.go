@@ -217,8 +217,7 @@ func TestEmptyVotersRememberTheCluster(t *testing.T) {
 		c.Want("batches", len(c.Batches(3, harness.T0)), 3)
 	})
 	f(func(c *harness.TestCluster) { // the operator abandons the cluster
-		c.Must(c.Node(1).Disk.Remove(sightingPath))
-		c.StartWith(file, 1, 2)
+		c.StartWith(file+" gregor.accept.metadata.loss=true", 1, 2)
 		before := fileChecksums(c, 3, "/data")
 		wantNeverServing(c, startHeldBack(c, file, foreignVolume, 3), 3)
 		c.Want("the survivor's files", fileChecksums(c, 3, "/data"), before)

@@ -41,6 +41,47 @@ func onClusterAndSingleNode(t *testing.T, test func(*harness.TestCluster)) {
 	})
 }
 
+func recoverUnlessSingle(c *harness.TestCluster) {
+	c.Helper()
+	if len(c.IDs()) == 1 {
+		c.WantRecovery(1, rebuild.Request{}, "no responding node or replica is ahead")
+		return
+	}
+	c.WantHealth(1, false, harness.DataAhead)
+	c.RecoverAndSettle()
+}
+
+func TestRewindOfSingleNodeSkipsSchemaIDs(t *testing.T) {
+	harness.RunSupervised(t, func(nodes *harness.TestCluster) {
+		c := &harness.RegistryCluster{TestCluster: nodes}
+		c.StartWith(harness.RegistryListener, 1)
+		c.Register(1, 1, 1)
+		restore := c.BackUpMetadataLogs()
+		c.Register(1, 2, 2)
+		restore()
+		c.Start(1)
+		time.Sleep(10 * time.Second)
+		c.WantHealth(1, true, "")
+		c.WantSchema(2, 2, 1)
+		c.Register(1, 3, 100_002)
+	})
+}
+
+// The lost metadata may have undeleted the topic.
+func TestRewindOfSingleNodeKeepsDeletedTopic(t *testing.T) {
+	harness.RunSupervised(t, func(c *harness.TestCluster) {
+		c.StartWith("gregor.undelete.grace.ms=3600000", 1)
+		c.CreateFilled(1)
+		_, err := kadm.NewClient(c.FastClient()).DeleteTopic(c.Context(), "t")
+		c.Must(err)
+		restore := c.BackUpMetadataLogs()
+		c.SetConfig(kmsg.ConfigResourceTypeBroker, "", "log.segment.bytes", "2000000")
+		restore()
+		c.Start(1)
+		c.WantHealth(1, false, harness.DataAhead)
+	})
+}
+
 func TestRewindReusesNoProducerID(t *testing.T) {
 	onClusterAndSingleNode(t, func(c *harness.TestCluster) {
 		want := []string{"a"}
@@ -57,17 +98,15 @@ func TestRewindReusesNoProducerID(t *testing.T) {
 		write()
 		restore()
 		startAllAndSettle(c)
-		c.WantHealth(1, false, harness.DataAhead)
 		c.WantStatus(c.Operator(1), "t", admin.StatusOK, "") // the problem does not stop reads or writes
 		write()
-		c.RecoverAndSettle()
+		recoverUnlessSingle(c)
 		write()
 		c.WantHealth(1, true, "")
 
 		restore() // to before the recovery
 		startAllAndSettle(c)
-		c.WantHealth(1, false, harness.DataAhead)
-		c.RecoverAndSettle()
+		recoverUnlessSingle(c)
 		write()
 	})
 }
@@ -108,7 +147,7 @@ func TestRewindHoldsBackShorterRetention(t *testing.T) {
 				wantHeld()
 				c.Kill(c.IDs()...)
 				startAllAndSettle(c)
-				c.RecoverAndSettle()
+				recoverUnlessSingle(c)
 				wantHeld()
 				c.SetConfig(kind, name, key, "-1")
 				c.WantHealth(1, true, "")

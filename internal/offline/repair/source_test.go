@@ -156,7 +156,7 @@ func TestPartialBackupOfAnotherBranchIsNotUsed(t *testing.T) {
 	repairTo(t, m, other.asBackupWith(t, "orders", restoredEpoch, "restored", gaps), "_ _", "could not read this partition")
 
 	// A backup that reports a loss has read the partition.
-	gaps[0].What = "the former records of orders-0 before offset 2"
+	gaps[0].Code = archive.LostByCluster
 	repairTo(t, m, own.asBackupWith(t, "orders", restoredEpoch, "restored", gaps), "x y", "")
 }
 

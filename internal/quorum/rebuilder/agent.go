@@ -81,9 +81,9 @@ type nodeRequest struct {
 	Order  *Order  `json:"order,omitempty"`
 	Notice *notice `json:"notice,omitempty"`
 
-	Pause *time.Duration `json:"pause,omitempty"` // for Host.PauseWrites; an earlier release ignores it
+	Pause *time.Duration `json:"pause,omitempty"` // for Host.PauseWrites
 
-	KeyOnly    bool     `json:"keyOnly,omitempty"` // an earlier release responds with a Report
+	KeyOnly    bool     `json:"keyOnly,omitempty"`
 	Signatures [][]byte `json:"signatures,omitempty"`
 }
 
@@ -107,7 +107,7 @@ func (a *Agent) Serve(ctx context.Context, key int16, body []byte, maybeClient b
 		if err := json.Unmarshal(body, &r); err != nil {
 			return nil, err
 		}
-		return a.recover(ctx, r)
+		return a.Recover(ctx, r, "gregor cluster recover")
 	}
 	var r nodeRequest
 	if err := json.Unmarshal(body, &r); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 )
 
-// recover serves the operator's request.
-func (a *Agent) recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan, error) {
+// Recover plans a recovery, and executes it if r says so. cause is for the log.
+func (a *Agent) Recover(ctx context.Context, r rebuild.Request, cause string) (*rebuild.Plan, error) {
 	select {
 	case a.coordinating <- struct{}{}:
 		defer func() { <-a.coordinating }()
@@ -43,7 +43,7 @@ func (a *Agent) recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan, 
 			return nil, err
 		}
 	}
-	a.logPlan("gregor cluster recover", p)
+	a.logPlan(cause, p)
 	// The brokers come first, because they verify the Order with the controllers, whose keys change when they restart.
 	var brokers, others []*Report
 	for _, id := range p.Restart {

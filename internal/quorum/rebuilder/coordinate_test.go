@@ -77,7 +77,7 @@ func TestWhenIdle(t *testing.T) {
 	n := controller(1, older).leads()
 	run(t, "waits for the recovery", []*node{n, broker(4, newer).stopped()}, func(t *testing.T, w *network) {
 		n.onPause = func() { n.agent.WhenIdle(func() { w.record("idle") }) }
-		must(n.agent.recover(t.Context(), rebuild.Request{Execute: true}))
+		must(n.agent.Recover(t.Context(), rebuild.Request{Execute: true}, "test"))
 		synctest.Wait()
 		w.wantEvents("pause 1 for 2m0s", "restart 4", "restart 1", "idle")
 	})

@@ -67,6 +67,7 @@ type Node struct {
 	Now        func() time.Time
 	Logger     *slog.Logger
 	ReadOnly   bool // every change is rejected
+	Single     bool // the node is not part of a cluster
 }
 
 // A Topic is what the metadata says about _schemas.
