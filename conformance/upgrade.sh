@@ -1,10 +1,14 @@
 # shellcheck shell=bash
-# A rolling upgrade from the previous release under load, a rollback, and the upgrade again; sourced by run.
+# A rolling upgrade from earlier releases under load, a rollback, and the upgrade again; sourced by run.
 
 # shellcheck source=/dev/null
 . ./ledger/cluster.sh
 # shellcheck source=/dev/null
 . ./ledger/previous.sh
+# shellcheck source=/dev/null
+. ./ledger/losses.sh
+
+choose_parts 0bcc617a 2044bd9f losses || return
 
 previous_begins() { trio_start "$PREVIOUS" 1 2 3 && trio_healthy && trio_topics && trio_begin_load && trio_verify; }
 
@@ -17,17 +21,31 @@ roll() {
 # crash_each BINARY...: node N is killed and restarted with the Nth binary. One of them is the active controller.
 crash_each() {
   local id
-  for id in 1 2 3; do stop "${TRIO_PID[$id]}" -KILL && trio_change_metadata && trio_start "${!id}" "$id" && trio_verify || return 1; done
+  for id in 1 2 3; do trio_kill "$id" && trio_change_metadata && trio_start "${!id}" "$id" && trio_verify || return 1; done
+}
+
+# own_requests: the commands of both releases use gregor's extensions of the protocol, and the state that these store.
+own_requests() {
+  local binary
+  local -x GREGOR_BROKER
+  GREGOR_BROKER=$(trio_brokers)
+  for binary in "$GREGOR" "$PREVIOUS"; do
+    "$binary" explain isr1 && "$binary" set-aside list && "$binary" mirror list && "$binary" cluster describe &&
+      "$binary" topics create gone -p 3 -r 3 && echo kept | "$binary" produce gone && "$binary" topics delete gone -y &&
+      await 60 "$binary" topics undelete gone && trio_healthy && [ "$("$binary" consume gone --to-end)" = kept ] &&
+      "$binary" topics delete gone --purge -y || return 1
+  done
 }
 
 upgrade_ends() { trio_end && "$GREGOR" check "$TRIO"/state/[123]; }
 
 upgrade_with() { # static|dynamic
-  check "a cluster with $1 voters is configured" trio_new "upgrade-$1" "$1"
+  check "a cluster with $1 voters is configured" trio_new "upgrade-$PREVIOUS_COMMIT-$1" "$1"
   trio_step "the previous release is available" build_previous
   trio_step "it runs under load" previous_begins
   trio_step "one node is upgraded" roll "$GREGOR" 1
   trio_step "the mixed cluster survives a crash of each node" crash_each "$GREGOR" "${PREVIOUS:-}" "${PREVIOUS:-}"
+  [ "$PREVIOUS_COMMIT" = 0bcc617a ] || trio_step "it serves the commands of both releases" own_requests
   trio_step "the others are upgraded" roll "$GREGOR" 2 3
   trio_step "all are rolled back" roll "${PREVIOUS:-}" 2 1 3
   trio_step "all are upgraded again" roll "$GREGOR" 3 1 2
@@ -35,4 +53,16 @@ upgrade_with() { # static|dynamic
   trio_end >>"$LOG" 2>&1
 }
 
-for quorum_kind in ${QUORUMS:-static dynamic}; do upgrade_with "$quorum_kind"; done
+# from_release COMMIT CMD... keeps the choice of the release from later suites.
+from_release() {
+  local PREVIOUS=${PREVIOUS:-}
+  [ "$1" = "$PREVIOUS_COMMIT" ] || PREVIOUS=
+  local PREVIOUS_COMMIT=$1
+  "${@:2}"
+}
+
+for release in 0bcc617a 2044bd9f; do
+  has_part "$release" || continue
+  for quorum_kind in ${QUORUMS:-static dynamic}; do from_release "$release" upgrade_with "$quorum_kind"; done
+done
+if has_part losses; then from_release 2044bd9f upgrade_with_losses; fi

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Three combined nodes under verified load, for the suites migration and upgrade. The functions begin with trio_.
+# Three combined nodes under verified load, for the suites drills, migration and upgrade. The functions begin with trio_.
 
 declare -A TRIO_PID
 TRIO_LOAD=
@@ -49,6 +49,16 @@ trio_stop() {
   for id; do kill "${TRIO_PID[$id]}" || return 1; done
   for id; do
     await 20 trio_ended "$id" || stop "${TRIO_PID[$id]}" -KILL
+    unset "TRIO_PID[$id]"
+  done
+}
+
+# trio_kill ID... kills nodes together.
+trio_kill() {
+  local id
+  for id; do kill -KILL "${TRIO_PID[$id]}" || return 1; done
+  for id; do
+    wait "${TRIO_PID[$id]}"
     unset "TRIO_PID[$id]"
   done
 }
