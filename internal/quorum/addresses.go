@@ -43,6 +43,43 @@ func (q *Quorum) loggedAddress(voter VoterInfo) string {
 	return address
 }
 
+// checkNotCopiedAway rejects a voter at a new address whose configuration names a different quorum than the running one in its log. It is
+// probably a copy, and would take the place of its original while that restarts.
+func (q *Quorum) checkNotCopiedAway(others []neighbor) error {
+	p, own := q.opts.peers, q.OwnVoterInfo().Address()
+	configured := slices.Clone(p.Bootstrap)
+	for _, v := range p.Voters {
+		if !p.Discovered {
+			configured = append(configured, v.Address)
+		}
+	}
+	self, votes := q.VoterInfo(q.opts.NodeID)
+	if !votes || self.Address() == own || !slices.ContainsFunc(configured, func(address string) bool { return address != own }) {
+		return nil
+	}
+	for _, v := range q.Voters() {
+		if logged, _ := q.VoterInfo(v.ID); slices.Contains(configured, logged.Address()) {
+			return nil
+		}
+	}
+	running := ""
+	for _, n := range others {
+		voter, _ := q.VoterInfo(n.node)
+		switch {
+		case !n.runsAs(voter.Identity) || n.facts.Address != voter.Address() || lineage.Compare(q.Claim(), n.facts.Claim) != nil:
+		case slices.Contains(configured, n.address): // another name for the same host
+			return nil
+		default:
+			running = n.address
+		}
+	}
+	if running == "" {
+		return nil
+	}
+	return fmt.Errorf("%s is from the cluster that is running at %s, but the configuration names none of its controllers; to move this node "+
+		"within that cluster, add one to controller.quorum.bootstrap.servers; "+copyRemedy, q.opts.Dir, running)
+}
+
 // A move is a voter that is no longer at the address in the log.
 type move struct {
 	voter int32

@@ -57,6 +57,9 @@ func (q *Quorum) Admit(ctx context.Context) error {
 			return fmt.Errorf("%s is a copy of the directory of a running controller: %v is at %s; stop that controller first, "+
 				"or give this node an empty directory and its own node.id; "+copyRemedy, q.opts.Dir, q.identity(), others[original].address)
 		}
+		if err := q.checkNotCopiedAway(others); err != nil {
+			return err
+		}
 		q.review(others)
 		seen := a.seen.Load()
 		if seen == nil || q.mode.Shared() && lineage.Compare(q.Claim(), seen.Claim) == nil {

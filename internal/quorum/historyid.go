@@ -159,7 +159,7 @@ func (q *Quorum) reportConflict(node string, err error) error {
 
 const copyRemedy = `to run copies of all disks as a separate cluster, set gregor.copy.name; see "Staging copy" in docs/cluster.md`
 
-const foreignRemedy = `give the node that has the wrong volume its own volume or an empty one; see "Volume of another cluster" in docs/recovery.md`
+const foreignRemedy = `give the node that has the wrong volume its own volume or an empty one, or the same gregor.copy.name as the others; see "Volume of another cluster" in docs/recovery.md`
 
 // HistoryProblems says why this controller is held back, or else which foreign node this node has recently rejected. It
 // may be called before Start, and never waits.

@@ -81,3 +81,18 @@ func TestRecoveryOfACopyLeavesTheOriginalAlone(t *testing.T) {
 		c.WantHealth(1, true, "3 brokers, 3 voters")
 	})
 }
+
+func TestCopyDoesNotReplaceAStoppedOriginal(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.New(t)
+		c.StartWith(harness.ThreeServers, 1, 2, 3)
+		c.Stop(3)
+		copyDisks(c, serversOfCopies)
+		err := c.TryStartWith(serversOfCopies+" node.id=3", 6)
+		c.Want(fmt.Sprint("the remedy is in ", err), strings.Contains(fmt.Sprint(err), "set gregor.copy.name"), true)
+		c.Start(3)
+		time.Sleep(5 * time.Second)
+		c.WantHealth(1, true, "3 brokers, 3 voters")
+	})
+}
