@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -53,13 +54,16 @@ func acceptHolds(c *call) error {
 		}
 		list, unknown = selected, nil
 	}
+	if unknown != nil {
+		return fmt.Errorf("%w; nothing is accepted, because such a broker may have the data; start it, or name the holds from gregor holds list", unknown)
+	}
 	if len(list) == 0 {
 		return write(c, render.Holds, list)
 	}
 	if ok, err := approvePlan(c, render.Holds, list); !ok {
-		return errors.Join(err, unknown)
+		return err
 	}
 	c.unlimited("the holds to end")
 	accepted, err := c.client.AcceptHolds(c.ctx, list)
-	return errors.Join(write(c, render.AcceptedHolds, accepted), err, unknown)
+	return errors.Join(write(c, render.AcceptedHolds, accepted), err)
 }

@@ -24,9 +24,13 @@ func (ts *Tier) Holds() (list []hold.Hold) {
 			problem.TierGap:          "consumers at the gap, and retention",
 			problem.TierDelaysLeader: "all requests for the partitions",
 		}[p.Code]
-		h.Accept = func(context.Context) error {
-			accept(o.Token)
-			return nil
+		if o.Cost == "" {
+			h.Remedy = p.Remedy
+		} else {
+			h.Accept = func(context.Context) error {
+				accept(o.Token)
+				return nil
+			}
 		}
 		list = append(list, h)
 	}

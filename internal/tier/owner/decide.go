@@ -1,6 +1,7 @@
 package owner
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -117,7 +118,8 @@ func errOutdated(url string) error {
 func (r role) check(url string) error {
 	switch r {
 	case roleCopy:
-		return frozen(diverged, "this cluster was started from a copy of the data directories of a running cluster, which owns %s; stop this cluster", url)
+		return &freeze{cause: diverged, isCopy: true,
+			text: fmt.Sprintf("this cluster was started from a copy of the data directories of a running cluster, which owns %s; stop this cluster", url)}
 	case roleContested:
 		return frozen(diverged, "%s was used by another cluster that started from the same data directories, as a copy or before a rollback; "+
 			"stop the copy, and claim the tier on the cluster that stays", url)

@@ -42,6 +42,8 @@ func (c cause) claimIf() string {
 type freeze struct {
 	cause cause
 	text  string // what is wrong, and the remedy other than a claim
+
+	isCopy bool // the owner was seen running after this cluster had started from its directories
 }
 
 func frozen(c cause, format string, args ...any) error {

@@ -41,6 +41,8 @@ type Options struct {
 	URL     string
 	Folder  bool // the store can be unmounted between two requests
 	Logger  *slog.Logger
+
+	NamedCopy bool // gregor.copy.name is set
 }
 
 // An Access is a kind of change that a Gate permits.
@@ -199,7 +201,7 @@ func (g *Gate) Await(ctx context.Context, a Access) error {
 	for {
 		s := g.status.Load()
 		err := s.permits(a)
-		if err == nil || s.failure != nil || s.problems() != nil {
+		if err == nil || s.failure != nil || s.problems(g.o.NamedCopy) != nil {
 			return err
 		}
 		select {
@@ -250,21 +252,25 @@ const (
 )
 
 // problems describes the freeze and its remedies, or returns nil.
-func (s *status) problems() []problem.Problem {
+func (s *status) problems(namedCopy bool) []problem.Problem {
 	delay := map[cause]time.Duration{alone: aloneDelay, unverified: unverifiedDelay, unwritable: unverifiedDelay, deletesOnly: unverifiedDelay}[causeOf(s.err)]
 	if s.err == nil || errors.Is(s.err, errUnused) || time.Since(s.since) < delay {
 		return nil
 	}
-	remedy := "see docs/tier-recovery.md"
+	remedy, override := "see docs/tier-recovery.md", problem.Override{Token: s.token}
 	if s.token != "" {
-		remedy = fmt.Sprintf("only if %s, run gregor holds accept, or: gregor configs set cluster %s=%s (%s)", causeOf(s.err).claimIf(), ClaimKey, s.token, remedy)
+		condition, command := causeOf(s.err).claimIf(), "run"
+		// gregor holds accept --all must not let a copy delete the remote records of its original.
+		if f, _ := errors.AsType[*freeze](s.err); !namedCopy && (f == nil || !f.isCopy) {
+			command = "run gregor holds accept, or"
+			override.Cost = "this cluster claims the tier, and its retention deletes objects that another cluster may need; that is right only if " + condition
+		}
+		remedy = fmt.Sprintf("only if %s, %s: gregor configs set cluster %s=%s (%s)", condition, command, ClaimKey, s.token, remedy)
 	}
 	p := problem.TierFrozen.New(human.Printable(strings.ReplaceAll(s.err.Error(), "\n", "; ")), human.Printable(remedy))
-	if s.token != "" {
-		p.Override = problem.Override{Token: s.token, Cost: "this cluster claims the tier as it is; that is right only if " + causeOf(s.err).claimIf()}
-	}
+	p.Override = override
 	return []problem.Problem{p}
 }
 
 // Problems says why the tier is frozen. It never blocks.
-func (g *Gate) Problems() []problem.Problem { return g.status.Load().problems() }
+func (g *Gate) Problems() []problem.Problem { return g.status.Load().problems(g.o.NamedCopy) }
