@@ -43,7 +43,7 @@ func Gaps(replicas *replica.Manager, now time.Time) []problem.Problem {
 	if more := len(ranges) - gapsNamedMax; more > 0 {
 		cause += fmt.Sprintf(", and %d more ranges that the broker's log names", more)
 	}
-	found := problem.UnsyncedLost.New(cause, `no action is needed; see "Power loss" in docs/recovery.md`).Affecting(slices.Compact(partitions))
+	found := problem.UnsyncedLost.New(cause, `no action is needed; this follows a power loss or an unclean election; see "Power loss" in docs/recovery.md`).Affecting(slices.Compact(partitions))
 	found.GroupLosses = ofGroups
 	return []problem.Problem{found}
 }

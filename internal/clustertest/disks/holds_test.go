@@ -41,6 +41,9 @@ func TestAcceptLostRange(t *testing.T) {
 				c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "min.compaction.lag.ms", "3600000")
 				c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", policy)
 				corruptEverywhere(c)
+				c.Stop(c.IDs()...)
+				c.Start(c.IDs()...)
+				time.Sleep(25 * time.Second)
 				c.WantHealth(1, false, "gregor holds accept")
 				c.Must(c.TryAccept("records-corrupt t-0"))
 				c.Want("the principal is logged", len(c.Logged(0, "accepted a loss", "User:ANONYMOUS")) > 0, true)
@@ -164,4 +167,26 @@ func TestLostRangeOutlastsAnElection(t *testing.T) {
 			c.WantValues("t", append(replicated, "new")...)
 		})
 	}
+}
+
+func TestSingleNodeLosesOneOfTwoDisks(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.New(t)
+		c.StartWith("log.dirs=/data,/other", 1)
+		c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.Assigned("a", 1)))
+		c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.Assigned("b", 1)))
+		name := "a"
+		if _, err := c.Node(1).Disk.Stat("/other/b-0"); err == nil {
+			name = "b"
+		}
+		c.Produce(name, "lost")
+		time.Sleep(5 * time.Second)
+		c.Stop(1)
+		c.Must(vfs.RemoveAll(c.Node(1).Disk, "/other"))
+		c.Start(1)
+		c.Must(c.TryAccept("disk-lost " + name + "-0"))
+		c.Produce(name, "new")
+		c.WantValues(name, "new")
+	})
 }

@@ -90,12 +90,18 @@ func (s *Scrubber) Last() *ScrubReport { return s.last.Load() }
 // run scrubs all logs every gregor.scrub.interval.ms until ctx ends.
 func (s *Scrubber) run(ctx context.Context) {
 	s.restore(ctx)
+	if ctx.Err() != nil {
+		return
+	}
 	wait := firstScrubDelay(s.state, s.interval, s.now())
 	for backoff.Sleep(ctx, wait) == nil {
 		if err := s.scrub(ctx); err != nil {
 			return
 		}
 		wait = s.interval
+	}
+	if len(s.corruptions()) > 0 { // readers may have found ranges since the last save
+		s.save()
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 func TierStatus(s *admin.TierStatus) (text string) {
 	for _, p := range s.Problems {
 		text += "problem: " + human.Printable(withCode(p.Message, p)) + "\n"
+		if p.Detail != "" {
+			text += "  detail: " + human.Printable(p.Detail) + "\n"
+		}
 	}
 	if len(s.Partitions) == 0 {
 		return text + "no topic has remote.storage.enable=true\n"
