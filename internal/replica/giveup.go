@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,39 +67,70 @@ func emptyBatches(log *commitlog.Log, first, end int64) commitlog.RepairSource {
 	}
 }
 
-// checkNoMarkerIn returns an error if a transaction with readable records may have ended in the offsets [first, end). Without the
-// loss, its producer's next marker would decide those records. It reads the log up to first.
+// checkNoMarkerIn returns an error if giving up the offsets [first, end) could change the outcome of a transaction with readable records.
+// Without the loss, its producer's next marker decides those records, so that marker must agree with the transaction index.
 func checkNoMarkerIn(ctx context.Context, log *commitlog.Log, first, end int64) error {
-	open := map[int64]bool{}
+	undecided, err := log.UndecidedTxns()
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(undecided, func(txn commitlog.UndecidedTxn) bool { return txn.FirstOffset < first }) {
+		return errMarkerMayBeLost
+	}
 	aborted, err := log.AbortedIn(log.Offsets().LogStart, first) // its records may be remote
 	if ignoreUnavailable(err) != nil {
 		return err
 	}
+	abortedAt := map[int64]int64{} // by producer, for the transactions that are open at first
+	for _, a := range aborted {
+		if a.FirstOffset < first && first <= a.LastOffset {
+			if a.LastOffset < end {
+				return errMarkerMayBeLost
+			}
+			abortedAt[a.ProducerID] = a.LastOffset
+		}
+	}
+	return checkNextMarkers(ctx, log, first, abortedAt)
+}
+
+var errMarkerMayBeLost = errors.New("a transaction may have ended in these offsets; if none is still open, stop the broker and run gregor repair, " +
+	"which writes its marker (docs/repair.md#transactions)")
+
+// checkNextMarkers requires a readable marker for each transaction that is open at an offset: the one in abortedAt, or else a COMMIT.
+// It reads the log from its start.
+func checkNextMarkers(ctx context.Context, log *commitlog.Log, offset int64, abortedAt map[int64]int64) (err error) {
+	open := map[int64]bool{}
 	var b record.Batch
-	for at := log.Offsets().LocalStart(); at < first && ctx.Err() == nil; {
+	for at := log.Offsets().LocalStart(); at < log.Offsets().End && (at < offset || len(open) > 0); {
 		b, err = batchAt(log, at, commitlog.ReadLogEnd, b)
 		if corrupt, ok := errors.AsType[*segment.CorruptError](err); ok {
 			at = max(at+1, corrupt.End)
 			continue
 		}
-		if err != nil {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
-		if b == nil || b.BaseOffset() >= first {
+		if b == nil {
 			break
 		}
 		at = b.NextOffset()
-		if b.IsControl() {
-			delete(open, b.ProducerID())
-		} else if b.IsTransactional() {
-			open[b.ProducerID()] = true
+		switch id, before := b.ProducerID(), b.BaseOffset() < offset; {
+		case b.IsControl() && open[id]:
+			kind, known := b.ControlType()
+			agrees := known && kind == record.ControlCommit
+			if marker, aborts := abortedAt[id]; aborts {
+				agrees = marker == b.BaseOffset()
+			}
+			if !before && !agrees {
+				return errMarkerMayBeLost
+			}
+			delete(open, id)
+		case before && b.IsTransactional() && !b.IsControl():
+			open[id] = true
 		}
 	}
-	endsInside := func(a segment.AbortedTxn) bool {
-		return a.FirstOffset < first && first <= a.LastOffset && a.LastOffset < end
+	if len(open) > 0 {
+		return errMarkerMayBeLost
 	}
-	if len(open) > 0 || slices.ContainsFunc(aborted, endsInside) {
-		return errors.New("a transaction may have ended in these offsets; stop the broker and run gregor repair, which writes its marker (docs/repair.md#transactions)")
-	}
-	return ctx.Err()
+	return nil
 }

@@ -68,19 +68,46 @@ func TestAcceptLostRange(t *testing.T) {
 	f("three compacted replicas", "compact", []int32{2, 1, 3}, "first", "second", "third")
 }
 
-// Without the loss, the producer's next COMMIT would expose the aborted record.
+// Without the loss, the producer's next marker would decide the first record.
 func TestLostMarkerIsNotAccepted(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		c := harness.New(t)
-		s := c.StartSite(1, 1, "")
-		s.Create("t", 1)
-		s.Transact("x", "t", new(kgo.TryAbort), "aborted")
-		s.Transact("x", "t", new(kgo.TryCommit), "committed")
-		corruptEverywhere(c)
-		s.WantOne([]string{fmt.Sprint(c.TryAccept("records-corrupt t-0"))}, "a transaction may have ended")
-		c.WantHolds("records-corrupt t-0")
-	})
+	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+		bubble.Test(t, func(t *testing.T) {
+			c := harness.New(t)
+			s := c.StartSite(1, 1, "")
+			s.Create("t", 1)
+			s.Transact("x", "t", &end, "first")
+			s.Transact("x", "t", new(!end), "second")
+			corruptEverywhere(c)
+			s.WantOne([]string{fmt.Sprint(c.TryAccept("records-corrupt t-0"))}, "a transaction may have ended")
+			c.WantHolds("records-corrupt t-0")
+		})
+	}
+}
+
+func TestLostRecordOfATransactionIsAccepted(t *testing.T) {
+	t.Parallel()
+	for end, want := range map[kgo.TransactionEndTry][]string{kgo.TryAbort: {"next"}, kgo.TryCommit: {"first", "next"}} {
+		bubble.Test(t, func(t *testing.T) {
+			c := harness.New(t)
+			s := c.StartSite(1, 1, "")
+			s.Create("t", 1)
+			producer := s.Transact("x", "t", nil, "first")
+			c.Must(harness.WriteWith(c.Context(), producer, "t", "lost"))
+			c.Must(producer.EndTransaction(c.Context(), end))
+			s.Transact("x", "t", new(kgo.TryCommit), "next")
+			corruptEverywhere(c)
+			c.Must(c.TryAccept("records-corrupt t-0"))
+			var got []string
+			consumer := s.Kafka(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+			for ctx := c.Context(); !slices.Contains(got, "next"); {
+				fetches := consumer.PollFetches(ctx)
+				c.Must(fetches.Err())
+				fetches.EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+			}
+			c.Want("committed records", got, want)
+		})
+	}
 }
 
 func TestAcceptMissingDirectory(t *testing.T) {
