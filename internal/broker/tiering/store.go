@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/broker/budget"
 	"github.com/gregor-kafka/gregor/internal/broker/component"
@@ -24,6 +25,11 @@ func Connect(ctx context.Context, c *config.Broker, env hostenv.Env, logger *slo
 	t := c.Tier()
 	if t == nil || !c.IsBroker() {
 		return nil, c, nil
+	}
+	// While the original is stopped, nothing in its tier shows that this cluster is only a copy.
+	if name := c.String("gregor.copy.name"); !strings.HasSuffix(strings.TrimRight(t.URL, "/"), name) {
+		return nil, nil, fmt.Errorf("gregor.copy.name=%s: the tier %s may be that of the original, whose records this copy could delete; "+
+			"copy the tier to a folder, bucket or prefix whose name ends with %[1]q, and configure that", name, t.URL)
 	}
 	store, err := probedStore(ctx, t, c.Int("node.id"), env, logger, started)
 	switch {

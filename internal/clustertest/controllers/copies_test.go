@@ -96,3 +96,13 @@ func TestCopyDoesNotReplaceAStoppedOriginal(t *testing.T) {
 		c.WantHealth(1, true, "3 brokers, 3 voters")
 	})
 }
+
+func TestNamedCopyRejectsTheTierOfItsOriginal(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.New(t)
+		err := c.TryStartWith("gregor.copy.name=staging gregor.tier=file:///tier", 1)
+		c.Want(fmt.Sprint("the remedy is in ", err), strings.Contains(fmt.Sprint(err), `ends with "staging"`), true)
+		c.StartWith("gregor.copy.name=staging gregor.tier=file:///tier-staging/", 1)
+	})
+}

@@ -41,8 +41,6 @@ type Options struct {
 	URL     string
 	Folder  bool // the store can be unmounted between two requests
 	Logger  *slog.Logger
-
-	NamedCopy bool // gregor.copy.name is set
 }
 
 // An Access is a kind of change that a Gate permits.
@@ -201,7 +199,7 @@ func (g *Gate) Await(ctx context.Context, a Access) error {
 	for {
 		s := g.status.Load()
 		err := s.permits(a)
-		if err == nil || s.failure != nil || s.problems(g.o.NamedCopy) != nil {
+		if err == nil || s.failure != nil || s.problems() != nil {
 			return err
 		}
 		select {
@@ -252,7 +250,7 @@ const (
 )
 
 // problems describes the freeze and its remedies, or returns nil.
-func (s *status) problems(namedCopy bool) []problem.Problem {
+func (s *status) problems() []problem.Problem {
 	delay := map[cause]time.Duration{alone: aloneDelay, unverified: unverifiedDelay, unwritable: unverifiedDelay, deletesOnly: unverifiedDelay}[causeOf(s.err)]
 	if s.err == nil || errors.Is(s.err, errUnused) || time.Since(s.since) < delay {
 		return nil
@@ -261,7 +259,7 @@ func (s *status) problems(namedCopy bool) []problem.Problem {
 	if s.token != "" {
 		condition, command := causeOf(s.err).claimIf(), "run"
 		// gregor holds accept --all must not let a copy delete the remote records of its original.
-		if f, _ := errors.AsType[*freeze](s.err); !namedCopy && (f == nil || !f.isCopy) {
+		if f, _ := errors.AsType[*freeze](s.err); f == nil || !f.isCopy {
 			command = "run gregor holds accept, or"
 			override.Cost = "this cluster claims the tier, and its retention deletes objects that another cluster may need; that is right only if " + condition
 		}
@@ -273,4 +271,4 @@ func (s *status) problems(namedCopy bool) []problem.Problem {
 }
 
 // Problems says why the tier is frozen. It never blocks.
-func (g *Gate) Problems() []problem.Problem { return g.status.Load().problems(g.o.NamedCopy) }
+func (g *Gate) Problems() []problem.Problem { return g.status.Load().problems() }

@@ -50,8 +50,8 @@ func TestProblemsAndRivals(t *testing.T) {
 			t.Helper()
 			err := frozen(c, "x")
 			early, due := status{err: err, since: time.Now().Add(1 - wantDelay)}, status{err: err, since: time.Now().Add(-wantDelay)}
-			if early.problems(false) != nil || len(due.problems(false)) != 1 || strings.Contains(due.problems(false)[0].Remedy, ClaimKey) {
-				t.Errorf("%s: got %v and then %v, want a problem without a claim after %v", describe(err), early.problems(false), due.problems(false), wantDelay)
+			if early.problems() != nil || len(due.problems()) != 1 || strings.Contains(due.problems()[0].Remedy, ClaimKey) {
+				t.Errorf("%s: got %v and then %v, want a problem without a claim after %v", describe(err), early.problems(), due.problems(), wantDelay)
 			}
 			if IsContested(err) != wantContested || HasRival(err) != wantRival || !errors.Is(err, ErrFrozen) {
 				t.Errorf("%s: got IsContested %t and HasRival %t, want %t and %t", describe(err), IsContested(err), HasRival(err), wantContested, wantRival)
@@ -226,16 +226,15 @@ func TestGatedStore(t *testing.T) {
 }
 
 func TestCopyCannotClaimByAcceptingAHold(t *testing.T) {
-	f := func(r role, named, want bool) {
+	f := func(r role, want bool) {
 		t.Helper()
 		s := status{err: r.check("url"), token: "token"}
-		p := s.problems(named)[0]
+		p := s.problems()[0]
 		if (p.Override.Cost != "") != want || strings.Contains(p.Remedy, "holds accept") != want || !strings.Contains(p.Remedy, ClaimKey+"=token") {
-			t.Errorf("%v, named %t: got %q with the cost %q", r, named, p.Remedy, p.Override.Cost)
+			t.Errorf("%v: got %q with the cost %q", r, p.Remedy, p.Override.Cost)
 		}
 	}
-	f(roleOutdated, false, true)
-	f(roleContested, false, true)
-	f(roleOutdated, true, false)
-	f(roleCopy, false, false)
+	f(roleOutdated, true)
+	f(roleContested, true)
+	f(roleCopy, false)
 }

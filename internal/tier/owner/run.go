@@ -194,9 +194,9 @@ func (r *runner) logChange() {
 	case r.logged && s.err == nil:
 		r.logged = false
 		r.o.Logger.Info("tiered storage is no longer frozen", "store", r.o.URL)
-	case !r.logged && s.err != nil && s.problems(r.o.NamedCopy) != nil:
+	case !r.logged && s.err != nil && s.problems() != nil:
 		r.logged = true
-		r.o.Logger.Error("uploads, deletions and backups have stopped; segments stay on the local disk", "store", r.o.URL, "err", s.problems(r.o.NamedCopy)[0].String())
+		r.o.Logger.Error("uploads, deletions and backups have stopped; segments stay on the local disk", "store", r.o.URL, "err", s.problems()[0].String())
 	}
 }
 
