@@ -45,7 +45,7 @@ drills_with() { # NAME kafka|BINARY static|dynamic
   for event in ${DRILLS:-crash_one crash_all pause_one replace_disk remove_partition restore_snapshot move_broker}; do
     trio_step "it heals after $event" heals_after "$event" "$2"
   done
-  trio_end >>"$LOG" 2>&1
+  trio_end >>"${LOG:?}" 2>&1
 }
 
 if has_part gregor; then drills_with gregor "$GREGOR" dynamic; fi

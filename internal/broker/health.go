@@ -60,6 +60,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	h.Add(b.pending()...)
 	h.Add(b.disks.SlowProblems()...)
 	h.Add(b.rewind.Problems()...)
+	h.Add(b.recovery.Notices()...)
 	h.Add(b.stored.Problems()...)
 	h.Add(b.tier.Problems()...)
 	h.Add(problems.SetAside(b.logs, b.replicas)...)

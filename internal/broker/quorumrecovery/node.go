@@ -65,7 +65,7 @@ type Startup struct {
 	Announce func(problems func() []problem.Problem)
 }
 
-// A Node is this node's part in the recovery of a quorum. It implements rebuilder.Host. Before Prepare, only Stopped,
+// A Node is this node's part in the recovery of a quorum. It implements rebuilder.Host. Before Prepare, only Notices, Stopped,
 // Restarting and Member may be called.
 type Node struct {
 	opts   Options
@@ -78,12 +78,13 @@ type Node struct {
 	diverged string            // why the previous run stopped, or ""
 	found    logdir.Inspection // for a second ownership check
 
-	log     atomic.Pointer[metalog.Options]
-	member  atomic.Pointer[member.Member]   // set once its listeners are open
-	quorum  atomic.Pointer[quorum.Quorum]   // set once it has started
-	stopped atomic.Pointer[problem.Problem] // the reason, while the node waits because it is ahead of the quorum
-	restart atomic.Pointer[error]           // why the node is restarting
-	acls    atomic.Pointer[localACLs]
+	log            atomic.Pointer[metalog.Options]
+	member         atomic.Pointer[member.Member]   // set once its listeners are open
+	quorum         atomic.Pointer[quorum.Quorum]   // set once it has started
+	stopped        atomic.Pointer[problem.Problem] // the reason, while the node waits because it is ahead of the quorum
+	restart        atomic.Pointer[error]           // why the node is restarting
+	recoveredAlone atomic.Bool                     // this startup has applied the recovery of a single node
+	acls           atomic.Pointer[localACLs]
 }
 
 // Prepare reads what earlier runs have left for this startup. It writes nothing.
@@ -102,6 +103,7 @@ func (r *Node) Prepare(c *config.Broker, opts Options) (err error) {
 	if r.order, err = rebuilder.ReadOrder(o); err != nil {
 		return err
 	}
+	r.recoveredAlone.Store(r.order != nil && !o.Mode.Clustered())
 	r.takeOver = r.takesOver(o)
 	o.TakeOver = r.takeOver
 	r.log.Store(&o)

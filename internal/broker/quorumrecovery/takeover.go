@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
 	"github.com/gregor-kafka/gregor/internal/ownership"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -107,4 +108,13 @@ func (r *Node) RecoverSingleNode(ctx context.Context) error {
 		r.opts.Logger.Warn("cannot recover the metadata automatically", "err", err)
 	}
 	return r.Restarting()
+}
+
+// Notices reports the recovery of a single node until its next startup, because no operator may know of it.
+func (r *Node) Notices() []problem.Problem {
+	if !r.recoveredAlone.Load() {
+		return nil
+	}
+	return []problem.Problem{problem.MetadataWentBack.New("this node has recovered from metadata that had gone back",
+		"repeat recent changes of configs, ACLs and users").AsNotice()}
 }

@@ -61,7 +61,7 @@ func TestRewindOfSingleNodeSkipsSchemaIDs(t *testing.T) {
 		restore()
 		c.Start(1)
 		time.Sleep(10 * time.Second)
-		c.WantHealth(1, true, "")
+		c.WantHealth(1, true, "repeat recent changes")
 		c.WantSchema(2, 2, 1)
 		c.Register(1, 3, 100_002)
 	})
