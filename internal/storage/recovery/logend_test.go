@@ -83,12 +83,30 @@ func TestResolveLogEnd(t *testing.T) {
 	f("the same, and no checkpoint", unclean, 150, intact, given{fromSnapshot: 200}, 200)
 	f("stray file", unclean, 150, intact, given{fromRecoveryPoint: 100, fromHighWatermark: 145, fromSegment: 200}, 150, fromSegment)
 	f("stray snapshot after a clean shutdown", clean, 150, intact, given{fromRecoveryPoint: 100, fromSnapshot: 200}, 150, fromSnapshot)
+	f("the same, but an empty file contradicts no snapshot", clean, 0, intact, given{fromRecoveryPoint: 100, fromSnapshot: 200}, 200)
 	f("cut after a batch after a clean shutdown, and the snapshot is all that is left", clean, 150, intact, given{fromSnapshot: 200}, 200)
 	f("snapshot after a corrupt tail", unclean, 142, torn, given{fromRecoveryPoint: 100, fromSnapshot: 150}, 150)
 	f("snapshot of another log", unclean, 150, intact, given{fromRecoveryPoint: 100, fromSnapshot: 1 << 40}, 150, fromSnapshot)
 	f("near, and nothing contradicts it", unclean, 150, intact, given{fromRecoveryPoint: 150, fromHighWatermark: 950, fromSnapshot: 150}, 950)
 	f("two errors", unclean, 150, intact, given{fromHighWatermark: 1 << 60, fromSnapshot: 1 << 50}, 150, fromHighWatermark, fromSnapshot)
 	f("far, and two agree", unclean, 150, intact, given{fromRecoveryPoint: 7e9, fromHighWatermark: 7e9 + 5, fromSnapshot: 1 << 50}, 7e9+5, fromSnapshot)
+}
+
+func TestAgreement(t *testing.T) {
+	f := func(found, lower, higher, want int64) {
+		t.Helper()
+		in := endOffsetInputs{found: found, offsets: endOffsets{fromSnapshot: lower, fromHighWatermark: higher}}
+		if got := in.agreement(); got != want {
+			t.Errorf("batches up to %d, sources %d and %d: got %d, want %d", found, lower, higher, got, want)
+		}
+	}
+	const noFile, span, far = -1, maxSegmentOffsets, 1 << 60
+	f(noFile, 7e9, 7e9+span, 7e9)
+	f(noFile, 7e9, 7e9+span+1, 0)
+	f(noFile, 200, far, 0)
+	f(0, 200, far, 200)
+	f(150, 150+span, far, 150+span)
+	f(150, 151+span, far, 0)
 }
 
 // Each rule decides a case of its own. If a rule has a condition, the log end would be different without that rule.

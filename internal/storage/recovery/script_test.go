@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -25,11 +26,12 @@ import (
 //	write FILE BATCH...        a FILE such as 4.log has no leading zeros
 //	remove PATTERN...
 //	copy FILE FILE
+//	index BASE OFFSET BYTES    the only entry of an offset index, which points BYTES before the end of the .log file
 //	epoch OFFSET               where the only leader epoch starts
 //	lost|unsynced|skipped FIRST END
 //
-// A BATCH is an offset, optionally followed by :txn, :commit, :abort, :flipped, :zeros or :torn. The result has the actions, with
-// ! for a warning and !! for an error, and then the loaded log.
+// A BATCH is an offset, optionally followed by :txn, :commit, :abort, :flipped, :zeros or :torn. FIRST+LAST is a compressed v1
+// message with those two offsets. The result has the actions, with ! for a warning and !! for an error, and then the loaded log.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, file string) {
 		datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
@@ -84,6 +86,11 @@ func (l *testLog) change(verb string, args []string) {
 		for _, pattern := range args {
 			l.removeMatching(pattern)
 		}
+	case "index":
+		base := number(l.T, args[0])
+		position := int64(len(l.read(logName(base)))) - number(l.T, args[2])
+		entry := binary.BigEndian.AppendUint32(nil, uint32(number(l.T, args[1])-base))
+		l.write(longName(args[0]+".index"), binary.BigEndian.AppendUint32(entry, uint32(position)))
 	case "epoch":
 		l.write(checkpoint.LeaderEpochs, []byte("0\n1\n0 "+args[0]+"\n"))
 	case "lost", "unsynced", "skipped":
@@ -139,6 +146,10 @@ func shortName(name string) string {
 
 func batchesOf(t *testing.T, words []string) (data []byte) {
 	for _, word := range words {
+		if first, last, ok := strings.Cut(word, "+"); ok {
+			data = append(data, wrapperOf(t, number(t, first), number(t, last))...)
+			continue
+		}
 		text, kind, _ := strings.Cut(word, ":")
 		offset := number(t, text)
 		b := batchAt(t, offset)
@@ -168,6 +179,15 @@ func batchesOf(t *testing.T, words []string) (data []byte) {
 		data = append(data, b...)
 	}
 	return data
+}
+
+func wrapperOf(t *testing.T, offsets ...int64) []byte {
+	b, err := record.NewSetBuilder(record.SetOptions{Magic: 1, Codec: record.Gzip})
+	must(t, err)
+	for _, offset := range offsets {
+		must(t, b.Append(record.Record{Offset: offset, Timestamp: 1000 + offset}))
+	}
+	return b.Build()
 }
 
 func describeAction(a Action) string {
