@@ -112,6 +112,81 @@ func TestBeginLeavesOtherDataAlone(t *testing.T) {
 	}
 }
 
+// Each letter is a backup, from the oldest on: finished (f), unfinished (u), or being deleted (d).
+func TestWhichBackupsAreContinued(t *testing.T) {
+	f := func(letters string, wantPrevious int64, wantEarlier ...int64) {
+		t.Helper()
+		store := storetest.New()
+		r := open(t, store)
+		for i, letter := range letters {
+			w := must(r.Begin(t.Context(), "cluster", time.Unix(int64(i), 0)))
+			switch letter {
+			case 'f':
+				must(w.Commit(t.Context(), &Manifest{Time: time.Unix(int64(i), 0)}))
+			case 'd':
+				store.Set("p/"+keyOf(w.ID, deletingSuffix), nil)
+			}
+		}
+		w, previous := must(r.Begin(t.Context(), "cluster", time.Unix(9, 0))), int64(-1)
+		if w.Previous != nil {
+			previous = w.Previous.Time.Unix()
+		}
+		var earlier []int64
+		for _, m := range w.Earlier {
+			earlier = append(earlier, m.Time.Unix())
+		}
+		if previous != wantPrevious || !cmp.Equal(earlier, wantEarlier) {
+			t.Errorf("%q: got the previous backup %d and the objects of %v, want %d and %v", letters, previous, earlier, wantPrevious, wantEarlier)
+		}
+	}
+	f("", -1)
+	f("ff", 1, 1)
+	f("uf", 1, 1)
+	f("fd", 0, 0)
+	f("fuuu", 0, 3, 2, 0)
+}
+
+func TestOnlyUsableObjectsAreContinued(t *testing.T) {
+	f := func(name string, change func(*storetest.Store, string), keyFiles []string, want string) {
+		t.Helper()
+		store := storetest.New()
+		m := write(t, open(t, store), 5, map[string]*testLog{"t": logOf(1, 2)})
+		change(store, "p/"+m.Partition("t", 0).Objects[0].Key)
+		w := must(open(t, store, keyFiles...).Begin(t.Context(), "cluster", time.UnixMilli(9)))
+		p := w.Earlier[0].Partition("t", 0)
+		if got := fmt.Sprintf("objects=%d end=%d warnings=%d", len(p.Objects), p.End, len(w.Warnings)); got != want {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+	keep := func(*storetest.Store, string) {}
+	f("intact", keep, nil, "objects=1 end=2 warnings=0")
+	f("missing", func(s *storetest.Store, key string) { s.Remove(key) }, nil, "objects=0 end=0 warnings=1")
+	f("wrong size", func(s *storetest.Store, key string) { s.Set(key, []byte("x")) }, nil, "objects=0 end=0 warnings=1")
+	f("not encrypted with the current key", keep, []string{newKeyFile(t)}, "objects=0 end=0 warnings=0")
+}
+
+func TestListedStates(t *testing.T) {
+	f := func(gaps []Gap, lost string, want State) {
+		t.Helper()
+		store, m := storetest.New(), &Manifest{ClusterID: "cluster", Time: time.UnixMilli(5), Gaps: gaps}
+		r := open(t, store)
+		must(0, r.Write(t.Context(), m, nil))
+		if lost != "" {
+			store.Remove("p/" + keyOf(m.ID, lost))
+		}
+		if got := must(r.List(t.Context()))[0].State; got != want {
+			t.Errorf("%d gaps, without %q: got %s, want %s", len(gaps), lost, got, want)
+		}
+	}
+	gaps := []Gap{{What: "the ACLs"}}
+	f(nil, "", Complete)
+	f(nil, summarySuffix, Complete)
+	f(nil, manifestSuffix, Unreadable)
+	f(gaps, "", Partial)
+	f(gaps, summarySuffix, Partial)
+	f(gaps, manifestSuffix, Unreadable)
+}
+
 func TestRestoreToTime(t *testing.T) {
 	r := open(t, storetest.New())
 	write(t, r, 25, map[string]*testLog{"kept": logOf(10, 20), "deleted": logOf(10, 20), "recreated": logOf(10)})

@@ -122,6 +122,20 @@ func TestRewindBetweenBackups(t *testing.T) {
 	f("compact", 2, []int64{30}, 35, "2..3", "has earlier records")
 }
 
+// Each object has two offsets. The earlier backup has the offsets 0 to 3, and the later one shares those objects that it still needs.
+func TestRewindRestoresTheEarlierLogStart(t *testing.T) {
+	objects := []Object{{Key: "a", Last: 1}, {Key: "b", First: 2, Last: 3}, {Key: "c", First: 4, Last: 5}}
+	for start := range int64(4) {
+		old := &Topic{Name: "t", Partitions: []*Partition{{End: 4, Objects: objects[:2]}}}
+		p := &Partition{Start: start, End: 6, Objects: objects[start/2:]}
+		s := &Snapshot{Manifest: Manifest{Topics: []*Topic{{Name: "t", Partitions: []*Partition{p}}}}}
+		must(0, open(t, storetest.New()).joinPartition(t.Context(), s, interval{earlier: new(Manifest)}, old, 0))
+		if p.Start != 0 || p.End != 6 || !slices.Equal(p.Objects, objects) || s.Warnings != nil {
+			t.Errorf("deleted below %d: got %+v and the warnings %q, want the whole log and none", start, p, s.Warnings)
+		}
+	}
+}
+
 func TestClampGroups(t *testing.T) {
 	for offset, want := range map[int64]string{-1: "[] 0", 0: "[2] 1", 2: "[2] 0", 5: "[5] 0", 6: "[5] 1"} {
 		s := &Snapshot{Manifest: Manifest{Topics: []*Topic{{Name: "t", Partitions: []*Partition{{Start: 2, End: 5}}}}}}
