@@ -28,7 +28,7 @@ func TestLossesSinceBackup(t *testing.T) {
 		if adjust != nil {
 			adjust(in)
 		}
-		_, err := fetcher.compare(t.Context(), &topicCopy{Topic: archive.Topic{Name: "t"}, partitions: []*partition{in.p}}, in.p, newBaseline(in.m, "now"))
+		found, err := fetcher.compare(t.Context(), &topicCopy{Topic: archive.Topic{Name: "t"}, partitions: []*partition{in.p}}, in.p, newBaseline(in.m, "now"))
 		var held []string
 		for _, gap := range in.p.gaps(in.l.end) {
 			if gap.HeldBy == "b1" {
@@ -37,6 +37,7 @@ func TestLossesSinceBackup(t *testing.T) {
 		}
 		wantPrinted(t, err, "<nil>")
 		wantPrinted(t, strings.Join(held, "; "), want)
+		wantPrinted(t, found, fmt.Sprint(len(in.p.losses) > 0))
 	}
 	const replaced = "the former records of t-0 before offset 2"
 	epochEnds := func(end int64) func(inputs) { return func(in inputs) { in.p.compacted, in.l.epochEnd = true, end } }
@@ -44,6 +45,8 @@ func TestLossesSinceBackup(t *testing.T) {
 	f("ab", "abc", nil, "")
 	f("ab", "--c", nil, "")
 	f("", "?b", nil, "")
+	f("ab", "x", func(in inputs) { in.m.Topics = nil }, "")
+	f("ab", "x", func(in inputs) { in.m.Topics[0].Partitions = nil }, "")
 	f("abc", "a", nil, "offsets 1 to 2 of t-0")
 	f("ab", "ax", nil, replaced)
 	f("ab", "-x", nil, replaced)
@@ -63,6 +66,22 @@ func TestLossesSinceBackup(t *testing.T) {
 	f("a", "a!c", nil, "")
 	f("abc", "a!c", func(in inputs) { in.m.Gaps = []archive.Gap{{Missing: archive.Corrupt(in.p.id, 1, 1)}} }, "")
 	f("a", "a", func(in inputs) { in.m.Topics[0].Partitions = append(in.m.Topics[0].Partitions, nil, nil) }, "partitions 1 to 2 of topic t")
+}
+
+func TestOldestRecordsAreProbedOnlyIfTheCopyLacksThem(t *testing.T) {
+	f := func(earlier, now string, probed bool, want string) {
+		t.Helper()
+		l, fetched := leaderOf(now), false
+		l.onFetch = func(int64) { fetched = true }
+		p := &partition{id: topic.Partition{Topic: "t"}, log: archive.Partition{Start: l.start}}
+		got, err := newFetcher(t, l).missingOldest(t.Context(), p, &copied(t, earlier).log)
+		wantPrinted(t, []any{got, fetched, err}, fmt.Sprint([]any{want, probed, nil}))
+	}
+	f("", "?b", false, "")
+	f("-b", "ab", false, "")
+	f("-b", "-b", false, "")
+	f("ab", "-b", true, "")
+	f("ab", "?b", true, "offsets 0 to 0 of t-0")
 }
 
 func TestIsForked(t *testing.T) {

@@ -19,4 +19,6 @@ func TestGroupLossesOfEarlierReleases(t *testing.T) {
 	f(problem.Problem{Kind: problem.OfflineReplicas, Partitions: []string{"orders-0", offsets[0]}}, offsets, offsets)
 	f(problem.Problem{Kind: problem.CorruptData, Partitions: []string{"orders-0"}, MorePartitions: true}, nil, nil)
 	f(problem.Problem{Kind: problem.CorruptData, Partitions: offsets, GroupLosses: offsets}, offsets, offsets)
+	f(problem.Problem{Kind: problem.CorruptData, Partitions: offsets}, nil, nil)
+	f(problem.Problem{Kind: problem.OfflineReplicas, Partitions: []string{"orders-0"}, MorePartitions: true, GroupLosses: offsets}, offsets, offsets)
 }
