@@ -84,6 +84,9 @@ func TestRedundantCopies(t *testing.T) {
 
 	f("superseded key", "1a 1b", "1 1b 1a", "compacted", true)
 	f("another key in the same epoch", "1a 1b", "1a 1c", "compacted", false)
+	f("superseded key of a batch that the same epoch still has", "1a 1b", "1c 1b 1a", "compacted", true)
+	f("replaced tail of a compacted log", "1a 1b", "1a 2c", "compacted", true)
+	f("key of a batch that an unclean election has replaced", "1a 2b", "2c 2b 2a", "compacted unclean", false)
 	f("lost key", "1a 1b", "1 1b 1c", "compacted", false)
 	f("lost key at the end of its epoch", "1a 1b", "1a 1 2c", "compacted", false)
 	f("tail replaced by compacted records", "1a 1b", "1a 2 2c", "compacted", true)

@@ -98,3 +98,22 @@ func TestDeletionCountsOnceElectableReplicasHaveIt(t *testing.T) {
 		f(2)
 	})
 }
+
+func TestFollowerKnowsTheReplicatedStartOnlyBeforeAnyDeletion(t *testing.T) {
+	withHarness(t, 2, func(t *testing.T, h *replicaHarness) {
+		h.create("t", 1, 1)
+		leader, follower := h.nodes[1], h.nodes[2]
+		wantError(t, leader.append(t, 0, "a", "b", "c"), nil)
+		f := func(onLeader, onFollower int64) {
+			t.Helper()
+			time.Sleep(2 * time.Second)
+			req := FetchRequest{Copies: true, FollowsStart: true, AnyReplica: true}
+			leader.wantStart(t, req, 2, onLeader, nil)
+			follower.wantStart(t, req, 2, onFollower, nil)
+		}
+		f(0, 0)
+		_, err := leader.partition(0).BeginDeleteRecords(2)
+		wantError(t, err, nil)
+		f(2, -1)
+	})
+}

@@ -139,3 +139,19 @@ func TestOnlyFollowersFollow(t *testing.T) {
 		f(2, 0, nil)
 	})
 }
+
+func TestOnlyAnElectionCancelsTheWaitingFetch(t *testing.T) {
+	f := func(name string, c followChange, source *Source, want bool) {
+		t.Helper()
+		waiting, canceled := &fetcher{source: source}, false
+		waiting.mu.cancelRound = func() { canceled = true }
+		waiting.change(c)
+		if canceled != want {
+			t.Errorf("%s: canceled %t, want %t", name, canceled, want)
+		}
+	}
+	f("election", followChange{epoch: 1}, nil, true)
+	f("new partition", followChange{}, nil, false)
+	f("removal", followChange{epoch: 1, remove: true}, nil, false)
+	f("election in a mirror's source", followChange{epoch: 1}, new(Source), false)
+}

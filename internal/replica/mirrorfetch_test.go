@@ -2,7 +2,9 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,7 +17,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 const (
@@ -200,6 +204,88 @@ func TestFailbackWaitsForTheSourcesLogStart(t *testing.T) {
 		m.source.startUnknown.Store(false)
 		m.want(m.fetch(), "[1b]")
 	})
+}
+
+func TestFirstGap(t *testing.T) {
+	const none = -1
+	f := func(want int64, batches ...[]int64) {
+		t.Helper()
+		var set []byte
+		for _, offsets := range batches {
+			b := record.NewBuilder(record.BuilderOptions{BaseOffset: offsets[0]})
+			for _, offset := range offsets {
+				wantError(t, b.Append(record.Record{Offset: offset}), nil)
+			}
+			set = append(set, b.Build()...)
+		}
+		if got, found := firstGap(set, 5); found != (want != none) || found && got != want {
+			t.Errorf("%v: got %d (found: %t), want %d", batches, got, found, want)
+		}
+	}
+	f(none)
+	f(none, []int64{5, 6}, []int64{7})
+	f(5, []int64{6})
+	f(7, []int64{5, 6}, []int64{8})
+	f(6, []int64{5}, []int64{6, 8}) // a gap inside a batch counts from the start of that batch
+}
+
+// The log has the offsets 0 and 1.
+func TestRestoreFailsOnBatchesThatDoNotFit(t *testing.T) {
+	at := func(offset int64, epoch int32) []byte {
+		b := keyedBatch(t, "x")
+		b.SetBaseOffset(offset)
+		b.SetLeaderEpoch(epoch)
+		return b
+	}
+	f := func(name string, after int64, records []byte, want string) {
+		withMirroredLog(t, name, "1a 1b", "", "", func(m *mirroredLog) {
+			_, err := m.p.AppendRestored(m.t.Context(), &mirroring.Batches{After: after, Records: records})
+			got := m.contents()
+			if _, final := errors.AsType[*MirrorFailure](err); final {
+				got, err = got+", failed", nil
+			}
+			wantError(m.t, err, nil)
+			m.want(got, want)
+		})
+	}
+	f("next batch", 2, at(2, 1), "[0a 1b 2x]")
+	f("repeated request", 1, at(1, 1), "[0a 1b]")
+	f("overlap", 2, at(1, 1), "[0a 1b], failed")
+	f("out of order", 2, slices.Concat(at(3, 1), at(2, 1)), "[0a 1b], failed")
+	f("epoch of this cluster", 2, at(2, sourceEpoch+metadata.EpochMargin), "[0a 1b], failed")
+	flipped := at(2, 1)
+	flipped[record.HeaderSize] ^= 1
+	f("bit flip", 2, flipped, "[0a 1b], failed")
+}
+
+// A power loss has taken offset 1 of a log that ends at 3.
+func TestOnlyTheLeaderOfAMirrorTruncatesAtAHole(t *testing.T) {
+	f := func(mirrored bool, leader int32, wantEnd int64) {
+		t.Helper()
+		fsys, replicas := vfs.NewMem(), []int32{testNode}
+		openTestManager(t, fsys, nil).create("t", 1, metadata.NoLeader, replicas, replicas)
+		fsys = fsys.Kill()
+		for base, text := range map[int64]string{0: "1a", 2: "_ _ 1c"} {
+			_, data := servedFrom(t, text)
+			wantError(t, vfs.WriteFileAtomic(fsys, "data/t-0/"+segment.Name(base, segment.LogFile, ""), data), nil)
+		}
+		b := openTestManager(t, fsys, nil)
+		defer b.Close()
+		records := []metadata.Record{
+			&metadata.TopicRecord{Name: "t", TopicID: topicID(1)},
+			&metadata.PartitionRecord{TopicID: topicID(1), Leader: leader, Replicas: replicas, ISR: replicas, LeaderEpoch: sourceEpoch + metadata.EpochMargin},
+		}
+		if mirrored {
+			records = append(records, state.Record(state.TopicKey(topicID(1)), state.Topic{Mirror: "m", State: mirroring.Mirroring}))
+		}
+		b.apply(records...)
+		if got := b.partition("t").log.Load().Offsets().End; got != wantEnd {
+			t.Errorf("mirrored %t, leader %d: got the log end %d, want %d", mirrored, leader, got, wantEnd)
+		}
+	}
+	f(true, testNode, 1)
+	f(true, metadata.NoLeader, 3)
+	f(false, testNode, 3)
 }
 
 func TestMirrorRecovery(t *testing.T) {

@@ -51,3 +51,17 @@ func TestSessionsOfMissingPartitionsAreLimited(t *testing.T) {
 		t.Errorf("%+v is still charged", got)
 	}
 }
+
+func TestSessionMayGrowUpToTheLimits(t *testing.T) {
+	const all, missing = 2 * sessionMissingBytesMax, sessionMissingBytesMax
+	c, s := NewSessions(SessionOptions{Slots: 100, BytesMax: all}), new(Session)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.chargeLocked(new(Session), sessionMemory{20, 10})
+	c.chargeLocked(s, sessionMemory{7, 5})
+	for m, want := range map[sessionMemory]bool{{all - 20, missing - 10}: true, {all - 19, missing - 10}: false, {all - 20, missing - 9}: false} {
+		if got := c.fitsLocked(s, m, time.Now()); got != want {
+			t.Errorf("%+v: fits %t, want %t", m, got, want)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 )
 
 func TestTierCheckFor(t *testing.T) {
@@ -71,4 +72,24 @@ func TestUncleanLeaderAwaitsTheTier(t *testing.T) {
 	f("the tier has nothing more", nil, 2, "")
 	f("the tier continues the log", &commitlog.Continuation{RemoteState: tier, Replaces: 1, Redundant: true}, 6, "")
 	f("the tier may lack the log", &commitlog.Continuation{RemoteState: tier, Replaces: 1}, 6, "diverged 0..1")
+}
+
+// The leader does not know yet where the tier ends.
+func TestWhichLookupsWaitForTheTier(t *testing.T) {
+	b := newTestManager(t, func(c *commitlog.Config) { c.Tiered = true })
+	b.create("t", 1, testNode, []int32{testNode}, []int32{testNode})
+	f := func(timestamp int64, ofConsumer bool) {
+		t.Helper()
+		p := b.partition("t")
+		consumer := p.LookupWaits(Lookup{Timestamp: timestamp, Isolation: commitlog.ReadCommitted})
+		follower := p.LookupWaits(Lookup{Timestamp: timestamp, Isolation: commitlog.ReadLogEnd})
+		if consumer != ofConsumer || follower {
+			t.Errorf("timestamp %d: a consumer waits: %t, a follower: %t; want %t and false", timestamp, consumer, follower, ofConsumer)
+		}
+	}
+	f(commitlog.LatestTiered, false) // the broker has no tiered storage
+	b.o.RemoteReader = new(reader.Reader)
+	f(commitlog.LatestTiered, true)
+	f(commitlog.EarliestPendingUpload, true)
+	f(commitlog.Latest, false)
 }
