@@ -64,6 +64,40 @@ func TestShorten(t *testing.T) {
 	row("outdated metadata", time.Minute, 1, func(f *fixture) { f.outdated = true }, "", 0)
 }
 
+// Each directory has one topic, and both are short of space.
+func TestShortenSkipsDirectoriesWithoutDeletedTopics(t *testing.T) {
+	names := []string{"a", "b"}
+	for _, deleted := range names {
+		scenarioIn(t, deleted, []string{"first", "second"}, func(f *fixture) {
+			for _, name := range names {
+				f.apply(topicRecords(name, idOf(name), 1)...)
+				f.createLog(name, idOf(name))
+			}
+			f.deleteTopic(deleted)
+			f.disk.free += shortfall(f.k.o.Logs.Spaces()[0]) - 1
+			f.must(f.k.shorten(f.Context(), f.k.o.Holds.Permit(hold.Purge, hold.AnyTopic), f.k.listOf(f.img).topics))
+			f.wantChanges("purge:" + deleted)
+		})
+	}
+}
+
+func TestRunIsIdleWithoutDeletedTopics(t *testing.T) {
+	row := func(name string, prepare func(*fixture), wantChecks string) {
+		scenario(t, name, func(f *fixture) {
+			prepare(f)
+			checks := 0
+			f.k.o.Now = func() time.Time { checks++; return time.Now() }
+			ctx, cancel := context.WithTimeout(f.Context(), 3*checkInterval-1)
+			defer cancel()
+			f.k.Run(ctx)
+			f.want(checks, wantChecks)
+		})
+	}
+	row("nothing deleted", func(*fixture) {}, "0")
+	row("no metadata yet", func(f *fixture) { f.k = NewKeeper(f.k.o) }, "0")
+	row("deleted", func(f *fixture) { f.addDeleted("a") }, "3")
+}
+
 func TestRunRetriesAndWarnsOnce(t *testing.T) {
 	scenario(t, "rejected", func(f *fixture) {
 		f.responds(state.Result{Error: "not now"}, nil)

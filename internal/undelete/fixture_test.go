@@ -50,11 +50,16 @@ func idOf(name string) uuid.UUID { return uuid.UUID{0: name[0]} }
 
 // scenario runs a subtest with a new fixture, in virtual time.
 func scenario(t *testing.T, name string, test func(f *fixture)) {
+	scenarioIn(t, name, []string{"data"}, test)
+}
+
+// scenarioIn is scenario with the given log directories, which share the disk.
+func scenarioIn(t *testing.T, name string, dirs []string, test func(f *fixture)) {
 	t.Run(name, func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			f := &fixture{T: t, img: metadata.NewImage(""), disk: &disk{vfs.NewMem(), 50 << 30}}
 			settings := logdir.DefaultConfig()
-			settings.NodeID, settings.Dirs, settings.FS = 1, []string{"data"}, f.disk
+			settings.NodeID, settings.Dirs, settings.FS = 1, dirs, f.disk
 			logs, err := logdir.Open(settings)
 			f.must(err)
 			defer func() { f.must(logs.Close(t.Context())) }()

@@ -47,6 +47,10 @@ func TestKeptLogsFollowMetadata(t *testing.T) {
 		f.createLog("b", idOf("b"))
 		f.apply(&metadata.RemoveTopicRecord{TopicID: idOf("b")})
 	}, 1, 0, "b=b:1")
+	row("unrelated changes do not check the kept logs", func(f *fixture) {
+		f.img = metadata.NewImage("") // a check would release the log
+		f.apply(topicRecords("b", idOf("b"), 2)...)
+	}, 1, 0, "")
 	row("released during a restart", func(f *fixture) {
 		f.k, f.img = NewKeeper(f.k.o), metadata.NewImage("")
 		f.apply()
