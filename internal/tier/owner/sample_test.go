@@ -71,6 +71,8 @@ func TestChooseSamples(t *testing.T) {
 			must(0, b.Catalog.AddFinished(t.Context(), *seg))
 		}
 		f(1, 9, 11, 10)
+		must(0, b.Catalog.AddFinished(t.Context(), *segmentOf(12)))
+		f(1, 9, 12, 10) // and the earlier one is the older
 	})
 }
 
