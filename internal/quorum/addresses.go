@@ -54,7 +54,8 @@ func (q *Quorum) checkNotCopiedAway(others []neighbor) error {
 		}
 	}
 	self, votes := q.VoterInfo(q.opts.NodeID)
-	if !votes || self.Address() == own || !slices.ContainsFunc(configured, func(address string) bool { return address != own }) {
+	namesQuorum := len(configured) > 1 && slices.Contains(configured, own) // and not only a controller to join
+	if !votes || self.Address() == own || !namesQuorum {
 		return nil
 	}
 	for _, v := range q.Voters() {
