@@ -75,6 +75,8 @@ func (s *sweeper) hasExpired(ctx context.Context, e *discard.Entry) bool {
 // accept. m may be nil. It does not wait for a disk.
 func (m *Manager) NeedsOperator(e *discard.Entry) bool {
 	switch {
+	case e.Empty(): // at most the note of a loss, so there is nothing to save
+		return false
 	case !e.Unserved() || m == nil || !m.isOfLiveTopic(e):
 		return e.Unserved()
 	case e.Reason == discard.Diverged || e.Lost:

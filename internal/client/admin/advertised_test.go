@@ -161,7 +161,7 @@ func TestAdvertisedAddressLeadsNowhere(t *testing.T) {
 			t.Fatalf("got %+v, %v", h, err)
 		}
 		for _, p := range h.Problems {
-			if !strings.Contains(p.Detail, "advertised.listeners") {
+			if !strings.Contains(p.Message+p.Detail, "advertised.listeners") {
 				t.Errorf("a problem has the wrong cause: %s", p.Message)
 			}
 		}

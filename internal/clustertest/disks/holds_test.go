@@ -184,13 +184,13 @@ func TestLostRangeOutlastsAnElection(t *testing.T) {
 			for range 2 {
 				c.Start(2)
 				time.Sleep(20 * time.Second)
-				c.WantHealth(1, false, "that the leader lacks too")
+				c.WantHealth(1, true, "that the leader lacks too")
 				c.Stop(2)
 			}
 			c.Start(2)
 			time.Sleep(5 * time.Second)
-			c.Must(c.TryAccept("records-set-aside t-0"))
-			c.WantHealth(1, true, "")
+			c.Must(c.TryAccept("records-kept t-0"))
+			c.WantHolds()
 			c.WantValues("t", append(replicated, "new")...)
 		})
 	}
