@@ -105,7 +105,7 @@ func compress(files tree, modified time.Time, fast bool) ([]byte, v1.Hash, error
 	if err := files.write(&plain, modified); err != nil {
 		return nil, v1.Hash{}, err
 	}
-	level := gzip.DefaultCompression
+	level := gzip.BestCompression
 	if fast {
 		level = gzip.BestSpeed
 	}
