@@ -30,12 +30,11 @@ type Cache struct {
 	fs  vfs.FS
 	dir string // guarded by file
 
-	// entries is replaced by the writer, never modified. The pointer is never nil. dirty is set after a change is
-	// stored, and Sync clears it before it loads the entries, so the next Sync writes a concurrent change.
+	// entries is replaced by the writer, never modified. The pointer is never nil.
 	entries  atomic.Pointer[[]checkpoint.EpochEntry]
-	dirty    atomic.Bool  // the entries are newer than the file
-	entered  atomic.Int32 // the current leader's epoch, or -1
-	verified atomic.Bool  // the entries match the batches; see Verify
+	written  atomic.Pointer[[]checkpoint.EpochEntry] // the value of entries that is durable, or nil
+	entered  atomic.Int32                            // the current leader's epoch, or -1
+	verified atomic.Bool                             // the entries match the batches; see Verify
 
 	file sync.Mutex // held while the file is written
 }
@@ -58,7 +57,9 @@ func Open(fsys vfs.FS, dir string) (*Cache, error) {
 	for _, e := range entries {
 		c.Assign(e.Epoch, e.StartOffset)
 	}
-	c.dirty.Store(err != nil || len(c.Entries()) != len(entries))
+	if err == nil && len(c.Entries()) == len(entries) {
+		c.written.Store(c.entries.Load())
+	}
 	return c, err
 }
 
@@ -66,7 +67,7 @@ func Open(fsys vfs.FS, dir string) (*Cache, error) {
 func Restore(fsys vfs.FS, dir string, entries []checkpoint.EpochEntry) *Cache {
 	c := New(fsys, dir)
 	c.entries.Store(&entries)
-	c.dirty.Store(false)
+	c.written.Store(&entries)
 	return c
 }
 
@@ -97,33 +98,33 @@ func (c *Cache) CopyFrom(from *Cache) {
 }
 
 // Dirty reports whether the cache has changes that the file lacks.
-func (c *Cache) Dirty() bool { return c.dirty.Load() }
+func (c *Cache) Dirty() bool { return c.entries.Load() != c.written.Load() }
 
 // Entries returns the entries in ascending order. The caller must not modify them.
 func (c *Cache) Entries() []checkpoint.EpochEntry { return *c.entries.Load() }
 
 func (c *Cache) store(entries []checkpoint.EpochEntry) {
 	c.entries.Store(&entries)
-	c.dirty.Store(true)
 	if invariant.Enabled() {
 		invariant.Assert(c.Check(math.MaxInt64))
 	}
 }
 
-// Sync writes the file if the cache has changed.
+// Sync returns once the file has all earlier changes, even if a concurrent call is the one that writes them.
 func (c *Cache) Sync() error {
-	if !c.dirty.Load() {
+	if !c.Dirty() {
 		return nil
 	}
 	c.file.Lock()
 	defer c.file.Unlock()
-	if !c.dirty.Swap(false) {
+	entries := c.entries.Load()
+	if entries == c.written.Load() {
 		return nil
 	}
-	if err := checkpoint.WriteEpochs(c.fs, c.path(), c.Entries()); err != nil {
-		c.dirty.Store(true)
+	if err := checkpoint.WriteEpochs(c.fs, c.path(), *entries); err != nil {
 		return err
 	}
+	c.written.Store(entries)
 	return nil
 }
 

@@ -181,3 +181,19 @@ func TestEpochCacheFileWithAnotherHeader(t *testing.T) {
 		}
 	}
 }
+
+// Retention deletes segments as soon as Sync returns, so a write that a background flush has only begun must not count.
+func TestCacheIsDirtyUntilItsWriteIsDurable(t *testing.T) {
+	fsys := vfs.NewMem()
+	c := New(fsys, ".")
+	c.Assign(1, 9)
+	fsys.SetHook(func(op vfs.Op) error {
+		if !c.Dirty() {
+			t.Errorf("the cache counts as written before %v", op)
+		}
+		return nil
+	})
+	if err := c.Sync(); err != nil || c.Dirty() {
+		t.Errorf("after Sync: got the error %v and dirty %v, want neither", err, c.Dirty())
+	}
+}
