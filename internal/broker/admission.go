@@ -18,7 +18,17 @@ func (b *Broker) admit(ctx context.Context, c *config.Broker) error {
 	if b.mode.Clustered() && !b.mode.Controller() {
 		b.announce(c, b.foreignVolumeProblems)
 	}
-	return b.quorum.Admit(ctx)
+	return b.quorum.Admit(ctx, b.interBrokerAddr(c))
+}
+
+// interBrokerAddr returns the advertised host:port of the inter-broker listener, or "" if the node has none.
+func (b *Broker) interBrokerAddr(c *config.Broker) string {
+	for _, l := range b.listeners {
+		if l.Name == c.InterBrokerListener() {
+			return l.Advertised()
+		}
+	}
+	return ""
 }
 
 // verifyPeer implements peer.Options.Verify for all connections to other nodes. The only connections before admit are
@@ -53,10 +63,8 @@ func (b *Broker) historyProblems() []problem.Problem {
 // controllers and brokers of another history, which gregor cluster health cannot query.
 func (b *Broker) announce(c *config.Broker, problems func() []problem.Problem) {
 	self := rebuilder.Peer{ID: b.logs.NodeID(), Address: b.ControllerAddr(), Controller: b.mode.Controller()}
-	for _, l := range b.listeners {
-		if !self.Controller && l.Name == c.InterBrokerListener() {
-			self.Address = l.Advertised()
-		}
+	if !self.Controller {
+		self.Address = b.interBrokerAddr(c)
 	}
 	controllers := b.quorum.Addresses()
 	b.started.Background("problem reports", func(ctx context.Context) { b.recovery.Agent.Announce(ctx, self, controllers, problems) })

@@ -1,10 +1,14 @@
 package quorum
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -43,42 +47,69 @@ func (q *Quorum) loggedAddress(voter VoterInfo) string {
 	return address
 }
 
-// checkNotCopiedAway rejects a voter at a new address whose configuration names a different quorum than the running one in its log. It is
+// checkNotCopiedAway rejects a node at a new address whose configuration names a different quorum than the running one in its log. It is
 // probably a copy, and would take the place of its original while that restarts.
-func (q *Quorum) checkNotCopiedAway(others []neighbor) error {
-	p, own := q.opts.peers, q.OwnVoterInfo().Address()
+//
+// Such a node must not choose a CopyName by itself, because a cluster that has moved looks the same if its old hosts start again.
+func (q *Quorum) checkNotCopiedAway(ctx context.Context, brokerAddress string) error {
+	p := q.opts.peers
 	configured := slices.Clone(p.Bootstrap)
 	for _, v := range p.Voters {
 		if !p.Discovered {
 			configured = append(configured, v.Address)
 		}
 	}
-	self, votes := q.VoterInfo(q.opts.NodeID)
-	namesQuorum := len(configured) > 1 && slices.Contains(configured, own) // and not only a controller to join
-	if !votes || self.Address() == own || !namesQuorum {
-		return nil
-	}
 	for _, v := range q.Voters() {
 		if logged, _ := q.VoterInfo(v.ID); slices.Contains(configured, logged.Address()) {
 			return nil
 		}
 	}
-	running := ""
-	for _, n := range others {
-		voter, _ := q.VoterInfo(n.node)
-		switch {
-		case !n.runsAs(voter.Identity) || n.facts.Address != voter.Address() || lineage.Compare(q.Claim(), n.facts.Claim) != nil:
-		case slices.Contains(configured, n.address): // another name for the same host
-			return nil
-		default:
-			running = n.address
-		}
+	// A controller may list only another one to join.
+	namesQuorum := !q.mode.Controller() || len(configured) > 1 && slices.Contains(configured, q.OwnVoterInfo().Address())
+	if !namesQuorum || !q.hasMoved(brokerAddress) {
+		return nil
 	}
-	if running == "" {
+	// A configured address may be another name for a voter. It gets a second request, because the first does not wait for a slow lookup.
+	running := q.findLoggedVoter(ctx, q.neighborAddresses())
+	if running == "" || slices.Contains(configured, running) || q.findLoggedVoter(ctx, configured) != "" {
 		return nil
 	}
 	return fmt.Errorf("%s is from the cluster that is running at %s, but the configuration names none of its controllers; to move this node "+
 		"within that cluster, add one to controller.quorum.bootstrap.servers; "+copyRemedy, q.opts.Dir, running)
+}
+
+// findLoggedVoter returns one of the addresses that leads to a running voter as the log describes it, or "".
+func (q *Quorum) findLoggedVoter(ctx context.Context, addresses []string) string {
+	for _, n := range q.neighbors(ctx, addresses) {
+		voter, _ := q.VoterInfo(n.node)
+		if n.runsAs(voter.Identity) && n.facts.Address == voter.Address() && lineage.Compare(q.Claim(), n.facts.Claim) == nil {
+			return n.address
+		}
+	}
+	return ""
+}
+
+// hasMoved reports whether the log has another address for this node, as a voter or else as a broker. It must precede Start.
+func (q *Quorum) hasMoved(brokerAddress string) bool {
+	if self, votes := q.VoterInfo(q.opts.NodeID); votes && q.mode.Controller() {
+		return self.Address() != q.OwnVoterInfo().Address()
+	}
+	var registered []metadata.BrokerEndpoint
+	if b := q.Image().Broker(q.opts.NodeID); b != nil {
+		registered = b.Endpoints
+	}
+	_ = q.log.Replay(func(_ uint64, batch record.Batch) error { // an invalid batch is reported if it is ever applied
+		records, err := metalog.DecodeBatch(batch)
+		for _, r := range records {
+			if b, ok := r.(*metadata.RegisterBrokerRecord); ok && b.BrokerID == q.opts.NodeID {
+				registered = b.EndPoints
+			}
+		}
+		return err
+	})
+	host, port, isBroker := SplitAddress(brokerAddress)
+	stays := slices.ContainsFunc(registered, func(e metadata.BrokerEndpoint) bool { return e.Host == host && e.Port == port })
+	return isBroker && len(registered) > 0 && !stays
 }
 
 // A move is a voter that is no longer at the address in the log.

@@ -35,10 +35,14 @@ const (
 	neighborInterval  = 30 * time.Second
 )
 
-// Admit waits until this controller may call Start. It waits while a cluster with another history runs at the
+// Admit waits until this node may call Start. A controller waits while a cluster with another history runs at the
 // controllers' addresses, or while this node would lead alone although it lacks committed metadata. It fails if this node
-// is a copy of a running controller. It does not change the metadata log.
-func (q *Quorum) Admit(ctx context.Context) error {
+// is a copy of a node of a running cluster. It does not change the metadata log. brokerAddress is the advertised host:port
+// of the inter-broker listener, if there is one.
+func (q *Quorum) Admit(ctx context.Context, brokerAddress string) error {
+	if q.mode == mode.Observer {
+		return q.checkNotCopiedAway(ctx, brokerAddress)
+	}
 	if !q.mode.Controller() {
 		return nil
 	}
@@ -57,7 +61,7 @@ func (q *Quorum) Admit(ctx context.Context) error {
 			return fmt.Errorf("%s is a copy of the directory of a running controller: %v is at %s; stop that controller first, "+
 				"or give this node an empty directory and its own node.id; "+copyRemedy, q.opts.Dir, q.identity(), others[original].address)
 		}
-		if err := q.checkNotCopiedAway(others); err != nil {
+		if err := q.checkNotCopiedAway(ctx, brokerAddress); err != nil {
 			return err
 		}
 		q.review(others)

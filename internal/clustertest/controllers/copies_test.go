@@ -97,6 +97,45 @@ func TestCopyDoesNotReplaceAStoppedOriginal(t *testing.T) {
 	})
 }
 
+func TestCopyDoesNotReplaceAStoppedBroker(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const otherServers = "controller.quorum.bootstrap.servers=n6:9093"
+		c := harness.New(t)
+		c.StartWith(harness.ThreeServers, 1, 2, 3)
+		c.StartWith(harness.ThreeServers+harness.BrokerOnly, 4)
+		c.Stop(4)
+		c.Node(5).Disk = c.Node(4).Disk.CrashClone(nil)
+		err := c.TryStartWith(otherServers+harness.BrokerOnly+" node.id=4", 5)
+		c.Want(fmt.Sprint("the remedy is in ", err), strings.Contains(fmt.Sprint(err), "set gregor.copy.name"), true)
+
+		// Neither an outdated list of controllers nor a new address alone indicates a copy.
+		c.StartWith(otherServers+harness.BrokerOnly, 4)
+		c.WantHealth(1, true, "4 brokers, 3 voters")
+		c.Stop(4)
+		c.StartWith(harness.ThreeServers+harness.BrokerOnly+" node.id=4", 5)
+		c.WantHealth(1, true, "4 brokers, 3 voters")
+	})
+}
+
+// The new hosts see exactly what a staging copy sees, but must not become a second writable cluster.
+func TestMovedClusterDoesNotStartWhileItsOldHostsRun(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.New(t)
+		c.StartWith(harness.ThreeServers, 1, 2, 3)
+		c.Stop(1, 2, 3)
+		copyDisks(c, serversOfCopies)
+		c.Start(1, 2, 3)
+		err := c.TryStart(4, 5, 6)
+		c.Want(fmt.Sprint("remedies in ", err), strings.Count(fmt.Sprint(err), "stop that controller first"), 3)
+		c.Stop(1, 2, 3)
+		c.Start(4, 5, 6)
+		time.Sleep(15 * time.Second)
+		c.WantHealth(4, true, "3 brokers, 3 voters")
+	})
+}
+
 func TestNamedCopyRejectsTheTierOfItsOriginal(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
