@@ -20,8 +20,8 @@ type Disk struct {
 	// RollSeed seeds segment.jitter.ms. The same seed, partition and base offset always give the same jitter.
 	RollSeed uint64
 
-	// OnLogStart, if not nil, stores the log start after IncrementLogStart has raised it, because the files of
-	// the log do not show it. It is called without locks of the log, and IncrementLogStart returns its error.
+	// OnLogStart, if not nil, stores the log start after IncrementLogStart or retention has raised it, because the files of
+	// the log do not show it. It must not take locks of the log. The calling method returns its error.
 	OnLogStart func(*Log) error
 
 	// EpochsShowStart is true while the leader epochs of all logs are known to have been written before their old segments

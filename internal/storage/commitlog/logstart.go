@@ -17,10 +17,17 @@ func (l *Log) IncrementLogStart(offset int64) error {
 	if err := l.prepare(); err != nil {
 		return err
 	}
-	if err := l.raiseLogStart(offset); err != nil || l.disk.OnLogStart == nil {
+	if err := l.raiseLogStart(offset); err != nil {
 		return err
 	}
 	// Store it even if another call raised it, because that call may not have finished storing it, or may have failed.
+	return l.storeLogStart()
+}
+
+func (l *Log) storeLogStart() error {
+	if l.disk.OnLogStart == nil {
+		return nil
+	}
 	if err := l.disk.OnLogStart(l); err != nil {
 		return l.stepError("store the log start offset", err)
 	}
@@ -125,10 +132,13 @@ func (l *Log) DeleteOldSegments(permit hold.Permit, now time.Time) (int, error) 
 	if err := l.recordStart(); err != nil {
 		return 0, l.fail("delete segments", err)
 	}
+	if !c.Tiered { // after a crash, a stored offset below the first segment would indicate remote records
+		err = l.storeLogStart()
+	}
 	if err := l.retire(dir, gone); err != nil {
 		return 0, l.fail("delete segments", err)
 	}
-	return len(gone), nil
+	return len(gone), err
 }
 
 // dropOldestLocked takes the count oldest segments out of the log. count was computed from seen, and records that were

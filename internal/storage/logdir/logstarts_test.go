@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -149,4 +150,17 @@ func TestRecordsAreDeletedOnFullDisk(t *testing.T) {
 	must(t, m.Log(orders0).IncrementLogStart(31))
 	must(t, checkpoint.Sync(fsys, ownStarts))
 	wantStarts(t, "after the disk was full", fsys.CrashClone(nil), 31)
+}
+
+// At startup, a stored offset below the first segment is taken as a sign of remote records.
+func TestRetentionUpdatesTheStoredLogStart(t *testing.T) {
+	m, fsys := withDeletedRecords(t)
+	for _, l := range m.Logs() {
+		m.retainLog(l, time.Now().AddDate(1, 0, 0))
+	}
+	table, err := checkpoint.ReadLogStarts(fsys, ownStarts)
+	must(t, err)
+	if len(table.Entries) != 1 || table.Entries[orders0].Offset != 60 {
+		t.Errorf("got the entries %v, want only offset 60 for %v", table.Entries, orders0)
+	}
 }
