@@ -54,6 +54,11 @@ type subset[T any] struct {
 type list[T any] struct {
 	Rows    []*T // with format=json, the rows of all pages, unless the request names one
 	Matches []*T // the rows of all pages
+	listControls
+}
+
+// listControls is the part of a list that does not depend on the type of the rows.
+type listControls struct {
 	Subsets []link
 	Empty   bool // no subset has a row
 
@@ -73,41 +78,101 @@ type header struct {
 
 type parameter struct{ Name, Value string }
 
+// An indexListing is a listing that refers to its rows by index. It is not generic, because the binary would contain a
+// copy of its methods, and of the sort algorithm, for each type of row.
+type indexListing struct {
+	noun, prefix string
+	shared       bool
+	count        int // of the rows
+	text         func(int) string
+	columns      []indexColumn
+	subsets      []indexSubset
+}
+
+type indexColumn struct {
+	key, label string
+	numeric    bool
+	compare    func(a, b int) int
+}
+
+type indexSubset struct {
+	key, label string
+	has        func(int) bool
+}
+
 // apply filters, sorts and pages rows, and leaves the slice unchanged. Without the parameter sort, the rows keep their order.
 func (s listing[T]) apply(r *request, rows []T) (*list[T], error) {
+	l := &list[T]{}
+	matches, err := s.index(rows).match(r, &l.listControls)
+	if err != nil {
+		return nil, err
+	}
+	l.Matches = make([]*T, len(matches))
+	for i, index := range matches {
+		l.Matches[i] = &rows[index]
+	}
+	start, end, err := l.selectPage(r)
+	l.Rows = l.Matches[start:end]
+	return l, err
+}
+
+// index binds the listing's functions to rows. A function that is nil stays nil.
+func (s listing[T]) index(rows []T) *indexListing {
+	x := &indexListing{
+		noun: s.noun, prefix: s.prefix, shared: s.shared, count: len(rows),
+		columns: make([]indexColumn, len(s.columns)), subsets: make([]indexSubset, len(s.subsets)),
+	}
+	if text := s.text; text != nil {
+		x.text = func(row int) string { return text(&rows[row]) }
+	}
+	for i, c := range s.columns {
+		x.columns[i] = indexColumn{key: c.key, label: c.label, numeric: c.numeric}
+		if compare := c.compare; compare != nil {
+			x.columns[i].compare = func(a, b int) int { return compare(&rows[a], &rows[b]) }
+		}
+	}
+	for i, u := range s.subsets {
+		x.subsets[i] = indexSubset{key: u.key, label: u.label}
+		if has := u.has; has != nil {
+			x.subsets[i].has = func(row int) bool { return has(&rows[row]) }
+		}
+	}
+	return x
+}
+
+// match returns the rows that the request selects, in the requested order. It sets all controls except those for paging.
+func (s *indexListing) match(r *request, l *listControls) ([]int, error) {
 	filter := s.prefix + "q"
 	if s.shared {
 		filter = "q"
 	}
-	l := &list[T]{Noun: s.noun, Prefix: s.prefix, Query: strings.TrimSpace(r.param(filter)), Empty: len(rows) == 0, Rows: make([]*T, 0, len(rows))}
+	*l = listControls{Noun: s.noun, Prefix: s.prefix, Query: strings.TrimSpace(r.param(filter)), Empty: s.count == 0}
 	selected, err := s.subset(r, l)
 	if err != nil {
 		return nil, err
 	}
 	query := strings.ToLower(l.Query)
-	for i := range rows {
-		if selected.has != nil && !selected.has(&rows[i]) {
+	rows := make([]int, 0, s.count)
+	for i := range s.count {
+		if selected.has != nil && !selected.has(i) {
 			continue
 		}
 		l.Total++
-		if query == "" || s.text == nil || strings.Contains(strings.ToLower(s.text(&rows[i])), query) {
-			l.Rows = append(l.Rows, &rows[i])
+		if query == "" || s.text == nil || strings.Contains(strings.ToLower(s.text(i)), query) {
+			rows = append(rows, i)
 		}
 	}
-	l.Matches, l.Matched = l.Rows, len(l.Rows)
+	l.Matched = len(rows)
 	for _, name := range slices.Sorted(maps.Keys(r.query)) {
 		if name != s.prefix+"q" && name != s.prefix+"page" && name != "format" {
 			l.Kept = append(l.Kept, parameter{name, r.query.Get(name)})
 		}
 	}
-	if err := s.sort(r, l); err != nil {
-		return nil, err
-	}
-	return l, l.cut(r)
+	return rows, s.sort(r, l, rows)
 }
 
 // subset returns the subset that the parameter show selects, and sets the links to all subsets.
-func (s listing[T]) subset(r *request, l *list[T]) (selected subset[T], _ error) {
+func (s *indexListing) subset(r *request, l *listControls) (selected indexSubset, _ error) {
 	if len(s.subsets) == 0 {
 		return selected, nil
 	}
@@ -127,7 +192,8 @@ func (s listing[T]) subset(r *request, l *list[T]) (selected subset[T], _ error)
 }
 
 // sort orders the rows by the parameter sort, which is a column's key with an optional "-" for descending order.
-func (s listing[T]) sort(r *request, l *list[T]) error {
+// It breaks ties by index, because slices.SortStableFunc moves each row O(log² n) times.
+func (s *indexListing) sort(r *request, l *listControls, rows []int) error {
 	key, descending := strings.CutPrefix(r.param(s.prefix+"sort"), "-")
 	var keys []string
 	for _, c := range s.columns {
@@ -144,10 +210,10 @@ func (s listing[T]) sort(r *request, l *list[T]) error {
 		case c.compare == nil || c.key != key:
 		case descending:
 			h.Sorted = "descending"
-			sortRows(l.Rows, func(a, b *T) int { return c.compare(b, a) })
+			slices.SortFunc(rows, func(a, b int) int { return cmp.Or(c.compare(b, a), a-b) })
 		default:
 			h.Sorted = "ascending"
-			sortRows(l.Rows, c.compare)
+			slices.SortFunc(rows, func(a, b int) int { return cmp.Or(c.compare(a, b), a-b) })
 		}
 		l.Headers = append(l.Headers, h)
 	}
@@ -157,45 +223,29 @@ func (s listing[T]) sort(r *request, l *list[T]) error {
 	return nil
 }
 
-// sortRows is a stable sort. It breaks ties by position, because slices.SortStableFunc moves each row O(log² n) times.
-func sortRows[T any](rows []*T, compare func(a, b *T) int) {
-	type entry struct {
-		row      *T
-		position int
-	}
-	entries := make([]entry, len(rows))
-	for i, row := range rows {
-		entries[i] = entry{row, i}
-	}
-	slices.SortFunc(entries, func(a, b entry) int { return cmp.Or(compare(a.row, b.row), a.position-b.position) })
-	for i, e := range entries {
-		rows[i] = e.row
-	}
-}
-
-// cut keeps the rows of the requested page. A browser gets the last page if the list has become too short.
-func (l *list[T]) cut(r *request) error {
+// selectPage returns the range of the matches that is on the requested page. A browser gets the last page if the list has
+// become too short.
+func (l *listControls) selectPage(r *request) (start, end int, _ error) {
 	name, number := l.Prefix+"page", 1
 	if r.param(name) != "" {
 		n, err := r.integer(name, 1, 1<<20)
 		if err != nil {
-			return err
+			return 0, 0, err
 		}
 		number = int(n)
 	} else if r.format == formatJSON {
-		return nil
+		return 0, l.Matched, nil
 	}
 	pages := max((l.Matched+pageRows-1)/pageRows, 1)
 	if r.format != formatJSON {
 		number = min(number, pages)
 	}
 	l.First, l.Last = min((number-1)*pageRows, l.Matched)+1, min(number*pageRows, l.Matched)
-	l.Rows = l.Rows[l.First-1 : l.Last]
 	if number > 1 {
 		l.Previous = r.urlWith(name, strconv.Itoa(number-1))
 	}
 	if number < pages {
 		l.Next = r.urlWith(name, strconv.Itoa(number+1))
 	}
-	return nil
+	return l.First - 1, l.Last, nil
 }
