@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
+	"sort"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
@@ -20,7 +20,7 @@ func deletedTopicsPage(r *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(l.Topics, func(a, b undeletion.Topic) int { return b.Deleted.Compare(a.Deleted) })
+	sort.SliceStable(l.Topics, func(i, j int) bool { return l.Topics[i].Deleted.After(l.Topics[j].Deleted) })
 	rows, err := listing[undeletion.Topic]{noun: "deleted topics", columns: []column[undeletion.Topic]{
 		{label: "Topic"}, {label: "Topic ID"}, {label: "Partitions", numeric: true}, {label: "Deleted"}, {label: "Kept until"},
 	}}.apply(r, l.Topics)

@@ -3,7 +3,7 @@ package console
 import (
 	"cmp"
 	"math"
-	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -80,7 +80,7 @@ func topicConfigsPage(r *request) (*page, error) {
 	for i, c := range configs.Configs {
 		rows[i].Config = c
 	}
-	slices.SortStableFunc(rows, func(a, b row) int { return a.rank() - b.rank() })
+	sort.SliceStable(rows, func(i, j int) bool { return rows[i].rank() < rows[j].rank() })
 	key := func(c *row) string { return c.Key }
 	l, err := listing[row]{noun: "configs", text: key, columns: []column[row]{
 		textColumn("key", "Key", key),

@@ -1,10 +1,9 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
+	"sort"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
@@ -46,7 +45,7 @@ func surveyTransactions(ctx context.Context, s *session, _ transactionSurvey) (t
 			next.rows[i].age = max(time.Since(t.Started), 1)
 		}
 	}
-	slices.SortStableFunc(next.rows, func(a, b transactionRow) int { return cmp.Compare(b.age, a.age) })
+	sort.SliceStable(next.rows, func(i, j int) bool { return next.rows[i].age > next.rows[j].age })
 	for _, hanging := range []bool{true, false} {
 		for _, o := range found.Open {
 			if o.Hanging == hanging {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -273,7 +274,7 @@ func (c *command) printHeading(name string) {
 
 func (c *command) printSettings(r kmsg.DescribeConfigsResponseResource) {
 	_, own := resourceOf(c.types[0], r.ResourceName)
-	slices.SortFunc(r.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
+	sort.Slice(r.Configs, func(i, j int) bool { return r.Configs[i].Name < r.Configs[j].Name })
 	for _, e := range r.Configs {
 		if e.Source != own && !c.all.Has() {
 			continue

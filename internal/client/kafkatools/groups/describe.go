@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
@@ -106,7 +107,7 @@ func formatAssignment(partitions []tool.Partition) string {
 // have a committed offset but no member.
 func owners(g *group, commits map[tool.Partition]commit) []member {
 	members, unowned := slices.Clone(g.members), maps.Clone(commits)
-	slices.SortStableFunc(members, func(a, b member) int { return len(b.assigned) - len(a.assigned) })
+	sort.SliceStable(members, func(i, j int) bool { return len(members[i].assigned) > len(members[j].assigned) })
 	for _, m := range members {
 		for _, p := range m.assigned {
 			delete(unowned, p)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
+	"sort"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -35,7 +35,7 @@ func (c *command) describeShare(ctx context.Context, g group) *group {
 		}
 		g.members = append(g.members, described)
 	}
-	slices.SortFunc(g.members, func(a, b member) int { return strings.Compare(a.id, b.id) })
+	sort.Slice(g.members, func(i, j int) bool { return g.members[i].id < g.members[j].id })
 	return &g
 }
 

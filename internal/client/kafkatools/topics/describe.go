@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -90,7 +91,7 @@ func (c *command) descriptions(ctx context.Context) (topics []*description, err 
 		live[b.NodeID] = true
 	}
 	for _, t := range topics {
-		slices.SortFunc(t.partitions, func(a, b partition) int { return cmp.Compare(a.index, b.index) })
+		sort.Slice(t.partitions, func(i, j int) bool { return t.partitions[i].index < t.partitions[j].index })
 		for i := range t.partitions {
 			if p := &t.partitions[i]; !live[p.leader] {
 				p.leader = -1
