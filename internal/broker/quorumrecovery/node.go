@@ -195,6 +195,8 @@ func (r *Node) Complete(ctx context.Context, s Startup) error {
 	s.Announce(func() []problem.Problem { return announced })
 	if r.config.Bool("gregor.accept.metadata.loss") && !r.takeOver {
 		r.Agent.AcceptLoss(ctx)
+	} else {
+		r.Agent.RecoverUnattended(ctx)
 	}
 	<-ctx.Done()
 	return fmt.Errorf("%s: %w", why, ctx.Err())

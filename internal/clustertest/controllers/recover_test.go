@@ -153,8 +153,8 @@ func TestRestoredVotersStopTheOthers(t *testing.T) {
 			})
 		})
 	}
-	f("later epoch", "", 0, 0)
-	f("earlier epoch", "", 4, 0)
+	f("later epoch", "", 0, 1)
+	f("earlier epoch", "", 4, 1)
 	f("reused epoch", "", 1, 20)
 	f("snapshot", harness.FrequentSnapshots, 1, 60)
 }
@@ -218,5 +218,24 @@ func TestRecoverCombinedNodes(t *testing.T) {
 		c.Want("voters", c.WantRecovery(2, harness.ExecuteRecovery, "").Voters, "[1 2 3]")
 		wantRecovered(c)
 		c.WantHealth(1, true, "3 brokers, 3 voters")
+	})
+}
+
+// Two voters return to earlier disks, and nothing uses them before the other nodes start.
+func TestUnusedRestoredVotersRecoverUnattended(t *testing.T) {
+	harness.RunSupervised(t, func(c *harness.TestCluster) {
+		c.StartSeparate("")
+		backups := []*vfs.Mem{c.Node(5).Disk.CrashClone(nil), c.Node(6).Disk.CrashClone(nil)}
+		writeLate(c)
+		c.Kill(4, 5, 6, 1, 2, 3)
+		c.Node(5).Disk, c.Node(6).Disk = backups[0], backups[1]
+		c.StartWith(harness.RecoveryController, 5, 6)
+		c.StartWith(harness.RecoveryBroker, 1, 2, 3)
+		c.Want("waits for the last node", strings.Contains(c.Node(1).Logged(), "may have newer metadata"), true)
+		c.StartWith(harness.RecoveryController, 4)
+		time.Sleep(time.Minute)
+		wantRecovered(c)
+		c.Want("logs set aside", []int{metadataSetAside(c, 5), metadataSetAside(c, 6)}, "[0 0]")
+		c.WantHealth(1, true, "")
 	})
 }

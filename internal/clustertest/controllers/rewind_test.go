@@ -192,7 +192,7 @@ func TestRewindToBranchWithRemovedRetention(t *testing.T) {
 		for id, disk := range old {
 			c.Node(id).Disk = disk
 		}
-		c.Start(4, 5, 6)
+		c.Start(4, 5) // with all nodes, the cluster would recover by itself
 		time.Sleep(time.Minute)
 
 		_, err = admin.Connect(c.Context(), admin.Brokers{Addresses: []string{cluster.Addr(1)}, Dial: c.Dial})

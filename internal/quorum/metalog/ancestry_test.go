@@ -89,6 +89,7 @@ func TestCommittedEntriesStayAfterCrash(t *testing.T) {
 // After a crash at any point, a repeated Replace installs the snapshot, and the log that it drops is set aside once.
 func TestReplaceAfterCrash(t *testing.T) {
 	s, original := committedStore(t)
+	s.mustStore(t, own(t, 5, 1, raft.LogCommand)...)
 	o, end := s.store.opts, OffsetAndEpoch{1000, 7}
 	older, err := ReadCopy(o)
 	if err != nil {

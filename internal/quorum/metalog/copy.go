@@ -24,6 +24,8 @@ type Extent struct {
 	End       OffsetAndEpoch `json:"end"`
 	Committed Point          `json:"committed"`
 	Ancestry  Ancestry       `json:"ancestry"`
+	// Used is the end of the last batch that users could miss; see usage. It is nil if that is unknown.
+	Used *Point `json:"used,omitempty"`
 }
 
 // Includes reports whether this log has the committed batches of another, as far as the ancestry shows.
@@ -31,6 +33,11 @@ func (e *Extent) Includes(other *Extent) bool { return e.reaches(other.Committed
 
 // IncludesAll is like Includes, for all batches. A lost quorum may have committed them without telling the other node.
 func (e *Extent) IncludesAll(other *Extent) bool { return e.reaches(other.Ancestry.Point(other.End)) }
+
+// Supersedes reports whether this log can replace another without a loss, because it lacks at most the startups and failures of nodes.
+func (e *Extent) Supersedes(other *Extent) bool {
+	return e.IncludesAll(other) || other.Used != nil && e.reaches(*other.Used)
+}
 
 func (e *Extent) reaches(c Point) bool {
 	return c.Offset <= e.End.Offset && c.Epoch <= e.End.Epoch && !e.Ancestry.Excludes(c)
@@ -54,18 +61,20 @@ func ReadCopy(o Options) (*Copy, error) {
 		return nil, err
 	}
 	var transactions metadata.Transactions
+	used := usage{end: s.Snapshots.Newest().End, registered: map[int32]OffsetAndEpoch{}}
 	err = s.Log.Replay(func(_ uint64, batch record.Batch) error {
 		records, err := DecodeBatch(batch)
 		if err == nil {
 			records, err = transactions.Next(records)
 		}
 		if err == nil {
+			used.add(records, OffsetAndEpoch{batch.NextOffset(), batch.LeaderEpoch()})
 			img, _, err = img.Apply(records, batch.LastOffset(), batch.LeaderEpoch())
 		}
 		return err
 	})
 	c := &Copy{
-		Extent: Extent{s.Log.EndOfEpoch(math.MaxInt32, s.Snapshots.Newest().End), s.Log.Committed(), s.Log.Ancestry()},
+		Extent: Extent{s.Log.EndOfEpoch(math.MaxInt32, s.Snapshots.Newest().End), s.Log.Committed(), s.Log.Ancestry(), new(s.Log.Ancestry().Point(used.end))},
 		Image:  img, Voters: voterInfos(s.Log.Voters()), Epoch: s.State.Epoch(), Inspection: s.inspection,
 	}
 	return c, errors.Join(err, s.Close())
@@ -115,11 +124,11 @@ func DecodeCopy(b []byte, clusterID string) (*Copy, error) {
 		return nil, errors.New("the snapshot does not state its end offset")
 	}
 	img, err := data.image(clusterID, end.snapshotID())
-	return &Copy{Extent: Extent{end, data.ancestry.Point(end), data.ancestry}, Image: img, Voters: voterInfos(data.voters)}, err
+	return &Copy{Extent: Extent{end, data.ancestry.Point(end), data.ancestry, nil}, Image: img, Voters: voterInfos(data.voters)}, err
 }
 
-// Replace makes the result of Continue replace a closed metadata log. If the snapshot lacks anything that the log may
-// have committed, the log is set aside. With a nil snapshot it is set aside too, so that the node fetches the leader's.
+// Replace makes the result of Continue replace a closed metadata log. Unless the snapshot
+// supersedes the log, the log is set aside. With a nil snapshot it is set aside too, so that the node fetches the leader's.
 // After an error or a crash, the caller must repeat the call before it opens the log.
 func Replace(o Options, snapshot []byte) error {
 	old, readErr := ReadCopy(o)
@@ -131,7 +140,7 @@ func Replace(o Options, snapshot []byte) error {
 		return err
 	}
 	reason := discard.Redundant
-	if readErr != nil || !next.IncludesAll(&old.Extent) || old.Inspection.Torn > 0 && len(old.Inspection.EndOffsets) > 0 {
+	if readErr != nil || !next.Supersedes(&old.Extent) || old.Inspection.Torn > 0 && len(old.Inspection.EndOffsets) > 0 {
 		reason = discard.Diverged
 	}
 	if reason.SetsAside() {

@@ -70,6 +70,7 @@ type Report struct {
 	UsedEpoch      int32 `json:"usedEpoch"`  // the highest quorum, leader or partition epoch
 	HeardEpoch     int32 `json:"heardEpoch"` // the newest quorum epoch, even if the log has no batch of it
 	NextProducerID int64 `json:"nextProducerId"`
+	Leads          bool  `json:"leads,omitempty"` // its own metadata makes it the leader of a partition
 
 	via *Peer  // nil for the coordinator itself
 	key string // of a controller, if it has revealed one
@@ -181,6 +182,7 @@ func (a *Agent) report(o metalog.Options, c *metalog.Copy) Report {
 		ClusterID: o.ClusterID, History: lineage.Of(c.Image).ID, Log: c.Extent, Voters: o.Voters, NextProducerID: c.Image.NextProducerID,
 	}
 	r.Self.Identity = metalog.Identity{NodeID: o.NodeID, DirectoryID: o.DirectoryID}
+	r.Leads = c.Image.ReplicaCounts(o.NodeID).Leaders > 0
 	a.host.Describe(&r)
 	if r.Controller {
 		r.key = a.key

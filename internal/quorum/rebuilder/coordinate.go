@@ -14,21 +14,28 @@ import (
 
 // Recover plans a recovery, and executes it if r says so. cause is for the log.
 func (a *Agent) Recover(ctx context.Context, r rebuild.Request, cause string) (*rebuild.Plan, error) {
+	return a.coordinate(ctx, r.Execute, cause, func(s *survey) *rebuild.Plan { return decide(s, r.From) })
+}
+
+// A decider turns a survey into a plan.
+type decider func(*survey) *rebuild.Plan
+
+func (a *Agent) coordinate(ctx context.Context, execute bool, cause string, decide decider) (*rebuild.Plan, error) {
 	select {
 	case a.coordinating <- struct{}{}:
 		defer func() { <-a.coordinating }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	s, p, err := a.plan(ctx, r.From)
-	if err != nil || p.Refusal != "" || !r.Execute {
+	s, p, err := a.plan(ctx, decide)
+	if err != nil || p.Refusal != "" || !execute {
 		return p, err
 	}
 	if p.Epoch > 0 && s.leader() != nil {
 		// The snapshot would lack what the quorum commits until its nodes restart, such as the fencing of the brokers.
 		paused := s
 		a.pause(ctx, paused, pauseMax) // ends when a controller restarts
-		s, p, err = a.plan(ctx, r.From)
+		s, p, err = a.plan(ctx, decide)
 		if err != nil || p.Epoch == 0 {
 			a.pause(context.WithoutCancel(ctx), paused, 0)
 		}
@@ -90,7 +97,7 @@ func (a *Agent) WhenIdle(f func()) {
 	}()
 }
 
-func (a *Agent) plan(ctx context.Context, from *int32) (*survey, *rebuild.Plan, error) {
+func (a *Agent) plan(ctx context.Context, decide decider) (*survey, *rebuild.Plan, error) {
 	s, err := a.survey(ctx)
 	if err == nil && s.hasController() { // otherwise no broker serves its metadata, and decide rejects the recovery
 		err = a.fetchHeads(ctx, s)
@@ -98,7 +105,7 @@ func (a *Agent) plan(ctx context.Context, from *int32) (*survey, *rebuild.Plan, 
 	if err != nil {
 		return nil, nil, err
 	}
-	return s, decide(s, from), nil
+	return s, decide(s), nil
 }
 
 func (a *Agent) logPlan(cause string, p *rebuild.Plan) {
@@ -137,7 +144,7 @@ func (a *Agent) send(ctx context.Context, s *survey, to *Report, order Order) er
 // own reports that the metadata is this node's.
 func (a *Agent) ContinueAlone(ctx context.Context, flag string, formerVoters []int32) (_ *Order, own bool, err error) {
 	o := a.host.Log()
-	s, p, err := a.plan(ctx, nil)
+	s, p, err := a.plan(ctx, func(s *survey) *rebuild.Plan { return decide(s, nil) })
 	switch {
 	case err != nil:
 		return nil, false, err

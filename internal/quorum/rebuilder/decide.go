@@ -39,7 +39,7 @@ func decide(s *survey, from *int32) *rebuild.Plan {
 		if r.State == rebuild.Stopped || rebuilds && (r.Controller || ahead || s.leader() != nil) {
 			p.Restart = append(p.Restart, r.ID)
 		}
-		if rebuilds && ahead || !rebuilds && r.State == rebuild.Stopped {
+		if rebuilds && !source.Log.Supersedes(&r.Log) || !rebuilds && r.State == rebuild.Stopped {
 			p.SetAside = append(p.SetAside, r.ID)
 		}
 	}

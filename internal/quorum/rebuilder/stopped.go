@@ -1,0 +1,103 @@
+package rebuilder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+)
+
+// stoppedBackoffMax is long, because a survey makes every node read its metadata log.
+const stoppedBackoffMax = 5 * time.Minute
+
+// recoveredAbove reports whether a recovery has put this leader above all epochs of a stopped node. Only then may that
+// node drop its metadata. Otherwise its replicas may hold other records than their leaders in the same leader epochs, and
+// would join the ISR without a comparison.
+func (r *Report) recoveredAbove(stopped *Report) bool {
+	return r.Epoch >= metadata.RecoveryEpoch(stopped.UsedEpoch)
+}
+
+// AcceptLoss makes this stopped node set its metadata aside and restart, once that is safe. It retries until ctx ends.
+func (a *Agent) AcceptLoss(ctx context.Context) {
+	a.keepTrying(ctx, "--accept-metadata-loss cannot be applied", a.tryAcceptLoss)
+}
+
+// RecoverUnattended continues the cluster with the metadata of this stopped node, once an operator would have nothing to choose.
+// It retries until ctx ends.
+func (a *Agent) RecoverUnattended(ctx context.Context) {
+	self := a.host.Log().NodeID
+	a.keepTrying(ctx, "the cluster cannot recover by itself", func(ctx context.Context) error {
+		s, err := a.surveyOnce(ctx) // unlike a recovery, this does not delay an operator's command
+		if err == nil {
+			err = s.checkUndisputed(self)
+		}
+		if err != nil {
+			return err
+		}
+		p, err := a.coordinate(ctx, true, "the voters have lost metadata, and have not been used since", func(s *survey) *rebuild.Plan {
+			if err := s.checkUndisputed(self); err != nil {
+				return &rebuild.Plan{Refusal: err.Error()}
+			}
+			return decide(s, &self)
+		})
+		if err == nil && !p.Executed {
+			err = errors.New(p.Refusal)
+		}
+		return err
+	})
+}
+
+// checkUndisputed returns an error unless the metadata of a node can replace that of all others without any loss. That holds for
+// one node at most.
+func (s *survey) checkUndisputed(id int32) error {
+	switch {
+	case len(s.missing) > 0:
+		return fmt.Errorf("the node at %s does not respond, and may have newer metadata", s.missing[0].Address)
+	case s.leader() == nil:
+		return errors.New("no active controller has responded to the survey")
+	}
+	heads := s.heads()
+	i := slices.IndexFunc(heads, func(head *Report) bool {
+		return head.State == rebuild.Stopped && s.find(func(r *Report) bool { return !head.Log.Supersedes(&r.Log) }) == nil
+	})
+	if i < 0 || s.find(func(r *Report) bool { return r.State == rebuild.Running && r.Leads }) != nil {
+		return errors.New("the cluster has been used since it lost metadata, so an operator must choose a branch")
+	}
+	if heads[i].ID != id {
+		return fmt.Errorf("the recovery is left to node %d", heads[i].ID)
+	}
+	return nil
+}
+
+func (a *Agent) keepTrying(ctx context.Context, failure string, try func(context.Context) error) {
+	for delay := retryBackoff; ; delay = min(2*delay, stoppedBackoffMax) {
+		err := try(ctx)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		a.host.Log().Logger.Warn(failure+", so this node keeps waiting; run gregor cluster recover", "err", err)
+		if backoff.Sleep(ctx, delay) != nil {
+			return
+		}
+	}
+}
+
+func (a *Agent) tryAcceptLoss(ctx context.Context) error {
+	s, err := a.surveyOnce(ctx)
+	if err != nil {
+		return err
+	}
+	o, leader := a.host.Log(), s.leader()
+	switch {
+	case leader == nil:
+		return errors.New("no active controller has responded to the survey")
+	case !leader.recoveredAbove(s.report(o.NodeID)):
+		return fmt.Errorf("the quorum of node %d may reuse this node's leader epochs, because no recovery has raised them", leader.ID)
+	}
+	return a.accept(&Order{ClusterID: o.ClusterID, Node: o.NodeID})
+}
