@@ -42,7 +42,9 @@ func (s *Service) skipIDsAfterFailover(ctx context.Context, t host.Topic, v *vie
 	}
 	w := t.Progress.Merge(v.state.Progress())
 	floor := min(max(w.HighestID, w.HighestOtherID), math.MaxInt32-failoverGap) + failoverGap
-	return s.skipIDs(ctx, t, v.state, floor, t.Failover, "the mirror's source may have given out more before the failover")
+	change := v.state.Begin()
+	change.SkipIDs(floor, t.Failover)
+	return s.skipIDs(ctx, t, v.state, change, floor, "the mirror's source may have given out more before the failover")
 }
 
 // copyWait is how long a request waits for a schema that a mirror may be about to copy.

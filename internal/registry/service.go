@@ -98,6 +98,9 @@ func (s *Service) Close() {
 	s.tasks.Wait()
 }
 
+// skipNoticeTime is how long health shows that the registry has skipped IDs by itself.
+const skipNoticeTime = 24 * time.Hour
+
 const lossRemedy = "the registry serves what it has and accepts no changes; restore the topic, or run gregor holds accept or gregor schemas accept-loss (docs/schema-registry.md#lost-schemas)"
 
 func lossProblem(loss string) problem.Problem {
@@ -131,7 +134,13 @@ func (s *Service) Status() host.Status {
 	case unwritten.lasts():
 		status.Problems = append(status.Problems, problem.RegistryFailing.New(fmt.Sprintf("the schema registry cannot store changes: %v", unwritten.err), "run gregor cluster health"))
 	}
-	if checkpoint, _ := v.state.Checkpoint(); checkpoint.ImportsOnly && v.loss == "" {
+	checkpoint, _ := v.state.Checkpoint()
+	if s.node.Now().Sub(checkpoint.SkippedAt) < skipNoticeTime {
+		status.Problems = append(status.Problems, problem.SchemasLost.New(
+			fmt.Sprintf("the cluster was restored or recovered, and may lack its last schemas; new IDs are above %d", checkpoint.Floor),
+			"register missing schemas again with their old IDs (docs/schema-registry.md#lost-schemas)").AsNotice())
+	}
+	if checkpoint.ImportsOnly && v.loss == "" {
 		status.Problems = append(status.Problems, problem.SchemasLost.New("the schema registry accepts only imports, until its lost schemas are restored",
 			"restore them, and run gregor schemas accept-loss --execute (docs/schema-registry.md#lost-schemas)"))
 	}

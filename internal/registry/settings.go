@@ -100,6 +100,8 @@ type lossReport struct {
 	NextID    int32  `json:"nextId,omitempty"` // missing if no ID is safe, and the request names none
 	Accepted  bool   `json:"accepted"`
 
+	SkippedAt time.Time `json:"skippedAt,omitzero"` // see store.Checkpoint
+
 	ImportsOnly bool     `json:"importsOnly"`         // after this request
 	Importing   []string `json:"importing,omitempty"` // the scopes in the mode IMPORT, as an interrupted copy leaves them
 }
@@ -110,7 +112,7 @@ func (c *call) acceptLoss() ([]byte, error) {
 	checkpoint, _ := c.State.Checkpoint()
 	w := c.Progress.Merge(c.State.Progress())
 	r := lossReport{Loss: c.loss, HighestID: max(w.HighestID, w.HighestOtherID, checkpoint.Floor), Certain: c.Progress.Sequence > 0 && !checkpoint.IsFromOlderState(c.Progress)}
-	r.ImportsOnly = checkpoint.ImportsOnly
+	r.ImportsOnly, r.SkippedAt = checkpoint.ImportsOnly, checkpoint.SkippedAt
 	r.Importing = slices.DeleteFunc(c.State.ModeScopes(), func(scope string) bool { return c.State.Mode(scope) != model.Import || !c.mayRead(scope) })
 	if r.ImportsOnly && r.Loss == "" {
 		r.Loss = "the loss was accepted for imports only"
@@ -119,7 +121,11 @@ func (c *call) acceptLoss() ([]byte, error) {
 		r.Certain = false
 	}
 	next, named := c.body.Get("nextId").Int(32)
+	// The registry may have continued by itself before an operator's procedure gets here.
+	continued := r.Loss == "" && checkpoint.AcceptedIn > 0
 	switch {
+	case continued && named && next <= int64(checkpoint.Floor)+1:
+		r.NextID = r.HighestID + 1
 	case c.body.Get("nextId").IsSet() && (!named || next <= int64(r.HighestID)):
 		return nil, model.Errorf(model.NotPermitted, "The next ID must be an integer above %d, which has been given out.", r.HighestID)
 	case named:
@@ -129,7 +135,9 @@ func (c *call) acceptLoss() ([]byte, error) {
 	default:
 		r.NextID = unusedID(r.HighestID, c.service.node.Now())
 	}
-	if r.Accepted = c.body.Get("execute").IsTrue() && r.Loss != ""; !r.Accepted {
+	amends := continued && (named || c.body.Get("importsOnly").IsTrue())
+	r.Accepted = c.body.Get("execute").IsTrue() && (r.Loss != "" || amends)
+	if !r.Accepted {
 		return json.Marshal(r)
 	}
 	if r.NextID == 0 {

@@ -55,7 +55,7 @@ func (s *Service) writeOnce(ctx context.Context, decide decision) error {
 	if t.Leader != s.node.ID && !t.ID.IsZero() {
 		return errMoved
 	}
-	if err := s.skipIDsAfterRecovery(ctx, t, v.state); err != nil {
+	if err := s.skipIDsAfterRollback(ctx, t, v.state); err != nil {
 		return err
 	}
 	if err := s.skipIDsAfterFailover(ctx, t, v); err != nil {
@@ -80,11 +80,12 @@ func (s *Service) writeOnce(ctx context.Context, decide decision) error {
 	return s.commit(ctx, t, change)
 }
 
-// skipIDsAfterRecovery is like skipIDsAfterFailover for a single node whose metadata was recovered, if nothing shows a loss. In a
-// cluster that is left to the operator, because an absent replica may have later schemas.
-func (s *Service) skipIDsAfterRecovery(ctx context.Context, t host.Topic, state *store.State) error {
-	onlyRecovered := isRecoveredSince(state, t) && state.Loss(t.Progress) == "" && !s.node.MayHaveGoneBack()
-	if !s.node.Single || !onlyRecovered || t.Mirror != "" {
+// skipIDsAfterRollback is like skipIDsAfterFailover for a cluster that was restored or recovered, if nothing shows that the topic
+// lacks a schema. It waits for all replicas, because an absent one may have later schemas.
+func (s *Service) skipIDsAfterRollback(ctx context.Context, t host.Topic, state *store.State) error {
+	c, _ := state.Checkpoint()
+	older := isRecoveredSince(state, t) || c.IsFromOlderState(t.Progress)
+	if !older || !t.FullyReplicated || t.Mirror != "" || state.KnownLoss(t.Progress) != "" || s.node.MayHaveGoneBack() {
 		return nil
 	}
 	w := t.Progress.Merge(state.Progress())
@@ -92,21 +93,21 @@ func (s *Service) skipIDsAfterRecovery(ctx context.Context, t host.Topic, state 
 	if next == 0 {
 		return nil
 	}
-	c, _ := state.Checkpoint()
-	return s.skipIDs(ctx, t, state, next-1, c.Failover, "the metadata was recovered, and cannot show the highest one")
+	change := state.Begin()
+	change.AcceptLoss(t.Progress, next-1, c.ImportsOnly)
+	change.SetSkippedAt(s.node.Now())
+	return s.skipIDs(ctx, t, state, change, next-1, "the cluster was restored or recovered, and cannot show the highest one")
 }
 
-// skipIDs writes a checkpoint with store.Change.SkipIDs. It then returns host.ErrNotAppended, so that the caller starts again.
-func (s *Service) skipIDs(ctx context.Context, t host.Topic, state *store.State, floor, failover int32, reason string) error {
+// skipIDs commits a change that skips the IDs up to floor. It then returns host.ErrNotAppended, so that the caller starts again.
+func (s *Service) skipIDs(ctx context.Context, t host.Topic, state *store.State, change *store.Change, floor int32, reason string) error {
 	if err := s.checkWritable(ctx, t, state); err != nil {
 		return err
 	}
-	change := state.Begin()
-	change.SkipIDs(floor, failover)
 	if err := s.commit(ctx, t, change); err != nil {
 		return err
 	}
-	s.node.Logger.Info("the schema registry skips IDs, because "+reason, "highest_skipped_id", floor)
+	s.node.Logger.Warn("the schema registry skips IDs, because "+reason, "highest_skipped_id", floor)
 	return host.ErrNotAppended
 }
 
@@ -192,7 +193,7 @@ func (s *Service) storeProgress(ctx context.Context, t host.Topic, state *store.
 	return nil
 }
 
-// storeRollback makes writes stop until an operator has accepted that the last schemas may be missing. Every broker does that,
+// storeRollback records that the last schemas may be missing. Every broker does that,
 // because the topic may have no leader. Nothing is appended, because a record in a new leader epoch would make an outdated log win
 // an election against an intact one.
 func (s *Service) storeRollback(t host.Topic, state *store.State) error {

@@ -64,6 +64,7 @@ func describe(img *metadata.Image, c *config.Broker) host.Topic {
 		return t
 	}
 	t.ID, t.Leader, t.Epoch = found.ID, found.Partitions[0].Leader, found.Partitions[0].LeaderEpoch
+	t.FullyReplicated = len(found.Partitions[0].ISR) == len(found.Partitions[0].Replicas)
 	if t.Mirror == "" { // a copy gets its last schemas from the source
 		t.Recoveries = metadata.Recoveries(t.Epoch)
 	}

@@ -16,7 +16,7 @@ import (
 // Holds returns the registry's loss, if it has one. Accepting it is a request of the caller.
 func (n *Node) Holds(caller security.Caller) (list []hold.Hold) {
 	for _, p := range n.Status().Problems {
-		if p.Code != problem.SchemasLost {
+		if p.Code != problem.SchemasLost || p.Severity == problem.Notice {
 			continue
 		}
 		h := hold.New(p.Code, p.Cause, p.Cause)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -325,15 +326,13 @@ func TestRestoreIncludesSchemas(t *testing.T) {
 			c.Registry(node).Want("GET /schemas?deleted=true", "", before)
 		}
 		r.Want("GET /config/s1", "", `{"compatibilityLevel":"FULL"}`)
-		r.WantError("POST /subjects/s4/versions", registrytest.Numbered(4), 50001, "comes from a backup")
-		c.WantHealth(1, false, "comes from a backup")
 
-		// The old cluster may have given out IDs after its last backup, so the registry skips many unless the operator names the next one.
-		r.Want("POST /gregor/accept-loss", `{}`, `{"accepted":false,"certain":false,"nextId":100003}`)
-		r.WantError("POST /gregor/accept-loss", `{"execute":true,"nextId":3}`, 42205, "above 3")
-		r.Want("POST /gregor/accept-loss", `{"execute":true,"nextId":100}`, `{"accepted":true,"certain":false}`)
-		c.Register(2, 4, 100)
-		r.WantID(":.staging:t", registrytest.Numbered(8), 100)
+		// The old cluster may have given out IDs after its last backup, so the registry skips many. An operator can skip more.
+		c.Register(2, 4, 100003)
+		r.WantID(":.staging:t", registrytest.Numbered(8), 100003)
+		r.Want("POST /gregor/accept-loss", `{"execute":true,"nextId":100}`, `{"accepted":true,"nextId":100004}`)
+		r.Want("POST /gregor/accept-loss", `{"execute":true,"nextId":500000}`, `{"accepted":true}`)
+		c.Register(3, 5, 500000)
 		c.WantSchema(1, 1, 1, 2, 3)
 	})
 }
@@ -354,7 +353,7 @@ func withBackedUpSchema(t *testing.T, test func(c *harness.RegistryCluster, sett
 	})
 }
 
-func TestRestoreWithoutSchemasStopsWrites(t *testing.T) {
+func TestRestoreWithoutSchemasSkipsIDs(t *testing.T) {
 	t.Parallel()
 	for name, adjust := range map[string]func(*restore.Options){
 		"excluded":       func(o *restore.Options) { o.Exclude = []string{topic.Schemas} },
@@ -371,10 +370,13 @@ func TestRestoreWithoutSchemasStopsWrites(t *testing.T) {
 				awaitSchemasInSync(c)
 				r := c.Registry(1)
 				r.Want("GET /subjects", "", "[]")
-				r.WantError("POST /subjects/s2/versions", registrytest.Numbered(2), 50001, "comes from a backup")
-				c.Must(c.TryAccept("schemas-lost cluster"))
-				r.WantError("POST /gregor/accept-loss", `{"nextId":99999}`, 42205, "must be an integer above")
-				r.Want("POST /subjects/s2/versions", registrytest.Numbered(2), `{"version":1}`)
+				if name == "excluded" { // the metadata shows the loss
+					r.WantError("POST /subjects/s2/versions", registrytest.Numbered(2), 50001, "were acknowledged")
+					c.Must(c.TryAccept("schemas-lost cluster"))
+				}
+				var registered struct{ ID int }
+				c.Must(json.Unmarshal([]byte(r.Must("POST /subjects/s2/versions", registrytest.Numbered(2)).Body), &registered))
+				c.Want("IDs are skipped", registered.ID >= 100_000, true)
 			})
 		})
 	}
@@ -460,8 +462,7 @@ func TestNodeWithNewerMetadataStopsWrites(t *testing.T) {
 		c.Want("source", c.WantRecovery(1, rebuild.Request{Execute: true}, "").Source, 3)
 		time.Sleep(2 * time.Minute)
 		c.WantSchema(2, 2, 1, 2, 3)
-		c.Registry(1).Want("POST /gregor/accept-loss", `{"execute":true,"nextId":100}`, `{"accepted":true}`)
-		c.Register(3, 3, 100)
+		c.Register(3, 3, 100002)
 	})
 }
 
@@ -481,6 +482,7 @@ func TestRollbackIsRememberedWithoutLeader(t *testing.T) {
 		rollBack()
 		c.Start(second, third)
 		time.Sleep(time.Minute)
+		c.Must(harness.TryCreate(c.Context(), c.ClientOf(int32(second)), harness.Assigned("other", int32(second)))) // prevents an automatic recovery
 		c.Start(intact)
 		time.Sleep(time.Minute)
 		c.WantHealth(second, false, "stopped until a recovery")

@@ -9,8 +9,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
-// planSchemas chooses the records of _schemas. Their checkpoint keeps the registry from giving out IDs until an operator has said
-// where they continue, because the last schemas may not have reached the backup. The topic therefore exists even if it is
+// planSchemas chooses the records of _schemas. Their checkpoint makes the registry continue with much higher
+// IDs, because the last schemas may not have reached the backup. The topic therefore exists even if it is
 // excluded or its backup is unusable.
 func (p *plan) planSchemas() {
 	if !progress.Exists(p.old.Image) && len(p.old.Schemas) == 0 && !p.survey.hasUnusedSchemas {
@@ -33,7 +33,7 @@ func (p *plan) planSchemas() {
 	p.warnf(registryWarning)
 }
 
-const registryWarning = "the schema registry accepts no changes until you run gregor schemas accept-loss, because the backup may lack its last schemas"
+const registryWarning = "the backup may lack the last schemas, so the schema registry continues with much higher IDs"
 
 // restoresSchemasTo reports whether a topic gets the records of the built-in registry.
 func (p *plan) restoresSchemasTo(name string) bool {

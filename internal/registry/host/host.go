@@ -67,14 +67,14 @@ type Node struct {
 	Now        func() time.Time
 	Logger     *slog.Logger
 	ReadOnly   bool // every change is rejected
-	Single     bool // the node is not part of a cluster
 }
 
 // A Topic is what the metadata says about _schemas.
 type Topic struct {
-	ID            uuid.UUID // zero if there is no such topic
-	Leader, Epoch int32
-	Unsuitable    *problem.Problem // why the topic cannot hold the registry's state, or nil
+	ID              uuid.UUID // zero if there is no such topic
+	Leader, Epoch   int32
+	FullyReplicated bool             // all replicas are in sync
+	Unsuitable      *problem.Problem // why the topic cannot hold the registry's state, or nil
 
 	// Recoveries grows with each recovery of the cluster's metadata, after which Progress may be outdated.
 	Recoveries int32

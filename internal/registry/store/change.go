@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
@@ -225,3 +226,6 @@ func (s *State) Snapshot() []Record {
 	}
 	return append(c.records, noop(checkpointSubject, checkpoint))
 }
+
+// SetSkippedAt records that the registry continues without an operator.
+func (c *Change) SetSkippedAt(now time.Time) { c.checkpoint.SkippedAt = now.UTC() }

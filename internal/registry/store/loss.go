@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/schema"
@@ -27,6 +28,9 @@ type Checkpoint struct {
 	// Restored means that the state comes from a backup, which may lack the last schemas.
 	Restored bool `json:"restored,omitempty"`
 
+	// SkippedAt is when the registry last continued by itself after a restore or a recovery.
+	SkippedAt time.Time `json:"skippedAt,omitzero"`
+
 	// Recoveries counts the recoveries of the cluster's metadata before the write.
 	Recoveries int32 `json:"recoveries,omitempty"`
 
@@ -34,7 +38,7 @@ type Checkpoint struct {
 	Failover int32 `json:"failover,omitempty"`
 }
 
-// IsFromOlderState reports whether the topic and the progress w may have gone back together, and no operator has accepted that.
+// IsFromOlderState reports whether the topic and the progress w may have gone back together, and no IDs were skipped since.
 func (c Checkpoint) IsFromOlderState(w extension.RegistryProgress) bool {
 	return c.Restored || c.AcceptedIn < w.RolledBackAt
 }
@@ -90,6 +94,15 @@ func (s *State) Progress() extension.RegistryProgress {
 // Loss returns why the state may lack a schema or an ID that was given out, or "". The state must have reached an end of the topic
 // that was determined after w was read.
 func (s *State) Loss(w extension.RegistryProgress) string {
+	loss := s.KnownLoss(w)
+	if c, _ := s.Checkpoint(); loss == "" && c.IsFromOlderState(w) {
+		return "it comes from a backup or an older disk, so it may lack the last schemas"
+	}
+	return loss
+}
+
+// KnownLoss is like Loss, but reports only records that are known to be missing or unreadable.
+func (s *State) KnownLoss(w extension.RegistryProgress) string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	switch c := s.checkpoint; {
@@ -99,8 +112,6 @@ func (s *State) Loss(w extension.RegistryProgress) string {
 			return fmt.Sprintf("%s (and %d more faults)", first.Problem, len(s.faults)-1)
 		}
 		return first.Problem
-	case c.IsFromOlderState(w):
-		return "it comes from a backup or an older disk, so it may lack the last schemas"
 	case c.Sequence < w.Sequence:
 		return fmt.Sprintf("it ends with write %d, but %d were acknowledged", c.Sequence, w.Sequence)
 	case s.checkpointAt == s.next && s.versions < c.Versions:

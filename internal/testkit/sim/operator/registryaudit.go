@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 func isSchemaLoss(p admin.Problem) bool {
@@ -28,6 +29,9 @@ func (r *run) auditRegistry() {
 			return err
 		}
 		if err := r.registerEverywhere(); err != nil {
+			return err
+		}
+		if err := r.readSkipNotice(); err != nil {
 			return err
 		}
 		missing, err = r.missingSchemas()
@@ -93,7 +97,7 @@ func (r *run) acceptSchemaLoss() error {
 	}
 	var report struct {
 		Loss              string
-		HighestID         int32
+		HighestID, NextID int32
 		Certain, Accepted bool
 	}
 	n, request := pick(r.rng, r.brokers), map[string]any{}
@@ -107,9 +111,13 @@ func (r *run) acceptSchemaLoss() error {
 	}
 	for _, b := range r.brokers {
 		g := r.schemas.draft("shared0")
-		if r.register(b, &g) == nil {
-			r.violate("%v has accepted a schema, although the registry reports a loss: %s", b, report.Loss)
+		if r.register(b, &g) != nil {
+			continue
 		}
+		if !report.Certain && g.id >= report.NextID { // the replicas have caught up, and the registry has skipped the IDs by itself
+			return nil
+		}
+		r.violate("%v has accepted a schema, although the registry reports a loss: %s", b, report.Loss)
 	}
 	request["execute"] = true
 	if !report.Certain { // the operator looks for the highest ID in the records of all topics
@@ -123,6 +131,26 @@ func (r *run) acceptSchemaLoss() error {
 	}
 	r.record("schemas accept-loss", "report", report)
 	return r.callRegistry(n, http.MethodPost, "/gregor/accept-loss", request, &report)
+}
+
+// readSkipNotice counts a loss as reported if health says that the registry has continued by itself since the last audit.
+func (r *run) readSkipNotice() error {
+	h, err := r.requestHealth()
+	if err != nil || !slices.ContainsFunc(h.Notices, func(p admin.Problem) bool { return p.Code == problem.SchemasLost }) {
+		return err
+	}
+	var report struct{ SkippedAt time.Time }
+	l := r.schemas
+	err = r.callRegistry(r.brokers[0], http.MethodPost, "/gregor/accept-loss", map[string]any{}, &report)
+	if err != nil || !report.SkippedAt.After(l.skippedAt) {
+		return err
+	}
+	r.record("read the notice of skipped schema IDs")
+	l.skippedAt = report.SkippedAt
+	if l.acceptedAt.IsZero() || l.skippedAt.Before(l.acceptedAt) {
+		l.acceptedAt = l.skippedAt
+	}
+	return nil
 }
 
 // registerEverywhere registers a schema on each broker. All brokers must serve it at the first attempt.

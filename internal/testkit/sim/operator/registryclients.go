@@ -58,6 +58,7 @@ type schemaLedger struct {
 	givenUp    map[value]bool // the schema is lost, and the operator has accepted that or has removed all evidence of it
 	ambiguous  map[int32]bool // the cluster cannot know of the ID's first use, and may reuse it
 	acceptedAt time.Time      // when the operator first accepted a loss since the last audit, or zero
+	skippedAt  time.Time      // when the registry last skipped IDs by itself, as far as health has shown it
 	damaged    bool           // the operator has damaged all replicas of _schemas since the last audit
 
 	mu struct {
