@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
 )
 
@@ -38,7 +39,7 @@ See docs/backup.md.`,
 	}
 	r, f := &backupRestoreFlags{restoreFlags: addRestoreFlags(cmd), keys: addBackupKeyFlag(cmd)}, cmd.Flags()
 	f.StringVar(&r.Backup, "backup", "", "`ID` of the backup (default: the newest, or the first after --time)")
-	f.StringVar(&r.time, "time", "", "leave out the records after this `time` (RFC 3339)")
+	f.StringVar(&r.time, "time", "", "leave out the records after this `time`, such as 2026-01-31T09:00:00Z, or 2h for two hours ago")
 	f.BoolVar(&r.AllowExpiry, "allow-expiry", false, "restore even if retention will delete restored records")
 	cmd.MarkFlagsMutuallyExclusive("keep-all", "allow-expiry")
 	topics := addTopicRestoreFlags(cmd)
@@ -64,8 +65,8 @@ func (r *backupRestoreFlags) checkSelection(cmd *cobra.Command) (err error) {
 	if err := rejectEmptyFlags(cmd, "data", "backup", "cluster-id", "time"); err != nil || r.time == "" {
 		return err
 	}
-	if r.Time, err = time.Parse(time.RFC3339, r.time); err != nil || r.Time.UnixMilli() < 0 {
-		return usagef("--time %q: want a time such as 2026-01-31T12:00:00Z", r.time)
+	if r.Time, err = admin.ParseTime(r.time, time.Now()); err != nil {
+		return usagef("--time %w", err)
 	}
 	return nil
 }

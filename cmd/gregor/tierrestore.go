@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/broker/tiering"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
 )
@@ -49,7 +50,7 @@ run it again; it does not copy a segment twice. See docs/tier-recovery.md.`,
 	f.BoolVar(&r.takeOver, "take-over", false, "make the source the new cluster's tier")
 	f.BoolVar(&r.Force, "force", false, "with --take-over, fence the cluster that owns the source even if it is running")
 	f.BoolVar(&r.WithoutBackup, "without-backup", false, "restore only topics and records, if the key of the backup is lost")
-	f.StringVar(&r.before, "uploaded-before", "", "leave out the segments that were uploaded at this `time` (RFC 3339) or later")
+	f.StringVar(&r.before, "uploaded-before", "", "leave out the segments that were uploaded at this `time` or later")
 	f.StringVar(&r.Backup, "backup", "", "generation or cluster `ID` of the backup, if the bucket has those of several clusters")
 	cmd.MarkFlagsMutuallyExclusive("to", "to-config", "take-over")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -76,9 +77,9 @@ func (r *tierRestoreFlags) tiers(cmd *cobra.Command) (source, target *config.Tie
 		return nil, nil, err
 	}
 	if r.before != "" {
-		r.UploadedBefore, err = time.Parse(time.RFC3339, r.before)
+		r.UploadedBefore, err = admin.ParseTime(r.before, time.Now())
 		if err != nil {
-			return nil, nil, usagef("--uploaded-before %q: want a time such as 2026-01-31T12:00:00Z", r.before)
+			return nil, nil, usagef("--uploaded-before %w", err)
 		}
 	}
 	if err := r.checkNodes(); err != nil {

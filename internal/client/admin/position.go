@@ -57,7 +57,7 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 			return Position{kind: atTime, time: time.UnixMilli(n)}, checkMillis(n, now)
 		}
 	}
-	if d, ok := parseAge(strings.TrimPrefix(s, "-")); ok {
+	if d, ok := ParseAge(strings.TrimPrefix(s, "-")); ok {
 		return Position{kind: atTime, time: now.Add(-d)}, nil
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04Z07:00", "2006-01-02T15:04", time.DateOnly} {
@@ -69,8 +69,17 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 		"a duration before now (90m, 1d) or a time (2026-11-30, 2026-11-30T08:00:00Z, @1700000000000)", s)
 }
 
-// parseAge parses a duration that is not negative. In addition to Go's units, it may start with weeks (w) and days (d).
-func parseAge(s string) (age time.Duration, ok bool) {
+// ParseTime reads the positions of ParsePosition that are times since 1970.
+func ParseTime(s string, now time.Time) (time.Time, error) {
+	p, err := ParsePosition(s, now)
+	if p.kind != atTime || p.time.UnixMilli() < 0 {
+		return time.Time{}, fmt.Errorf("%q: want a time (2026-01-31T12:00:00Z, 2026-01-31 12:00, @1700000000000) or a duration before now (90m, 1d)", s)
+	}
+	return p.time, err
+}
+
+// ParseAge parses a duration that is not negative. In addition to Go's units, it may start with weeks (w) and days (d).
+func ParseAge(s string) (age time.Duration, ok bool) {
 	const day = 24 * time.Hour
 	for _, unit := range []struct {
 		suffix string
