@@ -15,15 +15,20 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/logview"
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	mirrorstate "github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
-// released returns bytes that the encoders of commit 0bcc617a wrote, for a value in which every field is set. Never
+// released returns bytes that the encoders of a release wrote, by default 0bcc617a, for a value in which every field is set. Never
 // regenerate these files: nodes of that release send and expect them during a rolling upgrade.
 func released(t *testing.T, name string) []byte {
 	t.Helper()
@@ -127,5 +132,61 @@ func TestReleasedFeatures(t *testing.T) {
 		if !slices.Contains(got, want) {
 			t.Errorf("got %v, want it to include %v", got, want)
 		}
+	}
+}
+
+// Release 2044bd9f wrote the lines of the file. Each has a call's direction and tag, or a config's broker and key, and then the value.
+func TestReleasedCallsAndTables(t *testing.T) {
+	values := map[string][]byte{}
+	var records []metadata.Record
+	for line := range strings.Lines(string(released(t, "calls-and-tables.txt"))) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if owner, key, _ := strings.Cut(name, "/"); owner != "request" && owner != "response" {
+			records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, ResourceName: owner, Name: key, Value: &value})
+		}
+		values[name] = []byte(value)
+	}
+	same := func(name string, got any, want []byte) {
+		t.Helper()
+		text, err := json.Marshal(got)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		wantFields(t, name, decode[any](t, text), decode[any](t, want))
+	}
+	call := func(tag int, request, response any) {
+		t.Helper()
+		for name, v := range map[string]any{fmt.Sprint("request/", tag): request, fmt.Sprint("response/", tag): response} {
+			if err := json.Unmarshal(values[name], v); err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+			same(name, v, values[name])
+		}
+	}
+	call(extension.TierRebuildTag, new(extension.RebuildOrder), new(extension.RebuildReport))
+	call(extension.RegistryTag, new(extension.RegistryRequest), new(extension.RegistryResponse))
+	call(extension.RegistryProgressTag, new(extension.RegistryProgress), new(extension.RegistryProgress))
+	call(extension.MirrorTag, new(mirroring.Request), new(mirroring.Response))
+	call(extension.MirrorChangeTag, new(mirrorstate.Change), new(mirrorstate.Result))
+	call(extension.UndeleteTag, new(undeletion.Request), new(undeletion.Response))
+	call(extension.UndeleteChangeTag, new(undeletestate.Change), new(undeletestate.Result))
+
+	img, _, err := metadata.NewImage("c").Apply(records, 0, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := uuid.UUID{3}
+	details, err := undeletestate.DetailsOf(img, undeletestate.TopicOf(img, id))
+	if err != nil {
+		t.Fatal(err)
+	}
+	read := []any{ // in the order of the file
+		details, undeletestate.TopicOf(img, id), undeletestate.OutcomesOf(img, id), undeletestate.UndeletedOf(img, id),
+		mirrorstate.ClusterOf(img), mirrorstate.MirrorOf(img, "s"), mirrorstate.TopicOf(img, &metadata.Topic{ID: id}),
+		mirrorstate.PartitionOf(img, id, 3), mirrorstate.Quotas(img, "s")[0], progress.Of(img),
+	}
+	for i, r := range records {
+		stored := r.(*metadata.ConfigRecord)
+		same(stored.Name, read[i], []byte(*stored.Value))
 	}
 }
