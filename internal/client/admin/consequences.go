@@ -67,7 +67,7 @@ func (s *clusterState) lackingReplicas(p kadm.PartitionDetail) []int32 {
 		if p.Leader < 0 { // no replica can be in sync
 			return online && !silent && !slices.Contains(p.OfflineReplicas, id)
 		}
-		return slices.Contains(p.ISR, id) && !silent
+		return slices.Contains(p.ISR, id) && online && !silent
 	})
 }
 
@@ -77,14 +77,34 @@ func (s *clusterState) failingWrites() (list []Problem) {
 		if b.Kind != UnavailablePartitions || b.isNotice() {
 			continue
 		}
-		for _, p := range s.partitions {
-			if p.Leader == b.broker && b.Code == problem.WritesFailing {
-				b.nodes = append(b.nodes, s.lackingReplicas(p)...)
-			}
+		if b.Code == problem.WritesFailing {
+			b.nodes = append(b.nodes, s.awaitedFollowers(b.broker)...)
 		}
 		list = append(list, b.Problem)
 	}
 	return list
+}
+
+// awaitedFollowers returns the brokers that keep a leader from committing. A failed follower in an ISR always does. One that has left
+// the ISR matters only to min.insync.replicas, so it counts only if there is no such follower.
+func (s *clusterState) awaitedFollowers(leader int32) []int32 {
+	var inSync, outOfSync []int32
+	for _, p := range s.partitions {
+		if p.Leader != leader {
+			continue
+		}
+		for _, id := range s.lackingReplicas(p) {
+			if slices.Contains(p.ISR, id) {
+				inSync = append(inSync, id)
+			} else {
+				outOfSync = append(outOfSync, id)
+			}
+		}
+	}
+	if len(inSync) > 0 {
+		return inSync
+	}
+	return outOfSync
 }
 
 // AsConsequence returns the text of p below its cause, whose remedy ends it. Only an election also has another way out.

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
@@ -27,4 +30,24 @@ func TestConsequencesFollowTheirCause(t *testing.T) {
 	f("node-offline under-replicated", of(3, problem.NodeOffline), lacking(2, 3))
 	f("disk-full node-offline under-replicated<node-offline", of(2, problem.DiskFull), of(3, problem.NodeOffline), lacking(3, 2))
 	f("disk-full under-replicated<disk-full disk-offline tier-gap", of(2, problem.DiskFull), of(2, problem.DiskOffline), Problem{Code: problem.TierGap}, lacking(2))
+}
+
+func TestCauseOfFailingWrites(t *testing.T) {
+	f := func(want string, replicas, isr []int32) {
+		t.Helper()
+		s := clusterState{ // broker 2 does not respond, and broker 3 is offline
+			brokers:    map[int32]kgo.BrokerMetadata{1: {}, 2: {}},
+			partitions: []kadm.PartitionDetail{{Leader: 1, Replicas: replicas, ISR: isr}},
+			storageProblems: []brokerProblem{
+				{broker: 1, Problem: Problem{Code: problem.WritesFailing, Kind: UnavailablePartitions}, reported: problem.WritesFailing.New("", "")},
+				{broker: 2, Problem: Problem{Code: problem.NodeUnresponsive}},
+			},
+		}
+		if got := fmt.Sprint(s.failingWrites()[0].nodes); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	f("[2]", []int32{1, 2, 3}, []int32{1, 2})
+	f("[3]", []int32{1, 3}, []int32{1, 3})
+	f("[2 3]", []int32{1, 2, 3}, []int32{1})
 }
