@@ -63,7 +63,11 @@ func adminOrLocalCommand(cmd *cobra.Command, local func() bool, do action) *cobr
 			return deadline.finish(do(c))
 		}
 		brokers.Diagnosing = probes(cmd)
-		client, err := admin.Connect(ctx, brokers)
+		connect := admin.Connect
+		if reportsProblems(cmd) {
+			connect = admin.ConnectForStatus
+		}
+		client, err := connect(ctx, brokers)
 		if err != nil {
 			return deadline.finish(err)
 		}
@@ -74,6 +78,11 @@ func adminOrLocalCommand(cmd *cobra.Command, local func() bool, do action) *cobr
 		return deadline.finish(do(c))
 	}
 	return cmd
+}
+
+// reportsProblems reports whether an operator runs cmd to learn what is wrong. Other commands wait for the cluster to return.
+func reportsProblems(cmd *cobra.Command) bool {
+	return cmd.CommandPath() == "gregor cluster health" || strings.HasPrefix(cmd.CommandPath(), "gregor holds ")
 }
 
 // show returns the action that runs an operation and prints its result. If the operation fails, the action still prints a

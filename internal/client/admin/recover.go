@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/gregor-kafka/gregor/internal/peer"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 )
 
@@ -59,4 +62,30 @@ func recoverAt(ctx context.Context, settings *kgo.Client, address string, r rebu
 	}
 	defer nc.Close()
 	return rebuild.Recover(ctx, nc, r)
+}
+
+// ConnectForStatus is like Connect, but does not wait for brokers that have stopped until a recovery. They respond only to Recover, so
+// it requests a survey if the first response is late. Without the permission for that, it waits like Connect.
+func ConnectForStatus(ctx context.Context, b Brokers) (*Client, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	survey := time.AfterFunc(reachTimeout, func() {
+		if plan, err := b.Recover(ctx, rebuild.Request{}); err == nil && awaitsRecovery(plan) {
+			cancel(errAwaitsRecovery)
+		}
+	})
+	defer survey.Stop()
+	c, err := Connect(ctx, b)
+	if err != nil && context.Cause(ctx) == errAwaitsRecovery {
+		return nil, &ConnectError{errAwaitsRecovery}
+	}
+	return c, err
+}
+
+var errAwaitsRecovery = fmt.Errorf("no broker serves clients, because nodes have stopped to keep metadata that the voters have lost [%s]\n"+
+	"run `gregor cluster recover`, which shows the node with the newest metadata, and changes nothing without --execute", problem.VotersLostMetadata)
+
+func awaitsRecovery(p *rebuild.Plan) bool {
+	return slices.ContainsFunc(p.Nodes, func(n rebuild.Node) bool { return n.State == rebuild.Stopped }) &&
+		!slices.ContainsFunc(p.Nodes, func(n rebuild.Node) bool { return n.Broker && n.State == rebuild.Running })
 }

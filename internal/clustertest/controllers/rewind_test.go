@@ -195,9 +195,13 @@ func TestRewindToBranchWithRemovedRetention(t *testing.T) {
 		c.Start(4, 5) // with all nodes, the cluster would recover by itself
 		time.Sleep(time.Minute)
 
-		_, err = admin.Connect(c.Context(), admin.Brokers{Addresses: []string{cluster.Addr(1)}, Dial: c.Dial})
-		out := fmt.Sprintln(err) + render.RecoveryPlan(c.WantRecovery(1, rebuild.Request{}, "--from"))
+		brokers, began := admin.Brokers{Addresses: []string{cluster.Addr(1), cluster.Addr(2)}, Dial: c.Dial}, time.Now()
+		_, status := admin.ConnectForStatus(c.Context(), brokers)
+		c.Want("the status is prompt", time.Since(began) < 3*time.Second, true)
+		_, err = admin.Connect(c.Context(), brokers)
+		out := fmt.Sprintln(status, err) + render.RecoveryPlan(c.WantRecovery(1, rebuild.Request{}, "--from"))
 		for _, want := range []string{
+			"[voters-lost-metadata]\nrun `gregor cluster recover`",
 			"`gregor cluster recover` shows its state",
 			`topic t: retention.ms is "30000" instead of the default, which can delete records`,
 			`topic t: retention.ms is the default instead of "30000"` + "\n",
