@@ -71,7 +71,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 	}
 	b.rewind.Record(d)
 	problems.LogInternalTopics(b.settings.Now(), d, b.logger)
-	b.directories.Compare(d, b.logs)
+	b.directories.Compare(d, b.logs, b.replicas)
 	b.coordinators.Apply(d)
 	b.registry.Apply(d)
 	b.mirrors.Apply(d)

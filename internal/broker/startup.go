@@ -139,6 +139,11 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		UncleanElections: func(name string) bool {
 			return b.settings.Now().Topic(b.replicas.Image().TopicConfigs(name)).Bool("unclean.leader.election.enable")
 		},
+		RemovedTopics: b.quorum.RemovedTopics,
+		OnUsedDisk: func(p topic.Partition) bool {
+			dir, _ := b.logs.DirectoryID(p)
+			return b.dirs.WasUsed(dir) && !b.isReadOnly() // a read-only broker assigns no offsets
+		},
 		OnLateLog: func(p *replica.Partition) {
 			b.directories.CompareReplica(p.ID(), p.TopicID(), b.replicas.Image().Partition(p.ID()), b.logs)
 		},

@@ -100,7 +100,7 @@ func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
 func (m *Manager) deleteLogs(gone []*Partition) error {
 	var ids []topic.Partition
 	for _, p := range gone {
-		if p.log.Load() != nil {
+		if p.log.Load() != nil || p.Withheld() {
 			ids = append(ids, p.ID())
 		}
 	}
@@ -118,6 +118,8 @@ func (m *Manager) removeReassigned(t *metadata.Topic, gone []*Partition) error {
 	for _, p := range gone {
 		log, before, after := p.log.Load(), p.State(), t.Partitions[p.index]
 		switch {
+		case p.Withheld():
+			errs = append(errs, m.o.Logs.SetAside(p.ID(), discard.Diverged, "the replica was reassigned after it had continued on another disk"))
 		case log == nil || log.Size() == 0:
 			redundant = append(redundant, p)
 		case p.ahead.Load() != nil:

@@ -26,6 +26,9 @@ func (m *Manager) Holds() (list []hold.Hold) {
 		if mp := p.State().assigned; mp != nil && p.log.Load() == nil && m.isOnlyReplicaWithoutDisk(mp) {
 			h := hold.New(problem.DiskLost, "the disk with the only replica is missing or has failed", p.PartitionID(), mp.Directories)
 			h.Blocks, h.Cost = "all requests for the partition", "the partition continues without the records on that disk, and assigns their offsets again"
+			if p.Withheld() {
+				h.Cause, h.Cost = supersededCause, "the partition continues with this copy, without the records on the missing disk, and assigns their offsets again"
+			}
 			h.Accept = func(context.Context) error { return nil } // the command then requests an unclean election
 			add(p.ID(), h)
 		}

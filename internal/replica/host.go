@@ -75,9 +75,12 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 	p := &Partition{topic: t, index: i}
 	id := p.ID()
 	if log := m.o.Logs.Log(id); log != nil && log.TopicID() == t.ID {
+		p.recordLoadedTransactions(log)
+		if p.superseded = m.mayBeSuperseded(log, mp); p.superseded {
+			return p, fmt.Errorf("%v: %w", id, errSuperseded)
+		}
 		p.log.Store(log)
 		p.stopIfAhead(log, mp)
-		p.recordLoadedTransactions(log)
 		return p, nil
 	}
 	dir := m.directoryFor(mp)
@@ -98,7 +101,21 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 	return p, err
 }
 
-// hostOnNewDisk creates the log of an only replica whose lost disk an unclean election has given up.
+// mayBeSuperseded reports whether an only replica may have continued on a disk that is missing now, after the disk of log was given up.
+// Serving log would then hide the newer records, and assign their offsets again.
+func (m *Manager) mayBeSuperseded(log *commitlog.Log, mp *metadata.Partition) bool {
+	dir, _ := mp.Directory(m.o.NodeID)
+	if dir == uuid.Lost || !m.isOnlyReplicaWithoutDisk(mp) || m.o.OnUsedDisk == nil || !m.o.OnUsedDisk(log.Partition()) {
+		return false
+	}
+	last := max(log.LatestEpoch(), 0)
+	return mp.LeaderEpoch > last+1 && !metadata.RecoveredSince(mp.LeaderEpoch, last) // the loss of the leader takes one epoch
+}
+
+// Withheld reports whether the broker has a log of the partition that it does not serve, because a missing disk may have a newer one.
+func (p *Partition) Withheld() bool { return p.superseded && p.log.Load() == nil }
+
+// hostOnNewDisk gives an only replica a log after an unclean election has given up its lost disk. That is the withheld log, or a new one.
 func (m *Manager) hostOnNewDisk(p *Partition, mp *metadata.Partition) error {
 	lost, _ := p.State().assigned.Directory(m.o.NodeID)
 	dir, _ := mp.Directory(m.o.NodeID)
@@ -115,6 +132,10 @@ func (m *Manager) hostOnNewDisk(p *Partition, mp *metadata.Partition) error {
 // ErrOnlyDiskMissing is among the reasons of Manager.Offline.
 var ErrOnlyDiskMissing = errors.New("the disk with the only replica is missing or has failed; mount or restore it and restart the broker, " +
 	`or give up the records with gregor holds accept; see "Only replica on a lost disk" in docs/recovery.md`)
+
+const supersededCause = "this broker has a copy of the partition, but it was last served from another disk, which may have newer records"
+
+var errSuperseded = fmt.Errorf("%s: %w", supersededCause, ErrOnlyDiskMissing)
 
 // isOnlyReplicaWithoutDisk reports whether a hosted partition has no other replica, and its directory is not online.
 func (m *Manager) isOnlyReplicaWithoutDisk(mp *metadata.Partition) bool {

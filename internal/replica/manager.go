@@ -18,7 +18,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/throttle"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -77,6 +76,12 @@ type Options struct {
 	// UncleanElections returns a topic's unclean.leader.election.enable. It may be nil.
 	UncleanElections func(topicName string) bool
 
+	// OnUsedDisk reports whether a log is in a directory that had its ID before this startup. It may be nil.
+	OnUsedDisk func(topic.Partition) bool
+
+	// RemovedTopics returns those of the topics whose deletion is in the metadata log. It may be nil.
+	RemovedTopics func(map[uuid.UUID]bool) (map[uuid.UUID]bool, error)
+
 	// RemoteReader serves consumers from tiered storage. It is nil if the broker has none.
 	RemoteReader *reader.Reader
 
@@ -123,7 +128,7 @@ type Manager struct {
 
 	stopped          stoppedTopics
 	copyAges         sync.Map // from the path of a directory that is set aside to its copyAge
-	deletedCopies    sync.Map // paths of former replicas whose topic was deleted
+	deletedCopies    sync.Map // paths of set-aside directories whose topic was deleted
 	stoppedAtStartup func() map[topic.Partition]int64
 
 	unconfirmed      sync.Map      // from *Partition to its *unconfirmedSet
@@ -278,7 +283,7 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	defer m.failover.endApply(d.After)
 	m.recordFormerProducers(d)
 	gone := m.deleteTopics(d.DeletedTopics)
-	m.expireFormerReplicas(state.Gone(d))
+	m.expireDeletedCopies(d)
 	m.image.Store(d.After)
 	m.applyMirrors(d)
 	m.countElections(d)

@@ -53,7 +53,8 @@ type Partition struct {
 	tierCheck atomic.Int32
 	// created means that the log was missing although the partition may have had records. It is set before the partition
 	// is published.
-	created bool
+	created    bool
+	superseded bool // the result of mayBeSuperseded; see Withheld
 	// newProducersFrom is commitlog.AppendOptions.NewProducersFrom. It is set before the partition is published.
 	newProducersFrom int64
 

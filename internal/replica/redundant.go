@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // The sweeper looks at the data that is set aside every sweepInterval. It repeats a comparison when the partition changes,
@@ -157,14 +160,40 @@ func isFormerReplica(e *discard.Entry) bool {
 	return e.Reason == discard.Reassigned || e.Reason == discard.Rebuilt || e.Reason == discard.Unsynced
 }
 
-// expireFormerReplicas lets the sweeper remove the former replicas of topics that a user has just deleted.
-func (m *Manager) expireFormerReplicas(deleted []*metadata.Topic) {
+// followsTopic reports whether e is known to have been a part of its topic, so that the topic's retention and deletion apply to it.
+func followsTopic(e *discard.Entry) bool { return isFormerReplica(e) || e.Reason == discard.Diverged }
+
+// expireDeletedCopies lets the sweeper remove what is set aside of the topics that a user has deleted, once no undelete is possible.
+func (m *Manager) expireDeletedCopies(d *metadata.Delta) {
+	deleted := map[uuid.UUID]bool{}
+	if !m.applied && m.o.RemovedTopics != nil {
+		maps.Copy(deleted, m.deletedBeforeStartup(d.After))
+	}
+	for _, t := range state.Gone(d) {
+		deleted[t.ID] = true
+	}
 	if len(deleted) == 0 {
 		return
 	}
 	for _, e := range m.o.Logs.SetAsideEntries() {
-		if isFormerReplica(e) && slices.ContainsFunc(deleted, func(t *metadata.Topic) bool { return t.ID == e.TopicID }) {
+		if followsTopic(e) && deleted[e.TopicID] {
 			m.deletedCopies.Store(e.Path, true)
 		}
 	}
+}
+
+// deletedBeforeStartup returns the deleted topics that have data set aside. A topic that img merely lacks may have been lost with metadata.
+func (m *Manager) deletedBeforeStartup(img *metadata.Image) map[uuid.UUID]bool {
+	absent := map[uuid.UUID]bool{}
+	for _, e := range m.o.Logs.SetAsideEntries() {
+		if followsTopic(e) && !state.Holds(img, e.TopicID) {
+			absent[e.TopicID] = true
+		}
+	}
+	deleted, err := m.o.RemovedTopics(absent)
+	if err != nil {
+		m.o.Logger.Warn("cannot search the metadata log for deleted topics; their set-aside data stays", "err", err)
+		return nil
+	}
+	return deleted
 }

@@ -43,7 +43,7 @@ func (m *Manager) forgetRemoved(entries []*discard.Entry) {
 // isOfLiveTopic reports whether e was a part of a topic that still exists, so that the settings of that topic apply to it.
 func (m *Manager) isOfLiveTopic(e *discard.Entry) bool {
 	t := m.Image().Topic(e.Topic)
-	return t != nil && t.ID == e.TopicID && (isFormerReplica(e) || e.Reason == discard.Diverged)
+	return t != nil && t.ID == e.TopicID && followsTopic(e)
 }
 
 // heldAs returns the topic whose holds keep e.

@@ -25,7 +25,9 @@ func (m *Manager) findOffline(context.Context) {
 			if offline == nil {
 				offline = map[topic.Partition]error{}
 			}
-			if mp := m.Image().Partition(p.ID()); mp != nil && m.isOnlyReplicaWithoutDisk(mp) {
+			if p.Withheld() {
+				err = fmt.Errorf("%w: %w", err, errSuperseded)
+			} else if mp := m.Image().Partition(p.ID()); mp != nil && m.isOnlyReplicaWithoutDisk(mp) {
 				err = fmt.Errorf("%w: %w", err, ErrOnlyDiskMissing)
 			}
 			offline[p.ID()] = err

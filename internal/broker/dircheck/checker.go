@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -30,11 +31,15 @@ type Checker struct {
 	// If other nodes share the metadata, these are set from Prepare until CheckCaughtUp.
 	found logdir.Inspection
 	held  map[uuid.UUID]bool // see ownership.Inputs.Held
+	used  []uuid.UUID        // the directory IDs that the startup has found
 }
 
 // Prepare collects the inputs for a check against the metadata log that q has read.
 func (k *Checker) Prepare(c *config.Broker, found logdir.Inspection, q *quorum.Quorum) (ownership.Inputs, error) {
-	k.quorum = q
+	k.quorum, k.used = q, nil
+	for _, d := range found.Dirs {
+		k.used = append(k.used, d.Meta.DirectoryID)
+	}
 	e, err := k.inputs(c, found, q)
 	if err == nil && q.Mode().Shared() {
 		k.found = found
@@ -42,6 +47,9 @@ func (k *Checker) Prepare(c *config.Broker, found logdir.Inspection, q *quorum.Q
 	}
 	return e, err
 }
+
+// WasUsed reports whether a log directory had its ID before this startup.
+func (k *Checker) WasUsed(dir uuid.UUID) bool { return slices.Contains(k.used, dir) }
 
 // Check runs ownership.Check, stores the result and logs its warnings.
 func (k *Checker) Check(c *config.Broker, e ownership.Inputs, may ownership.Permissions) error {

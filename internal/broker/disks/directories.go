@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -220,11 +221,14 @@ func (r *DirectoryReports) nextAssigned() (partitions []topic.Partition, list []
 }
 
 // Compare reports the changed replicas whose actual directory differs from the one in the metadata. Replicas
-// that are assigned to uuid.Lost are handled by withdrawals.
-func (r *DirectoryReports) Compare(d *metadata.Delta, logs *logdir.Manager) {
+// that are assigned to uuid.Lost are handled by withdrawals. A withheld log is not reported, because that would get it elected.
+func (r *DirectoryReports) Compare(d *metadata.Delta, logs *logdir.Manager, replicas *replica.Manager) {
 	for _, c := range d.ChangedTopics {
 		for n, change := range c.Partitions() {
-			r.CompareReplica(topic.Partition{Topic: c.New.Name, Partition: n}, c.New.ID, change.New, logs)
+			id := topic.Partition{Topic: c.New.Name, Partition: n}
+			if p, err := replicas.Partition(id); err != nil || !p.Withheld() {
+				r.CompareReplica(id, c.New.ID, change.New, logs)
+			}
 		}
 	}
 }

@@ -160,6 +160,62 @@ func TestOnlyReplicaOnAReplacedDisk(t *testing.T) {
 	}
 }
 
+func TestDiskReturnsAfterItWasGivenUp(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3)
+		mount := func(disk *vfs.Mem) {
+			c.Stop(3)
+			c.Node(3).Disk = disk
+			c.Start(3)
+			time.Sleep(20 * time.Second)
+		}
+		c.CreateTopic("t", 3)
+		c.Produce("t", "old")
+		first, second := c.Node(3).Disk, vfs.NewMem()
+		mount(second)
+		mount(first) // nothing was given up
+		c.WantValues("t", "old")
+		mount(second)
+		c.Must(c.TryAccept("disk-lost t-0"))
+		c.Produce("t", "new")
+
+		for range 2 {
+			mount(first)
+			c.WantHealth(1, false, "may have newer records")
+			c.Want("leader", c.FirstPartition(1, "t").Leader, -1)
+		}
+		mount(second)
+		c.WantHolds()
+		c.WantValues("t", "new")
+
+		mount(first)
+		c.Must(c.TryAccept("disk-lost t-0"))
+		c.Produce("t", "later")
+		mount(first)
+		c.WantValues("t", "old", "later")
+		c.WantHolds()
+	})
+}
+
+func TestNewDirectoryIDIsNoLostDisk(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3, "log.dirs=/other metadata.log.dir=/data")
+		c.CreateTopic("t", 3)
+		c.Produce("t", "kept")
+		c.Stop(3)
+		c.Start(3) // begins a leader epoch without records
+		c.WantValues("t", "kept")
+		c.Stop(3)
+		c.Must(c.Node(3).Disk.Remove("/other/meta.properties")) // as if only the partitions were copied to a new disk
+		c.Start(3)
+		time.Sleep(20 * time.Second)
+		c.WantHolds()
+		c.WantValues("t", "kept")
+	})
+}
+
 func TestLostRangeOutlastsAnElection(t *testing.T) {
 	t.Parallel()
 	for _, replicated := range [][]string{nil, {"replicated"}} {

@@ -101,6 +101,32 @@ func TestUncleanElectionSetsRecordsAside(t *testing.T) {
 	})
 }
 
+func TestSetAsideDataGoesWithItsTopic(t *testing.T) {
+	f := func(name string, endGrace func(*harness.TestCluster)) {
+		t.Run(name, func(t *testing.T) {
+			withTwoBrokers(t, uncleanElections+" gregor.undelete.grace.ms=120000", func(c *harness.TestCluster) {
+				electWithout4(c)
+				c.Start(4)
+				c.AwaitISR(1, "t", 2, time.Minute)
+				_, err := kadm.NewClient(c.ClientOf(1)).DeleteTopic(c.Context(), "t")
+				c.Must(err)
+				c.Stop(4)
+				c.Start(4)
+				wantSetAside(c, "4 t diverged")
+				endGrace(c)
+				wantSetAside(c)
+			})
+		})
+	}
+	t.Parallel()
+	f("running", func(*harness.TestCluster) { time.Sleep(3 * time.Minute) })
+	f("down", func(c *harness.TestCluster) {
+		c.Stop(4)
+		time.Sleep(3 * time.Minute)
+		c.Start(4)
+	})
+}
+
 func TestUncommittedTailIsNotSetAside(t *testing.T) {
 	withTwoBrokers(t, "metadata.log.max.record.bytes.between.snapshots=2048", func(c *harness.TestCluster) {
 		c.Link(5, 4).Cut()
