@@ -201,9 +201,8 @@ func TestRestoreToTime(t *testing.T) {
 			t.Errorf("at %d: got ends and group offsets %q, want %q", atMs, got, want)
 		}
 	}
-	f(5, "deleted:0,0 kept:0,0 recreated:0,0 ")
-	f(10, "deleted:1,1 kept:1,1 recreated:1,1 ")
-	f(35, "deleted:2,2 kept:3,3 recreated:1,1 ")
+	f(10, "deleted:1,0 kept:1,0 recreated:1,0 ")
+	f(35, "deleted:2,2 kept:3,2 recreated:1,1 ")
 	f(99, "kept:5,5 ")
 }
 
@@ -268,14 +267,14 @@ func TestRestoreToTimeAfterRename(t *testing.T) {
 			t.Errorf("got %v of %d topics (%v) and the warnings %q, want %s and %q", got, len(s.Topics), err, warnings, want, warning)
 		}
 	}
-	f(nil, nil, "", "[t=AQ:3,3]", "renamed to u")
-	f(nil, nil, "u", "[u=AQ:3,3]", "has the name u")
-	f(nil, []named{{"t", b, logOf(50)}}, "", "[t=AQ:3,3]", "a later topic with the name t is left out")
-	f(nil, []named{{"t", b, logOf(50)}}, "t", "[t=AQ:3,3]", "a later topic with the name t is left out")
-	f(nil, []named{{"t", b, logOf(33)}}, "", "[t=Ag:1,1 u=AQ:3,3]", "has the name u")
-	f([]named{{"u", b, logOf(15)}}, nil, "", "[t=AQ:3,3 u=Ag:1,1]", "topic u ends at")
-	f([]named{{"u", b, logOf(15)}}, nil, "u", "[u=AQ:3,3]", "an earlier topic with the name u is left out")
-	f([]named{{"u", b, logOf(15)}}, []named{{"t", b, logOf(15)}}, "", "[t=Ag:1,1 u=AQ:3,3]", "has the name t")
+	f(nil, nil, "", "[t=AQ:3,2]", "renamed to u")
+	f(nil, nil, "u", "[u=AQ:3,2]", "has the name u")
+	f(nil, []named{{"t", b, logOf(50)}}, "", "[t=AQ:3,2]", "a later topic with the name t is left out")
+	f(nil, []named{{"t", b, logOf(50)}}, "t", "[t=AQ:3,2]", "a later topic with the name t is left out")
+	f(nil, []named{{"t", b, logOf(33)}}, "", "[t=Ag:1,0 u=AQ:3,2]", "has the name u")
+	f([]named{{"u", b, logOf(15)}}, nil, "", "[t=AQ:3,2 u=Ag:1,1]", "topic u ends at")
+	f([]named{{"u", b, logOf(15)}}, nil, "u", "[u=AQ:3,2]", "an earlier topic with the name u is left out")
+	f([]named{{"u", b, logOf(15)}}, []named{{"t", b, logOf(15)}}, "", "[t=Ag:1,1 u=AQ:3,2]", "has the name t")
 }
 
 func TestRestoreToTimeKeepsTransactionsWhole(t *testing.T) {
@@ -287,7 +286,7 @@ func TestRestoreToTimeKeepsTransactionsWhole(t *testing.T) {
 			b.add(at+20, producer).commit(at+40, 7, producer.Epoch+step)
 		}
 		write(t, r, 999, map[string]*testLog{"a": a, "b": b})
-		for at := int64(5); at < 300; at += 10 {
+		for at := int64(15); at < 300; at += 10 {
 			s := must(r.Choose(t.Context(), Selection{Time: time.UnixMilli(at)}))
 			want := (at + 60) / 100
 			if inA, inB := s.Partition("a", 0).End/2, s.Partition("b", 0).End/2; inA != want || inB != want {

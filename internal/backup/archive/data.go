@@ -121,6 +121,7 @@ func (r *Repository) Sets(ctx context.Context, p *Partition, from int64) iter.Se
 			if objects[i].First < from || objects[i].Last >= p.End {
 				set = clip(set, from, p.End)
 			}
+			set = p.seam.filter(&objects[i], set)
 			if len(set) > 0 && !yield(set, nil) {
 				return
 			}

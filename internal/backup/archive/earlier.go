@@ -51,13 +51,15 @@ func (r *Repository) topicWasWritten(ctx context.Context, v interval, t *Topic) 
 // topic must have the same name in both; see unifyNames.
 func (r *Repository) addDeleted(ctx context.Context, s *Snapshot, v interval) error {
 	for _, old := range v.earlier.Topics {
+		for _, p := range old.Partitions {
+			p.earlierEnd = p.End
+		}
 		i, found := s.find(old.Name)
 		var err error
 		switch {
 		case !found:
 			s.Topics = slices.Insert(s.Topics, i, old)
 			s.warnf("topic %s ends at %s, because the next backup does not have it", old.Name, v.began())
-			s.takeOffsets(v.earlier, func(o Offset) bool { return o.Topic == old.Name })
 		case s.Topics[i].ID != old.ID:
 			err = r.chooseTopic(ctx, s, v, i)
 		default:
@@ -67,6 +69,13 @@ func (r *Repository) addDeleted(ctx context.Context, s *Snapshot, v interval) er
 		}
 		if err != nil {
 			return err
+		}
+	}
+	reported := s.GapSet()
+	for _, g := range v.earlier.Gaps {
+		p := s.Partition(g.Topic, g.Partition)
+		if g.Code == OffsetsCorrupt && p != nil && (g.First < p.seam.offset || p.FirstLost != nil && p.earlierEnd == p.End) && !reported[g.Missing] {
+			s.warnf("backup %s lacks %v", v.earlier.ID, g)
 		}
 	}
 	return nil
@@ -84,7 +93,6 @@ func (r *Repository) chooseTopic(ctx context.Context, s *Snapshot, v interval, i
 	}
 	s.warnf("topic %s ends at %s, because it was recreated before the next backup; backup %s has the new topic", name, v.began(), s.ID)
 	s.Topics[i] = v.earlier.Topic(name)
-	s.takeOffsets(v.earlier, func(o Offset) bool { return o.Topic == name })
 	return nil
 }
 
@@ -95,35 +103,41 @@ func (r *Repository) joinPartition(ctx context.Context, s *Snapshot, v interval,
 		s.warnf("partition %s-%d ends at %s, because %s before the next backup", old.Name, n, v.began(), why)
 		was.LeaderEpoch = max(was.LeaderEpoch, p.LeaderEpoch)
 		*p = *was
-		s.takeOffsets(v.earlier, func(o Offset) bool { return o.Topic == old.Name && o.Partition == n })
 	}
 	differs, err := r.differ(ctx, was, p, old.Compacted())
 	written := false
 	if differs && err == nil {
 		written, err = r.wasWritten(ctx, v, p)
 	}
-	switch before := precedingObjects(was, p, old.Compacted()); {
+	switch {
 	case err != nil:
 		return err
 	case written:
 		s.warnf("partition %s-%d has lost or replaced records, and its timestamps suggest that this was before the requested time; "+
 			"backup %s has the former ones", old.Name, n, v.earlier.ID)
+		return nil
 	case differs:
 		replace("it lost or replaced records")
-	case p.Start <= was.Start:
-	case before >= 0:
-		p.Start, p.Objects = was.Start, slices.Concat(was.Objects[:before], p.Objects)
-	case !v.reaches(p):
+		return nil
+	case p.Start > was.End && !v.reaches(p):
 		replace("its later records were deleted")
-	default:
-		s.warnf("partition %s-%d starts at offset %d; backup %s has earlier records", old.Name, n, p.Start, v.earlier.ID)
+		return nil
+	case p.Start > was.End:
+		s.warnf("partition %s-%d lacks the offsets %d to %d, which were written and deleted between two backups", old.Name, n, was.End, p.Start-1)
+	}
+	p.earlierEnd = was.earlierEnd
+	if old.Compacted() && p.endsBy(v.atMs) && p.Start <= was.Start { // it has the state of the requested time
+		return nil
+	}
+	if p.Start > was.Start || p.Start == was.Start && old.Compacted() {
+		return r.join(ctx, was, p, old.Compacted())
 	}
 	return nil
 }
 
 // differ reports whether p is known not to continue was, as after a restore of the cluster.
 func (r *Repository) differ(ctx context.Context, was, p *Partition, compacted bool) (bool, error) {
-	if len(was.Needed()) == 0 || sharedObject(was, p) >= 0 {
+	if len(was.Needed()) == 0 || slices.Contains(p.Objects, was.Objects[len(was.Objects)-1]) {
 		return false, nil
 	}
 	v := logmatch.View{Start: p.Start, End: p.End, EpochEnd: -1}
@@ -135,39 +149,4 @@ func (r *Repository) differ(ctx context.Context, was, p *Partition, compacted bo
 		v.Batch, err = tail.Compare(r.Batches(ctx, p, tail[0].BaseOffset()), compacted)
 	}
 	return logmatch.Relate(was.End, v).IsLoss(), err
-}
-
-// precedingObjects returns how many objects of was lead up to the first one of p without a gap, or -1.
-func precedingObjects(was, p *Partition, compacted bool) int {
-	shared := sharedObject(was, p)
-	if shared >= 0 || compacted || len(p.Objects) == 0 { // in a compacted log, the tombstones of those objects may be gone
-		return shared
-	}
-	last := slices.IndexFunc(was.Objects, func(o Object) bool { return o.Last+1 == p.Objects[0].First })
-	if last < 0 {
-		return -1
-	}
-	return last + 1
-}
-
-// sharedObject returns the position in was of the first object of p, or -1.
-func sharedObject(was, p *Partition) int {
-	return slices.IndexFunc(was.Objects, func(o Object) bool { return len(p.Objects) > 0 && o.Key == p.Objects[0].Key })
-}
-
-// takeOffsets replaces the matching group offsets with those of another backup.
-func (s *Snapshot) takeOffsets(from *Manifest, matches func(Offset) bool) {
-	index := map[string]int{}
-	for i := range s.Groups {
-		s.Groups[i].Offsets, index[s.Groups[i].ID] = slices.DeleteFunc(s.Groups[i].Offsets, matches), i
-	}
-	for _, g := range from.Groups {
-		g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o Offset) bool { return !matches(o) })
-		i, found := index[g.ID]
-		if !found {
-			s.Groups = append(s.Groups, g)
-		} else if s.Groups[i].Share == g.Share {
-			s.Groups[i].Offsets = append(s.Groups[i].Offsets, g.Offsets...)
-		}
-	}
 }

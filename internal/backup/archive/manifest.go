@@ -77,7 +77,13 @@ type Partition struct {
 	// FirstLost is the first offset that was corrupt in the cluster, if any. The next backup reads it again.
 	FirstLost *int64 `json:"firstLost,omitempty"`
 
-	backupEnd int64 // End before a restore to a time has lowered it
+	// Renewed is a time at which the objects had no record that the cluster had removed. It is zero if that is unknown.
+	Renewed time.Time `json:"renewed,omitzero"`
+
+	// A restore to a time sets these fields.
+	backupEnd  int64 // End before it was lowered
+	earlierEnd int64 // End in the backup before that time, if this log continues it
+	seam       seam
 }
 
 // An Object is a segment file with whole batches. Its first and last offset are those of the batches' headers.
@@ -96,6 +102,17 @@ type Object struct {
 	Transactional bool   `json:"transactional,omitempty"`
 	LastBatch     string `json:"lastBatch"` // see Digest
 	LastEpoch     int32  `json:"lastEpoch"` // the leader epoch of that batch, or -1
+
+	// Tombstone is the first batch with a tombstone, in a compacted topic. Compaction changes that batch when it erases the key.
+	Tombstone Mark `json:"tombstone,omitzero"`
+
+	earlier bool // see seam
+}
+
+// A Mark identifies a batch.
+type Mark struct {
+	Offset int64  `json:"offset"` // its last one
+	Digest string `json:"digest"`
 }
 
 // A Group holds the committed offsets of a group, or the start offsets of a share group.

@@ -2,11 +2,13 @@ package archive
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 const (
@@ -17,7 +19,10 @@ const (
 	guessMaxMs = 10_000
 )
 
-// rewind moves the ends of a snapshot back to a time. earlier is the last backup before that time, or nil.
+// rewind moves a snapshot back to a time. earlier is the last backup before that time, or nil.
+//
+// No backup shows what a group had read at that time. The result is therefore the whole earlier backup with its group offsets,
+// followed by the later records up to the time. An application may repeat work, but has the results of all that it skips.
 func (r *Repository) rewind(ctx context.Context, s *Snapshot, earlier *Manifest, at time.Time) error {
 	if earlier != nil {
 		err := r.addDeleted(ctx, s, interval{earlier, at.UnixMilli()})
@@ -26,41 +31,91 @@ func (r *Repository) rewind(ctx context.Context, s *Snapshot, earlier *Manifest,
 		}
 	}
 	var transactional []*Partition
+	hadRecords, hasRecords := false, false
 	for _, t := range s.Topics {
-		compacted := false
-		for _, p := range t.Partitions {
+		for n, p := range t.Partitions {
+			overwritten := t.Compacted() && (p.seam.offset > 0 || !p.endsBy(at.UnixMilli()))
 			end, err := r.offsetAfter(ctx, p, at.UnixMilli())
 			if err != nil {
 				return err
 			}
+			hadRecords, hasRecords = hadRecords || p.End > p.Start, hasRecords || end > p.Start
+			p.backupEnd, p.End = p.End, end
 			if slices.ContainsFunc(p.Objects, func(o Object) bool { return o.Transactional }) {
 				transactional = append(transactional, p)
-				p.backupEnd = p.End
 			}
-			compacted = compacted || t.Compacted() && end < p.End
-			p.End = end
-		}
-		if compacted {
-			s.warnf("topic %s is compacted, so it lacks the keys whose values at the requested time were removed before the backup; a restore without --time has every key", t.Name)
+			if overwritten {
+				if err := r.warnOfCompaction(ctx, s, topic.Partition{Topic: t.Name, Partition: int32(n)}, earlier); err != nil {
+					return err
+				}
+			}
 		}
 	}
-	return r.alignAt(ctx, s, transactional, at.UnixMilli())
+	if earlier == nil && hadRecords && !hasRecords {
+		return fmt.Errorf("backup %s has no record from before %s; check --time, and see gregor backup describe", s.ID, at.UTC().Format(time.RFC3339))
+	}
+	if err := r.alignAt(ctx, s, transactional, at.UnixMilli()); err != nil {
+		return err
+	}
+	s.rewindGroups(earlier)
+	if len(s.Moved) > 0 && slices.ContainsFunc(transactional, func(p *Partition) bool { return p.End > max(p.Start, p.earlierEnd) }) {
+		s.warnf("groups resume before the requested time, so an exactly-once application repeats results; a restore without --time avoids that")
+	}
+	return nil
 }
 
-// offsetAfter returns the first offset of the first batch that has a timestamp after atMs, or else p.End.
-func (r *Repository) offsetAfter(ctx context.Context, p *Partition, atMs int64) (int64, error) {
-	objects := p.Needed()
-	i := slices.IndexFunc(objects, func(o Object) bool { return o.MaxTimestamp > atMs })
-	if i < 0 {
-		return p.End, nil
+// endsBy reports whether nothing was written to a log after a time.
+func (p *Partition) endsBy(atMs int64) bool {
+	objects, end := p.Needed(), p.Start
+	for _, o := range objects {
+		if o.MaxTimestamp > atMs {
+			return false
+		}
+		end = o.Last + 1
 	}
-	for b, err := range r.Batches(ctx, p, objects[i].First) {
+	return end >= p.End // compaction can remove the last records
+}
+
+// warnOfCompaction names the records that compaction has removed between the earlier backup and the end of a partition.
+func (r *Repository) warnOfCompaction(ctx context.Context, s *Snapshot, id topic.Partition, earlier *Manifest) error {
+	p := s.Partition(id.Topic, id.Partition)
+	first := max(p.Start, p.earlierEnd, p.seam.resume)
+	removed := p.End - first
+	if removed <= 0 {
+		return nil
+	}
+	for b, err := range r.Batches(ctx, p, first) {
+		if err != nil {
+			return err
+		}
+		for rec, err := range b.Records() {
+			if err == nil && rec.Offset >= first {
+				removed--
+			}
+		}
+	}
+	effect := "may be missing"
+	if p.earlierEnd > 0 {
+		effect = "may be as in backup " + earlier.ID
+	}
+	if removed > 0 {
+		s.warnf("partition %v lacks %d of the offsets %d to %d, which were compacted before a backup could read them; their keys %s", id, removed, first, p.End-1, effect)
+	}
+	return nil
+}
+
+// offsetAfter returns the first offset of the first batch that has a timestamp after atMs, or else p.End. The batches of the
+// earlier backup are older, whatever their timestamps.
+func (r *Repository) offsetAfter(ctx context.Context, p *Partition, atMs int64) (int64, error) {
+	candidates := *p
+	candidates.Objects = slices.DeleteFunc(slices.Clone(p.Objects), func(o Object) bool { return o.MaxTimestamp <= atMs })
+	for b, err := range r.Batches(ctx, &candidates, p.earlierEnd) {
 		if err != nil {
 			return 0, err
 		}
 		if b.MaxTimestamp() > atMs {
 			first, err := b.FirstOffset()
-			return max(first, p.Start), err
+			return max(first, p.Start, p.earlierEnd), err
 		}
 	}
 	return p.End, nil
@@ -95,7 +150,7 @@ func (r *Repository) alignAt(ctx context.Context, s *Snapshot, partitions []*Par
 		Align(tails)
 	}
 	for i, t := range tails {
-		partitions[i].End = t.End
+		partitions[i].End = max(t.End, partitions[i].earlierEnd) // the earlier backup splits no transaction either
 		if len(t.Fragments) > 0 && t.truncated && t.Excludes(&t.Fragments[0]) {
 			guessed = true
 		}
@@ -108,11 +163,9 @@ func (r *Repository) alignAt(ctx context.Context, s *Snapshot, partitions []*Par
 
 // tailOf returns the last committed transactions before p.End, and the first one of each producer after it.
 func (r *Repository) tailOf(ctx context.Context, p *Partition, keep int) (*Tail, error) {
-	whole := *p
-	whole.End, whole.Objects = p.backupEnd, slices.DeleteFunc(slices.Clone(p.Objects), func(o Object) bool { return !o.Transactional })
 	t, later := &Tail{End: p.End}, map[int64]bool{}
 	var transactions Transactions
-	for set, err := range r.Sets(ctx, &whole, math.MinInt64) {
+	for set, err := range r.Sets(ctx, p.transactional(p.backupEnd), math.MinInt64) {
 		if err != nil {
 			return nil, err
 		}

@@ -113,13 +113,13 @@ func TestRewindBetweenBackups(t *testing.T) {
 	f("delete", 0, []int64{10, 26}, 35, "0..2", "has the former ones")
 	f("delete", 0, []int64{35}, 35, "0..1", "has the former ones")
 	f("delete", 2, []int64{30}, 35, "0..3", "")
-	f("delete", 3, []int64{35}, 35, "3..4", "has earlier records")
+	f("delete", 3, []int64{35}, 35, "0..4", "lacks the offsets 2 to 2")
 	f("delete", 3, []int64{36}, 35, "0..2", "its later records were deleted")
 	f("delete", 3, nil, 35, "0..2", "its later records were deleted")
 	f("compact", 0, []int64{10, 20, 30}, 35, "0..3", "")
 	f("compact", 0, []int64{10, 21, 30}, 35, "0..3", "has the former ones")
-	f("compact", 0, []int64{10, 20, 40}, 35, "0..2", "is compacted")
-	f("compact", 2, []int64{30}, 35, "2..3", "has earlier records")
+	f("compact", 0, []int64{10, 20, 40}, 35, "0..2", "")
+	f("compact", 2, []int64{30}, 35, "0..3", "")
 }
 
 // Each object has two offsets. The earlier backup has the offsets 0 to 3, and the later one shares those objects that it still needs.
@@ -130,7 +130,7 @@ func TestRewindRestoresTheEarlierLogStart(t *testing.T) {
 		p := &Partition{Start: start, End: 6, Objects: objects[start/2:]}
 		s := &Snapshot{Manifest: Manifest{Topics: []*Topic{{Name: "t", Partitions: []*Partition{p}}}}}
 		must(0, open(t, storetest.New()).joinPartition(t.Context(), s, interval{earlier: new(Manifest)}, old, 0))
-		if p.Start != 0 || p.End != 6 || !slices.Equal(p.Objects, objects) || s.Warnings != nil {
+		if p.Start != 0 || p.End != 6 || !slices.EqualFunc(p.Objects, objects, func(a, b Object) bool { return a.Key == b.Key }) || s.Warnings != nil {
 			t.Errorf("deleted below %d: got %+v and the warnings %q, want the whole log and none", start, p, s.Warnings)
 		}
 	}

@@ -26,7 +26,7 @@ type Snapshot struct {
 	Warnings []string // include the gaps and notes of the manifest
 }
 
-// A MovedOffset is a group's offset that was outside the restored log.
+// A MovedOffset is a group's offset that was outside the restored log, or that a restore to a time has replaced.
 type MovedOffset struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
@@ -42,7 +42,7 @@ func (s *Snapshot) warnf(format string, args ...any) {
 }
 
 // Choose returns what a selection restores. It never falls back to an older backup if the right one is unreadable. With
-// a time but no ID, it uses the first backup after that time, and takes what was deleted meanwhile from the one before.
+// a time but no ID, it uses the first backup after that time, and joins it to the one before; see rewind.
 func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, error) {
 	all, err := r.List(ctx)
 	if err != nil {
@@ -64,11 +64,11 @@ func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, err
 	if list[i].Problem != "" {
 		s.warnf("%s; a restore does not need this object", list[i].Problem)
 	}
-	var earlier *Manifest
-	if !want.Time.IsZero() && !want.Time.After(s.Time) && want.Backup == "" && i > 0 {
-		if earlier, err = r.Load(ctx, list[i-1].ID); err != nil {
-			return nil, fmt.Errorf("%w; add --backup %s to restore without this backup", err, s.ID)
-		}
+	earlier, err := r.loadEarlier(ctx, s, list[:i], want)
+	if err != nil {
+		return nil, err
+	}
+	if earlier != nil {
 		if err := r.unifyNames(ctx, s, interval{earlier, want.Time.UnixMilli()}, want); err != nil {
 			return nil, err
 		}
@@ -82,7 +82,7 @@ func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, err
 	}
 	s.Warnings = append(s.Warnings, s.Notes...)
 	switch {
-	case want.Time.IsZero():
+	case want.Time.IsZero(), want.Time.Equal(s.Time):
 	case want.Time.After(s.Time):
 		s.warnf("backup %s ends at %s, before the requested time", s.ID, s.Time.UTC().Format(time.RFC3339))
 	default:
@@ -92,6 +92,27 @@ func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, err
 	}
 	s.clampGroups()
 	return s, nil
+}
+
+// loadEarlier returns the last backup of list before the requested time, or nil if the restore needs none or there is none.
+func (r *Repository) loadEarlier(ctx context.Context, s *Snapshot, list []*Entry, want Selection) (*Manifest, error) {
+	for _, e := range slices.Backward(list) {
+		if e.Time.After(want.Time) || !want.Time.Before(s.Time) {
+			continue
+		}
+		m, err := r.Load(ctx, e.ID)
+		switch {
+		case err == nil:
+			return m, nil
+		case !isFinding(err) && !errors.Is(err, ErrNoKey):
+			return nil, err
+		case want.Backup == "":
+			return nil, fmt.Errorf("%w; add --backup %s to restore without this backup", err, s.ID)
+		}
+		s.warnf("backup %s is not used: %v", e.ID, err)
+		break
+	}
+	return nil, nil
 }
 
 // index returns the position of the wanted backup in list, which has the finished ones of all.
@@ -121,34 +142,4 @@ func (want Selection) selects(name, id string) bool {
 // filter removes the topics that are not selected.
 func (want Selection) filter(m *Manifest) {
 	m.Topics = slices.DeleteFunc(m.Topics, func(t *Topic) bool { return !want.selects(t.Name, t.ID) })
-}
-
-// clampGroups keeps the offsets of the restored partitions, and moves them into the restored logs.
-func (s *Snapshot) clampGroups() {
-	var groups []Group
-	for _, g := range s.Groups {
-		kept := Group{ID: g.ID, Share: g.Share}
-		for _, o := range g.Offsets {
-			p := s.Partition(o.Topic, o.Partition)
-			if p == nil || o.Offset < 0 {
-				continue
-			}
-			to := min(max(o.Offset, p.Start), p.End)
-			if to != o.Offset {
-				s.Moved = append(s.Moved, MovedOffset{g.ID, o.Topic, o.Partition, o.Offset, to})
-			}
-			o.Offset = to
-			kept.Offsets = append(kept.Offsets, o)
-		}
-		slices.SortFunc(kept.Offsets, CompareOffsets)
-		if kept.Offsets != nil {
-			groups = append(groups, kept)
-		}
-	}
-	s.Groups = groups
-}
-
-// CompareOffsets orders offsets by topic and partition.
-func CompareOffsets(a, b Offset) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }

@@ -40,9 +40,10 @@ func (r *Repository) Begin(ctx context.Context, clusterID string, now time.Time)
 	if err != nil {
 		return nil, err
 	}
-	sizes, err := r.dataSizes(ctx, len(list) == 0)
-	if err != nil {
-		return nil, err
+	if len(list) == 0 {
+		if _, err := r.dataSizes(ctx, true); err != nil {
+			return nil, err
+		}
 	}
 	w := &Writer{ID: newID(now), r: r, clusterID: clusterID, holds: holdsIn(finished(list))}
 	for _, e := range slices.Backward(list) {
@@ -65,11 +66,17 @@ func (r *Repository) Begin(ctx context.Context, clusterID string, now time.Time)
 		}
 		if m != nil {
 			e.ClusterID, w.Earlier = m.ClusterID, append(w.Earlier, m)
-			w.dropUnusable(m, sizes)
 		}
 		if e.ClusterID != "" && e.ClusterID != clusterID {
 			return nil, fmt.Errorf("%s holds backups of cluster %.100q, but this is cluster %.100q; choose another URL", r.URL(), e.ClusterID, clusterID)
 		}
+	}
+	sizes, err := r.sizesOf(ctx, w.Earlier...)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range w.Earlier {
+		w.dropUnusable(m, sizes)
 	}
 	first := &Manifest{Time: now}
 	if len(w.Earlier) > 0 {
@@ -98,6 +105,22 @@ func (r *Repository) dataSizes(ctx context.Context, exclusive bool) (map[string]
 		return nil, foreign
 	}
 	return sizes, err
+}
+
+// sizesOf is like dataSizes for the objects of some manifests, so that its memory does not grow with the number of backups.
+func (r *Repository) sizesOf(ctx context.Context, manifests ...*Manifest) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	for _, m := range manifests {
+		for o := range m.objects {
+			sizes[o.Key] = 0
+		}
+	}
+	return sizes, r.list(ctx, dataDir, func(o objectstore.Object) error {
+		if _, wanted := sizes[o.Key]; wanted {
+			sizes[o.Key] = o.Size
+		}
+		return nil
+	})
 }
 
 // withOwnPartitions returns a copy whose partitions can be shortened without changing m.
@@ -156,7 +179,7 @@ func (w *Writer) Commit(ctx context.Context, m *Manifest) (Summary, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, pendingLife/2) // until then, each prune keeps the objects
 	defer cancel()
-	sizes, err := r.dataSizes(ctx, false)
+	sizes, err := r.sizesOf(ctx, m)
 	if err != nil {
 		return Summary{}, err
 	}
@@ -179,6 +202,8 @@ func (w *Writer) Commit(ctx context.Context, m *Manifest) (Summary, error) {
 
 // An Appender stores the batches of one partition as objects. It is not safe for concurrent use.
 type Appender struct {
+	Compacted bool // makes it set Object.Tombstone
+
 	w         *Writer
 	topic     string
 	partition int32
@@ -217,8 +242,20 @@ func (a *Appender) Add(ctx context.Context, b record.Batch) error {
 	}
 	o.Last, o.MaxTimestamp, o.ProducerIDMax = b.LastOffset(), max(o.MaxTimestamp, b.MaxTimestamp()), max(o.ProducerIDMax, b.ProducerID())
 	o.Transactional = o.Transactional || b.IsTransactional()
+	if a.Compacted && o.Tombstone.Digest == "" && hasTombstone(b) {
+		o.Tombstone = Mark{b.LastOffset(), Digest(b)}
+	}
 	a.last, a.buffer = len(a.buffer), append(a.buffer, b...)
 	return nil
+}
+
+func hasTombstone(b record.Batch) bool {
+	for r, err := range b.Records() {
+		if err == nil && r.Value == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // Flush stores the batches that are not in an object yet.
