@@ -1,13 +1,16 @@
 package create
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -18,6 +21,8 @@ const (
 	restartsMax = 3
 	// lostMax limits the corrupt ranges of a partition.
 	lostMax = 100
+	// shortTail is the time of a copy after which the cut can follow. Kafka Streams deletes its records every 30 seconds.
+	shortTail = 10 * time.Second
 )
 
 var (
@@ -25,26 +30,62 @@ var (
 	errExpired  = errors.New("retention has deleted the next records")
 )
 
-// copyAll extends each partition to its offset in ends.
-func (r *run) copyAll(ctx context.Context, list []*partition, ends offsets) error {
+// catchUp copies all partitions to their current ends, until only a short tail is left or the producers are too fast for that.
+func (r *run) catchUp(ctx context.Context) error {
+	for step, limit := (*fetcher).renew, time.Duration(math.MaxInt64); ; step = (*fetcher).copyRest {
+		began, list := time.Now(), r.partitions(anyPartition)
+		ends, err := r.offsets(ctx, list, source.HighWatermark)
+		if err == nil {
+			err = r.copyAll(ctx, list, ends, step)
+		}
+		took := time.Since(began)
+		if err != nil || took < shortTail || took > limit {
+			return err
+		}
+		limit = took / 2
+	}
+}
+
+// copyAll extends each partition to its offset in ends. Those whose records are deleted soonest come first.
+func (r *run) copyAll(ctx context.Context, list []*partition, ends offsets, step func(*fetcher, context.Context, *partition, int64) error) error {
+	slices.SortStableFunc(list, func(a, b *partition) int { return cmp.Compare(b.overtaken, a.overtaken) })
 	return r.each(ctx, list, func(ctx context.Context, f *fetcher, p *partition) error {
 		end, found := ends[p]
 		if !found || p.err != nil {
 			return nil
 		}
-		return f.copy(ctx, p, end)
+		return step(f, ctx, p, end)
 	})
+}
+
+// copyRest is like copy, but sends no request for a partition that has not changed since this backup read it.
+func (f *fetcher) copyRest(ctx context.Context, p *partition, end int64) error {
+	if p.next() == end && !p.readAt.IsZero() && (p.cutStart == nil || *p.cutStart == p.log.Start) {
+		p.sawGaps = false
+		return nil
+	}
+	return f.copy(ctx, p, end)
+}
+
+// startOf returns the offset at which the copy of a partition starts. keep is false after an attempt has failed.
+func (f *fetcher) startOf(ctx context.Context, p *partition, keep bool) (start int64, err error) {
+	if keep && p.cutStart != nil {
+		start = *p.cutStart
+	} else {
+		start, err = f.logStart(ctx, p)
+	}
+	if err == nil && keep && p.log.Start < start && start < p.next() {
+		start, err = f.deletedBelow(ctx, p, start) // the objects keep what the cluster has lost
+		start = max(start, p.log.Start)
+	}
+	return start, err
 }
 
 // copy extends the objects of a partition to end. It starts over if they are no prefix of the log.
 func (f *fetcher) copy(ctx context.Context, p *partition, end int64) error {
 	p.sawGaps = false
 	for restarts, keep := 0, true; ; keep = false {
-		start, err := f.logStart(ctx, p)
-		if err == nil && keep && p.log.Start < start && start < p.next() {
-			start, err = f.deletedBelow(ctx, p, start) // the objects keep what the cluster has lost
-			start = max(start, p.log.Start)
-		}
+		start, err := f.startOf(ctx, p, keep)
 		if err != nil {
 			return err
 		}
@@ -68,10 +109,13 @@ func (r *run) moveStart(p *partition, start int64, keep bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	log := &p.log
+	if start > p.next() {
+		p.overtaken++
+	}
 	log.Objects = slices.DeleteFunc(log.Objects, func(o archive.Object) bool { return !keep || start < log.Start || o.Last < start })
 	log.Start = start
 	if len(log.Objects) == 0 {
-		log.End, log.FirstLost, p.lost = start, nil, nil
+		log.End, log.FirstLost, log.Renewed, p.lost = start, nil, time.Now().UTC(), nil
 	}
 }
 
@@ -91,7 +135,7 @@ type copier struct {
 
 func (c *copier) extend(ctx context.Context, end int64) error {
 	p, r := c.p, c.r
-	c.out = r.writer.Append(p.id.Topic, p.id.Partition, c.stored)
+	c.out = r.appender(p, c.stored)
 	defer c.out.Close()
 	hadObjects := len(p.log.Objects) > 0
 	if hadObjects {
@@ -227,12 +271,21 @@ func (c *copier) skipCorruption(ctx context.Context, end int64) error {
 }
 
 func (c *copier) stored(o archive.Object) {
-	c.r.mu.Lock()
-	defer c.r.mu.Unlock()
 	log := &c.p.log
 	log.Objects, log.End, log.LeaderEpoch = append(log.Objects, o), o.Last+1, max(log.LeaderEpoch, c.epoch)
-	total := c.r.written.Add(o.Size)
-	if c.r.Progress != nil {
-		c.r.Progress(total)
-	}
+}
+
+// appender returns an Appender that reports its progress, and calls stored with run.mu held.
+func (r *run) appender(p *partition, stored func(archive.Object)) *archive.Appender {
+	a := r.writer.Append(p.id.Topic, p.id.Partition, func(o archive.Object) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		stored(o)
+		total := r.written.Add(o.Size)
+		if r.Progress != nil {
+			r.Progress(total)
+		}
+	})
+	a.Compacted = p.compacted
+	return a
 }

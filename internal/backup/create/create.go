@@ -124,32 +124,30 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 
 // read copies the cluster and returns the manifest.
 func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
-	compacted := r.partitions(isCompacted)
-	ends, err := r.offsets(ctx, compacted, source.HighWatermark)
-	if err == nil {
-		err = r.copyAll(ctx, compacted, ends)
-	}
-	if err != nil {
+	if err := r.catchUp(ctx); err != nil {
 		return nil, err
 	}
-	c, err := r.chooseCut(ctx)
+	c, err := r.copyToCut(ctx)
 	if err != nil {
-		return nil, err
-	}
-	if err := r.copyAll(ctx, r.partitions(func(p *partition) bool { return !p.compacted }), c.ends); err != nil {
 		return nil, err
 	}
 	historyID := r.readHistoryID(ctx)
 	if err := r.findLosses(ctx, historyID); err != nil {
 		return nil, err
 	}
+	if err := r.dropDeleted(ctx); err != nil {
+		return nil, err
+	}
 	acls, quotas := r.readACLs(ctx), r.readQuotas(ctx)
 	m := r.manifest(c.ends)
 	m.Time, m.HistoryID, m.Groups, m.ACLs, m.Quotas = c.time.UTC(), historyID, c.groups.list(m), acls, quotas
 	m.GroupLogs = c.groups.positions(r.latest())
-	m.Gaps, m.Notes = append(m.Gaps, c.groups.gaps...), append(m.Notes, c.notes...)
-	return m, ctx.Err()
+	m.Gaps, m.Notes = slices.Concat(m.Gaps, c.groups.gaps, c.gaps), append(m.Notes, c.notes...)
+	return m, cmp.Or(r.checkBlind(ctx, m), ctx.Err())
 }
+
+// previous returns the newest finished backup, or an empty one.
+func (r *run) previous() *archive.Manifest { return cmp.Or(r.writer.Previous, new(archive.Manifest)) }
 
 // readHistoryID returns "" if the ID is unknown. Later backups and gregor repair then only know less about this backup.
 func (r *run) readHistoryID(ctx context.Context) (id string) {

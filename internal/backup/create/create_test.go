@@ -119,6 +119,11 @@ func (f *fixture) committed(topic string) (list []string) {
 	return list
 }
 
+// objects returns those of a topic's first partition in the newest backup.
+func (f *fixture) objects(topic string) []archive.Object {
+	return must(f.repo.Choose(f.Context(), archive.Selection{})).Partition(topic, 0).Objects
+}
+
 func (f *fixture) want(topic string, want ...string) {
 	f.Helper()
 	if diff := cmp.Diff(want, f.committed(topic)); diff != "" {
@@ -138,12 +143,15 @@ func TestIncrementalBackup(t *testing.T) {
 		f.want("orders", "a=1", "b=2", "c=3")
 
 		must(f.admin.DeleteRecords(f.Context(), kadm.Offsets{"orders": {0: {Topic: "orders", At: 1}}}))
+		if trimmed := f.mustBackUp(); trimmed.Bytes != first.Bytes {
+			t.Errorf("after a deletion, the backup has %d bytes for two batches, want %d", trimmed.Bytes, first.Bytes)
+		}
 		if third := f.mustBackUp(); third.Written != 0 {
 			t.Errorf("a backup without new records wrote %d bytes", third.Written)
 		}
 		f.want("orders", "b=2", "c=3")
 
-		f.store.Remove(f.store.Keys("data/")[0])
+		f.store.Remove(f.objects("orders")[0].Key)
 		if fourth := f.mustBackUp(); len(fourth.Warnings) != 1 {
 			t.Errorf("warnings after the loss of an object: %v", fourth.Warnings)
 		}

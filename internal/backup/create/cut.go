@@ -33,16 +33,42 @@ const (
 	pollInterval = time.Millisecond
 	polledMax    = 1 << 20 // offsets in one observation
 	attemptsMax  = 10
+	tailsMax     = 4 // cuts whose tails are copied
 )
 
-// A cut is the end of a backup.
+// A cut is the one time of a backup. Its log start offsets are read before its group offsets, and those before its ends. A restored
+// group therefore finds all records that it has not read, and the results of all that it has.
 type cut struct {
 	time   time.Time
 	ends   offsets
 	groups *groupOffsets
 	notes  []string // what makes the cut inexact
 
+	gaps []archive.Gap
+
 	split, compacted bool // reasons to try again
+}
+
+// copyToCut copies all partitions up to a cut. It chooses another one if records are deleted before it has read them.
+func (r *run) copyToCut(ctx context.Context) (*cut, error) {
+	for attempt := 1; ; attempt++ {
+		c, err := r.chooseCut(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := r.copyAll(ctx, r.partitions(func(p *partition) bool { return !p.compacted }), c.ends, (*fetcher).copyRest); err != nil {
+			return nil, err
+		}
+		for _, p := range r.partitions(anyPartition) {
+			if end := min(p.log.Start, c.ends[p]); *p.cutStart < end {
+				c.gaps = append(c.gaps, newGap(archive.Incomplete, p.id.Topic, corruptOffsets(p.id, [2]int64{*p.cutStart, end - 1}),
+					errors.New("they were deleted before the backup could read them; let it read faster")))
+			}
+		}
+		if c.gaps == nil || attempt == tailsMax {
+			return c, nil
+		}
+	}
 }
 
 // chooseCut returns the first exact cut, or the last attempt. The compacted partitions are copied up to it.
@@ -64,11 +90,18 @@ func (r *run) tryCut(ctx context.Context, window time.Duration) (*cut, error) {
 	if err := r.discover(ctx); err != nil {
 		return nil, err
 	}
+	starts, err := r.offsets(ctx, r.partitions(anyPartition), source.Start)
+	if err != nil {
+		return nil, err
+	}
+	for p, start := range starts {
+		p.cutStart = &start
+	}
 	groups, err := r.readGroups(ctx)
 	if err != nil {
 		return nil, err
 	}
-	list := r.partitions(func(*partition) bool { return true })
+	list := r.partitions(anyPartition)
 	stable, err := r.offsets(ctx, list, source.LastStable)
 	if err != nil {
 		return nil, err
@@ -80,7 +113,7 @@ func (r *run) tryCut(ctx context.Context, window time.Duration) (*cut, error) {
 	}
 	c := &cut{time: o.time, ends: o.poll(max(o.count-2, 0)), groups: groups}
 	compacted := r.partitions(isCompacted)
-	if err := r.copyAll(ctx, compacted, c.ends); err != nil {
+	if err := r.copyAll(ctx, compacted, c.ends, (*fetcher).copyRest); err != nil {
 		return nil, err
 	}
 	tails, err := r.readTails(ctx, o, stable, groups)

@@ -89,7 +89,21 @@ func (r *run) readGroups(ctx context.Context) (*groupOffsets, error) {
 	for _, id := range slices.Sorted(maps.Keys(failed)) {
 		g.gaps = append(g.gaps, newGap(archive.GroupsUnread, "", "the offsets of group "+id, failed[id]))
 	}
+	r.keepHiddenOffsets(g)
 	return g, ctx.Err()
+}
+
+// keepHiddenOffsets adds the previous backup's offsets in the topics that the principal may no longer describe.
+func (r *run) keepHiddenOffsets(g *groupOffsets) {
+	for _, old := range r.previous().Groups {
+		for _, o := range old.Offsets {
+			t := r.topics[o.Topic]
+			if t != nil && len(t.partitions) > 0 && t.partitions[0].err == errHidden {
+				g.apply(commit{group: old.ID, Offset: o})
+				g.groups[old.ID].share = old.Share
+			}
+		}
+	}
 }
 
 // listGroups returns the groups whose offsets to request. Brokers silently omit a group whose coordinator is offline or moving, so
@@ -116,11 +130,9 @@ func (r *run) listGroups(ctx context.Context, logs []*partition) (list []source.
 	for _, g := range list {
 		listed[g.ID] = true
 	}
-	if earlier := r.writer.Earlier; len(earlier) > 0 {
-		for _, g := range earlier[len(earlier)-1].Groups {
-			if !listed[g.ID] {
-				list = append(list, source.Group{ID: g.ID, Coordinator: source.AnyBroker, Share: g.Share})
-			}
+	for _, g := range r.previous().Groups {
+		if !listed[g.ID] {
+			list = append(list, source.Group{ID: g.ID, Coordinator: source.AnyBroker, Share: g.Share})
 		}
 	}
 	return list, err

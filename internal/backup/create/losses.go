@@ -81,7 +81,7 @@ func (r *run) findLosses(ctx context.Context, historyID string) error {
 		return nil
 	}
 	previous, complete := newBaseline(r.writer.Previous, historyID), (*baseline)(nil)
-	list := r.partitions(func(*partition) bool { return true })
+	list := r.partitions(anyPartition)
 	if slices.ContainsFunc(list, func(p *partition) bool { return !previous.hasRead(&r.topics[p.id.Topic].Topic, p.id.Partition) }) {
 		m, err := r.lastBackup(ctx, nil)
 		if err != nil {
@@ -285,7 +285,7 @@ func (r *run) addVanished(m *archive.Manifest) {
 		m.Gaps = append(m.Gaps, heldGap(previous.ID, "", fmt.Sprintf("%s, such as %s", human.Count(len(gone), "topic"), names),
 			"but the cluster has been restored since and lacks them"))
 	default:
-		m.Notes = append(m.Notes, fmt.Sprintf("topics of backup %s that were deleted since, or that the backup's principal may no longer describe: %d, such as %s",
+		m.Notes = append(m.Notes, fmt.Sprintf("topics of backup %s that were deleted since: %d, such as %s",
 			previous.ID, len(gone), names))
 	}
 }

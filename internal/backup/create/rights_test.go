@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/gregortest"
@@ -15,12 +18,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 )
 
-func TestAuthenticatedUserWithoutRights(t *testing.T) {
+func TestRightsOfThePrincipal(t *testing.T) {
 	broker := gregortest.NewBroker(t, func(o *gregor.Options) {
-		o.Listen, o.AddSCRAM = "", []string{"SCRAM-SHA-256=[name=bob,password=pencil]"}
+		o.Listen, o.AddSCRAM = "", []string{"SCRAM-SHA-256=[name=bob,password=pencil]", "SCRAM-SHA-256=[name=root,password=pen]"}
 	},
 		gregortest.Set("listeners=SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0"), gregortest.Set("sasl.enabled.mechanisms=SCRAM-SHA-256"),
-		gregortest.Set("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"), gregortest.Set("super.users=User:ANONYMOUS"))
+		gregortest.Set("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"), gregortest.Set("super.users=User:ANONYMOUS;User:root"))
 	file := filepath.Join(t.TempDir(), "client.properties")
 	must(0, os.WriteFile(file, []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n"+
 		`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="bob" password="pencil";`), 0o600))
@@ -29,12 +32,46 @@ func TestAuthenticatedUserWithoutRights(t *testing.T) {
 	cluster := source.New(source.Options{Bootstrap: client.Seeds(), Dial: client.Dial})
 	defer cluster.Close()
 
-	result := must(create.Run(t.Context(), create.Options{Cluster: cluster, Repository: must(archive.Open(archive.Options{URL: t.TempDir()}))}))
-	var unread []string
-	for _, gap := range result.Unread {
-		unread = append(unread, gap.What)
+	repository := must(archive.Open(archive.Options{URL: t.TempDir()}))
+	wantUnread := func(o create.Options, want ...string) *create.Result {
+		t.Helper()
+		o.Cluster, o.Repository = cluster, repository
+		result := must(create.Run(t.Context(), o))
+		var unread []string
+		for _, gap := range result.Unread {
+			unread = append(unread, gap.What)
+		}
+		if !cmp.Equal(unread, want) {
+			t.Errorf("the backup lacks %v, want %q", result.Unread, want)
+		}
+		return result
 	}
-	if result.State != archive.Partial || !cmp.Equal(unread, []string{"the ACLs", "the quotas"}) {
-		t.Errorf("the backup is %s and lacks %v", result.State, result.Unread)
+	wantUnread(create.Options{}, "the ACLs", "the quotas", "all topics")
+
+	producer := must(kgo.NewClient(kgo.SeedBrokers(broker.Addr()), kgo.SASL(scram.Auth{User: "root", Pass: "pen"}.AsSha256Mechanism())))
+	defer producer.Close()
+	super := kadm.NewClient(producer)
+	must(super.CreateTopic(t.Context(), 1, 1, nil, "orders"))
+	must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).First())
+	must(0, super.CommitAllOffsets(t.Context(), "billing", kadm.Offsets{"orders": {0: {Topic: "orders", At: 1}}}))
+	rights := func() *kadm.ACLBuilder {
+		return kadm.NewACLs().Allow("User:bob").AllowHosts("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll)
 	}
+	must(super.CreateACLs(t.Context(), rights().Clusters().Topics("*").Groups("*")))
+	whole := wantUnread(create.Options{})
+
+	must(super.DeleteACLs(t.Context(), rights().Topics("*")))
+	for range 3 {
+		if hidden := wantUnread(create.Options{}, "the records of orders-0 from offset 1"); hidden.Bytes != whole.Bytes || hidden.Groups != 1 {
+			t.Errorf("a backup of a hidden topic has %d bytes and %d groups, want %d and 1", hidden.Bytes, hidden.Groups, whole.Bytes)
+		}
+	}
+	must(super.CreateACLs(t.Context(), rights().Topics("*")))
+	must(super.DeleteACLs(t.Context(), rights().Groups("*")))
+	for range 3 {
+		wantUnread(create.Options{}, "the offsets of group billing")
+	}
+	must(super.DeleteGroup(t.Context(), "billing"))
+	must(super.DeleteACLs(t.Context(), rights().Topics("*")))
+	wantUnread(create.Options{Exclude: []string{"orders"}}, "all topics")
 }

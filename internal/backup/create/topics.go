@@ -42,12 +42,16 @@ type partition struct {
 
 	readAt    time.Time // when the latest copy began; zero if the objects are from an earlier backup
 	sawGaps   bool      // the latest copy found offsets that compaction has removed
+	cutStart  *int64    // the log start offset at the cut; nil before the cut
+	overtaken int       // how often records were deleted before they were copied
 	groupsLog bool      // it belongs to __consumer_offsets, and is not stored
 
 	// The transactions that are open at the offset scanned, so that a long one is read only once.
 	transactions archive.Transactions
 	scanned      int64
 }
+
+func anyPartition(*partition) bool { return true }
 
 func isCompacted(p *partition) bool { return p.compacted }
 
@@ -121,6 +125,9 @@ func (r *run) discover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := r.findUnlisted(ctx, md.Metadata); err != nil {
+		return err
+	}
 	var added []string
 	for name, t := range md.Topics {
 		known := r.topics[name]
@@ -143,6 +150,9 @@ func (r *run) discover(ctx context.Context) error {
 		for i := 0; found != nil && topic.ValidateName(name) == nil && i < len(found.Partitions); i++ {
 			if i == len(t.partitions) {
 				t.partitions = append(t.partitions, r.newPartition(t, int32(i)))
+			}
+			if errors.Is(t.partitions[i].err, errDeleted) { // it was undeleted
+				t.partitions[i].err = nil
 			}
 			t.partitions[i].epoch = found.Partitions[i].Epoch
 			log := &t.partitions[i].log
