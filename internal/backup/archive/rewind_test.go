@@ -75,7 +75,8 @@ func TestRewindMatchesTransactions(t *testing.T) {
 	f := func(a, b *testLog, want, warning string) {
 		t.Helper()
 		r := open(t, storetest.New())
-		write(t, r, 2*at, map[string]*testLog{"a": a, "b": b})
+		m := &Manifest{Time: time.UnixMilli(2 * at), Topics: []*Topic{{Name: "a", Partitions: []*Partition{{}}}, {Name: "b", Partitions: []*Partition{{}}}}}
+		must(0, r.Write(t.Context(), m, func(name string, _ int32) []byte { return map[string]*testLog{"a": a, "b": b}[name].bytes }))
 		wantSnapshot(t, r, at, want, warning)
 	}
 	f(transactions(0, at), transactions(0, at), "0..2 0..2", "")

@@ -27,7 +27,7 @@ func (s seam) filter(o *Object, set []byte) []byte {
 	}
 	kept, rest := set[:0], clip(set, 0, s.offset)
 	for len(rest) > 0 {
-		b := record.Batch(rest[:record.Batch(rest).Size()])
+		b, _ := record.First(rest) // read has verified it
 		rest = rest[len(b):]
 		if !s.isUndecided(b) {
 			kept = append(kept, b...)
