@@ -37,6 +37,7 @@ const (
 type Folder struct {
 	fs      vfs.FS
 	root    string
+	denied  fs.FileMode   // the permissions that new files and directories lack
 	uploads atomic.Uint64 // numbers the temporary files
 	existed atomic.Bool   // an operation has found the root
 
@@ -46,6 +47,13 @@ type Folder struct {
 // NewFolder returns the store in the directory root. The first Put creates the directory.
 func NewFolder(fsys vfs.FS, root string) *Folder {
 	return &Folder{fs: fsys, root: filepath.Clean(root)}
+}
+
+// NewPrivateFolder is like NewFolder, but only the owner can access the files and directories that the store creates.
+func NewPrivateFolder(fsys vfs.FS, root string) *Folder {
+	f := NewFolder(fsys, root)
+	f.denied = 0o077
+	return f
 }
 
 // checkRoot fails if the root has existed and is gone, as after an unmount. A missing file then says nothing about its
@@ -131,7 +139,7 @@ func (f *Folder) makeDir(dir string) error {
 	if err := f.checkRoot(); err != nil {
 		return err
 	}
-	return vfs.MkdirAll(f.fs, dir, 0o755)
+	return vfs.MkdirAll(f.fs, dir, 0o755&^f.denied)
 }
 
 func (f *Folder) createTemporary() (vfs.File, error) {
@@ -142,7 +150,7 @@ func (f *Folder) createTemporary() (vfs.File, error) {
 	f.existed.Store(true)
 	for {
 		name := filepath.Join(dir, fmt.Sprintf("%d-%d", time.Now().UnixNano(), f.uploads.Add(1)))
-		if file, err := f.fs.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644); !errors.Is(err, fs.ErrExist) {
+		if file, err := f.fs.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644&^f.denied); !errors.Is(err, fs.ErrExist) {
 			return file, err
 		}
 	}
@@ -317,7 +325,7 @@ func (f *Folder) walk(ctx context.Context, dir, base, prefix string, each func(O
 		case info.IsDir() && e.Name() != lostAndFound:
 			err = f.walk(ctx, path, key+"/", prefix, each)
 		case info.Mode().IsRegular() && !split:
-			err = each(Object{key, info.Size(), info.ModTime()})
+			err = each(Object{Key: key, Size: info.Size(), Modified: info.ModTime()})
 		}
 		if err != nil {
 			return err

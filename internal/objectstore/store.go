@@ -16,6 +16,10 @@ var (
 	ErrNotFound = errors.New("object not found")
 	// ErrInvalidKey means that a store cannot hold an object with the key.
 	ErrInvalidKey = errors.New("invalid object key")
+	// ErrUnavailable means that an outage has outlasted the store's retries. The operation may succeed later.
+	ErrUnavailable = errors.New("object store is unavailable")
+	// ErrArchived means that an object exists, but cannot be read in its storage class.
+	ErrArchived = errors.New("the object is in an archive storage class; move it to a class that can be read at once")
 )
 
 // A Store holds objects under keys whose elements are separated by slashes. All methods are safe for concurrent use,
@@ -43,6 +47,7 @@ type Object struct {
 	Key      string
 	Size     int64
 	Modified time.Time
+	Archived bool // its storage class may not allow reads
 }
 
 // AbortUploads frees the space of the unfinished uploads that began before a time, and returns their number. A crash

@@ -111,7 +111,7 @@ func Open(ctx context.Context, t *config.Tier, env hostenv.Env) (_ *remote.Stora
 	if err := ctx.Err(); err != nil {
 		return nil, nil, err
 	}
-	store, err := storeconnect.Open(t, storeconnect.Env{FS: env.TierFileSystem(), Dial: env.Network.Dial, ReadFile: env.ReadFile})
+	store, err := storeconnect.Open(t, storeconnect.Env{FS: env.TierFileSystem(), Dial: env.Network.Dial, ReadFile: env.ReadFile, Patient: true})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -19,20 +19,27 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// Env is what a store uses of its machine. All fields are required.
+// Env is what a store uses of its machine. FS, Dial and ReadFile are required.
 type Env struct {
 	FS       vfs.FS // holds a store that is a folder
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	ReadFile func(path string) ([]byte, error)
+
+	Private bool        // see objectstore.NewPrivateFolder
+	Patient bool        // see s3.Env
+	Waiting func(error) // see s3.Env
 }
 
 // Open returns the store of t, without using it. Release it with objectstore.Close. The store does not add t.Prefix to
 // keys.
 func Open(t *config.Tier, env Env) (objectstore.Store, error) {
+	if t.S3 == nil && env.Private {
+		return objectstore.NewPrivateFolder(env.FS, t.Folder), nil
+	}
 	if t.S3 == nil {
 		return objectstore.NewFolder(env.FS, t.Folder), nil
 	}
-	store, err := s3.New(*t.S3, s3.Env{Dial: env.Dial, ReadFile: env.ReadFile})
+	store, err := s3.New(*t.S3, s3.Env{Dial: env.Dial, ReadFile: env.ReadFile, Patient: env.Patient, Waiting: env.Waiting})
 	if err != nil {
 		return nil, err
 	}

@@ -60,6 +60,7 @@ func (d *download) open() error {
 		c := d.store.client.Load()
 		err := d.request(c)
 		if err == nil {
+			d.store.succeeded()
 			return nil
 		}
 		d.closeBody()

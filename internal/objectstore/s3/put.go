@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"bytes"
 	"context"
 	"crypto/md5"
 	"crypto/sha256"
@@ -23,6 +24,8 @@ const (
 	concurrentParts = 4
 	abortTimeout    = 2 * time.Second // limits how long a failed upload delays a shutdown
 	hashBufferSize  = 256 << 10
+
+	opComplete = "complete the upload of"
 )
 
 var errNoETag = errors.New("the response has no ETag, so the object may not have been stored")
@@ -129,7 +132,7 @@ func (s *Store) putParts(ctx context.Context, key string, body io.ReaderAt, size
 	}
 	parts, err := s.sendParts(ctx, key, id, body, size)
 	if err == nil {
-		err = s.complete(ctx, key, id, parts)
+		err = s.complete(ctx, key, id, parts, io.NewSectionReader(body, 0, size))
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
@@ -169,13 +172,37 @@ func (s *Store) sendParts(ctx context.Context, key, id string, body io.ReaderAt,
 	return parts, context.Cause(ctx)
 }
 
-// complete finishes a multipart upload. If the response is lost, a retry may find no upload, and Put fails although the
-// object exists.
-func (s *Store) complete(ctx context.Context, key, id string, parts []minio.CompletePart) error {
-	return s.do(ctx, "put", key, func(ctx context.Context, c *client) error {
-		_, err := c.CompleteMultipartUpload(ctx, s.config.Bucket, key, id, parts, minio.PutObjectOptions{})
+// complete finishes a multipart upload of data. If a response is lost, the retry finds no upload, so the object decides.
+func (s *Store) complete(ctx context.Context, key, id string, parts []minio.CompletePart, data *io.SectionReader) error {
+	attempts := 0
+	return s.do(ctx, opComplete, key, func(attempt context.Context, c *client) error {
+		attempts++
+		_, err := c.CompleteMultipartUpload(attempt, s.config.Bucket, key, id, parts, minio.PutObjectOptions{})
+		switch {
+		case minio.ToErrorResponse(err).Code != minio.NoSuchUpload:
+			return err
+		case s.holds(ctx, key, data):
+			return nil
+		case attempts > 1:
+			return errors.New("the upload has ended (NoSuchUpload), but its object has not appeared")
+		}
 		return err
 	})
+}
+
+// holds reports whether an object is known to equal data. It reads the object, because the key may have had an earlier
+// one, and stores differ in how they compute an ETag.
+func (s *Store) holds(ctx context.Context, key string, data *io.SectionReader) bool {
+	body, err := s.Get(ctx, key, 0, data.Size()+1)
+	if err != nil {
+		return false
+	}
+	defer body.Close()
+	got, want := sha256.New(), sha256.New()
+	if _, err = io.Copy(got, body); err == nil {
+		_, err = io.Copy(want, &source{ctx: ctx, data: data})
+	}
+	return err == nil && bytes.Equal(got.Sum(nil), want.Sum(nil))
 }
 
 func (s *Store) abort(ctx context.Context, key, id string) error {

@@ -15,13 +15,14 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/objectstore"
 )
 
-// An operation is given up after maxAttempts, or at the first failure after retryTime. The callers have their own
-// retry loops, and report the error in the meantime.
+// The limits of retries, which retrier.exhausted applies.
 const (
 	maxAttempts  = 7
 	retryTime    = 45 * time.Second
+	outageTime   = 10 * time.Minute
 	firstBackoff = 100 * time.Millisecond
 	maxBackoff   = 5 * time.Second
 )
@@ -52,6 +53,9 @@ type Error struct {
 func (e *Error) Error() string { return e.text }
 func (e *Error) Unwrap() error { return e.cause }
 
+// Is matches objectstore.ErrUnavailable if the failure may pass by itself.
+func (e *Error) Is(target error) bool { return e.transient && target == objectstore.ErrUnavailable }
+
 // A permanentError is a failure on gregor's side that no retry can fix.
 type permanentError struct{ error }
 
@@ -80,6 +84,7 @@ func (s *Store) do(ctx context.Context, op, key string, attempt func(context.Con
 		err := attempt(one, c)
 		cancel()
 		if err == nil {
+			s.succeeded()
 			return nil
 		}
 		if err = r.next(ctx, c, err); err != nil {
@@ -88,19 +93,29 @@ func (s *Store) do(ctx context.Context, op, key string, attempt func(context.Con
 	}
 }
 
+// succeeded records that the store works.
+func (s *Store) succeeded() {
+	s.found.Store(true)
+	s.givenUp.Store(false)
+}
+
 // A retrier decides about the retries of one operation.
 type retrier struct {
 	store    *Store
+	op       string
 	what     string
 	backoff  backoff.Backoff
 	began    time.Time
 	attempts int
-	renewed  bool   // the credentials have been read again
-	last     *Error // the previous failure
+	moves    int           // to another region
+	first    time.Duration // how long the first attempt took
+	waiting  bool          // Env.Waiting has been called
+	renewed  bool          // the credentials have been read again
+	last     *Error        // the previous failure
 }
 
 func (s *Store) newRetrier(op, key string) retrier {
-	return retrier{store: s, what: op + " s3://" + s.config.Bucket + "/" + key, backoff: backoff.Exponential(firstBackoff, maxBackoff), began: time.Now()}
+	return retrier{store: s, op: op, what: op + " s3://" + s.config.Bucket + "/" + key, backoff: backoff.Exponential(firstBackoff, maxBackoff), began: time.Now()}
 }
 
 // next handles a failed attempt with client c. It returns nil when it is time for the next attempt.
@@ -111,11 +126,16 @@ func (r *retrier) next(ctx context.Context, c *client, err error) error {
 	}
 	r.attempts++
 	r.last = s.describe(r.what, err)
-	region := minio.ToErrorResponse(err).Region
-	switch {
-	case r.attempts >= maxAttempts:
-		return r.last
-	case s.config.Region == "" && region != "" && region != c.region:
+	if r.attempts == 1 {
+		r.first = time.Since(r.began)
+	}
+	response := minio.ToErrorResponse(err)
+	if r.last.transient && (response.StatusCode >= 500 || response.StatusCode == http.StatusTooManyRequests) {
+		s.found.Store(true)
+	}
+	switch region := response.Region; {
+	case s.config.Region == "" && region != "" && region != c.region && r.moves < maxAttempts-1:
+		r.moves++
 		moved, err := s.newClient(region, s.transport)
 		if err != nil {
 			return r.last
@@ -126,7 +146,7 @@ func (r *retrier) next(ctx context.Context, c *client, err error) error {
 		r.renewed = true
 		s.credentials.Expire()
 		return nil
-	case !r.last.transient || time.Since(r.began) > retryTime || ctx.Value(noRetries{}) != nil:
+	case !r.last.transient || ctx.Value(noRetries{}) != nil || r.exhausted():
 		return r.last
 	}
 	delay := r.backoff.Next()
@@ -135,6 +155,28 @@ func (r *retrier) next(ctx context.Context, c *client, err error) error {
 		return r.cancelled(ctx)
 	}
 	return nil
+}
+
+// exhausted reports whether to give up after a transient failure. A broker gives up soon, because it reports the error,
+// and its tasks and consumers try again. A command waits, unless its endpoint may be wrong or it has waited in vain before.
+func (r *retrier) exhausted() bool {
+	s, elapsed := r.store, time.Since(r.began)
+	switch {
+	case r.attempts < maxAttempts && elapsed <= retryTime:
+		return false
+	case r.op == opComplete && elapsed < r.first+min(5*r.first, completionTimeout):
+		return false // the store may still be joining the parts, for example after the timeout of a gateway
+	case !s.env.Patient || !s.found.Load() || s.givenUp.Load():
+		return true
+	case elapsed > outageTime:
+		s.givenUp.Store(true)
+		return true
+	}
+	if !r.waiting && s.env.Waiting != nil {
+		r.waiting = true
+		s.env.Waiting(r.last)
+	}
+	return false
 }
 
 // cancelled returns the error of an operation whose context has ended, with the previous failure if there was one.
@@ -184,6 +226,8 @@ func (e *Error) classify(r minio.ErrorResponse, region string) {
 		e.Setting = Region
 	case "InvalidStorageClass":
 		e.Setting = StorageClass
+	case "InvalidObjectState":
+		e.cause = objectstore.ErrArchived
 	case "InvalidToken":
 		e.Setting = Credentials
 	case "ExpiredToken", "TokenRefreshRequired", "RequestTimeTooSkewed": // not a matter of the configuration

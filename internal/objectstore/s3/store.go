@@ -41,11 +41,17 @@ import (
 type Env struct {
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	ReadFile func(path string) ([]byte, error)
+
+	// Patient makes operations wait for the end of an outage. It is meant for commands, which end at their first error.
+	Patient bool
+	// Waiting, if not nil, gets the error of each operation that begins such a wait. It may be called concurrently.
+	Waiting func(error)
 }
 
 // A Store is a bucket. It starts no goroutine except those of its connections.
 type Store struct {
 	config      config.S3
+	env         Env
 	endpoint    *url.URL
 	transport   *transport
 	provider    *provider
@@ -53,6 +59,8 @@ type Store struct {
 
 	client        atomic.Pointer[client] // replaced when the store names the region of the bucket
 	singleDeletes atomic.Bool            // the store has no DeleteObjects
+	found         atomic.Bool            // a response has shown that the endpoint is a store
+	givenUp       atomic.Bool            // an operation has failed for outageTime, and none has succeeded since
 }
 
 // getenv returns the first of AWS's variables that is not empty, and its name.
@@ -77,7 +85,7 @@ func New(c config.S3, env Env) (_ *Store, err error) {
 		}
 		c.Keys.Endpoint = name
 	}
-	s := &Store{config: c}
+	s := &Store{config: c, env: env}
 	if s.endpoint, err = url.Parse(cmp.Or(c.Endpoint, "https://"+globalHost)); err != nil {
 		return nil, fmt.Errorf("%s: %w", c.Keys.Endpoint, err)
 	}
@@ -124,7 +132,8 @@ func (s *Store) List(ctx context.Context, prefix string, each func(objectstore.O
 			return err
 		}
 		for _, o := range page.Contents {
-			if err := each(objectstore.Object{Key: o.Key, Size: o.Size, Modified: o.LastModified}); err != nil {
+			archived := o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE"
+			if err := each(objectstore.Object{Key: o.Key, Size: o.Size, Modified: o.LastModified, Archived: archived}); err != nil {
 				return err
 			}
 		}

@@ -23,7 +23,11 @@ const (
 	progressBytes   = 32 << 10
 )
 
-var errStalled = errors.New("the store made no progress for 30 seconds")
+// completionTimeout replaces progressTimeout once CompleteMultipartUpload has been sent, and any byte is progress then.
+// A store can take minutes to join the parts, and sends white space or nothing meanwhile.
+const completionTimeout = 10 * time.Minute
+
+var errStalled = errors.New("the store made no progress")
 
 // A transport sends HTTP requests with a deadline for progress.
 type transport struct{ http *http.Transport }
@@ -65,7 +69,10 @@ func proxy(r *http.Request) (*url.URL, error) {
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
-	w := &watchdog{ctx: ctx, cancel: cancel, left: progressTimeout, since: time.Now()}
+	w := &watchdog{ctx: ctx, cancel: cancel, timeout: progressTimeout, needed: progressBytes, left: progressTimeout, since: time.Now()}
+	if r.Method == http.MethodPost && r.URL.Query().Has("uploadId") {
+		w.timeout, w.needed = completionTimeout, 1
+	}
 	w.timer = time.AfterFunc(progressTimeout, func() { cancel(errStalled) })
 	r = r.WithContext(ctx)
 	if r.Body != nil && r.Body != http.NoBody {
@@ -84,13 +91,15 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // A watchdog cancels a request that makes no progress. Its timer runs only while the request waits for the store.
 type watchdog struct {
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	timeout time.Duration
+	needed  int // the bytes that count as progress
 
 	mu        sync.Mutex
 	timer     *time.Timer
 	since     time.Time     // when the timer was started
-	left      time.Duration // of progressTimeout
+	left      time.Duration // of timeout
 	bytes     int           // transferred since left was restored
 	receiving bool          // the response has begun, so the request's body no longer counts
 }
@@ -111,8 +120,8 @@ func (w *watchdog) resume(receiving bool, n int) {
 	if receiving != w.receiving {
 		return
 	}
-	if w.bytes += n; w.bytes >= progressBytes {
-		w.bytes, w.left = 0, progressTimeout
+	if w.bytes += n; w.bytes >= w.needed {
+		w.bytes, w.left = 0, w.timeout
 	}
 	w.since = time.Now()
 	w.timer.Reset(w.left)
@@ -122,13 +131,13 @@ func (w *watchdog) responded() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.timer.Stop()
-	w.receiving, w.bytes, w.left = true, 0, progressTimeout
+	w.receiving, w.bytes, w.left = true, 0, w.timeout
 }
 
 // explain replaces the error of a request that the watchdog has cancelled.
 func (w *watchdog) explain(err error) error {
 	if err != nil && err != io.EOF && context.Cause(w.ctx) == errStalled {
-		return errStalled
+		return fmt.Errorf("%w for %.0f seconds", errStalled, w.timeout.Seconds())
 	}
 	return err
 }
