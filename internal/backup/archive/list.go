@@ -1,10 +1,11 @@
 package archive
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/objectstore"
@@ -27,8 +28,19 @@ type Entry struct {
 	State   State  `json:"state"`
 	Problem string `json:"problem,omitempty"` // names the manifest or summary that cannot be read
 
-	err       error                // of Problem
-	documents map[string]time.Time // when each one was written, by suffix
+	Warnings []string `json:"warnings,omitempty"` // what is implausible about the backup
+	// Taken is Time, or an estimate if that is implausible. It never decreases along the finished backups of a listing.
+	Taken time.Time `json:"-"`
+
+	emptied     bool                 // it has no records, and fewer topics than the last backup that has some
+	maybeNewest bool                 // only its own clock says that it is not the newest backup
+	err         error                // of Problem
+	documents   map[string]time.Time // when each one was written, by suffix
+}
+
+func newEntry(id string) *Entry {
+	began, _ := time.Parse("20060102T150405", id[:15])
+	return &Entry{Summary: Summary{ID: id, Time: began}, documents: map[string]time.Time{}}
 }
 
 func (e *Entry) has(suffix string) bool {
@@ -46,8 +58,7 @@ func (r *Repository) scan(ctx context.Context) (map[string]*Entry, error) {
 		}
 		id := match[1]
 		if entries[id] == nil {
-			began, _ := time.Parse("20060102T150405", id[:15])
-			entries[id] = &Entry{Summary: Summary{ID: id, Time: began}, documents: map[string]time.Time{}}
+			entries[id] = newEntry(id)
 		}
 		entries[id].documents[match[2]] = o.Modified
 		return nil
@@ -61,11 +72,74 @@ func (r *Repository) List(ctx context.Context) ([]*Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range entries {
-		r.describe(ctx, e)
+	return r.extend(ctx, nil, slices.Collect(maps.Values(entries)))
+}
+
+// extend describes further entries, and sorts them into list. An outage is an error, because it says nothing about a backup.
+func (r *Repository) extend(ctx context.Context, list, further []*Entry) ([]*Entry, error) {
+	for _, e := range further {
+		if r.describe(ctx, e); errors.Is(e.err, objectstore.ErrUnavailable) {
+			return nil, e.err
+		}
 	}
-	list := slices.SortedFunc(maps.Values(entries), func(a, b *Entry) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID)) })
+	list = append(list, further...)
+	arrange(list, time.Now())
 	return list, ctx.Err()
+}
+
+// listChecked is like List, but also finds backups that the store's listing omits: the one with the given ID, those that
+// others follow, and later ones that have written data.
+func (r *Repository) listChecked(ctx context.Context, id string) ([]*Entry, error) {
+	list, err := r.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	suspects, newest := map[string]bool{id: true}, predecessorIn(finished(list)).ID
+	second, _, _ := strings.Cut(newest, "-")
+	if id == "" {
+		err = r.list(ctx, dataDir, func(o objectstore.Object) error {
+			if writer := writerOf(o.Key); writer > second {
+				suspects[writer] = true
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	found, err := r.unlisted(ctx, list, suspects)
+	if err != nil || found == nil {
+		return list, err
+	}
+	for _, e := range found {
+		list = slices.DeleteFunc(list, func(listed *Entry) bool { return listed.ID == e.ID })
+	}
+	return r.extend(ctx, list, found)
+}
+
+// unlisted returns the backups that have a manifest although list does not show them as finished. It requests the
+// manifests of the suspects, which it modifies, and of the predecessors of the listed backups.
+func (r *Repository) unlisted(ctx context.Context, list []*Entry, suspects map[string]bool) (found []*Entry, _ error) {
+	for _, e := range list {
+		suspects[e.Follows.ID] = true
+	}
+	for _, e := range finished(list) {
+		delete(suspects, e.ID)
+	}
+	for _, id := range slices.Sorted(maps.Keys(suspects)) {
+		if !idSyntax.MatchString(id) {
+			continue
+		}
+		key := keyOf(id, manifestSuffix)
+		body, err := r.store.Get(ctx, r.place.Prefix+key, 0, 0)
+		if err == nil {
+			body.Close()
+			found = append(found, newEntry(id))
+		} else if !errors.Is(err, objectstore.ErrNotFound) {
+			return nil, r.objectError(key, err)
+		}
+	}
+	return found, nil
 }
 
 // describe reads the summary of an entry, or else its manifest, and sets its state.
@@ -82,6 +156,9 @@ func (r *Repository) describe(ctx context.Context, e *Entry) {
 	}
 	if e.err == nil {
 		e.Summary = s
+	}
+	if errors.Is(e.err, objectstore.ErrUnavailable) {
+		return
 	}
 	if e.err != nil || !e.has(manifestSuffix) { // a listing can miss a manifest that is being written
 		m, err := r.Load(ctx, e.ID)

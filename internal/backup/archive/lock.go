@@ -18,6 +18,8 @@ const (
 	pendingLife = time.Hour
 )
 
+var errLockLost = fmt.Errorf("the prune was too slow to keep its lock: %w", context.DeadlineExceeded)
+
 // modified returns the time of an object, which is the store's clock if the object was just written.
 func (r *Repository) modified(ctx context.Context, key string) (at time.Time, _ error) {
 	err := r.list(ctx, key, func(o objectstore.Object) error {
@@ -80,7 +82,7 @@ func (l *lock) renew(ctx context.Context) error {
 		return err
 	}
 	if !l.renewed.IsZero() && time.Since(l.renewed) > lockLife*3/4 {
-		return errors.New("the prune was too slow to keep its lock; run it again")
+		return errLockLost
 	}
 	l.renewed = now
 	return nil
@@ -91,13 +93,18 @@ func (l *lock) delete(ctx context.Context, keys ...string) error {
 	if err := l.renew(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, lockLife/2)
+	ctx, cancel := context.WithTimeoutCause(ctx, lockLife/2, errLockLost)
 	defer cancel()
-	return l.r.delete(ctx, keys...)
+	err := l.r.delete(ctx, keys...)
+	if err != nil && context.Cause(ctx) == errLockLost {
+		return fmt.Errorf("%w: %w", errLockLost, err)
+	}
+	return err
 }
 
 // acquire writes the lock, and returns the store's time. It fails if another prune is running, and deletes expired locks.
 func (l *lock) acquire(ctx context.Context) (time.Time, error) {
+	l.renewed = time.Time{}
 	if err := l.renew(ctx); err != nil {
 		return time.Time{}, err
 	}

@@ -18,6 +18,8 @@ type Manifest struct {
 	Time      time.Time `json:"time"` // at which the end offsets were read
 	Brokers   []int32   `json:"brokers"`
 
+	Follows Predecessor `json:"follows,omitzero"` // set by Writer.Commit
+
 	// HistoryID tells a gregor cluster from its restores, which keep the cluster ID. It is empty if it is unknown.
 	HistoryID string `json:"historyId,omitempty"`
 
@@ -161,10 +163,13 @@ type Summary struct {
 	KeyID      string    `json:"keyId,omitempty"` // of the key pair that encrypts the manifest
 
 	Holds []Hold `json:"holds,omitempty"` // see Manifest.Holds
+
+	Follows Predecessor `json:"follows,omitzero"`
 }
 
 func (m *Manifest) summary(keyID string) Summary {
 	s := Summary{ID: m.ID, ClusterID: m.ClusterID, Time: m.Time, Topics: len(m.Topics), Groups: len(m.Groups), Gaps: len(m.Gaps), KeyID: keyID, Holds: m.Holds}
+	s.Follows = m.Follows
 	for _, t := range m.Topics {
 		s.Partitions += len(t.Partitions)
 	}

@@ -19,7 +19,7 @@ func TestPolicy(t *testing.T) {
 		var list []*Entry
 		for i, letter := range states {
 			s := Summary{ID: strconv.Itoa(i), Time: time.Unix(3600*int64(i), 0), Holds: holds}
-			list = append(list, &Entry{Summary: s, State: map[rune]State{'c': Complete, 'p': Partial}[letter]})
+			list = append(list, &Entry{Summary: s, Taken: s.Time, State: map[rune]State{'c': Complete, 'p': Partial}[letter]})
 		}
 		got := "rejected"
 		doomed, err := p.choose(list)
@@ -39,7 +39,13 @@ func TestPolicy(t *testing.T) {
 	f("ccc", Policy{Keep: 1, KeepWithin: time.Hour}, nil, "0")
 	f("ccc", Policy{Keep: 3, KeepWithin: time.Hour}, nil, "")
 	f("ccpp", Policy{Keep: 1}, nil, "02")
-	f("cpcp", Policy{Keep: 2}, nil, "01")
+	f("cpcp", Policy{Keep: 2}, nil, "1")
+	f("cccppp", Policy{Keep: 2}, nil, "03")
+	f("cccppp", Policy{KeepWithin: time.Hour}, nil, "03")
+	f("ccp", Policy{KeepDaily: 1}, nil, "0")
+	f("ccc", Policy{KeepWithin: 30 * time.Minute, MaybeMonths: true}, nil, "rejected")
+	f("cc", Policy{KeepWithin: 30 * time.Minute, MaybeMonths: true}, nil, "rejected")
+	f("ccc", Policy{KeepWithin: 90 * time.Minute, MaybeMonths: true}, nil, "0")
 	f("pp", Policy{Keep: 1}, nil, "0")
 	f("ccc", Policy{Delete: []string{"1"}}, nil, "1")
 	f("ccc", Policy{Keep: 1, Delete: []string{"2"}}, nil, "02")

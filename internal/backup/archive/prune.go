@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -14,13 +15,8 @@ import (
 // deletionsPerRequest is S3's limit.
 const deletionsPerRequest = 1000
 
-// A Policy says which backups a prune deletes. With Keep or KeepWithin, it deletes those that neither of them keeps.
-// The newest complete backup is always kept. A backup that has what the cluster has lost is deleted only by Delete.
-type Policy struct {
-	Keep       int           // the number of newest backups to keep
-	KeepWithin time.Duration // keep the backups that are at most this much older than the newest one
-	Delete     []string      // the IDs of backups to delete in any case
-}
+// lockAttempts is how often a prune takes its lock. That is enough for an outage of ten minutes that affects only deletions.
+const lockAttempts = 10
 
 // A Pruning is the result of a prune.
 type Pruning struct {
@@ -30,10 +26,12 @@ type Pruning struct {
 	Objects int      `json:"objects"` // the deleted data objects
 	Bytes   int64    `json:"bytes"`
 
-	Held []Hold `json:"held,omitempty"` // the backups that stay whatever their age
+	Held     []Hold   `json:"held,omitempty"` // the backups that stay whatever their age
+	Warnings []string `json:"warnings,omitempty"`
 
-	unused    []string // keys of data objects
-	abandoned []*Entry // unfinished backups, and finished ones with documents that they no longer need
+	sizes     map[string]int64 // of all data objects, by key
+	unused    map[string]int64 // the part of sizes to delete
+	abandoned []*Entry         // unfinished backups, and finished ones with documents that they no longer need
 }
 
 // Prune deletes backups, and the data objects that no other backup uses. It deletes nothing unless it has read every
@@ -41,8 +39,11 @@ type Pruning struct {
 func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (*Pruning, error) {
 	now := time.Now()
 	p, err := r.planPrune(ctx, policy, now, nil) // also keeps a lock out of a URL that has no backups
-	if err != nil || dryRun {
-		return p, err
+	if err != nil {
+		return nil, fmt.Errorf("%w; nothing was deleted", err)
+	}
+	if dryRun {
+		return p, nil
 	}
 	r.reserveLocks()
 	l := &lock{r: r, key: locksDir + newID(now)}
@@ -51,17 +52,46 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (*Pr
 		defer cancel()
 		r.delete(ctx, l.key) // it expires if this fails
 	}()
-	if now, err = l.acquire(ctx); err != nil {
-		return nil, err
+	var earlier *Pruning
+	for attempt := 1; ; attempt++ { // a backup can finish while the lock has expired, so each attempt needs a new plan
+		if now, err = l.acquire(ctx); err == nil {
+			p, err = r.planPrune(ctx, policy, now, l)
+		}
+		if err == nil {
+			err = r.applyPrune(ctx, p, l)
+			p.include(earlier)
+			earlier, policy.resumed = p, true
+		}
+		if !errors.Is(err, errLockLost) || attempt == lockAttempts {
+			break
+		}
 	}
-	if p, err = r.planPrune(ctx, policy, now, l); err != nil {
-		return nil, err
-	}
-	if err := r.applyPrune(ctx, p, l); err != nil {
+	switch {
+	case err != nil && earlier != nil:
 		return nil, fmt.Errorf("the prune of %s has stopped, and can be repeated: %w", r.URL(), err)
+	case err != nil:
+		return nil, fmt.Errorf("%w; nothing was deleted", err)
 	}
 	_, err = objectstore.AbortUploads(ctx, r.store, r.place.Prefix+dataDir, now.Add(-pendingLife))
 	return p, err
+}
+
+// include adds what an earlier attempt, which may be nil, has deleted.
+func (p *Pruning) include(earlier *Pruning) {
+	if earlier == nil {
+		return
+	}
+	gone := slices.DeleteFunc(earlier.Deleted, func(id string) bool { return slices.Contains(p.Deleted, id) || slices.Contains(p.Kept, id) })
+	p.Deleted = append(gone, p.Deleted...)
+	for key, size := range earlier.unused {
+		if _, exists := p.sizes[key]; !exists {
+			p.addUnused(key, size)
+		}
+	}
+}
+
+func (p *Pruning) addUnused(key string, size int64) {
+	p.unused[key], p.Objects, p.Bytes = size, p.Objects+1, p.Bytes+size
 }
 
 // planPrune only reads. l is nil for a dry run.
@@ -71,9 +101,10 @@ func (r *Repository) planPrune(ctx context.Context, policy Policy, now time.Time
 	if err != nil {
 		return nil, err
 	}
+	p.sizes, p.unused = sizes, map[string]int64{}
 	// The pending objects come before the manifests, because a backup deletes the one after writing the other.
 	if err := r.usedByPending(ctx, p, now, used); err != nil {
-		return nil, fmt.Errorf("%w; nothing was deleted", err)
+		return nil, err
 	}
 	all, err := r.List(ctx)
 	if err != nil {
@@ -81,13 +112,14 @@ func (r *Repository) planPrune(ctx context.Context, policy Policy, now time.Time
 	}
 	list := finished(all)
 	if len(list) == 0 {
-		return nil, fmt.Errorf("%s has no finished backup; nothing was deleted", r.URL())
+		return nil, fmt.Errorf("%s has no finished backup", r.URL())
 	}
 	doomed, err := policy.choose(list)
 	if err != nil {
 		return nil, err
 	}
 	p.Held = policy.hold(list, doomed)
+	p.Warnings = policy.warnings(list, doomed)
 	var broken error
 	anyWhole := false
 	for _, e := range list {
@@ -103,7 +135,7 @@ func (r *Repository) planPrune(ctx context.Context, policy Policy, now time.Time
 			err = l.renew(ctx)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("nothing was deleted: %w", err)
+			return nil, err
 		}
 		whole := true
 		for o := range m.objects {
@@ -112,18 +144,17 @@ func (r *Repository) planPrune(ctx context.Context, policy Policy, now time.Time
 				whole, broken = false, r.objectError(o.Key, errors.New("the object is missing or has a wrong size"))
 			}
 		}
-		p.Kept, anyWhole = append(p.Kept, e.ID), anyWhole || whole
+		p.Kept, anyWhole = append(p.Kept, e.ID), anyWhole || whole && !e.emptied
 	}
-	if !anyWhole {
-		return nil, fmt.Errorf("nothing was deleted, because no backup that would be kept has all of its objects: %w", broken)
+	if !anyWhole && broken != nil {
+		return nil, fmt.Errorf("no backup that would be kept has all of its objects: %w", broken)
 	}
 	for key, size := range sizes {
 		if !used[key] && !used[writerOf(key)] {
-			p.unused, p.Objects, p.Bytes = append(p.unused, key), p.Objects+1, p.Bytes+size
+			p.addUnused(key, size)
 		}
 	}
-	slices.Sort(p.unused)
-	return p, nil
+	return p, r.checkListing(ctx, all, p)
 }
 
 // usedByPending adds the objects of the backups that may be running or can be resumed to used, and also their IDs.
@@ -160,34 +191,20 @@ func (r *Repository) usedByPending(ctx context.Context, p *Pruning, now time.Tim
 	return nil
 }
 
-// choose returns the IDs to delete. list has the finished backups, the oldest first.
-func (p Policy) choose(list []*Entry) (map[string]bool, error) {
-	doomed := map[string]bool{}
-	for _, id := range p.Delete {
-		if !slices.ContainsFunc(list, func(e *Entry) bool { return e.ID == id }) {
-			return nil, fmt.Errorf("there is no finished backup %.100q; nothing was deleted", id)
-		}
-		doomed[id] = true
+// checkListing fails if the store has a backup that list omits, and whose objects p might delete.
+func (r *Repository) checkListing(ctx context.Context, list []*Entry, p *Pruning) error {
+	suspects := map[string]bool{}
+	for key := range p.unused {
+		suspects[writerOf(key)] = true
 	}
-	var newest time.Time
-	kept, hasComplete := 0, false
-	for _, e := range slices.Backward(list) {
-		switch {
-		case doomed[e.ID]:
-			continue
-		case kept == 0:
-			newest = e.Time
-		case p.Keep == 0 && p.KeepWithin == 0, kept < p.Keep, p.KeepWithin > 0 && newest.Sub(e.Time) <= p.KeepWithin:
-		case e.State != Complete || hasComplete:
-			doomed[e.ID] = true
-			continue
-		}
-		kept, hasComplete = kept+1, hasComplete || e.State == Complete
+	for _, e := range p.abandoned {
+		suspects[e.ID] = true
 	}
-	if kept == 0 || !hasComplete && slices.ContainsFunc(list, func(e *Entry) bool { return e.State == Complete }) {
-		return nil, errors.New("a prune never deletes the last backup, or the last complete one; nothing was deleted")
+	found, err := r.unlisted(ctx, list, suspects)
+	if found != nil {
+		return fmt.Errorf("the listing of %s omits backup %s, which exists; try again later", r.URL(), found[0].ID)
 	}
-	return doomed, nil
+	return err
 }
 
 // holdsIn returns the holds on the backups in list, sorted.
@@ -250,7 +267,7 @@ func (r *Repository) applyPrune(ctx context.Context, p *Pruning, l *lock) error 
 			}
 		}
 	}
-	for keys := range slices.Chunk(p.unused, deletionsPerRequest) {
+	for keys := range slices.Chunk(slices.Sorted(maps.Keys(p.unused)), deletionsPerRequest) {
 		if err := l.delete(ctx, keys...); err != nil {
 			return err
 		}

@@ -118,7 +118,7 @@ func TestPruneDeletesNothingWithoutKnowledge(t *testing.T) {
 func TestPruneKeepsTheNewestCompleteBackup(t *testing.T) {
 	list := []*Entry{{State: Complete}, {State: Complete}, {State: Partial}, {State: Partial}}
 	for i, e := range list {
-		e.ID, e.Time = fmt.Sprint(i), time.Unix(int64(i), 0)
+		e.ID, e.Taken = fmt.Sprint(i), time.Unix(int64(i), 0)
 	}
 	f := func(p Policy, want map[string]bool) {
 		t.Helper()
@@ -127,7 +127,7 @@ func TestPruneKeepsTheNewestCompleteBackup(t *testing.T) {
 		}
 	}
 	f(Policy{Keep: 1}, map[string]bool{"0": true, "2": true})
-	f(Policy{KeepWithin: time.Second}, map[string]bool{"0": true})
+	f(Policy{KeepWithin: time.Second}, map[string]bool{})
 	f(Policy{Delete: []string{"1"}}, map[string]bool{"1": true})
 }
 

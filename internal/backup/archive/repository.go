@@ -58,6 +58,8 @@ type Options struct {
 	FS    vfs.FS                                                               // holds folders and key files; nil means the host's
 	Dial  func(ctx context.Context, network, address string) (net.Conn, error) // needed for S3
 	Store objectstore.Store                                                    // if not nil, it replaces the store of URL
+
+	Waiting func(error) // if not nil, it is told that a request waits for the end of an outage
 }
 
 // A Repository holds the backups of one cluster. It is safe for concurrent use.
@@ -86,7 +88,7 @@ func Open(o Options) (*Repository, error) {
 		}
 	}
 	if r.store == nil {
-		r.store, err = connect.Open(place, connect.Env{FS: o.FS, Dial: o.Dial, ReadFile: readFile})
+		r.store, err = connect.Open(place, connect.Env{FS: o.FS, Dial: o.Dial, ReadFile: readFile, Private: true, Patient: true, Waiting: o.Waiting})
 	}
 	if err != nil {
 		return nil, err
@@ -132,6 +134,8 @@ func (r *Repository) Folder() string { return r.place.Folder }
 func (r *Repository) objectError(key string, err error) error {
 	if errors.Is(err, objectstore.ErrNotFound) {
 		err = ErrMissing
+	} else if errors.Is(err, objectstore.ErrArchived) {
+		err = objectstore.ErrArchived
 	}
 	return &ObjectError{strings.TrimSuffix(r.place.URL, "/") + "/" + key, err}
 }

@@ -114,7 +114,8 @@ func (c Consent) Apply(t *Topic, configs map[string]string, now time.Time) (list
 	if c.KeepAll {
 		for _, key := range []string{retentionMsKey, retentionBytesKey} {
 			if effective.Long(key) >= 0 {
-				warnings = append(warnings, fmt.Sprintf("topic %s has %s=-1 instead of %d, because --keep-all was given; set the limit again after checking the topic", t.Name, key, effective.Long(key)))
+				warnings = append(warnings, fmt.Sprintf("topic %[1]s has %[2]s=-1 instead of %[3]d, because --keep-all was given; "+
+					"to bring the limit back, run: gregor configs set topic:%[1]s %[2]s=%[3]d", t.Name, key, effective.Long(key)))
 			}
 			configs[key] = "-1"
 		}

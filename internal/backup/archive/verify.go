@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
+
+	"github.com/gregor-kafka/gregor/internal/objectstore"
 )
 
 const concurrentReads = 4
@@ -16,6 +19,7 @@ type Verification struct {
 	Objects  int       `json:"objects"` // the data objects that were read
 	Bytes    int64     `json:"bytes"`
 	Problems []Problem `json:"problems"`
+	Warnings []string  `json:"warnings,omitempty"`
 }
 
 // Checked is one backup of a Verification.
@@ -25,7 +29,7 @@ type Checked struct {
 	Gaps       []Gap  `json:"gaps,omitempty"`
 }
 
-// A Problem is an object that is missing or corrupt.
+// A Problem is an object that is missing, corrupt or archived.
 type Problem struct {
 	Object  string   `json:"object"`
 	Problem string   `json:"problem"`
@@ -42,7 +46,7 @@ type verifier struct {
 // Verify reads every object of a backup, or of all finished ones if id is empty. Missing and corrupt objects are in the
 // result. The error is for anything that prevents the check, such as a failure of the store or a missing key.
 func (r *Repository) Verify(ctx context.Context, id string, progress func(objects int, bytes int64)) (*Verification, error) {
-	all, err := r.List(ctx)
+	all, err := r.listChecked(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -59,8 +63,26 @@ func (r *Repository) Verify(ctx context.Context, id string, progress func(object
 		if err := v.check(ctx, e, progress); err != nil {
 			return nil, err
 		}
+		v.result.Warnings = append(v.result.Warnings, e.Warnings...)
+	}
+	if err := v.warnOfArchived(ctx); err != nil {
+		return nil, err
 	}
 	return &v.result, nil
+}
+
+// warnOfArchived names the data objects that could be read although they are in an archive storage class.
+func (v *verifier) warnOfArchived(ctx context.Context) error {
+	intact := map[string]bool{}
+	for o, err := range v.seen {
+		intact[o.Key] = err == nil
+	}
+	return v.r.list(ctx, dataDir, func(o objectstore.Object) error {
+		if o.Archived && intact[o.Key] {
+			v.result.Warnings = append(v.result.Warnings, fmt.Sprintf("%s is in an archive storage class, so it may be readable only for now", o.Key))
+		}
+		return nil
+	})
 }
 
 func (v *verifier) check(ctx context.Context, e *Entry, progress func(int, int64)) error {
@@ -118,7 +140,9 @@ func (v *verifier) readAll(ctx context.Context, m *Manifest, progress func(int, 
 	running.Wait()
 }
 
-func isFinding(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, ErrMissing) }
+func isFinding(err error) bool {
+	return errors.Is(err, ErrCorrupt) || errors.Is(err, ErrMissing) || errors.Is(err, objectstore.ErrArchived)
+}
 
 // record adds a missing or corrupt object to the result, and returns any other error.
 func (v *verifier) record(id string, err error) error {

@@ -30,6 +30,7 @@ type Writer struct {
 	r         *Repository
 	clusterID string
 	holds     []Hold // of the earlier backups
+	follows   Predecessor
 	objects   atomic.Int64
 }
 
@@ -45,7 +46,7 @@ func (r *Repository) Begin(ctx context.Context, clusterID string, now time.Time)
 			return nil, err
 		}
 	}
-	w := &Writer{ID: newID(now), r: r, clusterID: clusterID, holds: holdsIn(finished(list))}
+	w := &Writer{ID: newID(now), r: r, clusterID: clusterID, holds: holdsIn(finished(list)), follows: predecessorIn(finished(list))}
 	for _, e := range slices.Backward(list) {
 		var m *Manifest
 		switch {
@@ -167,7 +168,7 @@ func (w *Writer) Checkpoint(ctx context.Context, m *Manifest) error {
 func (w *Writer) Commit(ctx context.Context, m *Manifest) (Summary, error) {
 	r := w.r
 	slices.SortFunc(m.Topics, compareTopics)
-	m.Holds = slices.Clone(w.holds)
+	m.Holds, m.Follows = slices.Clone(w.holds), w.follows
 	for _, g := range m.Gaps {
 		if g.HeldBy != "" {
 			m.Holds = append(m.Holds, Hold{ID: g.HeldBy, ReportedBy: w.ID})

@@ -151,7 +151,7 @@ func (p *plan) keepAll(t *plannedTopic, own config.Topic, because string) {
 			continue
 		}
 		t.configs[key] = "-1"
-		p.warnf("topic %s has %s=-1 instead of %d, because %s; set the limit again after checking the topic", t.name, key, limit, because)
+		p.warnf("topic %s has %s=-1 instead of %d, because %s; to bring the limit back, run: gregor configs set topic:%[1]s %[2]s=%[3]d", t.name, key, limit, because)
 	}
 }
 

@@ -1,0 +1,152 @@
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// A Policy says which backups a prune deletes. If it has rules, which are the fields that start with Keep, it deletes the
+// backups that no rule keeps. The rules apply to all backups, and again to the complete ones, so that partial or emptied
+// backups never replace those. A backup that has what the cluster has lost is deleted only by Delete.
+type Policy struct {
+	Keep       int           // the number of newest backups to keep
+	KeepWithin time.Duration // keep the backups that are at most this much older than the newest one
+
+	// These keep the newest backup of each of the last days, weeks and months that have one, in UTC.
+	KeepDaily, KeepWeekly, KeepMonthly int
+
+	MaybeMonths bool     // KeepWithin was written like 6m, which other tools read as months
+	Delete      []string // the IDs of backups to delete in any case
+
+	resumed bool // an earlier attempt may have deleted backups of Delete
+}
+
+func (p Policy) hasRules() bool {
+	return p.KeepWithin > 0 || max(p.Keep, p.KeepDaily, p.KeepWeekly, p.KeepMonthly) > 0
+}
+
+func only(list []*Entry, wanted func(*Entry) bool) []*Entry {
+	return slices.DeleteFunc(slices.Clone(list), func(e *Entry) bool { return !wanted(e) })
+}
+
+func isComplete(e *Entry) bool { return e.State == Complete }
+
+// choose returns the IDs to delete. list has the finished backups, the oldest first.
+func (p Policy) choose(list []*Entry) (map[string]bool, error) {
+	doomed := map[string]bool{}
+	for _, id := range p.Delete {
+		if !p.resumed && !slices.ContainsFunc(list, func(e *Entry) bool { return e.ID == id }) {
+			return nil, fmt.Errorf("there is no finished backup %.100q", id)
+		}
+		doomed[id] = true
+	}
+	rest := only(list, func(e *Entry) bool { return !doomed[e.ID] })
+	if len(rest) == 0 || !slices.ContainsFunc(rest, isComplete) && slices.ContainsFunc(list, isComplete) {
+		return nil, errors.New("a prune never deletes the last backup, or the last complete one")
+	}
+	if !p.hasRules() {
+		return doomed, nil
+	}
+	kept, plausible := map[*Entry]bool{}, only(rest, func(e *Entry) bool { return !e.emptied })
+	for _, class := range [][]*Entry{rest, only(rest, isComplete), plausible, only(plausible, isComplete)} {
+		p.keep(class, kept)
+	}
+	for _, e := range rest {
+		switch {
+		case kept[e] || e.maybeNewest:
+		case e.State == Unreadable && !isFinding(e.err): // it may be the last complete one
+			return nil, e.err
+		case p.MaybeMonths && !p.minutesPlausible(rest, e):
+			n := int64(p.KeepWithin.Minutes())
+			return nil, fmt.Errorf("--keep-within %[1]dm means minutes, and would delete backup %[2]s: write %[3]dd for months, or 0h%[1]dm for minutes", n, e.ID, 31*n)
+		default:
+			doomed[e.ID] = true
+		}
+	}
+	return doomed, nil
+}
+
+// minutesPlausible reports whether a KeepWithin of minutes fits the schedule of list, given that it deletes e.
+func (p Policy) minutesPlausible(list []*Entry, e *Entry) bool {
+	return usualInterval(list) <= p.KeepWithin && len(list) > 2 && list[len(list)-1].Taken.Sub(e.Taken) < p.KeepWithin+day
+}
+
+// keep adds the newest backup of list to kept, and those that a rule keeps.
+func (p Policy) keep(list []*Entry, kept map[*Entry]bool) {
+	for _, e := range list[max(0, len(list)-max(1, p.Keep, p.countWithin(list))):] {
+		kept[e] = true
+	}
+	keepPeriods(list, kept, p.KeepDaily, func(t time.Time) (int, int) { return t.Year(), t.YearDay() })
+	keepPeriods(list, kept, p.KeepWeekly, time.Time.ISOWeek)
+	keepPeriods(list, kept, p.KeepMonthly, func(t time.Time) (int, int) { return t.Year(), int(t.Month()) })
+}
+
+// countWithin returns how many of the newest backups KeepWithin keeps. An interval that would expire all earlier backups
+// at once counts as a usual one, because it cannot be told from a clock that has jumped.
+func (p Policy) countWithin(list []*Entry) int {
+	if p.KeepWithin == 0 {
+		return 0
+	}
+	left, usual := p.KeepWithin, usualInterval(list)
+	for i := len(list) - 1; i > 0; i-- {
+		interval := list[i].Taken.Sub(list[i-1].Taken)
+		if p.isJump(interval) {
+			interval = usual
+		}
+		if left -= interval; left < 0 {
+			return len(list) - i
+		}
+	}
+	return len(list)
+}
+
+func (p Policy) isJump(interval time.Duration) bool {
+	return p.KeepWithin > 0 && interval > max(p.KeepWithin, day)
+}
+
+// usualInterval returns the median time between backups, or 0 if there are too few to tell.
+func usualInterval(list []*Entry) time.Duration {
+	if len(list) < 3 {
+		return 0
+	}
+	var intervals []time.Duration
+	for i, e := range list[1:] {
+		intervals = append(intervals, e.Taken.Sub(list[i].Taken))
+	}
+	slices.Sort(intervals)
+	return intervals[(len(intervals)-1)/2]
+}
+
+// keepPeriods adds the newest backup of each of the last n periods to kept. A misdated backup stays as long as the
+// periods around it, and stands for none of them.
+func keepPeriods(list []*Entry, kept map[*Entry]bool, n int, period func(time.Time) (year, number int)) {
+	seen := map[[2]int]bool{}
+	for _, e := range slices.Backward(list) {
+		year, number := period(e.Taken.UTC())
+		switch key := [2]int{year, number}; {
+		case len(seen) >= n:
+			return
+		case e.misdated():
+			kept[e] = true
+		case !seen[key]:
+			kept[e], seen[key] = true, true
+		}
+	}
+}
+
+// warnings returns what is implausible about the backups that stay.
+func (p Policy) warnings(list []*Entry, doomed map[string]bool) (warnings []string) {
+	first := len(list) - p.countWithin(list)
+	for i, e := range list {
+		if doomed[e.ID] {
+			continue
+		}
+		warnings = append(warnings, e.Warnings...)
+		if i > first && !doomed[list[i-1].ID] && p.isJump(e.Taken.Sub(list[i-1].Taken)) {
+			warnings = append(warnings, fmt.Sprintf("--keep-within does not count the long time between the backups %s and %s, because a clock may have been wrong", list[i-1].ID, e.ID))
+		}
+	}
+	return warnings
+}
