@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"runtime/debug"
@@ -12,13 +13,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/human"
 )
 
 func backupCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "backup", Short: "Back up a running cluster to a folder or S3, and restore it"}
-	cmd.AddCommand(backupCreateCommand(), backupListCommand(), backupVerifyCommand(), backupPruneCommand(), backupRestoreCommand())
+	cmd.AddCommand(backupCreateCommand(), backupListCommand(), backupDescribeCommand(), backupVerifyCommand(), backupPruneCommand(), backupRestoreCommand())
+	for _, sub := range cmd.Commands() {
+		annotate(sub, scheduledKey, "true")
+	}
 	return cmd
 }
 
@@ -30,17 +35,22 @@ func collectEarly() (undo func()) {
 }
 
 // backupKeys is the value of --key.
-type backupKeys struct{ files []string }
+type backupKeys struct {
+	cmd   *cobra.Command
+	files []string
+}
 
 func addBackupKeyFlag(cmd *cobra.Command) *backupKeys {
-	k := new(backupKeys)
+	k := &backupKeys{cmd: cmd}
 	cmd.Flags().StringArrayVar(&k.files, "key", nil, "PEM `file` with the RSA private key of encrypted backups; can be repeated, and the first one encrypts")
 	return k
 }
 
 // open returns the repository at a URL. The caller must close it.
 func (k *backupKeys) open(url string) (*archive.Repository, error) {
-	r, err := archive.Open(archive.Options{URL: url, KeyFiles: k.files, Dial: new(net.Dialer).DialContext})
+	progress, _ := progressLine(k.cmd)
+	waiting := func(err error) { progress("waiting for the store: %s\n", human.ErrorLine(err)) }
+	r, err := archive.Open(archive.Options{URL: url, KeyFiles: k.files, Dial: new(net.Dialer).DialContext, Waiting: waiting})
 	if err != nil {
 		return nil, usageError{err}
 	}
@@ -117,9 +127,49 @@ func backupListText(list *[]*archive.Entry) string {
 		if e.Problem != "" {
 			fmt.Fprintf(&problems, "problem: %s\n", human.Printable(e.Problem))
 		}
+		writeLines(&problems, "warning: ", e.Warnings)
 	}
 	w.Flush()
 	return b.String() + problems.String()
+}
+
+func backupDescribeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "describe URL", Short: "Show the topics of a backup with their time ranges, and its groups",
+		Long: `Show the topics and groups of the newest backup, or of another one. The command reads no records.
+
+OLDEST and NEWEST are the timestamps of the batches in a topic's objects. An object can begin with records that
+the cluster had already deleted.`,
+		Example: "  gregor backup describe /mnt/backups\n  gregor backup describe s3://backups/prod --backup 20260131T120000Z-3fa85f64 -o json",
+	}
+	id := cmd.Flags().String("backup", "", "`ID` of the backup (default: the newest)")
+	onRepository(cmd, addBackupKeyFlag(cmd), backupDescribeText, func(ctx context.Context, r *archive.Repository, _ *deadline) (*archive.Description, error) {
+		if err := rejectEmptyFlags(cmd, "backup"); err != nil {
+			return nil, err
+		}
+		return r.Describe(ctx, *id)
+	})
+	setExitCodes(cmd, "0 on success, 1 if the backup does not exist or cannot be read, 2 for misuse or a timeout.")
+	return cmd
+}
+
+func backupDescribeText(d *archive.Description) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "backup %s of cluster %s is %s, and was taken at %s\n", d.ID, human.Printable(d.ClusterID), d.State, d.Time.UTC().Format(time.RFC3339))
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "TOPIC\tPARTITIONS\tOFFSETS\tSIZE\tOLDEST\tNEWEST")
+	for _, t := range d.Contents {
+		times := "-\t-"
+		if !t.Newest.IsZero() {
+			times = t.Oldest.Format(time.RFC3339) + "\t" + t.Newest.Format(time.RFC3339)
+		}
+		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\n", t.Name, t.Partitions, t.Offsets, human.Bytes(t.Bytes), times)
+	}
+	w.Flush()
+	writeLines(&b, "group: ", d.GroupIDs)
+	writeLines(&b, "warning: ", d.Warnings)
+	writeLines(&b, "not read: ", d.Unread)
+	return b.String()
 }
 
 func backupVerifyCommand() *cobra.Command {
@@ -127,7 +177,7 @@ func backupVerifyCommand() *cobra.Command {
 		Use: "verify URL", Short: "Read every object of the backups, and name those that are missing or corrupt",
 		Long: `Read every object of all finished backups, or of one, and name those that are missing or corrupt. An object that
 several backups share is read once. The command checks the checksums of the objects and of their batches, and
-never writes.
+never writes. It also names the objects in an archive storage class, which a restore cannot read.
 
 After a finding, take a new backup with "gregor backup create --full", because an incremental one would share
 the corrupt objects.`,
@@ -146,13 +196,14 @@ the corrupt objects.`,
 		}
 		return v, err
 	})
-	setExitCodes(cmd, "0 if every object is intact, 1 if one is missing or corrupt, 2 for misuse or if the check could not be completed.")
+	setExitCodes(cmd, "0 if every object is intact, 1 if one is missing, corrupt or archived, 2 for misuse or if the check could not be completed.")
 	cmd.Annotations[exitPolicyKey] = string(oneIfFound)
 	return cmd
 }
 
 func backupVerifyText(v *archive.Verification) string {
 	var b strings.Builder
+	writeLines(&b, "warning: ", v.Warnings)
 	for _, p := range v.Problems {
 		fmt.Fprintf(&b, "%s: %s\n", human.Printable(p.Object), human.Printable(p.Problem))
 	}
@@ -184,24 +235,37 @@ func writeLines[T any](b *strings.Builder, prefix string, items []T) {
 func backupPruneCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "prune URL", Short: "Delete old backups, and the objects that no other backup uses",
-		Long: `Delete old backups, and the objects that no other backup uses. A backup stays if --keep or --keep-within keeps
-it. The newest complete backup always stays. A backup with records or group offsets that a later backup reports as
-lost also stays, until you name it with --delete.
+		Long: `Delete old backups, and the objects that no other backup uses. A backup stays if any --keep flag keeps it.
+Days, weeks and months are those in UTC that have a backup. Each flag applies to all backups, and again to the
+complete ones, so partial or empty backups never replace those. A backup with records or group offsets that a later
+backup reports as lost also stays, until you name it with --delete.
 
 The command deletes nothing unless it has read the manifest of every backup that stays. It may run during a
 backup, and can be repeated after an interruption.`,
-		Example: "  gregor backup prune /mnt/backups --keep 7\n  gregor backup prune s3://backups/prod --keep-within 720h --dry-run",
+		Example: "  gregor backup prune /mnt/backups --keep 7\n  gregor backup prune s3://backups/prod --keep-within 2d --keep-daily 14 --keep-monthly 6 --dry-run",
 	}
 	var policy archive.Policy
 	f := cmd.Flags()
 	f.IntVar(&policy.Keep, "keep", 0, "keep this `number` of the newest backups")
-	f.DurationVar(&policy.KeepWithin, "keep-within", 0, "keep the backups that are at most this much older than the newest one")
+	f.Func("keep-within", "keep the backups of this `duration` before the newest one, such as 36h or 30d", func(text string) error {
+		age, ok := admin.ParseAge(text)
+		if !ok || age == 0 {
+			return errors.New("want a duration above 0 in hours, days or weeks, such as 36h, 30d or 8w")
+		}
+		policy.KeepWithin, policy.MaybeMonths = age, strings.TrimLeft(text, "0123456789") == "m"
+		return nil
+	})
+	f.IntVar(&policy.KeepDaily, "keep-daily", 0, "keep the last backup of this `number` of days")
+	f.IntVar(&policy.KeepWeekly, "keep-weekly", 0, "keep the last backup of this `number` of weeks")
+	f.IntVar(&policy.KeepMonthly, "keep-monthly", 0, "keep the last backup of this `number` of months")
 	f.StringSliceVar(&policy.Delete, "delete", nil, "delete the backups with these `IDs`")
-	cmd.MarkFlagsOneRequired("keep", "keep-within", "delete")
+	cmd.MarkFlagsOneRequired("keep", "keep-within", "keep-daily", "keep-weekly", "keep-monthly", "delete")
 	addChangeFlags(cmd)
 	onRepository(cmd, addBackupKeyFlag(cmd), backupPruneText, func(ctx context.Context, r *archive.Repository, d *deadline) (*archive.Pruning, error) {
-		if f.Changed("keep") && policy.Keep < 1 || f.Changed("keep-within") && policy.KeepWithin <= 0 {
-			return nil, usagef("--keep and --keep-within must be above 0")
+		for _, name := range []string{"keep", "keep-daily", "keep-weekly", "keep-monthly"} {
+			if n, _ := f.GetInt(name); f.Changed(name) && n < 1 {
+				return nil, usagef("--%s must be above 0", name)
+			}
 		}
 		a := approval{cmd, d}
 		if a.interactive() && !a.dryRun() {
@@ -227,6 +291,7 @@ func backupPruneText(p *archive.Pruning) string {
 		verb = "would delete"
 	}
 	writeLines(&b, verb+" backup ", p.Deleted)
+	writeLines(&b, "warning: ", p.Warnings)
 	for _, h := range p.Held {
 		fmt.Fprintf(&b, "warning: keeping backup %[1]s, because it has what backup %[2]s reports as lost; "+
 			"restore what you need, and once a later backup is complete, prune with --delete %[1]s\n",

@@ -73,7 +73,7 @@ If it cannot read something, it lists that, and the backup is partial. See docs/
 		}
 		return reportedError{finding("the backup is partial")}
 	})
-	setExitCodes(cmd, "0 if the backup is complete, 1 if it is partial or has failed, 2 for misuse or no response in time.")
+	setExitCodes(cmd, "0 if the backup is complete, 1 if it is partial or has failed, 2 for misuse, or if the cluster or the store did not respond in time.")
 	return cmd
 }
 

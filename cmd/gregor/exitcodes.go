@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/objectstore"
 )
 
 // A usageError means that a command was used incorrectly. It exits with 2 and is followed by the usage line.
@@ -71,7 +72,7 @@ func withExitCode(cmd *cobra.Command, err error) error {
 		return runError{err, 2}
 	case errors.As(err, new(finding)), policy == oneIfFailed:
 		return runError{err, 1}
-	case policy == oneIfFound, admin.Unanswered(err):
+	case policy == oneIfFound, admin.Unanswered(err), errors.Is(err, objectstore.ErrUnavailable):
 		return runError{err, 2}
 	}
 	return runError{err, 1}

@@ -19,6 +19,9 @@ const (
 
 	// noticeDelay is how long a command waits before it says what it is waiting for.
 	noticeDelay = 2 * time.Second
+
+	// scheduledKey annotates a command that usually runs from a scheduler, and says what it waits for only on a terminal.
+	scheduledKey = "scheduled"
 )
 
 // A timeout is the value of --timeout.
@@ -84,6 +87,9 @@ type deadline struct {
 // command is waiting for what. The caller must pass its error through finish.
 func (t *timeout) start(cmd *cobra.Command, what string) (context.Context, *deadline) {
 	d := &deadline{timeout: *t, stderr: cmd.ErrOrStderr()}
+	if cmd.Annotations[scheduledKey] != "" && !isTerminal(d.stderr) {
+		d.stderr = io.Discard
+	}
 	d.ctx, d.cancel = context.WithCancelCause(cmd.Context())
 	d.resume()
 	d.waitFor(what)

@@ -16,6 +16,22 @@ import (
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
+// deletedTopic and undeletedTopic print the ID as --id takes it. Between nodes, it is an array of numbers.
+type (
+	deletedTopic struct {
+		undeletion.Topic
+		ID string `json:"id"`
+	}
+	undeletedTopic struct {
+		*undeletion.Undeleted
+		ID string `json:"id"`
+	}
+)
+
+func writeUndeleted(c *call, text func(*undeletion.Undeleted) string, u *undeletion.Undeleted) error {
+	return write(c, func(undeletedTopic) string { return text(u) }, undeletedTopic{u, u.ID.String()})
+}
+
 // addTopicIDFlag adds --id, which chooses among the deleted topics with one name.
 func addTopicIDFlag(cmd *cobra.Command, id *uuid.UUID, help string) {
 	cmd.Flags().Func("id", help, func(text string) (err error) {
@@ -100,7 +116,7 @@ func purgeDeletedTopic(c *call, id uuid.UUID) error {
 		if err := c.client.PurgeDeletedTopic(c.ctx, t.Name, t.ID); err != nil {
 			return err
 		}
-		return write(c, render.PurgedTopic, t)
+		return write(c, func(deletedTopic) string { return render.PurgedTopic(t) }, deletedTopic{t, t.ID.String()})
 	})(c)
 }
 
@@ -125,9 +141,9 @@ has the name by now, choose a new one with --as, or delete the other topic first
 		case err != nil:
 			return err
 		case c.dryRun():
-			return errors.Join(write(c, render.UndeletePlan, u), c.say(dryRunNotice))
+			return errors.Join(writeUndeleted(c, render.UndeletePlan, u), c.say(dryRunNotice))
 		}
-		return write(c, render.Undeleted, u)
+		return writeUndeleted(c, render.Undeleted, u)
 	})
 	cmd.Flags().StringVar(&name, "as", "", "the `name` that the topic gets, instead of its own")
 	cmd.Flags().Bool("dry-run", false, "check that the topic can be undeleted, and change nothing")
@@ -147,7 +163,11 @@ func listDeletedTopics(c *call, onlyNames bool) error {
 		fmt.Fprintln(c.cmd.ErrOrStderr(), "warning: a topic that is deleted now cannot be undeleted:", human.Printable(l.Disabled))
 	}
 	if !onlyNames {
-		return write(c, render.KeptTopics, l.Topics)
+		var list []deletedTopic
+		for _, t := range l.Topics {
+			list = append(list, deletedTopic{t, t.ID.String()})
+		}
+		return write(c, func([]deletedTopic) string { return render.KeptTopics(l.Topics) }, list)
 	}
 	var names []string
 	for _, t := range l.Topics {
