@@ -290,7 +290,7 @@ func TestStructuredOutputParses(t *testing.T) {
 		"explain": "orders --http " + httpAddress, "topics clean": "compacted --http " + httpAddress,
 		"users add": "bob --password-file " + password, "config check": "-", "bench": "--records 10",
 		"tier check": tier, "tier keys": tier, "tier restore": tier, // the examples name a bucket in the cloud
-		"backup create": backups, "backup list": backups, "backup verify": backups, "backup prune": backups + " --keep 1", "backup restore": backups + " --dry-run",
+		"backup create": backups, "backup list": backups, "backup describe": backups, "backup verify": backups, "backup prune": backups + " --keep 1", "backup restore": backups + " --dry-run",
 		"schemas copy": "--from " + os.Getenv("EXAMPLE_REGISTRY"), "mirror create": "old --from 127.0.0.1:1 --topics (",
 	}
 	instead["repair"] = filepath.Dir(dir)

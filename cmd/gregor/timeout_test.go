@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
@@ -38,4 +39,19 @@ func TestDeadline(t *testing.T) {
 	f(byDefault, func(d *deadline) { d.unlimited("replicas") }, time.Hour, "waiting for replicas\n", "")
 	f(given, func(d *deadline) { d.unlimited("a broker") }, time.Minute, "waiting for a broker\n", timedOut)
 	f(given, func(d *deadline) { d.suspend(); time.Sleep(time.Hour); d.resume() }, time.Hour+time.Minute, "", timedOut)
+}
+
+func TestBackupsSuitAScheduler(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		for _, cmd := range backupCommand().Commands() {
+			stderr := new(capturedStream)
+			cmd.SetContext(t.Context())
+			cmd.SetErr(stderr)
+			_, d := new(timeout).start(cmd, "the store")
+			time.Sleep(time.Hour)
+			if code := exitCode(withExitCode(cmd, d.finish(objectstore.ErrUnavailable))); code != 2 || stderr.b.Len() > 0 {
+				t.Errorf("%s: got exit code %d and %q, want 2 and no output", cmd.Name(), code, &stderr.b)
+			}
+		}
+	})
 }

@@ -76,6 +76,21 @@ func TestWrongClocks(t *testing.T) {
 	}
 }
 
+func TestRestoreAfterAWrongClock(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := open(t, storetest.New())
+		for _, years := range []int{0, 0, 5, 0, -5, 0} {
+			time.Sleep(time.Hour)
+			m := write(t, r, time.Now().AddDate(years, 0, 0).UnixMilli(), map[string]*testLog{"a": logOf(1)})
+			for _, at := range []time.Time{{}, time.Now()} {
+				if s := must(r.Choose(t.Context(), Selection{Time: at})); s.ID != m.ID || (len(s.Warnings) > 0) != (years != 0) {
+					t.Errorf("at %v: got %s with the warnings %q, want %s", at, s.ID, s.Warnings, m.ID)
+				}
+			}
+		}
+	})
+}
+
 func TestPolicyOverAYear(t *testing.T) {
 	s := &schedule{now: time.Date(2025, 12, 31, 23, 0, 0, 0, time.UTC)}
 	p := Policy{KeepWithin: 2 * time.Hour, KeepDaily: 3, KeepWeekly: 3, KeepMonthly: 4}
@@ -133,6 +148,9 @@ func TestListingOmitsABackup(t *testing.T) {
 		r.store = editedListing{store, func(o *objectstore.Object) bool { return !strings.Contains(o.Key, backupsDir+m.ID) }}
 		if _, err := r.Prune(t.Context(), Policy{Keep: 1}, false); !strings.Contains(fmt.Sprint(err), "omits") || !slices.Equal(before, store.Keys("")) {
 			t.Fatalf("without backup %d: got %v, want a prune that deletes nothing", i, err)
+		}
+		if s := must(r.Choose(t.Context(), Selection{})); s.ID != list[3].ID {
+			t.Errorf("without backup %d: restored %s, want the newest", i, s.ID)
 		}
 		if v := must(r.Verify(t.Context(), "", nil)); len(v.Backups) != len(list) || v.Backups[i].ID != m.ID {
 			t.Errorf("without backup %d: verified %+v", i, v.Backups)

@@ -103,7 +103,7 @@ func (p Policy) countWithin(list []*Entry) int {
 }
 
 func (p Policy) isJump(interval time.Duration) bool {
-	return p.KeepWithin > 0 && interval > max(p.KeepWithin, day)
+	return p.KeepWithin > 0 && interval > max(p.KeepWithin, 2*day)
 }
 
 // usualInterval returns the median time between backups, or 0 if there are too few to tell.

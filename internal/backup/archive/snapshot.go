@@ -44,7 +44,7 @@ func (s *Snapshot) warnf(format string, args ...any) {
 // Choose returns what a selection restores. It never falls back to an older backup if the right one is unreadable. With
 // a time but no ID, it uses the first backup after that time, and joins it to the one before; see rewind.
 func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, error) {
-	all, err := r.List(ctx)
+	all, err := r.listChecked(ctx, want.Backup)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,15 @@ func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, err
 		}
 		return nil, err
 	}
-	s := &Snapshot{Manifest: *m}
+	s := &Snapshot{Manifest: *m, Warnings: list[i].Warnings}
+	if list[i].misdated() {
+		s.Time = list[i].Taken
+	}
+	for _, e := range list[:i] {
+		if e.maybeNewest && want.Backup == "" {
+			s.Warnings = append(s.Warnings, e.Warnings...)
+		}
+	}
 	if list[i].Problem != "" {
 		s.warnf("%s; a restore does not need this object", list[i].Problem)
 	}
@@ -97,7 +105,7 @@ func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, err
 // loadEarlier returns the last backup of list before the requested time, or nil if the restore needs none or there is none.
 func (r *Repository) loadEarlier(ctx context.Context, s *Snapshot, list []*Entry, want Selection) (*Manifest, error) {
 	for _, e := range slices.Backward(list) {
-		if e.Time.After(want.Time) || !want.Time.Before(s.Time) {
+		if e.misdated() || e.Time.After(want.Time) || !want.Time.Before(s.Time) {
 			continue
 		}
 		m, err := r.Load(ctx, e.ID)
@@ -128,7 +136,7 @@ func (r *Repository) index(all, list []*Entry, want Selection) (int, error) {
 	case want.Backup != "":
 		return 0, fmt.Errorf("%s has no backup %.100q; see gregor backup list", r.URL(), want.Backup)
 	}
-	i := slices.IndexFunc(list, func(e *Entry) bool { return !want.Time.IsZero() && !e.Time.Before(want.Time) })
+	i := slices.IndexFunc(list, func(e *Entry) bool { return !want.Time.IsZero() && !e.misdated() && !e.Time.Before(want.Time) })
 	if i < 0 {
 		i = len(list) - 1
 	}

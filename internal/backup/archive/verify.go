@@ -140,6 +140,9 @@ func (v *verifier) readAll(ctx context.Context, m *Manifest, progress func(int, 
 	running.Wait()
 }
 
+// IsLost reports whether an error means that an object is missing, corrupt or archived, and not that the store has failed.
+func IsLost(err error) bool { return isFinding(err) }
+
 func isFinding(err error) bool {
 	return errors.Is(err, ErrCorrupt) || errors.Is(err, ErrMissing) || errors.Is(err, objectstore.ErrArchived)
 }

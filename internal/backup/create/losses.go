@@ -63,7 +63,7 @@ func (r *run) lastBackup(ctx context.Context, matches func(*archive.Manifest) bo
 			continue
 		}
 		m, err := r.Repository.Load(ctx, e.ID)
-		if errors.Is(err, archive.ErrNoKey) || errors.Is(err, archive.ErrCorrupt) || errors.Is(err, archive.ErrMissing) {
+		if errors.Is(err, archive.ErrNoKey) || archive.IsLost(err) {
 			r.addNote(fmt.Sprintf("the cluster was not compared with backup %s: %v", e.ID, err))
 			return nil, nil
 		}
@@ -204,7 +204,7 @@ func (f *fetcher) compareLast(ctx context.Context, p *partition, old *archive.Pa
 		intact = b.BaseOffset() <= last.Last && !logmatch.Rewritten(b)
 	}
 	tail, err := f.r.Repository.LastBatches(ctx, old)
-	unreadable := errors.Is(err, archive.ErrCorrupt) || errors.Is(err, archive.ErrMissing) || errors.Is(err, archive.ErrNoKey)
+	unreadable := archive.IsLost(err) || errors.Is(err, archive.ErrNoKey)
 	switch {
 	case unreadable && intact: // the backup's other objects may have the last copy
 		return logmatch.Different, nil

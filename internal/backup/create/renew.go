@@ -2,7 +2,6 @@ package create
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"math"
@@ -116,7 +115,7 @@ func (f *fetcher) rewrite(ctx context.Context, p *partition, first, end int) err
 		if err := out.Flush(ctx); err != nil {
 			return err
 		}
-	case errors.Is(unread, archive.ErrCorrupt) || errors.Is(unread, archive.ErrMissing):
+	case archive.IsLost(unread):
 		r.addNote(fmt.Sprintf("%v; this backup has copied its records again", unread))
 		written, end = nil, len(log.Objects)
 	default:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"strconv"
 	"strings"
 
@@ -115,6 +116,7 @@ func Open(ctx context.Context, t *config.Tier, env hostenv.Env) (_ *remote.Stora
 	if err != nil {
 		return nil, nil, err
 	}
+	options.DownloadTimeout = math.MaxInt64 // the store decides how long a command waits
 	storage, err := remote.New(store, options)
 	if err != nil {
 		objectstore.Close(store)

@@ -104,11 +104,16 @@ func (r *topicRestorer) plan() {
 	r.create = mirroring.Request{Action: mirroring.Create, Definition: &mirroring.Definition{Backup: s.ID, ReplicationFactor: r.ReplicationFactor}}
 	fmt.Fprintf(choices, "%q %q %q %d", s.ClusterID, s.ID, r.Suffix, r.ReplicationFactor)
 	for _, t := range s.Topics {
-		configs, changed := t.RestoredConfigs(int(r.ReplicationFactor))
-		expiring, kept := r.Consent.Apply(t, configs, time.Now())
+		renamed := *t
+		renamed.Name += r.Suffix
+		configs, changed := renamed.RestoredConfigs(int(r.ReplicationFactor))
+		expiring, kept := r.Consent.Apply(&renamed, configs, time.Now())
+		for i := range expiring {
+			expiring[i].Topic = t.Name // the JSON of a result has the name in the backup
+		}
 		r.result.Expiring, r.result.Warnings = append(r.result.Expiring, expiring...), slices.Concat(r.result.Warnings, changed, kept)
 		fmt.Fprintf(choices, "%q %q", t.Name, configs)
-		wanted := mirroring.RestoredTopic{Name: t.Name + r.Suffix, Configs: configs}
+		wanted := mirroring.RestoredTopic{Name: renamed.Name, Configs: configs}
 		listed := RestoredTopic{Name: wanted.Name, From: t.Name, Partitions: len(t.Partitions)}
 		for _, p := range t.Partitions {
 			fmt.Fprintln(choices, p.Start, p.End)
