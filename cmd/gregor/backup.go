@@ -232,6 +232,27 @@ func writeLines[T any](b *strings.Builder, prefix string, items []T) {
 	}
 }
 
+// keepWithin is the value of --keep-within.
+type keepWithin struct{ policy *archive.Policy }
+
+func (keepWithin) Type() string { return "duration" }
+
+func (k keepWithin) String() string {
+	if k.policy.KeepWithin == 0 {
+		return "0"
+	}
+	return k.policy.KeepWithin.String()
+}
+
+func (k keepWithin) Set(text string) error {
+	age, ok := admin.ParseAge(text)
+	if !ok || age == 0 {
+		return errors.New("want a duration above 0 in hours, days or weeks, such as 36h, 30d or 8w")
+	}
+	k.policy.KeepWithin, k.policy.MaybeMonths = age, strings.TrimLeft(text, "0123456789") == "m"
+	return nil
+}
+
 func backupPruneCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "prune URL", Short: "Delete old backups, and the objects that no other backup uses",
@@ -247,14 +268,7 @@ backup, and can be repeated after an interruption.`,
 	var policy archive.Policy
 	f := cmd.Flags()
 	f.IntVar(&policy.Keep, "keep", 0, "keep this `number` of the newest backups")
-	f.Func("keep-within", "keep the backups of this `duration` before the newest one, such as 36h or 30d", func(text string) error {
-		age, ok := admin.ParseAge(text)
-		if !ok || age == 0 {
-			return errors.New("want a duration above 0 in hours, days or weeks, such as 36h, 30d or 8w")
-		}
-		policy.KeepWithin, policy.MaybeMonths = age, strings.TrimLeft(text, "0123456789") == "m"
-		return nil
-	})
+	f.Var(keepWithin{&policy}, "keep-within", "keep the backups of this duration before the newest one, such as 36h or 30d")
 	f.IntVar(&policy.KeepDaily, "keep-daily", 0, "keep the last backup of this `number` of days")
 	f.IntVar(&policy.KeepWeekly, "keep-weekly", 0, "keep the last backup of this `number` of weeks")
 	f.IntVar(&policy.KeepMonthly, "keep-monthly", 0, "keep the last backup of this `number` of months")

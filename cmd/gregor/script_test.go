@@ -58,10 +58,11 @@ func TestScripts(t *testing.T) {
 }
 
 func setup(env *testscript.Env) error {
+	settings, _ := os.ReadFile(env.WorkDir + "/broker.settings") // few scripts have this file
 	b, err := gregor.Start(context.Background(), gregor.Options{
 		DataDir: env.WorkDir + "/broker", Listen: "127.0.0.1:0",
 		// Scripts produce records with old timestamps, which retention would delete 30 seconds after startup.
-		Set: []string{"group.initial.rebalance.delay.ms=0", "log.retention.ms=-1"},
+		Set: append(strings.Fields(string(settings)), "group.initial.rebalance.delay.ms=0", "log.retention.ms=-1"),
 	})
 	if err != nil {
 		return err

@@ -78,7 +78,8 @@ func (r *Repository) List(ctx context.Context) ([]*Entry, error) {
 // extend describes further entries, and sorts them into list. An outage is an error, because it says nothing about a backup.
 func (r *Repository) extend(ctx context.Context, list, further []*Entry) ([]*Entry, error) {
 	for _, e := range further {
-		if r.describe(ctx, e); errors.Is(e.err, objectstore.ErrUnavailable) {
+		r.describe(ctx, e)
+		if errors.Is(e.err, objectstore.ErrUnavailable) {
 			return nil, e.err
 		}
 	}

@@ -121,7 +121,9 @@ func inOrder(list []*Entry, horizon time.Time) []*Entry {
 }
 
 // misdated reports whether the clock that took the backup was wrong.
-func (e *Entry) misdated() bool { return e.Time.Sub(e.Taken).Abs() > clockTolerance }
+func (e *Entry) misdated() bool {
+	return !e.Taken.IsZero() && e.Time.Sub(e.Taken).Abs() > clockTolerance
+}
 
 // markImplausible sets the warnings of finished backups, and the marks that a prune needs.
 func markImplausible(list []*Entry, horizon time.Time) {

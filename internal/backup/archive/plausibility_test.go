@@ -165,7 +165,8 @@ func TestPruneOutlastsAnOutageAtEveryRequest(t *testing.T) {
 			var end time.Time
 			left = n
 			store.SetHook(func(storetest.Request) storetest.Fault {
-				if left--; left == 0 {
+				left--
+				if left == 0 {
 					end = time.Now().Add(5 * time.Minute)
 				}
 				return storetest.Fault{Delay: time.Until(end)}
