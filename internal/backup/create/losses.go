@@ -352,7 +352,7 @@ func (r *run) addProblems(m *archive.Manifest, list []problem.Problem) {
 	lacksGroups := false
 	for _, p := range list {
 		switch {
-		case len(knownGroupLosses(p)) > 0 && !r.SkipGroups && !lacksGroups:
+		case len(p.GroupLosses) > 0 && !r.SkipGroups && !lacksGroups:
 			m.Gaps, lacksGroups = append(m.Gaps, archive.Gap{Missing: archive.Missing{Code: archive.GroupsUnread}, What: "some groups", Reason: p.Cause}), true
 		case p.Kind == problem.TieredStorage && p.Severity != problem.Notice:
 			m.Gaps = append(m.Gaps, archive.Gap{Missing: archive.Missing{Code: archive.Incomplete}, What: "records in tiered storage", Reason: p.Cause})

@@ -156,18 +156,7 @@ func possibleGroupLosses(p problem.Problem) []string {
 	if p.Kind == problem.CorruptData && len(p.Partitions) == 0 {
 		return []string{p.Cause}
 	}
-	return knownGroupLosses(p)
-}
-
-// knownGroupLosses returns p.GroupLosses. Read-only brokers of earlier releases only name the partitions that they lack.
-func knownGroupLosses(p problem.Problem) []string {
-	if len(p.GroupLosses) > 0 || p.Kind != problem.OfflineReplicas {
-		return p.GroupLosses
-	}
-	return slices.DeleteFunc(slices.Clone(p.Partitions), func(name string) bool {
-		id, _ := topic.ParsePartition(name) // the zero value matches nothing
-		return !topic.StoresGroups(id.Topic)
-	})
+	return p.GroupLosses
 }
 
 // groupLosses returns the possibleGroupLosses of all brokers, sorted.
