@@ -55,7 +55,12 @@ func main() {
 	gregor, megabytes := flag.String("gregor", "gregor", "the binary"), flag.Int("mb", 100, "size of the topic")
 	role, address := flag.String("role", "", "internal: produce or consume"), flag.String("broker", "", "internal")
 	count := flag.Int("records", 0, "internal")
+	backups := flag.Int("backups", 0, "measure the objects and memory after this number of small backups instead")
 	flag.Parse()
+	if *backups > 0 {
+		measureGrowth(*gregor, *backups)
+		return
+	}
 	switch *role {
 	case "produce":
 		produce(*address, *count)
@@ -66,19 +71,51 @@ func main() {
 	}
 }
 
-// measure runs the clients as processes, because a child's peak memory includes that of its parent.
-func measure(gregor string, records int) {
-	dir, listener := must(os.MkdirTemp("", "gregor-backup")), must(net.Listen("tcp", "127.0.0.1:0"))
-	defer os.RemoveAll(dir)
-	address, in := listener.Addr().String(), func(name string) string { return filepath.Join(dir, name) }
+func serve(gregor, data string) (broker *exec.Cmd, address string) {
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	address = listener.Addr().String()
 	listener.Close()
-	broker := exec.Command(gregor, "serve", "--data", in("data"), "--listen", address)
+	broker = exec.Command(gregor, "serve", "--data", data, "--listen", address)
 	must(0, broker.Start())
-	defer broker.Process.Kill()
 	for exec.Command(gregor, "topics", "list", "-b", address).Run() != nil {
 		must(0, broker.Process.Signal(syscall.Signal(0)))
 		time.Sleep(100 * time.Millisecond)
 	}
+	return broker, address
+}
+
+// measureGrowth spreads 500 small records for each of 1,000 partitions over a number of backups, of which it keeps two.
+func measureGrowth(gregor string, backups int) {
+	const partitions, records = 1000, 500
+	dir := must(os.MkdirTemp("", "gregor-backup"))
+	defer os.RemoveAll(dir)
+	broker, address := serve(gregor, filepath.Join(dir, "data"))
+	defer broker.Process.Kill()
+	run(gregor, "topics", "create", "events", "-p", fmt.Sprint(partitions), "-b", address)
+	client := must(kgo.NewClient(kgo.SeedBrokers(address), kgo.RecordPartitioner(kgo.ManualPartitioner())))
+	defer client.Close()
+	url, last := filepath.Join(dir, "backups"), result{}
+	for range backups {
+		for range records / backups {
+			var round []*kgo.Record
+			for p := range int32(partitions) {
+				round = append(round, &kgo.Record{Topic: "events", Partition: p, Value: []byte("x")})
+			}
+			must(0, client.ProduceSync(context.Background(), round...).FirstErr())
+		}
+		last = run(gregor, "backup", "create", url, "-b", address)
+		run(gregor, "backup", "prune", url, "--keep", "2")
+	}
+	fmt.Printf("backup %d: %v; %d objects\n", backups, last, len(must(filepath.Glob(filepath.Join(url, "data/*/*/*.log")))))
+}
+
+// measure runs the clients as processes, because a child's peak memory includes that of its parent.
+func measure(gregor string, records int) {
+	dir := must(os.MkdirTemp("", "gregor-backup"))
+	defer os.RemoveAll(dir)
+	in := func(name string) string { return filepath.Join(dir, name) }
+	broker, address := serve(gregor, in("data"))
+	defer broker.Process.Kill()
 	client := func(role string, count int) result {
 		return run(must(os.Executable()), "-role", role, "-broker", address, "-records", fmt.Sprint(count), in("file"))
 	}
