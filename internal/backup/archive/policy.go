@@ -56,7 +56,7 @@ func (p Policy) choose(list []*Entry) (map[string]bool, error) {
 	for _, e := range rest {
 		switch {
 		case kept[e] || e.maybeNewest:
-		case e.State == Unreadable && !isFinding(e.err): // it may be the last complete one
+		case e.State == Unreadable && !IsLost(e.err): // it may be the last complete one
 			return nil, e.err
 		case p.MaybeMonths && !p.minutesPlausible(rest, e):
 			n := int64(p.KeepWithin.Minutes())

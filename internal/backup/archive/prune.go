@@ -128,7 +128,7 @@ func (r *Repository) planPrune(ctx context.Context, policy Policy, now time.Time
 			continue
 		}
 		m, err := r.Load(ctx, e.ID)
-		if isFinding(err) {
+		if IsLost(err) {
 			err = fmt.Errorf("%w; give up this backup with --delete %s", err, e.ID)
 		}
 		if err == nil && l != nil {

@@ -112,7 +112,7 @@ func (r *Repository) loadEarlier(ctx context.Context, s *Snapshot, list []*Entry
 		switch {
 		case err == nil:
 			return m, nil
-		case !isFinding(err) && !errors.Is(err, ErrNoKey):
+		case !IsLost(err) && !errors.Is(err, ErrNoKey):
 			return nil, err
 		case want.Backup == "":
 			return nil, fmt.Errorf("%w; add --backup %s to restore without this backup", err, s.ID)

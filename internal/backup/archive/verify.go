@@ -128,7 +128,7 @@ func (v *verifier) readAll(ctx context.Context, m *Manifest, progress func(int, 
 				_, err := v.r.read(ctx, o, buffer)
 				mu.Lock()
 				v.seen[*o], v.result.Objects, v.result.Bytes = err, v.result.Objects+1, v.result.Bytes+o.Size
-				if err != nil && !isFinding(err) {
+				if err != nil && !IsLost(err) {
 					list = nil
 				}
 				if progress != nil {
@@ -141,16 +141,14 @@ func (v *verifier) readAll(ctx context.Context, m *Manifest, progress func(int, 
 }
 
 // IsLost reports whether an error means that an object is missing, corrupt or archived, and not that the store has failed.
-func IsLost(err error) bool { return isFinding(err) }
-
-func isFinding(err error) bool {
+func IsLost(err error) bool {
 	return errors.Is(err, ErrCorrupt) || errors.Is(err, ErrMissing) || errors.Is(err, objectstore.ErrArchived)
 }
 
 // record adds a missing or corrupt object to the result, and returns any other error.
 func (v *verifier) record(id string, err error) error {
 	found, ok := errors.AsType[*ObjectError](err)
-	if !ok || !isFinding(err) {
+	if !ok || !IsLost(err) {
 		return err
 	}
 	i := slices.IndexFunc(v.result.Problems, func(p Problem) bool { return p.Object == found.Object })

@@ -59,7 +59,7 @@ func (r *Repository) Begin(ctx context.Context, clusterID string, now time.Time)
 		case len(w.Earlier) < 2:
 			m, err = r.load(ctx, e.ID, pendingSuffix)
 		}
-		if isFinding(err) {
+		if IsLost(err) {
 			w.Warnings, err = append(w.Warnings, err.Error()), nil
 		}
 		if err != nil {
