@@ -27,7 +27,7 @@ func addTopicRestoreFlags(cmd *cobra.Command) *topicRestoreFlags {
 	t, f := new(topicRestoreFlags), cmd.Flags()
 	f.StringSliceVar(&t.patterns, "topics", nil, "restore the topics that match these `patterns` into the running cluster; * matches any text")
 	f.StringVar(&t.Suffix, "suffix", "", "with --topics, append this `text` to the name of each topic")
-	f.Int16Var(&t.ReplicationFactor, "replication-factor", 0, "with --topics, the `number` of replicas (default: the cluster's)")
+	f.Int16Var(&t.ReplicationFactor, "replication-factor", 0, "with --topics, the `number` of replicas (default: as in the backup, and at least the cluster's default)")
 	addBrokerFlags(cmd, &t.brokers)
 	return t
 }
@@ -117,13 +117,16 @@ func restoredTopicsText(r *admin.RestoredTopics) string {
 	hasMarkers := false
 	for _, t := range r.Topics {
 		line := fmt.Sprintf("%s: %s, %s, %s", t.Name, human.Count(t.Partitions, "partition"), human.Count(t.Offsets, "offset"), human.Bytes(t.Bytes))
+		if t.Replicas > 0 {
+			line += ", " + human.Count(t.Replicas, "replica")
+		}
 		if t.Markers > 0 {
-			line, hasMarkers = line+", followed by "+human.Count(t.Markers, "marker"), true
+			line, hasMarkers = line+", "+human.Count(t.Markers, "transaction marker")+" added", true
 		}
 		topics = append(topics, line)
 	}
 	if hasMarkers {
-		topics = append(topics, "the markers end the state of the restored producers; each takes an offset, and counts as lag until a group commits a later one")
+		topics = append(topics, "consumers do not see transaction markers, but a group's lag includes them until the group has read a new record")
 	}
 	writeLines(&b, "warning: ", r.Warnings)
 	writeLines(&b, "expiring: ", expiring)

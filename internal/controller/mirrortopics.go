@@ -119,6 +119,7 @@ func (s *topicSync) create(t *state.SourceTopic) error {
 		id = uuid.From(s.random)
 	}
 	_, factor := s.g.TopicDefaults()
+	factor = max(factor, t.ReplicasMin)
 	if s.mirror.ReplicationFactor > 0 {
 		factor = s.mirror.ReplicationFactor
 	}

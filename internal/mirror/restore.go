@@ -57,6 +57,7 @@ func (m *Manager) beginRestore(ctx context.Context, c command, existing *link, r
 func (m *Manager) planRestore(c command) (topics []state.SourceTopic, _ *mirroring.Plan) {
 	img, _, _ := m.current()
 	plan := new(mirroring.Plan)
+	factor, brokers := int(c.Definition.ReplicationFactor), len(activeBrokers(img))
 	for _, t := range c.Restored {
 		local := img.Topic(t.Name)
 		own := state.TopicOf(img, local)
@@ -75,11 +76,10 @@ func (m *Manager) planRestore(c command) (topics []state.SourceTopic, _ *mirrori
 			plan.Problems = append(plan.Problems, fmt.Sprintf("topic %.249q: %v", t.Name, err))
 		}
 		if !resumed {
-			topics = append(topics, state.SourceTopic{Name: t.Name, Epochs: t.Epochs, Configs: t.Configs})
+			topics = append(topics, state.SourceTopic{Name: t.Name, Epochs: t.Epochs, Configs: t.Configs, ReplicasMin: int16(min(max(t.Replicas, 0), brokers))})
 		}
 		plan.Topics = append(plan.Topics, mirroring.PlannedTopic{Name: t.Name, Partitions: len(t.Epochs), Existing: resumed})
 	}
-	factor, brokers := int(c.Definition.ReplicationFactor), len(activeBrokers(img))
 	if factor > brokers {
 		plan.Problems = append(plan.Problems, fmt.Sprintf("the replication factor is %d, but this cluster has %d running brokers", factor, brokers))
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -24,7 +25,7 @@ type TopicRestore struct {
 	Consent    archive.Consent
 
 	Suffix            string // is appended to the name of each topic
-	ReplicationFactor int16  // 0 for the cluster's default
+	ReplicationFactor int16  // 0 for that in the backup, or the cluster's default if that is higher
 }
 
 // RestoredTopics is the result of RestoreTopics.
@@ -44,6 +45,7 @@ type RestoredTopic struct {
 	Name       string `json:"name"`
 	From       string `json:"from"` // its name in the backup
 	Partitions int    `json:"partitions"`
+	Replicas   int    `json:"replicas,omitempty"` // a dry run does not know them
 	Offsets    int64  `json:"offsets"`
 	Bytes      int64  `json:"bytes"`
 	Markers    int64  `json:"markers,omitempty"` // abort markers after those offsets; a dry run does not know them
@@ -84,8 +86,11 @@ func (c *Client) RestoreTopics(ctx context.Context, o TopicRestore, execute bool
 	if err != nil && r.result.Problems == nil {
 		return nil, err
 	}
-	if err != nil || !execute {
+	if err != nil {
 		return &r.result, err
+	}
+	if !execute {
+		return &r.result, r.reportReplicas(ctx)
 	}
 	err = r.complete(ctx)
 	if err != nil {
@@ -117,6 +122,7 @@ func (r *topicRestorer) plan() {
 		listed := RestoredTopic{Name: wanted.Name, From: t.Name, Partitions: len(t.Partitions)}
 		for _, p := range t.Partitions {
 			fmt.Fprintln(choices, p.Start, p.End)
+			wanted.Replicas = max(wanted.Replicas, len(p.Replicas))
 			wanted.Epochs, listed.Offsets, listed.Bytes = append(wanted.Epochs, p.LeaderEpoch), listed.Offsets+p.End-p.Start, listed.Bytes+p.Bytes()
 		}
 		r.create.Restored, r.result.Topics = append(r.create.Restored, wanted), append(r.result.Topics, listed)
@@ -183,10 +189,29 @@ func (r *topicRestorer) complete(ctx context.Context) error {
 		err = r.checkEnds(after.Topics)
 	}
 	if err == nil {
+		err = r.reportReplicas(ctx)
+	}
+	if err == nil {
 		r.countMarkers(after.Topics)
 		_, err = r.c.DeleteMirror(ctx, r.create.Name, false, true)
 	}
 	return err
+}
+
+// reportReplicas adds the replication factors to the result, and warns about those that are lower than in the backup.
+func (r *topicRestorer) reportReplicas(ctx context.Context) error {
+	cluster, err := r.c.adm().Metadata(ctx)
+	if err != nil {
+		return err
+	}
+	for i, t := range r.create.Restored {
+		r.result.Topics[i].Replicas = len(cluster.Topics[t.Name].Partitions[0].Replicas)
+		if got := cmp.Or(r.result.Topics[i].Replicas, int(r.ReplicationFactor), len(cluster.Brokers)); got < t.Replicas {
+			r.result.Warnings = append(r.result.Warnings, fmt.Sprintf("topic %s had %d replicas and is restored with %d; "+
+				"to add the others when enough brokers are running: gregor topics alter %[1]s --replicas %[2]d", t.Name, t.Replicas, got))
+		}
+	}
+	return nil
 }
 
 // countMarkers adds the markers of a promotion to the result.
@@ -212,7 +237,7 @@ func (r *topicRestorer) checkEnds(promoted []mirroring.Topic) error {
 		name := t.Name + r.Suffix
 		for n, p := range t.Partitions {
 			if n >= len(byName[name]) || byName[name][n].LogEnd < p.End {
-				return fmt.Errorf("%s-%d is not known to reach offset %d: it has no leader, or was deleted or made writable too early", name, n, p.End)
+				return fmt.Errorf("cannot confirm that %s-%d has all records before offset %d: it has no leader, or was deleted or made writable too early", name, n, p.End)
 			}
 		}
 	}

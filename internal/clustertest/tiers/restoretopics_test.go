@@ -241,3 +241,25 @@ func TestOnlyRestoresTakeRecordsFromClients(t *testing.T) {
 		target.WantOne([]string{resp.Error}, "takes no records from clients")
 	})
 }
+
+func TestRestoredTopicsKeepTheirReplicas(t *testing.T) {
+	harness.WithSites(t, 1, 1, func(source, _ *harness.Site) {
+		target := source.StartSite(21, 3, "default.replication.factor=1")
+		names := []string{"a", "b", "c"}
+		for _, name := range names {
+			source.Create(name, 1)
+		}
+		b := source.StoreTopics(func(m *archive.Manifest) {
+			m.Topics[1].Partitions[0].Replicas, m.Topics[2].Partitions[0].Replicas = []int32{1, 2}, []int32{1, 2, 3, 4}
+		}, names...)
+		for _, execute := range []bool{false, true} {
+			result, err := target.Operator(21).RestoreTopics(target.Context(), b.Restore, execute)
+			target.Must(err)
+			target.Want("warnings", result.Warnings, "[topic c had 4 replicas and is restored with 3; "+
+				"to add the others when enough brokers are running: gregor topics alter c --replicas 4]")
+		}
+		for i, name := range names {
+			target.Want("replicas of "+name, len(target.FirstPartition(21, name).Replicas), i+1)
+		}
+	})
+}

@@ -12,6 +12,10 @@ type RestoredTopic struct {
 	Name    string            `json:"name"`
 	Epochs  []int32           `json:"epochs"` // the highest leader epoch in each partition's batches, or -1
 	Configs map[string]string `json:"configs"`
+
+	// Replicas is the replication factor in the backup. Unless the Definition sets one, the topic gets at least that many
+	// replicas, as far as brokers are running. Earlier releases ignore it.
+	Replicas int `json:"replicas,omitempty"`
 }
 
 // Batches are the next part of a restored partition.

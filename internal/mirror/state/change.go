@@ -38,6 +38,8 @@ type SourceTopic struct {
 	ID      uuid.UUID         `json:"id"`      // zero if the source has no topic IDs
 	Epochs  []int32           `json:"epochs"`  // the leader epoch of each partition, or -1
 	Configs map[string]string `json:"configs"` // the effective values of the configs that are copied
+
+	ReplicasMin int16 `json:"replicasMin,omitempty"` // raises the cluster's default replication factor
 }
 
 // A Promotion ends the copying of topics.
