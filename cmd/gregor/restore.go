@@ -149,9 +149,7 @@ func restoreText(r *restore.Report) string {
 		}
 		return fmt.Sprintf("node %d: %s", r.Nodes[i].ID, r.Nodes[i].Dir)
 	})
-	if !r.DryRun && r.Tier == "" && len(r.Nodes) > 1 {
-		fmt.Fprintf(&b, "start the nodes of cluster %s, with their controllers in controller.quorum.voters\n", human.Printable(r.ClusterID))
-	} else if !r.DryRun && r.Tier == "" {
+	if !r.DryRun && r.Tier == "" {
 		fmt.Fprintf(&b, "start the nodes of cluster %s\n", human.Printable(r.ClusterID))
 	} else if !r.DryRun {
 		fmt.Fprintf(&b, "start the nodes of cluster %s with the tier %s\n", human.Printable(r.ClusterID), human.Printable(r.Tier))

@@ -39,7 +39,7 @@ func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error)
 		return err
 	}
 	m.WatchForKafkaVoters()
-	return m.DiscoverVoters(ctx)
+	return m.DiscoverVoters(ctx, !recovered && !b.recovery.TakeOver() && metalog.IsRestored(b.fs, c.MetadataLogDir()))
 }
 
 // joinQuorum starts to serve requests on the controller listeners, if there are any. It returns the client through

@@ -24,6 +24,8 @@ type Bootstrap struct {
 	NewID  func() string // generates a cluster id
 	Preset bool          // NewID returns a configured id, so any voter may call it
 
+	Restored bool // see metalog.IsRestored
+
 	RequestTimeout time.Duration
 	Logger         *slog.Logger
 }
@@ -160,16 +162,22 @@ func (f *Bootstrap) requestWithFacts(ctx context.Context, address string, key ui
 
 // Discover finds the node ids of the controllers at the given addresses (controller.quorum.bootstrap.servers). If all
 // of them are running and new, and this node is among them, it returns them as the initial voters. If one of them
-// already has metadata it returns nil, and this node learns the voters from the log.
+// already has metadata it returns nil, and this node learns the voters from the log. The controllers of a restored cluster all
+// have metadata, so only one that has a leader shows that the voters are chosen.
 func (f *Bootstrap) Discover(ctx context.Context, addresses []string) ([]Voter, error) {
-	waiting := f.beginWait("this controller has no metadata yet; waiting for a controller of an existing cluster, or for all controllers to bootstrap a new one", "controllers", addresses)
+	message := "this controller has no metadata yet; waiting for a controller of an existing cluster, or for all controllers to bootstrap a new one"
+	needed := "metadata"
+	if f.Restored {
+		message, needed = "this controller was restored; waiting for all controllers, because the first startup needs each of them", "a leader"
+	}
+	waiting := f.beginWait(message, "controllers", addresses)
 	for routed := time.Now(); ; {
 		r := f.discoverOnce(ctx, addresses)
 		if r.misrouted == nil {
 			routed = time.Now()
 		}
 		switch met := r.met; {
-		case r.hasMetadata:
+		case r.hasLeader, r.hasMetadata && !f.Restored:
 			return nil, nil
 		case r.misrouted != nil && time.Since(routed) < staleAddressMax:
 		case len(met) == len(addresses) && slices.ContainsFunc(met, func(v Voter) bool { return v.ID == f.NodeID }):
@@ -177,7 +185,7 @@ func (f *Bootstrap) Discover(ctx context.Context, addresses []string) ([]Voter, 
 			return slices.CompactFunc(met, func(a, b Voter) bool { return a.ID == b.ID }), nil
 		}
 		if err := waiting.next(ctx, append(r.unreachable, r.misrouted...)); err != nil {
-			return nil, fmt.Errorf("cannot join or bootstrap a cluster: one of the controllers %v must already have metadata, or all of them must be running: %w", addresses, err)
+			return nil, fmt.Errorf("cannot join or bootstrap a cluster: one of the controllers %v must already have %s, or all of them must be running: %w", addresses, needed, err)
 		}
 	}
 }
@@ -195,15 +203,17 @@ const identityFormat = "%d %t %s"
 type discoveryRound struct {
 	met         []Voter // the controllers that have responded
 	hasMetadata bool    // one of them has
+	hasLeader   bool    // one that has metadata also has a leader
 	unreachable []error // of the others
 	misrouted   []error // of those in met that advertise another of the listed addresses
 }
 
 func (f *Bootstrap) discoverOnce(ctx context.Context, addresses []string) (r discoveryRound) {
 	responses, errs := make([]string, len(addresses)), make([]error, len(addresses))
+	facts := make([]*Facts, len(addresses))
 	var requests sync.WaitGroup
 	for i, address := range addresses {
-		requests.Go(func() { responses[i], errs[i] = f.request(ctx, address, IdentityKey) })
+		requests.Go(func() { responses[i], facts[i], errs[i] = f.requestWithFacts(ctx, address, IdentityKey) })
 	}
 	requests.Wait()
 	for i, response := range responses {
@@ -216,6 +226,7 @@ func (f *Bootstrap) discoverOnce(ctx context.Context, addresses []string) (r dis
 			r.misrouted = append(r.misrouted, fmt.Errorf("%s reaches node %d, whose address is %s", v.Address, v.ID, advertised))
 		}
 		r.met, r.hasMetadata = append(r.met, v), r.hasMetadata || has
+		r.hasLeader = r.hasLeader || has && facts[i] != nil && facts[i].HasLeader
 	}
 	return r
 }

@@ -62,7 +62,7 @@ func SplitAddress(address string) (host string, port uint16, ok bool) {
 	return host, uint16(n), err == nil && portErr == nil
 }
 
-// setInitialVoters chooses the voters for the first batch of a new log. The log stores none if this controller has no
+// setInitialVoters chooses the voters for the first batch of a new or restored log. The log stores none if this controller has no
 // endpoints, or if the metadata.version is so old that its brokers could not read a VotersRecord.
 func (q *Quorum) setInitialVoters() error {
 	if q.log.Voters() != nil || len(q.opts.peers.Endpoints) == 0 {
@@ -70,7 +70,8 @@ func (q *Quorum) setInitialVoters() error {
 		return nil
 	}
 	records, err := q.store.FormattedRecords()
-	if err == nil && !versionBelow(records, metadata.Level3_9IV0) {
+	restored := q.Image().Feature(metadata.MetadataVersion)
+	if err == nil && !versionBelow(records, metadata.Level3_9IV0) && (restored == 0 || restored >= metadata.Level3_9IV0) {
 		q.log.SetInitialVoters(q.staticVoterInfos())
 	}
 	return err

@@ -87,7 +87,7 @@ func (q *Quorum) startVoter() error {
 	p.configure(conf)
 	conf.TrailingLogs = p.trailing
 	conf.ShutdownOnRemove = false
-	if q.store.IsNew() {
+	if q.store.IsNew() || metalog.IsRestored(q.opts.FS, q.opts.Dir) {
 		if err := q.setInitialVoters(); err != nil {
 			return err
 		}

@@ -161,10 +161,12 @@ func (m *Member) Addr() string {
 // HasMetadata reports whether the metadata log has records.
 func (m *Member) HasMetadata() bool { return m.opts.HasMetadata() }
 
-// DiscoverVoters finds the voters of a new controller that has no static voter list.
-func (m *Member) DiscoverVoters(ctx context.Context) (err error) {
-	if len(m.voters) == 0 && !m.HasMetadata() {
-		m.voters, err = m.bootstrapper().Discover(ctx, m.bootstrap)
+// DiscoverVoters finds the voters of a new or restored controller that has no static voter list.
+func (m *Member) DiscoverVoters(ctx context.Context, restored bool) (err error) {
+	if len(m.voters) == 0 && (restored || !m.HasMetadata()) {
+		b := m.bootstrapper()
+		b.Restored = restored
+		m.voters, err = b.Discover(ctx, m.bootstrap)
 	}
 	return err
 }

@@ -114,7 +114,7 @@ func (d *outputDir) collect(l *leftovers, prefix string, list []fs.DirEntry) err
 			return err
 		}
 		if !l.written[name] || !info.Mode().IsRegular() || info.ModTime().Before(l.began) {
-			return fmt.Errorf("%s holds an interrupted restore, which is not known to have written %s; move that elsewhere, or choose a new directory", d.path, path)
+			return fmt.Errorf("%s holds an interrupted restore, but also something else: %s; move that elsewhere, or choose a new directory", d.path, path)
 		}
 		l.paths = append(l.paths, path)
 	}

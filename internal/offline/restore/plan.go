@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -150,6 +151,10 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 		records = append(records, r)
 	}
 	records = append(records, p.defaultRecords()...)
+	if hasFeatures := p.survey != nil && p.survey.backup != nil; !hasFeatures && len(p.brokers) > 1 {
+		// As in a new cluster. The controller adds the min.insync.replicas of the brokers' configuration.
+		records = append(records, &metadata.FeatureLevelRecord{Name: metadata.ELRVersion, FeatureLevel: 1})
+	}
 	for _, id := range p.brokers {
 		records = append(records, &metadata.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: brokerEpoch, Features: metadata.BrokerFeatures(), Fenced: true})
 	}
@@ -169,7 +174,7 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 	}
 	records = append(records, &metadata.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: producerID + metadata.SkippedIDs})
 	records = append(records, lineage.History{ID: uuid.From(p.o.Random).String()}.Record()) // keeps the old cluster's volumes out
-	img, _, err := metadata.NewImage(cmp.Or(p.o.ClusterID, p.old.ClusterID)).Apply(records, int64(len(records))-1, 1)
+	img, _, err := metadata.NewImage(cmp.Or(p.o.ClusterID, p.old.ClusterID)).Apply(records, int64(len(records))-1, metalog.RestoredEpoch)
 	return img, err
 }
 
@@ -177,7 +182,7 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 func (p *plan) planGroups() {
 	for _, g := range slices.SortedFunc(slices.Values(p.old.Groups), func(a, b backup.Group) int { return cmp.Compare(a.ID, b.ID) }) {
 		if p.topics[topic.ConsumerOffsets] == nil || g.Share && p.topics[topic.ShareGroupState] == nil {
-			p.warnf("group %s was skipped, because the backup of the metadata is older than its coordinator's topic", g.ID)
+			p.warnf("group %s was skipped, because the backup lacks the internal topic that stores its offsets", g.ID)
 			continue
 		}
 		restored := backup.Group{ID: g.ID, Share: g.Share}

@@ -99,7 +99,7 @@ func (l *Log) leaderChangeLocked(log *raft.Log, offset int64) leaderChange {
 	switch {
 	case l.mu.onlyVoter != nil:
 		c.records = votersRecords(l.mu.onlyVoter, offset == 0)
-	case offset == 0 && l.initialVoters != nil:
+	case offset == l.initialOffset && l.initialVoters != nil:
 		c.records = votersRecords(l.initialVoters, true)
 	}
 	return c

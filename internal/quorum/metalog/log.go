@@ -27,6 +27,7 @@ type Log struct {
 	nodeID        int32
 	static        raft.Configuration     // the voters in controller.quorum.voters
 	initialVoters *metadata.VotersRecord // written in the first batch if this node creates that batch; may be nil
+	initialOffset int64                  // of that batch; above 0 after a restore
 	inherited     Ancestry               // of the snapshot that the log was loaded on
 	ballot        ballot
 	now           func() time.Time

@@ -3,6 +3,7 @@ package metalog
 import (
 	"bytes"
 	"path/filepath"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -29,4 +30,31 @@ func WriteRestored(fsys vfs.FS, dir string, img *metadata.Image, now int64) erro
 	}
 	name := snapshotID{img.Offset + 1, img.Epoch}.String() + checkpoint.SnapshotSuffix
 	return vfs.WriteFileAtomic(privateFS{fsys}, filepath.Join(logDir(dir), name), data.Bytes())
+}
+
+// RestoredEpoch is the epoch of the snapshot that a restore writes. Every leader has a later one.
+const RestoredEpoch = 1
+
+// IsRestored reports whether a log directory has the metadata of a restore, and nothing that a leader has added to it. Its voters
+// are then chosen like those of a new cluster.
+func IsRestored(fsys vfs.FS, dir string) (restored bool) {
+	if note, _ := checkpoint.ReadRestoreNote(fsys, dir); note == nil {
+		return false
+	}
+	list, _ := fsys.ReadDir(logDir(dir)) // Open reports an error
+	for _, e := range list {
+		if id, ok := parseCheckpoint(strings.TrimSuffix(e.Name(), checkpoint.ReceivedSuffix)); ok && id != bootstrapID {
+			if id.epoch != RestoredEpoch {
+				return false
+			}
+			restored = true
+		}
+		if _, ok := parseSegment(e.Name()); !ok {
+			continue
+		}
+		if info, err := e.Info(); err != nil || info.Size() > 0 {
+			return false
+		}
+	}
+	return restored
 }

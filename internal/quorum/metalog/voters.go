@@ -84,9 +84,10 @@ func (l *Log) StageVoters(voters ...VoterInfo) {
 	l.mu.joining = votersRecord(voters).Voters
 }
 
-// SetInitialVoters makes the first batch of a new log store the voters, if this node writes that batch. Voters that
+// SetInitialVoters makes the first batch of a new or restored log store the voters, if this node writes that batch. Voters that
 // kafka-storage format has written take precedence. Call it before raft starts.
 func (l *Log) SetInitialVoters(voters []VoterInfo) {
+	l.initialOffset = l.NextOffset()
 	if l.initialVoters = l.Voters(); l.initialVoters == nil && voters != nil {
 		l.initialVoters = votersRecord(voters)
 	}
