@@ -20,6 +20,9 @@ type Manifest struct {
 
 	Follows Predecessor `json:"follows,omitzero"` // set by Writer.Commit
 
+	// Controllers has the voters that are not brokers, as far as they are known.
+	Controllers []int32 `json:"controllers,omitempty"`
+
 	// HistoryID tells a gregor cluster from its restores, which keep the cluster ID. It is empty if it is unknown.
 	HistoryID string `json:"historyId,omitempty"`
 

@@ -142,6 +142,7 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 	m := r.manifest(c.ends)
 	m.Time, m.HistoryID, m.Groups, m.ACLs, m.Quotas = c.time.UTC(), historyID, c.groups.list(m), acls, quotas
 	m.GroupLogs = c.groups.positions(r.latest())
+	m.Controllers = r.readControllers(ctx, m.Brokers)
 	m.Gaps, m.Notes = slices.Concat(m.Gaps, c.groups.gaps, c.gaps), append(m.Notes, c.notes...)
 	return m, cmp.Or(r.checkBlind(ctx, m), ctx.Err())
 }
