@@ -25,7 +25,10 @@ func backupRestoreCommand() *cobra.Command {
 keep their offsets, and groups resume where they were. gregor and Apache Kafka can open the directories.
 
 With several nodes, each gets a subdirectory of --data, as for "gregor serve --cluster". Move each one to its
-node. --data must be empty. If the command is interrupted, run it again; no node starts on an incomplete directory.
+node. Or run the command on each node with --only-node, the same --backup and the same other flags.
+
+--data must be empty. If the command is interrupted, run it again: it continues if the backup, time, topics and
+nodes are the same, and otherwise starts over. No node starts on an incomplete directory.
 
 With --topics, the command instead creates those topics in a running gregor cluster. It never changes an existing
 topic; --suffix gives the restored ones other names. They are read-only until all are complete.
@@ -35,12 +38,14 @@ See docs/backup.md.`,
 		Example: `  gregor backup restore /mnt/backups --topics orders --suffix .restored
   gregor backup restore /mnt/backups --dry-run
   gregor backup restore /mnt/backups --data restored --nodes 1
+  gregor backup restore s3://backups/prod --data /var/lib/gregor --only-node 2
   gregor backup restore s3://backups/prod --data restored --time 2026-01-31T09:00:00Z --keep-all`,
 	}
 	r, f := &backupRestoreFlags{restoreFlags: addRestoreFlags(cmd), keys: addBackupKeyFlag(cmd)}, cmd.Flags()
 	f.StringVar(&r.Backup, "backup", "", "`ID` of the backup (default: the newest, or the first after --time)")
 	f.StringVar(&r.time, "time", "", "leave out the records after this `time`, such as 2026-01-31T09:00:00Z, or 2h for two hours ago")
 	f.BoolVar(&r.AllowExpiry, "allow-expiry", false, "restore even if retention will delete restored records")
+	onlyNode := f.Int32("only-node", 0, "write only the directory of the node with this `ID`, directly into --data")
 	cmd.MarkFlagsMutuallyExclusive("keep-all", "allow-expiry")
 	topics := addTopicRestoreFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -53,6 +58,9 @@ See docs/backup.md.`,
 		defer r.Archive.Close()
 		if topics.patterns != nil {
 			return r.toCluster(cmd, topics)
+		}
+		if f.Changed("only-node") {
+			r.OnlyNode = onlyNode
 		}
 		return r.toDirectory(cmd)
 	}

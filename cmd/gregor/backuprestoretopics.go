@@ -35,7 +35,7 @@ func addTopicRestoreFlags(cmd *cobra.Command) *topicRestoreFlags {
 // check rejects the flags that belong to the other target.
 func (t *topicRestoreFlags) check(cmd *cobra.Command) error {
 	ofCluster := []string{"suffix", "replication-factor", "broker", "profile", "command-config", "tunnel"}
-	ofDirectory := []string{"data", "nodes", "controllers", "cluster-id"}
+	ofDirectory := []string{"data", "nodes", "only-node", "controllers", "cluster-id"}
 	for _, name := range slices.Concat(ofCluster, ofDirectory) {
 		switch {
 		case !cmd.Flag(name).Changed:

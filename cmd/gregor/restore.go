@@ -125,6 +125,9 @@ func restoreText(r *restore.Report) string {
 	} else if aborted > 0 {
 		fmt.Fprintf(&b, "aborted: %s whose end is not in the bucket\n", human.Count(aborted, "transaction"))
 	}
+	if r.ResumedBytes > 0 {
+		fmt.Fprintf(&b, "continued an interrupted restore, which had written %s\n", human.Bytes(r.ResumedBytes))
+	}
 	verb := "restored"
 	if r.DryRun {
 		verb = "would restore"

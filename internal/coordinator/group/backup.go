@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
@@ -65,9 +66,14 @@ func (s *Shard) backup() (groups backup.Groups) {
 }
 
 // RestoredOffset returns the record of __consumer_offsets that commits an offset from a backup. It has no leader epoch,
-// because the restored log may lack the record that the group read last.
-func RestoredOffset(group, topic string, o backup.Offset, nowMs int64) coordinator.Record {
+// because the restored log may lack the record that the group read last. Unless expires is set, the offset stays
+// until the group commits another one or is deleted.
+func RestoredOffset(group, topic string, o backup.Offset, nowMs int64, expires bool) coordinator.Record {
+	expiresMs := int64(math.MaxInt64)
+	if expires {
+		expiresMs = noExpiry
+	}
 	return offsetRecord(group, topic, o.Partition, &offset{
-		offset: o.Offset, leaderEpoch: noEpoch, metadata: string(o.Metadata), topicID: uuid.UUID(o.TopicID), committedMs: nowMs, expiresMs: noExpiry,
+		offset: o.Offset, leaderEpoch: noEpoch, metadata: string(o.Metadata), topicID: uuid.UUID(o.TopicID), committedMs: nowMs, expiresMs: expiresMs,
 	})
 }

@@ -37,16 +37,24 @@ func runArchive(ctx context.Context, o *Options) (*Report, error) {
 			return nil, err
 		}
 	}
+	for _, log := range p.archivedLogs() {
+		s := log.summary()
+		s.Segments, s.Bytes = len(log.archived.Needed()), log.archived.Bytes()
+		p.report.Partitions, p.report.Warnings = append(p.report.Partitions, s), append(p.report.Warnings, log.warnings...)
+	}
+	return p.report, nil
+}
+
+// archivedLogs returns the partitions that the restore copies from the archive.
+func (p *plan) archivedLogs() (list []*plannedPartition) {
 	for _, t := range p.sortedTopics() {
 		for _, log := range t.partitions {
-			if log.archived != nil {
-				s := log.summary()
-				s.Segments, s.Bytes = len(log.archived.Needed()), log.archived.Bytes()
-				p.report.Partitions, p.report.Warnings = append(p.report.Partitions, s), append(p.report.Warnings, log.warnings...)
+			if log.archived != nil && slices.ContainsFunc(log.replicas, p.writes) {
+				list = append(list, log)
 			}
 		}
 	}
-	return p.report, nil
+	return list
 }
 
 // checkSeparate rejects a data directory that contains the folder of the backups or is inside it.
@@ -79,19 +87,26 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 			return nil, fmt.Errorf("--exclude %s: backup %s has no such topic", name, s.ID)
 		}
 	}
-	p := &plan{o: o, now: o.Now(), topics: map[string]*plannedTopic{}, old: &backup.Backup{}}
+	p := &plan{o: o, now: o.Now(), ids: o.Random, topics: map[string]*plannedTopic{}, old: &backup.Backup{}}
 	p.report = &Report{
 		DryRun: o.DryRun, Source: o.Archive.URL(), Backup: s.ID, BackupTime: s.Time.UTC(), Quotas: len(s.Quotas), Expiring: []Expiring{},
 		Partitions: []Partition{}, Missing: []Missing{}, MovedOffsets: append([]MovedOffset{}, s.Moved...), Warnings: append([]string{}, s.Warnings...),
 	}
 	p.old.ClusterID, p.old.Brokers = s.ClusterID, slices.Compact(slices.Sorted(slices.Values(s.Brokers)))
+	p.old.Controllers = s.Controllers
+	p.chooseNodes()
+	if p.digest, err = digestOf(s, o); err != nil {
+		return nil, err
+	}
+	if err := p.chooseShare(s); err != nil {
+		return nil, err
+	}
 	if s.ClusterID == "" || config.CheckClusterID(s.ClusterID) != nil {
-		p.old.ClusterID = uuid.From(o.Random).String()
+		p.old.ClusterID = uuid.From(p.ids).String()
 	}
 	if p.old.Image, _, err = metadata.NewImage(p.old.ClusterID).Apply(quorum.DefaultRecords(p.accessRecords(s)...), 0, 0); err != nil {
 		return nil, fmt.Errorf("the ACLs or quotas of backup %s are invalid: %w", s.ID, err)
 	}
-	p.chooseNodes()
 	for _, t := range s.Topics {
 		p.addArchived(t)
 	}
@@ -101,7 +116,7 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 	for _, t := range s.Topics {
 		planned := p.topics[t.Name]
 		configs, changed := t.RestoredConfigs(len(planned.partitions[0].replicas))
-		expiring, kept := consent.Apply(t, configs, p.now)
+		expiring, kept := consent.Apply(t, configs, o.Now())
 		planned.configs, p.report.Expiring, p.report.Warnings = configs, append(p.report.Expiring, expiring...), slices.Concat(p.report.Warnings, changed, kept)
 	}
 	if err := consent.Check(p.report.Expiring); err != nil {
@@ -122,7 +137,7 @@ func (p *plan) accessRecords(s *archive.Snapshot) (records []metadata.Record) {
 			continue
 		}
 		records = append(records, &metadata.AccessControlEntryRecord{
-			ID: uuid.From(p.o.Random), ResourceType: a.ResourceType, ResourceName: a.ResourceName, PatternType: a.PatternType,
+			ID: uuid.From(p.ids), ResourceType: a.ResourceType, ResourceName: a.ResourceName, PatternType: a.PatternType,
 			Principal: a.Principal, Host: a.Host, Operation: a.Operation, PermissionType: a.Permission,
 		})
 	}
@@ -144,7 +159,7 @@ func (p *plan) accessRecords(s *archive.Snapshot) (records []metadata.Record) {
 func (p *plan) addArchived(from *archive.Topic) {
 	t := &plannedTopic{name: from.Name, id: from.UUID()}
 	if t.id.IsZero() {
-		t.id = uuid.From(p.o.Random)
+		t.id = uuid.From(p.ids)
 	}
 	for i, log := range from.Partitions {
 		planned := &plannedPartition{
@@ -181,30 +196,44 @@ func (p *plan) addInternal(name string, m *archive.Manifest) {
 		return
 	}
 	spec := config.Default().NewInternalTopic(config.InternalTopicNamed(name), len(p.brokers))
-	t := &plannedTopic{name: name, id: uuid.From(p.o.Random), configs: spec.Configs}
+	t := &plannedTopic{name: name, id: uuid.From(p.ids), configs: spec.Configs}
 	t.grow(cmp.Or(int(m.InternalPartitions[name]), spec.Partitions), spec.ReplicationFactor)
 	p.topics[name] = t
 }
 
 func (p *plan) writeFromArchive(ctx context.Context) error {
-	if err := p.o.out.prepare(); err != nil {
+	logs, dirs := p.archivedLogs(), map[string]bool{}
+	for _, log := range logs {
+		for _, node := range p.hosts(log) {
+			dirs[filepath.Join(node.Dir, log.partition().String())] = true
+		}
+	}
+	selection := fmt.Sprintf("%x %v %v", p.digest, p.brokers, p.controllers)
+	if p.isShare {
+		selection += fmt.Sprint(" ", *p.o.OnlyNode)
+	}
+	if err := p.o.out.prepare(selection, dirs); err != nil {
+		return err
+	}
+	err := p.o.each(ctx, "checking for restored records", len(logs), concurrentPartitions, func(ctx context.Context, i int) error { return p.findResumed(ctx, logs[i]) })
+	if err != nil {
 		return err
 	}
 	var needed int64
-	for _, t := range p.topics {
-		for _, log := range t.partitions {
-			if log.archived != nil {
-				needed += log.archived.Bytes() * int64(len(log.replicas))
-			}
-		}
+	for _, log := range logs {
+		needed += (log.archived.Bytes() - log.resumed.bytes) * int64(len(p.hosts(log)))
+		p.report.ResumedBytes += log.resumed.bytes
 	}
 	_, free, err := p.o.FS.Space(p.o.Dir)
 	if err == nil && free < needed {
-		return fmt.Errorf("%s has %s free, but the replicas need %s; free some space, or use --nodes or --exclude", p.o.Dir, human.Bytes(free), human.Bytes(needed))
+		return fmt.Errorf("%s has %s free, but the replicas need %s; free some space, or use --only-node, --nodes or --exclude", p.o.Dir, human.Bytes(free), human.Bytes(needed))
 	}
 	records := contents{}
 	for _, g := range p.groups {
 		p.addGroup(records, g)
 	}
-	return p.writeDirs(ctx, records, checkpoint.RestoreNote{Complete: true})
+	if err := p.writeDirs(ctx, records, checkpoint.RestoreNote{Complete: true}); err != nil {
+		return fmt.Errorf("%w\nthe restore of backup %s is not complete; restore the same backup again to continue it", err, p.report.Backup)
+	}
+	return nil
 }

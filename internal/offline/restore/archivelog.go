@@ -2,9 +2,10 @@ package restore
 
 import (
 	"context"
+	"iter"
 	"math"
+	"sync"
 
-	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -27,40 +28,33 @@ type logWriter struct {
 	epoch    int32 // of the new leader
 	start    int64 // the log start offset, which may be inside the first batch
 	end      int64 // -1 before the first batch
+
+	unsynced int // bytes
+	syncing  sync.WaitGroup
 }
 
 // writeArchived writes the records of a partition, and aborts the transactions that are open after them.
 func (p *plan) writeArchived(ctx context.Context, id topic.Partition, replicas []replicaLog) error {
 	planned, nowMs := p.topics[id.Topic].partitions[id.Partition], p.now.UnixMilli()
 	w := &logWriter{replicas: replicas, epoch: planned.leaderEpoch, start: planned.start, end: -1}
-	var transactions archive.Transactions
-	var schemas *store.State
-	if id == (topic.Partition{Topic: topic.Schemas}) {
-		schemas = store.New()
+	written, err := w.resume(planned)
+	if err == nil && written.end < planned.end {
+		err = w.download(p.o.Archive.Sets(ctx, planned.archived, max(written.end, 0)), written)
 	}
-	for set, err := range p.o.Archive.Sets(ctx, planned.archived, 0) {
-		if err != nil {
-			return err
-		}
-		for b := range record.Batches(set) {
-			transactions.Add(b)
-			replaySchemas(schemas, b)
-		}
-		if err := w.append(set); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
 	var last []byte
 	if planned.end > max(w.end, planned.start) { // the last offsets were compacted or lost
 		last = record.EmptyBatch(w.batchOf(record.Record{Offset: planned.end - 1, Timestamp: nowMs}))
 	}
-	markers := transactions.AbortMarkers(planned.end, nowMs)
+	markers := written.transactions.AbortMarkers(planned.end, nowMs)
 	for _, m := range markers {
 		m.LeaderEpoch = &w.epoch
 		last = append(last, record.EndTxnMarker(m)...)
 	}
 	planned.aborted = len(markers)
-	mark, isBuiltIn := restoredMark(schemas)
+	mark, isBuiltIn := restoredMark(written.schemas)
 	if isBuiltIn {
 		last = append(last, w.batchOf(record.Record{Offset: planned.end + int64(len(markers)), Timestamp: nowMs, Key: mark.Key, Value: mark.Value})...)
 		planned.warnings = append(planned.warnings, registryWarning)
@@ -69,6 +63,24 @@ func (p *plan) writeArchived(ctx context.Context, id topic.Partition, replicas [
 		return err
 	}
 	return w.finish()
+}
+
+// download appends the sets, and adds them to written.
+func (w *logWriter) download(sets iter.Seq2[[]byte, error], written *prefix) error {
+	defer w.syncing.Wait()
+	for set, err := range sets {
+		if err != nil {
+			return err
+		}
+		for b := range record.Batches(set) {
+			written.add(b)
+		}
+		if err := w.append(set); err != nil {
+			return err
+		}
+		w.maybeSync(len(set))
+	}
+	return nil
 }
 
 // replaySchemas applies a batch of _schemas, unless the state is nil.
@@ -103,12 +115,12 @@ func (w *logWriter) batchOf(r record.Record) record.Batch {
 	return b.Build()
 }
 
-// begin starts the empty logs at an offset.
+// begin empties the logs, and starts them at an offset.
 func (w *logWriter) begin(offset int64) error {
 	w.end = offset
 	for _, log := range w.replicas {
-		if offset == 0 {
-			break
+		if offset == 0 && log.Offsets().End == 0 {
+			continue
 		}
 		if err := log.dir.TruncateFullyAndStartAt(log.Partition(), offset); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -152,7 +153,9 @@ func (d *outputDir) lockDir(dir string) error {
 }
 
 // prepare locks the directory, marks it as incomplete, and removes what an interrupted restore has left in it. Further calls do nothing.
-func (d *outputDir) prepare() error {
+//
+// If that restore had the same selection, the .log files in the partition directories resumable stay.
+func (d *outputDir) prepare(selection string, resumable map[string]bool) error {
 	if d.journal != nil {
 		return nil
 	}
@@ -163,18 +166,24 @@ func (d *outputDir) prepare() error {
 	if err == nil && !d.isIncomplete(d.path) { // an existing note keeps its time, for leftovers.began
 		err = checkpoint.WriteRestoreNote(d.FS, d.path, checkpoint.RestoreNote{})
 	}
-	if err == nil {
-		err = d.removeLeftovers(l)
+	resumes := err == nil && resumable != nil && l.written[selectionPrefix+selection]
+	if resumes {
+		l.paths = slices.DeleteFunc(l.paths, func(path string) bool {
+			return resumable[path] || resumable[filepath.Dir(path)] && filepath.Ext(path) == string(segment.LogFile)
+		})
 	}
 	if err == nil {
-		d.journal, err = createJournal(d.FS, d.path)
+		err = d.removeLeftovers(l, resumes)
+	}
+	if err == nil {
+		d.journal, err = openJournal(d.FS, d.path, selection, resumes)
 	}
 	return err
 }
 
 // removeLeftovers removes the paths one by one, so it fails at a directory that has gained a file. A node's directory keeps its note
 // until it is empty.
-func (d *outputDir) removeLeftovers(l *leftovers) error {
+func (d *outputDir) removeLeftovers(l *leftovers, keepNodes bool) error {
 	for _, node := range l.nodes {
 		if err := d.lockDir(node); err != nil {
 			return err
@@ -187,6 +196,9 @@ func (d *outputDir) removeLeftovers(l *leftovers) error {
 	}
 	for _, node := range l.nodes {
 		err := d.FS.SyncDir(node)
+		if err == nil && keepNodes {
+			continue
+		}
 		if err == nil {
 			err = d.Remove(filepath.Join(node, checkpoint.Restore))
 		}
@@ -242,13 +254,13 @@ func (d *outputDir) close() (err error) {
 
 // Lock takes a lock unless the restore has it already. Closing the result does nothing.
 func (d *outputDir) Lock(name string) (io.Closer, error) {
+	if err := d.journal.add(name); err != nil {
+		return nil, err
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	name = filepath.Clean(name)
 	if d.locks[name] == nil {
-		if err := d.journal.add(name, false); err != nil {
-			return nil, err
-		}
 		lock, err := d.FS.Lock(name)
 		if err != nil {
 			return nil, err

@@ -1,6 +1,6 @@
 // Package restore builds the log directories of a new cluster from a bucket of tiered storage, or from the archive of
 // gregor backup. Both sources fill the same plan, and share its nodes, metadata, groups and writer. An archive's records are
-// appended to the logs; see archive.go. The rest of this comment is about a tier.
+// appended to the logs; see archive.go, share.go and resume.go. The rest of this comment is about a tier.
 //
 // # Steps
 //

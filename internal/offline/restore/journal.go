@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -18,36 +20,47 @@ const (
 	// journalName has the suffix of temporary files, because a crash can leave it in a complete log directory.
 	journalName    = checkpoint.Restore + ".files.tmp"
 	journalSizeMax = 1 << 30
+
+	// selectionPrefix starts the line that says what is being restored. No relative name starts like it.
+	selectionPrefix = "/selection "
 )
 
 // A journal lists the names that a restore creates, one on each line. They are relative to its directory, and those of directories
-// end with a slash. A name is written before it is created, and synced before any directory is. A power failure can thus leave a
-// file that is not listed, which makes the next restore fail without removing anything.
+// end with a slash. A name is durable before it is created, so the list is complete after a power failure.
 //
 // A nil journal records nothing. The methods are safe for concurrent use.
 type journal struct {
 	root string // absolute
 	file vfs.File
 
-	mu           sync.Mutex
-	names        map[string]bool
-	size, synced int64
+	mu    sync.Mutex
+	names map[string]bool // the durable lines
+	size  int64
 }
 
-// createJournal replaces the journal of a directory with an empty one.
-func createJournal(fsys vfs.FS, dir string) (*journal, error) {
-	root, err := filepath.Abs(dir)
-	if err != nil {
+// openJournal starts the journal of a directory, or continues it after its last complete line.
+func openJournal(fsys vfs.FS, dir, selection string, continues bool) (_ *journal, err error) {
+	j, path := &journal{names: map[string]bool{}}, filepath.Join(dir, journalName)
+	if j.root, err = filepath.Abs(dir); err != nil {
 		return nil, err
 	}
-	file, err := fsys.OpenFile(filepath.Join(dir, journalName), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
-	if err != nil {
+	if continues {
+		text, err := vfs.ReadFile(fsys, path, journalSizeMax)
+		if err != nil {
+			return nil, err
+		}
+		j.size = int64(bytes.LastIndexByte(text, '\n') + 1)
+	}
+	if j.file, err = fsys.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(file.Sync(), fsys.SyncDir(dir)); err != nil {
-		return nil, errors.Join(err, file.Close())
+	if err = errors.Join(j.file.Truncate(j.size), j.file.Sync(), fsys.SyncDir(dir)); err == nil {
+		err = j.addLines(selectionPrefix + selection)
 	}
-	return &journal{root: root, file: file, names: map[string]bool{}}, nil
+	if err != nil {
+		return nil, errors.Join(err, j.file.Close())
+	}
+	return j, nil
 }
 
 // readJournal returns the complete lines of a directory's journal, which may be missing.
@@ -73,31 +86,74 @@ func (j *journal) nameOf(path string) (string, error) {
 	return filepath.ToSlash(path), err
 }
 
-func (j *journal) add(path string, isDir bool) error {
+// add durably lists paths. That of a directory must end with a slash.
+func (j *journal) add(paths ...string) error {
 	if j == nil {
 		return nil
 	}
-	name, err := j.nameOf(path)
-	if err != nil {
-		return err
+	var names []string
+	for _, path := range paths {
+		name, err := j.nameOf(path)
+		if err != nil {
+			return err
+		}
+		if strings.HasSuffix(path, "/") {
+			name += "/"
+		}
+		names = append(names, name)
 	}
-	if isDir {
-		name += "/"
+	return j.addLines(names...)
+}
+
+func (j *journal) addLines(lines ...string) error {
+	var text []byte
+	j.mu.Lock()
+	for _, line := range lines {
+		if !j.names[line] {
+			text = append(append(text, line...), '\n')
+		}
+	}
+	if text == nil {
+		j.mu.Unlock()
+		return nil
+	}
+	_, err := j.file.WriteAt(text, j.size)
+	if err == nil {
+		j.size += int64(len(text))
+	}
+	j.mu.Unlock()
+	if err = errors.Join(err, j.file.Sync()); err != nil {
+		return err
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.addLocked(name)
+	for _, line := range lines {
+		j.names[line] = true
+	}
+	return nil
 }
 
-func (j *journal) addLocked(name string) error {
-	if j.names[name] {
-		return nil
+// logNames returns the usual paths of a new log with the given offsets. Listing them together saves syncs.
+func logNames(dir string, start, end int64) []string {
+	paths := append(segmentNames(dir, 0), dir+"/")
+	if start > 0 {
+		paths = append(paths, segmentNames(dir, start)...)
+		for _, path := range segmentNames(dir, 0) {
+			paths = append(paths, path+segment.DeletedSuffix)
+		}
 	}
-	n, err := j.file.WriteAt([]byte(name+"\n"), j.size)
-	if err == nil {
-		j.names[name], j.size = true, j.size+int64(n)
+	for _, name := range []string{checkpoint.PartitionMetadataFile, checkpoint.LeaderEpochs, segment.Name(end, checkpoint.ProducersSuffix, "")} {
+		paths = append(paths, filepath.Join(dir, name), filepath.Join(dir, name+".tmp"))
 	}
-	return err
+	return paths
+}
+
+// segmentNames returns the paths that are created together with a segment.
+func segmentNames(dir string, base int64) (paths []string) {
+	for _, kind := range []segment.Kind{segment.LogFile, segment.IndexFile, segment.TimeIndexFile, checkpoint.ProducersSuffix} {
+		paths = append(paths, filepath.Join(dir, segment.Name(base, kind, "")))
+	}
+	return paths
 }
 
 // addRenamed adds the new name of a file, or the new names of a directory and its contents.
@@ -110,46 +166,28 @@ func (j *journal) addRenamed(oldPath, newPath string) error {
 	if err := errors.Join(errFrom, errTo); err != nil {
 		return err
 	}
+	names := []string{to}
 	j.mu.Lock()
-	defer j.mu.Unlock()
-	if !j.names[from+"/"] {
-		return j.addLocked(to)
-	}
-	for _, name := range slices.Sorted(maps.Keys(j.names)) {
-		rest, isBelow := strings.CutPrefix(name, from+"/")
-		if !isBelow {
-			continue
-		}
-		if err := j.addLocked(to + "/" + rest); err != nil {
-			return err
+	if j.names[from+"/"] {
+		names = nil
+		for _, name := range slices.Sorted(maps.Keys(j.names)) {
+			if rest, isBelow := strings.CutPrefix(name, from+"/"); isBelow {
+				names = append(names, to+"/"+rest)
+			}
 		}
 	}
-	return nil
-}
-
-func (j *journal) sync() error {
-	if j == nil {
-		return nil
-	}
-	j.mu.Lock()
-	size, synced := j.size, j.synced
 	j.mu.Unlock()
-	if synced == size {
-		return nil
-	}
-	if err := j.file.Sync(); err != nil {
-		return err
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.synced = max(j.synced, size)
-	return nil
+	return j.addLines(names...)
 }
 
 // OpenFile implements vfs.FS.
 func (d *outputDir) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	if flag&os.O_CREATE != 0 {
-		if err := d.journal.add(name, false); err != nil {
+		names := []string{name}
+		if base, kind, suffix, ok := segment.ParseName(filepath.Base(name)); ok && kind == segment.LogFile && suffix == "" {
+			names = segmentNames(filepath.Dir(name), base)
+		}
+		if err := d.journal.add(names...); err != nil {
 			return nil, err
 		}
 	}
@@ -158,7 +196,7 @@ func (d *outputDir) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 
 // Mkdir implements vfs.FS.
 func (d *outputDir) Mkdir(name string, perm fs.FileMode) error {
-	if err := d.journal.add(name, true); err != nil {
+	if err := d.journal.add(name + "/"); err != nil {
 		return err
 	}
 	return d.FS.Mkdir(name, perm)
@@ -170,12 +208,4 @@ func (d *outputDir) Rename(oldname, newname string) error {
 		return err
 	}
 	return d.FS.Rename(oldname, newname)
-}
-
-// SyncDir implements vfs.FS.
-func (d *outputDir) SyncDir(name string) error {
-	if err := d.journal.sync(); err != nil {
-		return err
-	}
-	return d.FS.SyncDir(name)
 }

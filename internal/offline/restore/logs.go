@@ -23,6 +23,7 @@ type plannedPartition struct {
 	leaderEpoch int32
 
 	archived *archive.Partition // its records, if the source is an archive
+	resumed  *prefix            // the records that an interrupted restore has written; may be nil
 
 	start, end int64 // the log start offset, and the offset after the last record in the tier
 	epochs     history

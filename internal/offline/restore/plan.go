@@ -3,7 +3,9 @@ package restore
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
+	"io"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -35,7 +37,12 @@ type plan struct {
 	o      *Options
 	survey *survey        // nil if the source is an archive
 	old    *backup.Backup // has the records of a new cluster if the bucket has no backup
-	now    time.Time
+	now    time.Time      // the timestamp of new records
+
+	// These fields are set only if the source is an archive.
+	digest  [sha256.Size]byte // see digestOf
+	ids     io.Reader         // the source of the IDs in the metadata
+	isShare bool
 
 	brokers, controllers []int32
 	topics               map[string]*plannedTopic
@@ -173,7 +180,7 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 		}
 	}
 	records = append(records, &metadata.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: producerID + metadata.SkippedIDs})
-	records = append(records, lineage.History{ID: uuid.From(p.o.Random).String()}.Record()) // keeps the old cluster's volumes out
+	records = append(records, lineage.History{ID: p.historyID(records)}.Record()) // keeps the old cluster's volumes out
 	img, _, err := metadata.NewImage(cmp.Or(p.o.ClusterID, p.old.ClusterID)).Apply(records, int64(len(records))-1, metalog.RestoredEpoch)
 	return img, err
 }

@@ -25,10 +25,11 @@ type Bucket struct {
 
 // Options configure a restore. FS, Random, Now and either Source or Archive must be set.
 type Options struct {
-	// Archive is the repository of gregor backup. Time and AllowExpiry apply only to it.
+	// Archive is the repository of gregor backup. Time, AllowExpiry and OnlyNode apply only to it.
 	Archive     *archive.Repository
 	Time        time.Time // if not zero, later records are left out
 	AllowExpiry bool      // restore although retention will delete restored records
+	OnlyNode    *int32    // if not nil, Dir becomes the log directory of this node, and no other node is written
 
 	Source Bucket
 	// Target is the tier of the new cluster, to which the segments are copied. If it is nil, the new cluster takes over

@@ -36,7 +36,7 @@ func (o *Options) checkStopped(ctx context.Context) error {
 
 // fence takes the source from its previous owner. It runs after everything that can reject the restore.
 func (p *plan) fence(ctx context.Context) error {
-	if err := p.o.out.prepare(); err != nil {
+	if err := p.o.out.prepare("", nil); err != nil {
 		return err
 	}
 	t := p.o.takeover(p.survey.replaces)

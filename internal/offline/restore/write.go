@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -46,7 +47,7 @@ func (c contents) addRecord(p topic.Partition, r record.Record) { c[p] = append(
 // write completes the new cluster's tier and writes the log directories.
 func (p *plan) write(ctx context.Context) error {
 	tier := p.o.tier()
-	if err := p.o.out.prepare(); err != nil {
+	if err := p.o.out.prepare("", nil); err != nil {
 		return err
 	}
 	if err := owner.Record(ctx, tier.Storage, owner.Identity{History: lineage.Of(p.image).ID, Generation: p.o.generation}); err != nil {
@@ -123,7 +124,8 @@ func (p *plan) addGroup(records contents, g backup.Group) {
 	for _, o := range g.Offsets { // those of one topic are adjacent and ascending
 		t := p.image.TopicByID(uuid.UUID(o.TopicID))
 		if !g.Share {
-			records.add(topic.ConsumerOffsets, index, group.RestoredOffset(g.ID, t.Name, o, now))
+			// A share has the time of its backup, by which the offset could expire at once.
+			records.add(topic.ConsumerOffsets, index, group.RestoredOffset(g.ID, t.Name, o, now, !p.isShare))
 			continue
 		}
 		if len(shared) == 0 || shared[len(shared)-1].ID != t.ID {
@@ -166,14 +168,16 @@ func (p *plan) writeNodes(ctx context.Context, records contents) (err error) {
 		if err := metalog.WriteRestored(p.o.out, node.Dir, p.image, p.now.UnixMilli()); err != nil {
 			return err
 		}
-		if err := logs.Load(ctx, logdir.LoadOptions{}); err != nil {
+		if err := logs.Load(ctx, logdir.LoadOptions{LogConfig: p.logConfig}); err != nil {
 			return err
 		}
 	}
 	var all []topic.Partition
 	for _, t := range p.sortedTopics() {
-		for i := range t.partitions {
-			all = append(all, topic.Partition{Topic: t.name, Partition: int32(i)})
+		for i, log := range t.partitions {
+			if slices.ContainsFunc(log.replicas, p.writes) {
+				all = append(all, topic.Partition{Topic: t.name, Partition: int32(i)})
+			}
 		}
 	}
 	workers := 1
@@ -182,30 +186,47 @@ func (p *plan) writeNodes(ctx context.Context, records contents) (err error) {
 	}
 	return p.o.each(ctx, "writing partitions", len(all), workers, func(ctx context.Context, i int) error {
 		if err := errors.Join(p.writePartition(ctx, nodes, all[i], records[all[i]]), ctx.Err()); err != nil {
-			return fmt.Errorf("cannot write %v in %s: %w", all[i], p.o.Dir, err)
+			return fmt.Errorf("cannot restore %v in %s: %w", all[i], p.o.Dir, err)
 		}
 		return nil
 	})
 }
 
-func (p *plan) writePartition(ctx context.Context, nodes map[int32]*logdir.Manager, id topic.Partition, records []record.Record) error {
-	t := p.topics[id.Topic]
-	planned, settings := t.partitions[id.Partition], commitlog.DefaultConfig()
+func (p *plan) logConfig(name string) commitlog.Config {
+	t, settings := p.topics[name], commitlog.DefaultConfig()
 	settings.Tiered = t.tiered()
-	if planned.archived != nil {
+	if t.partitions[0].archived != nil {
 		own := logdir.LogConfig(config.Default().Topic(t.configs))
 		settings.SegmentBytes, settings.SegmentMs, settings.Compact = own.SegmentBytes, own.SegmentMs, own.Compact
 	}
+	return settings
+}
+
+func (p *plan) writePartition(ctx context.Context, nodes map[int32]*logdir.Manager, id topic.Partition, records []record.Record) error {
+	t := p.topics[id.Topic]
+	planned, settings := t.partitions[id.Partition], p.logConfig(id.Topic)
+	var names []string
+	for _, node := range p.hosts(planned) {
+		names = append(names, logNames(filepath.Join(node.Dir, id.String()), planned.start, planned.end+int64(len(records)))...)
+	}
+	err := p.o.out.journal.add(names...) // with one sync
+	if err != nil {
+		return err
+	}
 	var replicas []replicaLog
-	for _, node := range planned.replicas {
-		log, err := nodes[node].Create(id, t.id, settings, uuid.Zero, true)
+	for _, node := range p.hosts(planned) {
+		logs := nodes[node.ID]
+		log := logs.Log(id)
+		if log == nil {
+			log, err = logs.Create(id, t.id, settings, uuid.Zero, true)
+		}
 		if err == nil && planned.archived == nil {
-			err = p.writeLog(nodes[node], log, planned, records)
+			err = p.writeLog(logs, log, planned, records)
 		}
 		if err != nil {
 			return err
 		}
-		replicas = append(replicas, replicaLog{nodes[node], log})
+		replicas = append(replicas, replicaLog{logs, log})
 	}
 	if planned.archived == nil {
 		return nil
