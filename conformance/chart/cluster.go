@@ -34,7 +34,7 @@ const stateHeading = "\n-- the state of the namespace\n"
 
 // diagnosis prints the state of a namespace.
 const diagnosis = `kubectl get pods,pvc,jobs -o wide; kubectl get events --field-selector type=Warning | tail -n 20
-for pod in $(kubectl get pods -o name); do echo "-- $pod"; kubectl logs --tail 60 "$pod" | cut -c1-400; done`
+for pod in $(kubectl get pods -o name); do echo "-- $pod"; kubectl logs --all-containers --ignore-errors --tail 60 "$pod" | cut -c1-400; done`
 
 // runCluster runs a scenario, and adds the state of the namespace to its failure.
 func runCluster(k *kubernetes, namespace string, scenario func(*cluster)) {

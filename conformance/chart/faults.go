@@ -225,26 +225,66 @@ func badInputs(c *cluster) {
 	exits("rack: {podLabel: zone}", "rack.podLabel")
 }
 
-func scheduledBackups(c *cluster) {
+func (c *cluster) createBackupClaim() {
 	c.write("claim.yaml", `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backups},
   spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`)
 	c.sh("kubectl create -f claim.yaml")
+}
+
+// backUp runs the CronJob once, waits for a condition of its Job, and returns the log.
+func (c *cluster) backUp(job, condition string) string {
+	c.sh("kubectl create job %s --from cronjob/gregor-backup", job)
+	c.await("kubectl get job "+job+" -o jsonpath={.status.conditions[*].type}", condition)
+	return c.sh("kubectl logs --selector job-name=%s", job)
+}
+
+func restoreBackup(c *cluster) {
+	c.createBackupClaim()
+	c.createSecrets()
+	c.sh("openssl genpkey -algorithm RSA -out key.pem; kubectl create secret generic backup-key --from-file=key.pem")
+	c.install(chartPath, securedValues+`backup: {schedule: "@yearly", url: /backups/prod, claimName: backups, keySecretName: backup-key}`)
+	c.settle(3)
+	c.gregor("topics create orders --partitions 3")
+	c.gregor("acls add app read topic:orders")
+	c.sh("seq 100 | kubectl exec -i gregor-0 -- gregor produce orders")
+	c.gregor("consume orders --group billing --from beginning --count 100")
+	c.backUp("first", "Complete")
+	c.sh("helm get values gregor -o yaml >values.yaml")
+
+	c.follow("Restore a backup")
+	c.settle(3)
+	contains(c.gregor("acls list"), "orders")
+	c.sh("echo 101 | kubectl exec -i gregor-0 -- gregor produce orders")
+	contains(c.gregor("consume orders --group billing --from beginning --count 1"), "101")
+	c.backUp("second", "Complete")
+
+	// The value stays set while a broker is added, a volume is replaced, and a pod restarts.
+	before := c.identities("gregor-2")
+	c.upgrade("--set replicas=4")
+	c.follow("Replace a lost volume")
+	c.settle(4)
+	c.sh("kubectl delete pod gregor-1")
+	c.settle(4)
+	for _, pod := range []string{"gregor-0", "gregor-1", "gregor-3"} {
+		contains(c.sh("kubectl logs %s --container restore", pod), "nothing is restored")
+	}
+	require(c.identities("gregor-2") == before, "adding a broker has restarted a pod")
+	c.sh("kubectl exec gregor-0 -- gregor consume orders --from beginning --to-end | sort -n | diff - <(seq 101)")
+}
+
+func scheduledBackups(c *cluster) {
+	c.createBackupClaim()
 	c.install(chartPath, `{replicas: 1, backup: {schedule: "@yearly", url: /backups/prod, keep: 1, claimName: backups}}`)
 	c.settle(1)
-	backUp := func(job, condition string) (log string) {
-		c.sh("kubectl create job %s --from cronjob/gregor-backup", job)
-		c.await("kubectl get job "+job+" -o jsonpath={.status.conditions[*].type}", condition)
-		return c.sh("kubectl logs --selector job-name=%s", job)
-	}
 	c.gregor("topics create orders")
 	c.sh("seq 3 | kubectl exec -i gregor-0 -- gregor produce orders")
-	backUp("first", "Complete")
-	contains(backUp("second", "Complete"), "deleted 1 backup")
+	c.backUp("first", "Complete")
+	contains(c.backUp("second", "Complete"), "deleted 1 backup")
 
 	c.sh("kubectl exec gregor-0 -- rm -r /var/lib/kafka/data/gregor/orders-0; kubectl delete pod gregor-0")
 	c.awaitGregor("topics list", "orders")
-	log := backUp("loss", "Failed")
+	log := c.backUp("loss", "Failed")
 	require(strings.Count(log, " is partial") == 1 && !strings.Contains(log, "deleted"), "want one partial backup and no prune:\n%s", log)
 	c.gregor("topics delete-records orders --before end --yes")
-	contains(backUp("later", "Complete"), "warning: keeping backup")
+	contains(c.backUp("later", "Complete"), "warning: keeping backup")
 }

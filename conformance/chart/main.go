@@ -95,6 +95,7 @@ func allChecks(o options, current, older *kubernetes) []check {
 		check{"a restart of all pods turns on security, and changes the password of the nodes", current.in("security", securityChanges)},
 		check{"the Service keeps its pod without a quorum, and a new release uses the old volumes", current.in("reinstall", lostQuorumAndReinstall)},
 		check{"scheduled backups are pruned, and a loss fails the Job and keeps its last copy", current.in("backups", scheduledBackups)},
+		check{"the manual's procedure restores a deleted installation, and only once", current.in("restore", restoreBackup)},
 		check{"a pod reports an unusable Secret or rack label", current.in("bad-inputs", badInputs)})
 	if o.kubeconfig != "" { // the other checks need a further image, or control of the node
 		return checks

@@ -26,7 +26,8 @@ nodeConfig: {"4": {num.replica.fetchers: 4}}
 tls: {secretName: "true"}
 auth: {secretName: "1e3"}
 registry: {enabled: true}
-backup: {schedule: "@daily", url: /backups/a, args: [--throttle, "1000"], envSecretName: "1", keySecretName: "no", claimName: "2"}
+backup: {schedule: "@daily", url: /backups/a, args: [--throttle, "1000"], envSecretName: "1", keySecretName: "no", claimName: "2", keepDaily: 7, alertAfterHours: 26}
+restore: {backup: "1", args: [--exclude, "no"]}
 rack: {podLabel: topology.kubernetes.io/zone}
 service: {annotations: {note: "a: b # {{ c }}"}}
 external: {type: LoadBalancer, domain: example.org, sourceRanges: [192.0.2.0/24], annotations: {internal: "true"}}
@@ -55,6 +56,7 @@ nodeConfig:
 podLabels:
 registry:
 backup:
+restore:
 podAnnotations:
 affinity:
 resources:
@@ -136,6 +138,7 @@ func (c chart) checkRejections() {
 		`replicaCount: 3`:                   "replicaCount",
 		`tls: {secret: a}`:                  "secret",
 		`resources: {limits: {memroy: 1G}}`: "memroy",
+		`restore: {backup: latest}`:         "needs backup.url",
 		`replicas: 2`:                       "replicas",
 		`clusterId: my-cluster`:             "clusterId",
 		`terminationGracePeriodSeconds: 5`:  "terminationGracePeriodSeconds",

@@ -1,5 +1,5 @@
 #!/bin/bash
-# backup.sh URL KEEP FLAG... takes a backup. If that is complete and KEEP is not 0, it then deletes all but KEEP backups.
+# backup.sh URL KEEP FLAG... takes a backup. If that is complete and KEEP is not empty, it then prunes with the flags in KEEP.
 set -euo pipefail
 key=()
 [ ! -d /etc/gregor/backup ] || key=(--key /etc/gregor/backup/key.pem)
@@ -13,4 +13,5 @@ run() {
 }
 
 run create "$1" "${@:3}"
-[ "$2" -eq 0 ] || run prune "$1" --keep "$2"
+read -ra keep <<<"$2"
+[ -z "$2" ] || run prune "$1" "${keep[@]}"

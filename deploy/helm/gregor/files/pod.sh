@@ -112,6 +112,7 @@ serve() {
     set -- "$@" --add-scram "@$out/first-users"
   fi
   [ ! -f "$config/node-1.properties" ] || await_own_name # a single node has no other that could lead meanwhile
+  rm -f /var/lib/kafka/data/restore-begun                  # see restore.sh
   exec gregor serve "$out/server.properties" "$@"
 }
 

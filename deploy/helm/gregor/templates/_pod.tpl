@@ -3,6 +3,7 @@
 {{/* The argument is (list ROOT FILES), with the files of /etc/gregor/config by name. */}}
 {{- define "gregor.podAnnotations" -}}
 {{- $annotations := (index . 0).Values.podAnnotations | default dict | deepCopy -}}
+{{- $_ := set $annotations "kubectl.kubernetes.io/default-container" "gregor" -}}
 {{- range $file, $text := index . 1 -}}
 {{- $_ := set $annotations (printf "gregor.config/%s" $file) $text -}}
 {{- end -}}

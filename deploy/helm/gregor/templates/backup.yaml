@@ -2,29 +2,24 @@
 {{- $backup := .Values.backup | default dict -}}
 {{- if $backup.schedule -}}
 {{- if not $backup.url }}{{ fail "backup.schedule needs backup.url" }}{{ end -}}
-{{- if and (not (hasPrefix "s3://" $backup.url)) (not (and $backup.claimName (regexMatch "^/backups/[^.]" $backup.url))) -}}
-{{- fail "backup.url must start with s3://, or be a folder below /backups/ together with backup.claimName" -}}
+{{- $access := include "gregor.backupAccess" (list . $backup.url false) | fromYaml -}}
+{{- $name := printf "%s-backup" (include "gregor.name" . | trunc 45 | trimSuffix "-") }}{{ $keep := list -}}
+{{- range $key := list "keep" "keepDaily" "keepWeekly" "keepMonthly" -}}
+{{- with get $backup $key | int }}{{ $keep = append $keep (printf "--%s=%d" (kebabcase $key) .) }}{{ end -}}
 {{- end -}}
 {{- $files := pick (include "gregor.files" . | fromJson) "pod.sh" "admin.properties" | merge (dict "backup.sh" (.Files.Get "files/backup.sh")) -}}
-{{- $args := concat (list $backup.url (toString (int $backup.keep))) ($backup.args | default list) -}}
+{{- $args := concat (list $backup.url (join " " $keep)) ($backup.args | default list) -}}
 {{- $pod := include "gregor.commandPod" (list . "backup" $files $args "Never") | fromYaml -}}
 {{- $container := first $pod.spec.containers -}}
 {{- $_ := set $container "command" (list "/bin/bash" "/etc/gregor/config/backup.sh") -}}
 {{- $_ := set $pod.spec "terminationGracePeriodSeconds" 15 -}}
-{{- with $backup.envSecretName }}{{ $_ := set $container "envFrom" (list (dict "secretRef" (dict "name" .))) }}{{ end -}}
-{{- with $backup.keySecretName -}}
-{{- $_ := set $container "volumeMounts" (append $container.volumeMounts (dict "name" "backup-key" "mountPath" "/etc/gregor/backup" "readOnly" true)) -}}
-{{- $secret := dict "secretName" . "defaultMode" 288 "items" (list (dict "key" "key.pem" "path" "key.pem")) -}}
-{{- $_ := set $pod.spec "volumes" (append $pod.spec.volumes (dict "name" "backup-key" "secret" $secret)) -}}
-{{- end -}}
-{{- with $backup.claimName -}}
-{{- $_ := set $container "volumeMounts" (append $container.volumeMounts (dict "name" "backups" "mountPath" "/backups")) -}}
-{{- $_ := set $pod.spec "volumes" (append $pod.spec.volumes (dict "name" "backups" "persistentVolumeClaim" (dict "claimName" .))) -}}
-{{- end -}}
+{{- $_ := set $container "envFrom" $access.envFrom -}}
+{{- $_ := set $container "volumeMounts" (concat $container.volumeMounts $access.volumeMounts) -}}
+{{- $_ := set $pod.spec "volumes" (concat $pod.spec.volumes $access.volumes) -}}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ include "gregor.name" . | trunc 45 | trimSuffix "-" }}-backup
+  name: {{ $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "gregor.labels" . | nindent 4 }}
 spec:
@@ -33,11 +28,35 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
-      # Only one backup reports a loss, so a retry would hide it. Interruptions and timeouts have other exit codes.
+      # Only one backup reports a loss, so a retry would hide it. Interruptions and outages have other exit codes.
       podFailurePolicy:
         rules:
           - action: FailJob
             onExitCodes: {operator: In, values: [1]}
             onPodConditions: []  # the schema of Kubernetes 1.27 requires it
       template: {{- toYaml $pod | nindent 8 }}
+{{- with $backup.alertAfterHours | int }}
+{{- $job := printf "{namespace=%q, cronjob=%q}" $.Release.Namespace $name }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
+  labels: {{- merge ($.Values.serviceMonitor.labels | default dict | deepCopy) (include "gregor.labels" $ | fromYaml) | toYaml | nindent 4 }}
+spec:
+  groups:
+    - name: gregor-backup
+      rules:
+        - alert: GregorBackupTooOld
+          # It also fires if no backup has ever succeeded, and if the metrics are missing.
+          expr: >-
+            time() - (max(kube_cronjob_status_last_successful_time{{ $job }})
+            or max(kube_cronjob_created{{ $job }}) or vector(0)) > {{ . }} * 3600
+          for: 15m
+          labels: {severity: warning, namespace: {{ quote $.Release.Namespace }}, cronjob: {{ $name }}}
+          annotations:
+            summary: No backup has completed for {{ . }} hours.
+            description: Read the log of the last Job of the CronJob {{ $name }}. If that has succeeded, check kube-state-metrics.
+{{- end }}
 {{- end }}

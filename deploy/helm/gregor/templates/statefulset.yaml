@@ -3,6 +3,8 @@
 {{- $name := include "gregor.name" . }}{{ $files := include "gregor.files" . | fromJson -}}
 {{- /* helm upgrade --reuse-values does not add the defaults of values that the installed chart lacked. */ -}}
 {{- $stopTimeout := hasKey .Values "canStopTimeoutSeconds" | ternary .Values.canStopTimeoutSeconds 600 | int -}}
+{{- $restore := include "gregor.restore" . | fromYaml -}}
+{{- if $restore }}{{ $_ := set $files "restore.sh" (.Files.Get "files/restore.sh") }}{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -54,6 +56,9 @@ spec:
             {{- end }}
         {{- end }}
       {{- end }}
+      {{- if $restore }}
+      initContainers: {{- list $restore.container | toYaml | nindent 8 }}
+      {{- end }}
       containers:
         - name: gregor
           {{- include "gregor.containerSettings" . | nindent 10 }}
@@ -98,6 +103,7 @@ spec:
         - {name: data, emptyDir: {}}
         {{- end }}
         {{- include "gregor.volumes" (list . $files) | nindent 8 }}
+        {{- with $restore.volumes }}{{ toYaml . | nindent 8 }}{{ end }}
   {{- if .Values.persistence.enabled }}
   volumeClaimTemplates:
     - apiVersion: v1
