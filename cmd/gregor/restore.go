@@ -153,7 +153,7 @@ func restoreText(r *restore.Report) string {
 		return fmt.Sprintf("node %d: %s", r.Nodes[i].ID, r.Nodes[i].Dir)
 	})
 	if !r.DryRun && r.Tier == "" {
-		fmt.Fprintf(&b, "start the nodes of cluster %s\n", human.Printable(r.ClusterID))
+		fmt.Fprintf(&b, "start the nodes of cluster %s with their usual configuration; each one, also a dedicated controller (--controllers), needs a restored directory\n", human.Printable(r.ClusterID))
 	} else if !r.DryRun {
 		fmt.Fprintf(&b, "start the nodes of cluster %s with the tier %s\n", human.Printable(r.ClusterID), human.Printable(r.Tier))
 	}

@@ -86,3 +86,18 @@ func TestDifferentRestoresFormNoCluster(t *testing.T) {
 		s.Want("the reason is logged", strings.Contains(s.Captured.String(), "belongs to another cluster"), true)
 	})
 }
+
+func TestTierRestoreStartsWithBootstrapServers(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.New(t)
+		const file = harness.RestoreSettings + harness.ThreeServers + " gregor.tier=file:///tier log.dirs=/restored/{id},/second"
+		c.StartWith(file, 1, 2, 3)
+		c.Must(harness.TryCreate(t.Context(), c.FastClient(), harness.TieredTopic("t", 1, 2, 3)))
+		time.Sleep(time.Minute)
+		c.Kill(1, 2, 3)
+		c.RestoreFrom("file:///tier", "")
+		c.StartWith(file, 1, 2, 3)
+		c.Produce("t", "a")
+		c.WantHealth(1, true, "3 brokers, 3 voters")
+	})
+}
