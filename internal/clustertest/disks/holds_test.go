@@ -273,3 +273,25 @@ func TestSingleNodeLosesOneOfTwoDisks(t *testing.T) {
 		c.WantValues(name, "new")
 	})
 }
+
+// The empty batch that replaces the offsets is larger than what is left of theirs.
+func TestAcceptTruncatedCompactedLog(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 1)
+		c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.Assigned("t", 1)))
+		c.Produce("t", "one")
+		c.Produce("t", "two")
+		c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "min.compaction.lag.ms", "3600000")
+		c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "compact")
+		c.Stop(1)
+		const path = "/data/t-0/00000000000000000000.log"
+		data, err := vfs.ReadFile(c.Node(1).Disk, path, 1<<20)
+		c.Must(err)
+		c.Must(vfs.WriteFileAtomic(c.Node(1).Disk, path, data[:len(data)/2+45]))
+		c.Start(1)
+		c.Values(c.FastClient(), "t")
+		c.Must(c.TryAccept("records-corrupt t-0"))
+		c.WantValues("t", "one")
+		c.WantHolds()
+	})
+}

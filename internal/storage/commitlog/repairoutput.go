@@ -113,7 +113,7 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 		}
 	}
 	switch {
-	case m.source != nil && m.compacted && d.Size > 0 && size > d.Size && (!mayHaveGrown || count > recordsIn(old, d)): // their tombstones may already be gone here
+	case m.source != nil && m.compacted && count > 0 && d.Size > 0 && size > d.Size && (!mayHaveGrown || count > recordsIn(old, d)): // their tombstones may already be gone here
 		return fmt.Errorf("%w: it has records that compaction has removed from this replica", ErrNotRepaired)
 	case complete:
 		m.repaired = append(m.repaired, d)
