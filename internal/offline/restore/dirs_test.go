@@ -95,7 +95,7 @@ func TestRunningRestoreIsNotDisturbed(t *testing.T) {
 		reading, resume, result := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 		var once sync.Once
 		store.SetHook(func(r storetest.Request) (_ storetest.Fault) {
-			if strings.HasPrefix(r.Key, "data/") {
+			if r.Op == storetest.Get && strings.HasPrefix(r.Key, "data/") {
 				once.Do(func() { close(reading); <-resume })
 			}
 			return
