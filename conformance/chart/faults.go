@@ -242,7 +242,7 @@ func restoreBackup(c *cluster) {
 	c.createBackupClaim()
 	c.createSecrets()
 	c.sh("openssl genpkey -algorithm RSA -out key.pem; kubectl create secret generic backup-key --from-file=key.pem")
-	c.install(chartPath, securedValues+`backup: {schedule: "@yearly", url: /backups/prod, claimName: backups, keySecretName: backup-key}`)
+	c.install(chartPath, securedValues+`backup: {schedule: "@yearly", url: /backups/prod, claimName: backups, keySecretName: backup-key, keepDaily: 7, keepWeekly: 4, keepMonthly: 6}`)
 	c.settle(3)
 	c.gregor("topics create orders --partitions 3")
 	c.gregor("acls add app read topic:orders")
