@@ -87,7 +87,7 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 			return nil, fmt.Errorf("--exclude %s: backup %s has no such topic", name, s.ID)
 		}
 	}
-	p := &plan{o: o, now: o.Now(), ids: o.Random, topics: map[string]*plannedTopic{}, old: &backup.Backup{}}
+	p := &plan{o: o, now: o.Now(), ids: o.Random, copying: make(chan struct{}, concurrentPartitions), topics: map[string]*plannedTopic{}, old: &backup.Backup{}}
 	p.report = &Report{
 		DryRun: o.DryRun, Source: o.Archive.URL(), Backup: s.ID, BackupTime: s.Time.UTC(), Quotas: len(s.Quotas), Expiring: []Expiring{},
 		Partitions: []Partition{}, Missing: []Missing{}, MovedOffsets: append([]MovedOffset{}, s.Moved...), Warnings: append([]string{}, s.Warnings...),

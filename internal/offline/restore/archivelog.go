@@ -39,7 +39,9 @@ func (p *plan) writeArchived(ctx context.Context, id topic.Partition, replicas [
 	w := &logWriter{replicas: replicas, epoch: planned.leaderEpoch, start: planned.start, end: -1}
 	written, err := w.resume(planned)
 	if err == nil && written.end < planned.end {
+		p.copying <- struct{}{}
 		err = w.download(p.o.Archive.Sets(ctx, planned.archived, max(written.end, 0)), written)
+		<-p.copying
 	}
 	if err != nil {
 		return err

@@ -43,6 +43,7 @@ type plan struct {
 	digest  [sha256.Size]byte // see digestOf
 	ids     io.Reader         // the source of the IDs in the metadata
 	isShare bool
+	copying chan struct{} // has a token for each partition that is being downloaded
 
 	brokers, controllers []int32
 	topics               map[string]*plannedTopic

@@ -182,7 +182,7 @@ func (p *plan) writeNodes(ctx context.Context, records contents) (err error) {
 	}
 	workers := 1
 	if p.o.Archive != nil {
-		workers = concurrentPartitions
+		workers = 2 * concurrentPartitions // the others create their logs meanwhile, which mostly waits for syncs
 	}
 	return p.o.each(ctx, "writing partitions", len(all), workers, func(ctx context.Context, i int) error {
 		if err := errors.Join(p.writePartition(ctx, nodes, all[i], records[all[i]]), ctx.Err()); err != nil {
