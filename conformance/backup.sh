@@ -1,12 +1,15 @@
 # The variables and functions are shared with lib.sh, which shellcheck does not see.
 # shellcheck shell=bash disable=SC2034,SC2153,SC2317,SC2329
-# Backups of a loaded cluster; sourced by run. PARTS can name gregor and kafka, and KAFKA_NODES is the size of Kafka's cluster.
+# Backups of a loaded cluster; sourced by run. PARTS can name gregor, kafka and streams, and KAFKA_NODES is the size of Kafka's cluster.
 
 # shellcheck source=/dev/null
 . ./tiered/store.sh
 
 BACKUP=$WORK/backup
 TIERED=$BACKUP
+
+# shellcheck source=/dev/null
+. ./backup/streams.sh
 
 # bank_config DIR ID... writes DIR/ID.properties for the nodes of a cluster, and sets BROKER.
 bank_config() {
@@ -111,13 +114,15 @@ backup_part() { # gregor|kafka ID...
   check "$1: it restores to three nodes" restores "$bucket" 1 gregor 1 2 3
 }
 
-prepare_backups() { rm -rf "$BACKUP" && mkdir -p "$BACKUP" && go build -o "$BACKUP/bank" ./backup && new_store; }
+prepare_bank() { go build -o "$BACKUP/bank" ./backup && new_store; }
 
-choose_parts gregor kafka || return
-check "the bank is built, and SeaweedFS runs" prepare_backups
+choose_parts gregor kafka streams || return
+rm -rf "$BACKUP" && mkdir -p "$BACKUP"
+if has_part gregor || has_part kafka; then check "the bank is built, and SeaweedFS runs" prepare_bank; fi
 if has_part gregor; then backup_part gregor 1 2 3; fi
 if has_part kafka; then
   mapfile -t KAFKA_IDS < <(seq "${KAFKA_NODES:-3}")
   backup_part kafka "${KAFKA_IDS[@]}"
 fi
 stop "${STORE_PID:-}" -KILL
+if has_part streams; then streams_part; fi
