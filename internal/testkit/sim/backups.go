@@ -22,6 +22,7 @@ const (
 	backupInterval = 20 * time.Second // at most
 	backupTimeout  = time.Minute
 	burstDuration  = 300 * time.Millisecond // covers a backup's first two attempts to choose its end
+	slowBackupRate = 20_000                 // bytes per second; the processor purges records during such a backup
 )
 
 // backups are the incremental backups of a run. Only the goroutine that takes them uses list, until done is closed.
@@ -51,7 +52,7 @@ func (s *simulation) startBackups(ctx context.Context) {
 		for ; ctx.Err() == nil; time.Sleep(upTo(rng, backupInterval)) {
 			s.running.Go(s.burstTransactions)
 			time.Sleep(upTo(rng, burstDuration/10))
-			if b, err := s.backUp(ctx); err == nil && s.backups.hasAllTopics(ctx, b) {
+			if b, err := s.backUp(ctx, pick(rng, []int64{0, 0, slowBackupRate})); err == nil && s.backups.hasAllTopics(ctx, b) {
 				s.backups.list = append(s.backups.list, b)
 			}
 		}
@@ -77,14 +78,14 @@ func (all *backups) hasAllTopics(ctx context.Context, b backup) bool {
 }
 
 // backUp takes a backup, and returns an error unless it is complete. Any goroutine may call it.
-func (s *simulation) backUp(ctx context.Context) (b backup, err error) {
+func (s *simulation) backUp(ctx context.Context, bytesPerSecond int64) (b backup, err error) {
 	b.schemas = s.schemas.registered()
 	for p := range int32(partitions) {
 		b.ends[p] = s.checker.known(p)
 	}
 	cluster := source.New(source.Options{Bootstrap: s.addresses(), Dial: s.clients.Dial})
 	defer cluster.Close()
-	b.Result, err = create.Run(ctx, create.Options{Cluster: cluster, Repository: s.backups.repository, Patience: faultMax})
+	b.Result, err = create.Run(ctx, create.Options{Cluster: cluster, Repository: s.backups.repository, BytesPerSecond: bytesPerSecond, Patience: faultMax})
 	s.logger.Info("BACKUP", "result", fmt.Sprintf("%+v", b.Result), "err", err)
 	if err == nil && b.State != archive.Complete {
 		err = fmt.Errorf("the backup lacks %v", b.Unread)
@@ -102,7 +103,7 @@ func (s *simulation) auditBackups() {
 		if original, err = s.readContents(ctx, s.addresses()); err != nil {
 			return err
 		}
-		if last, err = s.backUp(ctx); err != nil {
+		if last, err = s.backUp(ctx, 0); err != nil {
 			return err
 		}
 		after, err := s.readContents(ctx, s.addresses()) // expiring locks can still cause dead letters
@@ -114,6 +115,7 @@ func (s *simulation) auditBackups() {
 	if !taken || !s.auditRestore("last", last, original.difference) || len(s.backups.list) == 0 {
 		return
 	}
+	s.auditProcessor(append(slices.Clone(s.backups.list), last))
 	earlier := pick(s.rng, s.backups.list)
 	if !earlier.maySplitTransactions() {
 		s.faults["seeds that restore an earlier backup with whole transactions"]++

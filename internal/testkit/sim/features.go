@@ -17,7 +17,7 @@ const featureSeeds = 4
 // A featurePlan lists the optional features of a seed, apart from tiered storage and self-repair. All seeds with such a plan
 // have compaction, transactions and a share group.
 type featurePlan struct {
-	backups  bool // backups.go
+	backups  bool // backups.go, processor.go
 	mirror   bool // standby.go
 	undelete bool // undelete.go
 	registry bool // registry.go
@@ -77,13 +77,14 @@ func (s *simulation) prepareFeatures() bool {
 	if p.registry && !(s.insist("registering the first schema", recoveryTimeout, s.registerSchema) && s.await("replication of the schemas", recoveryTimeout, s.healthy)) {
 		return false
 	}
-	return !p.mirror || s.startMirror()
+	return (!p.backups || s.createWorkTopic()) && (!p.mirror || s.startMirror())
 }
 
 // startFeatureClients starts the clients of the plan's features. They stop when ctx ends.
 func (s *simulation) startFeatureClients(ctx context.Context) {
 	if s.plan.features.backups {
 		s.startBackups(ctx)
+		s.startClient(0, func(c *client) { c.runProcessor(ctx) })
 	}
 	if s.plan.features.registry {
 		s.startClient(0, func(c *client) { c.registerSchemas(ctx, s) })

@@ -16,12 +16,12 @@ const (
 	catchUpTimeout = 90 * time.Second
 )
 
-// startMirror starts a second cluster, which mirrors all topics except those that the run recreates.
+// startMirror starts a second cluster, which mirrors all topics except those that the run recreates, and that of the processor.
 func (s *simulation) startMirror() (ok bool) {
 	if s.standby, ok = s.startStandalone("standby", vfs.NewMem()); !ok {
 		return false
 	}
-	d := mirroring.Definition{Bootstrap: s.addresses(), Topics: ".*", Exclude: recreatedTopic + "|" + expiringTopic}
+	d := mirroring.Definition{Bootstrap: s.addresses(), Topics: ".*", Exclude: recreatedTopic + "|" + expiringTopic + "|" + workTopic}
 	return s.commandStandby("creating the mirror", func(ctx context.Context, c *admin.Client) error {
 		plan, err := c.DefineMirror(ctx, mirroring.Create, mirrorName, d, true)
 		if err == nil && !plan.Executed {
