@@ -2,12 +2,17 @@ package sim
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/backup/create"
@@ -50,8 +55,6 @@ func (s *simulation) startBackups(ctx context.Context) {
 	s.running.Go(func() {
 		defer close(s.backups.done)
 		for ; ctx.Err() == nil; time.Sleep(upTo(rng, backupInterval)) {
-			s.running.Go(s.burstTransactions)
-			time.Sleep(upTo(rng, burstDuration/10))
 			if b, err := s.backUp(ctx, pick(rng, []int64{0, 0, slowBackupRate})); err == nil && s.backups.hasAllTopics(ctx, b) {
 				s.backups.list = append(s.backups.list, b)
 			}
@@ -71,6 +74,20 @@ func (s *simulation) burstTransactions() {
 	}
 }
 
+// A backupConn calls beforeCut when a backup lists the groups, which it does just before it chooses its end.
+type backupConn struct {
+	net.Conn
+	beforeCut func()
+}
+
+// Write implements net.Conn. It relies on each request being written in a single call.
+func (c *backupConn) Write(b []byte) (int, error) {
+	if len(b) > 8 && kmsg.Key(binary.BigEndian.Uint16(b[4:])) == kmsg.ListGroups {
+		c.beforeCut()
+	}
+	return c.Conn.Write(b)
+}
+
 // hasAllTopics reports false for a backup that was taken between the deletion of a topic and its undelete.
 func (all *backups) hasAllTopics(ctx context.Context, b backup) bool {
 	m, err := all.repository.Load(ctx, b.ID)
@@ -83,7 +100,14 @@ func (s *simulation) backUp(ctx context.Context, bytesPerSecond int64) (b backup
 	for p := range int32(partitions) {
 		b.ends[p] = s.checker.known(p)
 	}
-	cluster := source.New(source.Options{Bootstrap: s.addresses(), Dial: s.clients.Dial})
+	burst := sync.OnceFunc(func() { s.running.Go(s.burstTransactions) })
+	cluster := source.New(source.Options{Bootstrap: s.addresses(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		nc, err := s.clients.Dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return &backupConn{nc, burst}, nil
+	}})
 	defer cluster.Close()
 	b.Result, err = create.Run(ctx, create.Options{Cluster: cluster, Repository: s.backups.repository, BytesPerSecond: bytesPerSecond, Patience: faultMax})
 	s.logger.Info("BACKUP", "result", fmt.Sprintf("%+v", b.Result), "err", err)
@@ -116,11 +140,41 @@ func (s *simulation) auditBackups() {
 		return
 	}
 	s.auditProcessor(append(slices.Clone(s.backups.list), last))
+	for _, b := range s.backups.list {
+		if err := s.checkCommits(b); err != nil {
+			s.checker.violate("backup %s: %v", b.ID, err)
+		}
+	}
 	earlier := pick(s.rng, s.backups.list)
 	if !earlier.maySplitTransactions() {
 		s.faults["seeds that restore an earlier backup with whole transactions"]++
 	}
 	s.auditRestore("earlier", earlier, func(restored *contents) error { return earlier.check(original, restored) })
+}
+
+// checkCommits returns an error unless a backup has equally many committed transactions in the partitions of txnTopic, or has warned.
+// Few cuts fall between two markers, so this check needs no node and runs for every backup.
+func (s *simulation) checkCommits(b backup) error {
+	m, err := s.backups.repository.Load(s.ctx, b.ID)
+	if err != nil || b.maySplitTransactions() {
+		return err
+	}
+	var commits [transactors]int
+	for i, p := range m.Topic(txnTopic).Partitions {
+		var transactions archive.Transactions
+		for batch, err := range s.backups.repository.Batches(s.ctx, p, p.Start) {
+			if err != nil {
+				return err
+			}
+			if f, ended := transactions.Add(batch); ended && f.Committed {
+				commits[i]++
+			}
+		}
+	}
+	if commits[0] != commits[1] {
+		return fmt.Errorf("the partitions of %s have %v committed transactions", txnTopic, commits)
+	}
+	return nil
 }
 
 // auditRestore restores a backup to a new node, and checks its contents.
