@@ -90,6 +90,7 @@ func (r *run) tryCut(ctx context.Context, window time.Duration) (*cut, error) {
 	if err := r.discover(ctx); err != nil {
 		return nil, err
 	}
+	leaders := r.latest()
 	starts, err := r.offsets(ctx, r.partitions(anyPartition), source.Start)
 	if err != nil {
 		return nil, err
@@ -123,7 +124,20 @@ func (r *run) tryCut(ctx context.Context, window time.Duration) (*cut, error) {
 	c.align(tails, window)
 	c.checkReads(o.count, len(tails), compacted)
 	c.notes = append(c.notes, groups.finish(c.ends, tails)...)
-	return c, nil
+	return c, r.checkLeaders(ctx, c, leaders)
+}
+
+// checkLeaders marks the cut for another attempt if a leader has changed since the metadata before it. A former leader that is cut
+// off from its cluster keeps reporting its old end, while the other partitions advance.
+func (r *run) checkLeaders(ctx context.Context, c *cut, before *source.Metadata) error {
+	if _, err := r.readPlacement(ctx); err != nil {
+		return err
+	}
+	if r.Cluster.Precedes(before, r.latest()) {
+		c.split = true
+		c.notes = append(c.notes, "leaders changed at the end of the backup, so a partition may end early, and a transaction may be restored in only some of its partitions")
+	}
+	return nil
 }
 
 // checkReads marks the cut for another attempt if there were too few polls to match the transactions of the tails, or if

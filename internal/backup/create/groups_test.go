@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/gregortest"
@@ -84,4 +85,36 @@ func TestGroupOfMovingCoordinatorIsBackedUp(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The leader is cut off from the other nodes after the backup has read the metadata for its cut, and still responds to clients.
+func TestLeaderReplacedDuringTheCut(t *testing.T) {
+	run(t, 3, func(f *fixture) {
+		must(f.admin.CreateTopic(f.Context(), 1, 3, nil, "orders"))
+		time.Sleep(time.Second)
+		f.produce("orders", "a=1")
+		leader := int(must(f.admin.ListTopics(f.Context(), "orders"))["orders"].Partitions[0].Leader)
+		others := []int{leader%3 + 1, (leader+1)%3 + 1}
+		replace := sync.OnceFunc(func() {
+			for _, id := range others {
+				f.Cut(leader, id)
+				f.Cut(id, leader)
+			}
+			time.Sleep(8 * time.Second)
+			client := must(kgo.NewClient(kgo.SeedBrokers(f.Addrs()[others[0]-1]), kgo.Dialer(f.Dial), kgo.DisableIdempotentWrite()))
+			defer client.Close()
+			must(client.ProduceSync(f.Context(), &kgo.Record{Topic: "orders", Key: []byte("b"), Value: []byte("2")}).First())
+		})
+		defer f.Heal()
+		cluster := source.New(source.Options{Bootstrap: f.Addrs(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			nc, err := f.Dial(ctx, network, address)
+			if err != nil || address != f.Addrs()[leader-1] {
+				return nc, err
+			}
+			return listingConn{nc, replace}, nil
+		}})
+		defer cluster.Close()
+		must(create.Run(f.Context(), create.Options{Cluster: cluster, Repository: f.repo}))
+		f.want("orders", "a=1", "b=2")
+	})
 }
