@@ -78,13 +78,13 @@ type Node struct {
 	diverged string            // why the previous run stopped, or ""
 	found    logdir.Inspection // for a second ownership check
 
-	log            atomic.Pointer[metalog.Options]
-	member         atomic.Pointer[member.Member]   // set once its listeners are open
-	quorum         atomic.Pointer[quorum.Quorum]   // set once it has started
-	stopped        atomic.Pointer[problem.Problem] // the reason, while the node waits because it is ahead of the quorum
-	restart        atomic.Pointer[error]           // why the node is restarting
-	recoveredAlone atomic.Bool                     // this startup has applied the recovery of a single node
-	acls           atomic.Pointer[localACLs]
+	log        atomic.Pointer[metalog.Options]
+	member     atomic.Pointer[member.Member]   // set once its listeners are open
+	quorum     atomic.Pointer[quorum.Quorum]   // set once it has started
+	stopped    atomic.Pointer[problem.Problem] // the reason, while the node waits because it is ahead of the quorum
+	restart    atomic.Pointer[error]           // why the node is restarting
+	unattended atomic.Bool                     // this startup has applied a recovery that needed no operator
+	acls       atomic.Pointer[localACLs]
 }
 
 // Prepare reads what earlier runs have left for this startup. It writes nothing.
@@ -103,7 +103,7 @@ func (r *Node) Prepare(c *config.Broker, opts Options) (err error) {
 	if r.order, err = rebuilder.ReadOrder(o); err != nil {
 		return err
 	}
-	r.recoveredAlone.Store(r.order != nil && !o.Mode.Clustered())
+	r.unattended.Store(r.order != nil && (r.order.Unattended || !o.Mode.Clustered()))
 	r.takeOver = r.takesOver(o)
 	o.TakeOver = r.takeOver
 	r.log.Store(&o)

@@ -110,9 +110,9 @@ func (r *Node) RecoverSingleNode(ctx context.Context) error {
 	return r.Restarting()
 }
 
-// Notices reports the recovery of a single node until its next startup, because no operator may know of it.
+// Notices reports an unattended recovery until the next startup, because no operator may know of it.
 func (r *Node) Notices() []problem.Problem {
-	if !r.recoveredAlone.Load() {
+	if !r.unattended.Load() {
 		return nil
 	}
 	return []problem.Problem{problem.MetadataWentBack.New("this node has recovered from metadata that had gone back",

@@ -239,3 +239,21 @@ func TestUnusedRestoredVotersRecoverUnattended(t *testing.T) {
 		c.WantHealth(1, true, "")
 	})
 }
+
+// The cluster has continued without the newest node that responds, so the other two may only be on the wrong disks.
+func TestNodeOutsideTheISRDoesNotRecoverUnattended(t *testing.T) {
+	harness.RunSupervised(t, func(c *harness.TestCluster) {
+		c.StartWith(harness.ThreeVoters, 1, 2, 3)
+		c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.Assigned("t", 1, 2, 3)))
+		c.Produce("t", "a")
+		rollBack := c.BackUp(1, 2)
+		c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.Assigned("late", 3)))
+		c.Stop(3)
+		c.Produce("t", "b")
+		c.Kill(1, 2)
+		rollBack()
+		c.Start(1, 2, 3)
+		time.Sleep(time.Minute)
+		c.WantHealth(1, false, "stopped until a recovery")
+	})
+}

@@ -43,7 +43,7 @@ func (a *Agent) coordinate(ctx context.Context, execute bool, cause string, deci
 			return p, err
 		}
 	}
-	order := Order{ClusterID: s.report(p.Source).ClusterID}
+	order := Order{ClusterID: s.report(p.Source).ClusterID, Unattended: cause == unattendedCause}
 	if p.Epoch > 0 {
 		order.Snapshot, err = s.snapshot(p, nil, a.host.Log())
 		if err != nil {

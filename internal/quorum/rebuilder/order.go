@@ -15,12 +15,14 @@ import (
 // orderFile is the name of a stored Order in metadata.log.dir.
 const orderFile = checkpoint.RecoveryOrder
 
-// An Order is an operator's decision to replace one node's metadata log. It stays on disk until it has been applied, so
+// An Order is a decision to replace one node's metadata log. It stays on disk until it has been applied, so
 // that the next startup completes it after a crash.
 type Order struct {
 	ClusterID string `json:"clusterId"`
 	Node      int32  `json:"node"`
 	Snapshot  []byte `json:"snapshot"` // nil makes the node set its log aside and fetch the leader's
+
+	Unattended bool `json:"unattended,omitempty"` // no operator knows of it
 }
 
 // Store writes the Order durably.

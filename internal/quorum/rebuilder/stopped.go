@@ -15,6 +15,8 @@ import (
 // stoppedBackoffMax is long, because a survey makes every node read its metadata log.
 const stoppedBackoffMax = 5 * time.Minute
 
+const unattendedCause = "the voters have lost metadata, and have not been used since"
+
 // recoveredAbove reports whether a recovery has put this leader above all epochs of a stopped node. Only then may that
 // node drop its metadata. Otherwise its replicas may hold other records than their leaders in the same leader epochs, and
 // would join the ISR without a comparison.
@@ -39,8 +41,12 @@ func (a *Agent) RecoverUnattended(ctx context.Context) {
 		if err != nil {
 			return err
 		}
-		p, err := a.coordinate(ctx, true, "the voters have lost metadata, and have not been used since", func(s *survey) *rebuild.Plan {
-			if err := s.checkUndisputed(self); err != nil {
+		p, err := a.coordinate(ctx, true, unattendedCause, func(s *survey) *rebuild.Plan {
+			err := s.checkUndisputed(self)
+			if err == nil {
+				err = s.checkReplicasSurvive(s.copies[self].Image)
+			}
+			if err != nil {
 				return &rebuild.Plan{Refusal: err.Error()}
 			}
 			return decide(s, &self)
@@ -70,6 +76,20 @@ func (s *survey) checkUndisputed(id int32) error {
 	}
 	if heads[i].ID != id {
 		return fmt.Errorf("the recovery is left to node %d", heads[i].ID)
+	}
+	return nil
+}
+
+// checkReplicasSurvive returns an error if the newest metadata shows that only nodes which have gone back had all records of a
+// partition. Their right disks may still exist.
+func (s *survey) checkReplicasSurvive(newest *metadata.Image) error {
+	survives := func(id int32) bool { return s.report(id) != nil && s.report(id).State == rebuild.Stopped }
+	for t := range newest.Topics() {
+		for i, p := range t.Partitions {
+			if !slices.ContainsFunc(p.ISR, survives) && !slices.ContainsFunc(p.ELR, survives) {
+				return fmt.Errorf("all in-sync replicas of %s-%d may be on older disks", t.Name, i)
+			}
+		}
 	}
 	return nil
 }
