@@ -2,9 +2,11 @@ package archive
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 )
 
@@ -17,6 +19,14 @@ type interval struct {
 }
 
 func (v interval) began() string { return v.earlier.Time.UTC().Format(time.RFC3339) }
+
+// resetAdvice completes the warning about a log that lacks records of the earlier backup.
+func (v interval) resetAdvice() string {
+	if len(v.earlier.Groups) == 0 {
+		return ""
+	}
+	return "; groups resume as in that backup, so reset any group that must write those records again"
+}
 
 // reaches reports whether a log starts at or before the requested time.
 func (v interval) reaches(p *Partition) bool {
@@ -52,14 +62,14 @@ func (r *Repository) topicWasWritten(ctx context.Context, v interval, t *Topic) 
 func (r *Repository) addDeleted(ctx context.Context, s *Snapshot, v interval) error {
 	for _, old := range v.earlier.Topics {
 		for _, p := range old.Partitions {
-			p.earlierEnd = p.End
+			p.earlierEnd, p.isEarlier = p.End, true
 		}
 		i, found := s.find(old.Name)
 		var err error
 		switch {
 		case !found:
 			s.Topics = slices.Insert(s.Topics, i, old)
-			s.warnf("topic %s ends at %s, because the next backup does not have it", old.Name, v.began())
+			s.warnf("topic %s ends at %s, because the next backup does not have it; groups that began to read it later have no offsets", old.Name, v.began())
 		case s.Topics[i].ID != old.ID:
 			err = r.chooseTopic(ctx, s, v, i)
 		default:
@@ -74,7 +84,7 @@ func (r *Repository) addDeleted(ctx context.Context, s *Snapshot, v interval) er
 	reported := s.GapSet()
 	for _, g := range v.earlier.Gaps {
 		p := s.Partition(g.Topic, g.Partition)
-		if g.Code == OffsetsCorrupt && p != nil && (g.First < p.seam.offset || p.FirstLost != nil && p.earlierEnd == p.End) && !reported[g.Missing] {
+		if g.Code == OffsetsCorrupt && p != nil && (g.First < p.seam.offset || p.isEarlier) && !reported[g.Missing] {
 			s.warnf("backup %s lacks %v", v.earlier.ID, g)
 		}
 	}
@@ -86,7 +96,7 @@ func (r *Repository) chooseTopic(ctx context.Context, s *Snapshot, v interval, i
 	name := s.Topics[i].Name
 	written, err := r.topicWasWritten(ctx, v, s.Topics[i])
 	if written {
-		s.warnf("topic %s was recreated, and its timestamps suggest that this was before the requested time; backup %s has the former topic", name, v.earlier.ID)
+		s.warnf("topic %s was recreated, and its timestamps suggest that this was before the requested time; backup %s has the former topic%s", name, v.earlier.ID, v.resetAdvice())
 	}
 	if written || err != nil {
 		return err
@@ -104,7 +114,8 @@ func (r *Repository) joinPartition(ctx context.Context, s *Snapshot, v interval,
 		was.LeaderEpoch = max(was.LeaderEpoch, p.LeaderEpoch)
 		*p = *was
 	}
-	differs, err := r.differ(ctx, was, p, old.Compacted())
+	compacted := old.Compacted() || s.Topic(old.Name).Compacted()
+	differs, err := r.differ(ctx, was, p, compacted)
 	written := false
 	if differs && err == nil {
 		written, err = r.wasWritten(ctx, v, p)
@@ -114,7 +125,7 @@ func (r *Repository) joinPartition(ctx context.Context, s *Snapshot, v interval,
 		return err
 	case written:
 		s.warnf("partition %s-%d has lost or replaced records, and its timestamps suggest that this was before the requested time; "+
-			"backup %s has the former ones", old.Name, n, v.earlier.ID)
+			"backup %s has the former ones%s", old.Name, n, v.earlier.ID, v.resetAdvice())
 		return nil
 	case differs:
 		replace("it lost or replaced records")
@@ -129,8 +140,8 @@ func (r *Repository) joinPartition(ctx context.Context, s *Snapshot, v interval,
 	if old.Compacted() && p.endsBy(v.atMs) && p.Start <= was.Start { // it has the state of the requested time
 		return nil
 	}
-	if p.Start > was.Start || p.Start == was.Start && old.Compacted() {
-		return r.join(ctx, was, p, old.Compacted())
+	if p.Start > was.Start || p.Start == was.Start && compacted {
+		return r.join(ctx, was, p, compacted)
 	}
 	return nil
 }
@@ -149,4 +160,18 @@ func (r *Repository) differ(ctx context.Context, was, p *Partition, compacted bo
 		v.Batch, err = tail.Compare(r.Batches(ctx, p, tail[0].BaseOffset()), compacted)
 	}
 	return logmatch.Relate(was.End, v).IsLoss(), err
+}
+
+// undoDeletingConfigs gives each topic its earlier value of a config that now deletes more, because that may be the mistake to undo.
+func (s *Snapshot) undoDeletingConfigs(earlier *Manifest) {
+	for _, old := range earlier.Topics {
+		t := s.Topic(old.Name)
+		for _, key := range slices.Sorted(maps.Keys(old.Configs)) {
+			later, known := t.Configs[key]
+			if was := old.Configs[key]; known && t.ID == old.ID && later != was && config.DeletesMore(key, later, was) {
+				t.Configs[key] = was
+				s.warnf("topic %s has %.100s=%.100s as in backup %s, because the later value %.100s can delete restored records", t.Name, key, was, earlier.ID, later)
+			}
+		}
+	}
 }

@@ -45,7 +45,7 @@ func (s *Snapshot) rewindGroups(earlier *Manifest) {
 				s.warnf("partition %v lacks the offsets below %d, which group %s may not have read by the requested time", key.Partition, p.Start, g.ID)
 			}
 			o.Offset = p.clamp(o.Offset)
-			if o.Offset != later.Offset {
+			if o.Offset < later.Offset || o.Offset > later.Offset && p.isEarlier { // otherwise the group was moved back in this log
 				g.Offsets[n], s.Moved = o, append(s.Moved, MovedOffset{g.ID, o.Topic, o.Partition, later.Offset, o.Offset})
 			}
 		}

@@ -88,6 +88,7 @@ type Partition struct {
 	// A restore to a time sets these fields.
 	backupEnd  int64 // End before it was lowered
 	earlierEnd int64 // End in the backup before that time, if this log continues it
+	isEarlier  bool  // the whole log is that of the earlier backup
 	seam       seam
 }
 

@@ -35,7 +35,11 @@ func (r *Repository) rewind(ctx context.Context, s *Snapshot, earlier *Manifest,
 	for _, t := range s.Topics {
 		for n, p := range t.Partitions {
 			overwritten := t.Compacted() && (p.seam.offset > 0 || !p.endsBy(at.UnixMilli()))
-			end, err := r.offsetAfter(ctx, p, at.UnixMilli())
+			id := topic.Partition{Topic: t.Name, Partition: int32(n)}
+			end, timestamp, err := r.offsetAfter(ctx, p, at.UnixMilli(), s.Time.UnixMilli())
+			if err == nil && end < p.End {
+				err = r.warnOfDisorder(ctx, s, id, end, min(at.UnixMilli(), timestamp-guessMaxMs))
+			}
 			if err != nil {
 				return err
 			}
@@ -45,7 +49,7 @@ func (r *Repository) rewind(ctx context.Context, s *Snapshot, earlier *Manifest,
 				transactional = append(transactional, p)
 			}
 			if overwritten {
-				if err := r.warnOfCompaction(ctx, s, topic.Partition{Topic: t.Name, Partition: int32(n)}, earlier); err != nil {
+				if err := r.warnOfCompaction(ctx, s, id, earlier); err != nil {
 					return err
 				}
 			}
@@ -56,6 +60,9 @@ func (r *Repository) rewind(ctx context.Context, s *Snapshot, earlier *Manifest,
 	}
 	if err := r.alignAt(ctx, s, transactional, at.UnixMilli()); err != nil {
 		return err
+	}
+	if earlier != nil {
+		s.undoDeletingConfigs(earlier)
 	}
 	s.rewindGroups(earlier)
 	if len(s.Moved) > 0 && slices.ContainsFunc(transactional, func(p *Partition) bool { return p.End > max(p.Start, p.earlierEnd) }) {
@@ -104,21 +111,49 @@ func (r *Repository) warnOfCompaction(ctx context.Context, s *Snapshot, id topic
 	return nil
 }
 
-// offsetAfter returns the first offset of the first batch that has a timestamp after atMs, or else p.End. The batches of the
-// earlier backup are older, whatever their timestamps.
-func (r *Repository) offsetAfter(ctx context.Context, p *Partition, atMs int64) (int64, error) {
-	candidates := *p
-	candidates.Objects = slices.DeleteFunc(slices.Clone(p.Objects), func(o Object) bool { return o.MaxTimestamp <= atMs })
-	for b, err := range r.Batches(ctx, &candidates, p.earlierEnd) {
+// offsetAfter returns the first offset and the timestamp of the first batch after atMs, or else p.End. The batches of the earlier
+// backup are older, whatever their timestamps. A timestamp after backupMs is wrong, and counts only if no older batch follows it.
+func (r *Repository) offsetAfter(ctx context.Context, p *Partition, atMs, backupMs int64) (end, timestamp int64, _ error) {
+	end = p.End
+	i := slices.IndexFunc(p.Objects, func(o Object) bool { return o.MaxTimestamp > atMs && o.Last >= p.earlierEnd })
+	if i < 0 {
+		return end, 0, nil
+	}
+	for b, err := range r.Batches(ctx, p, max(p.Objects[i].First, p.earlierEnd)) {
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
-		if b.MaxTimestamp() > atMs {
-			first, err := b.FirstOffset()
-			return max(first, p.Start, p.earlierEnd), err
+		if b.MaxTimestamp() <= atMs {
+			end = p.End
+			continue
+		}
+		first, err := b.FirstOffset()
+		if end == p.End {
+			end, timestamp = max(first, p.Start, p.earlierEnd), b.MaxTimestamp()
+		}
+		if err != nil || b.MaxTimestamp() <= backupMs {
+			return end, timestamp, err
 		}
 	}
-	return p.End, nil
+	return end, timestamp, nil
+}
+
+// warnOfDisorder names the first batch after end that has a timestamp up to olderMs. The markers of transactions have the brokers'
+// timestamps, so their records do not count.
+func (r *Repository) warnOfDisorder(ctx context.Context, s *Snapshot, id topic.Partition, end, olderMs int64) error {
+	rest := *s.Partition(id.Topic, id.Partition)
+	rest.Objects = slices.DeleteFunc(slices.Clone(rest.Objects), func(o Object) bool { return o.MinTimestamp > olderMs })
+	for b, err := range r.Batches(ctx, &rest, end) {
+		if err != nil {
+			return err
+		}
+		if 0 <= b.MaxTimestamp() && b.MaxTimestamp() <= olderMs && (!b.IsTransactional() || b.IsControl()) {
+			s.warnf("partition %v lacks the offsets %d to %d, although offset %d is from before the requested time, because its timestamps are out of order",
+				id, end, rest.End-1, b.LastOffset())
+			break
+		}
+	}
+	return nil
 }
 
 // alignAt lowers the ends of partitions so that transactions stay whole. For a producer without unique epochs, it

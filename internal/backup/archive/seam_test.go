@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"fmt"
 	"strconv"
 	"strings"
@@ -63,6 +64,9 @@ func TestRestoreToTimeMissesNothing(t *testing.T) {
 	}
 	f("delete", "10 20", "10 20 30 40", "[0 1 2] from 1", "")
 	f("delete", "99 20", "99 20 30 40", "[0 1 2] from 1", "")
+	f("delete", "10 20", "10 20 99 30 99 40 31", "[0 1 2 3] from 1", "")
+	f("delete", "10 20", "10 20 99000 40 30", "[0 1] from 1", "although offset 4 is from before")
+	f("delete", "10 20", "10 26", "[0 1] from 0", "reset any group")
 	f("delete", "10 20", "- 20 30 40", "[0 1 2] from 1", "")
 	f("delete", "10 20", "- - - 30 40", "[0 1 3] from 1", "lacks the offsets 2 to 2")
 	f("delete", "10 20", "10 26 30 40", "[0 1 2] from 0", "has the former ones")
@@ -85,5 +89,25 @@ func TestTimeBeforeAllRecordsIsRejected(t *testing.T) {
 	write(t, r, 100, map[string]*testLog{"t": logOf(50)})
 	if _, err := r.Choose(t.Context(), Selection{Time: time.UnixMilli(49)}); !strings.Contains(fmt.Sprint(err), "check --time") {
 		t.Errorf("got the error %v", err)
+	}
+}
+
+// Between the backups, a group was moved back, and the topic was compacted by mistake.
+func TestRestoreToTimeUndoesChanges(t *testing.T) {
+	r := open(t, storetest.New())
+	for i, text := range []string{"10 20", ". 20 30"} {
+		l, _ := parseLog(text)
+		configs := map[string]string{cleanupPolicyKey: []string{"delete", "compact"}[i], retentionMsKey: fmt.Sprint(1000 + i)}
+		m := &Manifest{Time: time.UnixMilli(25 + 30*int64(i)), Topics: []*Topic{{Name: "t", Configs: configs, Partitions: []*Partition{{}}}}}
+		m.Groups = []Group{{ID: "g", Offsets: []Offset{{Topic: "t", Offset: int64(2 - i)}}}}
+		must(0, r.Write(t.Context(), m, func(string, int32) []byte { return l.bytes }))
+	}
+	want := Selection{Time: time.UnixMilli(35)}
+	s := must(r.Choose(t.Context(), want))
+	if got := fmt.Sprint(s.Topics[0].Configs, s.Groups[0].Offsets[0].Offset, len(s.Warnings)); got != "map[cleanup.policy:delete retention.ms:1001] 1 1" {
+		t.Errorf("got the configs, offset and number of warnings %s", got)
+	}
+	if !bytes.Equal(must(contents(t, r, want)), logOf(10, 20, 30).bytes) {
+		t.Error("the compacted record is not restored")
 	}
 }

@@ -112,10 +112,14 @@ func TestTopicDeletedDuringBackup(t *testing.T) {
 			if n == 0 {
 				must(f.admin.DeleteTopics(f.Context(), "deleted", "recreated"))
 				f.createTopic("recreated", 1)
+				must(f.admin.AlterTopicConfigs(f.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, "a-large"))
 			}
 		})
 		f.want("recreated")
 		s := must(f.repo.Choose(f.Context(), archive.Selection{}))
+		if got := s.Topic("a-large").Configs["retention.ms"]; got != "-1" {
+			t.Errorf("got retention.ms=%s, want the value at the end of the backup", got)
+		}
 		if s.Topic("deleted") != nil || !slices.Contains(s.Notes, "topic deleted was deleted during the backup") {
 			t.Errorf("got the topic %v and the notes %q", s.Topic("deleted"), s.Notes)
 		}

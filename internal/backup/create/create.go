@@ -131,6 +131,7 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.updateConfigs(ctx)
 	historyID := r.readHistoryID(ctx)
 	if err := r.findLosses(ctx, historyID); err != nil {
 		return nil, err

@@ -62,7 +62,7 @@ func (r *run) copyToCut(ctx context.Context) (*cut, error) {
 		for _, p := range r.partitions(anyPartition) {
 			if end := min(p.log.Start, c.ends[p]); *p.cutStart < end {
 				c.gaps = append(c.gaps, newGap(archive.Incomplete, p.id.Topic, corruptOffsets(p.id, [2]int64{*p.cutStart, end - 1}),
-					errors.New("they were deleted before the backup could read them; let it read faster")))
+					errors.New("they were deleted before the backup could read them; run it again, with a higher --throttle if it has one")))
 			}
 		}
 		if c.gaps == nil || attempt == tailsMax {

@@ -163,6 +163,18 @@ func (r *run) discover(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// updateConfigs reads the configs again, which may have changed while the records were copied.
+func (r *run) updateConfigs(ctx context.Context) {
+	found, _ := r.Cluster.Configs(ctx, slices.Sorted(maps.Keys(r.topics))) // the earlier values stay
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name, t := range r.topics {
+		if c := found[name]; c.Err == nil && c.Values != nil {
+			t.Configs, t.Overrides = c.Values, c.Overrides
+		}
+	}
+}
+
 // readConfigs returns an entry for each topic.
 func (r *run) readConfigs(ctx context.Context, names []string) map[string]source.Configs {
 	all, left := map[string]source.Configs{}, slices.Clone(names)
