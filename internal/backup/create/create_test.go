@@ -45,7 +45,7 @@ func run(t *testing.T, nodes int, test func(*fixture)) {
 	bubble.Test(t, func(t *testing.T) {
 		f := &fixture{T: t, store: storetest.New()}
 		f.Cluster = gregortest.NewCluster(t, nodes, gregortest.Set("log.cleaner.backoff.ms=1000"), gregortest.Set("transaction.state.log.num.partitions=1"),
-			gregortest.Set("log.initial.task.delay.ms=0"))
+			gregortest.Set("log.initial.task.delay.ms=0"), gregortest.Set("metadata.log.max.record.bytes.between.snapshots=100000"))
 		f.repo, f.client = must(archive.Open(archive.Options{URL: "s3://bucket", Store: f.store})), f.connect()
 		f.admin = kadm.NewClient(f.client)
 		test(f)

@@ -252,8 +252,11 @@ func TestNodeOutsideTheISRDoesNotRecoverUnattended(t *testing.T) {
 		c.Produce("t", "b")
 		c.Kill(1, 2)
 		rollBack()
-		c.Start(1, 2, 3)
+		c.Start(1, 2)
+		time.Sleep(5 * time.Second) // otherwise node 3 can win the election
+		c.Start(3)
 		time.Sleep(time.Minute)
 		c.WantHealth(1, false, "stopped until a recovery")
+		c.Want("the reason is logged", strings.Contains(c.Node(3).Logged(), "t-0 may be on older disks"), true)
 	})
 }
