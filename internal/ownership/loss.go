@@ -30,7 +30,7 @@ func lossErrors(e *Inputs) []error {
 func missingLogErrors(e *Inputs) []error {
 	if len(e.OtherMetadata) > 0 {
 		return []error{fmt.Errorf("%w: the metadata log is %s, but the configuration expects it at %s (metadata.log.dir, which defaults to the first of log.dirs). "+
-			"To use the existing log, set metadata.log.dir to the log directory that contains it. To start an empty cluster instead, use %s",
+			"To use the existing log, move it there, or set metadata.log.dir to the log directory that contains it. To start an empty cluster instead, use %s",
 			ErrRejected, e.OtherMetadata[0], e.Metadata.Dir, acceptLossFlag)}
 	}
 	if len(e.Metadata.EndOffsets) > 0 {

@@ -133,8 +133,6 @@ func (r *Repository) joinPartition(ctx context.Context, s *Snapshot, v interval,
 	case p.Start > was.End && !v.reaches(p):
 		replace("its later records were deleted")
 		return nil
-	case p.Start > was.End:
-		s.warnf("partition %s-%d lacks the offsets %d to %d, which were written and deleted between two backups", old.Name, n, was.End, p.Start-1)
 	}
 	p.earlierEnd = was.earlierEnd
 	if old.Compacted() && p.endsBy(v.atMs) && p.Start <= was.Start { // it has the state of the requested time

@@ -8,6 +8,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
+// NoSchemas is the warning of a backup or restore that leaves out _schemas.
+const NoSchemas = "no schemas are included; copy them with their IDs before a restored cluster registers any, or its records may be decoded wrongly"
+
 // A Gap is something that a backup lacks.
 type Gap struct {
 	Missing

@@ -40,7 +40,7 @@ func (s *Snapshot) rewindGroups(earlier *Manifest) {
 			if !found {
 				o = Offset{Topic: later.Topic, Partition: later.Partition}
 			}
-			if p.Start > 0 && earlier.Partition(o.Topic, o.Partition) == nil && !unread[key.Partition] {
+			if p.Start > 0 && earlier.ID == "" && !unread[key.Partition] {
 				unread[key.Partition] = true
 				s.warnf("partition %v lacks the offsets below %d, which group %s may not have read by the requested time", key.Partition, p.Start, g.ID)
 			}

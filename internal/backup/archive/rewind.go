@@ -36,6 +36,9 @@ func (r *Repository) rewind(ctx context.Context, s *Snapshot, earlier *Manifest,
 		for n, p := range t.Partitions {
 			overwritten := t.Compacted() && (p.seam.offset > 0 || !p.endsBy(at.UnixMilli()))
 			id := topic.Partition{Topic: t.Name, Partition: int32(n)}
+			if resume := max(p.Start, p.seam.resume); earlier != nil && resume > p.earlierEnd {
+				s.warnf("partition %v lacks the offsets %d to %d, which were written and deleted between two backups", id, p.earlierEnd, resume-1)
+			}
 			end, timestamp, err := r.offsetAfter(ctx, p, at.UnixMilli(), s.Time.UnixMilli())
 			if err == nil && end < p.End {
 				err = r.warnOfDisorder(ctx, s, id, end, min(at.UnixMilli(), timestamp-guessMaxMs))

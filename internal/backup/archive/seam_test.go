@@ -111,3 +111,12 @@ func TestRestoreToTimeUndoesChanges(t *testing.T) {
 		t.Error("the compacted record is not restored")
 	}
 }
+
+func TestPurgedRecordsOfANewTopicAreNamed(t *testing.T) {
+	r := open(t, storetest.New())
+	write(t, r, 25, nil)
+	l, start := parseLog("- - 30")
+	m := &Manifest{ClusterID: "cluster", Time: time.UnixMilli(55), Topics: []*Topic{{Name: "t", Partitions: []*Partition{{Start: start}}}}}
+	must(0, r.Write(t.Context(), m, func(string, int32) []byte { return l.bytes }))
+	wantSnapshot(t, r, 35, "2..3", "lacks the offsets 0 to 1")
+}

@@ -111,6 +111,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	r.addLostGroups(ctx, m, baselines)
 	r.addRescueProblems(ctx, m)
 	r.addOmissions(m)
+	r.addSurprises(m)
 	result := &Result{URL: o.Repository.URL(), Written: r.written.Load(), Unread: append([]archive.Gap{}, m.Gaps...), Warnings: append([]string{}, m.Notes...)}
 	if result.Summary, err = r.writer.Commit(ctx, m); err != nil {
 		return nil, err

@@ -290,6 +290,17 @@ func (r *run) addVanished(m *archive.Manifest) {
 	}
 }
 
+// addSurprises names changes since the previous backup that are more often mistakes than intended.
+func (r *run) addSurprises(m *archive.Manifest) {
+	previous := r.previous()
+	if isForked(previous, m.HistoryID) {
+		m.Notes = append(m.Notes, "the cluster has been restored since backup "+previous.ID+"; if it is only a drill, delete this backup")
+	}
+	if len(previous.ACLs) > 0 && len(m.ACLs) == 0 && !r.SkipACLs {
+		m.Notes = append(m.Notes, fmt.Sprintf("the backup has no ACLs, but backup %s has %d", previous.ID, len(previous.ACLs)))
+	}
+}
+
 // findRestoring returns, for each topic that gregor backup restore --topics has not completed, the reason why it lacks records.
 // It adds a note if it cannot tell.
 func (r *run) findRestoring(ctx context.Context, names []string) map[string]error {
@@ -328,7 +339,7 @@ func (r *run) findRestoring(ctx context.Context, names []string) map[string]erro
 // addOmissions names what a restore will lack although it affects the restored records.
 func (r *run) addOmissions(m *archive.Manifest) {
 	if r.latest().Topics[topic.Schemas] != nil && m.Topic(topic.Schemas) == nil {
-		m.Notes = append(m.Notes, "the backup has no schemas; copy them with their IDs before a restored cluster registers any, or its records may be decoded wrongly")
+		m.Notes = append(m.Notes, archive.NoSchemas)
 	}
 	if slices.ContainsFunc(m.Groups, func(g archive.Group) bool { return g.Share }) {
 		m.Notes = append(m.Notes, "the backup has no group configs, such as share.isolation.level; set them again before the share groups of a restored cluster start")

@@ -116,5 +116,5 @@ func (r *Node) Notices() []problem.Problem {
 		return nil
 	}
 	return []problem.Problem{problem.MetadataWentBack.New("this node has recovered from metadata that had gone back",
-		"repeat recent changes of configs, ACLs and users").AsNotice()}
+		"records that were written after the newest disk are missing; repeat recent changes of configs, ACLs and users").AsNotice()}
 }

@@ -20,7 +20,9 @@ func TestUnregisteredStoppedNodeIsReported(t *testing.T) {
 		c.Kill(4, 5, 6, 1, 2)
 		restore()
 		c.StartWith(harness.RecoveryController, 4, 5, 6)
-		c.StartWith(harness.RecoveryBroker, 1, 2)
+		c.StartWith(harness.RecoveryBroker, 1)
+		c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.Assigned("other", 1))) // prevents an automatic recovery
+		c.StartWith(harness.RecoveryBroker, 2)
 		time.Sleep(30 * time.Second)
 		c.WantHealth(1, false, "node 2 at n2:9092: stopped until a recovery")
 
@@ -30,7 +32,7 @@ func TestUnregisteredStoppedNodeIsReported(t *testing.T) {
 
 		c.StartWith(harness.RecoveryBroker, 2)
 		time.Sleep(30 * time.Second)
-		c.Want("source", c.WantRecovery(1, rebuild.Request{Execute: true}, "").Source, 2)
+		c.Want("source", c.WantRecovery(1, rebuild.Request{Execute: true, From: new(int32(2))}, "").Source, 2)
 		time.Sleep(time.Minute)
 		c.Want("leader", c.FirstPartition(1, "late").Leader, 2)
 		for _, controller := range []string{"n4", "n5", "n6"} {

@@ -110,6 +110,9 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 	for _, t := range s.Topics {
 		p.addArchived(t)
 	}
+	if matched[topic.Schemas] && s.Topic(topic.Schemas) == nil {
+		p.warnf(archive.NoSchemas)
+	}
 	p.addArchivedGroups(&s.Manifest)
 	p.place()
 	consent := archive.Consent{KeepAll: o.KeepAll, AllowExpiry: o.AllowExpiry || o.DryRun}

@@ -3,6 +3,7 @@ package restore
 import (
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -100,4 +101,14 @@ func TestFailedArchiveRestoreIsIncomplete(t *testing.T) {
 	}
 	_, err = Run(t.Context(), o)
 	must(t, errors.Join(err, checkpoint.CheckRestored(o.FS, o.Dir, "")))
+}
+
+func TestExcludedSchemasAreNamed(t *testing.T) {
+	_, o := archiveFixture(t, func(m *archive.Manifest) { m.Topics[0].Name = "_schemas" })
+	o.Exclude = []string{"_schemas"}
+	report, err := Run(t.Context(), o)
+	must(t, err)
+	if !slices.Contains(report.Warnings, archive.NoSchemas) {
+		t.Errorf("got the warnings %q", report.Warnings)
+	}
 }
