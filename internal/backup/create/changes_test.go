@@ -73,6 +73,7 @@ func TestRecordsPurgedAfterTheCut(t *testing.T) {
 			write()
 			purging := make(chan struct{}, 1)
 			f.repo = must(archive.Open(archive.Options{URL: "s3://bucket", Store: watchedStore{f.store, func() {
+				time.Sleep(time.Second) // all four workers have fetched by then, so each round has four purges
 				purging <- struct{}{}
 				defer func() { <-purging }()
 				purges--
