@@ -8,6 +8,7 @@ import (
 	"net"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -51,6 +52,7 @@ type Member struct {
 	node      int32
 	mode      mode.Mode      // Voter or Observer
 	voters    []quorum.Voter // controller.quorum.voters
+	votersMu  sync.Mutex     // guards voters against Endpoints, which a survey can call during the startup
 	bootstrap []string       // controller.quorum.bootstrap.servers
 	tuning    quorum.Tuning
 
@@ -141,6 +143,8 @@ func (m *Member) Endpoints() (list []metadata.Endpoint) {
 	for _, l := range m.Sockets {
 		list = append(list, metadata.Endpoint{Name: l.Name, Host: l.Endpoint.Host, Port: l.Endpoint.Port})
 	}
+	m.votersMu.Lock()
+	defer m.votersMu.Unlock()
 	for _, v := range m.voters {
 		if v.ID == m.node {
 			list[0].Host, list[0].Port, _ = quorum.SplitAddress(v.Address)
@@ -162,12 +166,16 @@ func (m *Member) Addr() string {
 func (m *Member) HasMetadata() bool { return m.opts.HasMetadata() }
 
 // DiscoverVoters finds the voters of a new or restored controller that has no static voter list.
-func (m *Member) DiscoverVoters(ctx context.Context, restored bool) (err error) {
-	if len(m.voters) == 0 && (restored || !m.HasMetadata()) {
-		b := m.bootstrapper()
-		b.Restored = restored
-		m.voters, err = b.Discover(ctx, m.bootstrap)
+func (m *Member) DiscoverVoters(ctx context.Context, restored bool) error {
+	if len(m.voters) > 0 || m.HasMetadata() && !restored {
+		return nil
 	}
+	b := m.bootstrapper()
+	b.Restored = restored
+	voters, err := b.Discover(ctx, m.bootstrap)
+	m.votersMu.Lock()
+	defer m.votersMu.Unlock()
+	m.voters = voters
 	return err
 }
 
