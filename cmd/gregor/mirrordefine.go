@@ -59,7 +59,7 @@ keep their values. --from-config replaces all client properties. An empty value 
 		if err != nil {
 			return err
 		}
-		return defineMirror(c, mirroring.Alter, d, d.Failback && !m.Definition.Failback || d.LocalRetention != m.Definition.LocalRetention)
+		return defineMirror(c, mirroring.Alter, d, d.Failback && !m.Definition.Failback || d.LocalRetention != m.Definition.LocalRetention || c.cmd.Flags().Changed("delay"))
 	})
 	cmd.MarkFlagsOneRequired(flags.register(cmd)...)
 }
@@ -114,11 +114,19 @@ func (d *definitionFlags) register(cmd *cobra.Command) (names []string) {
 	f.BoolVar(&g.Quotas, "quotas", false, "also copy client quotas")
 	f.BoolVar(&g.Failback, "failback", false, "take over local topics that have the source's topic IDs, and copy only the difference")
 	f.Int16Var(&g.ReplicationFactor, "replication-factor", 0, "`replicas` of each new copy (default: the cluster's default)")
-	f.Func("retention", "`source` deletes records when the source does; local applies each topic's retention here (default: source)", func(text string) error {
+	f.Func("retention", "`source` deletes only records that the source has deleted; local also applies each topic's retention here (default: source)", func(text string) error {
 		if text != "source" && text != "local" {
 			return errors.New("want source or local")
 		}
 		g.LocalRetention = text == "local"
+		return nil
+	})
+	f.Func("delay", "keep what the source has deleted for this `duration`, in case that was a mistake (default: 24h)", func(text string) error {
+		delay, ok := admin.ParseAge(text)
+		if !ok {
+			return errors.New("want a duration such as 0s, 30m, 24h or 3d")
+		}
+		g.DelayMs = new(delay.Milliseconds())
 		return nil
 	})
 	f.Func("throttle", "limit each broker to this many `bytes` per second, such as 50MB (default: no limit)", func(text string) (err error) {
@@ -150,6 +158,7 @@ func (d *definitionFlags) merge(c *call, into mirroring.Definition) (mirroring.D
 		"failback":           func() { into.Failback = g.Failback },
 		"replication-factor": func() { into.ReplicationFactor = g.ReplicationFactor },
 		"retention":          func() { into.LocalRetention = g.LocalRetention },
+		"delay":              func() { into.DelayMs = g.DelayMs },
 		"throttle":           func() { into.BytesPerSecond = g.BytesPerSecond },
 		"memory":             func() { into.MemoryBytes = g.MemoryBytes },
 	} {

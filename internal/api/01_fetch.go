@@ -75,8 +75,7 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	if err := f.read(r.Body); err != nil {
 		return err
 	}
-	f.req.FollowsStart = strings.HasPrefix(r.ClientID, extension.MirrorClientPrefix)
-	f.req.Copies = f.req.Copies || f.brokerRead || f.req.FollowsStart
+	f.req.Copies = f.req.Copies || f.brokerRead || strings.HasPrefix(r.ClientID, extension.MirrorClientPrefix)
 	if s.Authorizer != nil {
 		f.authorize(r)
 	}

@@ -62,7 +62,11 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 		}
 		changed, err := alterConfig(img, r, &g.Rules)
 		results[i] = err
-		records = append(records, changed...)
+		overrides, err := overrideRecords(img, r.Resource, changed, &g)
+		if err != nil {
+			return nil, nil, err
+		}
+		records = append(append(records, changed...), overrides...)
 	}
 	for _, r := range records {
 		if c := r.(*metadata.ConfigRecord); c.ResourceType == metadata.ResourceTopic && c.Name == minISRKey && c.Value != nil {

@@ -65,6 +65,8 @@ func (d *mirrorDecision) decide(c *state.Change) error {
 		return d.promote(c.Promote)
 	case c.Sync != nil:
 		return d.sync(c.Sync, c.Adopt)
+	case c.Absences != nil:
+		d.followAbsences(c.Absences)
 	case c.Access != nil:
 		return d.changeAccess(c.Access)
 	case c.Partitions != nil:
@@ -137,7 +139,7 @@ func (d *mirrorDecision) alter(definition *mirroring.Definition) error {
 	d.mirror.Definition = *definition
 	for t, s := range state.Topics(d.img) {
 		if s.Mirror == d.name && s.ReadOnly() {
-			s.LocalRetention = definition.LocalRetention
+			s.LocalRetention = d.mirror.Policy(state.OverridesOf(d.img, t)).LocalRetention
 			d.store(state.TopicKey(t.ID), s)
 		}
 	}
@@ -145,10 +147,10 @@ func (d *mirrorDecision) alter(definition *mirroring.Definition) error {
 }
 
 func (d *mirrorDecision) delete(withTopics bool) error {
-	var own, readOnly []*metadata.Topic
+	var promoted, readOnly []*metadata.Topic
 	for t, s := range state.Topics(d.img) {
-		if s.Mirror == d.name {
-			own = append(own, t)
+		if s.Mirror == d.name && !s.ReadOnly() {
+			promoted = append(promoted, t)
 		}
 		if s.Mirror == d.name && s.ReadOnly() {
 			readOnly = append(readOnly, t)
@@ -163,18 +165,54 @@ func (d *mirrorDecision) delete(withTopics bool) error {
 	}
 	d.store(state.MirrorKey(d.name), nil)
 	d.forgetQuotas()
-	for _, t := range own {
+	for _, t := range promoted {
 		d.records = forgetMirrored(d.records, d.img, t)
 	}
 	for _, t := range readOnly {
 		if err := CheckDeletable(d.img, t.Name); err != nil {
 			return err
 		}
-		d.records = append(append(d.records, &metadata.RemoveTopicRecord{TopicID: t.ID}), releaseID(d.img, t.ID)...)
+	}
+	d.deleteCopies(readOnly)
+	return nil
+}
+
+func (d *mirrorDecision) deleteCopies(topics []*metadata.Topic) {
+	for _, t := range topics {
+		d.records = append(removeTopic(d.records, d.img, t), releaseID(d.img, t.ID)...)
 		d.forgetSchemas(t)
 	}
-	d.records = rememberEpochs(d.records, d.img, readOnly)
-	return nil
+	d.records = rememberEpochs(d.records, d.img, topics)
+}
+
+// followAbsences records which topics the source has deleted, and deletes the copies of those that it still lacks after the delay.
+func (d *mirrorDecision) followAbsences(absences []state.Absence) {
+	var due []*metadata.Topic
+	oldest := state.OldestPresent(d.img, d.name)
+	for i, a := range absences {
+		t, s := d.ownTopic(a.TopicID)
+		switch {
+		case s == nil || s.State != mirroring.Mirroring || d.mirror.Paused || slices.Contains(due, t):
+		case a.Returned:
+			s.Gone = 0
+			d.store(state.TopicKey(t.ID), s)
+		case s.Gone == 0:
+			s.Gone = d.g.now.UnixMilli()
+			d.store(state.TopicKey(t.ID), s)
+		case !state.PolicyOf(d.img, t).Due(s.Gone, d.g.now) || state.WhyKept(d.img, t, oldest) != nil:
+		case !d.deletesTopics || CheckDeletable(d.img, t.Name) != nil:
+			d.rejected[i] = "this cluster protects it from deletion"
+		default:
+			due = append(due, t)
+		}
+	}
+	d.deleteCopies(due)
+}
+
+// removeTopic adds the records that delete a topic and all that mirrors have stored about it.
+func removeTopic(records []metadata.Record, img *metadata.Image, t *metadata.Topic) []metadata.Record {
+	records = appendMirrorRecord(forgetMirrored(records, img, t), img, state.OverridesKey(t.ID), nil)
+	return append(records, &metadata.RemoveTopicRecord{TopicID: t.ID})
 }
 
 // forgetMirrored adds the records that remove a topic from its mirror, if it has one.

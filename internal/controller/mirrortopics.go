@@ -3,7 +3,6 @@ package controller
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -75,20 +74,10 @@ func (s *topicSync) topic(t *state.SourceTopic, adopt bool) error {
 	}
 	adopts := !own.ReadOnly()
 	if adopts {
-		own = &state.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), Adopted: true, LocalRetention: s.mirror.LocalRetention}
-		own.Configs = s.img.TopicConfigs(t.Name) // so that none counts as an override
+		own = &state.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), Adopted: true}
 		s.records = forgetPartitions(s.records, s.img, local)
 	}
-	before := s.img.TopicConfigs(t.Name)
-	after, touched := s.followedConfigs(t, before, own.Configs), map[string]bool{}
-	for key, value := range after {
-		if before[key] != value {
-			touched[key] = true
-		}
-	}
-	s.records = append(s.records, configRecords(topicResource(t.Name), before, after, touched)...)
-	own.Configs = t.Configs
-	s.store(state.TopicKey(local.ID), own)
+	s.followConfigs(local, own, t, s.img.TopicConfigs(t.Name), state.OverridesOf(s.img, local))
 	for n, p := range local.Partitions[:min(len(local.Partitions), len(t.Epochs))] {
 		epoch := state.EpochFor(p.LeaderEpoch, t.Epochs[n])
 		if adopts { // a new epoch ends the writes that are in progress
@@ -123,7 +112,7 @@ func (s *topicSync) create(t *state.SourceTopic) error {
 	if s.mirror.ReplicationFactor > 0 {
 		factor = s.mirror.ReplicationFactor
 	}
-	configs, initial, followed := map[string]*string{}, s.followedConfigs(t, nil, nil), t.Configs
+	configs, initial, followed := map[string]*string{}, s.withValid(t.Name, nil, t.Configs), t.Configs
 	if s.mirror.Backup != "" {
 		initial, followed = t.Configs, nil
 	}
@@ -158,34 +147,6 @@ func (s *topicSync) addNew(t *state.SourceTopic, records []metadata.Record) erro
 	}
 	s.records = append(s.records, records...)
 	return s.g.checkRoom(t.Name, len(s.records))
-}
-
-// followedConfigs returns a topic's configs with the source's values, except for those that this cluster rejects. A local value
-// that differs from the source's previous one stays.
-func (s *topicSync) followedConfigs(t *state.SourceTopic, local, previous map[string]string) map[string]string {
-	changes := map[string]string{}
-	for _, key := range state.ConfigKeys() {
-		value, copied := t.Configs[key]
-		own, set := local[key]
-		if copied && own != value && (!set || own == previous[key]) {
-			changes[key] = value
-		}
-	}
-	with := func(base, more map[string]string) (merged map[string]string, valid bool) {
-		merged = map[string]string{}
-		maps.Copy(merged, base)
-		maps.Copy(merged, more)
-		return merged, len(more) == 0 || s.g.validate(topicResource(t.Name), merged) == nil
-	}
-	if all, valid := with(local, changes); valid {
-		return all
-	}
-	for _, key := range slices.Sorted(maps.Keys(changes)) {
-		if next, valid := with(local, map[string]string{key: changes[key]}); valid {
-			local = next
-		}
-	}
-	return local
 }
 
 // raiseEpoch gives a partition a higher leader epoch. That takes a PartitionRecord, because a PartitionChangeRecord can only add one.
@@ -233,81 +194,4 @@ func (d *mirrorDecision) promote(p *state.Promotion) error {
 		d.store(state.MirrorKey(d.name), d.mirror)
 	}
 	return nil
-}
-
-// changePartitions applies what leaders report, and completes the promotion of a topic when all its partitions are ready.
-func (d *mirrorDecision) changePartitions(changes []state.PartitionChange) {
-	changed := map[string]state.Partition{}
-	var promoted []uuid.UUID
-	for i := range changes {
-		c := &changes[i]
-		key := state.PartitionKey(c.TopicID, c.Partition)
-		_, repeated := changed[key]
-		p, err := d.changePartition(c, repeated)
-		if err != nil {
-			d.rejected[i] = err.Error()
-			continue
-		}
-		changed[key] = p
-		d.store(key, p)
-		if c.PromotedAt != nil && !slices.Contains(promoted, c.TopicID) {
-			promoted = append(promoted, c.TopicID)
-		}
-	}
-	for _, id := range promoted {
-		t, s := d.ownTopic(id)
-		ready := true
-		for n := int32(0); ready && int(n) < len(t.Partitions); n++ {
-			ready = changed[state.PartitionKey(id, n)].PromotedAt != nil || state.PartitionOf(d.img, id, n).PromotedAt != nil
-		}
-		if ready {
-			s.State, s.Configs = mirroring.Promoted, nil
-			d.store(state.TopicKey(id), s)
-		}
-	}
-}
-
-// failureMax limits the stored reason of a failure.
-const failureMax = 1000
-
-func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool) (p state.Partition, _ error) {
-	t, s := d.ownTopic(c.TopicID)
-	promotes := c.PromotedAt != nil || c.Aborted != nil
-	switch {
-	case s == nil || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) || repeated:
-		return p, errors.New("the mirror has no such partition, or it is listed twice")
-	case !c.Recover && c.LeaderEpoch != t.Partitions[c.Partition].LeaderEpoch:
-		return p, errors.New("the partition has another leader epoch")
-	case promotes && s.State != mirroring.Promoting, !promotes && s.State != mirroring.Mirroring:
-		return p, fmt.Errorf("the topic's state is %s", s.State)
-	}
-	p = state.PartitionOf(d.img, t.ID, c.Partition)
-	switch {
-	case promotes:
-		for _, txn := range c.Aborted {
-			if len(p.Aborted) < state.AbortedMax && !slices.Contains(p.Aborted, txn) {
-				p.Aborted = append(p.Aborted, txn)
-			}
-		}
-		if c.PromotedAt != nil {
-			p.PromotedAt, p.Markers = c.PromotedAt, c.Markers
-		}
-	case c.Recover:
-		p.Recovering = p.Failure != ""
-	case c.Recovered && p.Recovering:
-		p = state.Partition{Missed: p.Missed, Replaced: p.Replaced}
-		if c.Kept != nil {
-			p.Replaced = state.Replacement{Offset: *c.Kept, Time: d.g.now.UnixMilli()}
-		}
-		d.raiseEpoch(t, c.Partition, c.LeaderEpoch+1) // so that consumers check their positions
-	case p.Failure != "":
-		return p, errors.New("the partition has failed")
-	case c.Fail != "":
-		p.Failure, p.CopyAgain = c.Fail[:min(len(c.Fail), failureMax)], c.CopyAgain
-	case c.Missed != nil:
-		p.Missed = c.Missed.After(p.Missed)
-	case c.CaughtUp.Time > p.CaughtUp.Time:
-		p.CaughtUp = c.CaughtUp
-	}
-	return p, nil
 }

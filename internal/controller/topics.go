@@ -53,7 +53,7 @@ func deleteTopics(img *metadata.Image, topics []TopicRef, g decisionContext) ([]
 				continue
 			}
 			if results[i].Err = g.mutations.use(len(t.Partitions)); results[i].Err == nil {
-				records, deleted = append(forgetMirrored(records, img, t), &metadata.RemoveTopicRecord{TopicID: t.ID}), append(deleted, t)
+				records, deleted = removeTopic(records, img, t), append(deleted, t)
 			}
 		}
 	}

@@ -10,7 +10,7 @@ const BrokerReadTag = 10_303
 // or a backup. BrokerReadTag implies it.
 const KeepsCopyTag = 10_310
 
-// MirrorClientPrefix starts the default client ID of a mirror. It tells a mirror from a backup, and implies KeepsCopyTag,
+// MirrorClientPrefix starts the default client ID of a mirror. It implies KeepsCopyTag,
 // which the mirrors of earlier releases do not send.
 const MirrorClientPrefix = "gregor-mirror-"
 

@@ -10,6 +10,7 @@ const (
 	MirrorBroker       = "-26483" // no request can change its configs; Kafka requires a number
 	MirrorClusterKey   = "gregor.mirror.cluster"
 	MirrorKey          = "gregor.mirror.name."      // followed by the mirror's name
+	MirrorOverridesKey = "gregor.mirror.overrides." // followed by the topic ID
 	MirrorTopicKey     = "gregor.mirror.topic."     // followed by the topic ID
 	MirrorQuotaKey     = "gregor.mirror.quota."     // followed by a hash of the mirror and the entity
 	MirrorPartitionKey = "gregor.mirror.partition." // followed by the topic ID, a dot and the partition number
@@ -45,6 +46,10 @@ var _ = declare(
 	Entry{
 		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorTopicKey, Codec: "JSON (`state.Topic`); the key ends with the topic ID",
 		Purpose: "makes a topic a read-only copy, and records its promotion",
+	},
+	Entry{
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorOverridesKey, Codec: "JSON (`state.Overrides`); the key ends with the topic ID",
+		Purpose: "the configs that were set on a copy, and therefore do not follow the source",
 	},
 	Entry{
 		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorPartitionKey, Codec: "JSON (`state.Partition`); the key ends with the topic ID and the partition",

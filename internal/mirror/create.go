@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,8 +25,10 @@ func (m *Manager) create(ctx context.Context, c command, existing *link, resp *m
 	}
 	change := state.Change{Mirror: c.Name, Created: m.o.Now().UnixMilli(), ValidateOnly: true}
 	if existing == nil {
+		c.Definition.DelayMs = new(c.Definition.Delay().Milliseconds())
 		change.Create = &state.Mirror{Definition: *c.Definition, Created: change.Created}
 	} else {
+		c.Definition.DelayMs = cmp.Or(c.Definition.DelayMs, existing.view.Load().DelayMs)
 		change.Alter, change.Created = c.Definition, existing.view.Load().Created
 	}
 	if err := source.Check(m.sourceOptions(c.Name, c.Definition)); err != nil { // before a secret reaches another node

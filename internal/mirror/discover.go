@@ -95,7 +95,8 @@ func (l *link) discover(ctx context.Context, o discoverOptions) discovered {
 	}
 	if err == nil {
 		o.retry, r.contact, r.skipped = r.skipped, began.UnixMilli(), map[string]string{}
-		err = l.syncTopics(ctx, md, o, r.skipped)
+		errAbsences := l.followAbsences(ctx, md) // first, so that state.OldestPresent tells new topics from earlier ones
+		err = errors.Join(errAbsences, l.syncTopics(ctx, md, o, r.skipped))
 	}
 	r.err = err
 	switch {
@@ -151,10 +152,10 @@ func (t *topicView) isBehind(s *source.Topic) bool {
 	return false
 }
 
-// lacksConfigs reports whether a copy has to take over one of the source's configs.
-func (t *topicView) lacksConfigs(configs map[string]string) bool {
-	unset := func(key string) bool { return t.configs[key] == "" && configs[key] != "" }
-	return !maps.Equal(configs, t.state.Configs) || slices.ContainsFunc(state.ConfigKeys(), unset)
+// lacksConfigs reports whether the source's configs have changed, or a copy has to take one over.
+func (t *topicView) lacksConfigs(s *state.SourceTopic) bool {
+	trial := *t.state
+	return !maps.Equal(s.Configs, t.state.Configs) || len(trial.Follow(s, t.configs, t.overrides, t.policy, time.Now())) > 0
 }
 
 // candidates returns the topics whose copies may need a change. A topic that has a copy is followed even if it is no longer selected.
@@ -195,10 +196,14 @@ func (l *link) syncTopics(ctx context.Context, md *source.Metadata, o discoverOp
 		}
 		if c.Err != nil && local == nil {
 			continue // the defaults could delete or compact the wrong records
-		} else if c.Err != nil || local != nil && md.IsRescue() {
+		}
+		stale := c.Err != nil || local != nil && md.IsRescue()
+		if stale {
 			c.Values = local.state.Configs
 		}
-		if s := sourceTopic(t, c.Values); local == nil || local.isBehind(t) || local.lacksConfigs(s.Configs) {
+		s := sourceTopic(t, c.Values)
+		s.Stale = stale
+		if local == nil || local.isBehind(t) || local.lacksConfigs(&s) {
 			changed = append(changed, s)
 		}
 	}

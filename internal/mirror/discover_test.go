@@ -51,7 +51,7 @@ func TestDiscover(t *testing.T) {
 	row("topic not selected", adds("v", idU), false, "", "")
 	row("conflict", adds("u", idT), false, "", "u:the local topic t has the same topic ID")
 	row("rejected", both(adds("u", idU), func(f *fixture) { f.result.Rejected = map[int]string{0: "no room"} }), false, "name:u", "u:no room")
-	row("recreated", recreated, true, "", "")
+	row("recreated", recreated, true, "absences:[{topicId:[1,", "")
 	row("new partition", widens, false, "epochs:[3,3]", "")
 	row("new partition after promotion", both(widens, promoted), true, "", "")
 	row("new config", retention, true, "configs:{retention.ms:7}", "")

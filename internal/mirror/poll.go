@@ -56,7 +56,7 @@ func (r *remote) locate(v *mirrorView, p partitionView) (at source.Partition, _ 
 		return at, replaced("the source has deleted the topic")
 	case t.Err != nil:
 		return at, t.Err
-	case !p.state.OwnID && !t.ID.IsZero() && t.ID != p.ID:
+	case p.isDeletedAt(t):
 		return at, replaced("the source has deleted the topic and created it again")
 	case int(p.index) >= len(t.Partitions):
 		return at, errNoPartition
@@ -217,7 +217,7 @@ func (l *link) skip(hosted *replica.Partition, first, end int64) error {
 	case l.remote.Load().md.IsRescue() && offsetsOf(hosted).LogStart < offsetsOf(hosted).End:
 		return &replica.MirrorFailure{CopyAgain: true, Reason: fmt.Sprintf("the source is a read-only broker that starts at offset %d, after this "+
 			"copy's end at %d; it may lack its tier", end, first)}
-	case p.state.OwnID:
+	case p.state.OwnID && !p.policy.FollowsStart: // otherwise the earlier records go in any case
 		return &replica.MirrorFailure{CopyAgain: true, Reason: fmt.Sprintf("the source starts at offset %d, after this copy's end at %d; "+
 			"it has no topic IDs, so it may have created the topic again", end, first)}
 	}
@@ -230,6 +230,6 @@ func (l *link) skip(hosted *replica.Partition, first, end int64) error {
 	if !stored {
 		return errors.Join(errors.New("cannot record the offsets that the source has deleted"), err)
 	}
-	l.logger.Warn("the source has deleted records before they were copied", "partition", p.id(), "first", first, "end", end)
+	l.logger.Info("the source has deleted records before they were copied", "partition", p.id(), "first", first, "end", end)
 	return nil
 }

@@ -124,7 +124,8 @@ func TestSkip(t *testing.T) {
 	row("deleted records", (*fixture).fetch, "", false)
 	row("read-only source", both(sourceIsRescue, (*fixture).fetch), "may lack its tier", true)
 	row("read-only source and empty copy", func(f *fixture) { sourceIsRescue(f); f.l.poll() }, "", false)
-	row("no topic IDs", func(f *fixture) { f.topic.OwnID = true; f.store() }, "it has no topic IDs", true)
+	row("no topic IDs", func(f *fixture) { f.topic.OwnID = true; f.store() }, "", false)
+	row("no topic IDs, and old records stay", func(f *fixture) { f.topic.OwnID, f.mirror.LocalRetention = true, true; f.store() }, "it has no topic IDs", true)
 	row("recreated", both((*fixture).fetch, recreated), "created it again", false)
 	row("rejected", func(f *fixture) { f.result.Rejected = map[int]string{0: "old epoch"} }, "cannot record", false)
 }

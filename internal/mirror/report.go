@@ -18,7 +18,6 @@ const caughtUpSteps = 8
 func (l *link) report() {
 	v, now := l.view.Load(), time.Now()
 	var changes []state.PartitionChange
-	var behind []*replica.Partition
 	l.trends.begin()
 	for _, p := range v.led {
 		hosted := l.hosted(p)
@@ -27,20 +26,14 @@ func (l *link) report() {
 		}
 		s, o := hosted.MirrorStatus(), offsetsOf(hosted)
 		l.trends.observe(p.id(), s.SourceEnd-o.HighWatermark, v.Paused || l.advances(s, now), now)
-		if change, due := reportOf(p, s, o.End); due {
+		change, due := reportOf(p, s, o.End)
+		change.Starts = l.followStart(p, hosted, s, now)
+		if due || change.Starts != nil {
 			changes = append(changes, change)
-		}
-		if o.LogStart < s.SourceStart && !v.LocalRetention && !l.remote.Load().md.IsRescue() {
-			behind = append(behind, hosted)
 		}
 	}
 	l.trends.end()
 	l.commitReports(changes)
-	for _, hosted := range behind {
-		if err := hosted.FollowSourceStart(); err != nil {
-			l.logger.Debug("cannot follow the source's log start offset; retrying", "partition", hosted.ID(), "err", err)
-		}
-	}
 }
 
 // reportOf returns what the controller must store about a partition whose log has the given end, if anything.

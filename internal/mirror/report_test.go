@@ -37,6 +37,8 @@ func TestLogStartFollowsSource(t *testing.T) {
 		scenario(t, name, func(f *fixture) {
 			f.fetch()
 			f.atSource(func(t *fakeTopic) { t.start = 2 })
+			f.mirror.DelayMs = new(int64(0))
+			f.store()
 			prepare(f)
 			f.fetch()
 			f.l.report()
@@ -44,8 +46,10 @@ func TestLogStartFollowsSource(t *testing.T) {
 			wantEqual(f.T, strings.Contains(f.logged.String(), "has failed"), false)
 		})
 	}
-	row("default", unchanged, 2)
-	row("local retention", func(f *fixture) { f.mirror.LocalRetention = true; f.store() }, 0)
+	row("no delay", unchanged, 2)
+	row("delay", func(f *fixture) { f.mirror.DelayMs = new(int64(1)); f.store() }, 0)
+	row("local retention", func(f *fixture) { f.mirror.LocalRetention = true; f.store() }, 2)
+	row("local retention of an earlier release", func(f *fixture) { f.mirror.LocalRetention, f.mirror.DelayMs = true, nil; f.store() }, 0)
 	row("read-only source", sourceIsRescue, 0)
 	row("failed", failed, 0)
 }

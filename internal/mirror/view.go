@@ -3,6 +3,7 @@ package mirror
 import (
 	"regexp"
 	"slices"
+	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -33,6 +34,10 @@ type topicView struct {
 	state   *state.Topic
 	configs map[string]string // the local ones
 	stored  []state.Partition
+
+	overrides []string
+	policy    state.Policy
+	whyKept   error // if the topic is Gone; see state.WhyKept
 }
 
 // A partitionView is a partition of a mirrored topic.
@@ -43,7 +48,9 @@ type partitionView struct {
 
 func newView(img *metadata.Image, self int32) *view {
 	v := &view{img: img, mirrors: map[string]*mirrorView{}}
+	oldestPresent := map[string]func() int64{}
 	for _, name := range state.Names(img) {
+		oldestPresent[name] = sync.OnceValue(func() int64 { return state.OldestPresent(img, name) })
 		m := &mirrorView{Mirror: state.MirrorOf(img, name), name: name, coordinator: coordinatorOf(img, name), byName: map[string]*topicView{}}
 		m.selection, _ = m.Selection() // the controller has checked it
 		v.mirrors[name] = m
@@ -54,6 +61,11 @@ func newView(img *metadata.Image, self int32) *view {
 			continue
 		}
 		tv := &topicView{Topic: t, state: s, configs: img.TopicConfigs(t.Name), stored: make([]state.Partition, len(t.Partitions))}
+		tv.overrides = state.OverridesOf(img, t)
+		tv.policy = m.Policy(tv.overrides)
+		if s.Gone > 0 {
+			tv.whyKept = state.WhyKept(img, t, oldestPresent[s.Mirror]())
+		}
 		for i, p := range t.Partitions {
 			tv.stored[i] = state.PartitionOf(img, t.ID, int32(i))
 			if p.Leader == self {

@@ -86,25 +86,6 @@ func (p *Partition) consumerOffsets(o *commitlog.Offsets) *commitlog.Offsets {
 	return &raised
 }
 
-// withReplicatedStart returns o with the log start offset for FetchRequest.FollowsStart, which is -1 if it is unknown.
-func (p *Partition) withReplicatedStart(o *commitlog.Offsets) *commitlog.Offsets {
-	if o == nil || o.LogStart == 0 {
-		return o
-	}
-	p.progress.Lock()
-	defer p.progress.Unlock()
-	start := int64(-1)
-	if s := p.State(); s.Leading {
-		start = s.ReplicatedStart(o.LogStart)
-	}
-	if start == o.LogStart {
-		return o
-	}
-	lowered := *o
-	lowered.LogStart = start
-	return &lowered
-}
-
 // readAsConsumer is readLocal for a consumer. Missing oldest segments are out of range, or else the error is ErrAwaitsOldest.
 func (p *Partition) readAsConsumer(log *commitlog.Log, q reader.Query) (commitlog.ReadResult, error) {
 	read, err := p.readLocal(log, q)

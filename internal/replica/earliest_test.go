@@ -88,7 +88,6 @@ func TestDeletionCountsOnceElectableReplicasHaveIt(t *testing.T) {
 			t.Helper()
 			time.Sleep(2 * time.Second)
 			n.wantStart(t, FetchRequest{}, 2, 2, nil)
-			n.wantStart(t, FetchRequest{Copies: true, FollowsStart: true}, 2, want, nil)
 			if got, err := p.AdvanceLogStart(NoEpoch, 2); got != want || err != nil {
 				t.Errorf("remote retention may delete below %d (%v), want %d", got, err, want)
 			}
@@ -96,24 +95,5 @@ func TestDeletionCountsOnceElectableReplicasHaveIt(t *testing.T) {
 		f(0)
 		h.lead(0, 1, 1, 2)
 		f(2)
-	})
-}
-
-func TestFollowerKnowsTheReplicatedStartOnlyBeforeAnyDeletion(t *testing.T) {
-	withHarness(t, 2, func(t *testing.T, h *replicaHarness) {
-		h.create("t", 1, 1)
-		leader, follower := h.nodes[1], h.nodes[2]
-		wantError(t, leader.append(t, 0, "a", "b", "c"), nil)
-		f := func(onLeader, onFollower int64) {
-			t.Helper()
-			time.Sleep(2 * time.Second)
-			req := FetchRequest{Copies: true, FollowsStart: true, AnyReplica: true}
-			leader.wantStart(t, req, 2, onLeader, nil)
-			follower.wantStart(t, req, 2, onFollower, nil)
-		}
-		f(0, 0)
-		_, err := leader.partition(0).BeginDeleteRecords(2)
-		wantError(t, err, nil)
-		f(2, -1)
 	})
 }

@@ -27,9 +27,6 @@ type FetchRequest struct {
 	// Copies marks a client without Follower that keeps a copy of the log. Like a follower, it gets the log's own start offset, and
 	// missing oldest segments count as corrupt. It would otherwise take them for deleted, and delete its copy of them.
 	Copies bool
-	// FollowsStart marks such a client that deletes its records below the log start offset. It gets the lowest one that a new
-	// leader could have, because an election can undo a deletion that the followers have not applied yet.
-	FollowsStart bool
 	// Rack is the rack of a consumer that may read from a follower, or empty. It points into the request's bytes.
 	Rack []byte
 	// Output, if not nil, is flushed once before the fetch waits. An error ends the fetch.
@@ -360,9 +357,6 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 	p.fetchLocal(log, f, req, q)
 	if r.Err == commitlog.ErrOffsetRemote && req.Follower == nil {
 		p.fetchRemote(log, f, req, q)
-	}
-	if r.Err == nil && req.FollowsStart {
-		r.Read.Offsets = p.withReplicatedStart(r.Read.Offsets)
 	}
 	if r.Err != nil && req.Follower != nil {
 		for at := f.Offset; ; { // corrupt ranges can be adjacent

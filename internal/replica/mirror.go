@@ -52,6 +52,8 @@ type MirrorStatus struct {
 
 	// The source's log start offset and high watermark at the time Contact, which is 0 if they are unknown.
 	SourceStart, SourceEnd, Contact int64
+	// FirstStart is the SourceStart at which an empty log began. Its first batch may have records that were deleted before.
+	FirstStart int64
 	// Fetched is when the partition's fetcher last reached the source. That request may have been for other partitions.
 	Fetched int64
 

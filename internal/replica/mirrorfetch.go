@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -202,6 +199,9 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sen
 		return err
 	}
 	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, _ *MirrorOrder) error {
+		if err := w.p.bridgeSkipped(log, s, skippedEnd(w.Offset, records, a.HighWatermark)); err != nil {
+			return err
+		}
 		before := log.Offsets()
 		lastTimestamp := stampEpochs(records, log.LastRecordEpoch())
 		err := w.p.appendFetched(log, records, s.LeaderEpoch-metadata.EpochMarginMin, log.AppendMirrored)
@@ -216,6 +216,9 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sen
 		f.report(w, func(m *MirrorStatus) {
 			m.Verified, m.Err, m.CaughtUp = err == nil, nil, max(m.CaughtUp, caughtUp)
 			m.SourceStart, m.SourceEnd, m.Contact = a.LogStart, max(a.HighWatermark, after.End), sent
+			if before.LogStart == before.End {
+				m.FirstStart = a.LogStart
+			}
 			if lastTimestamp > 0 {
 				m.LastTimestamp = lastTimestamp
 			}
@@ -238,7 +241,7 @@ func (f *fetcher) checkComplete(w *followedPartition, records []byte, sourceStar
 		case sourceStart >= o.End || !w.p.isUnproven(order):
 			return now, nil
 		case sourceStart < 0:
-			return 0, ErrOffsetNotAvailable // the source's new leader has not heard from its followers yet
+			return 0, ErrOffsetNotAvailable // the source has not told its log start offset
 		}
 		return 0, errUnproven // the source may have other records below the log end
 	}
@@ -336,66 +339,5 @@ func (f *fetcher) restartMirrored(w *followedPartition, cause error) error {
 		return err
 	}
 	w.comparing, w.Offset = false, start
-	return nil
-}
-
-// skipDeleted continues at the source's log start offset, which is above the log end. lost means that the source has lost the
-// earlier records instead of deleting them, so this log may be their last copy.
-func (f *fetcher) skipDeleted(w *followedPartition, log *commitlog.Log, start int64, lost bool) error {
-	o := log.Offsets()
-	t := w.p.topic.mirror.Load()
-	keeps := (lost || t != nil && t.LocalRetention) && o.LogStart < o.End
-	if keeps && (log.Config().Compact || len(openTransactions(log)) > 0) {
-		return incomplete("the source has deleted the offsets %d to %d before they were copied, and they may have had tombstones or transaction "+
-			"markers for earlier records", o.End, start-1)
-	}
-	order := w.p.mirrorOrder(w.p.State())
-	if began := w.p.MirrorStatus().Contact > 0 || order != nil && order.CaughtUp.Time > 0; began || o.LogStart < o.End {
-		if err := f.source.Skip(w.p, o.End, start); err != nil {
-			return err
-		}
-	}
-	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, _ *MirrorOrder) (err error) {
-		if !keeps {
-			err = w.p.truncate(log, skipping(log, t, start, w.comparing))
-			w.p.publishMirrored(log, s, 0, 0)
-		}
-		w.comparing, w.Offset = false, start
-		return err
-	})
-}
-
-// skipping returns the truncation that empties a log, because the source starts after its end. unverified means that the two have
-// not been compared on this connection. The source may then have been restored, so records within their retention are set aside.
-func skipping(log *commitlog.Log, t *state.Topic, start int64, unverified bool) discard.Truncation {
-	if unverified && t != nil && isRetained(log, t.Configs) {
-		return discard.Truncation{Offset: start, Fully: true, Reason: discard.Diverged,
-			Detail: fmt.Sprintf("the mirror's source starts at offset %d, after these records, and may have lost them instead of deleting them", start)}
-	}
-	return discard.Truncation{Offset: start, Fully: true, Reason: discard.Retention}
-}
-
-// isRetained reports whether a log may have a record that is newer than the retention.ms of configs.
-func isRetained(log *commitlog.Log, configs map[string]string) bool {
-	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
-	if err != nil || ms < 0 {
-		return true
-	}
-	_, found, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(0, time.Now().UnixMilli()-ms), Isolation: commitlog.ReadLogEnd})
-	return found || err != nil
-}
-
-// FollowSourceStart raises the log start offset of a mirrored partition to the source's, as far as the records are committed.
-// The caller must repeat it, because the high watermark can advance without a response from the source.
-func (p *Partition) FollowSourceStart() error {
-	log, s, err := p.leading(NoEpoch)
-	t, status := p.topic.mirror.Load(), p.MirrorStatus()
-	if err != nil || p.mirrorOrder(s) == nil || t.LocalRetention || !status.Verified {
-		return nil
-	}
-	o := log.Offsets()
-	if start := min(status.SourceStart, o.HighWatermark); start > o.LogStart {
-		return p.raiseLogStart(log, start)
-	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -123,7 +124,9 @@ func (m *mirroredLog) fetch() string {
 	m.p.Mirror(&m.order)
 	time.Sleep(5 * time.Second)
 	synctest.Wait()
-	wantError(m.t, m.p.FollowSourceStart(), nil)
+	if !m.topic.LocalRetention {
+		wantError(m.t, m.p.FollowSourceStart(math.MaxInt64), nil)
+	}
 	text := m.contents() + m.skipped
 	if len(m.logs.SetAsideEntries()) > 0 {
 		text += ", set aside"
@@ -179,11 +182,11 @@ func TestMirrorContinuesOnlyItsOwnHistory(t *testing.T) {
 	f("deleted with local retention", "1a 1b", "_ 1b", "local", "[0a 1b]")
 	f("deleted up to the end", "1a 1b", "_ _ 2c", "", "[2c]")
 	f("source is in an earlier epoch", "1a 4b", "_ _ 3c", "", "[0a 1b], diverged")
-	f("deleted before it was copied", "1a", "_ _ 1c", "", "[2c], skipped [1,2), set aside")
+	f("deleted before it was copied", "1a", "_ _ 1c", "", "[2c], skipped [1,2)")
 	f("likewise, with an empty copy", "_", "_ _ 1c", "local", "[2c], skipped [1,2)")
 	f("likewise, with local retention", "1a", "_ _ 1c", "local", "[0a 2c], skipped [1,2)")
-	f("a marker may have been deleted", "1a*", "_ _ 1c", "local", "[0a], incomplete")
-	f("a tombstone may have been deleted", "1a", "_ _ 1c", "local compacted", "[0a], incomplete")
+	f("a marker may have been deleted", "1a*", "_ _ 1c", "local", "[0a 1marker 2c], skipped [1,2)")
+	f("a tombstone may have been deleted", "1a", "_ _ 1c", "local compacted", "[0a 2c], skipped [1,2)")
 
 	f("compacted ahead", "1a", "1a 1 1b", "compacted", "[0a 2b]")
 	f("a tombstone may have expired", "1a", "1a 1 1b", "compacted late", "[0a], incomplete")

@@ -161,7 +161,9 @@ func isFormerReplica(e *discard.Entry) bool {
 }
 
 // followsTopic reports whether e is known to have been a part of its topic, so that the topic's retention and deletion apply to it.
-func followsTopic(e *discard.Entry) bool { return isFormerReplica(e) || e.Reason == discard.Diverged }
+func followsTopic(e *discard.Entry) bool {
+	return isFormerReplica(e) || e.Reason == discard.Diverged || e.Reason == discard.SourceDeleted
+}
 
 // expireDeletedCopies lets the sweeper remove what is set aside of the topics that a user has deleted, once no undelete is possible.
 func (m *Manager) expireDeletedCopies(d *metadata.Delta) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 )
 
@@ -54,11 +55,18 @@ func (m *Manager) heldAs(e *discard.Entry) string {
 	return hold.AnyTopic
 }
 
-// hasExpired reports whether the topic's retention.ms would have deleted all records of e.
+// hasExpired reports whether the topic's retention.ms or its mirror would have deleted all records of e.
 func (s *sweeper) hasExpired(ctx context.Context, e *discard.Entry) bool {
 	m := s.m
 	if !m.isOfLiveTopic(e) {
 		return false
+	}
+	if e.Reason == discard.SourceDeleted && !e.Time.IsZero() {
+		img := m.Image()
+		policy := state.PolicyOf(img, img.Topic(e.Topic))
+		if policy.FollowsStart && policy.Due(e.Time.UnixMilli(), time.Now()) {
+			return m.MayExpire(e.Topic)
+		}
 	}
 	age, known := m.copyAges.Load(e.Path)
 	if !known {
@@ -68,7 +76,7 @@ func (s *sweeper) hasExpired(ctx context.Context, e *discard.Entry) bool {
 		m.copyAges.Store(e.Path, age)
 	}
 	c := m.o.LogConfig(e.Topic)
-	return c.Delete && c.RetentionMs >= 0 && time.Since(age.(copyAge).newest).Milliseconds() > c.RetentionMs && !m.o.Holds.Stops(hold.Expire, e.Topic)
+	return c.Delete && c.RetentionMs >= 0 && time.Since(age.(copyAge).newest).Milliseconds() > c.RetentionMs && m.MayExpire(e.Topic)
 }
 
 // NeedsOperator reports whether e may have committed records that the cluster lacks, and whose loss the topic's settings do not

@@ -1,6 +1,9 @@
 package mirrors
 
 import (
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
 
@@ -21,4 +24,8 @@ func snapshot(s *harness.Site) (restore func()) {
 		}
 		s.Start(s.Nodes...)
 	}
+}
+
+func delayOf(delay time.Duration) func(*mirroring.Definition) {
+	return func(d *mirroring.Definition) { d.DelayMs = new(delay.Milliseconds()) }
 }

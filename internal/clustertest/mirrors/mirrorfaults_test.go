@@ -39,7 +39,7 @@ func TestMirrorOfRestoredSource(t *testing.T) {
 				source.Write("t", "a", "b", "c")
 				restore := snapshot(source)
 				source.Write("t", "d", "e")
-				target.MirrorFrom(source, nil)
+				target.MirrorFrom(source, delayOf(0))
 				target.AwaitCaughtUp()
 				heal := target.CutFrom(source)
 				restore()
@@ -192,9 +192,9 @@ func TestSourceStartPassesMirror(t *testing.T) {
 				for _, node := range target.Nodes {
 					target.LeadWith("t", int32(node))
 					target.AwaitCaughtUp()
-					target.Want("records", target.Committed("t"), map[bool]string{false: "f", true: "a b e f"}[local])
+					target.Want("records", target.Committed("t"), "a b e f")
 				}
-				target.Want("directories set aside", setAside(target), map[bool]int{false: 1, true: 0}[local])
+				target.Want("directories set aside", setAside(target), 0)
 			})
 		})
 	}
@@ -204,7 +204,7 @@ func TestMirrorKeepsRecordsWhoseDeletionAnElectionUndoes(t *testing.T) {
 	harness.WithSites(t, 3, 1, func(source, target *harness.Site) {
 		source.Create("t", 1)
 		source.Write("t", "a", "b", "c")
-		target.MirrorFrom(source, nil)
+		target.MirrorFrom(source, delayOf(30*time.Second))
 		target.AwaitCaughtUp()
 		former, others := source.SplitAtLeader()
 		former.CutFrom(others)
@@ -236,11 +236,8 @@ func TestMirrorMissesMarker(t *testing.T) {
 		source.Transact("a", "t", new(kgo.TryCommit), "committed")
 		source.Must(source.DeleteBefore("t", 2))
 		target.Mirror(mirroring.Resume)
-		target.AwaitFailure("transaction markers")
-		target.Want("records", target.Committed("t"), "")
-		target.Want("whole", target.Mirror(mirroring.Recover).Recoveries[0].Whole, true)
 		target.AwaitCaughtUp()
-		target.WantCopyOf(source, "t")
+		target.Want("records", target.Committed("t"), "committed")
 	})
 }
 
@@ -354,9 +351,7 @@ func TestMirrorMissesAllRecords(t *testing.T) {
 				source.Write("t", "copied")
 			}
 		}
-		wantObstacle(target, "would use the offsets 3 to 4 again")
-		source.Write("t", "next")
-		target.Mirror(mirroring.Promote)
+		target.Want("promoted at", *target.Mirror(mirroring.Promote).Promotion.Topics[0].Partitions[0].PromotedAt, 5)
 	})
 }
 

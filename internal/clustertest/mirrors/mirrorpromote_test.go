@@ -137,7 +137,7 @@ func TestPromotionByReplicaWithFewerProducers(t *testing.T) {
 				source.Must(err)
 				target.Want("producer ID", earlyID, copiedID)
 				source.Write("t", "kept")
-				target.MirrorFrom(source, func(d *mirroring.Definition) { d.Topics = "t" })
+				target.MirrorFrom(source, func(d *mirroring.Definition) { d.Topics, d.DelayMs = "t", new(int64(0)) })
 				target.AwaitCaughtUp()
 				source.Must(source.DeleteBefore("t", 2))
 				if open {

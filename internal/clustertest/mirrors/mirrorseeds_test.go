@@ -95,7 +95,7 @@ func TestMirrorIsNotCurrentWhileItSkips(t *testing.T) {
 	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
 		source.Create("t", 2)
 		source.Write("t", "a")
-		target.MirrorFrom(source, nil)
+		target.MirrorFrom(source, delayOf(0))
 		target.AwaitCaughtUp()
 		target.Link(1, 11).Cut()
 		time.Sleep(time.Second) // the source responds to the last fetch

@@ -7,6 +7,7 @@ import (
 	"net"
 	"regexp"
 	"strings"
+	"time"
 )
 
 // A Definition says what a mirror copies, and from where.
@@ -28,9 +29,12 @@ type Definition struct {
 	ACLs   bool `json:"acls,omitempty"`
 	Quotas bool `json:"quotas,omitempty"`
 
-	// LocalRetention applies each topic's retention to the copy, instead of following the source's log start offset.
+	// LocalRetention applies each topic's retention to the copy, even to records that the source still has.
 	LocalRetention bool `json:"localRetention,omitempty"`
 
+	// DelayMs is how long a copy keeps what the source has deleted. A request without it keeps the stored value, or gives a new
+	// mirror DefaultDelay. It is nil in a mirror of an earlier release; see state.Policy.
+	DelayMs *int64 `json:"delayMs,omitempty"`
 	// Failback lets the commands that create and alter the mirror take over local topics that have the topic IDs of the source's.
 	Failback bool `json:"failback,omitempty"`
 
@@ -44,6 +48,20 @@ const (
 	DefaultMemoryBytes = 64 << 20
 	MemoryBytesMin     = 1 << 20
 )
+
+// The default and the highest value of Definition.Delay.
+const (
+	DefaultDelay = 24 * time.Hour
+	delayMax     = 100 * 365 * 24 * time.Hour
+)
+
+// Delay returns DelayMs, or the default.
+func (d Definition) Delay() time.Duration {
+	if d.DelayMs == nil {
+		return DefaultDelay
+	}
+	return time.Duration(*d.DelayMs) * time.Millisecond
+}
 
 var validName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
 
@@ -66,6 +84,8 @@ func (d *Definition) Check() error {
 		return errors.New("the pattern of topics is empty; use .* for all topics")
 	case d.ReplicationFactor < 0:
 		return fmt.Errorf("replication factor %d: want at least 1", d.ReplicationFactor)
+	case d.DelayMs != nil && (*d.DelayMs < 0 || *d.DelayMs > delayMax.Milliseconds()):
+		return fmt.Errorf("delay of %d ms: want 0 to 100 years", *d.DelayMs)
 	case d.BytesPerSecond < 0:
 		return fmt.Errorf("bandwidth limit %d: want a positive number of bytes per second", d.BytesPerSecond)
 	case d.MemoryBytes != 0 && d.MemoryBytes < MemoryBytesMin:

@@ -18,6 +18,7 @@ type Change struct {
 	Delete *Deletion             `json:"delete,omitempty"`
 
 	Sync       []SourceTopic     `json:"sync,omitempty"`
+	Absences   []Absence         `json:"absences,omitempty"`
 	Promote    *Promotion        `json:"promote,omitempty"`
 	Access     *Access           `json:"access,omitempty"`
 	Partitions []PartitionChange `json:"partitions,omitempty"`
@@ -38,8 +39,16 @@ type SourceTopic struct {
 	ID      uuid.UUID         `json:"id"`      // zero if the source has no topic IDs
 	Epochs  []int32           `json:"epochs"`  // the leader epoch of each partition, or -1
 	Configs map[string]string `json:"configs"` // the effective values of the configs that are copied
+	// Stale means that the source has not confirmed Configs, so pending ones must wait.
+	Stale bool `json:"stale,omitempty"`
 
 	ReplicasMin int16 `json:"replicasMin,omitempty"` // raises the cluster's default replication factor
+}
+
+// An Absence reports that the source has deleted a topic, or has it again.
+type Absence struct {
+	TopicID  uuid.UUID `json:"topicId"`
+	Returned bool      `json:"returned,omitempty"`
 }
 
 // A Promotion ends the copying of topics.
@@ -63,6 +72,7 @@ type PartitionChange struct {
 
 	CaughtUp   CaughtUp                `json:"caughtUp,omitzero"`
 	Missed     *mirroring.Missed       `json:"missed,omitempty"` // one range
+	Starts     *Starts                 `json:"starts,omitempty"`
 	Aborted    []mirroring.Transaction `json:"aborted,omitempty"`
 	PromotedAt *int64                  `json:"promotedAt,omitempty"`
 	Markers    int64                   `json:"markers,omitempty"` // with PromotedAt

@@ -41,10 +41,14 @@ type Topic struct {
 	Adopted bool `json:"adopted,omitempty"`
 	// OwnID means that the source has no topic IDs, so the topic's ID was generated here.
 	OwnID bool `json:"ownId,omitempty"`
-	// LocalRetention is that of the mirror.
+	// LocalRetention is that of the Policy.
 	LocalRetention bool `json:"localRetention,omitempty"`
-	// Configs are the source's values of the copied configs. A local value that differs is an override.
+	// Configs are the source's values of the copied configs.
 	Configs map[string]string `json:"configs,omitempty"`
+	// Pending says since when the source has had each of the Configs that the copy has not taken over yet.
+	Pending map[string]int64 `json:"pending,omitempty"`
+	// Gone is when the source was found to have deleted the topic, or 0.
+	Gone int64 `json:"gone,omitempty"`
 
 	// Epoch is the first leader epoch of the promotion in all partitions. Planned is false after a failover.
 	Epoch   int32 `json:"epoch,omitempty"`
@@ -74,6 +78,7 @@ type Partition struct {
 	CaughtUp CaughtUp `json:"caughtUp,omitzero"` // it may be hours older than the latest one
 
 	Missed *mirroring.Missed `json:"missed,omitempty"`
+	Starts Starts            `json:"starts,omitempty"`
 	// Replaced says from which offset on, and when, the last recovery has replaced records with others.
 	Replaced Replacement `json:"replaced,omitzero"`
 
@@ -193,7 +198,7 @@ var (
 
 // Tables returns the tables of this package.
 func Tables() []metadata.AnyTable {
-	return []metadata.AnyTable{clusterTable, mirrorTable, topicTable, partitionTable, quotaTable}
+	return []metadata.AnyTable{clusterTable, mirrorTable, overridesTable, topicTable, partitionTable, quotaTable}
 }
 
 func orZero[T any](v *T) (zero T) {

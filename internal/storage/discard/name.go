@@ -21,7 +21,7 @@ func strayID(unique string, r Reason) string {
 // reasonInName returns the reason in the name of a -stray directory, or Unrecorded.
 func reasonInName(dir string) Reason {
 	id := strings.TrimSuffix(strings.TrimPrefix(filepath.Ext(dir), "."), checkpoint.StrayDirSuffix)
-	for _, r := range []Reason{Diverged, Unmatched, Rebuilt, Unsynced, Reassigned, TopicDeleted, TopicAbsent} {
+	for _, r := range []Reason{Diverged, Unmatched, Rebuilt, Unsynced, Reassigned, TopicDeleted, TopicAbsent, SourceDeleted} {
 		if len(id) > uniqueDigits && id == strayID(id[:uniqueDigits], r) {
 			return r
 		}

@@ -14,15 +14,16 @@ const (
 
 // Reasons for which data is set aside.
 const (
-	Diverged     Reason = "diverged"      // the leader lacks it, and it may have been committed
-	Unmatched    Reason = "unmatched"     // the cluster metadata does not explain the directory
-	Skipped      Reason = "skipped"       // the same, but the directory keeps its name, because the metadata may be incomplete
-	Rebuilt      Reason = "rebuilt"       // the replica is copied from its leader again
-	Unsynced     Reason = "unsynced"      // it follows unsynced records that a power loss has taken, and is fetched again
-	Reassigned   Reason = "reassigned"    // the partition now belongs to other brokers
-	TopicDeleted Reason = "topic-deleted" // a user deleted its topic while the node was down
-	TopicAbsent  Reason = "topic-absent"  // its topic has left the metadata, but the directory may have been put back on purpose
-	Unrecorded   Reason = "unrecorded"    // Kafka or an earlier version of gregor renamed the directory, and wrote no note
+	Diverged      Reason = "diverged"       // the leader lacks it, and it may have been committed
+	Unmatched     Reason = "unmatched"      // the cluster metadata does not explain the directory
+	Skipped       Reason = "skipped"        // the same, but the directory keeps its name, because the metadata may be incomplete
+	Rebuilt       Reason = "rebuilt"        // the replica is copied from its leader again
+	Unsynced      Reason = "unsynced"       // it follows unsynced records that a power loss has taken, and is fetched again
+	Reassigned    Reason = "reassigned"     // the partition now belongs to other brokers
+	TopicDeleted  Reason = "topic-deleted"  // a user deleted its topic while the node was down
+	TopicAbsent   Reason = "topic-absent"   // its topic has left the metadata, but the directory may have been put back on purpose
+	SourceDeleted Reason = "source-deleted" // the source of its mirror has deleted it, and the delay has not passed
+	Unrecorded    Reason = "unrecorded"     // Kafka or an earlier version of gregor renamed the directory, and wrote no note
 )
 
 // A Truncation removes records from a follower's log.
@@ -46,5 +47,5 @@ func (r Reason) SetsAside() bool {
 // Unserved reports whether data that was set aside for this reason may hold committed records that no user has deleted,
 // that a power loss was not allowed to take, and that the cluster does not serve.
 func (r Reason) Unserved() bool {
-	return r != TopicDeleted && r != TopicAbsent && r != Unrecorded && r != Unsynced
+	return r != TopicDeleted && r != TopicAbsent && r != Unrecorded && r != Unsynced && r != SourceDeleted
 }

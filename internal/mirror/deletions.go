@@ -1,0 +1,127 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/replica"
+)
+
+// This file follows the deletions at the source, by the rules of state.Policy. A read-only broker may lack its tier or its
+// metadata, so what it lacks is no deletion.
+
+// followAbsences tells the controller which topics the source has deleted or has again. md has all topics of the source.
+func (l *link) followAbsences(ctx context.Context, md *source.Metadata) error {
+	if md.IsRescue() {
+		return nil
+	}
+	v := l.view.Load()
+	var changes []state.Absence
+	var missing []string
+	for _, t := range v.topics {
+		theirs := md.Topics[t.Name]
+		switch present := theirs != nil && !t.isDeletedAt(theirs); {
+		case t.state.State != mirroring.Mirroring:
+		case present && t.state.Gone > 0 && theirs.Err == nil:
+			changes = append(changes, state.Absence{TopicID: t.ID, Returned: true})
+		case !present && (t.state.Gone == 0 || l.isDeletionDue(t)):
+			missing = append(missing, t.Name)
+		}
+	}
+	deleted, err := l.confirmDeleted(ctx, v, missing)
+	if err != nil {
+		return err
+	}
+	for _, t := range deleted {
+		changes = append(changes, state.Absence{TopicID: t.ID})
+	}
+	for chunk := range slices.Chunk(changes, absencesMax) {
+		_, err := l.commit(ctx, state.Change{Absences: chunk})
+		if err != nil {
+			return err
+		}
+	}
+	for _, t := range deleted {
+		if l.view.Load().byName[t.Name] == nil {
+			l.logger.Info("deleted the copy of a topic that the source has deleted", "topic", t.Name)
+		} else if t.state.Gone == 0 {
+			l.logger.Info("the source has deleted a topic; its copy stays at least for the delay", "topic", t.Name, "delay", t.policy.Delay)
+		}
+	}
+	return nil
+}
+
+// absencesMax limits the topics of one state.Change.
+const absencesMax = 100
+
+func (l *link) isDeletionDue(t *topicView) bool {
+	return t.whyKept == nil && t.policy.Due(t.state.Gone, time.Now()) && l.m.o.Replicas.MayExpire(t.Name)
+}
+
+// confirmDeleted returns those of some topics that the source has deleted. It asks for them by name, because the list of all topics
+// also omits those that the mirror may not describe.
+func (l *link) confirmDeleted(ctx context.Context, v *mirrorView, names []string) (deleted []*topicView, _ error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	md, err := l.cluster.Metadata(ctx, names)
+	if err == nil {
+		err = v.checkCluster(md)
+	}
+	if err != nil || md.IsRescue() {
+		return nil, err
+	}
+	for _, name := range names {
+		if theirs := md.Topics[name]; theirs != nil && v.byName[name].isDeletedAt(theirs) {
+			deleted = append(deleted, v.byName[name])
+		}
+	}
+	return deleted, nil
+}
+
+// isDeletedAt reports whether the source has no topic with the copy's name, or another one.
+func (t *topicView) isDeletedAt(theirs *source.Topic) bool {
+	return errors.Is(theirs.Err, source.ErrUnknownTopic) || theirs.Err == nil && !t.state.OwnID && !theirs.ID.IsZero() && theirs.ID != t.ID
+}
+
+// followStart deletes the records below the source's log start offset whose delay has passed, and those that the copy's own
+// retention has expired too. It returns the new state.Partition.Starts, or nil if they need not be stored.
+func (l *link) followStart(p partitionView, hosted *replica.Partition, s replica.MirrorStatus, now time.Time) *state.Starts {
+	own, stored := offsetsOf(hosted).LogStart, p.own().Starts
+	known := s.Verified && s.SourceStart >= 0 && own >= 0 && !l.remote.Load().md.IsRescue()
+	if !known || !p.policy.FollowsStart || own >= s.SourceStart && len(stored) == 0 {
+		return nil
+	}
+	starts := stored.Observe(own, s.SourceStart, p.policy, now)
+	err := hosted.FollowSourceStart(max(s.FirstStart, starts.Due(p.policy, now), expiredBelow(hosted, p.configs, now)))
+	if err != nil {
+		l.logger.Debug("cannot follow the source's log start offset; retrying", "partition", hosted.ID(), "err", err)
+	}
+	starts = starts.Observe(offsetsOf(hosted).LogStart, s.SourceStart, p.policy, now)
+	if slices.Equal(starts, stored) {
+		return nil
+	}
+	return new(append(state.Starts{}, starts...)) // JSON would turn a nil list into no change
+}
+
+// expiredBelow returns the log start offset that the retention of configs would give a partition, or 0.
+func expiredBelow(p *replica.Partition, configs map[string]string, now time.Time) int64 {
+	limit := func(key string) int64 {
+		value, err := strconv.ParseInt(configs[key], 10, 64)
+		if err != nil {
+			return -1
+		}
+		return value
+	}
+	log, _, err := p.LeaderLog()
+	if err != nil {
+		return 0
+	}
+	return log.ExpiredBelow(limit("retention.ms"), limit("retention.bytes"), now)
+}
