@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
@@ -15,13 +18,19 @@ import (
 
 // This file compares a mirrored partition with its source.
 
+// eitherCompacts reports whether the copy or its source is compacted. The local cleanup.policy can differ from the source's.
+func (p *Partition) eitherCompacts(log *commitlog.Log) bool {
+	t := p.topic.mirror.Load()
+	return log.Config().Compact || t != nil && strings.Contains(t.Configs["cleanup.policy"], "compact")
+}
+
 // compareBatches compares what both sides return for an offset: the batch that contains it, the next one, or nil.
-func compareBatches(ours, theirs record.Batch, offset int64, compacted bool) logmatch.Likeness {
+func compareBatches(m *logmatch.Mirrored, ours, theirs record.Batch, offset int64) logmatch.Likeness {
 	ours, theirs = containing(ours, offset), containing(theirs, offset)
-	if !compacted && (ours == nil || theirs == nil) {
+	if !m.Compacted && (ours == nil || theirs == nil) {
 		return logmatch.Different
 	}
-	return logmatch.CompareMirrored(ours, theirs, compacted)
+	return m.Compare(ours, theirs)
 }
 
 // containing returns the result of a read at an offset, or nil if it starts after that offset.
@@ -41,50 +50,107 @@ func firstOffset(b record.Batch) int64 {
 	return first
 }
 
-// compareLast checks the first batch of a response against the log's last one, and returns the batches after it.
+// overlapsLog reports whether a response starts with offsets that the log has, because the source has changed its batch boundaries.
+func (w *followedPartition) overlapsLog(records []byte) bool {
+	b, err := record.First(records)
+	log := w.p.log.Load()
+	if err != nil || log == nil {
+		return false
+	}
+	o := log.Offsets()
+	return o.LogStart < o.End && firstOffset(b) < o.End
+}
+
+// compareLast checks a response against the log's last batch, and returns the records after that batch.
 func (f *fetcher) compareLast(w *followedPartition, records []byte) ([]byte, error) {
+	log, err := w.p.Log()
+	if err != nil {
+		return nil, err
+	}
+	last := min(w.Offset, log.Offsets().End-1)
 	theirs, err := record.First(records)
+	for err == nil && theirs.LastOffset() < last {
+		records = records[theirs.Size():]
+		theirs, err = record.First(records)
+	}
 	if errors.Is(err, record.ErrShort) || len(records) == 0 {
 		return nil, nil // other partitions have filled the response
 	}
 	if err == nil {
 		err = theirs.Verify()
 	}
-	log, errLog := w.p.Log()
-	if err != nil || errLog != nil {
-		return nil, errors.Join(err, errLog)
+	if err == nil {
+		err = f.compareAt(w, log, theirs, last)
 	}
-	ours, err := batchAt(log, w.Offset, commitlog.ReadLogEnd, nil)
-	if ignoreUnavailable(err) != nil {
+	if err == nil && firstOffset(theirs) <= last {
+		records, err = recordsFrom(last+1, theirs, records[theirs.Size():])
+	}
+	if err != nil {
 		return nil, err
 	}
-	last, reachesBack := w.Offset, firstOffset(theirs) <= w.Offset
-	switch likeness := compareBatches(ours, theirs, last, log.Config().Compact); {
-	case likeness == logmatch.Same:
-	case likeness == logmatch.Different && ours != nil, reachesBack && theirs.LastOffset() != last:
-		return nil, diverged("the source has another record at offset %d", last)
-	default:
-		if err := cmp.Or(f.compareEpochs(w, log), f.compareTail(w, last)); err != nil {
-			return nil, err
-		}
-	}
 	w.comparing, w.Offset = false, last+1
-	if reachesBack {
-		records = records[theirs.Size():]
-	}
 	return records, nil
 }
 
-// compareTail reads this many of the last offsets, for at most this long.
+// compareAt checks the log's last batch against the batch that the source returns for the log's last offset.
+func (f *fetcher) compareAt(w *followedPartition, log *commitlog.Log, theirs record.Batch, last int64) error {
+	ours, err := batchAt(log, last, commitlog.ReadLogEnd, nil)
+	if ignoreUnavailable(err) != nil {
+		return err
+	}
+	straddles := firstOffset(theirs) <= last && last < theirs.LastOffset()
+	switch likeness := compareBatches(&logmatch.Mirrored{Compacted: w.p.eitherCompacts(log)}, ours, theirs, last); {
+	case likeness == logmatch.Different && ours != nil, straddles && ours == nil:
+		return diverged("the source has another record at offset %d", last)
+	case !w.comparing: // the log has been verified on this connection
+		return nil
+	case likeness != logmatch.Same:
+		return cmp.Or(f.compareEpochs(w, log), f.compareTail(w, last-tailOffsets))
+	case firstOffset(ours) < firstOffset(theirs):
+		return f.compareTail(w, firstOffset(ours))
+	}
+	return nil
+}
+
+// recordsFrom returns the part of a batch from an offset on, followed by rest. It decompresses at most record.DefaultMaxDecompressed.
+func recordsFrom(offset int64, b record.Batch, rest []byte) ([]byte, error) {
+	if b.LastOffset() < offset {
+		return rest, nil
+	}
+	producer := record.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence()}
+	if producer.BaseSequence >= 0 {
+		producer.BaseSequence = (producer.BaseSequence + int32(offset-b.BaseOffset())) & math.MaxInt32
+	}
+	horizon, _ := b.DeleteHorizon()
+	part := record.NewBuilder(record.BuilderOptions{
+		Codec: b.Codec(), BaseOffset: offset, LeaderEpoch: new(b.LeaderEpoch()), Producer: &producer, Transactional: b.IsTransactional(),
+		Control: b.IsControl(), TimestampType: b.TimestampType(), AppendTime: b.MaxTimestamp(), DeleteHorizon: horizon,
+	})
+	for r, err := range b.Records() {
+		if err == nil && r.Offset >= offset {
+			err = part.Append(r)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("offset %d of the source: %w", offset, err)
+		}
+	}
+	if part.Count() == 0 {
+		return slices.Concat(record.GapBatch(offset, b.LastOffset(), b.LeaderEpoch(), b.MaxTimestamp()), rest), nil
+	}
+	part.SetLastOffset(b.LastOffset())
+	return slices.Concat(part.Build(), rest), nil
+}
+
+// If compaction has removed the last record, compareTail reads this many offsets before it. It reads for at most this long.
 const (
 	tailOffsets = 1000
 	tailTime    = 2 * time.Second
 )
 
-// compareTail compares the batches before an offset that compaction has removed. A source that was restored has reused its leader
-// epochs, so they cannot show a difference.
-func (f *fetcher) compareTail(w *followedPartition, last int64) error {
-	c := mirroring.Comparison{Next: last - tailOffsets}
+// compareTail compares the log from an offset on. A source that was restored has reused its leader epochs, so they cannot show a
+// difference.
+func (f *fetcher) compareTail(w *followedPartition, first int64) error {
+	c := mirroring.Comparison{Next: first}
 	source := SourcePartition{Local: w.p, Leader: f.leader, Epoch: w.LeaderEpoch}
 	err := source.Compare(f.ctx, &c, time.Now().Add(tailTime), func(bytes int) error { f.quota.Charge(bytes); return nil })
 	if c.Difference != "" {
@@ -136,34 +202,45 @@ func (s SourcePartition) overlap(ctx context.Context) (log *commitlog.Log, first
 // PlanRecovery finds the offset up to which the log equals the source's. If there is none, or if compaction may have removed
 // earlier records in favor of those after it, the whole log must be copied again.
 func (s SourcePartition) PlanRecovery(ctx context.Context) (keep int64, whole bool, _ error) {
-	log, low, high, err := s.overlap(ctx)
+	log, first, end, err := s.overlap(ctx)
 	if err != nil {
 		return 0, false, err
 	}
-	if log.Config().Compact {
+	low, high := first, end
+	if s.Local.eitherCompacts(log) {
 		low = max(low, log.Offsets().End-1) // the source may have the whole log again
 	}
 	for keep = -1; low < high; { // the logs are equal up to some offset, and differ from there on
 		offset := low + (high-low)/2
-		set, err := s.batches(ctx, offset, 1)
-		if err != nil {
-			return 0, false, err
-		}
-		theirs, err := record.First(set)
-		if err != nil {
-			return 0, false, fmt.Errorf("offset %d of the source: %w", offset, err)
-		}
 		ours, err := batchAt(log, offset, commitlog.ReadLogEnd, nil)
 		if ignoreUnavailable(err) != nil {
 			return 0, false, err
 		}
-		if compareBatches(ours, theirs, offset, false) == logmatch.Same {
-			keep, low = ours.NextOffset(), ours.NextOffset()
-		} else {
+		if containing(ours, offset) == nil || ours.NextOffset() > end {
 			high = offset
+			continue
+		}
+		switch same, err := s.hasBatch(ctx, log, ours, first); {
+		case err != nil:
+			return 0, false, err
+		case same:
+			keep, low = ours.NextOffset(), ours.NextOffset()
+		default:
+			high = firstOffset(ours)
 		}
 	}
 	return max(keep, 0), keep < 0, nil
+}
+
+// hasBatch reports whether the source has all records of one of the log's batches, apart from those below the offset first.
+func (s SourcePartition) hasBatch(ctx context.Context, log *commitlog.Log, ours record.Batch, first int64) (bool, error) {
+	c := comparer{Comparison: &mirroring.Comparison{Next: max(first, firstOffset(ours))}, source: s, log: log, end: ours.NextOffset()}
+	for !c.done() {
+		if _, err := c.compareNext(ctx, ours.Size()); err != nil {
+			return false, err
+		}
+	}
+	return c.Difference == "" && c.Compacted == 0, nil
 }
 
 // compareBytes is how much of the source one request of Compare reads.
@@ -181,16 +258,10 @@ func (s SourcePartition) Compare(ctx context.Context, c *mirroring.Comparison, u
 		end = min(end, promotedAt)
 	}
 	c.First = max(c.Next, first)
-	var ours record.Batch
-	for c.Next = c.First; c.Next < end && c.Difference == ""; {
-		set, err := s.batches(ctx, c.Next, compareBytes)
-		if err == nil && len(set) == 0 {
-			err = fmt.Errorf("the source returns no record at offset %d", c.Next)
-		}
-		if err == nil {
-			ours, err = compareSet(log, set, end, c, ours)
-		}
-		if err := errors.Join(err, charge(len(set))); err != nil || c.Next < end && time.Now().After(until) {
+	both := comparer{Comparison: c, source: s, log: log, end: end, match: logmatch.Mirrored{Compacted: s.Local.eitherCompacts(log)}}
+	for c.Next = c.First; !both.done(); {
+		size, err := both.compareNext(ctx, compareBytes)
+		if err := errors.Join(err, charge(size)); err != nil || c.Next < end && time.Now().After(until) {
 			return err
 		}
 	}
@@ -198,51 +269,76 @@ func (s SourcePartition) Compare(ctx context.Context, c *mirroring.Comparison, u
 	return nil
 }
 
-// compareSet compares the source's batches with the log's, from c.Next on and below end. It reads into buf, and returns it.
-func compareSet(log *commitlog.Log, set []byte, end int64, c *mirroring.Comparison, buf record.Batch) (record.Batch, error) {
+// A comparer advances a Comparison up to the offset end.
+type comparer struct {
+	*mirroring.Comparison
+	source SourcePartition
+	log    *commitlog.Log
+	end    int64
+	match  logmatch.Mirrored
+	ours   record.Batch // the last one that was read
+}
+
+func (c *comparer) done() bool { return c.Next >= c.end || c.Difference != "" }
+
+// compareNext fetches once from the source, compares those batches, and returns their size.
+func (c *comparer) compareNext(ctx context.Context, maxBytes int) (size int, _ error) {
+	began := c.Next
+	set, err := c.source.batches(ctx, began, maxBytes)
+	if err == nil {
+		err = c.compareSet(set)
+	}
+	if err == nil && c.Next == began && !c.done() {
+		err = fmt.Errorf("the source returns no record at offset %d", began)
+	}
+	return len(set), err
+}
+
+// compareSet compares the source's batches with the log's.
+func (c *comparer) compareSet(set []byte) error {
 	began := c.Next
 	for theirs, err := range record.Batches(set) {
-		if err != nil && c.Next > began {
-			break // the last batch is cut off
+		if c.done() || err != nil && c.Next > began { // the last batch may be cut off
+			break
 		}
 		if err == nil {
 			err = theirs.Verify()
 		}
 		if err != nil {
-			return buf, fmt.Errorf("offset %d of the source: %w", c.Next, err)
+			return fmt.Errorf("offset %d of the source: %w", c.Next, err)
 		}
-		for c.Next <= theirs.LastOffset() && c.Next < end {
-			ours, err := batchAt(log, c.Next, commitlog.ReadLogEnd, buf)
+		for c.Next <= theirs.LastOffset() && !c.done() {
+			if c.ours == nil || c.ours.LastOffset() < c.Next {
+				c.ours, err = batchAt(c.log, c.Next, commitlog.ReadLogEnd, c.ours)
+			}
 			if err != nil {
-				return buf, err
+				return err
 			}
-			if ours != nil {
-				buf = ours
-			}
-			if !countBatch(ours, theirs, log.Config().Compact, c) {
-				return buf, nil
-			}
+			c.countBatch(c.ours, theirs)
 		}
 	}
-	return buf, nil
+	return nil
 }
 
-// countBatch advances c past the batch at c.Next, or past a gap that both sides have. It returns false at a difference.
-func countBatch(ours, theirs record.Batch, compacted bool, c *mirroring.Comparison) bool {
+// countBatch advances to the end of the batch that ends first, or records a difference. It skips a gap that both sides have.
+func (c *comparer) countBatch(ours, theirs record.Batch) {
 	first, next := firstOffset(theirs), theirs.NextOffset()
 	if ours != nil {
+		common := max(first, firstOffset(ours))
 		first, next = min(first, firstOffset(ours)), min(next, ours.NextOffset())
+		if c.match.Compacted && common < next { // a batch that was encoded again starts at its first remaining record
+			first = common
+		}
 	}
 	c.Next = max(c.Next, first)
-	switch compareBatches(ours, theirs, c.Next, compacted) {
+	switch compareBatches(&c.match, ours, theirs, c.Next) {
 	case logmatch.Same:
 		c.Batches++
 	case logmatch.Unknown:
 		c.Compacted++
 	default:
 		c.Difference = fmt.Sprintf("the batches at offset %d differ", c.Next)
-		return false
+		return
 	}
 	c.Next = next
-	return true
 }

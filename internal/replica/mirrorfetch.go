@@ -188,7 +188,7 @@ func incomplete(format string, args ...any) error {
 // appendMirrored appends the batches of a response, whose request was sent at the given time.
 func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sent int64) (err error) {
 	records := a.Records
-	if w.comparing {
+	if w.comparing || w.overlapsLog(records) {
 		records, err = f.compareLast(w, records)
 	}
 	if err != nil || w.comparing {

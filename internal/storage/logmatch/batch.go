@@ -22,18 +22,10 @@ func Compare(a, b record.Batch, compacted bool) Likeness {
 	if a != nil && b != nil && a.Magic() == b.Magic() && a.LeaderEpoch() != b.LeaderEpoch() {
 		return Different
 	}
-	return compareRecords(a, b, compacted)
+	return compareHeaders(a, b, compacted)
 }
 
-// CompareMirrored is Compare for a mirror's copy, which raises the leader epochs that are missing or decrease at its source.
-func CompareMirrored(copied, source record.Batch, compacted bool) Likeness {
-	if copied != nil && source != nil && copied.LeaderEpoch() > source.LeaderEpoch() {
-		return compareRecords(copied, source, compacted)
-	}
-	return Compare(copied, source, compacted)
-}
-
-func compareRecords(a, b record.Batch, compacted bool) Likeness {
+func compareHeaders(a, b record.Batch, compacted bool) Likeness {
 	switch {
 	case a == nil || b == nil:
 		return Unknown

@@ -20,7 +20,7 @@ func TestHistories(t *testing.T) {
 		if equal := logmatch.StampOf(a) == logmatch.StampOf(b); equal != (h.Want == logmatch.Same) {
 			t.Errorf("%s: equal stamps: %t", h.Name, equal)
 		}
-		if logmatch.Compare(a, nil, h.Compacted) != logmatch.Unknown || logmatch.CompareMirrored(nil, b, h.Compacted) != logmatch.Unknown {
+		if logmatch.Compare(a, nil, h.Compacted) != logmatch.Unknown || compareMirrored(nil, b, h.Compacted) != logmatch.Unknown {
 			t.Errorf("%s: a missing batch shows something", h.Name)
 		}
 	}
@@ -28,7 +28,7 @@ func TestHistories(t *testing.T) {
 
 func TestOnlyAMirrorRaisesEpochs(t *testing.T) {
 	low, high := modelBatch{size: 1, epoch: 1}.build(), modelBatch{size: 1, epoch: 2}.build()
-	if logmatch.CompareMirrored(high, low, false) != logmatch.Same || logmatch.CompareMirrored(low, high, false) != logmatch.Different {
+	if compareMirrored(high, low, false) != logmatch.Same || compareMirrored(low, high, false) != logmatch.Different {
 		t.Error("a copy may have a higher epoch than its source, but no lower one")
 	}
 }

@@ -129,7 +129,7 @@ func TestPlantedInRegistry(t *testing.T) {
 func TestPlantedInMirror(t *testing.T) {
 	const fetch, end = "../../replica/mirrorfetch.go", "../../replica/mirrorend.go"
 	faults := []planted.Fault{
-		{Name: "last batch not compared", Changes: [][3]string{{"../../replica/mirrorcompare.go", "case likeness == logmatch.Same:", "case true:"}}},
+		{Name: "last batch not compared", Changes: [][3]string{{"../../replica/mirrorcompare.go", "err = f.compareAt(w, log, theirs, last)", "err = nil"}}},
 		{Name: "missed tombstones ignored", Changes: [][3]string{{fetch, "now-caughtUp > kept.Milliseconds()", "false"}}},
 		{Name: "colliding producers kept", Changes: [][3]string{{end, "mayIssue(p.ProducerID) &&", "false &&"}, {end, "promotion == 0 ||", "true ||"}}},
 		{Name: "promotion ignores lag", Changes: [][3]string{{"../../mirror/promote.go", "p.Obstacles = partitionObstacles(&s, before)", ""}}},
