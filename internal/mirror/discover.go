@@ -115,7 +115,7 @@ func (l *link) discover(ctx context.Context, o discoverOptions) discovered {
 // selected returns the topics of the source that a mirror selects, sorted by name.
 func selected(md *source.Metadata, selection mirroring.Selection) (list []*source.Topic) {
 	for _, name := range slices.Sorted(maps.Keys(md.Topics)) {
-		if state.Copyable(name) && selection.Topic(name) {
+		if state.Selects(selection, name) {
 			list = append(list, md.Topics[name])
 		}
 	}
@@ -165,7 +165,7 @@ func (l *link) candidates(md *source.Metadata, o discoverOptions, skipped map[st
 	for _, name := range slices.Sorted(maps.Keys(md.Topics)) {
 		t, local := md.Topics[name], v.byName[name]
 		switch {
-		case t.Err != nil, local == nil && !(state.Copyable(name) && v.selection.Topic(name)):
+		case t.Err != nil, local == nil && !state.Selects(v.selection, name):
 		case local != nil && local.state.State != mirroring.Mirroring:
 		case local == nil || o.allConfigs || o.retry[name] != "" || local.isBehind(t):
 			err := state.Conflict(img, l.name, new(sourceTopic(t, nil)), o.adopt)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A broker that is cut off from the source's controller keeps its old metadata, and may still call itself a leader. Its log then
@@ -65,9 +66,9 @@ func (l *link) confirm(v *mirrorView, md *source.Metadata) (*source.Metadata, er
 	return md, nil
 }
 
-// checkAgreement returns an error unless all brokers of the source name the same leaders as md. A former leader would report an end
+// checkAgreement returns an error unless all brokers of the source confirm the leaders in md. A former leader would report an end
 // that its successor has passed.
-func (l *link) checkAgreement(ctx context.Context, md *source.Metadata) error {
+func (l *link) checkAgreement(ctx context.Context, md *source.Metadata, ends map[topic.Partition]int64) error {
 	brokers, names := slices.Sorted(maps.Keys(md.Brokers)), slices.Sorted(maps.Keys(md.Topics))
 	errs := make([]error, len(brokers))
 	l.m.pool.Each(len(brokers), func(i int) {
@@ -76,11 +77,39 @@ func (l *link) checkAgreement(ctx context.Context, md *source.Metadata) error {
 			errs[i] = fmt.Errorf("cannot reach broker %d of the source: %w", brokers[i], err)
 			return
 		}
-		for _, name := range names {
-			if !slices.Equal(other.Topics[name].Partitions, md.Topics[name].Partitions) {
-				errs[i] = fmt.Errorf("the source's brokers disagree about the leaders of topic %s; try again when the source is healthy", name)
-			}
+		if name := l.disputedTopic(ctx, md, other, ends); name != "" {
+			errs[i] = fmt.Errorf("the source's brokers disagree about the leaders of topic %s; try again when the source is healthy", name)
 		}
 	})
 	return cmp.Or(errs...)
+}
+
+// disputedTopic returns a topic for which one of two views may name a former leader, or "". ends are from the leaders in a.
+//
+// Each election in Kafka raises the leader epoch. Two leaders in one epoch therefore belong to a service in which any broker serves
+// any partition. They agree if both views list both as running, and if both report the same end.
+func (l *link) disputedTopic(ctx context.Context, a, b *source.Metadata, ends map[topic.Partition]int64) string {
+	var shared []topic.Partition
+	for _, name := range slices.Sorted(maps.Keys(a.Topics)) {
+		inA, inB := a.Topics[name].Partitions, b.Topics[name].Partitions
+		if len(inA) != len(inB) {
+			return name
+		}
+		for i := range inA {
+			switch {
+			case inA[i] == inB[i]:
+			case inA[i].Epoch != inB[i].Epoch, b.Brokers[inA[i].Leader] == "", a.Brokers[inB[i].Leader] == "":
+				return name
+			default:
+				shared = append(shared, topic.Partition{Topic: name, Partition: int32(i)})
+			}
+		}
+	}
+	others := l.cluster.Offsets(ctx, b, shared, source.HighWatermark)
+	for _, id := range shared {
+		if others[id].Err != nil || others[id].Offset != ends[id] {
+			return id.Topic
+		}
+	}
+	return ""
 }

@@ -53,6 +53,7 @@ func (m *Manager) plan(ctx context.Context, c command, existing *link) (*mirrori
 	}
 	p.md, p.plan.SourceClusterID, p.plan.SourceBrokers = md, md.ClusterID, len(md.Brokers)
 	p.listTopics()
+	p.listVendorTopics()
 	ctx, cancel = context.WithTimeout(ctx, planTimeout+statusTimeout)
 	defer cancel()
 	checks := []func(context.Context){p.checkBrokers, p.checkConfigs, p.checkReads, p.checkCycle, p.countRecords, p.countBytes, p.countGroups, p.checkAccess}
@@ -125,6 +126,16 @@ func (p *planner) listTopics() {
 	}
 	if factor, brokers := int(p.c.Definition.ReplicationFactor), len(activeBrokers(p.img)); factor > brokers {
 		p.problem("the replication factor is %d, but this cluster has %d running brokers", factor, brokers)
+	}
+}
+
+// listVendorTopics warns about the topics that the patterns match, but that belong to the source's vendor.
+func (p *planner) listVendorTopics() {
+	omitted := slices.DeleteFunc(slices.Sorted(maps.Keys(p.md.Topics)), func(name string) bool {
+		return !state.Copyable(name) || !p.selection.Topic(name) || state.Selects(p.selection, name) || p.img.Topic(name) != nil
+	})
+	if len(omitted) > 0 {
+		p.warn("the vendor's own topics are not copied unless --topics names them: %.500s", strings.Join(omitted, ", "))
 	}
 }
 

@@ -188,7 +188,7 @@ func (l *link) sourceEnds(ctx context.Context, c command) (map[topic.Partition]i
 		}
 		ends[id] = o.Offset
 	}
-	return ends, l.checkAgreement(ctx, md)
+	return ends, l.checkAgreement(ctx, md, ends)
 }
 
 // endsAtGap reports whether a partition ends before offsets that the source has deleted. It advances with the source's next record.

@@ -77,7 +77,10 @@ func TestPromotionObstacles(t *testing.T) {
 		time.AfterFunc(quietFor/2, func() { f.atSource(func(t *fakeTopic) { t.write(0, nil) }) })
 	}, "the source is still being written to", "")
 	row("leaders disagree", func(f *fixture) {
-		onResponse(f.remote, func(broker int32, r *kmsg.MetadataResponse) { r.Topics[0].Partitions[0].Leader = broker })
+		onResponse(f.remote, func(broker int32, r *kmsg.MetadataResponse) {
+			r.Topics[0].Partitions[0].Leader = broker
+			r.Topics[0].Partitions[0].LeaderEpoch += broker
+		})
 	}, "disagree about the leaders of topic t", "")
 	row("end unreadable", func(f *fixture) {
 		onResponse(f.remote, func(_ int32, r *kmsg.ListOffsetsResponse) { r.Topics = nil })

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/replica"
 )
 
@@ -15,6 +16,9 @@ func tombstoneRetention(configs map[string]string) time.Duration {
 	ms, err := strconv.ParseInt(configs["delete.retention.ms"], 10, 64)
 	if err != nil {
 		return 24 * time.Hour // Kafka's default
+	}
+	if ms < 0 { // an earlier release has stored the source's value without translating it
+		return source.Unlimited
 	}
 	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }

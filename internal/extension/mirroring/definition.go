@@ -120,6 +120,9 @@ func (s Selection) Topic(name string) bool {
 	return s.topics.MatchString(name) && !s.exclude.MatchString(name)
 }
 
+// Mentions reports whether the pattern of topics contains a word.
+func (s Selection) Mentions(word string) bool { return strings.Contains(s.topics.String(), word) }
+
 // Group reports whether the patterns select a group.
 func (s Selection) Group(name string) bool { return s.groups.MatchString(name) }
 

@@ -5,13 +5,15 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Configs are the configs of a topic of the source.
 type Configs struct {
-	Values    map[string]string // the effective values of all keys that are not sensitive
+	Values    map[string]string // the effective values of all keys that are not sensitive, in Kafka's terms
 	Overrides []string          // the keys that are set on the topic, sorted
 	Err       error
 }
@@ -64,9 +66,62 @@ func configsOf(r *kmsg.DescribeConfigsResponseResource, version int16) Configs {
 		}
 	}
 	c.translateTimestampLimit()
+	c.translateNoCleanup()
+	for key, value := range c.Values {
+		c.Values[key] = translate(key, value)
+	}
 	slices.Sort(c.Overrides)
 	c.Overrides = slices.Compact(c.Overrides)
 	return c
+}
+
+// Unlimited replaces "no limit" in the configs for which Kafka has no such value. Unlike the maximum, it can be added to a timestamp.
+const Unlimited = 100 * 365 * 24 * time.Hour
+
+// segmentBytesMin is the minimum since Kafka 4.0.
+const segmentBytesMin = 1 << 20
+
+// translate returns the value in Kafka's range that is closest in meaning to another vendor's. It keeps a value that Kafka accepts.
+func translate(key, value string) string {
+	n, _ := strconv.ParseFloat(value, 64) // 0 for a word
+	switch key {
+	case "delete.retention.ms", "max.compaction.lag.ms", "segment.ms", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms":
+		if n < 0 || value == "0" && (key == "segment.ms" || key == "max.compaction.lag.ms") {
+			return strconv.FormatInt(Unlimited.Milliseconds(), 10)
+		}
+	case "retention.ms", "retention.bytes":
+		if n > math.MaxInt64 || n < 0 && key == "retention.ms" {
+			return "-1"
+		}
+	case "segment.bytes", "max.message.bytes":
+		if n < 0 || n > math.MaxInt32 {
+			return strconv.Itoa(math.MaxInt32)
+		} else if key == "segment.bytes" && n < segmentBytesMin {
+			return strconv.Itoa(segmentBytesMin)
+		}
+	case "min.cleanable.dirty.ratio", "min.compaction.lag.ms":
+		if n < 0 {
+			return "0"
+		}
+	case "cleanup.policy":
+		return strings.ToLower(value)
+	case "compression.type":
+		if value == "none" { // Redpanda keeps the producer's codec
+			return "producer"
+		}
+	}
+	return value
+}
+
+// translateNoCleanup replaces Redpanda's cleanup.policy=none, which keeps all records whatever the retention limits are.
+func (c *Configs) translateNoCleanup() {
+	if c.Values["cleanup.policy"] != "none" {
+		return
+	}
+	c.Values["cleanup.policy"], c.Values["retention.ms"], c.Values["retention.bytes"] = "delete", "-1", "-1"
+	if slices.Contains(c.Overrides, "cleanup.policy") {
+		c.Overrides = append(c.Overrides, "retention.ms", "retention.bytes")
+	}
 }
 
 // translateTimestampLimit replaces the key that Kafka 4.0 removed with its two successors. Kafka 3.6 to 3.9 have all three, and

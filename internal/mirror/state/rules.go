@@ -1,12 +1,15 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/probetopic"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -17,12 +20,24 @@ func Copyable(name string) bool {
 	return !topic.IsBrokerState(name) && name != topic.ClusterMetadata && !probetopic.Named(name)
 }
 
+// vendorTopics matches the topics in which other vendors' brokers keep their own state, metrics and probes. The groups are the
+// vendors' names. The topics of ksqlDB also start with _confluent, but they belong to applications.
+var vendorTopics = regexp.MustCompile(`^__?(?:(redpanda)[._]|(amazon)_msk_canary|(?:internal_)?(confluent)[-_.]` +
+	`(?:alerts|balancer|command|controlcenter|license|link-metadata|metadata-auth|metrics|monitoring|only|support|telemetry|tier-state))`)
+
+// Selects reports whether a mirror copies a new topic of its source. It copies a vendor's own topic only if its pattern names that
+// vendor, because such a topic may be unreadable, and its writers cannot be stopped for a promotion.
+func Selects(s mirroring.Selection, name string) bool {
+	vendor := vendorTopics.FindStringSubmatch(name)
+	return Copyable(name) && s.Topic(name) && (vendor == nil || s.Mentions(cmp.Or(vendor[1:]...)))
+}
+
 // Selecting returns the name of a mirror that would copy a new topic of the source, or "".
 func Selecting(img *metadata.Image, topic string) string {
 	for _, name := range Names(img) {
 		m := MirrorOf(img, name)
 		selection, err := m.Selection()
-		if err == nil && !m.Closed && Copyable(topic) && selection.Topic(topic) {
+		if err == nil && !m.Closed && Selects(selection, topic) {
 			return name
 		}
 	}
