@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
-// changeAccess changes the ACLs and quotas that a mirror copies. It rejects single quotas, by their indexes, but only all ACLs
+// changeAccess changes the ACLs, quotas and group entries of a mirror. It rejects single quotas and configs, by their indexes, but only all ACLs
 // together, because an Allow must not be added without a Deny.
 func (d *mirrorDecision) changeAccess(a *state.Access) error {
 	switch {
@@ -31,6 +31,16 @@ func (d *mirrorDecision) changeAccess(a *state.Access) error {
 				d.rejected[i] = err.Error()
 			}
 		}
+	}
+	for i, c := range a.GroupConfigs {
+		if err := d.followGroupConfigs(c); err != nil {
+			d.rejected[i] = err.Error()
+		}
+	}
+	for _, u := range a.GroupUses {
+		u.Mirror = d.name
+		stored, _ := mirrorEntry(u, u.Use != state.Use{}) // the broker still has in memory what is too long
+		d.store(u.Key(), stored)
 	}
 	if len(d.records) > recordsMax {
 		return tooMany()
@@ -84,21 +94,123 @@ func (d *mirrorDecision) followQuota(q state.Quota) error {
 	if err := change.check(); err != nil {
 		return err
 	}
-	var stored any
-	if len(u.Copied) > 0 {
-		stored = state.Quota{Mirror: d.name, Entity: q.Entity, Limits: u.Copied}
-		if size := len(*state.Record("", stored).Value); size > state.ValueMax {
-			return fmt.Errorf("the entity's name is too long to be stored (%d bytes)", size)
-		}
+	q = state.QuotaOf(d.img, d.name, d.mirror.Created, q.Entity)
+	q.Limits = u.Copied
+	stored, err := mirrorEntry(q, len(q.Limits)+len(q.Local) > 0)
+	if err != nil {
+		return err
 	}
 	d.records = append(d.records, change.records(&metadata.ClientQuota{Limits: u.Before})...)
 	d.store(state.QuotaKey(d.name, d.mirror.Created, q.Entity), stored)
 	return nil
 }
 
-// forgetQuotas makes the quotas that a deleted mirror has copied local ones.
+// mirrorEntry returns the value to store for an entry. It is nil if the entry is not needed, or too long.
+func mirrorEntry(entry any, needed bool) (stored any, _ error) {
+	if size := len(*state.Record("", entry).Value); needed && size > state.ValueMax {
+		return nil, fmt.Errorf("the name and the values are too long to be stored (%d bytes)", size)
+	}
+	if needed {
+		stored = entry
+	}
+	return stored, nil
+}
+
+// followGroupConfigs adds the records that make a group's configs follow the source's. If this cluster rejects some values, it
+// still applies the others, and returns the reason.
+func (d *mirrorDecision) followGroupConfigs(c state.GroupConfigs) error {
+	c.Mirror = d.name
+	if err := checkResource(d.img, c.Resource(), &d.g.Rules); err != nil {
+		return err
+	}
+	entry, u := state.GroupConfigsOf(d.img, d.name, c.Group), state.FollowGroupConfigs(d.img, c)
+	rejection := d.g.Rules.validate(c.Resource(), u.After)
+	if rejection != nil {
+		u = d.validGroupConfigs(entry, c.Configs)
+	}
+	entry.Configs = u.Copied
+	stored, err := mirrorEntry(entry, len(entry.Configs)+len(entry.Local) > 0)
+	if err != nil {
+		return err
+	}
+	touched := map[string]bool{}
+	for _, key := range slices.AppendSeq(slices.Collect(maps.Keys(u.Before)), maps.Keys(u.After)) {
+		touched[key] = true
+	}
+	if u.Changes {
+		d.records = append(d.records, configRecords(c.Resource(), u.Before, u.After, touched)...)
+	}
+	d.store(entry.Key(), stored)
+	return rejection
+}
+
+// validGroupConfigs returns the update for those of the source's configs that this cluster accepts.
+func (d *mirrorDecision) validGroupConfigs(c state.GroupConfigs, source map[string]string) state.Update[string] {
+	c.Configs = map[string]string{}
+	for _, key := range slices.Repeat(slices.Sorted(maps.Keys(source)), 2) { // a value can depend on a later key
+		c.Configs[key] = source[key]
+		if d.g.Rules.validate(c.Resource(), state.FollowGroupConfigs(d.img, c).After) != nil {
+			delete(c.Configs, key)
+		}
+	}
+	return state.FollowGroupConfigs(d.img, c)
+}
+
+// withLocalKeys returns the sorted keys that are set locally after a client's change.
+func withLocalKeys(local, set, removed []string) []string {
+	local = slices.DeleteFunc(slices.Concat(local, set), func(key string) bool { return slices.Contains(removed, key) })
+	slices.Sort(local)
+	return slices.Compact(local)
+}
+
+// localGroupConfigs returns the records that make the keys that a client has set overrides, and let the removed ones follow the
+// source again. It returns nil unless the resource is a group that a mirror selects.
+func localGroupConfigs(img *metadata.Image, r metadata.ConfigResource, set, removed []string) (records []metadata.Record) {
+	if r.Type != metadata.ResourceGroup {
+		return nil
+	}
+	for _, name := range state.Names(img) {
+		if selection, err := state.MirrorOf(img, name).Selection(); err != nil || !selection.Group(r.Name) {
+			continue
+		}
+		c := state.GroupConfigsOf(img, name, r.Name)
+		c.Local = withLocalKeys(c.Local, set, removed)
+		stored, _ := mirrorEntry(c, len(c.Configs)+len(c.Local) > 0) // without an entry, all values are local
+		records = appendMirrorRecord(records, img, c.Key(), stored)
+	}
+	return records
+}
+
+// localQuotas is like localGroupConfigs for a client's change of quotas. mirrors are the names of all mirrors.
+func localQuotas(img *metadata.Image, mirrors []string, c QuotaChange) (records []metadata.Record) {
+	var set, removed []string
+	for _, op := range c.Ops {
+		if op.Remove {
+			removed = append(removed, op.Key)
+		} else {
+			set = append(set, op.Key)
+		}
+	}
+	for _, name := range mirrors {
+		if m := state.MirrorOf(img, name); m.Quotas {
+			q := state.QuotaOf(img, name, m.Created, c.Entity)
+			q.Local = withLocalKeys(q.Local, set, removed)
+			stored, _ := mirrorEntry(q, len(q.Limits)+len(q.Local) > 0)
+			records = appendMirrorRecord(records, img, state.QuotaKey(name, m.Created, c.Entity), stored)
+		}
+	}
+	return records
+}
+
+// forgetQuotas removes the entries of a deleted mirror. The quotas and group configs that it has copied become local ones.
 func (d *mirrorDecision) forgetQuotas() {
 	for _, q := range state.Quotas(d.img, d.name) {
 		d.store(state.QuotaKey(d.name, d.mirror.Created, q.Entity), nil)
+	}
+	for _, c := range state.AllGroupConfigs(d.img, d.name) {
+		d.store(c.Key(), nil)
+	}
+	for _, u := range state.GroupUses(d.img, d.name) {
+		d.store(u.Key(), nil)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/quota"
 )
 
@@ -40,6 +41,7 @@ func alterClientQuotas(img *metadata.Image, list []QuotaChange) (records []metad
 		count[metadata.QuotaKeyOf(c.Entity)]++
 	}
 	errs = make([]error, len(list))
+	mirrors := state.Names(img)
 	for i, c := range list {
 		key := metadata.QuotaKeyOf(c.Entity)
 		errs[i] = c.check()
@@ -48,6 +50,7 @@ func alterClientQuotas(img *metadata.Image, list []QuotaChange) (records []metad
 		}
 		if errs[i] == nil {
 			records = append(records, c.records(img.ClientQuota(key))...)
+			records = append(records, localQuotas(img, mirrors, c)...)
 		}
 	}
 	if len(records) > recordsMax {

@@ -14,6 +14,9 @@ const (
 	MirrorTopicKey     = "gregor.mirror.topic."     // followed by the topic ID
 	MirrorQuotaKey     = "gregor.mirror.quota."     // followed by a hash of the mirror and the entity
 	MirrorPartitionKey = "gregor.mirror.partition." // followed by the topic ID, a dot and the partition number
+
+	MirrorGroupConfigsKey = "gregor.mirror.group.configs." // followed by a hash of the mirror and the group
+	MirrorGroupUseKey     = "gregor.mirror.group.use."     // followed by a hash of the mirror, the group and the topic
 )
 
 const inMirrorConfigs = "ConfigRecord of broker " + MirrorBroker
@@ -58,6 +61,14 @@ var _ = declare(
 	Entry{
 		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorQuotaKey, Codec: "JSON (`state.Quota`); the key ends with a hash of the mirror and the entity",
 		Purpose: "the client quotas that a mirror has set, and may therefore change or remove",
+	},
+	Entry{
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorGroupConfigsKey, Codec: "JSON (`state.GroupConfigs`); the key ends with a hash of the mirror and the group",
+		Purpose: "the group configs that a mirror has set, and those that were set locally",
+	},
+	Entry{
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorGroupUseKey, Codec: "JSON (`state.GroupUse`); the key ends with a hash of the mirror, the group and the topic",
+		Purpose: "shows which cluster has used a group last, and since when the source has lacked its offsets",
 	},
 	Entry{
 		Kind: Feature, In: "RegisterBrokerRecord", Name: MirrorFeature, Codec: "the highest supported level is 1",

@@ -2,17 +2,19 @@ package mirror
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/access"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/replica"
 )
-
-// accessInterval is how often ACLs and quotas are copied.
-const accessInterval = 30 * time.Second
 
 func (m *Manager) accessOptions(name string, cluster *source.Cluster) access.Options {
 	image := func() *metadata.Image {
@@ -26,6 +28,92 @@ func (l *link) syncAccessIfCoordinator() {
 	if l.coordinates(l.view.Load()) {
 		l.access.Sync(l.ctx)
 	}
+}
+
+// commitAfterACLs commits a change of topics. A topic gets a copy only after ACLs that are newer than the topic have been
+// applied. If that fails, the new topics are rejected, and the others are still updated.
+func (l *link) commitAfterACLs(ctx context.Context, c state.Change) (state.Result, error) {
+	v := l.view.Load()
+	isNew := func(t state.SourceTopic) bool {
+		local := v.byName[t.Name]
+		return local == nil || !local.state.ReadOnly() || !local.state.OwnID && local.ID != t.ID
+	}
+	var err error
+	if slices.ContainsFunc(c.Sync, isNew) {
+		err = l.access.SyncACLs(ctx)
+	}
+	if err == nil {
+		return l.m.commit(ctx, c)
+	}
+	rejected := map[int]string{}
+	var indexes []int // of the existing topics
+	for i, t := range c.Sync {
+		if isNew(t) {
+			rejected[i] = fmt.Sprintf("it waits for the source's ACLs, which cannot be copied: %v", err)
+		} else {
+			indexes = append(indexes, i)
+		}
+	}
+	if len(indexes) == 0 {
+		return state.Result{Rejected: rejected}, nil
+	}
+	c.Sync = slices.DeleteFunc(slices.Clone(c.Sync), isNew)
+	result, err := l.m.commit(ctx, c)
+	for n, i := range indexes {
+		if reason, ok := result.Rejected[n]; ok {
+			rejected[i] = reason
+		}
+	}
+	result.Rejected = rejected
+	return result, err
+}
+
+// afterACLs returns a connection that copies the ACLs before it returns the first response after an interruption.
+func (l *link) afterACLs(leader replica.Leader) replica.Leader {
+	if !l.view.Load().ACLs {
+		return leader
+	}
+	return &aclLeader{Leader: leader, link: l}
+}
+
+type aclLeader struct {
+	replica.Leader
+	link    *link
+	fetched time.Time // zero after an error
+	pauses  int64     // of the link at that time
+}
+
+// Fetch implements replica.Leader.
+func (a *aclLeader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.LeaderResponse, error) {
+	resp, err := a.Leader.Fetch(ctx, q)
+	pauses := a.link.pauses.Load()
+	if err == nil && (time.Since(a.fetched) > pollInterval || pauses != a.pauses) {
+		err = a.link.awaitACLs(ctx)
+	}
+	if err != nil {
+		a.fetched = time.Time{}
+		return nil, err
+	}
+	a.fetched, a.pauses = time.Now(), pauses
+	return resp, nil
+}
+
+// aclWaitMax is how long the records of existing copies wait for ACLs. They are then copied under the earlier ACLs, because a
+// standby that stops would lose them.
+const aclWaitMax = 20 * time.Second
+
+// awaitACLs copies the ACLs, or gives up. It then tries only once in each call until it succeeds. It fails only if ctx ends.
+func (l *link) awaitACLs(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, aclWaitMax)
+	defer cancel()
+	err := l.access.SyncACLs(limited)
+	for err != nil && !l.aclsOverdue.Load() && backoff.Sleep(limited, time.Second) == nil {
+		err = l.access.SyncACLs(limited)
+	}
+	if ctx.Err() == nil && !l.aclsOverdue.Swap(err != nil) && err != nil {
+		l.logger.Warn("cannot copy ACLs; existing copies continue under the earlier ACLs", "err", err)
+	}
+	return ctx.Err()
 }
 
 // syncAccessForPromotion copies the ACLs and quotas once more.
@@ -47,7 +135,7 @@ func (l *link) accessProblems(add func(problem.Problem)) {
 	}
 	for _, cause := range s.Problems {
 		p := problem.MirrorAccessFailing.New(cause, "the earlier copies stay in effect; check the source and the mirror's rights ("+manual+")")
-		if !s.Repeated {
+		if time.Since(s.FailingSince) < stallMax {
 			p = p.AsNotice()
 		}
 		add(p)

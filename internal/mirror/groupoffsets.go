@@ -12,7 +12,7 @@ import (
 
 func (l *link) syncGroups() {
 	if v := l.view.Load(); !v.Paused && !v.Closed {
-		l.groups.Sync(l.ctx)
+		l.groups.Poll(l.ctx)
 	}
 }
 
@@ -21,7 +21,7 @@ func (l *link) groupTopics() map[string]groups.Topic {
 	topics := map[string]groups.Topic{}
 	for _, t := range l.view.Load().topics {
 		if t.state.State == mirroring.Mirroring {
-			topics[t.Name] = groups.Topic{ID: t.ID, Partitions: len(t.Partitions), Since: t.state.Since}
+			topics[t.Name] = groups.Topic{ID: t.ID, Partitions: len(t.Partitions), Since: t.state.Since, Adopted: t.state.Adopted}
 		}
 	}
 	return topics
@@ -87,4 +87,11 @@ func position(p *replica.Partition, offset int64) (int64, int32) {
 		return offset, -1
 	}
 	return offset, log.EpochForOffset(offset - 1)
+}
+
+// offsetsCopied reports whether a round has copied the offsets of all groups that follow the source.
+func offsetsCopied(g mirroring.Groups) bool {
+	return g.Error == "" && !slices.ContainsFunc(g.Problems, func(p mirroring.GroupProblem) bool {
+		return p.Kind == mirroring.GroupOffsetsFailing || p.Kind == mirroring.GroupsOmitted && !p.Notice
+	})
 }

@@ -44,6 +44,9 @@ type link struct {
 	outdated atomic.Bool            // view or remote has changed since the last assign
 	brokers  atomic.Int32           // of the source
 
+	pauses      atomic.Int64 // grows while the mirror is paused
+	aclsOverdue atomic.Bool  // the last call of awaitACLs has given up
+
 	polls, reports, promotions, recoveries, discoveries, accessSyncs signal
 
 	discovery  discovery
@@ -71,6 +74,8 @@ func (m *Manager) newLink(v *mirrorView) *link {
 	l.groups = groups.New(groups.Options{
 		Source: l.cluster, Groups: m.o.Groups, Selects: v.selection.Group, Topics: l.groupTopics, Positions: l.positions,
 		EnsureOffsetsTopic: m.o.EnsureOffsetsTopic, Now: m.o.Now, Logger: l.logger,
+		Name: v.name, CheckCluster: v.checkCluster, Change: l.commit,
+		Delay: func() (time.Duration, bool) { return v.Delay(), v.DelayMs != nil },
 	})
 	l.access, l.accessSyncs = access.New(m.accessOptions(v.name, l.cluster)), newSignal()
 	l.setView(v)
@@ -85,7 +90,7 @@ func (m *Manager) startLink(v *mirrorView) *link {
 		l.every(reportInterval, l.reports, l.report)
 		l.every(pollInterval, l.discoveries, l.discoverIfCoordinator)
 		l.every(pollInterval, nil, l.syncGroups)
-		l.every(accessInterval, l.accessSyncs, l.syncAccessIfCoordinator)
+		l.every(pollInterval, l.accessSyncs, l.syncAccessIfCoordinator)
 		l.whileNeeded(l.recoveries, l.recoverLed)
 	}
 	m.tasks.Go(func() {
@@ -120,7 +125,9 @@ func (l *link) configureFetchers(d *mirroring.Definition) {
 		return int(min(max(share, fetchBytesMin), 1<<30))
 	}
 	l.source.Follow = replica.FollowOptions{
-		Leader:  func(broker int32, _ int) replica.Leader { return l.m.o.Budget(limitedLeader{l.connect(broker), limit}) },
+		Leader: func(broker int32, _ int) replica.Leader {
+			return l.m.o.Budget(limitedLeader{l.afterACLs(l.connect(broker)), limit})
+		},
 		MaxWait: 500 * time.Millisecond, MinBytes: 1, Backoff: time.Second,
 		MaxBytes: fetchBytes, PartitionMaxBytes: partitionFetchBytes, GrowsMax: true, GrowsPartitionMax: true,
 	}
@@ -156,6 +163,9 @@ func (l *link) nameOf(id uuid.UUID) topicName {
 func (l *link) setView(v *mirrorView) {
 	for _, t := range v.topics {
 		l.names.Store(t.ID, topicName{t.Name, t.state.OwnID})
+	}
+	if v.Paused {
+		l.pauses.Add(1)
 	}
 	old := l.view.Swap(v)
 	l.outdated.Store(true)
@@ -250,6 +260,9 @@ func (l *link) assign() {
 // commit is Manager.commit for this mirror.
 func (l *link) commit(ctx context.Context, c state.Change) (state.Result, error) {
 	c.Mirror, c.Created = l.name, l.view.Load().Created
+	if len(c.Sync) > 0 && l.view.Load().ACLs {
+		return l.commitAfterACLs(ctx, c)
+	}
 	return l.m.commit(ctx, c)
 }
 

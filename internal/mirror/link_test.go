@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -49,12 +50,13 @@ func TestManagerWithoutMirrorsDoesNotStart(t *testing.T) {
 }
 
 func TestAccessProblems(t *testing.T) {
-	scenario(t, "the second failure is a warning", func(f *fixture) {
+	scenario(t, "a lasting failure is a warning", func(f *fixture) {
 		f.mirror.Quotas = true
 		f.store()
 		sourceDown(f)
 		f.l.syncAccessIfCoordinator()
 		wantText(f.T, f.l.m.Problems(), "severity:notice...cannot copy quotas")
+		time.Sleep(stallMax)
 		f.l.syncAccessIfCoordinator()
 		wantText(f.T, f.l.m.Problems(), "severity:warning...cannot copy quotas")
 		closed(f)

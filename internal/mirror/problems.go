@@ -83,10 +83,23 @@ func (l *link) problems(s *mirroring.Mirror) (list []problem.Problem) {
 		add(problem.MirrorTopicsFailing.New(cause, "remove the cause, or exclude them with gregor mirror alter "+l.name+" --exclude"))
 	}
 	l.accessProblems(add)
-	if since := max(s.Groups.Synced, l.started.UnixMilli()); !reported && s.Groups.Error != "" && !v.Paused && !v.Closed && time.Since(time.UnixMilli(since)) > stallMax {
-		add(problem.MirrorGroupsFailing.New("cannot copy the offsets of groups: "+s.Groups.Error, "check the source and the mirror's rights ("+manual+")"))
+	if !reported && !v.Paused && !v.Closed {
+		l.groupProblems(s.Groups, add)
 	}
 	return list
+}
+
+// groupProblems passes what has been wrong with groups for stallMax to add.
+func (l *link) groupProblems(g mirroring.Groups, add func(problem.Problem)) {
+	lasts := func(since int64) bool { return l.m.o.Now().Sub(time.UnixMilli(since)) > stallMax }
+	if g.Error != "" && lasts(g.Synced) && time.Since(l.started) > stallMax {
+		add(problem.MirrorGroupsFailing.New("cannot copy the offsets of groups: "+g.Error, "check the source and the mirror's rights ("+manual+")"))
+	}
+	lasting := slices.DeleteFunc(slices.Clone(g.Problems), func(p mirroring.GroupProblem) bool { return p.Notice || !lasts(p.Since) })
+	if len(lasting) > 0 {
+		add(problem.MirrorGroupsFailing.New(fmt.Sprintf("problems of groups: %d, the first is %v", len(lasting), lasting[0]),
+			"run gregor mirror describe "+l.name+" ("+manual+"#group-offsets)"))
+	}
 }
 
 func (l *link) partitionFindings(s *mirroring.Mirror) []*finding {

@@ -106,13 +106,7 @@ func (l *link) checkPromotion(ctx context.Context, c command, p *mirroring.Promo
 	if c.Execute && len(p.Obstacles) == 0 {
 		p.Groups = l.syncAllGroups(ctx)
 	}
-	if p.Groups.Error != "" {
-		obstacle("the offsets of groups cannot be copied: %s", p.Groups.Error)
-	}
-	if running := p.Groups.Running; len(running) > 0 {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("groups that still have members at the source: %d, the first is %.255q; "+
-			"what they read there after the promotion, they will read again here", len(running), running[0]))
-	}
+	checkGroups(p, pending(l.view.Load(), c))
 	_ = backoff.Sleep(ctx, quietFor-time.Since(began)) // the next request fails if ctx has ended
 	after, err := l.sourceEnds(ctx, c)
 	if err != nil {
@@ -124,6 +118,26 @@ func (l *link) checkPromotion(ctx context.Context, c command, p *mirroring.Promo
 			p.Obstacles = slices.Insert(p.Obstacles, 0, fmt.Sprintf("the source is still being written to, for example %v; stop its producers", id))
 			break
 		}
+	}
+}
+
+// checkGroups adds the obstacles and warnings of p.Groups that concern the topics.
+func checkGroups(p *mirroring.Promotion, topics []*topicView) {
+	if p.Groups.Error != "" {
+		p.Obstacles = append(p.Obstacles, "the offsets of groups cannot be copied: "+p.Groups.Error)
+	}
+	for _, found := range p.Groups.Problems {
+		switch {
+		case !slices.ContainsFunc(topics, func(t *topicView) bool { return found.Concerns(t.Name) }):
+		case found.Notice:
+			p.Warnings = append(p.Warnings, found.String())
+		default:
+			p.Obstacles = append(p.Obstacles, found.String())
+		}
+	}
+	if running := p.Groups.Running; len(running) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("groups that still have members at the source: %d, the first is %.255q; "+
+			"what they read there after the promotion, they will read again here", len(running), running[0]))
 	}
 }
 

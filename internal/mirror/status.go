@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/groups"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -198,11 +199,11 @@ func merge(v *mirrorView, pattern *regexp.Regexp, parts []answer) mirroring.Mirr
 		partition, leader int32
 	}
 	reported := map[key]mirroring.Partition{}
-	var groups []mirroring.Groups
+	var ofGroups []mirroring.Groups
 	for _, a := range parts {
 		if a.err != nil || len(a.Mirrors) != 1 {
 			s.Problems = append(s.Problems, fmt.Sprintf("broker %d does not report its part of the mirror: %v", a.broker, a.err))
-			groups = append(groups, mirroring.Groups{Error: fmt.Sprintf("broker %d does not respond", a.broker)})
+			ofGroups = append(ofGroups, mirroring.Groups{Error: fmt.Sprintf("broker %d does not respond", a.broker)})
 			continue
 		}
 		part := &a.Mirrors[0]
@@ -211,7 +212,7 @@ func merge(v *mirrorView, pattern *regexp.Regexp, parts []answer) mirroring.Mirr
 				reported[key{t.Name, p.Partition, a.broker}] = p
 			}
 		}
-		s.LastContact, groups = max(s.LastContact, part.LastContact), append(groups, part.Groups)
+		s.LastContact, ofGroups = max(s.LastContact, part.LastContact), append(ofGroups, part.Groups)
 		s.Problems, s.Notices = append(s.Problems, part.Problems...), append(s.Notices, part.Notices...)
 	}
 	for _, t := range v.matching(pattern) {
@@ -226,7 +227,7 @@ func merge(v *mirrorView, pattern *regexp.Regexp, parts []answer) mirroring.Mirr
 		}
 		addTopic(&s, t, partitions)
 	}
-	s.Groups, s.Problems, s.Notices = mergeGroups(groups), distinct(s.Problems), distinct(s.Notices)
+	s.Groups, s.Problems, s.Notices = mergeGroups(ofGroups), distinct(s.Problems), distinct(s.Notices)
 	return s
 }
 
@@ -245,12 +246,12 @@ func distinct(list []string) []string {
 func mergeGroups(parts []mirroring.Groups) (sum mirroring.Groups) {
 	for i, g := range parts {
 		sum.Copied, sum.TakenOver, sum.Error = sum.Copied+g.Copied, append(sum.TakenOver, g.TakenOver...), cmp.Or(sum.Error, g.Error)
-		sum.Running = append(sum.Running, g.Running...)
+		sum.Running, sum.Problems = append(sum.Running, g.Running...), append(sum.Problems, g.Problems...)
 		if i == 0 || g.Synced < sum.Synced {
 			sum.Synced = g.Synced
 		}
 	}
-	sum.TakenOver, sum.Running = distinct(sum.TakenOver), distinct(sum.Running)
+	sum.TakenOver, sum.Running, sum.Problems = distinct(sum.TakenOver), distinct(sum.Running), groups.LimitProblems(sum.Problems)
 	if shard, found := unserved(parts); found && sum.Error == "" {
 		sum.Error = fmt.Sprintf("no broker has copied the groups of %s-%d, because its leader was changing", topic.ConsumerOffsets, shard)
 	}

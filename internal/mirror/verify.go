@@ -191,7 +191,7 @@ func (l *link) awaitRecoveries(ctx context.Context, c command) error {
 func (l *link) moveGroupsBack(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	_ = backoff.Retry(ctx, backoff.Exponential(catchUpPause, time.Second), func() bool { return l.view.Load().Paused || l.syncAllGroups(ctx).Error == "" })
+	_ = backoff.Retry(ctx, backoff.Exponential(catchUpPause, time.Second), func() bool { return l.view.Load().Paused || offsetsCopied(l.syncAllGroups(ctx)) })
 }
 
 // planRecoveries returns the plans for the failed partitions that this broker leads.

@@ -104,6 +104,6 @@ func writeMirrorSources(w *metrics.Writer, mirrors []mirroring.Mirror) {
 	times(mirrorGroupsSynced, func(m *mirroring.Mirror) int64 { return m.Groups.Synced })
 	w.Begin(mirrorGroupsFailing)
 	for _, m := range mirrors {
-		w.Int(number(m.Groups.Error != "" && m.State != mirroring.Promoted), m.Name)
+		w.Int(number(m.Groups.Failing() && m.State != mirroring.Promoted), m.Name)
 	}
 }

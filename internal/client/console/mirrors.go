@@ -164,6 +164,11 @@ func mirrorNotices(m *mirroring.Mirror) (list []clusterNotice) {
 	if m.Groups.Error != "" && m.State != mirroring.Promoted {
 		list = append(list, clusterNoticeOf("warn", "Warning", "group offsets are not being copied: "+m.Groups.Error))
 	}
+	for _, p := range m.Groups.Problems {
+		if m.State != mirroring.Promoted {
+			list = append(list, clusterNoticeOf("warn", "Warning", p.String()))
+		}
+	}
 	for _, text := range m.Notices {
 		list = append(list, clusterNoticeOf("", "Notice", text))
 	}

@@ -21,6 +21,11 @@ import (
 func wantACLs(s *harness.Site, want ...string) {
 	s.Helper()
 	time.Sleep(31 * time.Second)
+	wantACLsNow(s, want...)
+}
+
+func wantACLsNow(s *harness.Site, want ...string) {
+	s.Helper()
 	req := &kmsg.DescribeACLsRequest{ResourceType: acl.Any, ResourcePatternType: acl.Any, Operation: acl.Any, PermissionType: acl.Any}
 	var got []string
 	for _, r := range harness.Request[*kmsg.DescribeACLsResponse](s.TestCluster, s.Running(), 9092, 2, req).Resources {
@@ -128,6 +133,7 @@ func TestMirrorKeepsACLsAfterFailedListing(t *testing.T) {
 func TestMirrorDoesNotLockOutBrokers(t *testing.T) {
 	withSettings(t, harness.WithSuperUser, harness.WithSuperUser, func(source, target *harness.Site) {
 		const broker, reader = "Allow broker ClusterAction Cluster kafka-cluster", "Allow a Read Topic t"
+		source.Create("t", 1)
 		target.ChangeACLs(true, broker)
 		source.ChangeACLs(true, reader, "Deny broker All Topic *", "Deny broker All Cluster kafka-cluster")
 		target.MirrorFrom(source, copyAccess)
@@ -138,6 +144,17 @@ func TestMirrorDoesNotLockOutBrokers(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		wantACLs(target, reader, broker)
 		target.WantProblem("add their principals to super.users")
+
+		source.Create("new", 1)
+		target.Stop(1)
+		source.Write("t", "a")
+		target.Start(1)
+		time.Sleep(10 * time.Second)
+		target.Want("records while the ACLs are awaited", target.Status().Records, 0)
+		time.Sleep(30 * time.Second)
+		target.WantCopyOf(source, "t")
+		target.WantOne(target.Status().Problems, `"new": it waits for the source's ACLs`)
+		target.Want("copies", target.Status().NumTopics, 1)
 	})
 }
 
@@ -195,6 +212,11 @@ func TestMirrorCopiesQuotas(t *testing.T) {
 		setQuota(source, "a", "producer", 0)
 		wantQuotas(target, "b.producer=5 c.producer=102")
 
+		setQuota(target, "c", "producer", 102) // the source's value
+		wantQuotas(target, "b.producer=5 c.producer=102")
+		setQuota(source, "c", "producer", 103)
+		wantQuotas(target, "b.producer=5 c.producer=102")
+
 		target.Mirror(mirroring.Delete)
 		setQuota(source, "c", "producer", 0)
 		target.MirrorFrom(source, copyAccess)
@@ -247,5 +269,32 @@ func TestReadOnlySourceRemovesNothingFromTheCopy(t *testing.T) {
 		target.Mirror(mirroring.Resume)
 		target.AwaitFailure("may lack its tier")
 		target.Want("records", target.Committed("t"), "a b")
+	})
+}
+
+func TestDenyArrivesBeforeRecords(t *testing.T) {
+	withSettings(t, harness.WithSuperUser, harness.WithSuperUser, func(source, target *harness.Site) {
+		target.MirrorFrom(source, copyAccess)
+		var denied []string
+		f := func(before, after func()) {
+			denied = append(denied, fmt.Sprintf("Deny u%d Read Topic t", len(denied)))
+			source.ChangeACLs(true, denied[len(denied)-1])
+			before()
+			source.Write("t", "confidential")
+			after()
+			for began := time.Now(); target.Status().Records < int64(len(denied)); time.Sleep(20 * time.Millisecond) {
+				if time.Since(began) > time.Minute {
+					target.Fatal("the record is not copied")
+				}
+			}
+			wantACLsNow(target, denied...)
+		}
+		time.Sleep(time.Second)
+		f(func() { source.Create("t", 1) }, func() {})
+		target.Mirror(mirroring.Pause)
+		f(func() {}, func() { target.Mirror(mirroring.Resume) })
+		f(func() { time.Sleep(7 * time.Second) }, target.CutFrom(source))
+		target.Stop(1)
+		f(func() {}, func() { target.Start(1) })
 	})
 }

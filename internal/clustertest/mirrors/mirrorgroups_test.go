@@ -151,7 +151,7 @@ func TestMirrorIgnoresOffsetsOfRecreatedTopic(t *testing.T) {
 }
 
 // Each client comes and goes between two rounds of the mirror.
-func TestMirrorStopsCopyingGroupsThatAreTakenOver(t *testing.T) {
+func TestGroupFollowsTheClusterThatUsedItLast(t *testing.T) {
 	harness.WithSites(t, 1, 3, func(source, target *harness.Site) {
 		groups := []string{"classic", "committed", "consumer", "transactional", "untouched"}
 		storeAll := func(offset int64) {
@@ -172,19 +172,18 @@ func TestMirrorStopsCopyingGroupsThatAreTakenOver(t *testing.T) {
 		target.Want("classic member", readInGroup(target, "classic", "t"), "b c d")
 		target.Want("member of a consumer group", readInGroup(target, "consumer", "t", kgo.ServerSideBalancer()), "b c d")
 		target.Want("a group of this cluster", readInGroup(target, "local", "t"), "a b c d")
-		target.StoreOffset("committed", "t", 0, 2)
-		commit := target.HoldOffset("transactional", "t", 2)
-		storeAll(3)
+		target.StoreOffset("committed", "t", 0, 0)
+		commit := target.HoldOffset("transactional", "t", 4)
+		source.StoreOffset("transactional", "t", 0, 2)
 		target.Mirror(mirroring.Resume)
-		wantStored(target, "transactional", "t-0:1 u-0:3")
+		wantStored(target, "transactional", "t-0:1 u-0:1")
 		commit()
 
 		target.Stop(target.Nodes...)
 		target.Start(target.Nodes...)
-		storeAll(4)
 		target.AwaitCaughtUp()
-		for i, offset := range []int{1, 2, 1, 2, 4} {
-			wantStored(target, groups[i], fmt.Sprintf("t-0:%d u-0:4", offset))
+		for i, offset := range []int{1, 0, 1, 4, 1} {
+			wantStored(target, groups[i], fmt.Sprintf("t-0:%d u-0:1", offset))
 		}
 		target.Want("groups that are taken over", target.Status().Groups.TakenOver, groups[:4])
 
@@ -192,8 +191,18 @@ func TestMirrorStopsCopyingGroupsThatAreTakenOver(t *testing.T) {
 			_, err := a.DeleteGroup(target.Context(), "classic")
 			target.Must(err)
 		})
-		wantStored(target, "classic", "t-0:4 u-0:4")
+		wantStored(target, "classic", "t-0:1 u-0:1")
 		target.Want("after the deletion of a group", target.Status().Groups.TakenOver, groups[1:4])
+
+		target.Stop(target.Nodes...)
+		storeAll(3)
+		target.Start(target.Nodes...)
+		target.AwaitCaughtUp()
+		for _, group := range groups {
+			wantStored(target, group, "t-0:3 u-0:3")
+		}
+		g := target.Status().Groups
+		target.Want("after the source has moved on", []any{g.TakenOver, g.Problems}, "[[] []]")
 	})
 }
 
@@ -291,9 +300,12 @@ func TestFailbackReplacesEarlierOffsets(t *testing.T) {
 		source.Write("t", "a", "b")
 		source.Want("records of a member", readInGroup(source, "g", "t"), "a b")
 		source.StoreOffset("g", "t", 0, 1)
+		source.Create("u", 1)
 		target.MirrorFrom(source, nil)
 		target.AwaitCaughtUp()
 		target.Mirror(mirroring.Promote)
+		source.StoreOffset("g", "u", 0, 0)
+		time.Sleep(time.Second)
 		target.Write("t", "c", "d")
 		target.StoreOffset("g", "t", 0, 3)
 		source.MirrorFrom(target, func(d *mirroring.Definition) { d.Failback = true })
@@ -304,8 +316,9 @@ func TestFailbackReplacesEarlierOffsets(t *testing.T) {
 	})
 }
 
+const small = "share.coordinator.state.topic.num.partitions=1"
+
 func TestMirrorCopiesShareGroups(t *testing.T) {
-	const small = "share.coordinator.state.topic.num.partitions=1"
 	withSettings(t, small, small, func(source, target *harness.Site) {
 		source.Create("t", 1)
 		source.Write("t", "a", "b", "c")
@@ -324,5 +337,156 @@ func TestMirrorCopiesShareGroups(t *testing.T) {
 		target.Want("groups that are taken over", target.Status().Groups.TakenOver, "[reset workers]")
 		target.Want("a second member", target.AcceptInGroup("workers", "t"), "")
 		target.Want("after the operator's reset", target.AcceptInGroup("reset", "t"), "c d")
+
+		target.AwaitCaughtUp()
+		target.Stop(1)
+		source.ResetShares("workers", "t", 1)
+		target.Start(1)
+		time.Sleep(11 * time.Second)
+		target.RestartWith(small)
+		time.Sleep(11 * time.Second)
+		target.Want("after the source has moved on", target.Status().Groups.TakenOver, "[reset]")
+		target.Want("a group that follows again", target.AcceptInGroup("workers", "t"), "b c d")
+	})
+}
+
+func TestFailbackResetsShareGroupOnce(t *testing.T) {
+	withSettings(t, small, small, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.Write("t", "a", "b")
+		source.ResetShares("workers", "t", 1)
+		target.MirrorFrom(source, nil)
+		target.AwaitCaughtUp()
+		target.Mirror(mirroring.Promote)
+		source.Want("before the failback", source.AcceptInGroup("workers", "t"), "b")
+		source.MirrorFrom(target, func(d *mirroring.Definition) { d.Failback = true })
+		time.Sleep(11 * time.Second)
+		source.Mirror(mirroring.Pause)
+		source.Want("after the failback", source.AcceptInGroup("workers", "t"), "b")
+		source.RestartWith(small)
+		source.Mirror(mirroring.Resume)
+		time.Sleep(11 * time.Second)
+		source.Want("after the group has moved", source.AcceptInGroup("workers", "t"), "")
+	})
+}
+
+func TestGroupInUseOnBothClustersIsReported(t *testing.T) {
+	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.Write("t", "a", "b", "c")
+		source.StoreOffset("g", "t", 0, 1)
+		target.MirrorFrom(source, nil)
+		wantStored(target, "g", "t-0:1")
+		member := target.Kafka(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+		harness.PollAll(target.Context(), member)
+		source.StoreOffset("g", "t", 0, 3)
+		time.Sleep(40 * time.Second)
+		target.WantProblem("in use on both clusters, and would repeat 2 records")
+		wantObstacle(target, "would repeat 2 records")
+		member.Close()
+		wantStored(target, "g", "t-0:3")
+		target.WantHealth(1, true, "")
+	})
+}
+
+func TestGroupProblemsBlockOnlyTheirTopics(t *testing.T) {
+	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
+		for _, name := range []string{"deleted", "held", "t"} {
+			source.Create(name, 1)
+			source.Write(name, "a")
+			source.StoreOffset("g", name, 0, 1)
+		}
+		target.MirrorFrom(source, nil)
+		wantStored(target, "g", "deleted-0:1 held-0:1 t-0:1")
+		source.Drop("deleted")
+		target.RestartWith("")
+		defer source.HoldOffset("g", "held", 0)()
+		wantStored(target, "g", "deleted-0:1 held-0:1 t-0:1")
+		g := target.Status().Groups
+		target.Want("status", []any{g.Error, len(g.Problems), g.Problems[0].Topics}, "[ 1 [held]]")
+		for name, done := range map[string]bool{"held": false, "t": true} {
+			p := target.TryMirror(mirroring.Request{Action: mirroring.Promote, Name: target.Status().Name, Topics: name, Execute: true}).Promotion
+			target.Want("promotion of "+name, p.Done, done)
+		}
+	})
+}
+
+// setGroupConfig sets a config of the group workers, or removes it if the value is empty.
+func setGroupConfig(s *harness.Site, key, value string) {
+	s.Helper()
+	c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value}
+	if value == "" {
+		c.Op = kmsg.IncrementalAlterConfigOpDelete
+	}
+	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{c}},
+	}}
+	s.Must(kerr.ErrorForCode(harness.Request[*kmsg.IncrementalAlterConfigsResponse](s.TestCluster, s.Running(), 9092, 1, req).Resources[0].ErrorCode))
+}
+
+func TestMirrorCopiesGroupConfigs(t *testing.T) {
+	withSettings(t, "group.consumer.max.session.timeout.ms=99000", small, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		setGroupConfig(source, "share.isolation.level", "read_committed")
+		setGroupConfig(source, "share.auto.offset.reset", "earliest")
+		setGroupConfig(source, "consumer.session.timeout.ms", "99000")
+		source.Transact("shop", "t", new(kgo.TryAbort), "aborted").Close()
+		source.Write("t", "a")
+		target.MirrorFrom(source, nil)
+		time.Sleep(time.Minute)
+		target.WantHealth(1, true, "")
+		target.Want("records", target.AcceptInGroup("workers", "t"), "a")
+
+		setGroupConfig(source, "share.isolation.level", "")
+		source.Transact("shop", "t", new(kgo.TryAbort), "uncommitted").Close()
+		target.WantOne(target.Mirror(mirroring.Promote).Promotion.Warnings, `cannot copy the group configs ["consumer.session.timeout.ms"]`)
+		target.Want("records without the config", target.AcceptInGroup("workers", "t"), "uncommitted")
+	})
+}
+
+func TestUnreadableConfigsOfShareGroupAreAProblem(t *testing.T) {
+	withSettings(t, small+" "+harness.WithSuperUser, small, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.ResetShares("workers", "t", 0)
+		source.StoreOffset("plain", "t", 0, 0)
+		source.ChangeACLs(true, "Allow ANONYMOUS All Topic t", "Allow ANONYMOUS Describe Group *", "Allow ANONYMOUS ClusterAction Cluster kafka-cluster")
+		source.RestartWith(small + " " + harness.WithACLs)
+		target.MirrorFrom(source, nil)
+		time.Sleep(time.Minute)
+		target.WantProblem("DescribeConfigs on the group")
+		wantObstacle(target, "share.isolation.level")
+		setGroupConfig(target, "share.isolation.level", "read_committed")
+		time.Sleep(time.Minute)
+		target.WantHealth(1, true, "")
+	})
+}
+
+func TestMirrorDeletesGroupsAfterDelay(t *testing.T) {
+	withSettings(t, small+" "+harness.WithSuperUser, small, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.ResetShares("workers", "t", 0)
+		source.StoreOffset("g", "t", 0, 0)
+		source.StoreOffset("hidden", "t", 0, 0)
+		source.ChangeACLs(true, "Allow ANONYMOUS All Topic t", "Allow ANONYMOUS All Group *", "Deny ANONYMOUS All Group hidden")
+		target.MirrorFrom(source, func(d *mirroring.Definition) { d.DelayMs = new(int64(90_000)) })
+		wantStored(target, "g", "t-0:0")
+		source.Admin(func(a *kadm.Client) {
+			deleted, err := a.DeleteGroups(source.Context(), "g", "workers")
+			source.Must(err)
+			source.Must(deleted.Error())
+		})
+		source.RestartWith(small + " " + harness.WithACLs)
+		time.Sleep(time.Minute)
+		target.RestartWith(small)
+		wantStored(target, "g", "t-0:0")
+		target.Want("groups within the delay", target.Status().Groups.Copied, 3)
+		time.Sleep(30 * time.Second)
+		wantStored(target, "g", "")
+		wantStored(target, "hidden", "t-0:0")
+		target.Admin(func(a *kadm.Client) {
+			listed, err := a.ListGroups(target.Context())
+			target.Must(err)
+			target.Want("the share group exists", slices.Contains(listed.Groups(), "workers"), false)
+		})
 	})
 }

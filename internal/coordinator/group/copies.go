@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/sharegroup"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -22,16 +23,21 @@ func (c *Coordinator) Shards() []int32 { return c.runtime.Partitions() }
 
 // Copies is the state of one group in the topics of a mirror.
 type Copies struct {
-	// Offsets are the copied offsets and those from before a failback, by topic and sorted by partition. Topics that are taken over have none.
-	Offsets map[string][]PartitionOffset
-	// Committed has the commit time of each element of Offsets.
-	Committed map[string][]int64
-	// TakenOver is the set of topics that a client has used in this group on this cluster.
-	TakenOver map[string]bool
-	// Marked means that a mirror has written offsets of the group.
-	Marked bool
-	// Share means that it is a share group, which has no Offsets. Either all of its topics are taken over, or none.
-	Share bool
+	Topics map[string]TopicCopy // those that the group has offsets of, or is using
+	Marked bool                 // a mirror has written offsets of the group
+	Share  bool
+	// Whole is the state of a share group in every topic, without offsets.
+	Whole TopicCopy
+}
+
+// A TopicCopy is the state of a group in one mirrored topic.
+type TopicCopy struct {
+	Offsets   []PartitionOffset // sorted by partition; a share group's are -1, because the share coordinator has them
+	Committed []int64           // the commit time of each element of Offsets, except in a share group
+
+	TakenOver bool   // a client has used it on this cluster; for a share group, at any time and in any topic
+	Active    bool   // a client is using it
+	Version   uint64 // changes with each commit, and with each member or reset of a share group
 }
 
 // Copies returns the selected groups of a shard that have copied offsets of the topics, or have taken one over. It first
@@ -47,7 +53,7 @@ func (c *Coordinator) Copies(ctx context.Context, shard int32, topics []string, 
 			if g.size() > 0 {
 				s.recordTakeover(step, g, mirrored, s.warnOnError(g, "failed to record the takeover of copied offsets"))
 			}
-			if copies := s.copies(g, topics, mirrored); copies.Share || len(copies.Offsets)+len(copies.TakenOver) > 0 {
+			if copies := s.copies(g, topics, mirrored); copies.Share || len(copies.Topics) > 0 {
 				found[id] = copies
 			}
 		}
@@ -56,41 +62,60 @@ func (c *Coordinator) Copies(ctx context.Context, shard int32, topics []string, 
 }
 
 func (s *Shard) copies(g *group, topics []string, mirrored mirrorLookup) Copies {
-	sg := membershipOf[*shareGroup](g)
-	c := Copies{Offsets: map[string][]PartitionOffset{}, Committed: map[string][]int64{}, TakenOver: map[string]bool{}, Marked: g.hasCopies, Share: sg != nil}
-	if sg != nil && !sg.Used() {
-		return c
+	if sg := membershipOf[*shareGroup](g); sg != nil {
+		return s.shareCopies(g, sg, topics)
 	}
-	active := g.size() > 0 || g.pending > 0 || sg != nil
+	c := Copies{Topics: map[string]TopicCopy{}, Marked: g.hasCopies}
 	for _, topic := range topics {
 		offsets := g.offsets[topic]
-		if !active && offsets == nil {
+		if g.size() == 0 && g.pending == 0 && offsets == nil || mirrored(topic) == nil {
 			continue
 		}
-		switch t := mirrored(topic); {
-		case t == nil:
-		case s.isTakenOver(g, topic, t):
-			c.TakenOver[topic] = true
-		case offsets != nil:
-			valid, list := ofTopic(s.o.Metadata(), topic, uuid.Zero), make([]PartitionOffset, 0, len(offsets))
-			for _, o := range offsets {
-				if valid(o) {
-					list = append(list, PartitionOffset{o.partition, o.offset, o.leaderEpoch, o.metadata, nil})
-					c.Committed[topic] = append(c.Committed[topic], o.committedMs)
-				}
+		t := TopicCopy{TakenOver: s.isTakenOver(g, topic, mirrored(topic)), Active: s.isActive(g, topic), Version: g.version(topic)}
+		valid := ofTopic(s.o.Metadata(), topic, uuid.Zero)
+		t.Offsets, t.Committed = make([]PartitionOffset, 0, len(offsets)), make([]int64, 0, len(offsets))
+		for _, o := range offsets {
+			if valid(o) {
+				t.Offsets = append(t.Offsets, PartitionOffset{o.partition, o.offset, o.leaderEpoch, o.metadata, nil})
+				t.Committed = append(t.Committed, o.committedMs)
 			}
-			if len(list) > 0 {
-				c.Offsets[topic] = list
-			}
+		}
+		if t.TakenOver || len(t.Offsets) > 0 {
+			c.Topics[topic] = t
 		}
 	}
 	return c
 }
 
+func (s *Shard) shareCopies(g *group, sg *shareGroup, topics []string) Copies {
+	c := Copies{Topics: map[string]TopicCopy{}, Share: true, Whole: TopicCopy{TakenOver: sg.Used(), Active: g.size() > 0, Version: sg.version()}}
+	for _, found := range g.sharePartitions(s.o.Metadata()) {
+		if slices.Contains(topics, found.Topic) {
+			t := c.Whole
+			for _, p := range found.Partitions {
+				t.Offsets = append(t.Offsets, PartitionOffset{Partition: p, Offset: -1})
+			}
+			c.Topics[found.Topic] = t
+		}
+	}
+	return c
+}
+
+// version returns TopicCopy.Version. It is 0 for an unused group, as for one that does not exist.
+func (sg *shareGroup) version() uint64 {
+	if !sg.Used() {
+		return 0
+	}
+	return uint64(sg.Epoch)
+}
+
 // A CopyRequest has offsets that a mirror has read from its source. The shard retains its strings.
 type CopyRequest struct {
 	Group   string
-	Offsets []CommitOffset // with their topic IDs
+	Offsets []CommitOffset // with their topic IDs; a negative offset deletes the stored one
+
+	// Replaces has the TopicCopy.Version of each topic whose takeover is to end. That fails if a client has used the topic since.
+	Replaces map[string]uint64
 }
 
 // A CopyResult is the outcome of a CopyRequest.
@@ -100,13 +125,14 @@ type CopyResult struct {
 }
 
 // Copy stores offsets of the groups of one shard, except those of topics that are taken over or no longer mirrored. It
-// decides that in the same exclusive step, so it never overwrites a client's commit. requests must not be empty.
+// decides that in the same exclusive step, so it never overwrites a commit that the mirror has not seen. requests must not be empty.
 func (c *Coordinator) Copy(ctx context.Context, shard int32, requests []CopyRequest) ([]CopyResult, error) {
 	return call(ctx, c, shard, coordinator.Exclusive, func(s *Shard, step *coordinator.Step, reply func([]CopyResult)) {
-		results, open := make([]CopyResult, len(requests)), len(requests)
+		results, open := make([]CopyResult, len(requests)), 2*len(requests)
 		mirrored, room := mirroredTopics(s.o.Metadata()), s.room()
 		for i, r := range requests {
 			var list []topicOffset
+			var deleted []partition
 			switch isNew := s.groups[r.Group] == nil; {
 			case tooLong(r.Group):
 				results[i].Err = ErrInvalidGroupID
@@ -116,15 +142,17 @@ func (c *Coordinator) Copy(ctx context.Context, shard int32, requests []CopyRequ
 				if isNew {
 					room--
 				}
-				list, results[i].TakenOver = s.admitCopies(step.NowMs(), r, mirrored)
+				list, deleted, results[i].TakenOver = s.admitCopies(step.NowMs(), r, mirrored)
 			}
-			s.writeMarked(step, r.Group, list, func(_ *coordinator.Step, err error) {
+			done := func(_ *coordinator.Step, err error) {
 				results[i].Err = cmp.Or(results[i].Err, err)
 				open--
 				if open == 0 {
 					reply(results)
 				}
-			})
+			}
+			s.writeMarked(step, r.Group, list, done)
+			s.deleteOffsets(step, s.groups[r.Group], deleted, done)
 		}
 	})
 }
@@ -134,8 +162,8 @@ func (s *Shard) room() int {
 	return (s.cfg.MaxGroups-1)/max(int(s.o.Partitions()), 1) + 1 - len(s.groups)
 }
 
-// admitCopies returns the offsets of r that may be written.
-func (s *Shard) admitCopies(nowMs int64, r CopyRequest, mirrored mirrorLookup) (list []topicOffset, takenOver bool) {
+// admitCopies returns the offsets of r that may be written or deleted.
+func (s *Shard) admitCopies(nowMs int64, r CopyRequest, mirrored mirrorLookup) (list []topicOffset, deleted []partition, takenOver bool) {
 	g, img, open := s.groups[r.Group], s.o.Metadata(), map[string]bool{}
 	for _, c := range r.Offsets {
 		t := mirrored(c.Topic)
@@ -143,30 +171,62 @@ func (s *Shard) admitCopies(nowMs int64, r CopyRequest, mirrored mirrorLookup) (
 			continue
 		}
 		if _, known := open[c.Topic]; !known {
-			open[c.Topic] = g == nil || !s.isTakenOver(g, c.Topic, t)
+			version, replaces := r.Replaces[c.Topic]
+			open[c.Topic] = g == nil || !s.isTakenOver(g, c.Topic, t) || replaces && g.storesOffsets() && version == g.version(c.Topic) && !s.isActive(g, c.Topic)
 		}
 		if !open[c.Topic] {
 			takenOver = true
+			continue
+		}
+		if c.Offset < 0 {
+			if g != nil && !s.isPending(g, c.Topic, c.Partition) {
+				deleted = append(deleted, partition{c.Topic, c.Partition})
+			}
 			continue
 		}
 		v := c.value(max(nowMs, t.Since), noExpiry)
 		v.partition, v.mark = c.Partition, copied
 		list = append(list, topicOffset{c.Topic, v})
 	}
-	return list, takenOver
+	return list, deleted, takenOver
 }
 
 // CopyShareOffsets sets start offsets of a share group for a mirror, and creates the group if necessary. It changes nothing
-// once the group has had a member or an operator's reset, if it has another type, or if a topic is no longer mirrored.
-func (c *Coordinator) CopyShareOffsets(ctx context.Context, id string, resets []ShareReset) (r CopyResult) {
+// if the group has members, another TopicCopy.Version or another type, or if a topic is no longer mirrored.
+func (c *Coordinator) CopyShareOffsets(ctx context.Context, id string, version uint64, resets []ShareReset) (r CopyResult) {
 	errs, err := c.alterShareOffsets(ctx, id, resets, func(change shareChange) bool {
 		mirrored := mirroredTopics(c.o.Metadata())
-		r.TakenOver = change.sg.Used()
+		r.TakenOver = change.sg.version() != version
 		return !r.TakenOver && !slices.ContainsFunc(resets, func(r ShareReset) bool { return mirrored(r.Topic.Name) == nil })
 	})
 	if errors.Is(err, ErrNonEmptyGroup) || errors.Is(err, ErrGroupIDNotFound) {
 		return CopyResult{TakenOver: true}
 	}
 	r.Err = cmp.Or(append(errs, err)...)
+	return r
+}
+
+// DeleteShareCopies deletes a share group's state in mirrored topics, and the group if it has no other state. It changes nothing
+// if the group has members or another TopicCopy.Version.
+func (c *Coordinator) DeleteShareCopies(ctx context.Context, id string, version uint64, topics []*metadata.Topic) (r CopyResult) {
+	failed, err := c.deleteShareState(ctx, id, func(change shareChange) (list []sharegroup.Partitions) {
+		mirrored := mirroredTopics(c.o.Metadata())
+		r.TakenOver = change.sg.version() != version
+		for _, t := range topics {
+			if !r.TakenOver && mirrored(t.Name) != nil {
+				list = append(list, sharegroup.AllOf(t))
+			}
+		}
+		return list
+	})
+	for _, t := range topics {
+		err = cmp.Or(err, failed[t.ID])
+	}
+	if err == nil && !r.TakenOver {
+		_, err = callGroup(ctx, c, id, coordinator.Exclusive, func(s *Shard, step *coordinator.Step, reply func([]error)) {
+			s.Delete(step, []string{id}, reply) // it rejects a group with members or state
+		})
+	}
+	r.Err = err
 	return r
 }

@@ -20,7 +20,7 @@ import (
 //   - If a member subscribes to the topic before it commits, the coordinator writes the offsets again as released. After a
 //     failback only commits count, because the members may be those from before the outage.
 //
-// Deleting the group, or its offsets of the topic, therefore lets the mirror copy them again.
+// The mirror ends a takeover by replacing all offsets of the topic; see CopyRequest.Replaces.
 
 // A copyMark is the value of extension.MirrorOffsetTag.
 type copyMark int8
@@ -86,17 +86,32 @@ func (g *group) consumes(topic string) bool {
 // isTakenOver reports whether a client has used, or is using, the group's offsets of a mirrored topic.
 func (s *Shard) isTakenOver(g *group, topic string, t *state.Topic) bool {
 	local := s.localOffsets(topic, t)
-	if !g.storesOffsets() || slices.ContainsFunc(g.offsets[topic], local) || g.consumes(topic) && !t.Adopted {
-		return true
-	}
+	return !g.storesOffsets() || slices.ContainsFunc(g.offsets[topic], local) || g.consumes(topic) && !t.Adopted || s.isCommitting(g, topic, local)
+}
+
+// isCommitting reports whether an open transaction has one of the selected offsets of a topic.
+func (s *Shard) isCommitting(g *group, topic string, selected filter) bool {
 	if g.pending > 0 {
 		for _, pending := range s.transactions {
-			if slices.ContainsFunc(pending[g.id][topic], local) {
+			if slices.ContainsFunc(pending[g.id][topic], selected) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// isActive reports whether a member or an open transaction is using the group's offsets of a topic.
+func (s *Shard) isActive(g *group, topic string) bool {
+	return g.consumes(topic) || s.isCommitting(g, topic, func(*offset) bool { return true })
+}
+
+// version returns a number that grows with each commit for a topic.
+func (g *group) version(topic string) (sum uint64) {
+	for _, o := range g.offsets[topic] {
+		sum += uint64(o.position) + 1
+	}
+	return sum
 }
 
 // scheduleTakeover makes the shard call recordTakeover before its next event. That call must run exclusively, so that it

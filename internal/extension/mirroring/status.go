@@ -1,6 +1,9 @@
 package mirroring
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // A State is the stage of a mirror, a topic or a partition.
 type State string
@@ -163,17 +166,63 @@ type Transaction struct {
 type Groups struct {
 	Copied int `json:"copied"`
 
-	// TakenOver are the groups that a client has used on this cluster. Their offsets are no longer copied.
+	// TakenOver are the groups that were last used on this cluster. Their offsets are copied again once they change at the source.
 	TakenOver []string `json:"takenOver,omitempty"`
 
 	// Running are the copied groups that have members at the source. A source before Kafka 2.6 does not tell.
 	Running []string `json:"running,omitempty"`
 
-	// Synced is when all brokers last copied the offsets. Error is why one of them could not, at its last attempt.
+	// Synced is when all brokers last copied the offsets, except for Problems. Error is why the last round of one of them failed as a whole.
 	Synced int64  `json:"synced"`
 	Error  string `json:"error,omitempty"`
+
+	// Problems concern single groups. Notices come last. If there are too many, one entry without a Group stands for the rest.
+	Problems []GroupProblem `json:"problems,omitempty"`
 
 	// Unserved is set only in the status of one broker. It lists the partitions of __consumer_offsets that have selected
 	// groups, and that the broker has left to others. A partition that all brokers list has not been copied.
 	Unserved []int32 `json:"unserved,omitempty"`
+}
+
+// Failing reports whether there is an error, or a problem that is not a notice.
+func (g Groups) Failing() bool {
+	return g.Error != "" || slices.ContainsFunc(g.Problems, func(p GroupProblem) bool { return !p.Notice })
+}
+
+// A GroupProblemKind says what is wrong with the copy of a group.
+type GroupProblemKind string
+
+// The kinds of problems.
+const (
+	GroupOffsetsFailing GroupProblemKind = "offsets"   // they cannot be read or written
+	GroupUsedHere       GroupProblemKind = "used-here" // it is taken over, but is behind the source or in use there too
+	GroupConfigsDiffer  GroupProblemKind = "configs"   // they are unknown, rejected or overridden
+	GroupsOmitted       GroupProblemKind = "omitted"   // the sum of the problems that are not listed
+)
+
+// A GroupProblem is a reason why a group would not continue on this cluster as it would at the source.
+type GroupProblem struct {
+	Group    string           `json:"group"`
+	Topics   []string         `json:"topics,omitempty"` // sorted; empty if it may concern any topic
+	Kind     GroupProblemKind `json:"kind"`
+	Cause    string           `json:"cause"`
+	Repeated *int64           `json:"repeated,omitempty"` // the offsets that the group would read again, if that is known
+	Since    int64            `json:"since"`              // when the group's coordinator first found it
+
+	// Notice means that it neither fails the health check nor blocks a promotion.
+	Notice bool `json:"notice,omitempty"`
+}
+
+// Concerns reports whether the problem may affect a topic.
+func (p GroupProblem) Concerns(topic string) bool {
+	_, found := slices.BinarySearch(p.Topics, topic)
+	return found || len(p.Topics) == 0
+}
+
+// String returns the cause with the name of the group.
+func (p GroupProblem) String() string {
+	if p.Kind == GroupsOmitted {
+		return p.Cause
+	}
+	return fmt.Sprintf("group %.255q: %s", p.Group, p.Cause)
 }

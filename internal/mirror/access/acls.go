@@ -15,11 +15,12 @@ import (
 )
 
 func (r *round) copyACLs(ctx context.Context) error {
+	img := r.Image() // before the listing, so that this round cannot undo what another broker has copied from a newer one
 	wanted, err := r.wantedACLs(ctx)
 	if err != nil {
 		return err
 	}
-	changes := aclChanges(r.Image(), r.mirror, wanted)
+	changes := aclChanges(img, r.mirror, wanted)
 	for chunk := range slices.Chunk(changes, changesMax) {
 		if _, err := r.change(ctx, state.Access{ACLs: chunk}); err != nil {
 			return err

@@ -1,12 +1,14 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
@@ -28,9 +30,9 @@ type Options struct {
 
 // A Status is the result of a round.
 type Status struct {
-	Problems []string // why the copy may be outdated
-	Notices  []string // what is not copied
-	Repeated bool     // the previous round had Problems too
+	Problems     []string  // why the copy may be outdated
+	Notices      []string  // what is not copied
+	FailingSince time.Time // since when all rounds have had Problems
 }
 
 // A Syncer copies the ACLs and quotas of one mirror. Its methods may be called concurrently.
@@ -38,6 +40,10 @@ type Syncer struct {
 	o      Options
 	turn   chan struct{} // holds a token during a round
 	status atomic.Pointer[Status]
+
+	// rounds counts the copies of ACLs that have begun. applied is the last one that has succeeded, and turn guards it.
+	rounds  atomic.Int64
+	applied int64
 }
 
 // New returns a Syncer. It does nothing until Sync is called.
@@ -64,24 +70,66 @@ func (s *Syncer) Sync(ctx context.Context) Status {
 	r := round{Options: s.o, mirror: state.MirrorOf(s.o.Image(), s.o.Name)}
 	if m := r.mirror; m != nil && !m.Paused && !m.Closed {
 		if m.ACLs {
-			r.report("ACLs", r.copyACLs(ctx))
+			r.report("ACLs", s.copyACLs(ctx, &r))
 		}
 		if m.Quotas {
 			r.report("quotas", r.copyQuotas(ctx))
 		}
 	}
 	before := s.status.Load()
-	r.Repeated = len(r.Problems) > 0 && len(before.Problems) > 0
+	if len(r.Problems) > 0 {
+		r.FailingSince = cmp.Or(before.FailingSince, time.Now())
+	}
 	s.status.Store(&r.Status)
 	for _, notice := range r.Notices {
 		if !slices.Contains(before.Notices, notice) {
 			s.o.Logger.Info("the mirror does not copy all ACLs and quotas", "reason", notice)
 		}
 	}
-	if len(r.Problems) > 0 && !r.Repeated && ctx.Err() == nil {
+	if len(r.Problems) > 0 && len(before.Problems) == 0 && ctx.Err() == nil {
 		s.o.Logger.Warn("failed to copy ACLs or quotas; retrying", "err", r.Problems[0])
 	}
 	return r.Status
+}
+
+// SyncACLs returns nil once ACLs that were read after the call began are applied, or if there are none to copy. Any broker may
+// call it. Concurrent calls share a round, and do not change the Status.
+func (s *Syncer) SyncACLs(ctx context.Context) error {
+	r, begun := round{Options: s.o, mirror: state.MirrorOf(s.o.Image(), s.o.Name)}, s.rounds.Load()
+	switch m := r.mirror; {
+	case m == nil:
+		return errors.New("this broker's metadata lacks the mirror")
+	case !m.ACLs || m.Paused || m.Closed:
+		return nil
+	}
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return fmt.Errorf("the previous copy of ACLs has not ended: %w", ctx.Err())
+	}
+	if s.applied > begun {
+		return nil
+	}
+	if err := s.copyACLs(ctx, &r); !hasNothingToCopy(err) {
+		return err
+	}
+	return nil
+}
+
+// copyACLs needs the turn.
+func (s *Syncer) copyACLs(ctx context.Context, r *round) error {
+	n := s.rounds.Add(1)
+	err := r.copyACLs(ctx)
+	if err == nil {
+		s.applied = n
+	}
+	return err
+}
+
+// hasNothingToCopy reports whether an error describes one of the clusters, and not a failure.
+func hasNothingToCopy(err error) bool {
+	return errors.Is(err, source.ErrNoAuthorizer) || errors.Is(err, source.ErrCannotList) || errors.Is(err, errNoLocalAuthorizer) || errors.Is(err, errRescue)
 }
 
 // A round is one call of Sync, or a dry run.
@@ -91,14 +139,14 @@ type round struct {
 	mirror *state.Mirror
 }
 
-// checkListing returns an error if an empty listing may only mean that the source does not know. It must follow the listing, in case
-// the source has just been replaced.
+// checkListing returns an error if a listing is that of another cluster, or may be empty only because the source does not know. It
+// must follow the listing, in case the source has just been replaced.
 func (r *round) checkListing(ctx context.Context, entries int) error {
-	if entries > 0 {
-		return nil
-	}
 	md, err := r.Source.Metadata(ctx, []string{})
-	if md.IsRescue() {
+	if err == nil && r.mirror != nil && md.ClusterID != r.mirror.SourceClusterID {
+		return fmt.Errorf("the source's address leads to another cluster, %.100q", md.ClusterID)
+	}
+	if entries == 0 && md.IsRescue() {
 		return errRescue
 	}
 	return err
@@ -112,7 +160,7 @@ var errNoLocalAuthorizer = errors.New("this cluster has no authorizer, so it all
 func (r *round) report(what string, err error) {
 	switch {
 	case err == nil:
-	case errors.Is(err, source.ErrNoAuthorizer), errors.Is(err, source.ErrCannotList), errors.Is(err, errNoLocalAuthorizer), errors.Is(err, errRescue):
+	case hasNothingToCopy(err):
 		r.notice("%s are not copied, because %v", what, err)
 	default:
 		r.Problems = append(r.Problems, fmt.Sprintf("cannot copy %s: %v", what, err))

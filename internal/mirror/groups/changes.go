@@ -17,7 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 )
 
-// A change is an offset that may have to be written.
+// A change is an offset that may have to be written. A negative one is deleted.
 type change struct {
 	source.GroupOffset
 	epoch  int32                  // set together with the lowered Offset
@@ -61,13 +61,14 @@ func (r *round) copyChanges(ctx context.Context) {
 	for _, g := range groups {
 		r.listChanges(ctx, g)
 	}
-	r.dropRecreated(ctx, groups)
+	r.dropReplaced(ctx, groups)
 	r.lower(ctx, groups)
 	r.write(ctx, groups)
+	r.remember(ctx, groups)
 	checked := make(map[string]*leaderEpochs, len(groups))
 	for _, g := range groups {
 		checked[g.id] = r.epochs
-		if g.failed {
+		if g.failed() {
 			checked[g.id] = r.checked[g.id]
 		}
 	}
@@ -76,6 +77,7 @@ func (r *round) copyChanges(ctx context.Context) {
 
 // listChanges sets the changes of a group of any type.
 func (r *round) listChanges(ctx context.Context, g *groupState) {
+	g.uses = r.usesOf(g)
 	if g.share {
 		r.findShareChanges(ctx, g)
 	} else {
@@ -83,11 +85,11 @@ func (r *round) listChanges(ctx context.Context, g *groupState) {
 	}
 }
 
-// isCopied reports whether the mirror has created the partition of an offset. Otherwise it fails the group.
+// isCopied reports whether the mirror has created the partition of an offset. Otherwise it fails the use.
 func (r *round) isCopied(g *groupState, o source.GroupOffset) bool {
 	exists := o.Partition >= 0 && int(o.Partition) < r.topics[o.Topic].Partitions
 	if !exists && o.Offset > 0 { // a commit can name any partition
-		r.failGroup(g, fmt.Errorf("partition %s-%d has not been copied yet", o.Topic, o.Partition))
+		g.use(o.Topic).fail(fmt.Errorf("partition %s-%d has not been copied yet", o.Topic, o.Partition))
 	}
 	return exists
 }
@@ -98,97 +100,131 @@ func byPartition(o group.PartitionOffset, partition int32) int {
 
 // findChanges lists the offsets that differ from the source's, and those that may be ahead of a truncated log.
 func (r *round) findChanges(g *groupState) {
-	checked := r.checked[g.id]
-	var name string
-	var stored []group.PartitionOffset // of that topic
-	for _, o := range g.offsets {
-		if o.Topic != name {
-			name, stored = o.Topic, g.local.Offsets[o.Topic]
+	for _, u := range g.uses {
+		u.decide(r.topics[u.topic].Since, g.share)
+		if !u.follows {
+			continue
 		}
-		c := change{GroupOffset: o}
-		if i, found := slices.BinarySearchFunc(stored, o.Partition, byPartition); found {
-			c.stored = &stored[i]
+		matched := 0
+		for _, o := range u.source {
+			c := change{GroupOffset: o}
+			if !u.resets {
+				c.stored = u.stored(o.Partition)
+			}
+			if c.stored != nil {
+				matched++
+			}
+			same := c.stored != nil && c.stored.Offset == o.Offset && c.stored.Metadata == o.Metadata
+			if !(same && r.checked[g.id].agree(r.epochs, o.Topic, o.Partition)) && r.isCopied(g, o) {
+				g.changes = append(g.changes, c)
+			}
 		}
-		same := c.stored != nil && c.stored.Offset == o.Offset && c.stored.Metadata == o.Metadata
-		if !(same && checked.agree(r.epochs, o.Topic, o.Partition)) && r.isCopied(g, o) {
-			g.changes = append(g.changes, c)
+		if matched < len(u.local.Offsets) {
+			r.findOrphanChanges(g, u)
 		}
-	}
-	if checked != r.epochs {
-		r.recheckOrphans(g, checked)
 	}
 }
 
-// recheckOrphans lists the copied offsets that the source has not returned, if their logs may have been truncated.
-func (r *round) recheckOrphans(g *groupState, checked *leaderEpochs) {
-	listed := make(map[source.GroupPartition]bool, len(g.changes))
-	for _, c := range g.changes {
-		listed[c.GroupPartition] = true
+// findOrphanChanges handles the local offsets that the source has not returned. Those of this cluster's clients are deleted when
+// the group follows the source again, and the others after the delay. Until then they must not be ahead of a truncated log.
+func (r *round) findOrphanChanges(g *groupState, u *use) {
+	t, orphans := r.topics[u.topic], u.orphans()
+	lacks := u.read && !r.rescue && !u.local.Active && len(orphans) > 0
+	if lacks && r.deletes && !u.resets {
+		u.trackMissing(orphans, r.began)
 	}
-	for _, name := range slices.Sorted(maps.Keys(g.local.Offsets)) {
-		for i, o := range g.local.Offsets[name] {
-			if p := (source.GroupPartition{Topic: name, Partition: o.Partition}); !listed[p] && !checked.agree(r.epochs, name, o.Partition) {
-				own := source.GroupOffset{GroupPartition: p, Offset: o.Offset, Metadata: o.Metadata}
-				if replaced := state.PartitionOf(r.o.Groups.Metadata(), r.topics[name].ID, o.Partition).Replaced; g.local.Committed[name][i] < replaced.Time {
-					own.Offset = min(own.Offset, replaced.Offset) // the log may have grown past it again, with other records
-				}
-				g.changes = append(g.changes, change{GroupOffset: own, stored: &g.local.Offsets[name][i], orphan: true})
+	for _, i := range orphans {
+		o := &u.local.Offsets[i]
+		c := change{stored: o, orphan: true}
+		c.Topic, c.Partition, c.Offset, c.Metadata = u.topic, o.Partition, o.Offset, o.Metadata
+		leftOver := !g.share && g.listed && t.Adopted && u.local.Committed[i] < t.Since
+		switch {
+		case u.resets, lacks && (leftOver || r.isDue(u.now.MissingSince)):
+			c.Offset, c.orphan = -1, false
+		case g.share, r.checked[g.id].agree(r.epochs, u.topic, o.Partition):
+			continue
+		default:
+			if replaced := state.PartitionOf(r.o.Groups.Metadata(), t.ID, o.Partition).Replaced; u.local.Committed[i] < replaced.Time {
+				c.Offset = min(c.Offset, replaced.Offset) // the log may have grown past it again, with other records
+			}
+		}
+		g.changes = append(g.changes, c)
+	}
+}
+
+// isDue reports whether offsets that the source has lacked since a time are to be deleted.
+func (r *round) isDue(missingSince int64) bool {
+	return r.deletes && missingSince != 0 && r.began-missingSince >= r.delay.Milliseconds()
+}
+
+// findShareChanges is findChanges for a share group, whose start offsets must be read first.
+func (r *round) findShareChanges(ctx context.Context, g *groupState) {
+	for _, u := range g.uses {
+		if len(u.local.Offsets) == 0 || !u.read && len(u.source) == 0 {
+			continue
+		}
+		keys := make([]sharestate.Key, len(u.local.Offsets))
+		for i, o := range u.local.Offsets {
+			keys[i] = sharestate.Key{Group: g.id, TopicID: r.topics[u.topic].ID, Partition: o.Partition}
+		}
+		u.local.Offsets = nil
+		for i, o := range r.o.Groups.ShareOffsets(ctx, keys) {
+			if o.Err != nil && u.local.TakenOver {
+				u.fail(o.Err)
+			} else if o.Err == nil && o.Start >= 0 {
+				u.local.Offsets = append(u.local.Offsets, group.PartitionOffset{Partition: keys[i].Partition, Offset: o.Start})
 			}
 		}
 	}
+	r.findChanges(g)
 }
 
-// findShareChanges lists the start offsets of a share group that differ from the source's.
-func (r *round) findShareChanges(ctx context.Context, g *groupState) {
-	g.offsets = slices.DeleteFunc(g.offsets, func(o source.GroupOffset) bool { return !r.isCopied(g, o) })
-	var stored []group.ShareOffset
-	if g.local.Share {
-		keys := make([]sharestate.Key, len(g.offsets))
-		for i, o := range g.offsets {
-			keys[i] = sharestate.Key{Group: g.id, TopicID: r.topics[o.Topic].ID, Partition: o.Partition}
-		}
-		stored = r.o.Groups.ShareOffsets(ctx, keys)
-	}
-	for i, o := range g.offsets {
-		c := change{GroupOffset: o}
-		if stored != nil && stored[i].Err == nil && stored[i].Start >= 0 {
-			c.stored, g.copied = &group.PartitionOffset{Offset: stored[i].Start}, true
-		}
-		if c.stored == nil || c.stored.Offset != o.Offset || !r.checked[g.id].agree(r.epochs, o.Topic, o.Partition) {
-			g.changes = append(g.changes, c)
-		}
-	}
-}
-
-// dropRecreated drops the source's offsets of topics that it has deleted and created again. The mirror may not have noticed
-// that yet, and the offsets then belong to other records.
-func (r *round) dropRecreated(ctx context.Context, groups []*groupState) {
+// topicsToConfirm returns the topics in which the round is about to change, store or report something.
+func topicsToConfirm(groups []*groupState) []string {
 	names := map[string]bool{}
 	for _, g := range groups {
 		for _, c := range g.changes {
-			if !c.orphan {
-				names[c.Topic] = true
+			names[c.Topic] = true
+		}
+		for _, name := range g.source.Failed {
+			names[name] = true
+		}
+		for _, u := range g.uses {
+			if u.err != nil || u.now.Missing != u.last.Missing || !u.follows && u.read {
+				names[u.topic] = true
 			}
 		}
 	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+// dropReplaced ignores what the source has said about the topics that it hides, has deleted, or has created again. The mirror
+// may not have noticed that yet, and the offsets are then missing or belong to other records.
+func (r *round) dropReplaced(ctx context.Context, groups []*groupState) {
+	names := topicsToConfirm(groups)
 	if len(names) == 0 {
 		return
 	}
-	now, err := r.o.Source.Metadata(ctx, slices.Sorted(maps.Keys(names)))
+	now, err := r.o.Source.Metadata(ctx, names)
+	r.fail(err)
+	errs := map[string]error{}
+	for _, name := range names {
+		t := &source.Topic{Err: err}
+		if err == nil {
+			t = now.Topics[name]
+		}
+		errs[name] = t.Err
+		r.replaced[name] = errors.Is(t.Err, source.ErrUnknownTopic) || t.Err == nil && !t.ID.IsZero() && t.ID != r.topics[name].ID && !r.hasOwnID(name)
+	}
 	for _, g := range groups {
-		g.changes = slices.DeleteFunc(g.changes, func(c change) bool {
-			if c.orphan {
-				return false
+		for _, u := range g.uses {
+			if r.replaced[u.topic] {
+				u.unsettled, u.err = true, nil
+			} else if errs[u.topic] != nil {
+				u.fail(errs[u.topic])
 			}
-			t := &source.Topic{Err: err}
-			if err == nil {
-				t = now.Topics[c.Topic]
-			}
-			if t.Err != nil && !errors.Is(t.Err, source.ErrUnknownTopic) {
-				r.failGroup(g, t.Err)
-			}
-			return t.Err != nil || !t.ID.IsZero() && t.ID != r.topics[c.Topic].ID && !r.hasOwnID(c.Topic)
-		})
+		}
+		g.changes = slices.DeleteFunc(g.changes, func(c change) bool { return !c.orphan && (r.replaced[c.Topic] || errs[c.Topic] != nil) })
 	}
 }
 
@@ -222,25 +258,30 @@ func (r *round) lower(ctx context.Context, groups []*groupState) {
 				r.skipUnknown(g, c.GroupPartition)
 				continue
 			}
-			c.Offset, c.epoch = p.Offset, p.LeaderEpoch
+			c.Offset, c.epoch = min(c.Offset, p.Offset), p.LeaderEpoch
 			if s := c.stored; s == nil || s.Offset != c.Offset || s.Metadata != c.Metadata || s.LeaderEpoch != c.epoch && !g.share {
 				kept = append(kept, c)
 			}
 		}
-		g.changes = kept
+		g.changes = slices.DeleteFunc(kept, func(c change) bool { // a reset is all or nothing
+			u := g.use(c.Topic)
+			return u.resets && u.unsettled
+		})
 	}
 }
 
-// skipUnknown handles an offset whose position is unknown. That is no error in a failed partition, which reports its own state,
-// and must not block the promotion of other topics.
+// skipUnknown handles an offset whose position is unknown. That is no error in a partition that has failed or that the source
+// has deleted, because that partition reports its own state.
 func (r *round) skipUnknown(g *groupState, p source.GroupPartition) {
-	if !g.failed && state.PartitionOf(r.o.Groups.Metadata(), r.topics[p.Topic].ID, p.Partition).Failure == "" {
-		r.failGroup(g, fmt.Errorf("partition %s-%d has no leader on this cluster, or is not being copied", p.Topic, p.Partition))
+	u := g.use(p.Topic)
+	u.unsettled = true
+	if u.err == nil && !r.replaced[p.Topic] && state.PartitionOf(r.o.Groups.Metadata(), r.topics[p.Topic].ID, p.Partition).Failure == "" {
+		u.fail(fmt.Errorf("partition %s-%d has no leader on this cluster, or is not being copied", p.Topic, p.Partition))
 	}
 }
 
 func (c *change) position() mirroring.Position {
-	return mirroring.Position{Topic: c.Topic, Partition: c.Partition, Offset: c.Offset}
+	return mirroring.Position{Topic: c.Topic, Partition: c.Partition, Offset: max(c.Offset, 0)}
 }
 
 // write stores the changes. It writes to all shards concurrently.
@@ -260,11 +301,17 @@ func (r *round) write(ctx context.Context, groups []*groupState) {
 	wg.Wait()
 	for i, shard := range shards {
 		for _, g := range byShard[shard] {
-			result := results[i][g]
-			if result.Err != nil {
-				r.failGroup(g, result.Err)
-			}
-			g.takenOver, g.copied = result.TakenOver, g.copied || result.Err == nil && !result.TakenOver
+			g.written(results[i][g])
+		}
+	}
+}
+
+// written records the outcome of writing a group's changes.
+func (g *groupState) written(result group.CopyResult) {
+	g.takenOver, g.copied = result.TakenOver, result == group.CopyResult{}
+	if !g.copied {
+		for _, c := range g.changes {
+			g.use(c.Topic).fail(result.Err)
 		}
 	}
 }
@@ -284,7 +331,13 @@ func (r *round) writeShard(ctx context.Context, shard int32, groups []*groupStat
 				Topic: c.Topic, TopicID: r.topics[c.Topic].ID, Partition: c.Partition, Offset: c.Offset, LeaderEpoch: c.epoch, Metadata: c.Metadata,
 			}
 		}
-		requests = append(requests, group.CopyRequest{Group: g.id, Offsets: offsets})
+		replaces := map[string]uint64{}
+		for _, u := range g.uses {
+			if u.resets {
+				replaces[u.topic] = u.local.Version
+			}
+		}
+		requests = append(requests, group.CopyRequest{Group: g.id, Offsets: offsets, Replaces: replaces})
 	}
 	if len(requests) == 0 {
 		return results
@@ -303,10 +356,22 @@ func (r *round) writeShard(ctx context.Context, shard int32, groups []*groupStat
 func (r *round) writeShareGroup(ctx context.Context, g *groupState) group.CopyResult {
 	img := r.o.Groups.Metadata()
 	var resets []group.ShareReset
+	var deleted []*metadata.Topic
 	for _, c := range g.changes {
-		if t := img.TopicByID(r.topics[c.Topic].ID); t != nil {
+		switch t := img.TopicByID(r.topics[c.Topic].ID); {
+		case t == nil:
+		case len(g.use(c.Topic).source) == 0:
+			deleted = append(deleted, t)
+		default:
 			resets = append(resets, group.ShareReset{Topic: t, Partition: c.Partition, Offset: c.Offset})
 		}
 	}
-	return r.o.Groups.CopyShareOffsets(ctx, g.id, resets)
+	var result group.CopyResult
+	if len(resets) > 0 {
+		result = r.o.Groups.CopyShareOffsets(ctx, g.id, g.local.Whole.Version, resets)
+	}
+	if len(deleted) > 0 && result == (group.CopyResult{}) {
+		result = r.o.Groups.DeleteShareCopies(ctx, g.id, g.local.Whole.Version, slices.Compact(deleted))
+	}
+	return result
 }

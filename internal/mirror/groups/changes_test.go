@@ -16,10 +16,10 @@ func TestChangesOfNewGroup(t *testing.T) {
 			t.Helper()
 			r := &round{Syncer: New(Options{}), topics: map[string]Topic{"t": {Partitions: 2}}}
 			o := source.GroupOffset{GroupPartition: source.GroupPartition{Topic: "t", Partition: partition}, Offset: offset}
-			g := &groupState{id: "g", share: share, offsets: []source.GroupOffset{o}}
+			g := &groupState{id: "g", share: share, source: source.GroupOffsets{Offsets: []source.GroupOffset{o}}}
 			r.listChanges(t.Context(), g)
-			if slices.Equal(g.changes, []change{{GroupOffset: o}}) != copied || g.failed != fails {
-				t.Errorf("share group %t, offset %v: got the changes %v and the error %v, want copied=%t fails=%t", share, o, g.changes, r.failure, copied, fails)
+			if slices.Equal(g.changes, []change{{GroupOffset: o}}) != copied || g.failed() != fails {
+				t.Errorf("share group %t, offset %v: got the changes %v and the error %v, want copied=%t fails=%t", share, o, g.changes, g.uses[0].err, copied, fails)
 			}
 		}
 		f(0, 7, true, false)

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -25,54 +27,91 @@ type round struct {
 	unserved   []int32        // the other shards that have selected groups
 	groups     map[string]*groupState
 
-	failures int
-	failure  error // the first one
+	began    int64
+	delay    time.Duration // see Options.Delay
+	deletes  bool
+	rescue   bool            // the source is a read-only broker, which may lack offsets and configs
+	replaced map[string]bool // the topics that the source has deleted or recreated
+
+	stored     map[useKey]state.Use
+	storedList []state.GroupUse
+
+	failure  error                    // the first one of the round as a whole
+	problems []mirroring.GroupProblem // of groups that are not in groups
 }
 
 // A groupState is what a round knows about a group of this broker.
 type groupState struct {
-	id             string
-	shard          int32
-	local          group.Copies
-	listed         bool // by the source
-	share, running bool // at the source
+	id              string
+	shard           int32
+	local           group.Copies
+	share           bool
+	listed, running bool // at the source
 
-	offsets []source.GroupOffset // the source's, without those of topics that are taken over
-	changes []change
-	failed  bool
+	asked    bool
+	source   source.GroupOffsets
+	conflict []string // the topics of a group of another type that has this ID at the source
+	uses     []*use
+	changes  []change
 
 	copied, takenOver bool // in this round
 }
 
-func (r *round) fail(err error) {
-	r.failures++
-	if r.failure == nil {
-		r.failure = err
-	}
+// hasRead reports whether the source has returned all committed offsets of a topic.
+func (g *groupState) hasRead(topic string) bool {
+	s := g.source
+	return g.asked && (s.Err == nil || s.Failed != nil && !slices.Contains(s.Failed, topic))
 }
 
-func (r *round) failGroup(g *groupState, err error) {
-	if !g.failed {
-		g.failed = true
-		r.fail(groupError(g.id, err))
-	}
+// fail records an error of the round as a whole. err may be nil.
+func (r *round) fail(err error) { r.failure = cmp.Or(r.failure, err) }
+
+// fail makes the next round try again. err may be nil.
+func (u *use) fail(err error) { u.unsettled, u.err = true, cmp.Or(u.err, err) }
+
+func (g *groupState) failed() bool {
+	return g.source.Err != nil || slices.ContainsFunc(g.uses, func(u *use) bool { return u.err != nil })
 }
 
 func (r *round) run(ctx context.Context) {
 	if len(r.topics) == 0 {
+		r.configs = configStatus{}
 		return
 	}
-	listed, err := r.o.Source.ListGroups(ctx)
+	listed, err := r.list(ctx)
+	r.fail(err)
+	var own []source.Group
+	hasShards := r.ensureShards(ctx, listed)
+	if hasShards {
+		r.readLocal(ctx)
+		own = r.ownGroups(listed, err == nil)
+	}
+	if err == nil {
+		r.copyConfigs(ctx, listed)
+	}
+	if hasShards {
+		r.readSource(ctx, own)
+		r.copyChanges(ctx)
+	}
+}
+
+// list returns the selected groups of the source. With an error, some may be missing.
+func (r *round) list(ctx context.Context) ([]source.Group, error) {
+	md, err := r.o.Source.Metadata(ctx, []string{})
+	if err == nil {
+		err = r.o.CheckCluster(md)
+	}
 	if err != nil {
-		r.fail(err)
+		return nil, err
 	}
-	listed = slices.DeleteFunc(listed, func(g source.Group) bool { return !r.o.Selects(g.ID) })
-	if !r.ensureShards(ctx, listed) {
-		return
-	}
-	r.readLocal(ctx)
-	r.readSource(ctx, r.ownGroups(listed, err == nil))
-	r.copyChanges(ctx)
+	r.rescue = md.IsRescue()
+	listed, err := r.o.Source.ListGroupsOn(ctx, md)
+	return slices.DeleteFunc(listed, func(g source.Group) bool { return !r.o.Selects(g.ID) }), err
+}
+
+// serves reports whether this broker is responsible for a group. All brokers are while there is no coordinator.
+func (r *round) serves(id string) bool {
+	return r.shardCount == 0 || r.served[topic.PartitionFor(id, r.shardCount)]
 }
 
 func (r *round) wants(topic string) bool {
@@ -93,7 +132,7 @@ func (r *round) ensureShards(ctx context.Context, listed []source.Group) bool {
 	for i, found := range r.o.Source.GroupOffsets(ctx, listed, r.wants) {
 		needed = needed || len(found.Offsets) > 0
 		if found.Err != nil {
-			r.fail(groupError(listed[i].ID, found.Err))
+			r.problems = append(r.problems, offsetsProblem(listed[i].ID, found.Failed, found.Err))
 		}
 	}
 	if !needed {
@@ -119,6 +158,10 @@ func (r *round) readLocal(ctx context.Context) {
 	if t := img.Topic(topic.ConsumerOffsets); t != nil {
 		r.shardCount = int32(len(t.Partitions))
 	}
+	r.stored, r.storedList = map[useKey]state.Use{}, state.GroupUses(img, r.o.Name)
+	for _, u := range r.storedList {
+		r.stored[useKey{u.Group, u.Topic}] = u.Use
+	}
 	names := slices.Sorted(maps.Keys(r.topics))
 	for _, shard := range r.o.Groups.Shards() {
 		found, err := r.o.Groups.Copies(ctx, shard, names, r.o.Selects)
@@ -128,7 +171,7 @@ func (r *round) readLocal(ctx context.Context) {
 		}
 		r.served[shard] = true
 		for id, copies := range found {
-			r.groups[id] = &groupState{id: id, shard: shard, local: copies}
+			r.groups[id] = &groupState{id: id, shard: shard, local: copies, share: copies.Share}
 		}
 	}
 }
@@ -144,26 +187,37 @@ func (r *round) ownGroups(listed []source.Group, complete bool) (own []source.Gr
 			continue
 		}
 		if r.groups[l.ID] == nil {
-			r.groups[l.ID] = &groupState{id: l.ID, shard: shard}
+			r.groups[l.ID] = &groupState{id: l.ID, shard: shard, share: l.Share}
 		}
 		g := r.groups[l.ID]
-		g.listed, g.share, g.running = true, l.Share, l.Running
+		g.listed, g.running = true, l.Running
 		own = append(own, l)
 	}
 	maps.DeleteFunc(r.gone, func(id string, _ bool) bool { return r.groups[id] == nil })
 	for _, g := range r.sortedGroups() {
-		if complete && !g.listed && len(g.local.Offsets) > 0 && !r.gone[g.id] {
-			own = append(own, source.Group{ID: g.id, Coordinator: source.AnyBroker})
+		if complete && !g.listed && r.mustAsk(g) {
+			own = append(own, source.Group{ID: g.id, Coordinator: source.AnyBroker, Share: g.share})
 		}
 	}
 	return own
+}
+
+// mustAsk reports whether an unlisted group has copied offsets that the source may still have, or whose delay begins or ends.
+func (r *round) mustAsk(g *groupState) bool {
+	for name, local := range g.local.Topics {
+		last := r.lastSeen(g.id, name)
+		if last.follows(local) && (!r.gone[g.id] || r.deletes && last.MissingSince == 0 || r.isDue(last.MissingSince)) {
+			return true
+		}
+	}
+	return false
 }
 
 // skip leaves a group to the broker that serves its shard.
 func (r *round) skip(id string, shard int32) {
 	r.unserved = append(r.unserved, shard)
 	if t := r.o.Groups.Metadata().Topic(topic.ConsumerOffsets); t == nil || t.Partitions[shard].Leader < 0 {
-		r.fail(groupError(id, fmt.Errorf("%s-%d has no leader", topic.ConsumerOffsets, shard)))
+		r.problems = append(r.problems, offsetsProblem(id, nil, fmt.Errorf("%s-%d has no leader", topic.ConsumerOffsets, shard)))
 	}
 }
 
@@ -179,44 +233,16 @@ func (r *round) sortedGroups() []*groupState {
 func (r *round) readSource(ctx context.Context, own []source.Group) {
 	for i, found := range r.o.Source.GroupOffsets(ctx, own, r.wants) {
 		g := r.groups[own[i].ID]
-		if !g.listed && found.Err == nil && len(found.Offsets) == 0 {
-			r.gone[g.id] = true
+		r.gone[g.id] = !g.listed && found.Err == nil && len(found.Offsets) == 0
+		if errors.Is(found.Err, source.ErrDenied) {
+			found.Err = fmt.Errorf("%w, unless the mirror's pattern of groups excludes it", found.Err)
 		}
-		g.offsets = found.Offsets
-		if len(g.local.TakenOver) > 0 {
-			g.offsets = slices.DeleteFunc(g.offsets, func(o source.GroupOffset) bool { return g.local.TakenOver[o.Topic] })
+		if own[i].Share != g.share {
+			for _, o := range found.Offsets {
+				g.conflict = append(g.conflict, o.Topic)
+			}
+			found.Offsets = nil
 		}
-		switch {
-		case errors.Is(found.Err, source.ErrDenied):
-			r.failGroup(g, fmt.Errorf("%w, unless the mirror's pattern of groups excludes it", found.Err))
-		case found.Err != nil:
-			r.failGroup(g, found.Err)
-		}
+		g.asked, g.source = true, found
 	}
-}
-
-// result returns the status after the round, without a new time.
-func (r *round) result(before mirroring.Groups) mirroring.Groups {
-	slices.Sort(r.unserved)
-	status := mirroring.Groups{Synced: before.Synced, Unserved: slices.Compact(r.unserved)}
-	for _, g := range r.sortedGroups() {
-		if g.copied || len(g.local.Offsets) > 0 {
-			status.Copied++
-		}
-		if g.running && len(g.offsets) > 0 {
-			status.Running = append(status.Running, g.id)
-		}
-		// A group that exists only on this cluster was not taken over from anybody.
-		_, reported := slices.BinarySearch(before.TakenOver, g.id)
-		if (g.takenOver || len(g.local.TakenOver) > 0) && (g.listed || g.local.Marked || reported) {
-			status.TakenOver = append(status.TakenOver, g.id)
-		}
-	}
-	switch {
-	case r.failures == 1:
-		status.Error = r.failure.Error()
-	case r.failures > 1:
-		status.Error = fmt.Sprintf("%v (and %d more errors)", r.failure, r.failures-1)
-	}
-	return status
 }

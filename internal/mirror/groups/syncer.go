@@ -2,7 +2,6 @@ package groups
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -19,10 +19,12 @@ type Topic struct {
 	ID         uuid.UUID
 	Partitions int
 	Since      int64 // see state.Topic
+	Adopted    bool
 }
 
 // Options configure a Syncer.
 type Options struct {
+	Name    string // of the mirror
 	Source  *source.Cluster
 	Groups  *group.Coordinator
 	Selects func(group string) bool // it is called concurrently
@@ -34,6 +36,14 @@ type Options struct {
 
 	// EnsureOffsetsTopic creates __consumer_offsets. It is called only if there is an offset to copy.
 	EnsureOffsetsTopic func(context.Context) error
+
+	// CheckCluster returns an error if metadata is not that of the mirror's source.
+	CheckCluster func(*source.Metadata) error
+	// Change changes the mirror, and waits until this broker's metadata has the change.
+	Change func(context.Context, state.Change) (state.Result, error)
+	// Delay returns how long copied offsets are kept after the source has deleted them. They are kept forever unless follows, or
+	// if Delay is nil.
+	Delay func() (d time.Duration, follows bool)
 
 	Now    func() time.Time // default time.Now
 	Logger *slog.Logger     // nil disables logging
@@ -52,6 +62,10 @@ type Syncer struct {
 	epochs  *leaderEpochs // of the latest round
 	// gone are the groups with copied offsets that the source does not list, and has no offsets for.
 	gone map[string]bool
+
+	seen    map[useKey]observation
+	since   map[problemKey]int64
+	configs configStatus
 }
 
 // New returns a Syncer. It does nothing until Sync is called.
@@ -70,13 +84,18 @@ func New(o Options) *Syncer {
 // Status returns the result of the last round. Synced is 0 until a round has succeeded.
 func (s *Syncer) Status() mirroring.Groups {
 	status := *s.status.Load()
-	status.TakenOver = slices.Clone(status.TakenOver)
+	status.TakenOver, status.Problems = slices.Clone(status.TakenOver), slices.Clone(status.Problems)
 	return status
 }
 
-// Sync runs one round, after the current one has ended. The result has an Error unless all selected groups of this broker
+// Sync runs one round, after the current one has ended. The result has an Error or Problems unless all selected groups of this broker
 // have been copied as far as the local high watermarks allow.
-func (s *Syncer) Sync(ctx context.Context) mirroring.Groups {
+func (s *Syncer) Sync(ctx context.Context) mirroring.Groups { return s.sync(ctx, true) }
+
+// Poll is like Sync, but reads the configs only if that is due.
+func (s *Syncer) Poll(ctx context.Context) { s.sync(ctx, false) }
+
+func (s *Syncer) sync(ctx context.Context, allConfigs bool) mirroring.Groups {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
@@ -86,7 +105,13 @@ func (s *Syncer) Sync(ctx context.Context) mirroring.Groups {
 		return status
 	}
 	before, began := s.Status(), s.o.Now()
-	r := &round{Syncer: s, topics: s.o.Topics(), groups: map[string]*groupState{}}
+	r := &round{Syncer: s, topics: s.o.Topics(), groups: map[string]*groupState{}, replaced: map[string]bool{}, began: began.UnixMilli()}
+	if s.o.Delay != nil {
+		r.delay, r.deletes = s.o.Delay()
+	}
+	if allConfigs {
+		s.configs.read = 0
+	}
 	r.run(ctx)
 	status := r.result(before)
 	if status.Error == "" {
@@ -100,8 +125,11 @@ func (s *Syncer) Sync(ctx context.Context) mirroring.Groups {
 func (s *Syncer) logChanges(ctx context.Context, before, after mirroring.Groups) {
 	for _, id := range after.TakenOver {
 		if _, known := slices.BinarySearch(before.TakenOver, id); !known {
-			s.o.Logger.Info("a client has used a group on this cluster, so its offsets of those topics are no longer copied", "group", id)
+			s.o.Logger.Info("a client has used a group on this cluster, so its offsets are not copied until they change at the source", "group", id)
 		}
+	}
+	if after.Error == "" && after.Failing() && !before.Failing() && ctx.Err() == nil {
+		s.o.Logger.Warn("a group does not follow the source", "group", after.Problems[0].Group, "cause", after.Problems[0].Cause)
 	}
 	if after.Error != "" && before.Error == "" && ctx.Err() == nil {
 		s.o.Logger.Warn("failed to copy some group offsets; retrying", "err", after.Error)
@@ -115,9 +143,4 @@ func Count(ctx context.Context, from *source.Cluster, selects func(group string)
 		return 0, err
 	}
 	return len(slices.DeleteFunc(listed, func(g source.Group) bool { return !selects(g.ID) })), nil
-}
-
-// groupError adds the name of a group to an error.
-func groupError(id string, err error) error {
-	return fmt.Errorf("cannot copy the offsets of group %.255q: %w", id, err)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,10 +16,11 @@ import (
 
 // A Group is a group of the source.
 type Group struct {
-	ID          string
-	Coordinator int32
-	Share       bool
-	Running     bool // it is known to have members
+	ID           string
+	Coordinator  int32
+	Share        bool
+	Running      bool // it is known to have members
+	Configurable bool // it is known to have a type to which group configs apply
 }
 
 // groupsPerRequest limits the size of a request about groups, and of its response.
@@ -62,7 +64,10 @@ func (c *Cluster) listGroupsOf(ctx context.Context, broker int32) (list []Group,
 	}
 	resp := r.(*kmsg.ListGroupsResponse)
 	for _, g := range resp.Groups {
-		list = append(list, Group{g.Group, broker, g.ProtocolType == "share", !slices.Contains([]string{"", "Empty", "Dead"}, g.GroupState)})
+		list = append(list, Group{
+			ID: g.Group, Coordinator: broker, Share: g.ProtocolType == "share", Running: !slices.Contains([]string{"", "Empty", "Dead"}, g.GroupState),
+			Configurable: g.GroupType != "" && !strings.EqualFold(g.GroupType, "classic"),
+		})
 	}
 	return list, groupError(resp.ErrorCode)
 }

@@ -25,7 +25,7 @@ func TestPartialListingOfGroupsIsAnError(t *testing.T) {
 			return resp
 		}
 		list, err := m.connect(m.options(nil)).ListGroups(t.Context())
-		if fmt.Sprint(list) != "[{g 1 false false}]" || !errors.Is(err, kerr.CoordinatorLoadInProgress) {
+		if fmt.Sprint(list) != "[{g 1 false false false}]" || !errors.Is(err, kerr.CoordinatorLoadInProgress) {
 			t.Errorf("got %v and %v, want the group of broker 1 and the error of broker 2", list, err)
 		}
 	})
@@ -55,7 +55,7 @@ func TestGroupOffsetsOfOldSource(t *testing.T) {
 		}
 		groups := []Group{{ID: "a", Coordinator: 1}, {ID: "moved", Coordinator: 1}, {ID: "unlisted", Coordinator: AnyBroker}, {ID: "denied", Coordinator: AnyBroker}}
 		got := m.connect(m.options(nil)).GroupOffsets(t.Context(), groups, func(topic string) bool { return topic == "t" })
-		const want = "[{[{{t 1} 1 a}] <nil>} {[{{t 1} 5 moved}] <nil>} {[{{t 1} 8 unlisted}] <nil>}]"
+		const want = "[{[{{t 1} 1 a}] <nil> []} {[{{t 1} 5 moved}] <nil> []} {[{{t 1} 8 unlisted}] <nil> []}]"
 		if fmt.Sprint(got[:3]) != want || !errors.Is(got[3].Err, ErrDenied) {
 			t.Errorf("got %v, want %v and a denial", got, want)
 		}

@@ -33,6 +33,7 @@ type GroupOffset struct {
 type GroupOffsets struct {
 	Offsets []GroupOffset
 	Err     error
+	Failed  []string // the topics that Err concerns; nil if it concerns the whole group
 }
 
 // ErrOffsetsPending means that an open transaction has offsets of the group.
@@ -86,6 +87,9 @@ type offsetQuery struct {
 
 // readOffsets makes one attempt for each group. It asks all coordinators concurrently.
 func (c *Cluster) readOffsets(ctx context.Context, reads []*groupRead, q offsetQuery) {
+	for _, g := range reads {
+		g.Failed = nil
+	}
 	c.locateGroups(ctx, slices.DeleteFunc(slices.Clone(reads), func(g *groupRead) bool { return g.located }))
 	byBroker := map[int32][]*groupRead{}
 	for _, g := range reads {
@@ -220,5 +224,16 @@ func (g *groupRead) addOffsets(resp *kmsg.OffsetFetchResponseGroup, q offsetQuer
 	if g.Err == nil && (len(open) > 0 || !q.stable && !g.Share) {
 		g.Err = ErrOffsetsPending
 	}
-	g.open = open
+	if !q.stable && !g.Share {
+		maps.Copy(open, g.open)
+	}
+	g.open, g.Failed = open, topicsOf(open)
+}
+
+func topicsOf(partitions map[GroupPartition]bool) (names []string) {
+	for p := range partitions {
+		names = append(names, p.Topic)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

@@ -198,7 +198,7 @@ var (
 
 // Tables returns the tables of this package.
 func Tables() []metadata.AnyTable {
-	return []metadata.AnyTable{clusterTable, mirrorTable, overridesTable, topicTable, partitionTable, quotaTable}
+	return []metadata.AnyTable{clusterTable, mirrorTable, overridesTable, topicTable, partitionTable, quotaTable, groupConfigsTable, groupUseTable}
 }
 
 func orZero[T any](v *T) (zero T) {

@@ -214,7 +214,10 @@ func groupRemarks(g mirroring.Groups) (text string) {
 		text = "group offsets are not being copied: " + human.Printable(g.Error) + "\n"
 	}
 	if len(g.TakenOver) > 0 {
-		text += "groups taken over by clients of this cluster, whose offsets are no longer copied: " + commaList(g.TakenOver) + "\n"
+		text += "groups taken over by clients of this cluster, until their offsets change at the source: " + commaList(g.TakenOver) + "\n"
+	}
+	for _, p := range g.Problems {
+		text += human.Printable(p.String()) + "\n"
 	}
 	return text
 }

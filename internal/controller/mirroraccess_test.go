@@ -1,0 +1,27 @@
+package controller
+
+import (
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+)
+
+func TestLocalGroupConfigOverridesEqualValue(t *testing.T) {
+	img, source := metadata.NewImage(""), state.GroupConfigs{Mirror: "m", Group: "g", Configs: map[string]string{"k": "v"}}
+	f := func(follows bool, records ...metadata.Record) {
+		t.Helper()
+		var err error
+		if img, _, err = img.Apply(records, img.Offset+1, 1); err != nil {
+			t.Fatal(err)
+		}
+		if _, got := state.FollowGroupConfigs(img, source).Copied["k"]; got != follows {
+			t.Errorf("got follows=%t, want %t", got, follows)
+		}
+	}
+	f(true, state.Record(state.MirrorKey("m"), state.Mirror{Definition: mirroring.Definition{Topics: ".*", Groups: ".*"}}), state.Record(source.Key(), source),
+		&metadata.ConfigRecord{ResourceType: metadata.ResourceGroup, ResourceName: "g", Name: "k", Value: new("v")})
+	f(false, localGroupConfigs(img, source.Resource(), []string{"k"}, nil)...)
+	f(true, localGroupConfigs(img, source.Resource(), nil, []string{"k"})...)
+}
