@@ -53,6 +53,7 @@ func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool
 		return p, errors.New("the mirror has no such partition, or it is listed twice")
 	case !c.Recover && c.LeaderEpoch != t.Partitions[c.Partition].LeaderEpoch:
 		return p, errors.New("the partition has another leader epoch")
+	case c.Repair != nil && c.Repair.Done != nil && !promotes: // in any state
 	case promotes && s.State != mirroring.Promoting, !promotes && s.State != mirroring.Mirroring:
 		return p, fmt.Errorf("the topic's state is %s", s.State)
 	}
@@ -67,11 +68,17 @@ func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool
 		if c.PromotedAt != nil {
 			p.PromotedAt, p.Markers = c.PromotedAt, c.Markers
 		}
+	case c.Repair != nil && c.Repair.Round != p.Repair.Round:
+		return p, errors.New("the repair is in another round")
+	case c.Repair != nil:
+		p.Repair = p.Repair.After(*c.Repair, t.Partitions[c.Partition].Replicas, max(d.img.Offset, p.Repair.Round+1))
 	case c.Recover:
 		p.Recovering = p.Failure != ""
 	case c.Recovered && p.Recovering:
+		repair := p.Repair
 		p = state.Partition{Missed: p.Missed, Replaced: p.Replaced}
 		if c.Kept != nil {
+			p.Repair = repair.After(state.RepairChange{End: min(repair.End, *c.Kept)}, t.Partitions[c.Partition].Replicas, repair.Round+1)
 			p.Replaced = state.Replacement{Offset: *c.Kept, Time: d.g.now.UnixMilli()}
 		}
 		d.raiseEpoch(t, c.Partition, c.LeaderEpoch+1) // so that consumers check their positions

@@ -50,6 +50,7 @@ type link struct {
 	polls, reports, promotions, recoveries, discoveries, accessSyncs signal
 
 	discovery  discovery
+	repairs    repairs
 	trends     trends
 	retentions sync.Map // a retention for each topic name
 	waiting    waits
@@ -69,6 +70,7 @@ func (m *Manager) newLink(v *mirrorView) *link {
 	}
 	l.ctx, l.cancel = context.WithCancel(m.ctx)
 	l.remote.Store(&remote{})
+	l.repairs.wake = newSignal()
 	l.discovery.turn = make(chan struct{}, 1)
 	l.configureFetchers(&v.Definition)
 	l.groups = groups.New(groups.Options{
@@ -92,6 +94,7 @@ func (m *Manager) startLink(v *mirrorView) *link {
 		l.every(pollInterval, nil, l.syncGroups)
 		l.every(pollInterval, l.accessSyncs, l.syncAccessIfCoordinator)
 		l.whileNeeded(l.recoveries, l.recoverLed)
+		l.whileNeeded(l.repairs.wake, l.repairHosted)
 	}
 	m.tasks.Go(func() {
 		<-l.ctx.Done()
@@ -111,7 +114,7 @@ const (
 
 func (l *link) configureFetchers(d *mirroring.Definition) {
 	l.source.Quota.SetRate(float64(d.BytesPerSecond))
-	l.source.Skip, l.source.TombstonesKept = l.skip, l.tombstonesKept
+	l.source.Skip, l.source.TombstonesKept, l.source.RequireRepair = l.skip, l.tombstonesKept, l.requireRepair
 	l.source.DeposedMax = source.PreferenceMax + 2*pollInterval
 	l.source.Changed = func() {
 		l.polls.notify()
@@ -171,6 +174,7 @@ func (l *link) setView(v *mirrorView) {
 	l.outdated.Store(true)
 	l.promotions.notify()
 	l.recoveries.notify()
+	l.repairs.wake.notify()
 	changed := old != nil && (old.Paused != v.Paused || old.coordinator != v.coordinator)
 	if changed { // the command that creates a mirror runs the first discovery
 		l.discoveries.notify()

@@ -20,12 +20,14 @@ import (
 	"github.com/gregor-kafka/gregor/internal/parallel"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 )
 
 // Options are the components that a Manager uses. All fields are required.
 type Options struct {
 	NodeID     int32
 	Replicas   *replica.Manager
+	Cleaner    *cleaner.Manager
 	Groups     *group.Coordinator
 	Authorizer *acl.Authorizer // nil if the broker has none
 	Controller interface {

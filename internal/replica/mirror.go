@@ -33,6 +33,8 @@ type Source struct {
 	// TombstonesKept returns the topic's delete.retention.ms at the source. It may have been lowered while the copy was behind, so the
 	// value must be recent.
 	TombstonesKept func(p *Partition) (time.Duration, error)
+	// RequireRepair is called before a partition appends batches up to end, between which tombstones may have expired. It must store that.
+	RequireRepair func(p *Partition, end, sourceEnd int64) error
 	// DeposedMax is how long the mirror can go on fetching from a broker that has lost its leadership without knowing it.
 	DeposedMax time.Duration
 }
@@ -66,6 +68,8 @@ type MirrorStatus struct {
 
 	// confirmed is a time at which the source's broker was still the leader, because its high watermark has advanced since.
 	confirmed int64
+	// compactedAt is the source's high watermark in the last response from which compaction had removed records.
+	compactedAt int64
 }
 
 // A MirrorFailure is an error after which a mirrored partition needs an operator.

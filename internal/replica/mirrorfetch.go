@@ -194,7 +194,10 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sen
 	if err != nil || w.comparing {
 		return err
 	}
-	caughtUp, err := f.checkComplete(w, records, a.LogStart)
+	caughtUp, err := f.lastComplete(w, a.LogStart)
+	if err == nil {
+		records, err = f.prepareGaps(w, records, caughtUp, a.HighWatermark)
+	}
 	if err != nil {
 		return err
 	}
@@ -227,9 +230,8 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sen
 	})
 }
 
-// checkComplete returns an error if records cannot continue the log, because tombstones or markers between them may be gone. It
-// also returns the new MirrorStatus.CaughtUp.
-func (f *fetcher) checkComplete(w *followedPartition, records []byte, sourceStart int64) (caughtUp int64, _ error) {
+// lastComplete returns the new MirrorStatus.CaughtUp, or an error if the source cannot continue an empty log.
+func (f *fetcher) lastComplete(w *followedPartition, sourceStart int64) (caughtUp int64, _ error) {
 	log, s, err := w.p.hosted()
 	order, now := w.p.mirrorOrder(s), time.Now().UnixMilli()
 	if err != nil || order == nil {
@@ -245,17 +247,30 @@ func (f *fetcher) checkComplete(w *followedPartition, records []byte, sourceStar
 		}
 		return 0, errUnproven // the source may have other records below the log end
 	}
-	caughtUp = w.p.caughtUp(order, o.End)
-	gap, found := firstGap(records, w.Offset)
+	return w.p.caughtUp(order, o.End), nil
+}
+
+// prepareGaps returns the batches to append. If tombstones or markers between them may have expired since the time caughtUp, it
+// requires a repair for the tombstones, and replaces the markers.
+func (f *fetcher) prepareGaps(w *followedPartition, records []byte, caughtUp, sourceEnd int64) ([]byte, error) {
+	end, found := gapsEnd(records, w.Offset)
 	if !found {
-		return caughtUp, nil
+		return records, nil
+	}
+	f.report(w, func(m *MirrorStatus) { m.compactedAt = sourceEnd })
+	log, err := w.p.Log()
+	if err != nil || log.Offsets().LogStart == log.Offsets().End {
+		return records, err
 	}
 	kept, err := f.source.TombstonesKept(w.p)
-	if err == nil && now-caughtUp > kept.Milliseconds() {
-		err = incomplete("the copy was behind for longer than the source's delete.retention.ms (%v), and the source has removed offset %d, "+
-			"so tombstones or transaction markers may be missing", kept, gap)
+	now := time.Now().UnixMilli()
+	if late := now-caughtUp > kept.Milliseconds(); err != nil || !late {
+		return records, err
 	}
-	return caughtUp, err
+	if err := f.source.RequireRepair(w.p, end, sourceEnd); err != nil {
+		return nil, err
+	}
+	return f.replaceLostMarkers(w, log, records)
 }
 
 // isUnproven reports whether a failback has taken over the log, and nothing has shown yet that it is a prefix of the source's.
@@ -268,19 +283,19 @@ var errUnproven = incomplete("this log is from before the failback, and the sour
 
 var errAwaitsEpoch = errors.New("waiting for the controller to raise the leader epoch above the source's")
 
-// firstGap returns the first offset from next on that compaction has removed from a set of batches. In the old message formats,
-// it notices only the gaps between batches.
-func firstGap(set []byte, next int64) (offset int64, found bool) {
+// gapsEnd returns the end of the last batch in or before which compaction has removed offsets from next on. In the old message
+// formats, it notices only the gaps between batches.
+func gapsEnd(set []byte, next int64) (end int64, found bool) {
 	for b, err := range record.Batches(set) {
 		if err != nil {
 			break
 		}
 		if firstOffset(b) > next || b.Magic() >= 2 && b.Count() <= b.LastOffsetDelta() {
-			return next, true
+			end, found = b.NextOffset(), true
 		}
 		next = b.NextOffset()
 	}
-	return 0, false
+	return end, found
 }
 
 // stampEpochs gives each batch whose leader epoch is missing or has decreased the previous epoch. It returns the timestamp of the

@@ -112,6 +112,10 @@ func (m *mirroredLog) connect(source string) {
 		},
 		Changed:        func() {},
 		TombstonesKept: func(*Partition) (time.Duration, error) { return tombstonesKept, nil },
+		RequireRepair: func(_ *Partition, end, _ int64) error {
+			m.skipped = fmt.Sprint(", repair below ", end)
+			return nil
+		},
 		Skip: func(_ *Partition, first, end int64) error {
 			m.skipped = fmt.Sprintf(", skipped [%d,%d)", first, end)
 			return nil
@@ -189,7 +193,9 @@ func TestMirrorContinuesOnlyItsOwnHistory(t *testing.T) {
 	f("a tombstone may have been deleted", "1a", "_ _ 1c", "local compacted", "[0a 2c], skipped [1,2)")
 
 	f("compacted ahead", "1a", "1a 1 1b", "compacted", "[0a 2b]")
-	f("a tombstone may have expired", "1a", "1a 1 1b", "compacted late", "[0a], incomplete")
+	f("a tombstone may have expired", "1a", "1a 1 1b", "compacted late", "[0a 2b], repair below 3")
+	f("a marker has expired", "1a* 1b", "1 1b 1 1c", "compacted late", "[0a 1b 2marker 3c], repair below 4")
+	f("a marker cannot have expired", "1a* 1b", "1a* 1b 1 1c", "compacted late", "[0a 1b 3c], repair below 4")
 	f("last record compacted", "3a 3b", "3a 3 3b", "compacted", "[0a 1b 2b]")
 	f("last record missing without compaction", "1a 1b", "1a 1 1b", "", "[0a 1b], diverged")
 	f("last record replaced and compacted", "1a 1b", "1a 2 2b", "compacted", "[0a 1b], diverged")
@@ -209,7 +215,7 @@ func TestFailbackWaitsForTheSourcesLogStart(t *testing.T) {
 	})
 }
 
-func TestFirstGap(t *testing.T) {
+func TestGapsEnd(t *testing.T) {
 	const none = -1
 	f := func(want int64, batches ...[]int64) {
 		t.Helper()
@@ -221,15 +227,15 @@ func TestFirstGap(t *testing.T) {
 			}
 			set = append(set, b.Build()...)
 		}
-		if got, found := firstGap(set, 5); found != (want != none) || found && got != want {
+		if got, found := gapsEnd(set, 5); found != (want != none) || found && got != want {
 			t.Errorf("%v: got %d (found: %t), want %d", batches, got, found, want)
 		}
 	}
 	f(none)
 	f(none, []int64{5, 6}, []int64{7})
-	f(5, []int64{6})
-	f(7, []int64{5, 6}, []int64{8})
-	f(6, []int64{5}, []int64{6, 8}) // a gap inside a batch counts from the start of that batch
+	f(7, []int64{6}, []int64{7})
+	f(9, []int64{6}, []int64{8})
+	f(9, []int64{5}, []int64{6, 8})
 }
 
 // The log has the offsets 0 and 1.

@@ -69,10 +69,7 @@ func (p *Partition) bridgeSkipped(log *commitlog.Log, s *PartitionState, end int
 	}
 	var set []byte
 	for _, producer := range open {
-		set = append(set, record.EndTxnMarker(record.EndTxn{
-			Type: record.ControlAbort, ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch,
-			CoordinatorEpoch: max(producer.CoordinatorEpoch, 0), Timestamp: timestamp, BaseOffset: next, LeaderEpoch: &epoch,
-		})...)
+		set = append(set, abortMarker(producer, next, epoch, timestamp)...)
 		next++
 	}
 	err := p.appendFetched(log, set, s.LeaderEpoch, log.AppendMirrored)

@@ -101,7 +101,7 @@ func TestMirrorMissesTombstoneAtIsolatedSourceLeader(t *testing.T) {
 		source.IsolateLeader()
 		writeSlowly(others, "t", "deleted=", "a=1", "a=2", "b=1", "c=1", "d=1")
 		reconnect()
-		target.AwaitFailure("tombstones")
+		awaitCommitted(target, "t", "kept=1 a=2 b=1 c=1 d=1")
 	})
 }
 

@@ -272,10 +272,8 @@ func TestMirrorMissesTombstone(t *testing.T) {
 		}
 		c.Want("the source has the tombstone", strings.Contains(source.Committed("t"), "  "), false)
 		target.Mirror(mirroring.Resume)
-		target.AwaitFailure("tombstones or transaction markers may be missing")
-		c.Want("the old copy", strings.HasPrefix(target.Committed("t"), "deleted=1 kept=1"), true)
+		awaitCommitted(target, "t", source.Committed("t"))
 		c.Want("a log without gaps", target.Committed("whole"), "a=1 b=1")
-		target.Mirror(mirroring.Recover)
 		for _, node := range target.Nodes {
 			target.LeadWith("t", int32(node))
 			target.AwaitCaughtUp()
@@ -312,7 +310,7 @@ func TestMirrorNoticesLoweredTombstoneRetention(t *testing.T) {
 		source.SetTopicConfig("t", "delete.retention.ms", "1000")
 		writeSlowly(source, "t", "deleted=", "a=1", "b=1", "c=1", "d=1")
 		target.Mirror(mirroring.Resume)
-		target.AwaitFailure("tombstones")
+		awaitCommitted(target, "t", "kept=1 a=1 b=1 c=1 d=1")
 	})
 }
 

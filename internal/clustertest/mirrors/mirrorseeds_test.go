@@ -1,7 +1,6 @@
 package mirrors
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -38,11 +37,7 @@ func TestLateFailbackMissesTombstone(t *testing.T) {
 			time.Sleep(6 * time.Second)
 		}
 		a.MirrorFrom(b, func(d *mirroring.Definition) { d.Failback = true })
-		a.AwaitFailure("tombstones or transaction markers may be missing")
-		recoveries := a.Mirror(mirroring.Recover).Recoveries
-		a.Want("recoveries", fmt.Sprint(len(recoveries), recoveries[0].Topic, recoveries[0].Whole), fmt.Sprint(1, "late", true))
-		a.AwaitCaughtUp()
-		a.Want("the new copy", a.Committed("late"), "kept=1 twice=2 c=1 d=1 e=1")
+		awaitCommitted(a, "late", "kept=1 twice=2 c=1 d=1 e=1")
 	})
 }
 

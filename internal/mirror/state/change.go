@@ -58,7 +58,7 @@ type Promotion struct {
 	Close   bool        `json:"close,omitempty"` // see Mirror.Closed
 }
 
-// A PartitionChange changes a Partition. Except for Recover, only the leader in LeaderEpoch may ask for it.
+// A PartitionChange changes a Partition. Except for Recover, it applies only in LeaderEpoch. Followers ask only for Repair.
 type PartitionChange struct {
 	TopicID     uuid.UUID `json:"topicId"`
 	Partition   int32     `json:"partition"`
@@ -73,6 +73,7 @@ type PartitionChange struct {
 	CaughtUp   CaughtUp                `json:"caughtUp,omitzero"`
 	Missed     *mirroring.Missed       `json:"missed,omitempty"` // one range
 	Starts     *Starts                 `json:"starts,omitempty"`
+	Repair     *RepairChange           `json:"repair,omitempty"`
 	Aborted    []mirroring.Transaction `json:"aborted,omitempty"`
 	PromotedAt *int64                  `json:"promotedAt,omitempty"`
 	Markers    int64                   `json:"markers,omitempty"` // with PromotedAt

@@ -79,6 +79,7 @@ type Partition struct {
 
 	Missed *mirroring.Missed `json:"missed,omitempty"`
 	Starts Starts            `json:"starts,omitempty"`
+	Repair Repair            `json:"repair,omitzero"`
 	// Replaced says from which offset on, and when, the last recovery has replaced records with others.
 	Replaced Replacement `json:"replaced,omitzero"`
 

@@ -15,7 +15,7 @@ type task struct {
 	done   chan struct{} // closed when the task has ended
 
 	aborted  bool      // guarded by states.mu
-	cleaning *cleaning // nil for a retentionTask
+	cleaning *cleaning // nil for a retentionTask, and for Manager.Remove
 }
 
 type taskKind int8

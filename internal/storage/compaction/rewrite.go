@@ -54,8 +54,13 @@ func (r *run) rewriteGroup(group []commitlog.CleanSegment, corrupt bool) error {
 	if corrupt {
 		return r.skipCorruptSegment(group[0])
 	}
+	return r.replaceGroup(group, r.rewriteSegment)
+}
+
+// replaceGroup replaces segments by what rewrite writes to r.out for each of them.
+func (r *run) replaceGroup(group []commitlog.CleanSegment, rewrite func(commitlog.CleanSegment) error) error {
 	r.out = output{log: r.log, used: r.wrote, bufSize: r.source.size, buf: r.out.buf[:0]}
-	err := r.fillOutput(group)
+	err := r.fillOutput(group, rewrite)
 	if err == nil {
 		old := make([]*segment.Segment, len(group))
 		for i, s := range group {
@@ -80,12 +85,12 @@ func isUndone(err error) bool {
 	return full || errors.Is(err, commitlog.ErrSegmentsChanged)
 }
 
-func (r *run) fillOutput(group []commitlog.CleanSegment) error {
+func (r *run) fillOutput(group []commitlog.CleanSegment, rewrite func(commitlog.CleanSegment) error) error {
 	if err := r.out.begin(group[0].BaseOffset()); err != nil {
 		return err
 	}
 	for _, s := range group {
-		if err := r.rewriteSegment(s); err != nil {
+		if err := rewrite(s); err != nil {
 			return err
 		}
 	}
