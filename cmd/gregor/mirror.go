@@ -24,6 +24,7 @@ All commands go to the cluster that holds the copy; --broker never names the sou
 	addMirrorVerify(f)
 	addMirrorRecover(f)
 	addMirrorPromotions(f)
+	addMirrorDrill(f)
 	addMirrorDelete(f)
 	return f.Command
 }

@@ -86,6 +86,7 @@ func createTopics(img *metadata.Image, topics []NewTopic, g decisionContext) ([]
 		results[i] = result
 		names.add(t.Name)
 		records = append(records, created...)
+		records = append(records, joinDrill(img, t.Name, result.ID, &g)...)
 		if t.ByClient && (len(t.Assignments) > 0 || topics[i].ReplicationFactor != -1) {
 			manual.factor(t.Name, int(result.ReplicationFactor))
 		}

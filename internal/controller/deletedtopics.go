@@ -23,10 +23,10 @@ const (
 	deletedBytesMax = 4 << 20
 )
 
-// CheckDeletable returns an error if a topic's config protects it from deletion.
+// CheckDeletable returns an error if a topic's config or a drill protects it from deletion.
 func CheckDeletable(img *metadata.Image, name string) error {
 	if !topicSets(img, name, undeletion.ProtectionKey) {
-		return nil
+		return checkNotDrilled(img, img.Topic(name), PolicyViolation, "delete the topic")
 	}
 	return reject(PolicyViolation, "topic %s is protected from deletion; to delete it, first remove its config %s", name, undeletion.ProtectionKey)
 }

@@ -51,7 +51,7 @@ func (d *mirrorDecision) withValid(name string, local, changes map[string]string
 func overrideRecords(img *metadata.Image, r metadata.ConfigResource, changed []metadata.Record, g *decisionContext) ([]metadata.Record, error) {
 	t := img.Topic(r.Name)
 	own := state.TopicOf(img, t)
-	if r.Type != metadata.ResourceTopic || len(changed) == 0 || own == nil || own.Configs == nil {
+	if r.Type != metadata.ResourceTopic || len(changed) == 0 || own == nil || own.Configs == nil || own.InDrill() {
 		return nil, nil
 	}
 	after, _, err := img.Apply(changed, img.Offset, img.Epoch)

@@ -36,7 +36,10 @@ func (d *mirrorDecision) changePartitions(changes []state.PartitionChange) {
 			ready = changed[state.PartitionKey(id, n)].PromotedAt != nil || state.PartitionOf(d.img, id, n).PromotedAt != nil
 		}
 		if ready {
-			s.State, s.Configs, s.Pending = mirroring.Promoted, nil, nil
+			s.State = mirroring.Promoted
+			if !s.InDrill() {
+				s.Configs, s.Pending = nil, nil
+			}
 			d.store(state.TopicKey(id), s)
 		}
 	}
@@ -47,18 +50,20 @@ const failureMax = 1000
 
 func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool) (p state.Partition, _ error) {
 	t, s := d.ownTopic(c.TopicID)
-	promotes := c.PromotedAt != nil || c.Aborted != nil
+	promotes := c.PromotedAt != nil || c.Aborted != nil || c.Discarded
 	switch {
 	case s == nil || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) || repeated:
 		return p, errors.New("the mirror has no such partition, or it is listed twice")
 	case !c.Recover && c.LeaderEpoch != t.Partitions[c.Partition].LeaderEpoch:
 		return p, errors.New("the partition has another leader epoch")
 	case c.Repair != nil && c.Repair.Done != nil && !promotes: // in any state
-	case promotes && s.State != mirroring.Promoting, !promotes && s.State != mirroring.Mirroring:
+	case promotes && s.State != mirroring.Promoting, !promotes && s.State != mirroring.Mirroring, c.Discarded != s.EndsDrill():
 		return p, fmt.Errorf("the topic's state is %s", s.State)
 	}
 	p = state.PartitionOf(d.img, t.ID, c.Partition)
 	switch {
+	case c.Discarded:
+		p.Discarded = true
 	case promotes:
 		for _, txn := range c.Aborted {
 			if len(p.Aborted) < state.AbortedMax && !slices.Contains(p.Aborted, txn) {

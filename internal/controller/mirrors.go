@@ -54,6 +54,10 @@ func (d *mirrorDecision) decide(c *state.Change) error {
 		return d.create(c.Create)
 	case !exists:
 		return fmt.Errorf("mirror %.80q does not exist", d.name)
+	case c.Drill != nil:
+		return d.changeDrill(c.Drill)
+	case d.mirror.Drill != nil && (c.Delete != nil || c.Promote != nil && c.Promote.Close):
+		return state.DrillError(d.name)
 	case c.Alter != nil:
 		return d.alter(c.Alter)
 	case c.Pause != nil:
@@ -136,9 +140,13 @@ func (d *mirrorDecision) create(m *state.Mirror) error {
 }
 
 func (d *mirrorDecision) alter(definition *mirroring.Definition) error {
+	changesRetention := definition.LocalRetention != d.mirror.LocalRetention || (definition.DelayMs == nil) != (d.mirror.DelayMs == nil)
+	if d.mirror.Drill != nil && changesRetention {
+		return state.DrillError(d.name)
+	}
 	d.mirror.Definition = *definition
 	for t, s := range state.Topics(d.img) {
-		if s.Mirror == d.name && s.ReadOnly() {
+		if s.Mirror == d.name && s.ReadOnly() && !s.InDrill() {
 			s.LocalRetention = d.mirror.Policy(state.OverridesOf(d.img, t)).LocalRetention
 			d.store(state.TopicKey(t.ID), s)
 		}
@@ -246,12 +254,12 @@ func rememberEpochs(records []metadata.Record, img *metadata.Image, deleted []*m
 	return appendMirrorRecord(records, img, extension.MirrorClusterKey, cluster)
 }
 
-// checkNotMirrored rejects an operation on a topic that is a read-only copy.
+// checkNotMirrored rejects an operation on a topic that is a read-only copy, or will be one again.
 func checkNotMirrored(img *metadata.Image, t *metadata.Topic, kind Kind, operation string) error {
 	if s := state.TopicOf(img, t); s.ReadOnly() {
 		return reject(kind, "cannot %s: topic %s is a read-only copy in mirror %s until it is promoted", operation, t.Name, s.Mirror)
 	}
-	return nil
+	return checkNotDrilled(img, t, kind, operation)
 }
 
 // checkMirrorTiering rejects tiered storage for a mirrored topic. See docs/decisions/0058-mirroring.md.
@@ -266,7 +274,7 @@ const tieredKey = "remote.storage.enable"
 
 // checkNotSelected rejects the automatic creation of a topic that a mirror would copy, because the two would conflict.
 func checkNotSelected(img *metadata.Image, t *NewTopic) error {
-	if t.ByClient || !state.Used(img) {
+	if t.ByClient || !state.Used(img) || state.DrillCovering(img, t.Name) != "" {
 		return nil
 	}
 	if name := state.Selecting(img, t.Name); name != "" {
@@ -278,8 +286,8 @@ func checkNotSelected(img *metadata.Image, t *NewTopic) error {
 
 // checkMirrorSupport rejects a broker that would accept writes to mirrored topics.
 func checkMirrorSupport(img *metadata.Image, r Registration) error {
-	if state.Supports(r.Features) {
-		return nil
+	if err := checkDrillSupport(img, r); err != nil || state.Supports(r.Features) {
+		return err
 	}
 	for t, s := range state.Topics(img) {
 		if s.ReadOnly() {

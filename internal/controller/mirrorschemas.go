@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"strconv"
+
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
@@ -28,13 +30,64 @@ func (s *topicSync) createSchemas(t *state.SourceTopic, local *metadata.Topic) e
 	}
 	s.img, s.records = after, append(s.records, records...)
 	defer func() { s.img = before }()
-	return s.create(t)
+	if err := s.create(t); err != nil {
+		return err
+	}
+	s.addDurability(t.Configs)
+	return nil
+}
+
+// prepareSchemas is called for a topic that is or becomes a copy. This cluster has acknowledged none of the writes in a copy of
+// _schemas, but the IDs that it has recorded stay reserved.
+func (d *mirrorDecision) prepareSchemas(name string) {
+	if name != topic.Schemas {
+		return
+	}
+	if w := progress.Of(d.img); w.Sequence > 0 {
+		d.records = append(d.records, progress.Reset(d.img, extension.RegistryProgress{HighestID: w.HighestID, HighestOtherID: w.HighestOtherID})...)
+	}
+	d.addDurability(d.img.TopicConfigs(name))
+}
+
+// addDurability gives _schemas the configs with which the registry creates it and which a mirror does not copy, unless they are set.
+// min.insync.replicas keeps its effective value, which raiseInternalMinISRs then raises once enough replicas are in sync.
+func (d *mirrorDecision) addDurability(configs map[string]string) {
+	if d.mirror.Backup != "" { // a restore has all configs
+		return
+	}
+	wanted := [][2]string{{"flush.messages", "1"}, {uncleanElectionKey, "false"}}
+	if progress.Enabled(d.img) {
+		wanted = append(wanted, [2]string{minISRKey, strconv.Itoa(d.g.Topics(d.img)(topic.Schemas).MinISR)})
+	}
+	for _, c := range wanted {
+		if configs[c[0]] == "" {
+			d.setConfig(topic.Schemas, c[0], &c[1])
+		}
+	}
+}
+
+// saveRegistry stores in a drill what restoreRegistry needs.
+func (d *mirrorDecision) saveRegistry(t *metadata.Topic, drill *state.TopicDrill) {
+	if t.Name == topic.Schemas {
+		drill.Progress, drill.SchemasFailover = progress.Of(d.img), state.ClusterOf(d.img).SchemasFailover
+		drill.Progress.Sequence = 0
+	}
+}
+
+// restoreRegistry forgets the writes of a drill, and the IDs that it has skipped or given out.
+func (d *mirrorDecision) restoreRegistry(t *metadata.Topic, drill *state.TopicDrill) {
+	if t.Name == topic.Schemas {
+		d.records = append(d.records, progress.Reset(d.img, drill.Progress)...)
+		cluster := state.ClusterOf(d.img)
+		cluster.SchemasFailover = drill.SchemasFailover
+		d.store(extension.MirrorClusterKey, cluster)
+	}
 }
 
 // forgetSchemas lets the registry start afresh after a mirror has deleted its copy of _schemas, unless the registry has ever
 // written to that topic on this cluster.
 func (d *mirrorDecision) forgetSchemas(deleted *metadata.Topic) {
-	if deleted.Name == topic.Schemas && progress.Of(d.img).Sequence == 0 {
+	if deleted.Name == topic.Schemas && progress.Of(d.img).Sequence == 0 && !state.TopicOf(d.img, deleted).Adopted {
 		d.records = append(d.records, progress.Reset(d.img, extension.RegistryProgress{})...)
 	}
 }

@@ -77,6 +77,7 @@ func (s *topicSync) topic(t *state.SourceTopic, adopt bool) error {
 		own = &state.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), Adopted: true}
 		s.records = forgetPartitions(s.records, s.img, local)
 	}
+	s.prepareSchemas(t.Name)
 	s.followConfigs(local, own, t, s.img.TopicConfigs(t.Name), state.OverridesOf(s.img, local))
 	for n, p := range local.Partitions[:min(len(local.Partitions), len(t.Epochs))] {
 		epoch := state.EpochFor(p.LeaderEpoch, t.Epochs[n])
@@ -176,17 +177,11 @@ func (d *mirrorDecision) ownTopic(id uuid.UUID) (*metadata.Topic, *state.Topic) 
 func (d *mirrorDecision) promote(p *state.Promotion) error {
 	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(p.Topics), uuid.Compare)) {
 		t, s := d.ownTopic(id)
-		if s == nil || s.State != mirroring.Mirroring {
-			continue
+		if s.InDrill() {
+			return state.DrillError(d.name)
 		}
-		s.State, s.Planned = mirroring.Promoting, p.Planned
-		for _, partition := range t.Partitions {
-			s.Epoch = max(s.Epoch, partition.LeaderEpoch+1)
-		}
-		d.store(state.TopicKey(id), s)
-		d.recordSchemasFailover(t, s)
-		for n := range t.Partitions {
-			d.raiseEpoch(t, int32(n), s.Epoch)
+		if s != nil && s.State == mirroring.Mirroring {
+			d.promoteTopic(t, s, p.Planned)
 		}
 	}
 	if p.Close {
@@ -194,4 +189,17 @@ func (d *mirrorDecision) promote(p *state.Promotion) error {
 		d.store(state.MirrorKey(d.name), d.mirror)
 	}
 	return nil
+}
+
+func (d *mirrorDecision) promoteTopic(t *metadata.Topic, s *state.Topic, planned bool) {
+	s.State, s.Planned = mirroring.Promoting, planned
+	for _, partition := range t.Partitions {
+		s.Epoch = max(s.Epoch, partition.LeaderEpoch+1)
+	}
+	d.store(state.TopicKey(t.ID), s)
+	d.prepareSchemas(t.Name)
+	d.recordSchemasFailover(t, s)
+	for n := range t.Partitions {
+		d.raiseEpoch(t, int32(n), s.Epoch)
+	}
 }

@@ -10,6 +10,7 @@ const (
 	MirrorBroker       = "-26483" // no request can change its configs; Kafka requires a number
 	MirrorClusterKey   = "gregor.mirror.cluster"
 	MirrorKey          = "gregor.mirror.name."      // followed by the mirror's name
+	MirrorDrillKey     = "gregor.mirror.drill."     // followed by a hash of the mirror, the group, the topic and the first partition
 	MirrorOverridesKey = "gregor.mirror.overrides." // followed by the topic ID
 	MirrorTopicKey     = "gregor.mirror.topic."     // followed by the topic ID
 	MirrorQuotaKey     = "gregor.mirror.quota."     // followed by a hash of the mirror and the entity
@@ -71,7 +72,11 @@ var _ = declare(
 		Purpose: "shows which cluster has used a group last, and since when the source has lacked its offsets",
 	},
 	Entry{
-		Kind: Feature, In: "RegisterBrokerRecord", Name: MirrorFeature, Codec: "the highest supported level is 1",
-		Purpose: "the broker keeps mirrored topics read-only",
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorDrillKey, Codec: "JSON (`state.SavedOffsets`); the key ends with a hash",
+		Purpose: "the offsets that a group had before a drill",
+	},
+	Entry{
+		Kind: Feature, In: "RegisterBrokerRecord", Name: MirrorFeature, Codec: "the highest supported level is 2",
+		Purpose: "the broker keeps mirrored topics read-only; at level 2 it can undo a drill",
 	},
 )

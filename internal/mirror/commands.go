@@ -53,6 +53,9 @@ func (m *Manager) serve(ctx context.Context, r mirroring.Request, resp *mirrorin
 		return nil
 	case r.Action == mirroring.Copies:
 		resp.Copies = readOnlyTopics(links)
+		for _, l := range m.sortedLinks() {
+			resp.Drilled = append(resp.Drilled, l.view.Load().namesWhere(func(t *topicView) bool { return t.state.InDrill() })...)
+		}
 		return nil
 	case r.Action == mirroring.Create && r.Local != nil:
 		return m.checkSource(ctx, r.Name, r.Definition)
@@ -102,7 +105,16 @@ func (l *link) execute(ctx context.Context, c command, resp *mirroring.Response)
 	case mirroring.Recover:
 		resp.Recoveries, err = l.recover(ctx, c)
 	case mirroring.Promote, mirroring.Failover:
-		resp.Promotion, err = l.promote(ctx, c)
+		err = l.checkNoDrill(c)
+		if err == nil {
+			resp.Promotion, err = l.promote(ctx, c)
+		}
+	case mirroring.Drill:
+		resp.Promotion, err = l.drill(ctx, c)
+	case mirroring.KeepDrill:
+		resp.Promotion, err = l.keepDrill(ctx, c)
+	case mirroring.EndDrill:
+		resp.DrillEnd, err = l.endDrill(ctx, c)
 	case mirroring.Delete:
 		resp.Deletion, err = l.delete(ctx, c)
 	default:
@@ -116,6 +128,10 @@ func (l *link) answer(ctx context.Context, c command, resp *mirroring.Response) 
 	switch {
 	case c.Local.Positions != nil:
 		resp.Positions = l.localPositions(c.Local.Positions)
+	case c.Local.Drill != nil:
+		groups, err := l.answerDrill(ctx, c.Local.Drill)
+		resp.DrillGroups = groups
+		return err
 	case c.Local.SyncGroups:
 		resp.Mirrors = []mirroring.Mirror{{Groups: l.groups.Sync(ctx)}}
 	case c.Action == mirroring.Verify:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,6 +33,9 @@ func (m *Manager) checkFailback(ctx context.Context, cluster *source.Cluster, na
 	}
 	img, _, _ := m.current()
 	topics := slices.DeleteFunc(selected(md, selection), func(t *source.Topic) bool { return !wouldAdopt(img, name, t) })
+	if err := checkSourceDrill(ctx, cluster, topics); err != nil {
+		return err
+	}
 	configs, err := cluster.Configs(ctx, namesOf(topics))
 	if err != nil {
 		return err
@@ -51,9 +55,12 @@ func (m *Manager) checkFailback(ctx context.Context, cluster *source.Cluster, na
 	}
 	starts := cluster.Offsets(ctx, md, ids, source.Start)
 	for _, p := range led {
-		theirs := configs[p.ID().Topic].Values
+		overrides := state.OverridesOf(img, img.Topic(p.ID().Topic))
+		theirs := maps.Clone(configs[p.ID().Topic].Values)
+		maps.DeleteFunc(theirs, func(key, _ string) bool { return slices.Contains(overrides, key) })
+		policy := (&state.Mirror{Definition: *d}).Policy(overrides)
 		err := checkAdoption(p, theirs)
-		if err == nil && !d.LocalRetention {
+		if err == nil && policy.FollowsStart && policy.Delay == 0 {
 			err = checkSourceStart(p, starts[p.ID()], theirs)
 		}
 		if err != nil {
@@ -63,7 +70,21 @@ func (m *Manager) checkFailback(ctx context.Context, cluster *source.Cluster, na
 	return nil
 }
 
-// checkSourceStart rejects a partition that would lose records within their retention by following the source's log start offset.
+// checkSourceDrill rejects a failback from a standby that is only in a drill, because it would stop the real producers.
+func checkSourceDrill(ctx context.Context, cluster *source.Cluster, topics []*source.Topic) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	resp, err := cluster.Mirrors(ctx, mirroring.Request{Action: mirroring.Copies})
+	for _, t := range topics {
+		if resp != nil && slices.Contains(resp.Drilled, t.Name) {
+			return fmt.Errorf("topic %s is in a drill at the source, which needs no failback; run gregor mirror drill --end there", t.Name)
+		}
+	}
+	return err
+}
+
+// checkSourceStart rejects a partition that would lose records within their retention at once, by following the source's log start offset.
 // One that has no offset in common with the source fails later, and keeps its records.
 func checkSourceStart(p *replica.Partition, start source.Offset, configs map[string]string) error {
 	if start.Err != nil {
@@ -73,7 +94,7 @@ func checkSourceStart(p *replica.Partition, start source.Offset, configs map[str
 	retained := retainedFrom(p, configs)
 	if retained < start.Offset && start.Offset < o.End {
 		return fmt.Errorf("the source has deleted the offsets %d to %d of %v, so the failback would delete them here; "+
-			"use --retention local to keep them, or delete them here first", retained, start.Offset-1, p.ID())
+			"use a --delay above 0 to keep them for that long, or delete them here first", retained, start.Offset-1, p.ID())
 	}
 	return nil
 }
@@ -99,7 +120,7 @@ func checkAdoption(p *replica.Partition, configs map[string]string) error {
 		theirs, err := strconv.ParseInt(configs[key], 10, 64)
 		if err == nil && c.Delete && theirs >= 0 && (own < 0 || theirs < own) {
 			return fmt.Errorf("topic %s has %s=%d here, but %d at the source, so the failback would delete older records; "+
-				"make the two equal, and use --retention local to keep what the source has already deleted", p.ID().Topic, key, own, theirs)
+				"make the two equal", p.ID().Topic, key, own, theirs)
 		}
 	}
 	return nil

@@ -21,7 +21,10 @@ func (l *link) groupTopics() map[string]groups.Topic {
 	topics := map[string]groups.Topic{}
 	for _, t := range l.view.Load().topics {
 		if t.state.State == mirroring.Mirroring {
-			topics[t.Name] = groups.Topic{ID: t.ID, Partitions: len(t.Partitions), Since: t.state.Since, Adopted: t.state.Adopted}
+			topics[t.Name] = groups.Topic{
+				ID: t.ID, Partitions: len(t.Partitions),
+				Since: max(t.state.Since, t.state.Drilled), Adopted: t.state.Adopted || t.state.Drilled > 0,
+			}
 		}
 	}
 	return topics

@@ -61,7 +61,9 @@ func (l *link) changeEach(v *mirrorView, needs func(partitionView) bool, do func
 func (l *link) promoteLed() (done bool) {
 	img, _, _ := l.m.current()
 	v, cluster := l.view.Load(), state.ClusterOf(img)
-	promoting := func(p partitionView) bool { return p.state.State == mirroring.Promoting && p.own().PromotedAt == nil }
+	promoting := func(p partitionView) bool {
+		return p.state.State == mirroring.Promoting && !p.state.EndsDrill() && p.own().PromotedAt == nil
+	}
 	unlisted := func(p partitionView) bool {
 		hosted := l.hosted(p)
 		return promoting(p) && hosted != nil && len(hosted.OpenTransactions()) > 0
@@ -88,20 +90,40 @@ func (l *link) recoverLed() (done bool) {
 	recovering := func(p partitionView) bool { return p.state.State == mirroring.Mirroring && p.own().Recovering }
 	readers := l.newReaders()
 	defer readers.close()
-	return l.changeEach(v, recovering, func(p partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
+	return l.recoverEmpty(v) && l.changeEach(v, recovering, func(p partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
 		keep, whole, err := l.planRecovery(l.ctx, readers, v, p)
 		if err != nil {
 			return err
 		}
-		waitingFor, err := hosted.SetAsideMirrored(c.LeaderEpoch, keep, whole, p.own().Failure)
-		if err == nil && len(waitingFor) > 0 {
-			return fmt.Errorf("waiting for the brokers %v to truncate their replicas; start them, or reassign the partition", waitingFor)
-		}
+		err = awaitingFollowers(hosted.SetAsideMirrored(c.LeaderEpoch, keep, whole, p.own().Failure))
 		c.Recovered = true
 		if !p.own().CopyAgain || p.state.Adopted { // otherwise the same records are copied again
 			c.Kept = &keep
 		}
 		return err
+	})
+}
+
+// awaitingFollowers turns the result of a truncation into an error, unless all replicas have followed it.
+func awaitingFollowers(waitingFor []int32, err error) error {
+	if err == nil && len(waitingFor) > 0 {
+		return fmt.Errorf("waiting for the brokers %v to truncate their replicas; start them, or reassign the partition", waitingFor)
+	}
+	return err
+}
+
+// recoverEmpty begins the recovery of the failed partitions that have no record to protect.
+func (l *link) recoverEmpty(v *mirrorView) (done bool) {
+	empty := func(p partitionView) bool {
+		if v.Paused || p.state.State != mirroring.Mirroring || p.own().Failure == "" || p.own().Recovering {
+			return false
+		}
+		hosted := l.hosted(p)
+		return hosted != nil && hosted.HasNoRecords()
+	}
+	return l.changeEach(v, empty, func(_ partitionView, _ *replica.Partition, c *state.PartitionChange) error {
+		c.Recover = true
+		return nil
 	})
 }
 

@@ -47,7 +47,7 @@ type link struct {
 	pauses      atomic.Int64 // grows while the mirror is paused
 	aclsOverdue atomic.Bool  // the last call of awaitACLs has given up
 
-	polls, reports, promotions, recoveries, discoveries, accessSyncs signal
+	polls, reports, promotions, recoveries, drills, discoveries, accessSyncs signal
 
 	discovery  discovery
 	repairs    repairs
@@ -67,6 +67,7 @@ func (m *Manager) newLink(v *mirrorView) *link {
 	l := &link{
 		m: m, name: v.name, started: time.Now(), logger: m.o.Logger.With("mirror", v.name), cluster: source.New(m.sourceOptions(v.name, &v.Definition)),
 		polls: newSignal(), reports: newSignal(), promotions: newSignal(), recoveries: newSignal(), discoveries: newSignal(),
+		drills: newSignal(),
 	}
 	l.ctx, l.cancel = context.WithCancel(m.ctx)
 	l.remote.Store(&remote{})
@@ -95,6 +96,7 @@ func (m *Manager) startLink(v *mirrorView) *link {
 		l.every(pollInterval, l.accessSyncs, l.syncAccessIfCoordinator)
 		l.whileNeeded(l.recoveries, l.recoverLed)
 		l.whileNeeded(l.repairs.wake, l.repairHosted)
+		l.whileNeeded(l.drills, l.undoDrill)
 	}
 	m.tasks.Go(func() {
 		<-l.ctx.Done()
@@ -175,6 +177,7 @@ func (l *link) setView(v *mirrorView) {
 	l.promotions.notify()
 	l.recoveries.notify()
 	l.repairs.wake.notify()
+	l.drills.notify()
 	changed := old != nil && (old.Paused != v.Paused || old.coordinator != v.coordinator)
 	if changed { // the command that creates a mirror runs the first discovery
 		l.discoveries.notify()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -25,12 +26,13 @@ import (
 
 // Options are the components that a Manager uses. All fields are required.
 type Options struct {
-	NodeID     int32
-	Replicas   *replica.Manager
-	Cleaner    *cleaner.Manager
-	Groups     *group.Coordinator
-	Authorizer *acl.Authorizer // nil if the broker has none
-	Controller interface {
+	NodeID       int32
+	Replicas     *replica.Manager
+	Cleaner      *cleaner.Manager
+	Groups       *group.Coordinator
+	Transactions *txn.Coordinator
+	Authorizer   *acl.Authorizer // nil if the broker has none
+	Controller   interface {
 		ChangeMirror(context.Context, state.Change) (state.Result, error)
 	}
 	Peers interface {

@@ -72,12 +72,13 @@ func (f *follower) publish() {
 // reload begins with an empty state. Reads continue on the old one meanwhile.
 func (f *follower) reload(t host.Topic) {
 	f.topicID, f.state, f.loaded, f.corrupt, f.start = t.ID, store.New(), false, -1, 0
+	f.replaced = t.Replaced
 	f.publish()
 }
 
 // round catches up with the leader, checks for a loss, and waits for further records.
 func (f *follower) round(t host.Topic, changed <-chan struct{}) error {
-	if t.ID != f.topicID {
+	if !f.isOf(t) {
 		f.reload(t)
 	}
 	switch {
@@ -301,10 +302,10 @@ func (s *Service) catchUpOnce(ctx context.Context, t host.Topic) (v *view, err e
 			return nil, err
 		}
 	}
-	if v.topicID == t.ID && reached > end {
+	if v.isOf(t) && reached > end {
 		return nil, errTruncated
 	}
-	for v.topicID != t.ID || !v.loaded || v.state.Next() < end {
+	for !v.isOf(t) || !v.loaded || v.state.Next() < end {
 		select {
 		case <-v.next:
 			v = s.view.Load()
@@ -313,6 +314,11 @@ func (s *Service) catchUpOnce(ctx context.Context, t host.Topic) (v *view, err e
 		}
 	}
 	return v, nil
+}
+
+// isOf reports whether the state was read from the records that a topic has now.
+func (v *view) isOf(t host.Topic) bool {
+	return v.topicID == t.ID && (t.Replaced == 0 || v.replaced == t.Replaced)
 }
 
 func (f *failure) or(other error) error {

@@ -41,9 +41,10 @@ type Service struct {
 
 // A view is what the follower has published. Its fields never change, but its states advance.
 type view struct {
-	topicID uuid.UUID
-	state   *store.State // the replay of the topic
-	loaded  bool         // state has reached an end of the topic
+	topicID  uuid.UUID
+	replaced int64        // see host.Topic
+	state    *store.State // the replay of the topic
+	loaded   bool         // state has reached an end of the topic
 
 	// served answers reads, and is nil until the first load. It is an earlier state while the topic is being loaded again, and after
 	// the topic has lost schemas that this broker still knows.

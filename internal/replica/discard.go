@@ -39,6 +39,9 @@ func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View, supe
 	if offset >= v.End {
 		return log.TruncateTo(offset)
 	}
+	if first, ok := p.drillStart(log); ok && offset >= first {
+		return p.truncate(log, discard.Truncation{Offset: offset, Reason: discard.Requested})
+	}
 	mp := p.State().assigned
 	reason := tailReason(offset, v.HW, superseded || mp.CleanSince(log.LastRecordEpoch()))
 	interrupted := func(e *discard.Entry) bool {
@@ -91,6 +94,9 @@ func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
 	defer p.fetches.WakeAll() // consumers may be waiting on this follower at a removed offset
 	if log.Size() == 0 && !t.Lost {
 		t.Reason = discard.Derived
+	}
+	if t.Reason == discard.Diverged && !t.Lost && p.topic.mirror.Load().ReadOnly() && hasNoRecords(log) {
+		t.Reason = discard.Retention // its segments have only records below the log start offset
 	}
 	defer p.enterEpoch(log, p.State()) // a truncation drops the epoch of a mirror's leader
 	return p.topic.manager.o.Logs.Truncate(p.ID(), t)

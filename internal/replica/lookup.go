@@ -120,6 +120,9 @@ func (p *Partition) BeginDeleteRecords(offset int64) (int64, error) {
 	if err := p.checkWritable(record.Client); err != nil {
 		return -1, err
 	}
+	if t := p.topic.mirror.Load(); t.Restorable() {
+		return -1, fmt.Errorf("%w: records cannot be deleted during the drill of mirror %s", ErrPolicyViolation, t.Mirror)
+	}
 	if !log.Config().Delete {
 		return -1, fmt.Errorf("%w: deleting records requires cleanup.policy to include \"delete\"", ErrPolicyViolation)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
-// This file has what a leader does to a mirrored partition that is not being fetched: recovery and promotion.
+// This file has what a leader does to a mirrored partition that is not being fetched: recovery, promotion and the end of a drill.
 
 // asIdleMirror calls f if this broker leads the partition in the given epoch, clients cannot write to it, and it is not being
 // fetched. That does not change until f returns.
@@ -46,6 +46,57 @@ func (p *Partition) SetAsideMirrored(epoch int32, offset int64, whole bool, why 
 		return err
 	})
 	return waitingFor, err
+}
+
+// DiscardDrill removes what was appended since a drill began. Its result is like that of SetAsideMirrored.
+func (p *Partition) DiscardDrill(epoch int32) (waitingFor []int32, _ error) {
+	err := p.asIdleMirror(epoch, func(log *commitlog.Log, s *PartitionState) (err error) {
+		first, ok := p.drillStart(log)
+		if !ok {
+			return errNotFollowing
+		}
+		truncates := log.Offsets().End > first
+		if truncates {
+			err = p.truncate(log, discard.Truncation{Offset: first, Reason: discard.Requested})
+		}
+		p.mirror.Load().update(func(m *MirrorStatus) { *m = MirrorStatus{} })
+		waitingFor = p.followersBeyond(s, log.Offsets().End, truncates)
+		p.wakeAll()
+		return err
+	})
+	return waitingFor, err
+}
+
+// drillStart returns the first offset of the drill that is ending. It is not PromotedAt if an unclean election has shortened the copy.
+func (p *Partition) drillStart(log *commitlog.Log) (first int64, ok bool) {
+	t := p.topic.mirror.Load()
+	if !t.EndsDrill() {
+		return 0, false
+	}
+	_, first = log.EpochEndOffset(t.Epoch - 1)
+	return max(first, log.Offsets().LogStart), first >= 0
+}
+
+// HasNoRecords reports whether the leader's log is known to have only markers and empty batches.
+func (p *Partition) HasNoRecords() bool {
+	log, _, err := p.LeaderLog()
+	return err == nil && hasNoRecords(log)
+}
+
+func hasNoRecords(log *commitlog.Log) bool {
+	const batchesMax = 100
+	next := log.Offsets().LogStart
+	for range batchesMax {
+		if next >= log.Offsets().End {
+			return len(log.Quarantine()) == 0
+		}
+		b, err := batchAt(log, next, commitlog.ReadLogEnd, nil)
+		if err != nil || b == nil || b.Magic() < 2 || !b.IsControl() && b.Count() > 0 {
+			return false
+		}
+		next = b.NextOffset()
+	}
+	return false
 }
 
 // followersBeyond returns the followers whose logs may reach beyond end. With forget, only their next fetches count.
@@ -95,7 +146,7 @@ func (p *Partition) EndCopiedProducers(ctx context.Context, epoch int32, mayIssu
 	tenure := p.Tenure()
 	err := p.asIdleMirror(epoch, func(log *commitlog.Log, s *PartitionState) (err error) {
 		t := p.topic.mirror.Load()
-		if t.State != mirroring.Promoting || s.LeaderEpoch < t.Epoch {
+		if t.State != mirroring.Promoting || t.EndsDrill() || s.LeaderEpoch < t.Epoch {
 			return errNotFollowing
 		}
 		_, promotedAt = log.EpochEndOffset(t.Epoch - 1)

@@ -59,6 +59,7 @@ func (c *cluster) Topic() (host.Topic, <-chan struct{}) {
 func describe(img *metadata.Image, c *config.Broker) host.Topic {
 	t := host.Topic{Leader: metadata.NoLeader, Enabled: progress.Enabled(img), Owned: progress.Exists(img), Progress: progress.Of(img)}
 	t.Mirror, t.Failover = state.SchemasMirror(img), state.ClusterOf(img).SchemasFailover
+	t.Replaced = state.SchemasReplaced(img)
 	found := img.Topic(topic.Schemas)
 	if found == nil {
 		return t

@@ -87,11 +87,16 @@ func (s *Settings) ChangedBy(d *metadata.Delta) bool {
 
 // LogConfig returns the effective log configuration of a topic.
 // A mirrored topic follows its source's log start offset instead of its own retention, so that it does not expire while the
-// source is down.
+// source is down. During a drill nothing expires, and no new record supersedes one of the copy.
 func (s *Settings) LogConfig(img *metadata.Image, topicName string) commitlog.Config {
 	c := s.configured(img, topicName)
-	if mirrored := state.TopicOf(img, img.Topic(topicName)); mirrored.ReadOnly() && !mirrored.LocalRetention {
+	mirrored := state.TopicOf(img, img.Topic(topicName))
+	if mirrored.ReadOnly() && !mirrored.LocalRetention {
 		c.RetentionMs, c.RetentionBytes = -1, -1
+	}
+	if mirrored.Restorable() {
+		const neverMs = 200 * 365 * 24 * 3600 * 1000 // fits into a time.Duration
+		c.RetentionMs, c.RetentionBytes, c.MinCompactionLagMs = -1, -1, neverMs
 	}
 	return c
 }

@@ -159,6 +159,7 @@ func (c *Client) RecoverMirror(ctx context.Context, name, topics string, execute
 type MirrorPromotion struct {
 	Name     string `json:"name"`
 	Failover bool   `json:"failover"`
+	Drill    bool   `json:"drill,omitempty"`
 	mirroring.Promotion
 }
 
@@ -168,7 +169,7 @@ func (c *Client) callPromotion(ctx context.Context, r mirroring.Request) (*Mirro
 	if p == nil {
 		return nil, err
 	}
-	return &MirrorPromotion{r.Name, r.Action == mirroring.Failover, *p}, err
+	return &MirrorPromotion{r.Name, r.Action != mirroring.Promote, r.Action == mirroring.Drill, *p}, err
 }
 
 // PlanPromotion returns what Promote would do.
@@ -176,7 +177,7 @@ func (c *Client) PlanPromotion(ctx context.Context, action mirroring.Action, nam
 	return c.callPromotion(ctx, mirroring.Request{Action: action, Name: name, Topics: topics})
 }
 
-// Promote makes the topics of a mirror writable. The action is mirroring.Promote or mirroring.Failover. It returns when the topics
+// Promote makes the topics of a mirror writable. The action is Promote, Failover, Drill or KeepDrill. It returns when the topics
 // are writable or the broker reports obstacles, and calls unfinished after each other response.
 func (c *Client) Promote(ctx context.Context, action mirroring.Action, name, topics string, unfinished func(*MirrorPromotion)) (*MirrorPromotion, error) {
 	for {
@@ -187,6 +188,36 @@ func (c *Client) Promote(ctx context.Context, action mirroring.Action, name, top
 		unfinished(p)
 		if err := backoff.Sleep(ctx, promotionBackoff); err != nil {
 			return p, err
+		}
+	}
+}
+
+// A MirrorDrillEnd is the result of EndDrill.
+type MirrorDrillEnd struct {
+	Name string `json:"name"`
+	mirroring.DrillEnd
+}
+
+// EndDrill undoes the drill of a mirror. Without execute it only plans that. Otherwise it returns when the topics are copies again,
+// and calls unfinished after each earlier response.
+func (c *Client) EndDrill(ctx context.Context, name string, execute bool, unfinished func(*MirrorDrillEnd)) (*MirrorDrillEnd, error) {
+	result := &MirrorDrillEnd{Name: name}
+	for {
+		resp, err := c.callMirrors(ctx, mirroring.Request{Action: mirroring.EndDrill, Name: name, Execute: execute})
+		e, err := required(resp.DrillEnd, err)
+		if err != nil {
+			return nil, err
+		}
+		if result.Restored != nil { // a later response omits the topics that are complete
+			e.Restored = result.Restored
+		}
+		result.DrillEnd = *e
+		if e.Done || !execute {
+			return result, nil
+		}
+		unfinished(result)
+		if err := backoff.Sleep(ctx, promotionBackoff); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -39,12 +39,14 @@ func TestFailbackWithoutCommonRecord(t *testing.T) {
 				b.Must(b.DeleteBefore("t", c.startOfB))
 				before := a.Committed("t")
 				a.MirrorFrom(b, func(d *mirroring.Definition) { d.Failback, d.LocalRetention = true, c.local })
-				a.AwaitFailure("no record in common")
-				a.Want("records", a.Committed("t"), before)
-				a.Mirror(mirroring.Recover)
+				if before != "" { // an empty log recovers by itself
+					a.AwaitFailure("no record in common")
+					a.Want("records", a.Committed("t"), before)
+					a.Mirror(mirroring.Recover)
+				}
 				a.AwaitCaughtUp()
 				a.WantCopyOf(b, "t")
-				a.Want("records are set aside", setAside(a) > 0 || before == "", true)
+				a.Want("records are set aside", setAside(a) > 0, before != "")
 			})
 		})
 	}
@@ -90,9 +92,10 @@ func TestFailbackKeepsRecordsThatTheSourceRemoves(t *testing.T) {
 		a.SetTopicConfig("t", "cleanup.policy", "delete")
 
 		b.Must(b.DeleteBefore("t", 1))
+		delayOf(0)(back.Definition)
 		wantRejected("the source has deleted the offsets 0 to 0")
-		back.Definition.LocalRetention = true
-		a.Want("error with local retention", a.TryMirror(back).Error, "")
+		back.Definition.DelayMs = nil
+		a.Want("error with a delay", a.TryMirror(back).Error, "")
 		time.Sleep(time.Minute)
 		a.Want("records", a.Committed("t"), "common second")
 	})
@@ -125,5 +128,37 @@ func TestFailbackCorrectsEarlierGroups(t *testing.T) {
 		a.Start(11)
 		a.AwaitCaughtUp()
 		a.Want("an offset from after the recovery", a.StoredOffsets("member")[0].At, 5)
+	})
+}
+
+// Kafka Streams purges its repartition topics up to the last commit marker, on whichever cluster it runs.
+func TestFailbackOfPurgedTopics(t *testing.T) {
+	harness.WithSites(t, 3, 3, func(a, b *harness.Site) {
+		failback := func(d *mirroring.Definition) { d.Failback = true }
+		process := func(s *harness.Site, end int64) {
+			s.Transact("x", "t", new(kgo.TryCommit), "record").Close()
+			s.Must(s.DeleteBefore("t", end))
+		}
+		a.Create("t", 1, "retention.ms=-1")
+		a.Create("pinned", 1)
+		b.MirrorFrom(a, nil)
+		b.SetTopicConfig("pinned", "retention.ms", "-1")
+		process(a, 1)
+		b.AwaitCaughtUp()
+		b.Mirror(mirroring.Failover)
+		b.Mirror(mirroring.Delete)
+		process(b, -1)
+		a.MirrorFrom(b, failback)
+		a.AwaitCaughtUp()
+		a.Mirror(mirroring.Promote)
+		a.Mirror(mirroring.Delete)
+		a.SetTopicConfig("pinned", "retention.ms", "3600000")
+		process(a, -1)
+		a.Write("t", "last")
+		b.MirrorFrom(a, failback)
+		b.AwaitCaughtUp()
+		b.Want("records", b.Committed("t"), "last")
+		b.Want("override", b.TopicConfig("pinned", "retention.ms"), "-1")
+		b.Want("set aside", setAside(a)+setAside(b), 0)
 	})
 }

@@ -175,3 +175,42 @@ func TestMirrorKeepsLocalSchemas(t *testing.T) {
 		c.Register(1, 8, 3)
 	})
 }
+
+func TestRegistryBecomesCopyAgain(t *testing.T) {
+	withRegistrySites(t, harness.RegistryListener, 1, func(c *harness.RegistryCluster, source, target *harness.Site) {
+		c.Register(11, 1, 1)
+		target.MirrorFrom(source, nil)
+		target.AwaitCaughtUp()
+		target.Mirror(mirroring.Failover)
+		target.Mirror(mirroring.Delete)
+		c.Register(1, 2, 100_002)
+		target.MirrorFrom(source, func(d *mirroring.Definition) { d.Failback = true })
+		target.AwaitFailure("before the failback")
+		target.Mirror(mirroring.Recover)
+		target.AwaitCaughtUp()
+		target.Mirror(mirroring.Failover)
+		c.Register(1, 3, 200_003)
+	})
+}
+
+func TestRegistryAfterDrills(t *testing.T) {
+	withRegistrySites(t, harness.RegistryListener, 3, func(c *harness.RegistryCluster, source, target *harness.Site) {
+		c.Register(11, 1, 1)
+		target.MirrorFrom(source, nil)
+		target.AwaitCaughtUp()
+		for n := 2; n <= 3; n++ {
+			target.Mirror(mirroring.Drill)
+			c.Register(1, 50+n, 100_000+n)
+			c.Register(11, n, n)
+			endDrill(target)
+			target.AwaitCaughtUp()
+			c.WantSchema(n, n, 1, 2, 3)
+			wantReadOnly(c, 1, 2, 3)
+		}
+		c.Registry(3).Want("GET /subjects", "", `["s1","s2","s3"]`)
+		target.Mirror(mirroring.Promote)
+		c.Register(2, 4, 4)
+		target.Want("flush.messages", target.TopicConfig(topic.Schemas, "flush.messages"), "1")
+		target.Want("min.insync.replicas", target.TopicConfig(topic.Schemas, "min.insync.replicas"), "2")
+	})
+}

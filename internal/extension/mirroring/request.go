@@ -18,6 +18,10 @@ const (
 	Failover Action = "failover" // Promotion
 	Delete   Action = "delete"   // Deletion
 	Append   Action = "append"   // Appended; only the partition's leader accepts it
+
+	Drill     Action = "drill"      // Promotion; a failover that EndDrill can undo
+	KeepDrill Action = "keep-drill" // Promotion; turns the drill into a failover
+	EndDrill  Action = "end-drill"  // DrillEnd
 )
 
 // Reads reports whether the action needs only the Describe permission on the cluster.
@@ -29,10 +33,10 @@ type Request struct {
 	Name       string      `json:"name,omitempty"`
 	Definition *Definition `json:"definition,omitempty"`
 
-	// Topics limits Describe, Verify, Recover, Promote and Failover to the mirror's topics that match it. Empty means all.
+	// Topics limits Describe, Verify, Recover, Promote, Failover and Drill to the mirror's topics that match it. Empty means all.
 	Topics string `json:"topics,omitempty"`
 
-	// Without Execute, the actions Create, Alter, Recover, Promote, Failover and Delete change nothing.
+	// Without Execute, the actions Create, Alter, Recover, Promote, Failover, Delete and those of a drill change nothing.
 	Execute bool `json:"execute,omitempty"`
 
 	// DeleteTopics lets Delete remove the topics that are not promoted.
@@ -55,6 +59,8 @@ type Query struct {
 
 	SyncGroups bool       `json:"syncGroups,omitempty"` // copy the offsets of groups now, and report the result
 	Positions  []Position `json:"positions,omitempty"`  // see Response.Positions
+
+	Drill *DrillQuery `json:"drill,omitempty"` // see Response.DrillGroups
 }
 
 // A Position is an offset in a partition.
@@ -77,9 +83,13 @@ type Response struct {
 	Promotion   *Promotion   `json:"promotion,omitempty"`
 	Deletion    *Deletion    `json:"deletion,omitempty"`
 	Appended    *Appended    `json:"appended,omitempty"`
+	DrillEnd    *DrillEnd    `json:"drillEnd,omitempty"`
+	DrillGroups *DrillGroups `json:"drillGroups,omitempty"`
 
 	// Copies has the name of the mirror for each read-only topic. The receiver takes it from its metadata, and asks no other broker.
 	Copies map[string]string `json:"copies,omitempty"`
+	// Drilled comes with Copies, and lists the topics whose new records the end of a drill will discard.
+	Drilled []string `json:"drilled,omitempty"`
 
 	// Positions are those of the Query, each lowered to the high watermark and with the leader epoch of the preceding record.
 	// The offset is -1 if the broker cannot tell.

@@ -20,6 +20,7 @@ type Change struct {
 	Sync       []SourceTopic     `json:"sync,omitempty"`
 	Absences   []Absence         `json:"absences,omitempty"`
 	Promote    *Promotion        `json:"promote,omitempty"`
+	Drill      *DrillChange      `json:"drill,omitempty"`
 	Access     *Access           `json:"access,omitempty"`
 	Partitions []PartitionChange `json:"partitions,omitempty"`
 
@@ -77,6 +78,7 @@ type PartitionChange struct {
 	Aborted    []mirroring.Transaction `json:"aborted,omitempty"`
 	PromotedAt *int64                  `json:"promotedAt,omitempty"`
 	Markers    int64                   `json:"markers,omitempty"` // with PromotedAt
+	Discarded  bool                    `json:"discarded,omitempty"`
 }
 
 // A Result is the controller's response to a Change.

@@ -92,11 +92,11 @@ func (s Starts) Due(p Policy, now time.Time) (offset int64) {
 // ErrSourceEmptied is a result of WhyKept. A source that was rebuilt under its old cluster ID looks as if it had deleted everything.
 var ErrSourceEmptied = errors.New("the source has none of the mirror's earlier topics, so it may have lost them")
 
-// OldestPresent returns the earliest Since of a mirror's topics that are not Gone.
+// OldestPresent returns the earliest Since of a mirror's topics that are neither Gone nor in a drill.
 func OldestPresent(img *metadata.Image, mirror string) int64 {
 	oldest := int64(math.MaxInt64)
 	for _, s := range Topics(img) {
-		if s.Mirror == mirror && s.Gone == 0 {
+		if s.Mirror == mirror && s.Gone == 0 && !s.InDrill() {
 			oldest = min(oldest, s.Since)
 		}
 	}

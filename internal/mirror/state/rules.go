@@ -61,7 +61,7 @@ func Conflict(img *metadata.Image, mirror string, t *SourceTopic, adopt bool) er
 		return nil
 	case ours:
 		return errors.New("the source has deleted it and created it again; promote or delete the local copy of the earlier topic")
-	case own.ReadOnly():
+	case own.ReadOnly(), own.InDrill():
 		return fmt.Errorf("the local topic belongs to mirror %s", own.Mirror)
 	case local.ID != t.ID && t.Name == topic.Schemas:
 		return errors.New("a schema registry on this cluster has used its own topic of that name; keep it with --exclude _schemas, " +
@@ -80,7 +80,7 @@ func Conflict(img *metadata.Image, mirror string, t *SourceTopic, adopt bool) er
 
 // Announce returns the feature of a broker that can hold mirrored topics.
 func Announce() metadata.BrokerFeature {
-	return metadata.BrokerFeature{Name: extension.MirrorFeature, MaxSupportedVersion: 1}
+	return metadata.BrokerFeature{Name: extension.MirrorFeature, MaxSupportedVersion: drillLevel}
 }
 
 // Supports reports whether the features of a broker include that of Announce.

@@ -32,3 +32,13 @@ func SchemasMirror(img *metadata.Image) string {
 	}
 	return ""
 }
+
+// SchemasReplaced returns when a drill or a recovery has last removed records of _schemas, or 0.
+func SchemasReplaced(img *metadata.Image) int64 {
+	t := img.Topic(topic.Schemas)
+	own := TopicOf(img, t)
+	if own == nil {
+		return 0
+	}
+	return max(own.Drilled, PartitionOf(img, t.ID, 0).Replaced.Time)
+}

@@ -29,6 +29,8 @@ type Mirror struct {
 	Created         int64  `json:"created"` // Unix milliseconds, as all times here
 	Paused          bool   `json:"paused,omitempty"`
 	Closed          bool   `json:"closed,omitempty"` // the whole mirror was promoted, so it takes no new topics
+
+	Drill *Drill `json:"drill,omitempty"`
 }
 
 // A Topic is a topic that a mirror copies or has copied.
@@ -53,6 +55,10 @@ type Topic struct {
 	// Epoch is the first leader epoch of the promotion in all partitions. Planned is false after a failover.
 	Epoch   int32 `json:"epoch,omitempty"`
 	Planned bool  `json:"planned,omitempty"`
+
+	// Drill is set while the promotion can be undone. Drilled is when that was last done.
+	Drill   *TopicDrill `json:"drill,omitempty"`
+	Drilled int64       `json:"drilled,omitempty"`
 }
 
 // ReadOnly reports whether clients must not write to the topic. t may be nil.
@@ -88,6 +94,8 @@ type Partition struct {
 	// PromotedAt is set once the promotion's markers are committed. It is the first offset that was not copied.
 	PromotedAt *int64 `json:"promotedAt,omitempty"`
 	Markers    int64  `json:"markers,omitempty"` // how many the promotion has appended
+	// Discarded means that no replica has records of the drill that is ending.
+	Discarded bool `json:"discarded,omitempty"`
 }
 
 // A CaughtUp is a time at which a copy had all of the source's records, or none. It holds only for a log that reaches End, and
@@ -199,7 +207,7 @@ var (
 
 // Tables returns the tables of this package.
 func Tables() []metadata.AnyTable {
-	return []metadata.AnyTable{clusterTable, mirrorTable, overridesTable, topicTable, partitionTable, quotaTable, groupConfigsTable, groupUseTable}
+	return []metadata.AnyTable{clusterTable, savedTable, mirrorTable, overridesTable, topicTable, partitionTable, quotaTable, groupConfigsTable, groupUseTable}
 }
 
 func orZero[T any](v *T) (zero T) {

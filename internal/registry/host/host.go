@@ -83,6 +83,8 @@ type Topic struct {
 	Mirror string
 	// Failover is the leader epoch in which a failover has last ended such a copy, or 0.
 	Failover int32
+	// Replaced changes when the mirror has removed records. Others may have got their offsets.
+	Replaced int64
 
 	Enabled  bool // some broker has a registry listener
 	Owned    bool // the metadata has a Progress

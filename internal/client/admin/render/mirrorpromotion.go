@@ -107,6 +107,10 @@ func promotionSteps(p *admin.MirrorPromotion) string {
 		return ""
 	}
 	text := "writable on this cluster: " + human.Count(len(p.Topics), "topic") + "\nnext steps:\n"
+	if p.Drill {
+		return text + "  1. Run test clients against this cluster. What they write will be discarded.\n" +
+			"  2. Stop them, and run `gregor mirror drill " + p.Name + " --end --execute`. Until then, these topics are not copied.\n"
+	}
 	if p.Failover {
 		return text + "  1. Keep clients from writing to the source if it comes back.\n" +
 			"  2. Point consumers and producers at this cluster, and restart transactional producers.\n" +

@@ -1,0 +1,204 @@
+package controller
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// This file has the steps of a drill. See state.Drill.
+
+func (d *mirrorDecision) changeDrill(c *state.DrillChange) error {
+	drill := d.mirror.Drill
+	switch {
+	case c.Begin && drill == nil:
+		return d.beginDrill(c.Drill)
+	case drill == nil && (c.End || c.Keep):
+		return nil // a retry
+	case drill == nil || drill.Since != c.Drill.Since:
+		return fmt.Errorf("another command has begun or ended a drill of mirror %s", d.name)
+	case c.End:
+		d.endDrill()
+	case c.Restore != nil:
+		d.eachTopic(c.Restore, d.restoreCopy)
+	case drill.Ending:
+		return fmt.Errorf("the drill of mirror %s is ending; wait for that with gregor mirror drill %[1]s --end --execute", d.name)
+	case c.Keep:
+		d.closeDrill(true)
+	case c.Save != nil:
+		return d.saveOffsets(c.Save)
+	case c.Promote != nil:
+		d.eachTopic(c.Promote, d.promoteForDrill)
+	}
+	return nil
+}
+
+func (d *mirrorDecision) beginDrill(drill state.Drill) error {
+	if d.mirror.Closed {
+		return fmt.Errorf("mirror %s is promoted", d.name)
+	}
+	for _, b := range d.img.Brokers() {
+		if !state.SupportsDrills(b.Features) {
+			return fmt.Errorf("broker %d runs a release that cannot undo a drill; upgrade or unregister it", b.ID)
+		}
+	}
+	d.mirror.Drill = &drill
+	return d.storeMirror()
+}
+
+// isFull reports whether a step must leave the remaining topics to its repetition.
+func (d *mirrorDecision) isFull() bool { return len(d.records) >= recordsMax/4 }
+
+// eachTopic calls f for the named topics of the mirror, until the batch is full.
+func (d *mirrorDecision) eachTopic(names []string, f func(*metadata.Topic, *state.Topic)) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		t := d.img.Topic(name)
+		if s := state.TopicOf(d.img, t); s != nil && s.Mirror == d.name && !d.isFull() {
+			f(t, s)
+		}
+	}
+}
+
+func (d *mirrorDecision) saveOffsets(list []state.SavedOffsets) error {
+	for _, saved := range list {
+		if len(*state.Record("", saved).Value) > state.ValueMax {
+			return fmt.Errorf("an offset of group %.255q in topic %s is too large to be saved", saved.Group, saved.Topic)
+		}
+		if !state.TopicOf(d.img, d.img.Topic(saved.Topic)).InDrill() { // otherwise the drill's clients may have committed them
+			d.store(saved.Key(), saved)
+		}
+	}
+	return nil
+}
+
+func (d *mirrorDecision) promoteForDrill(t *metadata.Topic, s *state.Topic) {
+	if s.State != mirroring.Mirroring {
+		return
+	}
+	s.Drill = &state.TopicDrill{Configs: maps.Clone(d.img.TopicConfigs(t.Name))}
+	maps.DeleteFunc(s.Drill.Configs, func(key, _ string) bool { return !slices.Contains(state.ConfigKeys(), key) })
+	d.saveRegistry(t, s.Drill)
+	d.promoteTopic(t, s, false)
+}
+
+// endDrill makes the drill's topics read-only. It removes the drill once all are copies again.
+func (d *mirrorDecision) endDrill() {
+	d.mirror.Drill.Ending = true
+	d.store(state.MirrorKey(d.name), d.mirror)
+	restored := true
+	for t, s := range state.Topics(d.img) {
+		if s.Mirror != d.name || !s.Restorable() {
+			continue
+		}
+		restored = false
+		if !s.Drill.Ending && !d.isFull() {
+			s.State, s.Drill.Ending = mirroring.Promoting, true
+			d.store(state.TopicKey(t.ID), s)
+			d.restoreRegistry(t, s.Drill) // so that the truncation does not look like a loss
+			d.advanceEpochs(t)
+		}
+	}
+	if restored {
+		d.closeDrill(false)
+	}
+}
+
+// advanceEpochs ends the writes that are in progress, and makes consumers check their positions.
+func (d *mirrorDecision) advanceEpochs(t *metadata.Topic) {
+	for n, p := range t.Partitions {
+		d.raiseEpoch(t, int32(n), p.LeaderEpoch+1)
+	}
+}
+
+// restoreCopy lets a topic follow the source again, if no replica has records of the drill.
+func (d *mirrorDecision) restoreCopy(t *metadata.Topic, s *state.Topic) {
+	partitions := make([]state.Partition, len(t.Partitions))
+	for n := range partitions {
+		partitions[n] = state.PartitionOf(d.img, t.ID, int32(n))
+		if !s.EndsDrill() || !partitions[n].Discarded {
+			return
+		}
+	}
+	for n, p := range partitions {
+		p.Aborted, p.PromotedAt, p.Markers, p.Discarded = nil, nil, 0, false
+		d.store(state.PartitionKey(t.ID, int32(n)), p)
+	}
+	for _, key := range state.ConfigKeys() {
+		now, isSet := d.img.TopicConfigs(t.Name)[key]
+		switch before, wasSet := s.Drill.Configs[key]; {
+		case wasSet && (!isSet || now != before):
+			d.setConfig(t.Name, key, &before)
+		case isSet && !wasSet:
+			d.setConfig(t.Name, key, nil)
+		}
+	}
+	d.restoreRegistry(t, s.Drill)
+	s.State, s.Epoch, s.Drill, s.Drilled = mirroring.Mirroring, 0, nil, d.g.now.UnixMilli()
+	d.store(state.TopicKey(t.ID), s)
+	d.advanceEpochs(t)
+}
+
+func (d *mirrorDecision) setConfig(topic, key string, value *string) {
+	d.records = append(d.records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: topic, Name: key, Value: value})
+}
+
+// closeDrill removes all that is stored about the drill. Unless keep is set, it deletes the unprotected topics that were created
+// during it.
+func (d *mirrorDecision) closeDrill(keep bool) {
+	var deleted []*metadata.Topic
+	for t, s := range state.Topics(d.img) {
+		switch {
+		case s.Mirror != d.name || !s.InDrill() || d.isFull():
+		case s.Restorable():
+			s.Drill, s.Configs, s.Pending = nil, nil, nil
+			d.store(state.TopicKey(t.ID), s)
+		case keep || !d.deletesTopics || CheckDeletable(d.img, t.Name) != nil:
+			d.records = forgetMirrored(d.records, d.img, t)
+		default:
+			d.records, deleted = removeTopic(d.records, d.img, t), append(deleted, t)
+		}
+	}
+	d.records = append(d.records, beginGracePeriods(d.img, deleted, d.g, len(d.records))...)
+	for _, key := range slices.Sorted(maps.Keys(state.Saved(d.img, d.name))) {
+		if !d.isFull() {
+			d.store(key, nil)
+		}
+	}
+	if !d.isFull() {
+		d.mirror.Drill = nil
+		d.store(state.MirrorKey(d.name), d.mirror)
+	}
+}
+
+// joinDrill returns the record that adds a new topic to the drill that covers it, if any.
+func joinDrill(img *metadata.Image, name string, id uuid.UUID, g *decisionContext) []metadata.Record {
+	mirror := state.DrillCovering(img, name)
+	if mirror == "" {
+		return nil
+	}
+	s := state.Topic{Mirror: mirror, State: mirroring.Promoted, Since: g.now.UnixMilli(), Drill: &state.TopicDrill{Created: true}}
+	return []metadata.Record{state.Record(state.TopicKey(id), s)}
+}
+
+// checkNotDrilled rejects an operation that the end of a drill could not undo.
+func checkNotDrilled(img *metadata.Image, t *metadata.Topic, kind Kind, operation string) error {
+	if s := state.TopicOf(img, t); s.Restorable() {
+		return reject(kind, "cannot %s: topic %s is in a drill of mirror %s, which could not undo that", operation, t.Name, s.Mirror)
+	}
+	return nil
+}
+
+// checkDrillSupport rejects a broker that would delete records which a drill must keep.
+func checkDrillSupport(img *metadata.Image, r Registration) error {
+	for _, name := range state.Names(img) {
+		if state.MirrorOf(img, name).Drill != nil && !state.SupportsDrills(r.Features) {
+			return reject(UnsupportedVersion, "broker %d cannot undo the drill of mirror %s; upgrade it, or end the drill first", r.ID, name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,208 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// This file has the commands of a drill, and the tasks that end one. See state.Drill.
+
+func (l *link) commitDrill(ctx context.Context, c state.DrillChange) error {
+	_, err := l.commit(ctx, state.Change{Drill: &c})
+	return err
+}
+
+// namesWhere returns the names of the topics for which f is true.
+func (v *mirrorView) namesWhere(f func(*topicView) bool) (names []string) {
+	for _, t := range v.topics {
+		if f(t) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// checkNoDrill rejects a promotion that selects topics of a drill.
+func (l *link) checkNoDrill(c command) error {
+	v := l.view.Load()
+	if v.Drill != nil && (c.pattern == nil || slices.ContainsFunc(v.matching(c.pattern), func(t *topicView) bool { return t.state.InDrill() })) {
+		return state.DrillError(l.name)
+	}
+	return nil
+}
+
+// drill serves the action Drill. Its plan is that of a failover.
+func (l *link) drill(ctx context.Context, c command) (*mirroring.Promotion, error) {
+	v := l.view.Load()
+	drill := *cmp.Or(v.Drill, &state.Drill{Since: l.m.o.Now().UnixMilli(), Topics: c.Topics})
+	switch {
+	case drill.Topics != c.Topics:
+		return nil, fmt.Errorf("a drill of other topics is running: %w", state.DrillError(l.name))
+	case v.Drill == nil && len(pending(v, c)) == 0:
+		return nil, fmt.Errorf("mirror %s is not copying any of these topics", l.name)
+	}
+	if _, err := l.commit(ctx, state.Change{Drill: &state.DrillChange{Drill: drill, Begin: true}, ValidateOnly: !c.Execute}); err != nil {
+		return nil, err
+	}
+	plan := c
+	plan.Action, plan.Execute = mirroring.Failover, false
+	p, err := l.promote(ctx, plan)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range v.matching(c.pattern) {
+		if t.state.State != mirroring.Mirroring && !t.state.InDrill() {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("topic %s was promoted earlier, so the end of the drill does not restore it", t.Name))
+		}
+	}
+	if !c.Execute {
+		return p, nil
+	}
+	if err := l.promoteForDrill(ctx, c, drill); err != nil {
+		return nil, fmt.Errorf("the drill has not begun in all topics; run the command again, or end it with --end: %w", err)
+	}
+	l.logger.Info("began a drill", "topics", len(p.Topics))
+	p.Done = l.awaitView(ctx, func(v *mirrorView) bool { return isPromoted(v, p.Topics) })
+	l.addOutcome(ctx, c, p)
+	return p, nil
+}
+
+func (l *link) promoteForDrill(ctx context.Context, c command, drill state.Drill) error {
+	for {
+		names := l.view.Load().namesWhere(func(t *topicView) bool { return t.matches(c.pattern) && t.state.State == mirroring.Mirroring })
+		if len(names) == 0 {
+			return nil
+		}
+		if _, err := l.askCoordinators(ctx, mirroring.DrillQuery{Step: mirroring.SaveGroups, Topics: names}); err != nil {
+			return fmt.Errorf("cannot save the offsets of groups: %w", err)
+		}
+		if err := l.commitDrill(ctx, state.DrillChange{Drill: drill, Promote: names}); err != nil {
+			return err
+		}
+	}
+}
+
+// keepDrill serves the action KeepDrill. It also promotes the topics that the mirror has found since the drill began.
+func (l *link) keepDrill(ctx context.Context, c command) (_ *mirroring.Promotion, err error) {
+	drill := l.view.Load().Drill
+	if drill == nil {
+		return nil, fmt.Errorf("mirror %s has no drill; gregor mirror failover makes its topics writable", l.name)
+	}
+	c.Action, c.Topics, c.pattern = mirroring.Failover, drill.Topics, nil
+	if drill.Topics != "" {
+		c.pattern, err = mirroring.Pattern(drill.Topics)
+	}
+	for again := true; again && err == nil; again = c.Execute && l.view.Load().Drill != nil {
+		_, err = l.commit(ctx, state.Change{Drill: &state.DrillChange{Drill: *drill, Keep: true}, ValidateOnly: !c.Execute})
+	}
+	if err != nil {
+		return nil, err
+	}
+	p, err := l.promote(ctx, c)
+	if p != nil {
+		p.Done = p.Done && c.Execute
+		p.Warnings = append(p.Warnings, "the records and group offsets of the drill's clients stay")
+	}
+	return p, err
+}
+
+// endDrill serves the action EndDrill. Once the end is stored, the brokers complete it without the command.
+func (l *link) endDrill(ctx context.Context, c command) (*mirroring.DrillEnd, error) {
+	v := l.view.Load()
+	if c.pattern != nil {
+		return nil, errors.New("a drill ends in all its topics")
+	}
+	e := &mirroring.DrillEnd{
+		Restored: v.namesWhere(func(t *topicView) bool { return t.state.Restorable() }),
+		Deleted:  v.namesWhere(func(t *topicView) bool { return t.state.InDrill() && t.state.Drill.Created }),
+		Done:     v.Drill == nil,
+	}
+	if e.Done || !c.Execute {
+		return e, nil
+	}
+	if err := l.commitDrill(ctx, state.DrillChange{Drill: *v.Drill, End: true}); err != nil {
+		return nil, err
+	}
+	e.Done = l.awaitView(ctx, func(v *mirrorView) bool { return v.Drill == nil })
+	if !e.Done {
+		e.Waiting = l.drillWaits(ctx)
+		return e, nil
+	}
+	l.m.awaitBrokers(ctx, l.name)
+	img, _, _ := l.m.current()
+	e.Deleted = slices.DeleteFunc(e.Deleted, func(name string) bool { return img.TopicByID(v.byName[name].ID) != nil }) // it is protected
+	return e, nil
+}
+
+// drillWaits returns why the end of a drill is not complete.
+func (l *link) drillWaits(ctx context.Context) (list []string) {
+	ending := l.view.Load().namesWhere(func(t *topicView) bool { return t.state.EndsDrill() })
+	for _, t := range l.describe(ctx, command{}, mirroring.Describe).Topics {
+		i := slices.IndexFunc(t.Partitions, func(p mirroring.Partition) bool { return p.Reason != "" })
+		if i >= 0 && slices.Contains(ending, t.Name) && len(list) < obstaclesMax {
+			list = append(list, fmt.Sprintf("%s-%d: %s", t.Name, t.Partitions[i].Partition, t.Partitions[i].Reason))
+		}
+	}
+	return list
+}
+
+// undoDrill does this broker's part of the end of a drill.
+func (l *link) undoDrill() (done bool) {
+	v := l.view.Load()
+	if v.Drill == nil || !v.Drill.Ending {
+		return true
+	}
+	if v.coordinator == l.m.o.NodeID {
+		_ = l.commitDrill(l.ctx, state.DrillChange{Drill: *v.Drill, End: true}) // it is repeated until the drill is gone
+	}
+	needs := func(p partitionView) bool { return p.state.EndsDrill() && !p.own().Discarded }
+	l.changeEach(v, needs, func(_ partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
+		c.Discarded = true
+		return awaitingFollowers(hosted.DiscardDrill(c.LeaderEpoch))
+	})
+	ready := v.namesWhere(func(t *topicView) bool { // the leader of the first partition continues, so that its status has the reason
+		return t.Partitions[0].Leader == l.m.o.NodeID && !slices.ContainsFunc(t.stored, func(p state.Partition) bool { return !p.Discarded })
+	})
+	if len(ready) == 0 {
+		return false
+	}
+	active, err := l.restoreCopies(*v.Drill, ready)
+	for _, name := range ready {
+		reason := err
+		if id, found := active[name]; found {
+			reason = fmt.Errorf("the end of the drill waits for group %.255q; stop its members on this cluster", id)
+		}
+		l.waiting.set(topic.Partition{Topic: name}, reason)
+	}
+	return false
+}
+
+// restoreCopies completes the end of a drill in truncated topics, except in those that a group still uses, which it returns. The
+// members would commit their offsets again.
+func (l *link) restoreCopies(drill state.Drill, names []string) (active map[string]string, _ error) {
+	found, err := l.askCoordinators(l.ctx, mirroring.DrillQuery{Step: mirroring.FindClients, Topics: names})
+	if err == nil {
+		_, err = l.askCoordinators(l.ctx, mirroring.DrillQuery{Step: mirroring.AbortTransactions, Producers: found.Producers})
+	}
+	used := slices.Collect(maps.Keys(found.Active))
+	idle := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(used, name) })
+	if err == nil && len(idle) > 0 {
+		_, err = l.askCoordinators(l.ctx, mirroring.DrillQuery{Step: mirroring.RestoreGroups, Topics: idle})
+	}
+	if err == nil && len(idle) > 0 {
+		err = l.commitDrill(l.ctx, state.DrillChange{Drill: drill, Restore: idle})
+	}
+	if err != nil {
+		err = fmt.Errorf("cannot restore the groups after the drill: %w", err)
+	}
+	return found.Active, err
+}
