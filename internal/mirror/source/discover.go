@@ -19,8 +19,8 @@ const (
 	// hedgeDelay is how long a broker has to respond to Metadata before the next one is tried concurrently.
 	hedgeDelay = 2 * time.Second
 	// PreferenceMax is how long Metadata goes to the same broker. One broker gives a consistent history, but it would give stale
-	// metadata for ever if it had lost its controller.
-	PreferenceMax = 15 * time.Second
+	// metadata for ever if it had lost its controller. A deposed leader can thus report a lag of zero for this long plus one poll.
+	PreferenceMax = 10 * time.Second
 	// reliableEpochsVersion is the version of Metadata in Kafka 2.4.
 	reliableEpochsVersion = 9
 )
@@ -35,7 +35,7 @@ type attempt struct {
 // discover sends Metadata to one address after another, and returns the first usable response and its address. It records the
 // brokers of that response.
 func (c *Cluster) discover(ctx context.Context, names []string) (*kmsg.MetadataResponse, string, error) {
-	addresses := c.candidates()
+	began, addresses := time.Now(), c.candidates()
 	if len(addresses) == 0 {
 		return nil, "", errors.New("the source has no address")
 	}
@@ -60,7 +60,7 @@ func (c *Cluster) discover(ctx context.Context, names []string) (*kmsg.MetadataR
 		case <-hedge.C:
 		case a := <-results:
 			if a.err == nil {
-				c.remember(a.resp, addresses[a.index], addresses[:a.index])
+				c.remember(a.resp, addresses[a.index], addresses[:a.index], began)
 				return a.resp, addresses[a.index], nil
 			}
 			failed++
@@ -111,8 +111,8 @@ func (c *Cluster) candidates() []string {
 }
 
 // remember records a response from responder, which was faster than the addresses in overtaken. It closes the connections to
-// addresses that no broker has any more.
-func (c *Cluster) remember(resp *kmsg.MetadataResponse, responder string, overtaken []string) {
+// addresses that no broker has any more. A request that began before the last change of the preferred broker does not undo it.
+func (c *Cluster) remember(resp *kmsg.MetadataResponse, responder string, overtaken []string, began time.Time) {
 	v := &view{clusterID: text(resp.ClusterID), brokers: brokersOf(resp), staleEpochs: resp.Version < reliableEpochsVersion}
 	current := map[string]bool{responder: true}
 	for _, address := range slices.AppendSeq(slices.Clone(c.o.Bootstrap), maps.Values(v.brokers)) {
@@ -121,7 +121,7 @@ func (c *Cluster) remember(resp *kmsg.MetadataResponse, responder string, overta
 	var obsolete []*endpoint
 	c.mu.Lock()
 	c.view.Store(v)
-	if c.mu.preferred != responder {
+	if c.mu.preferred != responder && !began.Before(c.mu.preferredSince) {
 		c.mu.preferred, c.mu.preferredSince = responder, time.Now()
 	}
 	for address, e := range c.mu.endpoints {

@@ -53,7 +53,7 @@ func (c *Cluster) Placement(ctx context.Context) (*Placement, error) {
 		}
 	}
 	if newest != nil {
-		c.remember(newest, responder, nil)
+		c.remember(newest, responder, nil, time.Now())
 		c.suspectAllBut(responder)
 	} else if newest, _, err = c.discover(ctx, nil); err != nil { // only a bootstrap address may be reachable
 		return nil, err
