@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -40,8 +41,13 @@ func await(b *testing.B, interval time.Duration, pending func() error) {
 	}
 }
 
-// build returns the path of a new gregor binary.
+var prebuilt = flag.String("gregor", "", "measure this binary, such as an earlier release, instead of building one")
+
+// build returns the path of the gregor binary.
 func build(b *testing.B) string {
+	if *prebuilt != "" {
+		return *prebuilt
+	}
 	path := filepath.Join(b.TempDir(), "gregor")
 	out, err := exec.Command("go", "build", "-o", path, "../../cmd/gregor").CombinedOutput()
 	if err != nil {

@@ -72,7 +72,8 @@ func populate(source *node, topics int) {
 	}
 }
 
-// BenchmarkPromotion measures gregor mirror promote --execute for 1,000 partitions and 100 groups, each with the offsets of one topic.
+// BenchmarkPromotion measures gregor mirror promote --execute, and the readiness check in the plan of a failover. There are 1,000
+// partitions and 100 groups, each with the offsets of one topic.
 func BenchmarkPromotion(b *testing.B) {
 	const topics, groups = 10, 100
 	binary := build(b)
@@ -88,7 +89,7 @@ func BenchmarkPromotion(b *testing.B) {
 			check(b, client.CommitAllOffsets(b.Context(), fmt.Sprint("g", g), offsets))
 		}
 	}
-	var took []time.Duration
+	var took, checks []time.Duration
 	for b.Loop() {
 		commit(0)
 		target := start(b, binary, freeAddress(b))
@@ -96,13 +97,17 @@ func BenchmarkPromotion(b *testing.B) {
 		awaitCaughtUp(b, operator, groups)
 		commit(1)
 		began := time.Now()
-		_, err := operator.Promote(b.Context(), mirroring.Promote, "m", "", func(*admin.MirrorPromotion) {})
+		_, err := operator.PlanPromotion(b.Context(), mirroring.Failover, "m", "")
+		check(b, err)
+		checks, began = append(checks, time.Since(began)), time.Now()
+		_, err = operator.Promote(b.Context(), mirroring.Promote, "m", "", func(*admin.MirrorPromotion) {})
 		check(b, err)
 		took = append(took, time.Since(began))
 		target.stop()
 	}
 	b.ReportMetric(slices.Min(took).Seconds(), "s-min")
 	b.ReportMetric(slices.Max(took).Seconds(), "s-max")
+	b.ReportMetric(slices.Max(checks).Seconds(), "s-readiness")
 }
 
 // BenchmarkIdle measures a broker with 10,000 mirrored partitions. Each iteration is a minute without records.

@@ -49,10 +49,11 @@ func addMirrorStatus(f *adminFamily) {
 	var topics string
 	describe := f.add(&cobra.Command{
 		Use: "describe MIRROR", Short: "Show the lag, progress and problems of a mirror", Args: cobra.ExactArgs(1),
-		Long: `Show the lag, progress and problems of a mirror. LAG counts the offsets that the copy lacks, and LAG-TIME is
-how far it is behind in time. Both are unknown while the source cannot be reached. COPIED is the share of the
-source's offsets that the copy has. REMAINING estimates the time until the lag is zero, and is unknown unless the
-lag is decreasing.`,
+		Long: `Show the lag, progress and problems of a mirror, and whether a failover would work now.
+
+LAG counts the offsets that the copy lacks, and LAG-TIME is how far it is behind in time. Both are unknown while
+the source cannot be reached. COPIED is the share of the source's offsets that the copy has. REMAINING estimates
+the time until the lag is zero, and is unknown unless the lag is decreasing.`,
 		Example: "  gregor mirror describe old\n  gregor mirror describe old --topics orders --partitions",
 	}, func(c *call) error {
 		text := render.Mirror
@@ -76,8 +77,8 @@ func addMirrorPause(f *adminFamily) {
 	}
 	f.add(&cobra.Command{
 		Use: "pause MIRROR", Short: "Stop copying until resume", Args: cobra.ExactArgs(1),
-		Long: `Stop copying until resume. The topics stay readable and read-only. The source continues to delete and compact
-records, so a long pause can make the mirror miss records, and a compacted topic may have to be copied again.`,
+		Long: `Stop copying until resume. The topics stay readable and read-only, and the source's deletions do not reach them.
+The source continues to delete records, so a long pause can make the mirror miss some.`,
 		Example: "  gregor mirror pause old",
 	}, set(true, "paused"))
 	f.add(&cobra.Command{
@@ -116,8 +117,8 @@ func addMirrorRecover(f *adminFamily) {
 	cmd := f.add(&cobra.Command{
 		Use: "recover MIRROR", Short: "Let failed partitions follow the source again", Args: cobra.ExactArgs(1),
 		Long: `Let failed partitions follow the source again. A partition fails, and keeps its records, if it is no longer a
-prefix of the source's log or may have missed tombstones. A recovery sets aside the records that the source lacks;
-gregor set-aside lists them. Without --execute the command only prints its plan.
+prefix of the source's log. A recovery sets aside the records that the source lacks; gregor set-aside lists them.
+Without --execute the command only prints its plan.
 
 If the copy is right and the source is wrong, use failover instead.`,
 		Example: "  gregor mirror recover old\n  gregor mirror recover old --topics orders --execute",

@@ -984,6 +984,12 @@ tests:
         values: 1x173
       - series: 'gregor_mirror_missed_records{job="j", instance="a", mirror="m", topic="t"}'
         values: 0x19 7x80 stale _x9 7x70
+      - series: 'gregor_problems{job="j", instance="a", code="mirror-missed-records", severity="warning"}'
+        values: _x20 1x153
+      - series: 'gregor_info{job="j", instance="b", cluster_id="purged", node_id="1"}'
+        values: 1x173
+      - series: 'gregor_mirror_missed_records{job="j", instance="b", mirror="m", topic="t"}'
+        values: 0x19 7x153
     alert_rule_test:
       - {alertname: GregorMirrorMissedRecords, eval_time: 19m, exp_alerts: []}
       - alertname: GregorMirrorMissedRecords

@@ -456,7 +456,7 @@ groups:
           summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source."
           runbook: docs/runbook.md#gregormirrorbehind
       # A partition's number moves with its leader, and is absent while it has none. The rule therefore compares the sum of
-      # all nodes with the largest sum of the day that ended an hour ago.
+      # all nodes with the largest sum of the day that ended an hour ago. Records that an application has purged are only a notice.
       - alert: GregorMirrorMissedRecords
         expr: |
           sum by (namespace, cluster_id, mirror) (gregor_mirror_missed_records * on (job, instance) group_left (cluster_id) gregor_info)
@@ -466,6 +466,9 @@ groups:
               offset 1h
             )
             or 0 * group by (namespace, cluster_id, mirror) (gregor_mirror_missed_records * on (job, instance) group_left (cluster_id) gregor_info)
+          )
+          and on (namespace, cluster_id) (
+            gregor_problems{code="mirror-missed-records", severity="warning"} * on (job, instance) group_left (cluster_id) gregor_info
           )
         labels: {severity: critical}
         annotations:

@@ -66,7 +66,7 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 		if err != nil {
 			return nil, nil, err
 		}
-		records = append(append(records, changed...), overrides...)
+		records = append(records, slices.Concat(changed, overrides, localGroupConfigs(img, r.Resource, changed))...)
 	}
 	for _, r := range records {
 		if c := r.(*metadata.ConfigRecord); c.ResourceType == metadata.ResourceTopic && c.Name == minISRKey && c.Value != nil {

@@ -165,9 +165,17 @@ func withLocalKeys(local, set, removed []string) []string {
 
 // localGroupConfigs returns the records that make the keys that a client has set overrides, and let the removed ones follow the
 // source again. It returns nil unless the resource is a group that a mirror selects.
-func localGroupConfigs(img *metadata.Image, r metadata.ConfigResource, set, removed []string) (records []metadata.Record) {
-	if r.Type != metadata.ResourceGroup {
+func localGroupConfigs(img *metadata.Image, r metadata.ConfigResource, changed []metadata.Record) (records []metadata.Record) {
+	if r.Type != metadata.ResourceGroup || len(changed) == 0 {
 		return nil
+	}
+	var set, removed []string
+	for _, record := range changed {
+		if c := record.(*metadata.ConfigRecord); c.Value != nil {
+			set = append(set, c.Name)
+		} else {
+			removed = append(removed, c.Name)
+		}
 	}
 	for _, name := range state.Names(img) {
 		if selection, err := state.MirrorOf(img, name).Selection(); err != nil || !selection.Group(r.Name) {

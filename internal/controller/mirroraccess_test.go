@@ -22,6 +22,6 @@ func TestLocalGroupConfigOverridesEqualValue(t *testing.T) {
 	}
 	f(true, state.Record(state.MirrorKey("m"), state.Mirror{Definition: mirroring.Definition{Topics: ".*", Groups: ".*"}}), state.Record(source.Key(), source),
 		&metadata.ConfigRecord{ResourceType: metadata.ResourceGroup, ResourceName: "g", Name: "k", Value: new("v")})
-	f(false, localGroupConfigs(img, source.Resource(), []string{"k"}, nil)...)
-	f(true, localGroupConfigs(img, source.Resource(), nil, []string{"k"})...)
+	f(false, localGroupConfigs(img, source.Resource(), []metadata.Record{&metadata.ConfigRecord{Name: "k", Value: new("v")}})...)
+	f(true, localGroupConfigs(img, source.Resource(), []metadata.Record{&metadata.ConfigRecord{Name: "k"}})...)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/access"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
 )
 
@@ -27,6 +26,12 @@ func (m *Manager) accessOptions(name string, cluster *source.Cluster) access.Opt
 func (l *link) syncAccessIfCoordinator() {
 	if l.coordinates(l.view.Load()) {
 		l.access.Sync(l.ctx)
+	}
+}
+
+func (l *link) surveyAccessIfCoordinator() {
+	if v := l.view.Load(); l.coordinates(v) {
+		l.access.Survey(l.ctx, &v.Definition)
 	}
 }
 
@@ -120,26 +125,7 @@ func (l *link) awaitACLs(ctx context.Context) error {
 func (l *link) syncAccessForPromotion(ctx context.Context, p *mirroring.Promotion) {
 	ctx, cancel := context.WithTimeout(ctx, planTimeout)
 	defer cancel()
-	s := l.access.Sync(ctx)
-	p.Obstacles, p.Warnings = append(p.Obstacles, s.Problems...), append(p.Warnings, s.Notices...)
-}
-
-// accessProblems passes the problems with ACLs and quotas to add. Only the mirror's coordinator has any.
-func (l *link) accessProblems(add func(problem.Problem)) {
-	if !l.coordinates(l.view.Load()) {
-		return
-	}
-	s := l.access.Status()
-	for _, cause := range s.Notices {
-		add(problem.MirrorAccessSkipped.New(cause, "see "+manual))
-	}
-	for _, cause := range s.Problems {
-		p := problem.MirrorAccessFailing.New(cause, "the earlier copies stay in effect; check the source and the mirror's rights ("+manual+")")
-		if time.Since(s.FailingSince) < stallMax {
-			p = p.AsNotice()
-		}
-		add(p)
-	}
+	p.Obstacles = append(p.Obstacles, l.access.Sync(ctx).Problems...)
 }
 
 func (p *planner) checkAccess(ctx context.Context) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
-	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 // The time limits of a command, and of a question that another broker answers from memory.
@@ -139,15 +138,7 @@ func (l *link) answer(ctx context.Context, c command, resp *mirroring.Response) 
 	case c.Action == mirroring.Recover:
 		resp.Recoveries = l.planRecoveries(ctx, c)
 	default:
-		s := l.local(c.pattern, c.Action != mirroring.Describe)
-		for _, p := range l.problems(&s) {
-			if p.Severity == problem.Notice {
-				s.Notices = append(s.Notices, p.String())
-			} else {
-				s.Problems = append(s.Problems, p.String())
-			}
-		}
-		resp.Mirrors = []mirroring.Mirror{s}
+		resp.Mirrors = []mirroring.Mirror{l.readiness(ctx, c.pattern, c.Action != mirroring.Describe)}
 	}
 	return nil
 }

@@ -3,11 +3,14 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -112,16 +115,69 @@ func (l *link) followStart(p partitionView, hosted *replica.Partition, s replica
 
 // expiredBelow returns the log start offset that the retention of configs would give a partition, or 0.
 func expiredBelow(p *replica.Partition, configs map[string]string, now time.Time) int64 {
-	limit := func(key string) int64 {
-		value, err := strconv.ParseInt(configs[key], 10, 64)
-		if err != nil {
-			return -1
-		}
-		return value
-	}
 	log, _, err := p.LeaderLog()
 	if err != nil {
 		return 0
 	}
-	return log.ExpiredBelow(limit("retention.ms"), limit("retention.bytes"), now)
+	return log.ExpiredBelow(limitOf(configs, "retention.ms"), limitOf(configs, "retention.bytes"), now)
+}
+
+// limitOf returns a config's value, which is negative if there is no limit.
+func limitOf(configs map[string]string, key string) int64 {
+	value, err := strconv.ParseInt(configs[key], 10, 64)
+	if err != nil {
+		return -1
+	}
+	return value
+}
+
+// mayHaveExpired reports whether the source's retention explains that it lacks the records after the end of a copy.
+func mayHaveExpired(p partitionView, hosted *replica.Partition) bool {
+	complete := max(hosted.MirrorStatus().CaughtUp, p.caughtUp(offsetsOf(hosted).End))
+	retention := limitOf(p.state.Configs, "retention.ms")
+	return limitOf(p.state.Configs, "retention.bytes") >= 0 || retention >= 0 && time.Now().UnixMilli()-complete >= retention
+}
+
+// explainDeletion sets the status of a partition whose topic is Gone. cause is errDeleted or errRecreated.
+func explainDeletion(p partitionView, cause error, s *mirroring.Partition) {
+	due := time.UnixMilli(p.state.Gone).Add(p.policy.Delay)
+	s.State, s.Reason = mirroring.Deleted, fmt.Sprintf("%v; the copy stays until %s", cause, due.UTC().Format(time.RFC3339))
+	if p.whyKept != nil {
+		s.Reason = fmt.Sprintf("%v; the copy stays, because %v", cause, p.whyKept)
+	} else if time.Since(due) > stallMax {
+		s.Reason = fmt.Sprintf("%v; the copy stays while the mirror is interrupted, or this cluster protects the topic", cause)
+	}
+	s.SourceEnd = -1
+	switch {
+	case p.whyKept == state.ErrSourceEmptied, p.whyKept != nil && cause == errRecreated:
+		s.State = mirroring.Failed
+	case cause == errDeleted:
+		s.Progress = mirroring.NoProgress()
+	}
+}
+
+// delayedDeletions returns notices about what some copies keep and the source does not. That is routine, so health omits them.
+func delayedDeletions(v *mirrorView, copies []*topicView) (notices []string) {
+	var purged, configs, growing []string
+	for _, t := range copies {
+		if slices.ContainsFunc(t.stored, func(p state.Partition) bool { return len(p.Starts) > 0 }) {
+			purged = append(purged, t.Name)
+		}
+		for _, key := range slices.Sorted(maps.Keys(t.state.Pending)) {
+			configs = append(configs, fmt.Sprintf("%s=%s of %s", key, t.state.Configs[key], t.Name))
+		}
+		unlimited := t.configs["retention.ms"] == "-1" && t.configs["retention.bytes"] == "-1" && !compacts(t.configs)
+		if unlimited && v.DelayMs == nil && v.LocalRetention {
+			growing = append(growing, t.Name)
+		}
+	}
+	notice := func(list []string, format string, arg any) {
+		if len(list) > 0 {
+			notices = append(notices, fmt.Sprintf(format, someOf(list), arg))
+		}
+	}
+	notice(purged, "the source has deleted records of %s; the copy follows after the delay of %s, unless it is promoted first", human.Duration(v.Delay()))
+	notice(configs, "configs of the source that are not in effect here: %s; valid ones follow after the delay of %s, unless the copy is promoted first", human.Duration(v.Delay()))
+	notice(growing, "copies that never shrink: %s; gregor mirror alter %s --delay 24h makes them follow the source's deletions", v.name)
+	return notices
 }

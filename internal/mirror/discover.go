@@ -9,9 +9,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // configInterval is how often the configs of all topics are read.
@@ -35,6 +37,8 @@ type discovered struct {
 	err          error
 	failingSince time.Time
 	skipped      map[string]string // why a selected topic is not copied or not up to date, by name
+	hasSchemas   bool              // the source has the topic of a schema registry
+	validated    map[string]bool   // the topics with schema validation at the source
 }
 
 func (d *discovery) result() discovered {
@@ -95,8 +99,9 @@ func (l *link) discover(ctx context.Context, o discoverOptions) discovered {
 	}
 	if err == nil {
 		o.retry, r.contact, r.skipped = r.skipped, began.UnixMilli(), map[string]string{}
+		r.hasSchemas = md.Topics[topic.Schemas] != nil
 		errAbsences := l.followAbsences(ctx, md) // first, so that state.OldestPresent tells new topics from earlier ones
-		err = errors.Join(errAbsences, l.syncTopics(ctx, md, o, r.skipped))
+		err = errors.Join(errAbsences, l.syncTopics(ctx, md, o, &r))
 	}
 	r.err = err
 	switch {
@@ -179,8 +184,8 @@ func (l *link) candidates(md *source.Metadata, o discoverOptions, skipped map[st
 	return list
 }
 
-func (l *link) syncTopics(ctx context.Context, md *source.Metadata, o discoverOptions, skipped map[string]string) error {
-	candidates := l.candidates(md, o, skipped)
+func (l *link) syncTopics(ctx context.Context, md *source.Metadata, o discoverOptions, r *discovered) error {
+	candidates := l.candidates(md, o, r.skipped)
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -188,11 +193,17 @@ func (l *link) syncTopics(ctx context.Context, md *source.Metadata, o discoverOp
 	if err != nil {
 		return err
 	}
+	if o.allConfigs {
+		r.validated = map[string]bool{}
+		for name, c := range configs {
+			r.validated[name] = config.SchemaValidationKey(c.Values) != ""
+		}
+	}
 	var changed []state.SourceTopic
 	for _, t := range candidates {
 		local, c := l.view.Load().byName[t.Name], configs[t.Name]
 		if c.Err != nil && !errors.Is(c.Err, source.ErrUnknownTopic) {
-			skipped[t.Name] = fmt.Sprintf("cannot read its configs: %v", c.Err)
+			r.skipped[t.Name] = fmt.Sprintf("cannot read its configs: %v", c.Err)
 		}
 		if c.Err != nil && local == nil {
 			continue // the defaults could delete or compact the wrong records
@@ -203,11 +214,14 @@ func (l *link) syncTopics(ctx context.Context, md *source.Metadata, o discoverOp
 		}
 		s := sourceTopic(t, c.Values)
 		s.Stale = stale
+		if !slices.Contains(c.Overrides, state.DeadLettersKey) && (local == nil || local.state.Configs[state.DeadLettersKey] == "") {
+			delete(s.Configs, state.DeadLettersKey)
+		}
 		if local == nil || local.isBehind(t) || local.lacksConfigs(&s) {
 			changed = append(changed, s)
 		}
 	}
-	return l.commitTopics(ctx, changed, o.adopt, skipped)
+	return l.commitTopics(ctx, changed, o.adopt, r.skipped)
 }
 
 func namesOf(topics []*source.Topic) (names []string) {

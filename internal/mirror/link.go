@@ -94,6 +94,7 @@ func (m *Manager) startLink(v *mirrorView) *link {
 		l.every(pollInterval, l.discoveries, l.discoverIfCoordinator)
 		l.every(pollInterval, nil, l.syncGroups)
 		l.every(pollInterval, l.accessSyncs, l.syncAccessIfCoordinator)
+		l.every(pollInterval, nil, l.surveyAccessIfCoordinator)
 		l.whileNeeded(l.recoveries, l.recoverLed)
 		l.whileNeeded(l.repairs.wake, l.repairHosted)
 		l.whileNeeded(l.drills, l.undoDrill)

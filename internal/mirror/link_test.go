@@ -59,7 +59,7 @@ func TestAccessProblems(t *testing.T) {
 		time.Sleep(stallMax)
 		f.l.syncAccessIfCoordinator()
 		wantText(f.T, f.l.m.Problems(), "severity:warning...cannot copy quotas")
-		closed(f)
+		both(failedOver, closed)(f)
 		wantText(f.T, f.l.m.Problems(), "")
 	})
 }

@@ -47,7 +47,8 @@ func TestPlan(t *testing.T) {
 	row("broker unreachable", failback, both(promoted, func(f *fixture) { f.stopSource(2) }), "cannot reach broker 2 of the source", adopts)
 	row("open transaction", failback, both(openTransaction, promoted), "open transaction of producer 7", adopts)
 	row("shorter retention", failback, sets("retention.ms", "1"), "the failback would delete older records", adopts)
-	row("source has deleted records", failback, startsAt(1), "deleted the offsets 0 to 0 of t-0", adopts)
+	row("deleted records wait for the delay", failback, startsAt(1), "", adopts)
+	row("source has deleted records", mirroring.Definition{Failback: true, DelayMs: new(int64(0))}, startsAt(1), "deleted the offsets 0 to 0 of t-0", adopts)
 	row("source has no offset in common", failback, startsAt(5), "", adopts)
 	row("local retention", mirroring.Definition{Failback: true, LocalRetention: true}, startsAt(1), "", adopts)
 	row("not readable", failback, both(promoted, func(f *fixture) {

@@ -24,6 +24,8 @@ type remote struct {
 
 	// ends has the high watermarks of the partitions that are not being fetched.
 	ends map[topic.Partition]sourceEnd
+	// confirmedSince is set only for one status. An earlier end does not show that a copy has all records.
+	confirmedSince int64
 }
 
 // A sourceEnd is the high watermark of a partition of the source at some time.
@@ -35,6 +37,13 @@ var errNotPolled = errors.New("the source has not responded yet")
 type replacedError struct{ error }
 
 func replaced(format string, args ...any) error { return replacedError{fmt.Errorf(format, args...)} }
+
+var (
+	errDeleted   = replaced("the source has deleted the topic")
+	errRecreated = replaced("the source has deleted the topic and created it again")
+)
+
+func isDeletion(err error) bool { return err == errDeleted || err == errRecreated }
 
 // checkCluster returns an error if md is of another cluster than the mirror's source.
 func (v *mirrorView) checkCluster(md *source.Metadata) error {
@@ -53,11 +62,11 @@ func (r *remote) locate(v *mirrorView, p partitionView) (at source.Partition, _ 
 	case err != nil:
 		return at, err
 	case errors.Is(t.Err, source.ErrUnknownTopic):
-		return at, replaced("the source has deleted the topic")
+		return at, errDeleted
 	case t.Err != nil:
 		return at, t.Err
 	case p.isDeletedAt(t):
-		return at, replaced("the source has deleted the topic and created it again")
+		return at, errRecreated
 	case int(p.index) >= len(t.Partitions):
 		return at, errNoPartition
 	case t.Partitions[p.index].Leader < 0:
@@ -138,7 +147,7 @@ func (l *link) poll() (complete bool) {
 		return !slices.ContainsFunc(v.led, func(p partitionView) bool { return p.state.State == mirroring.Mirroring })
 	}
 	complete, idle := l.review(v, &next)
-	next.ends = l.readEnds(&next, idle)
+	next.ends = l.readEnds(l.ctx, &next, idle)
 	l.publish(next)
 	return complete
 }
@@ -161,7 +170,7 @@ func (l *link) review(v *mirrorView, r *remote) (complete bool, idle []topic.Par
 		case err != nil:
 			_, lasts := errors.AsType[replacedError](err)
 			complete = complete && (lasts || p.state.State != mirroring.Mirroring || errors.Is(err, source.ErrDenied))
-		case !isFetched(hosted.MirrorStatus(), now) && now-r.ends[p.id()].at >= pollInterval.Milliseconds()/2:
+		case !knowsEnd(hosted.MirrorStatus(), now) && now-r.ends[p.id()].at >= pollInterval.Milliseconds()/2:
 			idle = append(idle, p.id())
 		}
 	}
@@ -178,15 +187,20 @@ func isFetched(s replica.MirrorStatus, now int64) bool {
 	return s.Verified && now-s.Fetched <= pollInterval.Milliseconds()
 }
 
+// knowsEnd is like isFetched, but false while a quota at the source empties the responses.
+func knowsEnd(s replica.MirrorStatus, now int64) bool {
+	return isFetched(s, now) && now-s.Contact <= pollInterval.Milliseconds()
+}
+
 // endsTimeout keeps a broker of the source that hangs from delaying the next poll.
 const endsTimeout = 2 * time.Second
 
 // readEnds returns r.ends with new values for some partitions.
-func (l *link) readEnds(r *remote, partitions []topic.Partition) map[topic.Partition]sourceEnd {
+func (l *link) readEnds(ctx context.Context, r *remote, partitions []topic.Partition) map[topic.Partition]sourceEnd {
 	if len(partitions) == 0 {
 		return r.ends
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, endsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, endsTimeout)
 	defer cancel()
 	ends, began := map[topic.Partition]sourceEnd{}, time.Now().UnixMilli()
 	maps.Copy(ends, r.ends)
@@ -225,7 +239,7 @@ func (l *link) skip(hosted *replica.Partition, first, end int64) error {
 		return err
 	}
 	change := p.change()
-	change.Missed = &mirroring.Missed{First: first, End: end, Time: time.Now().UnixMilli()}
+	change.Missed = &mirroring.Missed{First: first, End: end, Time: time.Now().UnixMilli(), Purged: !mayHaveExpired(p, hosted)}
 	stored, err := l.commitPartitions(l.ctx, []state.PartitionChange{change})
 	if !stored {
 		return errors.Join(errors.New("cannot record the offsets that the source has deleted"), err)

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -34,7 +35,7 @@ func (l *link) promote(ctx context.Context, c command) (*mirroring.Promotion, er
 		l.checkPromotion(ctx, c, p)
 	} else {
 		s := l.describe(ctx, c, mirroring.Promote)
-		p.Topics, p.Groups, p.Warnings = s.Topics, s.Groups, s.Problems
+		p.Topics, p.Groups, p.Warnings = s.Topics, s.Groups, slices.Concat(s.Problems, s.Notices)
 		showEarlierPromotions(p.Topics)
 	}
 	if more := len(p.Obstacles) - obstaclesMax; more > 0 {
@@ -91,7 +92,7 @@ func (l *link) checkPromotion(ctx context.Context, c command, p *mirroring.Promo
 	began := time.Now()
 	before, err := l.sourceEnds(ctx, c)
 	if err != nil {
-		obstacle("%v; if the source is lost, use gregor mirror failover", err)
+		obstacle("%v; %s", err, sourceRemedy(err))
 	}
 	s := l.describe(ctx, c, mirroring.Promote)
 	for len(p.Obstacles) == 0 && mayCatchUp(&s, before) && time.Since(began) < catchUpMax && backoff.Sleep(ctx, catchUpPause) == nil {
@@ -102,6 +103,7 @@ func (l *link) checkPromotion(ctx context.Context, c command, p *mirroring.Promo
 		return
 	}
 	p.Obstacles = partitionObstacles(&s, before)
+	addRisks(p, &s, c.Execute)
 	l.checkChain(ctx, c, p)
 	if c.Execute && len(p.Obstacles) == 0 {
 		p.Groups = l.syncAllGroups(ctx)
@@ -117,6 +119,36 @@ func (l *link) checkPromotion(ctx context.Context, c command, p *mirroring.Promo
 		if end, known := before[id]; !known || end != after[id] {
 			p.Obstacles = slices.Insert(p.Obstacles, 0, fmt.Sprintf("the source is still being written to, for example %v; stop its producers", id))
 			break
+		}
+	}
+}
+
+func sourceRemedy(err error) string {
+	if errors.Is(err, errRecreated) || errors.Is(err, errDeleted) {
+		return "remove the copy with gregor topics delete, or promote the other topics with --topics"
+	}
+	return "if the source is lost, use gregor mirror failover"
+}
+
+// addRisks adds the findings of the readiness check to a planned promotion. synced means that the command has just copied the
+// topics and ACLs itself.
+func addRisks(p *mirroring.Promotion, s *mirroring.Mirror, synced bool) {
+	for _, r := range s.Risks {
+		switch problem.Code(r.Code) {
+		case problem.MirrorFailed, problem.MirrorStalled, problem.MirrorBehind, problem.MirrorGroupsFailing: // it has stricter checks for these
+		case problem.MirrorTopicsFailing, problem.MirrorAccessFailing:
+			if !synced {
+				p.Obstacles = append(p.Obstacles, r.Text)
+			}
+		case problem.MirrorTombstonesLate:
+			p.Obstacles = append(p.Obstacles, r.Text)
+		default:
+			p.Warnings = append(p.Warnings, r.Text)
+		}
+	}
+	for _, text := range s.Notices {
+		if !s.HasRisk(text) {
+			p.Warnings = append(p.Warnings, text)
 		}
 	}
 }
@@ -189,7 +221,11 @@ func (l *link) sourceEnds(ctx context.Context, c command) (map[topic.Partition]i
 	for _, t := range topics {
 		for n := range max(len(t.Partitions), len(md.Topics[t.Name].Partitions)) {
 			p := partitionView{t, int32(n)}
-			if _, err := (&remote{md: md}).locate(v, p); err != nil {
+			_, err := (&remote{md: md}).locate(v, p)
+			if t.state.Gone > 0 && err == errDeleted {
+				break
+			}
+			if err != nil {
 				return nil, fmt.Errorf("%v: %w", p.id(), err)
 			}
 			partitions = append(partitions, p.id())
@@ -205,11 +241,6 @@ func (l *link) sourceEnds(ctx context.Context, c command) (map[topic.Partition]i
 	return ends, l.checkAgreement(ctx, md, ends)
 }
 
-// endsAtGap reports whether a partition ends before offsets that the source has deleted. It advances with the source's next record.
-func endsAtGap(p mirroring.Partition, end int64) bool {
-	return p.Missed != nil && p.Missed.First == p.HighWatermark && p.Missed.End == end
-}
-
 // mayCatchUp reports whether waiting may remove the obstacles of the partitions.
 func mayCatchUp(s *mirroring.Mirror, ends map[topic.Partition]int64) (behind bool) {
 	for _, t := range s.Topics {
@@ -218,10 +249,11 @@ func mayCatchUp(s *mirroring.Mirror, ends map[topic.Partition]int64) (behind boo
 			if p.State == mirroring.Failed {
 				return false
 			}
-			behind = behind || pending && (!p.Verified || p.HighWatermark < end && !endsAtGap(p, end))
+			behind = behind || !pending && p.State == mirroring.Mirroring // its leader has not noticed a deletion yet
+			behind = behind || pending && (!p.Verified || p.HighWatermark < end)
 		}
 	}
-	return behind
+	return behind || slices.ContainsFunc(s.Risks, func(r mirroring.Risk) bool { return r.Code == string(problem.MirrorTombstonesLate) })
 }
 
 // partitionObstacles lists the partitions that are not complete copies of the source's, which had the given ends.
@@ -230,14 +262,13 @@ func partitionObstacles(s *mirroring.Mirror, ends map[topic.Partition]int64) (li
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
 			id := topic.Partition{Topic: t.Name, Partition: p.Partition}
+			_, atSource := ends[id]
 			delete(missing, id)
 			switch {
 			case p.State == mirroring.Promoting || p.State == mirroring.Promoted:
+			case p.State == mirroring.Deleted && !atSource:
 			case !p.Verified:
 				list = append(list, fmt.Sprintf("%v is not being copied: %s", id, p.Reason))
-			case endsAtGap(p, ends[id]):
-				list = append(list, fmt.Sprintf("%v would use the offsets %d to %d again, which the source deleted before they were copied; "+
-					"write a record to it at the source, or use gregor mirror failover", id, p.Missed.First, p.Missed.End-1))
 			case p.HighWatermark < ends[id]:
 				list = append(list, fmt.Sprintf("%v lacks %d records", id, ends[id]-p.HighWatermark))
 			case len(p.Transactions) > 0:

@@ -29,7 +29,7 @@ func TestPartitionObstacles(t *testing.T) {
 	f(at(5, nil), "", false)
 	f(at(6, nil), "", false)
 	f(at(4, nil), "t-0 lacks 1 records", true)
-	f(at(2, &mirroring.Missed{First: 2, End: 5}), "t-0 would use the offsets 2 to 4 again", false)
+	f(at(2, &mirroring.Missed{First: 2, End: 5}), "t-0 lacks 3 records", true)
 	f(at(2, &mirroring.Missed{First: 2, End: 4}), "t-0 lacks 3 records", true)
 	f(at(5, &mirroring.Missed{First: 2, End: 5}), "", false)
 	f(mirroring.Partition{HighWatermark: 5, Reason: "no leader"}, "t-0 is not being copied: no leader", true)
@@ -72,7 +72,7 @@ func TestPromotionObstacles(t *testing.T) {
 	row("source is a lagging copy", sourceIsCopy(1), "topic t is itself a copy", "")
 	row("groups fail", peerWith(mirroring.Groups{Error: "denied"}), "the offsets of groups cannot be copied: denied", "")
 	row("groups run", peerWith(mirroring.Groups{Running: []string{"g"}}), "", "still have members at the source: 1")
-	row("silent broker", func(f *fixture) { f.apply(brokerRecord(2)) }, "cannot be copied: broker 2: ", "")
+	row("silent broker", func(f *fixture) { f.apply(brokerRecord(2)) }, "cannot be copied: broker 2: ", "broker 2 does not report")
 	row("producers run", func(f *fixture) {
 		time.AfterFunc(quietFor/2, func() { f.atSource(func(t *fakeTopic) { t.write(0, nil) }) })
 	}, "the source is still being written to", "")

@@ -88,7 +88,8 @@ type trends struct {
 // A trend is the recent history of one partition.
 type trend struct {
 	round    int
-	advanced time.Time // when it last did, or this broker began to lead it
+	began    time.Time // when this broker began to copy it
+	advanced time.Time // when it last did, or began
 
 	// The lag at the start of the current window, and how fast it fell in the previous one.
 	lag       int64
@@ -124,7 +125,7 @@ func (t *trends) observe(id topic.Partition, lag int64, advances bool, now time.
 	defer t.mu.Unlock()
 	e := t.entries[id]
 	if e == nil {
-		e = &trend{advanced: now}
+		e = &trend{began: now, advanced: now}
 		t.entries[id] = e
 	}
 	e.round = t.round

@@ -123,13 +123,13 @@ func (l *link) appendRestored(ctx context.Context, b *mirroring.Batches) (*mirro
 	return &mirroring.Appended{End: end}, nil
 }
 
-// restoreProblems reports the topics that are not complete yet. Only the coordinator has any.
-func (l *link) restoreProblems(v *mirrorView) []problem.Problem {
+// restoreFindings reports the topics that are not complete yet. Only the coordinator has any.
+func (l *link) restoreFindings(v *mirrorView) []finding {
 	incomplete := slices.DeleteFunc(slices.Clone(v.topics), func(t *topicView) bool { return !t.state.ReadOnly() })
 	if v.coordinator != l.m.o.NodeID || len(incomplete) == 0 {
 		return nil
 	}
 	cause := fmt.Sprintf("topics that are incomplete and read-only while they are restored from backup %.300q: %d, the first is %s",
 		v.Backup, len(incomplete), incomplete[0].Name)
-	return []problem.Problem{problem.RestoreIncomplete.New(cause, restoreRemedy(l.name))}
+	return []finding{{problem.RestoreIncomplete.New(cause, restoreRemedy(l.name)), true}}
 }

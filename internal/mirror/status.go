@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/groups"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -19,7 +19,7 @@ import (
 // It never waits for a disk or for another node.
 func (m *Manager) Local() (list []mirroring.Mirror) {
 	for _, l := range m.sortedLinks() {
-		list = append(list, l.local(nil, false))
+		list = append(list, l.local(l.remote.Load(), nil, false))
 	}
 	return list
 }
@@ -45,18 +45,16 @@ func addTopic(s *mirroring.Mirror, t *topicView, partitions []mirroring.Partitio
 		status.State, status.Progress = status.State.Combine(p.State), status.Progress.Add(p.Progress)
 		s.LastContact = max(s.LastContact, p.LastContact)
 	}
-	for _, key := range state.ConfigKeys() {
-		if value, copied := t.state.Configs[key]; copied && t.configs[key] != value {
-			status.OverriddenConfigs = append(status.OverriddenConfigs, key)
-		}
+	if t.state.ReadOnly() {
+		status.OverriddenConfigs = t.overrides
 	}
 	s.Topics, s.State, s.Progress = append(s.Topics, status), s.State.Combine(status.State), s.Progress.Add(status.Progress)
 	s.NumTopics, s.NumPartitions = s.NumTopics+1, s.NumPartitions+len(partitions)
 }
 
 // local returns this broker's part of the status of the topics that match. With details, it may wait for a disk.
-func (l *link) local(pattern *regexp.Regexp, details bool) mirroring.Mirror {
-	v, r, now := l.view.Load(), l.remote.Load(), time.Now()
+func (l *link) local(r *remote, pattern *regexp.Regexp, details bool) mirroring.Mirror {
+	v, now := l.view.Load(), time.Now()
 	s := v.header()
 	s.LastContact, s.Groups = max(r.contact, l.discovery.result().contact), l.groups.Status()
 	var partitions []mirroring.Partition
@@ -74,6 +72,30 @@ func (l *link) local(pattern *regexp.Regexp, details bool) mirroring.Mirror {
 		}
 	}
 	return s
+}
+
+// confirmedFor is how long the source's word that a copy has all records holds. An idle fetcher hears it twice a second.
+const confirmedFor = 1500 * time.Millisecond
+
+// confirmedLocal is like local, but a lag is zero only if the source has just said so. It asks the source if necessary.
+func (l *link) confirmedLocal(ctx context.Context, pattern *regexp.Regexp, details bool) mirroring.Mirror {
+	r := *l.remote.Load()
+	s := l.local(&r, pattern, details)
+	r.confirmedSince = time.Now().Add(-confirmedFor).UnixMilli()
+	var unconfirmed []topic.Partition
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			follows := p.State == mirroring.Mirroring || p.State == mirroring.Paused
+			if follows && p.Lag.Records != nil && *p.Lag.Records == 0 && p.LastContact < r.confirmedSince {
+				unconfirmed = append(unconfirmed, topic.Partition{Topic: t.Name, Partition: p.Partition})
+			}
+		}
+	}
+	if len(unconfirmed) == 0 || r.md == nil {
+		return s
+	}
+	r.ends = l.readEnds(ctx, &r, unconfirmed)
+	return l.local(&r, pattern, details)
 }
 
 // storedStatus returns what the metadata says about a partition.
@@ -126,12 +148,20 @@ func (l *link) copyStatus(v *mirrorView, r *remote, p partitionView, o *commitlo
 	}
 	s.Records, s.Verified = o.HighWatermark-o.LogStart, isFetched(copied, now.UnixMilli())
 	l.explain(v, r, p, copied, &s)
+	if s.State == mirroring.Deleted {
+		return s
+	}
 	stopped := !v.Paused && !l.advances(copied, now)
 	outdated := !isRecent(end.at, now.UnixMilli()) || r.err != nil || s.SourceEnd < s.LogEnd || stopped && s.SourceEnd == s.LogEnd
 	if s.State == mirroring.Failed || !s.Verified && outdated {
 		return s // the lag is unknown
 	}
-	s.Lag = lagOf(&s, copied, now)
+	lag := lagOf(&s, copied, now)
+	if *lag.Records == 0 && (end.at < r.confirmedSince || !isRecent(end.at, now.UnixMilli()) || s.SourceEnd < s.HighWatermark) {
+		s.Reason = cmp.Or(s.Reason, "the source has not confirmed its end offset")
+		return s
+	}
+	s.Lag = lag
 	perSecond := l.trends.of(p.id()).perSecond
 	if *s.Lag.Records == 0 {
 		s.RemainingSeconds = new(0.0)
@@ -155,17 +185,21 @@ func lagOf(s *mirroring.Partition, copied replica.MirrorStatus, now time.Time) m
 	return lag
 }
 
-// explain sets the reason why a partition that should be copied is not, and its state if that is a failure.
+// explain sets the reason why a partition that should be copied is not, and its state if that is a failure or a deletion.
 func (l *link) explain(v *mirrorView, r *remote, p partitionView, copied replica.MirrorStatus, s *mirroring.Partition) {
 	_, err := r.locate(v, p)
 	switch {
 	case v.restores():
 		s.Reason = "gregor backup restore sends its records"
+	case p.state.Gone > 0 && isDeletion(err):
+		explainDeletion(p, err, s)
 	case p.own().Recovering:
 		s.Reason = "recovering: " + cmp.Or(l.waiting.of(p.id()), s.Reason)
 	case s.State == mirroring.Failed, s.Verified:
 	case copied.Failure != nil:
 		s.State, s.Reason = mirroring.Failed, copied.Failure.Reason
+	case isDeletion(err) && !r.md.IsRescue(): // until the coordinator has stored it
+		s.Reason = err.Error()
 	case r.isReplaced(v, p):
 		s.State, s.Reason = mirroring.Failed, err.Error()
 	case r.err != nil:
@@ -214,6 +248,7 @@ func merge(v *mirrorView, pattern *regexp.Regexp, parts []answer) mirroring.Mirr
 		}
 		s.LastContact, ofGroups = max(s.LastContact, part.LastContact), append(ofGroups, part.Groups)
 		s.Problems, s.Notices = append(s.Problems, part.Problems...), append(s.Notices, part.Notices...)
+		s.Risks = append(s.Risks, slices.DeleteFunc(part.Risks, func(r mirroring.Risk) bool { return slices.Contains(s.Risks, r) })...)
 	}
 	for _, t := range v.matching(pattern) {
 		partitions := make([]mirroring.Partition, len(t.Partitions))
@@ -228,6 +263,7 @@ func merge(v *mirrorView, pattern *regexp.Regexp, parts []answer) mirroring.Mirr
 		addTopic(&s, t, partitions)
 	}
 	s.Groups, s.Problems, s.Notices = mergeGroups(ofGroups), distinct(s.Problems), distinct(s.Notices)
+	conclude(v, pattern, &s)
 	return s
 }
 

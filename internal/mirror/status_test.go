@@ -41,6 +41,7 @@ func TestLag(t *testing.T) {
 	f("age", func(o *observed) { o.copied.Current, o.copied.LastTimestamp = ago(9000*ms), ago(2500*ms) }, "seconds:2.5}")
 	f("fetched in time", func(o *observed) { o.copied.Fetched = ago(pollInterval) }, "verified:true")
 	f("fetched too long ago", func(o *observed) { o.copied.Fetched = ago(pollInterval + ms) }, "verified:false")
+	f("empty responses under a quota", func(o *observed) { o.copied.SourceEnd, o.copied.Contact = 5, ago(contactMax+ms) }, unknown)
 	f("fetches outlast polls", func(o *observed) { o.r.err = errDown }, three)
 	f("failed", func(o *observed) { failed(o.fixture) }, "state:failed,reason:diverged,"+unknown)
 	f("newer poll", func(o *observed) { o.copied.Contact--; o.r.ends = map[topic.Partition]sourceEnd{t0: {9, ago(0)}} }, "lag:{records:4,")
@@ -141,15 +142,20 @@ func TestProblems(t *testing.T) {
 	skips := func(f *fixture) { f.l.discovery.store(discovered{skipped: map[string]string{"u": "conflict"}}) }
 	row("healthy", unchanged, "")
 	row("failed", failed, "failed and keep their records: 1, the first is t-0: diverged...gregor mirror recover m")
-	row("recreated", func(f *fixture) { recreated(f); f.fetch() }, "failed and keep their records...undelete the topic at the source")
+	row("all topics recreated", func(f *fixture) { f.topic.Gone = ago(0); f.store(); recreated(f); f.fetch() }, "failed and keep their records...undelete the topic at the source")
 	row("briefly stalled", stalledFor(stallMax), "")
 	row("stalled", stalledFor(stallMax+ms), "severity:warning...not being copied")
 	row("paused", both(paused, stalledFor(time.Hour)), "severity:notice...it is paused")
+	row("paused for long", func(f *fixture) { paused(f); time.Sleep(behindMax + ms) }, "severity:warning...it is paused")
 	row("paused and closed", both(paused, closed), "")
-	row("missed", missed(missedWarnsFor-ms), "deleted the offsets 2 to 3")
+	keepsMore := func(f *fixture) { f.mirror.LocalRetention, f.mirror.DelayMs = true, nil }
+	row("missed", missed(missedWarnsFor-ms), "severity:warning...deleted the offsets 2 to 3")
+	purged := both(missed(0), func(f *fixture) { f.partition.Missed.Purged = true; f.store() })
+	row("purged", purged, "severity:notice")
+	row("purged, but meant to be kept", both(keepsMore, purged), "severity:warning")
 	row("missed long ago", missed(missedWarnsFor), "")
-	row("discovery fails briefly", blindFor(stallMax), "")
-	row("discovery fails", blindFor(stallMax+ms), "cannot look for new topics")
+	row("discovery fails briefly", blindFor(stallMax), "severity:notice")
+	row("discovery fails", blindFor(stallMax+ms), "severity:warning...cannot look for new topics")
 	row("discovery of a closed mirror", both(closed, blindFor(time.Hour)), "")
 	row("source down", func(f *fixture) { sourceDown(f); f.l.poll(); both(stalledFor(time.Hour), blindFor(time.Hour))(f) }, "not being copied")
 	row("skipped topic", skips, "topics that it cannot follow: 1")
@@ -164,26 +170,20 @@ func TestProblems(t *testing.T) {
 	row("restored", both(restoring, failedOver), "")
 
 	scenario(t, "groups", func(f *fixture) {
-		s := &mirroring.Mirror{Groups: mirroring.Groups{Error: "denied"}}
+		lasting := func(g mirroring.Groups) (list []bool) {
+			for _, found := range f.l.findings(&mirroring.Mirror{Groups: g}, nil) {
+				list = append(list, found.lasting)
+			}
+			return list
+		}
+		denied := mirroring.Groups{Error: "denied"}
 		time.Sleep(stallMax)
-		wantText(f.T, f.l.problems(s), "")
+		wantText(f.T, lasting(denied), "[false]")
 		time.Sleep(ms)
-		wantText(f.T, f.l.problems(s), "cannot copy the offsets of groups: denied")
-		wantText(f.T, f.l.problems(new(mirroring.Mirror)), "")
+		wantText(f.T, lasting(denied), "[true]")
+		wantText(f.T, lasting(mirroring.Groups{Synced: ago(stallMax + ms)}), "[true]")
+		wantText(f.T, lasting(mirroring.Groups{Synced: ago(stallMax)}), "")
 		closed(f)
-		wantText(f.T, f.l.problems(s), "")
-	})
-	scenario(t, "tombstones", func(f *fixture) {
-		f.topic.Configs = map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "20000"}
-		f.store()
-		_, p := f.view()
-		wantEqual(f.T, f.l.behindFor(p, time.Now().Add(pollInterval)), 0)
-		time.Sleep(10 * time.Second)
-		wantText(f.T, f.l.m.Problems(), "")
-		time.Sleep(ms)
-		wantText(f.T, f.l.m.Problems(), "may miss tombstones...10s ago")
-		f.topic.Configs["cleanup.policy"] = "delete"
-		f.store()
-		wantText(f.T, f.l.m.Problems(), "")
+		wantText(f.T, lasting(denied), "")
 	})
 }

@@ -192,10 +192,14 @@ var (
 		"Partitions no longer follow the source.")
 	MirrorStalled = define("mirror-stalled", Mirror, Warning, "mirroring.md#monitoring",
 		"Partitions are not being copied.")
-	MirrorTombstonesLate = define("mirror-tombstones-late", Mirror, Warning, "mirroring.md#retention",
-		"Compacted partitions may miss tombstones.")
+	MirrorTombstonesLate = define("mirror-tombstones-late", Mirror, Warning, "mirroring.md#compacted-topics",
+		"Compacted partitions may have missed tombstones, and are being repaired.")
+	MirrorBehind = define("mirror-behind", Mirror, Warning, "mirroring.md#monitoring",
+		"Partitions are more than 5 minutes behind the source.")
+	MirrorTopicRecreated = define("mirror-topic-recreated", Mirror, Warning, "mirroring.md#retention",
+		"The source has recreated a topic, and the copy of the earlier one waits for the delay.")
 	MirrorMissedRecords = define("mirror-missed-records", Mirror, Warning, "mirroring.md#retention",
-		"The source has deleted records before they were copied.")
+		"The source has deleted records before they were copied. It is a notice if an application has purged them.")
 	MirrorSourceWritten = define("mirror-source-written", Mirror, Warning, "mirroring.md#states",
 		"The source has received records after a promotion.")
 	MirrorPromoting = define("mirror-promoting", Mirror, Warning, "mirroring.md#states",
@@ -208,8 +212,14 @@ var (
 		"ACLs or quotas cannot be copied. The first failure is a notice.")
 	MirrorAccessSkipped = define("mirror-access-skipped", Mirror, Notice, "mirroring.md#acls-and-quotas",
 		"Some ACLs or quotas are not copied.")
-	MirrorPaused = define("mirror-paused", Mirror, Notice, "mirroring.md#states",
-		"The mirror is paused.")
+	MirrorPaused = define("mirror-paused", Mirror, Warning, "mirroring.md#states",
+		"The mirror is paused. The first 5 minutes are a notice.")
+	MirrorDrill = define("mirror-drill", Mirror, Warning, "disaster-recovery.md#run-a-drill",
+		"A drill is running. The first 5 minutes are a notice.")
+	MirrorUsersMissing = define("mirror-users-missing", Mirror, Warning, "mirroring.md#acls-and-quotas",
+		"Applications of the source could not authenticate here.")
+	MirrorSchemasMissing = define("mirror-schemas-missing", Mirror, Notice, "mirroring.md#schema-registry",
+		"The source's schemas are not copied, served or enforced here.")
 	RestoreIncomplete = define("restore-incomplete", Mirror, Warning, "backup.md#restore",
 		"Topics are read-only while they are restored from a backup.")
 )

@@ -270,7 +270,7 @@ func (f *fetcher) fetch(round context.Context) {
 	}
 	f.loggedAt, f.failingSince = time.Time{}, time.Time{}
 	if f.source != nil {
-		f.contact.Store(&sourceContact{sent: began.UnixMilli()})
+		f.reachedSource(began.UnixMilli(), a.Withheld)
 	}
 	f.size.observe(a, f.request.MaxBytes, time.Since(began))
 	for i := range a.Partitions {

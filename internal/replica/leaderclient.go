@@ -54,6 +54,7 @@ type LeaderResponse struct {
 	Err        error
 	SessionID  int32
 	Partitions []ResponsePartition
+	Withheld   bool // a quota has emptied it, so it does not mean that nothing has changed
 }
 
 // A ResponsePartition is one partition of a LeaderResponse.

@@ -94,8 +94,9 @@ type mirrorCopy struct {
 
 // A sourceContact is the outcome of a fetcher's last request to a source.
 type sourceContact struct {
-	sent int64 // of the last request that has succeeded
-	err  error
+	sent     int64 // of the last request that has succeeded
+	complete int64 // likewise, unless the source has withheld the response
+	err      error
 }
 
 // Mirror makes the leader of a mirrored partition copy as o says. With nil it stops. Calls for one partition must not be
@@ -138,7 +139,7 @@ func (p *Partition) MirrorStatus() MirrorStatus {
 		contact := f.contact.Load()
 		s.Fetched = contact.sent
 		if s.Verified && log.Offsets().End >= s.SourceEnd { // a fetch session omits the partitions that have not changed
-			s.Contact = max(s.Contact, contact.sent)
+			s.Contact = max(s.Contact, contact.complete)
 			s.CaughtUp, s.Current = max(s.CaughtUp, s.confirmed, s.Contact-f.source.DeposedMax.Milliseconds()), s.Contact
 		}
 		if contact.err != nil {

@@ -86,10 +86,20 @@ func (f *fetcher) report(w *followedPartition, change func(*MirrorStatus)) {
 	}
 }
 
+// reachedSource records a response to the request that was sent at the given time.
+func (f *fetcher) reachedSource(sent int64, withheld bool) {
+	c := &sourceContact{sent: sent, complete: sent}
+	if withheld {
+		c.complete = f.contact.Load().complete
+	}
+	f.contact.Store(c)
+}
+
 // lostSource makes each partition compare its last batch again, because the next connection may reach another log.
 func (f *fetcher) lostSource(err error, canceled bool) {
 	if !canceled {
-		f.contact.Store(&sourceContact{sent: f.contact.Load().sent, err: err})
+		last := f.contact.Load()
+		f.contact.Store(&sourceContact{sent: last.sent, complete: last.complete, err: err})
 		f.source.Changed()
 	}
 	f.steady = false

@@ -58,6 +58,7 @@ type mirrorRow struct {
 	*mirroring.Mirror
 	Figures               mirrorFigures
 	Contact, GroupsSynced time.Time
+	Readiness, Retention  string
 }
 
 type mirrorTopicRow struct {
@@ -82,7 +83,10 @@ func timeOfMillis(ms int64) time.Time {
 }
 
 func mirrorRowOf(m *mirroring.Mirror) mirrorRow {
-	return mirrorRow{m, mirrorFiguresOf(m.State, m.Progress, len(m.Problems) > 0), timeOfMillis(m.LastContact), timeOfMillis(m.Groups.Synced)}
+	return mirrorRow{
+		m, mirrorFiguresOf(m.State, m.Progress, len(m.Problems)+len(m.Risks) > 0), timeOfMillis(m.LastContact), timeOfMillis(m.Groups.Synced),
+		render.MirrorReadiness(m), render.MirrorRetention(m.Definition),
+	}
 }
 
 func mirrorTopicRowOf(t *mirroring.Topic) mirrorTopicRow {
@@ -95,7 +99,7 @@ func mirrorTopicRowOf(t *mirroring.Topic) mirrorTopicRow {
 			row.Missed += p.Missed.Records
 		}
 	}
-	row.Figures = mirrorFiguresOf(t.State, t.Progress, row.Reason != "" || row.Missed > 0)
+	row.Figures = mirrorFiguresOf(t.State, t.Progress, row.Reason != "")
 	return row
 }
 
@@ -145,7 +149,7 @@ func mirrorPage(r *request, name, topic string) (*page, error) {
 		p.Title, p.Parents, v.Topic = topic, append(p.Parents, link{Label: name, URL: urlOf("mirrors", "name", name)}), &topics[0]
 		var rows []mirrorPartitionRow
 		for _, part := range v.Topic.Partitions {
-			figures := mirrorFiguresOf(part.State, part.Progress, part.Reason != "" || part.Missed != nil)
+			figures := mirrorFiguresOf(part.State, part.Progress, part.Reason != "")
 			rows = append(rows, mirrorPartitionRow{part, figures, timeOfMillis(part.LastContact)})
 		}
 		v.Partitions, err = mirrorPartitionListing().apply(r, rows)

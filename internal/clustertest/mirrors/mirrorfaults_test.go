@@ -187,7 +187,7 @@ func TestSourceStartPassesMirror(t *testing.T) {
 				target.AwaitCaughtUp()
 				missed := target.Status().Topics[0].Partitions[0].Missed
 				target.Want("missed", []any{missed.First, missed.End, missed.Records}, "[2 4 2]")
-				target.WantProblem("deleted the offsets 2 to 3 before they were copied")
+				target.WantHealth(1, true, "deleted the offsets 2 to 3 before they were copied")
 				source.Must(source.DeleteBefore("t", 5))
 				for _, node := range target.Nodes {
 					target.LeadWith("t", int32(node))
@@ -265,7 +265,7 @@ func TestMirrorMissesTombstone(t *testing.T) {
 		source.Write("t", "deleted=")
 		source.Write("whole", "b=1")
 		time.Sleep(35 * time.Second)
-		target.WantProblem("may miss tombstones")
+		target.Want("risks", risks(target.Status()), "[mirror-paused]")
 		for i := range 8 {
 			source.Write("t", fmt.Sprint("other", i, "=1"))
 			time.Sleep(20 * time.Second)
@@ -333,7 +333,7 @@ func TestMirrorOfRestoredCompactedSource(t *testing.T) {
 // The source has deleted all of its records, first while the copy was empty and then after its end.
 func TestMirrorMissesAllRecords(t *testing.T) {
 	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
-		source.Create("t", 1)
+		source.Create("t", 1, "retention.bytes=1000000")
 		target.MirrorFrom(source, func(d *mirroring.Definition) { d.LocalRetention = true })
 		for _, end := range []int64{2, 5} {
 			target.AwaitCaughtUp()

@@ -12,13 +12,14 @@ type State string
 const (
 	Mirroring State = "mirroring"
 	Paused    State = "paused"
-	Failed    State = "failed" // the copy is kept and can be read, but does not follow the source
+	Failed    State = "failed"  // the copy is kept and can be read, but does not follow the source
+	Deleted   State = "deleted" // the source has deleted the topic, and the copy stays at least for the delay
 	Promoting State = "promoting"
 	Promoted  State = "promoted"
 )
 
 // States returns all states. The state of a whole is the first of these that one of its parts has.
-func States() []State { return []State{Failed, Promoting, Paused, Mirroring, Promoted} }
+func States() []State { return []State{Failed, Promoting, Paused, Mirroring, Deleted, Promoted} }
 
 // Combine returns the state of a whole with two parts. An empty state stands for no part.
 func (s State) Combine(other State) State {
@@ -67,6 +68,22 @@ type Mirror struct {
 
 	Problems []string `json:"problems,omitempty"` // these fail the health check
 	Notices  []string `json:"notices,omitempty"`
+
+	// Ready means that a failover would work now, and would lose only the Lag. Otherwise Risks has the reasons, unless the mirror is
+	// promoted. Each of them is also one of the Problems, or one of the Notices while it is new.
+	Ready bool   `json:"ready"`
+	Risks []Risk `json:"risks,omitempty"`
+}
+
+// A Risk is a reason why a failover would not work as expected.
+type Risk struct {
+	Code string `json:"code,omitempty"` // see docs/problems.md
+	Text string `json:"text"`
+}
+
+// HasRisk reports whether a problem or a notice is one of the Risks.
+func (m *Mirror) HasRisk(text string) bool {
+	return slices.ContainsFunc(m.Risks, func(r Risk) bool { return r.Text == text })
 }
 
 // Progress is how much of the source a copy has. Promoted partitions do not count.
@@ -141,6 +158,9 @@ type Missed struct {
 	End     int64 `json:"end"`
 	Time    int64 `json:"time"`
 	Records int64 `json:"records"` // of all ranges
+
+	// Purged means that the copy was not behind by the retention, so an application has deleted the latest range.
+	Purged bool `json:"purged,omitempty"`
 }
 
 // After returns the description of one range together with the earlier ones, which may be nil. A repeated report of a range

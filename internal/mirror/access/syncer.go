@@ -41,6 +41,8 @@ type Syncer struct {
 	turn   chan struct{} // holds a token during a round
 	status atomic.Pointer[Status]
 
+	uncopied atomic.Pointer[uncopied]
+
 	// rounds counts the copies of ACLs that have begun. applied is the last one that has succeeded, and turn guards it.
 	rounds  atomic.Int64
 	applied int64
@@ -53,6 +55,7 @@ func New(o Options) *Syncer {
 	}
 	s := &Syncer{o: o, turn: make(chan struct{}, 1)}
 	s.status.Store(new(Status))
+	s.uncopied.Store(new(uncopied))
 	return s
 }
 

@@ -109,9 +109,9 @@ func (l *leader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.Le
 		if l.byID = resp.version >= fetchByID; incremental && l.byID != wasByID {
 			return &replica.LeaderResponse{Err: replica.ErrSessionTopicID}, nil
 		}
+		resp.result.Withheld = resp.throttleMillis > 0 && resp.result.Err == nil && len(resp.result.Partitions) == 0
 		// The caller would take a full response without partitions for a fault.
-		withheld := !incremental && resp.throttleMillis > 0 && resp.result.Err == nil && len(resp.result.Partitions) == 0
-		if !withheld || attempt == throttledAttempts {
+		if incremental || !resp.result.Withheld || attempt == throttledAttempts {
 			return &resp.result, nil
 		}
 	}

@@ -101,11 +101,14 @@ func EpochFor(own, source int32) int32 {
 	return max(source, 0) + metadata.EpochMargin
 }
 
+// DeadLettersKey is copied only once the source has set it on a topic, because it has the same default in every cluster.
+const DeadLettersKey = "errors.deadletterqueue.group.enable"
+
 // ConfigKeys returns the topic configs that a mirror copies. The others concern placement, replication, throttles, tiered storage
 // or validation, which depend on the cluster.
 func ConfigKeys() []string {
 	return []string{
-		"cleanup.policy", "compression.type", "delete.retention.ms", "gregor.compaction.strategy", "gregor.compaction.strategy.header",
+		"cleanup.policy", "compression.type", "delete.retention.ms", DeadLettersKey, "gregor.compaction.strategy", "gregor.compaction.strategy.header",
 		"max.compaction.lag.ms", "max.message.bytes", "message.timestamp.after.max.ms", "message.timestamp.before.max.ms",
 		"message.timestamp.type", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "retention.bytes", "retention.ms", "segment.bytes",
 		"segment.ms",

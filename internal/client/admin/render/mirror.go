@@ -88,9 +88,9 @@ type MirrorFigures struct {
 	Percent int // the number in Copied, or -1
 }
 
-// MirrorFiguresOf formats a progress. No figure applies after a promotion.
+// MirrorFiguresOf formats a progress. No figure applies after a promotion, or to a topic that the source lacks.
 func MirrorFiguresOf(state mirroring.State, p mirroring.Progress) MirrorFigures {
-	if state == mirroring.Promoted {
+	if state == mirroring.Promoted || state == mirroring.Deleted && p.Lag.Records != nil {
 		return MirrorFigures{Percent: -1}
 	}
 	f := MirrorFigures{known(p.Lag.Records, integer), known(p.Lag.Seconds, seconds), unknownFigure, known(p.RemainingSeconds, seconds), -1}
@@ -165,8 +165,39 @@ func mirrorSummary(m *mirroring.Mirror) string {
 				human.Count(m.Records+*m.Lag.Records, "record"), known(m.RemainingSeconds, seconds))})
 		}
 		rows = append(rows, []string{"group offsets:", groupSync(m.Groups)})
+		if readiness := MirrorReadiness(m); readiness != "" {
+			rows = append(rows, []string{"failover:", readiness})
+		}
 	}
 	return fmt.Sprintf("mirror %s: %s, %s, %s\n", m.Name, m.State, human.Count(m.NumTopics, "topic"), human.Count(m.NumPartitions, "partition")) + indent(align(rows))
+}
+
+// MirrorReadiness says whether a failover would work. It is empty if that does not apply, or if the brokers do not tell.
+func MirrorReadiness(m *mirroring.Mirror) string {
+	switch {
+	case m.State == mirroring.Promoted || m.Definition.Backup != "":
+	case m.Ready && m.Lag.Records != nil && *m.Lag.Records > 0:
+		return "ready; it would lose " + human.Count(*m.Lag.Records, "record")
+	case m.Ready:
+		return "ready"
+	case len(m.Risks) > 0:
+		return "not ready"
+	}
+	return ""
+}
+
+// MirrorRetention says what deletes the records of a copy.
+func MirrorRetention(d mirroring.Definition) string {
+	follows := "follows the source after " + human.Duration(d.Delay())
+	switch {
+	case d.LocalRetention && d.DelayMs == nil:
+		return "local"
+	case d.LocalRetention:
+		return "local, and " + follows
+	case d.DelayMs == nil:
+		return "follows the source"
+	}
+	return follows
 }
 
 func definitionRows(d mirroring.Definition) [][]string {
@@ -185,11 +216,7 @@ func definitionRows(d mirroring.Definition) [][]string {
 	if d.Quotas {
 		copies += ", quotas"
 	}
-	retention := "follows the source"
-	if d.LocalRetention {
-		retention = "local"
-	}
-	rows := [][]string{{"copies:", human.Printable(copies)}, {"retention:", retention}}
+	rows := [][]string{{"copies:", human.Printable(copies)}, {"retention:", MirrorRetention(d)}}
 	if d.BytesPerSecond > 0 {
 		rows = append(rows, []string{"throttle:", human.Bytes(d.BytesPerSecond) + "/s for each broker"})
 	}

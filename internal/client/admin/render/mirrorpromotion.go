@@ -40,6 +40,9 @@ func (p mirroredPartition) copiedEnd() int64 {
 
 // missing returns how many records the source was known to have beyond the copy, or nil.
 func (p mirroredPartition) missing() *int64 {
+	if p.State == mirroring.Deleted {
+		return p.Lag.Records
+	}
 	if p.SourceEnd < 0 || p.copiedEnd() < 0 {
 		return nil
 	}
