@@ -97,7 +97,7 @@ func (s *suite) tryWrongUsers(ctx context.Context) error {
 }
 
 func (s *suite) firstCopy(ctx context.Context) error {
-	if _, err := s.create(ctx, mainMirror, "SCRAM-SHA-512", "--topics", ".*", "--exclude", standbyTopic); err != nil {
+	if _, err := s.create(ctx, mainMirror, "SCRAM-SHA-512", "--topics", ".*", "--exclude", standbyTopic, "--delay", "2s"); err != nil {
 		return err
 	}
 	want, err := s.source.contents(ctx, historyTopics...)
@@ -146,7 +146,7 @@ func (s *suite) compareTopics(ctx context.Context) error {
 func (s *suite) followChanges(ctx context.Context) error {
 	added, err := s.source.admin.CreatePartitions(ctx, 1, "zstd")
 	err = cmp.Or(err, added.Error(),
-		s.source.setConfig(ctx, "gzip", "retention.ms", "86400000"),
+		s.source.setConfig(ctx, "gzip", "retention.ms", "8640000000"),
 		s.source.create(ctx, "later", 1, nil),
 		s.source.create(ctx, ordersTopic, ordersPartitions, nil),
 		s.source.create(ctx, countsTopic, 1, nil),
@@ -161,7 +161,7 @@ func (s *suite) followChanges(ctx context.Context) error {
 
 // awaitConfig waits for the config that followChanges has set. It runs much later, because a mirror reads configs rarely.
 func (s *suite) awaitConfig(ctx context.Context) error {
-	return eventually(ctx, func() error { return s.target.hasConfig(ctx, "gzip", "retention.ms", "86400000") })
+	return eventually(ctx, func() error { return s.target.hasConfig(ctx, "gzip", "retention.ms", "8640000000") })
 }
 
 func (s *suite) verify(ctx context.Context) error {
