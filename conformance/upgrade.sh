@@ -7,8 +7,10 @@
 . ./ledger/previous.sh
 # shellcheck source=/dev/null
 . ./ledger/losses.sh
+# shellcheck source=/dev/null
+. ./ledger/mirrors.sh
 
-choose_parts 0bcc617a 2044bd9f losses || return
+choose_parts 0bcc617a 2044bd9f losses mirrors || return
 
 previous_begins() { trio_start "$PREVIOUS" 1 2 3 && trio_healthy && trio_topics && trio_begin_load && trio_verify; }
 
@@ -66,3 +68,4 @@ for release in 0bcc617a 2044bd9f; do
   for quorum_kind in ${QUORUMS:-static dynamic}; do from_release "$release" upgrade_with "$quorum_kind"; done
 done
 if has_part losses; then from_release 2044bd9f upgrade_with_losses; fi
+if has_part mirrors; then from_release 2044bd9f upgrade_with_mirrors; fi
