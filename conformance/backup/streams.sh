@@ -3,18 +3,8 @@
 
 STREAMS=$BACKUP/streams
 
-build_applications() {
-  mkdir -p "$STREAMS/tmp" &&
-    mvn -q -B -f java/groups/pom.xml -Dkafka.version="$KAFKA" dependency:copy-dependencies \
-      -DoutputDirectory="$STREAMS/classes" -DincludeArtifactIds=kafka-streams,rocksdbjni &&
-    javac -J-XX:TieredStopAtLevel=1 -proc:none -cp "$JARS/*:$STREAMS/classes/*" -d "$STREAMS/classes" java/backup/*.java
-}
-
-# applications COMMAND... sends a command to the program Applications, and succeeds if its response is "ok".
-applications() {
-  local response
-  echo "$*" >&"${APPLICATIONS[1]:-}" && read -r -t 900 response <&"${APPLICATIONS[0]}" && echo "$response" && [ "$response" = ok ]
-}
+# shellcheck source=/dev/null
+. ./backup/applications.sh
 
 lacks_first_record() { # TOPIC
   [ "$(timeout 20 kcat -C -q -b "$BROKER" -t "$1" -p 0 -o beginning -c 1 -X isolation.level=read_uncommitted -f '%o')" -gt 0 ]
@@ -64,14 +54,10 @@ resumes() { # exactly-once|at-least-once TIME FLAG
 streams_part() {
   local failed=${FAILED:?} seed=${SEED:-$RANDOM} count=2 pid round guarantee time flag
   [ -z "${LONG:-}" ] || count=20
-  check "streams: the applications are built" build_applications
+  check "streams: the applications are built" build_applications "$STREAMS"
   [ "$FAILED" = "$failed" ] || return
-  coproc APPLICATIONS {
-    exec java -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "${LOG4J[@]}" -Djava.io.tmpdir="$STREAMS/tmp" \
-      -cp "$JARS/*:$STREAMS/classes/*:$STREAMS/classes" Applications 2>>"${LOG:?}"
-  }
+  run_applications "$STREAMS" Applications
   pid=$!
-  PIDS+=("$pid")
   check "streams: the repartition topic is purged, and the changelog is compacted" start_applications
   for round in 1 2 3; do check "streams: slow backup $round is complete" back_up_slowly; done
   check "streams: the applications have run throughout" applications stop

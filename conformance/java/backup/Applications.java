@@ -30,6 +30,7 @@ final class Applications implements AutoCloseable {
     static final int PARTITIONS = 3, KEYS = 20, ORDERS_PER_KEY = 25, FIRST_NEW_ORDER = 1_000_000;
     static final Duration POLL = Duration.ofMillis(100), LAG = Duration.ofSeconds(2), TIMEOUT = Duration.ofMinutes(3);
     static final String STORE = "counts";
+    static Applications original;
 
     final String broker;
     final Producer<String, String> producer;
@@ -40,23 +41,31 @@ final class Applications implements AutoCloseable {
     volatile boolean closed;
 
     public static void main(String[] args) {
-        Applications original = null;
-        for (var input = new Scanner(System.in); input.hasNextLine(); ) {
-            var words = input.nextLine().split(" ");
-            try {
-                switch (words[0]) {
-                    case "start" -> {
-                        original = new Applications(words[1], LAG);
-                        original.tasks.add(original.threads.submit(original::writeOrders));
-                    }
-                    case "stop" -> original.close();
-                    case "exactly-once", "at-least-once" -> {
-                        try (var restored = new Applications(words[1], Duration.ZERO)) {
-                            restored.audit(original.ordersBefore(Instant.parse(words[2])), words[0].equals("exactly-once"));
-                        }
-                    }
-                    default -> throw new IllegalArgumentException("unknown command " + words[0]);
+        serve(words -> {
+            switch (words[0]) {
+                case "start" -> {
+                    original = new Applications(words[1], LAG);
+                    original.tasks.add(original.threads.submit(original::writeOrders));
                 }
+                case "stop" -> original.close();
+                case "exactly-once", "at-least-once" -> {
+                    try (var restored = new Applications(words[1], Duration.ZERO)) {
+                        restored.audit(original.ordersBefore(Instant.parse(words[2])), words[0].equals("exactly-once"));
+                    }
+                }
+                default -> throw new IllegalArgumentException("unknown command " + words[0]);
+            }
+        });
+    }
+
+    interface Commands {
+        void run(String[] words) throws Exception;
+    }
+
+    static void serve(Commands commands) {
+        for (var input = new Scanner(System.in); input.hasNextLine(); ) {
+            try {
+                commands.run(input.nextLine().split(" "));
                 System.out.println("ok");
             } catch (Exception e) {
                 e.printStackTrace();
@@ -66,13 +75,15 @@ final class Applications implements AutoCloseable {
         System.exit(0);
     }
 
-    Applications(String broker, Duration lag) throws Exception {
+    Applications(String broker, Duration lag, String... streamsSettings) throws Exception {
         this.broker = broker;
         producer = new KafkaProducer<>(config(), new StringSerializer(), new StringSerializer());
-        streams = new KafkaStreams(topology(), config("application.id=counter", "processing.guarantee=exactly_once_v2",
+        var config = config("application.id=counter", "processing.guarantee=exactly_once_v2",
             "default.key.serde=" + Serdes.StringSerde.class.getName(), "default.value.serde=" + Serdes.StringSerde.class.getName(),
             "statestore.cache.max.bytes=0", "commit.interval.ms=200", "repartition.purge.interval.ms=5000", "transaction.timeout.ms=600000",
-            "state.dir=" + Files.createTempDirectory("counter")));
+            "state.dir=" + Files.createTempDirectory("counter"));
+        config.putAll(config(streamsSettings));
+        streams = new KafkaStreams(topology(), config);
         streams.start();
         tasks.add(threads.submit(() -> writeInvoices(lag)));
     }
@@ -109,13 +120,19 @@ final class Applications implements AutoCloseable {
         return new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
     }
 
-    Future<RecordMetadata> send(int order) {
-        return producer.send(new ProducerRecord<>("orders", order % PARTITIONS, null, String.valueOf(order)));
+    static ProducerRecord<String, String> recordOf(int order) {
+        return new ProducerRecord<>("orders", order % PARTITIONS, null, String.valueOf(order));
+    }
+
+    void forward(ConsumerRecords<String, String> orders, String topic) throws Exception {
+        var sent = new ArrayList<Future<RecordMetadata>>();
+        for (var r : orders) sent.add(producer.send(new ProducerRecord<>(topic, r.partition(), null, r.value())));
+        for (var result : sent) result.get();
     }
 
     Void writeOrders() throws Exception {
         for (int order = 0; !closed; order++) {
-            send(order).get();
+            producer.send(recordOf(order)).get();
             acknowledged.put(String.valueOf(order), Instant.now());
             Thread.sleep(15);
         }
@@ -133,9 +150,7 @@ final class Applications implements AutoCloseable {
                 var orders = consumer.poll(POLL);
                 if (orders.isEmpty()) continue;
                 Thread.sleep(lag.toMillis());
-                var sent = new ArrayList<Future<RecordMetadata>>();
-                for (var r : orders) sent.add(producer.send(new ProducerRecord<>("invoices", r.partition(), null, r.value())));
-                for (var invoice : sent) invoice.get();
+                forward(orders, "invoices");
                 consumer.commitSync();
             }
         }
@@ -146,7 +161,7 @@ final class Applications implements AutoCloseable {
     void audit(List<String> required, boolean exact) throws Exception {
         var last = new ArrayList<String>();
         for (int order = FIRST_NEW_ORDER; last.size() < PARTITIONS * KEYS; order++) {
-            send(order);
+            producer.send(recordOf(order));
             last.add(String.valueOf(order));
         }
         var orders = readUntil("orders", last);
@@ -174,7 +189,10 @@ final class Applications implements AutoCloseable {
         var values = new ArrayList<String>();
         try (var consumer = consumer()) {
             consumer.assign(IntStream.range(0, PARTITIONS).mapToObj(p -> new TopicPartition(topic, p)).toList());
-            for (var deadline = Instant.now().plus(TIMEOUT); !values.containsAll(last); ) {
+            for (var deadline = Instant.now().plus(TIMEOUT); !new HashSet<>(values).containsAll(last); ) {
+                for (var task : tasks) {
+                    if (task.isDone()) task.get();
+                }
                 if (Instant.now().isAfter(deadline) || streams.state() == KafkaStreams.State.ERROR) {
                     throw new TimeoutException("the new orders have not reached topic " + topic + ", and Streams is in state " + streams.state());
                 }
