@@ -83,7 +83,8 @@ func (r *run) addFeatures(ctx context.Context) error {
 	if err := r.mirror.start(ctx); err != nil {
 		return err
 	}
-	err = r.mirror.do(ctx, "mirror", "create", mirrorName, "--from", strings.Join(r.main.servers(), ","), "--from-config", r.adminConfig(), "--topics", `load\..*|_schemas`)
+	err = r.mirror.do(ctx, "mirror", "create", mirrorName, "--from", strings.Join(r.main.servers(), ","), "--from-config", r.adminConfig(),
+		"--topics", `load\..*|_schemas`, "--delay", "10s") // with the default delay, the copy would grow for a day
 	if err != nil {
 		return err
 	}
