@@ -49,26 +49,22 @@ func (s *simulation) auditMirror() {
 		return errors.Join(original.difference(copied), s.checkCopy(ctx, s.standby, s.schemas.registered()))
 	}
 	defer s.standby.stop()
-	s.commandStandby("the mirror's catching up", s.recoverTable)
+	s.commandStandby("the mirror's catching up", checkCaughtUp)
 	s.insist("comparing the mirror", catchUpTimeout, compare)
 	s.commandStandby("promoting the mirror", promote)
 	s.insist("comparing the promoted mirror", serviceTimeout, compare)
 }
 
-// recoverTable returns an error until the mirror has no lag. Only the compacted topic may have failed, because its tombstones expire
-// during a fault. recoverTable has that topic copied again.
-func (s *simulation) recoverTable(ctx context.Context, c *admin.Client) error {
+// checkCaughtUp returns an error until the mirror has no lag.
+func checkCaughtUp(ctx context.Context, c *admin.Client) error {
 	m, err := c.DescribeMirror(ctx, mirrorName, "")
 	if err != nil {
 		return err
 	}
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
-			if p.State == mirroring.Failed && t.Name == tableTopic {
-				_, err = c.RecoverMirror(ctx, mirrorName, tableTopic, true)
-			}
 			if p.State != mirroring.Mirroring || p.Lag.Records == nil || *p.Lag.Records > 0 {
-				return errors.Join(fmt.Errorf("%s-%d is %s at offset %d of %d: %s", t.Name, p.Partition, p.State, p.LogEnd, p.SourceEnd, p.Reason), err)
+				return fmt.Errorf("%s-%d is %s at offset %d of %d: %s", t.Name, p.Partition, p.State, p.LogEnd, p.SourceEnd, p.Reason)
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -36,6 +37,7 @@ var (
 type mirrorPlan struct {
 	topics         []string
 	tombstonesKept time.Duration // delete.retention.ms
+	delay          time.Duration // of the deletions
 	localRetention bool
 	failback       bool
 }
@@ -62,8 +64,9 @@ type mirrorRun struct {
 
 	histories map[topic.Partition]*histories
 	deleted   map[topic.Partition][]deletion
+	dropped   []droppedTopic
 
-	disputedKeys []string // of tableTopic; see recordLostTombstones
+	disputedKeys []string // of tableTopic; see recordLostTombstones and acceptDeletedKeys
 
 	leg
 }
@@ -89,6 +92,12 @@ type leg struct {
 
 // A deletion is a DeleteRecords request at the source.
 type deletion struct{ before, time int64 }
+
+// A droppedTopic was deleted at the source between two times.
+type droppedTopic struct {
+	name         string
+	began, ended time.Time
+}
 
 // RunMirror is like Run, for two clusters. One is mirrored to the other, which is then promoted, and often mirrored back.
 func RunMirror(seed uint64, history *slog.Logger) Result {
@@ -120,6 +129,7 @@ func newMirrorRun(seed uint64, history *slog.Logger) *mirrorRun {
 	}
 	m.plainPartitions.Store(1 + m.rng.Int32N(2))
 	m.source, m.target = newSite(a, "a", ""), newSite(b, "b", pick(m.rng, []string{"", "c2Vjb25kLXNpdGUtb2YtMg", "c2Vjb25kLXNpdGUtb2YtMg"}))
+	m.delay = pick(m.rng, []time.Duration{4 * time.Second, 20 * time.Second, mirroring.DefaultDelay})
 	m.delayLinks(m.source.nodes, m.target.nodes, siteDelay)
 	return m
 }

@@ -77,10 +77,16 @@ func (m *mirrorRun) auditServed(p topic.Partition) error {
 	return m.auditCommitted(p)
 }
 
-// mayDisappear reports whether the source's log start or compaction accounts for an entry that the copy v lacks.
+// mayDisappear reports whether a deletion at the source or compaction accounts for an entry that the copy v lacks.
 func (m *mirrorRun) mayDisappear(p topic.Partition, e entry, v *logView) bool {
+	due := time.Now().Add(-m.delay)
+	if slices.ContainsFunc(m.dropped, func(d droppedTopic) bool {
+		return d.name == p.Topic && e.time <= d.ended.UnixMilli() && d.began.Before(due)
+	}) {
+		return true
+	}
 	if p != tablePartition {
-		return !m.localRetention && e.offset < m.deletedBefore(p)
+		return slices.ContainsFunc(m.deleted[p], func(d deletion) bool { return e.offset < d.before && d.time <= due.UnixMilli() })
 	}
 	if e.offset >= v.end && !m.recovered {
 		return false
@@ -102,7 +108,7 @@ func (m *mirrorRun) deletedBefore(p topic.Partition) (offset int64) {
 	return offset
 }
 
-// auditCommitted checks that a read_committed consumer gets no aborted record and no deleted key.
+// auditCommitted checks that a read_committed consumer gets no aborted record, and no deleted key unless the mirror warns of that.
 func (m *mirrorRun) auditCommitted(p topic.Partition) error {
 	if p.Topic == plainTopic {
 		return nil
@@ -117,14 +123,48 @@ func (m *mirrorRun) auditCommitted(p topic.Partition) error {
 			m.violate("a read_committed consumer gets %q at offset %d of %v, whose transaction was aborted", r.Value, r.Offset, p)
 		}
 	}
-	table, last := tableOf(records), records[len(records)-1]
-	for _, w := range m.load.ackedBefore(p, last.Timestamp) { // the last record is newer, so it is of the same history
-		r := table[w.key]
-		if w.value == "" && r != nil && r.Offset < w.offset && w.offset < last.Offset {
-			m.violate("the copy has the key %q at offset %d, although it reaches past its tombstone at offset %d", w.key, r.Offset, w.offset)
+	if p != tablePartition || len(m.deletedKeysIn(records)) == 0 {
+		return nil
+	}
+	status, err := m.describe()
+	if err != nil || !status.Ready && warnsOfDeletedKeys(status) {
+		m.record("the copy has deleted keys until its repair")
+		return err
+	}
+	again, err := m.target.readCommitted(p) // a repair may have ended before the description
+	for _, key := range m.deletedKeysIn(records) {
+		if slices.Contains(m.deletedKeysIn(again), key) {
+			m.violate("the copy has the key %q although it reaches past its tombstone, and its risks are %v", key, status.Risks)
 		}
 	}
-	return nil
+	return err
+}
+
+func warnsOfDeletedKeys(report any) bool {
+	return strings.Contains(string(marshal(report)), "missed tombstones")
+}
+
+// acceptDeletedKeys is for a failover that has warned of them. They stay, because no source is left for a repair.
+func (m *mirrorRun) acceptDeletedKeys() {
+	m.record("failover before a repair")
+	for n := range m.keys.Load() / 2 {
+		m.disputedKeys = append(m.disputedKeys, fmt.Sprint("k", n))
+	}
+}
+
+// deletedKeysIn returns the keys that a copy of tablePartition has although it reaches past their tombstones.
+func (m *mirrorRun) deletedKeysIn(records []*kgo.Record) (keys []string) {
+	if len(records) == 0 {
+		return nil
+	}
+	table, last := tableOf(records), records[len(records)-1]
+	for _, w := range m.load.ackedBefore(tablePartition, last.Timestamp) { // the last record is newer, so it is of the same history
+		r := table[w.key]
+		if w.value == "" && r != nil && r.Offset < w.offset && w.offset < last.Offset {
+			keys = append(keys, w.key)
+		}
+	}
+	return onlyIn(keys, m.disputedKeys)
 }
 
 // checkCause reports a failure of a partition for which nothing has happened.
@@ -137,8 +177,6 @@ func (m *mirrorRun) checkCause(p topic.Partition, reason string) {
 		happened bool
 	}{
 		{"deleted the topic", slices.Contains(m.recreated, p.Topic)},
-		{"delete.retention.ms", p == tablePartition && m.hasStalled()},
-		{"before they were copied", m.localRetention && m.deletedBefore(p) > 0},
 		{"no record in common", m.name != firstMirror && m.deletedBefore(p) > 0},
 		{"was truncated", m.rewound},
 		{"was restored", m.rewound},
@@ -150,12 +188,6 @@ func (m *mirrorRun) checkCause(p topic.Partition, reason string) {
 		}
 	}
 	m.violate("%v has failed without a cause: %s", p, reason)
-}
-
-// hasStalled reports whether the compacted topic may have been behind for too long since the mirror last caught up.
-func (m *mirrorRun) hasStalled() bool {
-	c := m.copies[tablePartition]
-	return c != nil && max(c.stalled, time.Since(c.advanced)) > m.tombstonesKept/2
 }
 
 // readSource returns what a consumer gets at the source.

@@ -115,7 +115,7 @@ func (m *mirrorRun) insist(action mirroring.Action) {
 }
 
 func (m *mirrorRun) definition(failback bool) *mirroring.Definition {
-	d := &mirroring.Definition{Topics: ".*", LocalRetention: m.localRetention, Failback: failback}
+	d := &mirroring.Definition{Topics: ".*", LocalRetention: m.localRetention, Failback: failback, DelayMs: new(m.delay.Milliseconds())}
 	for _, n := range m.source.nodes {
 		d.Bootstrap = append(d.Bootstrap, address(n.host, clientPort))
 	}
@@ -150,6 +150,7 @@ func (m *mirrorRun) catchUp() {
 			return err
 		}
 		m.checkLag(status.Topics, asked)
+		m.deleteKeptCopies(status)
 		if status.State == mirroring.Failed {
 			m.remedy(status, risky)
 			risky = false
@@ -163,19 +164,31 @@ func (m *mirrorRun) catchUp() {
 		for _, p := range m.partitions() {
 			err = cmp.Or(err, m.compare(p, source[p]))
 		}
+		if err == nil && !status.Ready {
+			return fmt.Errorf("it is not ready: %v", status.Risks)
+		}
 		return err
 	})
 	m.auditCopy()
-	if m.hasStalled() {
-		m.pass(2 * time.Second) // after a crash, a leader knows only the time that it has stored, which takes a second
-	}
 	m.rewound, m.corrupt, m.recreated = false, false, nil
-	for _, c := range m.copies {
-		c.stalled = 0
+}
+
+// deleteKeptCopies deletes the copies of topics that the source has created again, unless the mirror must do that soon. It keeps them
+// if the source has deleted all topics.
+func (m *mirrorRun) deleteKeptCopies(status mirroring.Mirror) {
+	if m.delay < catchUpTimeout && len(onlyIn(m.topics, m.recreated)) > 0 {
+		return
+	}
+	for _, t := range status.Topics {
+		if slices.Contains(m.recreated, t.Name) && m.target.topicID(t.Name) != m.source.topicID(t.Name) {
+			m.auditCopy()
+			m.deleteTopic(m.target, t.Name)
+			m.forgetCopies(t.Name)
+		}
 	}
 }
 
-// remedy deletes the copies of topics that the source has created again, and recovers the other failed partitions.
+// remedy recovers the failed partitions.
 func (m *mirrorRun) remedy(status mirroring.Mirror, risky bool) {
 	all := statuses(status.Topics)
 	for _, p := range m.partitions() {
@@ -184,13 +197,6 @@ func (m *mirrorRun) remedy(status mirroring.Mirror, risky bool) {
 		}
 	}
 	m.auditCopy()
-	for _, t := range status.Topics {
-		if t.State == mirroring.Failed && slices.Contains(m.recreated, t.Name) && m.target.topicID(t.Name) != m.source.topicID(t.Name) {
-			m.deleteTopic(m.target, t.Name)
-			m.forgetCopies(t.Name)
-			return
-		}
-	}
 	r := mirroring.Request{Action: mirroring.Recover}
 	if risky {
 		_, _ = m.riskyCommand(r, 30*time.Millisecond) // the caller repeats it

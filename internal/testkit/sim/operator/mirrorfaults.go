@@ -76,9 +76,6 @@ func (m *mirrorRun) disturb(s *site) (end func()) {
 
 // victim picks a node for a fault, and counts the fault.
 func (m *mirrorRun) victim(s *site, fault string) *node {
-	if s == m.target {
-		m.forgetProgress()
-	}
 	n := pick(m.rng, s.nodes)
 	m.record(m.role(s)+": "+fault, "at", n)
 	return n

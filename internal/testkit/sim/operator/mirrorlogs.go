@@ -231,11 +231,17 @@ func (m *mirrorRun) recordHistory(s *site, p topic.Partition) {
 	}
 	h := m.histories[p]
 	for _, v := range s.scanLogs(p) {
+		v = m.withoutInsertedAborts(p, v)
 		h.logs = append(h.logs, v)
 		for _, e := range v.entries {
 			h.entries[e] = true
 		}
 	}
+}
+
+// withoutInsertedAborts omits the abort markers at deleted offsets. A copy that has missed such offsets ends its open transactions there.
+func (m *mirrorRun) withoutInsertedAborts(p topic.Partition, v *logView) *logView {
+	return &logView{entries: slices.DeleteFunc(slices.Clone(v.entries), func(e entry) bool { return e.kind == abortMarker && e.offset < m.deletedBefore(p) })}
 }
 
 // explain returns nil if one history can account for a whole copy. It ignores the entries that no scan has found, because the

@@ -34,6 +34,8 @@ var mirrorMistakes = []mirrorMistake{
 	{"added partition", true, false, (*mirrorRun).addPartition},
 	{"long pause", false, true, (*mirrorRun).pauseTooLong},
 	{"writes to the copy", false, true, (*mirrorRun).writeToCopy},
+	{"drill", false, true, (*mirrorRun).drill},
+	{"drill", false, true, (*mirrorRun).drill},
 	{"needless commands", false, true, (*mirrorRun).repeatCommands},
 	{"recreated mirror", true, true, (*mirrorRun).recreateMirror},
 }
@@ -141,7 +143,9 @@ func (m *mirrorRun) recreateTopic() {
 	name := pick(m.rng, m.topics)
 	m.recordHistories(m.source)
 	m.recreated = append(m.recreated, name)
+	began := time.Now()
 	m.deleteTopic(m.source, name)
+	m.dropped = append(m.dropped, droppedTopic{name, began, time.Now()})
 	m.load.forget()
 	m.pass(pick(m.rng, []time.Duration{0, 6 * time.Second}))
 	m.createTopic(m.source, name)

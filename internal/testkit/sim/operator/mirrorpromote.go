@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -141,6 +139,7 @@ func (m *mirrorRun) failOver() {
 	m.recordSourceEpochs()
 	end := pick(m.rng, []func() func(){m.loseSource, m.loseSource, m.cutSites, m.slowSites})()
 	m.pass(pick(m.rng, []time.Duration{0, time.Second, 3 * time.Second, 6 * time.Second}))
+	before, _ := m.describe() // the report of an interrupted failover is lost
 	asked := time.Now()
 	resp, err := m.riskyCommand(mirroring.Request{Action: mirroring.Failover}, 0)
 	report, repeated := resp.Promotion, err != nil || !resp.Promotion.Done // a partition that is promoted already has no lag
@@ -148,6 +147,9 @@ func (m *mirrorRun) failOver() {
 		report = m.complete(mirroring.Failover)
 	}
 	m.load.stop()
+	if warnsOfDeletedKeys(before) || warnsOfDeletedKeys(report) {
+		m.acceptDeletedKeys()
+	}
 	ends := m.auditPromoted(report)
 	for p, s := range statuses(report.Topics) {
 		known := m.load.endBefore(p, time.UnixMilli(s.LastContact).Add(-requestTimeout))
@@ -288,20 +290,4 @@ func (m *mirrorRun) prepareFailback(diverged bool) {
 	m.watchCopies()
 	time.Sleep(pick(m.rng, []time.Duration{0, 2 * time.Second, 14 * time.Second}))
 	m.recordHistories(m.target)
-	m.alignLogStarts()
-	for _, c := range m.copies {
-		c.stalled = time.Hour // the former source has been behind since the promotion
-	}
-}
-
-// alignLogStarts deletes the records that the new source has deleted, because a failback does not do that by itself. The former
-// source has them again after a restore.
-func (m *mirrorRun) alignLogStarts() {
-	for p, source := range m.readSource() {
-		for _, v := range m.target.scanLogs(p) {
-			if !m.localRetention && 0 < source.start && source.start < v.end {
-				adminRequest(m.target, deleteRecordsRequest(p, source.start), 2, deleteRecordsCode, kerr.OffsetOutOfRange, kerr.PolicyViolation)
-			}
-		}
-	}
 }

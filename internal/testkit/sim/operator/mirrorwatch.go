@@ -18,7 +18,6 @@ import (
 const (
 	watchInterval = 1500 * time.Millisecond
 	watchTimeout  = 300 * time.Millisecond
-	storeDelay    = time.Second
 
 	// zeroLagMax is how long a lag of zero may be outdated. An offset of the source counts as known for 15 seconds.
 	zeroLagMax = 18 * time.Second
@@ -26,19 +25,13 @@ const (
 
 // A watchedCopy is what a consumer has seen of a partition at the target.
 type watchedCopy struct {
-	served   map[entry]bool // since the last audit, and in it
-	next     int64          // negative to continue at the log start
-	watched  time.Time
-	advanced time.Time     // the earliest time at which the last new record may have arrived
-	stalled  time.Duration // the longest time without a new record, since the mirror last caught up
-
-	// A leader needs up to storeDelay to store that it has caught up, so a crash takes it back to an earlier value of advanced.
-	stored, storedAt time.Time
+	served map[entry]bool // since the last audit, and in it
+	next   int64          // negative to continue at the log start
 }
 
 func (m *mirrorRun) copyOf(p topic.Partition) *watchedCopy {
 	if m.copies[p] == nil {
-		m.copies[p] = &watchedCopy{served: map[entry]bool{}, next: -1, advanced: time.Now(), stored: time.Now()}
+		m.copies[p] = &watchedCopy{served: map[entry]bool{}, next: -1}
 	}
 	return m.copies[p]
 }
@@ -47,24 +40,7 @@ func (c *watchedCopy) add(v *logView) {
 	for _, e := range v.entries {
 		c.served[e] = true
 	}
-	c.stalled = max(c.stalled, time.Since(c.advanced))
-	if v.end > c.next && time.Since(c.storedAt) > storeDelay {
-		c.stored, c.storedAt = c.advanced, time.Now()
-	}
-	if v.end > c.next && c.next >= 0 {
-		c.advanced = c.watched
-	}
-	if len(v.entries) > 0 {
-		c.advanced = slices.MaxFunc([]time.Time{c.advanced, time.UnixMilli(v.entries[len(v.entries)-1].time)}, time.Time.Compare)
-	}
-	c.next, c.watched = v.end, time.Now()
-}
-
-// forgetProgress is called when a fault hits a node of the target.
-func (m *mirrorRun) forgetProgress() {
-	for _, c := range m.copies {
-		c.advanced = c.stored
-	}
+	c.next = v.end
 }
 
 // servedMarker returns the served marker that has ended the transaction of e. Compaction may since have removed both.
