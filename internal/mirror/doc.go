@@ -3,7 +3,7 @@
 //
 //	state    what the metadata log stores, and the changes that the controller applies
 //	source   the client for the other cluster
-//	groups   copies the offsets of groups
+//	groups   copies the offsets and configs of groups
 //	access   copies ACLs and quotas
 //	replica  fetches the batches and appends them (internal/replica/mirror.go)
 //
@@ -13,8 +13,12 @@
 //	report    sends failures and progress to the controller, and follows the source's log start offsets
 //	promote   writes the markers of a promotion
 //	recover   sets aside what the source lacks
+//	repair    removes the records whose tombstones a compacted copy has missed
+//	drill     undoes a drill
 //	groups    copies the offsets of the groups that this broker coordinates
-//	discover  creates topics and partitions, and copies configs; only on the mirror's coordinator
+//	discover  creates and deletes topics, and copies configs; only on the mirror's coordinator
+//	access    copies ACLs and quotas; likewise
+//	survey    reads the users and ACLs that are not copied; likewise
 //
 // The tasks act on the stored state alone, so each operation resumes after a crash or a leader change. A command may reach any
 // broker, which asks the others about their partitions.

@@ -20,9 +20,8 @@ import (
 
 // The intervals of a link's tasks.
 const (
-	pollInterval   = 5 * time.Second
-	reportInterval = time.Second
-	retryInterval  = 500 * time.Millisecond // of a promotion or a recovery
+	pollInterval  = 5 * time.Second
+	retryInterval = 500 * time.Millisecond // of a promotion or a recovery
 )
 
 // A link is this broker's part of one mirror, for as long as the mirror's Definition stays the same.
@@ -90,7 +89,7 @@ func (m *Manager) startLink(v *mirrorView) *link {
 	l.whileNeeded(l.promotions, l.promoteLed)
 	if !v.restores() {
 		m.tasks.Go(l.pollLoop)
-		l.every(reportInterval, l.reports, l.report)
+		m.tasks.Go(l.reportLoop)
 		l.every(pollInterval, l.discoveries, l.discoverIfCoordinator)
 		l.every(pollInterval, nil, l.syncGroups)
 		l.every(pollInterval, l.accessSyncs, l.syncAccessIfCoordinator)

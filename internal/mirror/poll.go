@@ -148,7 +148,7 @@ func (l *link) poll() (complete bool) {
 	}
 	complete, idle := l.review(v, &next)
 	next.ends = l.readEnds(l.ctx, &next, idle)
-	l.publish(next)
+	l.remote.Store(&next) // the ends change no order
 	return complete
 }
 

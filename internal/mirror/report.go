@@ -14,6 +14,23 @@ import (
 // caughtUpSteps is how often state.Partition.CaughtUp is stored in one delete.retention.ms.
 const caughtUpSteps = 8
 
+// reportInterval returns the time between two reports, which grows with their cost. A failure is reported at once.
+func reportInterval(partitions int) time.Duration {
+	return min(max(time.Duration(partitions)*time.Millisecond, time.Second), stallMax/3)
+}
+
+func (l *link) reportLoop() {
+	for {
+		select {
+		case <-time.After(reportInterval(len(l.view.Load().led))):
+		case <-l.reports:
+		case <-l.ctx.Done():
+			return
+		}
+		l.report()
+	}
+}
+
 // report stores what the partitions that this broker leads have found, and follows the source's log start offsets.
 func (l *link) report() {
 	v, now := l.view.Load(), time.Now()

@@ -16,7 +16,8 @@ func (m *mirroredLog) obsolete() string {
 	var offsets []int64
 	for next, end := int64(0), log.Offsets().End; next < end; {
 		o, err := m.p.FindObsolete(m.t.Context(), log, reference, next, end, time.Time{})
-		if _, differs := errors.AsType[*MirrorFailure](err); err != nil {
+		if err != nil {
+			_, differs := errors.AsType[*MirrorFailure](err)
 			return fmt.Sprint("error, differs: ", differs)
 		}
 		removal, _ := o.Removal()
