@@ -115,7 +115,7 @@ func (d *mirrorDecision) advanceEpochs(t *metadata.Topic) {
 	}
 }
 
-// restoreCopy lets a topic follow the source again, if no replica has records of the drill.
+// restoreCopy lets a topic follow the source again, if no electable replica has records of the drill.
 func (d *mirrorDecision) restoreCopy(t *metadata.Topic, s *state.Topic) {
 	partitions := make([]state.Partition, len(t.Partitions))
 	for n := range partitions {
@@ -138,7 +138,11 @@ func (d *mirrorDecision) restoreCopy(t *metadata.Topic, s *state.Topic) {
 		}
 	}
 	d.restoreRegistry(t, s.Drill)
-	s.State, s.Epoch, s.Drill, s.Drilled = mirroring.Mirroring, 0, nil, d.g.now.UnixMilli()
+	s.Undone = state.UndoneDrill{Began: d.mirror.Drill.Since, Ended: d.g.now.UnixMilli(), FirstEpoch: s.Epoch}
+	for _, p := range t.Partitions {
+		s.Undone.EndEpoch = max(s.Undone.EndEpoch, p.LeaderEpoch+1)
+	}
+	s.State, s.Epoch, s.Drill = mirroring.Mirroring, 0, nil
 	d.store(state.TopicKey(t.ID), s)
 	d.advanceEpochs(t)
 }

@@ -158,8 +158,11 @@ func explainDeletion(p partitionView, cause error, s *mirroring.Partition) {
 
 // delayedDeletions returns notices about what some copies keep and the source does not. That is routine, so health omits them.
 func delayedDeletions(v *mirrorView, copies []*topicView) (notices []string) {
-	var purged, configs, growing []string
+	var gone, purged, configs, growing []string
 	for _, t := range copies {
+		if t.state.Gone > 0 {
+			gone = append(gone, t.Name)
+		}
 		if slices.ContainsFunc(t.stored, func(p state.Partition) bool { return len(p.Starts) > 0 }) {
 			purged = append(purged, t.Name)
 		}
@@ -176,6 +179,7 @@ func delayedDeletions(v *mirrorView, copies []*topicView) (notices []string) {
 			notices = append(notices, fmt.Sprintf(format, someOf(list), arg))
 		}
 	}
+	notice(gone, "the source has deleted or recreated %s; the earlier records stay here for at least %s, and a promotion keeps them", human.Duration(v.Delay()))
 	notice(purged, "the source has deleted records of %s; the copy follows after the delay of %s, unless it is promoted first", human.Duration(v.Delay()))
 	notice(configs, "configs of the source that are not in effect here: %s; valid ones follow after the delay of %s, unless the copy is promoted first", human.Duration(v.Delay()))
 	notice(growing, "copies that never shrink: %s; gregor mirror alter %s --delay 24h makes them follow the source's deletions", v.name)

@@ -50,7 +50,12 @@ func (l *link) drill(ctx context.Context, c command) (*mirroring.Promotion, erro
 	case v.Drill == nil && len(pending(v, c)) == 0:
 		return nil, fmt.Errorf("mirror %s is not copying any of these topics", l.name)
 	}
-	if _, err := l.commit(ctx, state.Change{Drill: &state.DrillChange{Drill: drill, Begin: true}, ValidateOnly: !c.Execute}); err != nil {
+	begin := state.DrillChange{Drill: drill, Begin: true}
+	_, err := l.commit(ctx, state.Change{Drill: &begin, ValidateOnly: true})
+	if err == nil {
+		err = l.checkNoReaders(ctx, c)
+	}
+	if err != nil {
 		return nil, err
 	}
 	plan := c
@@ -67,6 +72,9 @@ func (l *link) drill(ctx context.Context, c command) (*mirroring.Promotion, erro
 	if !c.Execute {
 		return p, nil
 	}
+	if err := l.commitDrill(ctx, begin); err != nil {
+		return nil, err
+	}
 	if err := l.promoteForDrill(ctx, c, drill); err != nil {
 		return nil, fmt.Errorf("the drill has not begun in all topics; run the command again, or end it with --end: %w", err)
 	}
@@ -76,9 +84,31 @@ func (l *link) drill(ctx context.Context, c command) (*mirroring.Promotion, erro
 	return p, nil
 }
 
+// copiedNames returns the names of the selected topics that are still being mirrored.
+func (l *link) copiedNames(c command) []string {
+	return l.view.Load().namesWhere(func(t *topicView) bool { return t.matches(c.pattern) && t.state.State == mirroring.Mirroring })
+}
+
+// checkNoReaders rejects a drill of topics that a group is reading. It would get the test records, and then skip the real ones that
+// replace them.
+func (l *link) checkNoReaders(ctx context.Context, c command) error {
+	names := l.copiedNames(c)
+	found, err := l.askCoordinators(ctx, mirroring.DrillQuery{Step: mirroring.FindClients, Topics: names})
+	if err != nil {
+		return fmt.Errorf("cannot tell which groups are reading the copy: %w", err)
+	}
+	for _, name := range names {
+		if id, active := found.Active[name]; active {
+			return fmt.Errorf("group %.255q is reading the copy of topic %s, and would get the drill's records; "+
+				"stop its members, or leave the topic out with --topics", id, name)
+		}
+	}
+	return nil
+}
+
 func (l *link) promoteForDrill(ctx context.Context, c command, drill state.Drill) error {
 	for {
-		names := l.view.Load().namesWhere(func(t *topicView) bool { return t.matches(c.pattern) && t.state.State == mirroring.Mirroring })
+		names := l.copiedNames(c)
 		if len(names) == 0 {
 			return nil
 		}
@@ -165,9 +195,10 @@ func (l *link) undoDrill() (done bool) {
 		_ = l.commitDrill(l.ctx, state.DrillChange{Drill: *v.Drill, End: true}) // it is repeated until the drill is gone
 	}
 	needs := func(p partitionView) bool { return p.state.EndsDrill() && !p.own().Discarded }
-	l.changeEach(v, needs, func(_ partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
+	l.changeEach(v, needs, func(p partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
 		c.Discarded = true
-		return awaitingFollowers(hosted.DiscardDrill(c.LeaderEpoch))
+		waitingFor, err := hosted.DiscardDrill(c.LeaderEpoch)
+		return awaitingFollowers(slices.DeleteFunc(waitingFor, func(id int32) bool { return l.isAway(p, id) }), err)
 	})
 	ready := v.namesWhere(func(t *topicView) bool { // the leader of the first partition continues, so that its status has the reason
 		return t.Partitions[0].Leader == l.m.o.NodeID && !slices.ContainsFunc(t.stored, func(p state.Partition) bool { return !p.Discarded })
@@ -184,6 +215,14 @@ func (l *link) undoDrill() (done bool) {
 		l.waiting.set(topic.Partition{Topic: name}, reason)
 	}
 	return false
+}
+
+// isAway reports whether a replica is down, and must fetch before it can be elected. It then finds the records of a drill by their
+// leader epochs, which the source does not use.
+func (l *link) isAway(p partitionView, broker int32) bool {
+	img, _, _ := l.m.current()
+	at := p.Partitions[p.index]
+	return !slices.Contains(activeBrokers(img), broker) && !slices.Contains(at.ISR, broker) && !slices.Contains(at.ELR, broker)
 }
 
 // restoreCopies completes the end of a drill in truncated topics, except in those that a group still uses, which it returns. The

@@ -49,14 +49,11 @@ type drilledGroup struct {
 	share bool // now
 }
 
-// isReader reports whether the group was reading the copy before the drill, and still is. It is not a client of the drill.
-func (g *drilledGroup) isReader() bool { return g.saved.Active && g.now.Active }
-
 // answerDrill answers mirroring.Query.Drill.
 func (l *link) answerDrill(ctx context.Context, q *mirroring.DrillQuery) (*mirroring.DrillGroups, error) {
 	result := &mirroring.DrillGroups{Shards: l.m.o.Groups.Shards(), Active: map[string]string{}}
 	drill := l.view.Load().Drill
-	if drill == nil {
+	if drill == nil && q.Step != mirroring.FindClients {
 		return nil, fmt.Errorf("mirror %s has no drill", l.name)
 	}
 	if q.Step == mirroring.AbortTransactions {
@@ -131,7 +128,7 @@ func (l *link) saveGroups(ctx context.Context, drill *state.Drill, list []*drill
 	var parts []state.SavedOffsets
 	for _, g := range list {
 		s := g.saved
-		s.Share, s.TakenOver, s.Active, s.Offsets = g.share, g.now.TakenOver, g.now.Active, nil
+		s.Share, s.TakenOver, s.Offsets = g.share, g.now.TakenOver, nil
 		for _, o := range g.now.Offsets {
 			s.Offsets = append(s.Offsets, state.SavedOffset{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: []byte(o.Metadata)})
 		}
@@ -169,7 +166,7 @@ func (l *link) readShareStarts(ctx context.Context, s *state.SavedOffsets) error
 
 func (l *link) findClients(ctx context.Context, list []*drilledGroup, result *mirroring.DrillGroups) error {
 	for _, g := range list {
-		if !g.now.Active || g.isReader() {
+		if !g.now.Active {
 			continue
 		}
 		producers, err := l.m.o.Groups.Committers(ctx, g.saved.Group, g.saved.Topic)
@@ -198,7 +195,7 @@ func (l *link) abortTransactions(ctx context.Context, q *mirroring.DrillQuery) e
 func (l *link) restoreGroup(ctx context.Context, g *drilledGroup) error {
 	t := l.view.Load().byName[g.saved.Topic]
 	switch {
-	case g.isReader() || t == nil || !t.state.EndsDrill():
+	case t == nil || !t.state.EndsDrill():
 		return nil
 	case !g.share:
 		return l.m.o.Groups.RestoreOffsets(ctx, &g.saved)

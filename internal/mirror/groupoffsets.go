@@ -23,7 +23,7 @@ func (l *link) groupTopics() map[string]groups.Topic {
 		if t.state.State == mirroring.Mirroring {
 			topics[t.Name] = groups.Topic{
 				ID: t.ID, Partitions: len(t.Partitions),
-				Since: max(t.state.Since, t.state.Drilled), Adopted: t.state.Adopted || t.state.Drilled > 0,
+				Since: max(t.state.Since, t.state.Undone.Ended), Adopted: t.state.Adopted || t.state.Undone.Ended > 0,
 			}
 		}
 	}

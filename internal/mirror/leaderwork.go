@@ -112,14 +112,18 @@ func awaitingFollowers(waitingFor []int32, err error) error {
 	return err
 }
 
+func (l *link) recoversItself(p partitionView) bool {
+	hosted := l.hosted(p)
+	return hosted != nil && hosted.HasNoRecords()
+}
+
 // recoverEmpty begins the recovery of the failed partitions that have no record to protect.
 func (l *link) recoverEmpty(v *mirrorView) (done bool) {
 	empty := func(p partitionView) bool {
 		if v.Paused || p.state.State != mirroring.Mirroring || p.own().Failure == "" || p.own().Recovering {
 			return false
 		}
-		hosted := l.hosted(p)
-		return hosted != nil && hosted.HasNoRecords()
+		return l.recoversItself(p)
 	}
 	return l.changeEach(v, empty, func(_ partitionView, _ *replica.Partition, c *state.PartitionChange) error {
 		c.Recover = true

@@ -54,6 +54,7 @@ func (m *Manager) plan(ctx context.Context, c command, existing *link) (*mirrori
 	p.md, p.plan.SourceClusterID, p.plan.SourceBrokers = md, md.ClusterID, len(md.Brokers)
 	p.listTopics()
 	p.listVendorTopics()
+	p.listLeftOver()
 	ctx, cancel = context.WithTimeout(ctx, planTimeout+statusTimeout)
 	defer cancel()
 	checks := []func(context.Context){p.checkBrokers, p.checkConfigs, p.checkReads, p.checkCycle, p.countRecords, p.countBytes, p.countGroups, p.checkAccess}
@@ -136,6 +137,19 @@ func (p *planner) listVendorTopics() {
 	})
 	if len(omitted) > 0 {
 		p.warn("the vendor's own topics are not copied unless --topics names them: %.500s", strings.Join(omitted, ", "))
+	}
+}
+
+// listLeftOver warns about the local topics that a failback selects, and that the source has deleted or never had.
+func (p *planner) listLeftOver() {
+	var names []string
+	for t := range p.img.Topics() {
+		if p.c.Definition.Failback && state.Selects(p.selection, t.Name) && p.md.Topics[t.Name] == nil && !state.TopicOf(p.img, t).ReadOnly() {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) > 0 {
+		p.warn("local topics that the source lacks stay as they are, and accept writes: %s", someOf(distinct(names)))
 	}
 }
 

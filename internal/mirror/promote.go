@@ -35,7 +35,7 @@ func (l *link) promote(ctx context.Context, c command) (*mirroring.Promotion, er
 		l.checkPromotion(ctx, c, p)
 	} else {
 		s := l.describe(ctx, c, mirroring.Promote)
-		p.Topics, p.Groups, p.Warnings = s.Topics, s.Groups, slices.Concat(s.Problems, s.Notices)
+		p.Topics, p.Groups, p.Warnings = s.Topics, s.Groups, failoverWarnings(v, &s)
 		showEarlierPromotions(p.Topics)
 	}
 	if more := len(p.Obstacles) - obstaclesMax; more > 0 {
@@ -55,6 +55,19 @@ func (l *link) promote(ctx context.Context, c command) (*mirroring.Promotion, er
 	p.Done = l.awaitView(ctx, func(v *mirrorView) bool { return isPromoted(v, p.Topics) })
 	l.addOutcome(ctx, c, p)
 	return p, nil
+}
+
+// failoverWarnings returns the findings of the readiness check. Those that outlast the failover lose the mirror's name, because
+// the command hides the others once it is done.
+func failoverWarnings(v *mirrorView, s *mirroring.Mirror) []string {
+	list := slices.Concat(s.Problems, s.Notices)
+	for _, r := range s.Risks {
+		i, code := slices.Index(list, r.Text), problem.Code(r.Code)
+		if i >= 0 && (code == problem.MirrorAccessDiffers || code == problem.MirrorTombstonesLate) {
+			list[i] = strings.TrimPrefix(r.Text, v.named(""))
+		}
+	}
+	return list
 }
 
 // showEarlierPromotions describes the partitions of an earlier failover as they were then. What they lack is no longer known.

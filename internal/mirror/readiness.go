@@ -84,7 +84,13 @@ func conclude(v *mirrorView, pattern *regexp.Regexp, s *mirroring.Mirror) {
 		s.Risks, s.Notices = append(s.Risks, mirroring.Risk{Code: string(code), Text: text}), append(s.Notices, text)
 	}
 	copies := pending(v, command{pattern: pattern})
-	isNew := func(t *topicView) bool { return max(t.state.Since, t.state.Drilled) > s.Groups.Synced }
+	synced := s.Groups.Synced
+	for _, t := range copies {
+		if t.state.Undone.Ended > synced { // the rounds during the drill have left it out
+			s.Groups.Synced = min(s.Groups.Synced, t.state.Undone.Began)
+		}
+	}
+	isNew := func(t *topicView) bool { return max(t.state.Since, t.state.Undone.Ended) > s.Groups.Synced }
 	switch {
 	case len(s.Risks) > 0:
 	case len(copies) == 0:
@@ -197,10 +203,14 @@ func (c *check) access() {
 	}
 	missing := c.l.access.Missing()
 	for _, cause := range slices.Concat(s.Notices, missing.Notices) {
-		c.add(problem.MirrorAccessSkipped.New(cause, "see "+manual), true)
+		code := problem.MirrorAccessSkipped
+		if cause == s.Unenforced {
+			code = problem.MirrorAccessDiffers
+		}
+		c.add(code.New(cause, "see "+manual), true)
 	}
 	for _, cause := range missing.Problems {
-		c.add(problem.MirrorUsersMissing.New(cause, "see "+manual), true)
+		c.add(problem.MirrorAccessDiffers.New(cause, "see "+manual), true)
 	}
 }
 

@@ -39,7 +39,7 @@ func (t *tally) add(id topic.Partition, detail string, lasting bool) {
 
 // tallies has a tally for each kind.
 type tallies struct {
-	failed, replaced, recreated, stalled, behind, unrepaired, missed, purged, written, promoting *tally
+	failed, replaced, recreated, stalled, behind, unrepaired, abandoned, missed, purged, written, promoting *tally
 
 	all []*tally
 }
@@ -56,7 +56,9 @@ func newTallies(mirror string) *tallies {
 		"the new topic is copied afterwards, or as soon as you remove the copy with gregor topics delete")
 	t.stalled = of(problem.MirrorStalled, "partitions that are not being copied", describe)
 	t.behind = of(problem.MirrorBehind, "partitions that are far behind", "let the mirror catch up; check its bandwidth limit and the source's quotas")
-	t.unrepaired = of(problem.MirrorTombstonesLate, "compacted partitions that are being repaired", "the mirror does that by itself")
+	t.unrepaired = of(problem.MirrorTombstonesLate, "compacted partitions that need a repair", "the mirror does that by itself until a failover")
+	t.abandoned = of(problem.MirrorTombstonesLate, "compacted partitions that were promoted before their repair", "delete those keys again")
+	t.abandoned.Problem = t.abandoned.AsNotice()
 	t.missed = of(problem.MirrorMissedRecords, "partitions that have missed records", "raise the retention at the source, or the mirror's bandwidth limit")
 	t.purged = of(problem.MirrorMissedRecords, "partitions that were purged during an interruption", "this is usual with Kafka Streams")
 	t.purged.Problem = t.purged.AsNotice()
@@ -108,8 +110,12 @@ func (c *check) partition(p partitionView, s *mirroring.Partition, now time.Time
 	case p.state.Planned && s.PromotedAt != nil && s.SourceEnd > *s.PromotedAt:
 		found.written.add(id, fmt.Sprintf("it ends at offset %d there, and was promoted at %d", s.SourceEnd, *s.PromotedAt), true)
 	}
-	if doubt := c.l.tombstoneDoubt(p); doubt != "" && (copying || s.State == mirroring.Paused) {
+	switch doubt := c.l.tombstoneDoubt(p); {
+	case doubt == "":
+	case copying || s.State == mirroring.Paused:
 		found.unrepaired.add(id, doubt, true)
+	case p.state.State != mirroring.Mirroring && !p.state.InDrill():
+		found.abandoned.add(id, "it may have missed tombstones", true)
 	}
 	if m := s.Missed; m != nil && now.Sub(time.UnixMilli(m.Time)) < missedWarnsFor {
 		kind := found.missed

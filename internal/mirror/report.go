@@ -88,8 +88,8 @@ func (l *link) commitReports(changes []state.PartitionChange) {
 		return // the next round repeats them, and the status shows a failure meanwhile
 	}
 	for _, c := range changes {
-		if c.Fail != "" {
-			id := topic.Partition{Topic: l.nameOf(c.TopicID).name, Partition: c.Partition}
+		id := topic.Partition{Topic: l.nameOf(c.TopicID).name, Partition: c.Partition}
+		if p, ok := l.view.Load().find(id); ok && c.Fail != "" && !l.recoversItself(p) {
 			l.logger.Error("a mirrored partition has failed, and keeps its records", "partition", id, "reason", c.Fail, "remedy", recoverRemedy(l.name))
 		}
 	}

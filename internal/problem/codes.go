@@ -216,8 +216,8 @@ var (
 		"The mirror is paused. The first 5 minutes are a notice.")
 	MirrorDrill = define("mirror-drill", Mirror, Warning, "disaster-recovery.md#run-a-drill",
 		"A drill is running. The first 5 minutes are a notice.")
-	MirrorUsersMissing = define("mirror-users-missing", Mirror, Warning, "mirroring.md#acls-and-quotas",
-		"Applications of the source could not authenticate here.")
+	MirrorAccessDiffers = define("mirror-access-differs", Mirror, Warning, "mirroring.md#acls-and-quotas",
+		"Applications of the source could not authenticate here, or this cluster would not enforce its ACLs.")
 	MirrorSchemasMissing = define("mirror-schemas-missing", Mirror, Notice, "mirroring.md#schema-registry",
 		"The source's schemas are not copied, served or enforced here.")
 	RestoreIncomplete = define("restore-incomplete", Mirror, Warning, "backup.md#restore",

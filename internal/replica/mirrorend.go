@@ -67,13 +67,14 @@ func (p *Partition) DiscardDrill(epoch int32) (waitingFor []int32, _ error) {
 	return waitingFor, err
 }
 
-// drillStart returns the first offset of the drill that is ending. It is not PromotedAt if an unclean election has shortened the copy.
+// drillStart returns the first offset of a drill that is ending or has ended. It is not PromotedAt if an unclean election has
+// shortened the copy.
 func (p *Partition) drillStart(log *commitlog.Log) (first int64, ok bool) {
-	t := p.topic.mirror.Load()
-	if !t.EndsDrill() {
+	epoch, ok := p.topic.mirror.Load().DiscardedFrom(log.LastRecordEpoch())
+	if !ok {
 		return 0, false
 	}
-	_, first = log.EpochEndOffset(t.Epoch - 1)
+	_, first = log.EpochEndOffset(epoch - 1)
 	return max(first, log.Offsets().LogStart), first >= 0
 }
 

@@ -196,7 +196,7 @@ func TestMirrorCopiesQuotas(t *testing.T) {
 		setQuota(target, "b", "producer", 5)
 		target.MirrorFrom(source, copyAccess)
 		wantQuotas(target, "a.producer=100 b.consumer=200 b.producer=5 c.producer=100")
-		target.WantOne(target.Status().Notices, "this cluster has no authorizer")
+		target.WantOne(target.Status().Problems, "this cluster has no authorizer")
 
 		setQuota(target, "c", "producer", 7)
 		setQuota(source, "a", "producer", 101)

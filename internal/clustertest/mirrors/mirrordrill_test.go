@@ -2,6 +2,8 @@ package mirrors
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -95,12 +97,9 @@ func TestFailoverAfterDrillWithoutSource(t *testing.T) {
 		b.Must(member.PollFetches(b.Context()).Err())
 		b.Must(member.CommitUncommittedOffsets(b.Context()))
 
-		b.Stop(3)
-		b.WantOne(b.Mirror(mirroring.EndDrill).DrillEnd.Waiting, "waiting for the brokers [3]")
+		b.WantOne(b.Mirror(mirroring.EndDrill).DrillEnd.Waiting, `waits for group "g"`)
 		wantActionRejected(b, mirroring.Failover, "is in a drill")
 		wantActionRejected(b, mirroring.KeepDrill, "is ending")
-		b.Start(3)
-		b.WantOne(b.Mirror(mirroring.EndDrill).DrillEnd.Waiting, `waits for group "g"`)
 		b.HoldOffset("holder", "t", 4)
 		member.Close()
 		endDrill(b)
@@ -153,5 +152,64 @@ func TestKeepDrillOfSomeTopics(t *testing.T) {
 		a.Write("other", "copied")
 		time.Sleep(10 * time.Second)
 		b.Want("records", []string{b.Committed("t"), b.Committed("other")}, "[2 copied]")
+	})
+}
+
+func TestDrillEndsWithoutAReplica(t *testing.T) {
+	for _, failover := range []bool{false, true} {
+		t.Run(fmt.Sprint("failover ", failover), func(t *testing.T) {
+			harness.WithSites(t, 1, 3, func(a, b *harness.Site) {
+				want := map[string]string{"idle": "1", "shorter": "1 2", "equal": "1 2 3", "longer": "1 2 3 4", "empty": "2 3"}
+				for name := range want {
+					a.Create(name, 1)
+					if name != "empty" {
+						a.Write(name, "1")
+					}
+				}
+				b.MirrorFrom(a, nil)
+				awaitReady(b)
+				b.Mirror(mirroring.Drill)
+				began := time.Now().UnixMilli()
+				for name := range want {
+					b.Write(name, "drill", "drill")
+				}
+				time.Sleep(time.Minute)
+				b.Node(3).Kill()
+				time.Sleep(15 * time.Second)
+				writer := a
+				if failover {
+					a.Stop(11)
+				}
+				endDrill(b)
+				if failover {
+					b.Want("the offsets are from before the drill", b.Mirror(mirroring.Failover).Promotion.Groups.Synced <= began, true)
+					writer = b
+				}
+				for name, records := range want {
+					writer.Write(name, strings.Fields(strings.TrimPrefix(records, "1"))...)
+				}
+				time.Sleep(10 * time.Second)
+				b.Start(3)
+				for name, records := range want {
+					b.LeadWith(name, 3)
+					b.Want(name, b.Committed(name), records)
+				}
+				b.Want("set aside", setAside(b), 0)
+			})
+		})
+	}
+}
+
+func TestDrillRejectsReadersOfTheCopy(t *testing.T) {
+	harness.WithSites(t, 1, 1, func(a, b *harness.Site) {
+		a.Create("t", 1)
+		a.Write("t", "1")
+		b.MirrorFrom(a, nil)
+		member := b.Kafka(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
+		b.Must(member.PollFetches(b.Context()).Err())
+		wantActionRejected(b, mirroring.Drill, `group "g" is reading the copy`)
+		awaitReady(b)
+		member.Close()
+		b.Mirror(mirroring.Drill)
 	})
 }

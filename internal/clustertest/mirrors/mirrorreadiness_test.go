@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
@@ -117,7 +118,7 @@ func TestReadinessNamesWhatIsNotCopied(t *testing.T) {
 
 		addUser(target, "bob")
 		target.ChangeACLs(true, "Allow alice Write Topic t")
-		target.Want("risks", risks(target.Status()), "[mirror-users-missing]")
+		target.Want("risks", risks(target.Status()), "[mirror-access-differs]")
 		addUser(target, "alice")
 		target.Want("ready", target.Status().Ready, true)
 	})
@@ -133,5 +134,57 @@ func TestCopyThatIsFarBehindIsNotReady(t *testing.T) {
 		target.Want("risks", risks(target.Status()), "[mirror-behind]")
 		target.WantProblem("a failover would lose")
 		awaitReady(target)
+	})
+}
+
+func TestGroupThatWouldSkipRecordsIsReported(t *testing.T) {
+	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.Write("t", "a", "b", "c")
+		source.StoreOffset("g", "t", 0, 1)
+		target.MirrorFrom(source, nil)
+		awaitReady(target)
+		target.StoreOffset("g", "t", 0, 3)
+		time.Sleep(10 * time.Second)
+		target.WantOne(target.TryMirror(mirroring.Request{Action: mirroring.Promote}).Promotion.Warnings, "would skip 2 records")
+		source.Kafka(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+		time.Sleep(time.Minute)
+		target.WantProblem("would skip 2 records")
+	})
+}
+
+func TestShareGroupReplacesDeletedGroup(t *testing.T) {
+	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.Write("t", "a", "b", "c")
+		source.StoreOffset("g", "t", 0, 1)
+		target.MirrorFrom(source, delayOf(20*time.Second))
+		awaitReady(target)
+		source.Admin(func(a *kadm.Client) {
+			_, err := a.DeleteGroup(source.Context(), "g")
+			source.Must(err)
+		})
+		source.ResetShares("g", "t", 2)
+		time.Sleep(10 * time.Second)
+		awaitReady(target)
+		target.Mirror(mirroring.Failover)
+		target.Want("records", target.AcceptInGroup("g", "t"), "c")
+	})
+}
+
+func TestPlanNamesDeletedTopicsAfterRestart(t *testing.T) {
+	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.Create("u", 1)
+		target.MirrorFrom(source, nil)
+		source.Drop("u")
+		time.Sleep(10 * time.Second)
+		source.Stop(11)
+		target.RestartWith("")
+		target.WantOne(target.Mirror(mirroring.Failover).Promotion.Warnings, "deleted or recreated u")
+		target.Drop("t")
+		source.Start(11)
+		plan := source.MirrorFrom(target, func(d *mirroring.Definition) { d.Topics, d.Failback = "t", true })
+		source.WantOne(plan.Warnings, "accept writes: t")
 	})
 }

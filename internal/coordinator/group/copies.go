@@ -191,7 +191,7 @@ func (s *Shard) admitCopies(nowMs int64, r CopyRequest, mirrored mirrorLookup) (
 	return list, deleted, takenOver
 }
 
-// CopyShareOffsets sets start offsets of a share group for a mirror, and creates the group if necessary. It changes nothing
+// CopyShareOffsets sets start offsets of a share group for a mirror, and creates the group if necessary. It sets none
 // if the group has members, another TopicCopy.Version or another type, or if a topic is no longer mirrored.
 func (c *Coordinator) CopyShareOffsets(ctx context.Context, id string, version uint64, resets []ShareReset) (r CopyResult) {
 	errs, err := c.alterShareOffsets(ctx, id, resets, func(change shareChange) bool {
@@ -199,11 +199,29 @@ func (c *Coordinator) CopyShareOffsets(ctx context.Context, id string, version u
 		r.TakenOver = change.sg.version() != version
 		return !r.TakenOver && !slices.ContainsFunc(resets, func(r ShareReset) bool { return mirrored(r.Topic.Name) == nil })
 	})
-	if errors.Is(err, ErrNonEmptyGroup) || errors.Is(err, ErrGroupIDNotFound) {
+	switch {
+	case errors.Is(err, ErrNonEmptyGroup):
 		return CopyResult{TakenOver: true}
+	case errors.Is(err, ErrGroupIDNotFound):
+		return CopyResult{Err: cmp.Or(c.deleteUnused(ctx, id), ErrOtherType)}
 	}
 	r.Err = cmp.Or(append(errs, err)...)
 	return r
+}
+
+// ErrOtherType means that a mirror cannot copy a group because of the local one.
+var ErrOtherType = errors.New("it is a share group on only one of the clusters; delete it on this cluster")
+
+// deleteUnused deletes a group that has no members and no offsets, so that the next attempt can use its ID.
+func (c *Coordinator) deleteUnused(ctx context.Context, id string) error {
+	_, err := callGroup(ctx, c, id, coordinator.Exclusive, func(s *Shard, step *coordinator.Step, reply func([]error)) {
+		if g := s.groups[id]; g == nil || len(g.offsets) > 0 || g.pending > 0 {
+			reply(nil)
+			return
+		}
+		s.Delete(step, []string{id}, reply) // it rejects a group with members
+	})
+	return err
 }
 
 // DeleteShareCopies deletes a share group's state in mirrored topics, and the group if it has no other state. It changes nothing

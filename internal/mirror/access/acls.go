@@ -3,11 +3,13 @@ package access
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -34,10 +36,10 @@ func (r *round) copyACLs(ctx context.Context) error {
 
 // wantedACLs returns the source's ACLs that may be copied, and adds notices about the others.
 func (r *round) wantedACLs(ctx context.Context) (wanted []acl.Binding, _ error) {
-	if r.Authorizer == nil {
+	listed, err := r.Source.ACLs(ctx)
+	if r.Authorizer == nil && !errors.Is(err, source.ErrNoAuthorizer) {
 		return nil, errNoLocalAuthorizer
 	}
-	listed, err := r.Source.ACLs(ctx)
 	if err == nil {
 		err = r.checkListing(ctx, len(listed))
 	}

@@ -32,6 +32,7 @@ type Options struct {
 type Status struct {
 	Problems     []string  // why the copy may be outdated
 	Notices      []string  // what is not copied
+	Unenforced   string    // the notice that this cluster has no authorizer, if any
 	FailingSince time.Time // since when all rounds have had Problems
 }
 
@@ -165,6 +166,9 @@ func (r *round) report(what string, err error) {
 	case err == nil:
 	case hasNothingToCopy(err):
 		r.notice("%s are not copied, because %v", what, err)
+		if err == errNoLocalAuthorizer {
+			r.Unenforced = r.Notices[len(r.Notices)-1]
+		}
 	default:
 		r.Problems = append(r.Problems, fmt.Sprintf("cannot copy %s: %v", what, err))
 	}

@@ -2,10 +2,10 @@ package groups
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 )
 
@@ -59,8 +59,6 @@ func offsetsProblem(id string, topics []string, err error) mirroring.GroupProble
 	}
 }
 
-var errOtherType = errors.New("it is a share group on only one of the clusters; delete it on this cluster")
-
 // offsetProblems returns why offsets of a group were not copied. A group that cannot be read concerns the topics that it is
 // known to use, or all if none is known.
 func (r *round) offsetProblems(g *groupState) (list []mirroring.GroupProblem) {
@@ -74,7 +72,7 @@ func (r *round) offsetProblems(g *groupState) (list []mirroring.GroupProblem) {
 		}
 	}
 	if g.conflict != nil {
-		list = append(list, offsetsProblem(g.id, g.conflict, errOtherType))
+		list = append(list, offsetsProblem(g.id, g.conflict, group.ErrOtherType))
 	}
 	for _, u := range g.uses {
 		if u.err != nil {
@@ -84,7 +82,7 @@ func (r *round) offsetProblems(g *groupState) (list []mirroring.GroupProblem) {
 	return list
 }
 
-// useProblems reports the topics that are taken over, but in which the group is further or running at the source.
+// useProblems reports the topics that are taken over, unless the group has simply moved to this cluster.
 func (g *groupState) useProblems() (list []mirroring.GroupProblem) {
 	for _, u := range g.uses {
 		if u.follows || u.unsettled || len(u.source) == 0 {
@@ -101,6 +99,10 @@ func (g *groupState) useProblems() (list []mirroring.GroupProblem) {
 			p.Cause = "it is in use on both clusters, and " + repeats + "; stop its members on one of them"
 		case d.behind:
 			p.Cause = "it was used on this cluster, and " + repeats + "; delete it here to copy the source's offsets"
+		case d.ahead && !u.local.Active:
+			p.Notice = !g.running // otherwise the application has not moved
+			p.Cause = fmt.Sprintf("it was used on this cluster, so its consumers at the source would skip %d records of topic %s; "+
+				"unless they have moved, delete it here to copy the source's offsets", d.skipped, u.topic)
 		default:
 			continue
 		}

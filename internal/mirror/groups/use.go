@@ -122,20 +122,20 @@ func (u *use) decide(since int64, share bool) {
 
 // A distance compares the local offsets with the source's.
 type distance struct {
-	behind, ahead bool // in some partition
-	repeated      int64
-	incomplete    bool // repeated omits partitions that have no local offset
+	behind, ahead     bool // in some partition
+	repeated, skipped int64
+	incomplete        bool // repeated omits partitions that have no local offset
 }
 
 func (u *use) distance() (d distance) {
 	for _, o := range u.source {
 		if local := u.stored(o.Partition); local != nil {
-			d.repeated, d.ahead = d.repeated+max(o.Offset-local.Offset, 0), d.ahead || local.Offset > o.Offset
+			d.repeated, d.skipped = d.repeated+max(o.Offset-local.Offset, 0), d.skipped+max(local.Offset-o.Offset, 0)
 		} else if o.Offset > 0 {
 			d.incomplete = true
 		}
 	}
-	d.behind = d.repeated > 0 || d.incomplete
+	d.behind, d.ahead = d.repeated > 0 || d.incomplete, d.skipped > 0
 	return d
 }
 

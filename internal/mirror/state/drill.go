@@ -37,6 +37,27 @@ type TopicDrill struct {
 	SchemasFailover int32                      `json:"schemasFailover,omitempty"`
 }
 
+// An UndoneDrill has the times of a drill, and the leader epochs [FirstEpoch, EndEpoch) of its records. A replica that was down at
+// its end still has those.
+type UndoneDrill struct {
+	Began      int64 `json:"began"`
+	Ended      int64 `json:"ended"`
+	FirstEpoch int32 `json:"firstEpoch"`
+	EndEpoch   int32 `json:"endEpoch"`
+}
+
+// DiscardedFrom returns the first leader epoch of a drill whose records a log must discard, given the epoch of its last record.
+// t may be nil.
+func (t *Topic) DiscardedFrom(lastEpoch int32) (epoch int32, ok bool) {
+	switch {
+	case t == nil:
+		return 0, false
+	case t.Undone.FirstEpoch <= lastEpoch && lastEpoch < t.Undone.EndEpoch:
+		return t.Undone.FirstEpoch, true
+	}
+	return t.Epoch, t.EndsDrill()
+}
+
 // InDrill reports whether the end of a drill will restore or delete the topic. t may be nil.
 func (t *Topic) InDrill() bool { return t != nil && t.Drill != nil }
 
@@ -99,7 +120,6 @@ type SavedOffsets struct {
 
 	Share     bool `json:"share,omitempty"`
 	TakenOver bool `json:"takenOver,omitempty"` // the offsets were not the source's
-	Active    bool `json:"active,omitempty"`    // a client was reading the copy
 
 	Offsets []SavedOffset `json:"offsets,omitempty"`
 }

@@ -40,5 +40,5 @@ func SchemasReplaced(img *metadata.Image) int64 {
 	if own == nil {
 		return 0
 	}
-	return max(own.Drilled, PartitionOf(img, t.ID, 0).Replaced.Time)
+	return max(own.Undone.Ended, PartitionOf(img, t.ID, 0).Replaced.Time)
 }

@@ -56,9 +56,9 @@ type Topic struct {
 	Epoch   int32 `json:"epoch,omitempty"`
 	Planned bool  `json:"planned,omitempty"`
 
-	// Drill is set while the promotion can be undone. Drilled is when that was last done.
-	Drill   *TopicDrill `json:"drill,omitempty"`
-	Drilled int64       `json:"drilled,omitempty"`
+	// Drill is set while the promotion can be undone. Undone is the last drill that has ended.
+	Drill  *TopicDrill `json:"drill,omitempty"`
+	Undone UndoneDrill `json:"undone,omitzero"`
 }
 
 // ReadOnly reports whether clients must not write to the topic. t may be nil.
@@ -94,7 +94,7 @@ type Partition struct {
 	// PromotedAt is set once the promotion's markers are committed. It is the first offset that was not copied.
 	PromotedAt *int64 `json:"promotedAt,omitempty"`
 	Markers    int64  `json:"markers,omitempty"` // how many the promotion has appended
-	// Discarded means that no replica has records of the drill that is ending.
+	// Discarded means that no electable replica has records of the drill that is ending.
 	Discarded bool `json:"discarded,omitempty"`
 }
 
