@@ -149,12 +149,14 @@ func (s *Site) Fetch(p topic.Partition, isolation int8) (start int64, batches []
 	leader := int(s.Topic(s.Running(), p.Topic).Partitions[p.Partition].Leader)
 	list := kmsg.NewPtrListOffsetsRequest()
 	list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: p.Partition, CurrentLeaderEpoch: -1, Timestamp: -2}}}}
-	start = Request[*kmsg.ListOffsetsResponse](s.TestCluster, leader, 9092, 7, list).Topics[0].Partitions[0].Offset
+	listed := Request[*kmsg.ListOffsetsResponse](s.TestCluster, leader, 9092, 7, list).Topics[0].Partitions[0]
+	s.WantCode(fmt.Sprint("ListOffsets of ", p), listed.ErrorCode, nil)
+	start = listed.Offset
 	for at := start; ; {
 		req := FetchRequest(p, at)
 		req.IsolationLevel = isolation
 		resp := Request[*kmsg.FetchResponse](s.TestCluster, leader, 9092, 12, req).Topics[0].Partitions[0]
-		s.WantCode("Fetch", resp.ErrorCode, nil)
+		s.WantCode(fmt.Sprint("Fetch of ", p, " at ", at), resp.ErrorCode, nil)
 		if len(resp.RecordBatches) == 0 {
 			return start, batches, aborted
 		}
@@ -428,6 +430,7 @@ func (s *Site) LeadWith(name string, node int32) {
 	time.Sleep(time.Second)
 	_ = s.ElectPreferred(int(node), name) // it may lead already
 	s.AwaitLeader(int(node), name, node, time.Minute)
+	s.AwaitLeader(s.Running(), name, node, time.Minute) // the other helpers ask this node
 }
 
 // StoreOffset commits an offset without joining the group, with a leader epoch that no partition has.
