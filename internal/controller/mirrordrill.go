@@ -138,9 +138,13 @@ func (d *mirrorDecision) restoreCopy(t *metadata.Topic, s *state.Topic) {
 		}
 	}
 	d.restoreRegistry(t, s.Drill)
-	s.Undone = state.UndoneDrill{Began: d.mirror.Drill.Since, Ended: d.g.now.UnixMilli(), FirstEpoch: s.Epoch}
+	earlier := s.Undone
+	s.Undone = state.UndoneDrill{Began: d.mirror.Drill.Since, Ended: d.g.now.UnixMilli(), FirstEpoch: s.Epoch, Partitions: int32(len(t.Partitions))}
 	for _, p := range t.Partitions {
 		s.Undone.EndEpoch = max(s.Undone.EndEpoch, p.LeaderEpoch+1)
+	}
+	if earlier.Distinct(s.Undone.EndEpoch) {
+		s.Undone.FirstEpoch = earlier.FirstEpoch
 	}
 	s.State, s.Epoch, s.Drill = mirroring.Mirroring, 0, nil
 	d.store(state.TopicKey(t.ID), s)

@@ -212,7 +212,7 @@ func (l *link) explain(v *mirrorView, r *remote, p partitionView, copied replica
 	case l.source.Quota.Debt() > 0:
 		s.Reason = "waiting for the bandwidth limit"
 	default:
-		s.Reason = "waiting for the source's leader"
+		s.Reason = "waiting for the source's leader, or for a quota there"
 	}
 }
 

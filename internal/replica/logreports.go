@@ -22,6 +22,9 @@ func (m *Manager) LeaderlessLogs() []bestlog.Report {
 	})
 	forEachConcurrently(len(partitions), hostWorkers, func(i int) {
 		log, err := partitions[i].Log()
+		if err == nil {
+			err = partitions[i].discardMissedDrill(log)
+		}
 		if err != nil {
 			reports[i].Offline = true
 			return

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
@@ -67,10 +68,24 @@ func (p *Partition) DiscardDrill(epoch int32) (waitingFor []int32, _ error) {
 	return waitingFor, err
 }
 
+// discardMissedDrill removes the records of a drill from a replica without a leader. Their epochs would win the election.
+func (p *Partition) discardMissedDrill(log *commitlog.Log) error {
+	if p.topic.mirror.Load() == nil {
+		return nil
+	}
+	p.follows.Lock()
+	defer p.follows.Unlock()
+	first, ok := p.drillStart(log)
+	if !ok || first >= log.Offsets().End || p.State().assigned.Leader != metadata.NoLeader {
+		return nil
+	}
+	return p.truncate(log, discard.Truncation{Offset: first, Reason: discard.Requested})
+}
+
 // drillStart returns the first offset of a drill that is ending or has ended. It is not PromotedAt if an unclean election has
 // shortened the copy.
 func (p *Partition) drillStart(log *commitlog.Log) (first int64, ok bool) {
-	epoch, ok := p.topic.mirror.Load().DiscardedFrom(log.LastRecordEpoch())
+	epoch, ok := p.topic.mirror.Load().DiscardedFrom(p.index, p.State().assigned.LeaderEpoch, log.LastRecordEpoch())
 	if !ok {
 		return 0, false
 	}

@@ -2,7 +2,6 @@ package mirrors
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -156,8 +155,9 @@ func TestKeepDrillOfSomeTopics(t *testing.T) {
 }
 
 func TestDrillEndsWithoutAReplica(t *testing.T) {
-	for _, failover := range []bool{false, true} {
-		t.Run(fmt.Sprint("failover ", failover), func(t *testing.T) {
+	for _, event := range []string{"nothing", "failover", "second drill", "crash"} {
+		failover := event == "failover"
+		t.Run(event, func(t *testing.T) {
 			harness.WithSites(t, 1, 3, func(a, b *harness.Site) {
 				want := map[string]string{"idle": "1", "shorter": "1 2", "equal": "1 2 3", "longer": "1 2 3 4", "empty": "2 3"}
 				for name := range want {
@@ -189,7 +189,19 @@ func TestDrillEndsWithoutAReplica(t *testing.T) {
 					writer.Write(name, strings.Fields(strings.TrimPrefix(records, "1"))...)
 				}
 				time.Sleep(10 * time.Second)
-				b.Start(3)
+				switch event {
+				case "second drill":
+					b.Mirror(mirroring.Drill)
+					endDrill(b)
+					b.Start(3)
+				case "crash":
+					a.Stop(11)
+					b.Node(1).Kill()
+					b.Node(2).Kill()
+					b.Start(b.Nodes...)
+				default:
+					b.Start(3)
+				}
 				for name, records := range want {
 					b.LeadWith(name, 3)
 					b.Want(name, b.Committed(name), records)

@@ -37,22 +37,28 @@ type TopicDrill struct {
 	SchemasFailover int32                      `json:"schemasFailover,omitempty"`
 }
 
-// An UndoneDrill has the times of a drill, and the leader epochs [FirstEpoch, EndEpoch) of its records. A replica that was down at
-// its end still has those.
+// An UndoneDrill has the times of a drill, and the leader epochs [FirstEpoch, EndEpoch) of its records and of those of
+// earlier drills. A replica that was down at the end of one still has such records.
 type UndoneDrill struct {
 	Began      int64 `json:"began"`
 	Ended      int64 `json:"ended"`
 	FirstEpoch int32 `json:"firstEpoch"`
 	EndEpoch   int32 `json:"endEpoch"`
+	Partitions int32 `json:"partitions"`
+}
+
+// Distinct reports whether no copied record can have the drill's epochs in a partition that has the given leader epoch.
+func (u UndoneDrill) Distinct(leaderEpoch int32) bool {
+	return u.Ended > 0 && leaderEpoch-metadata.EpochMarginMin < u.FirstEpoch
 }
 
 // DiscardedFrom returns the first leader epoch of a drill whose records a log must discard, given the epoch of its last record.
 // t may be nil.
-func (t *Topic) DiscardedFrom(lastEpoch int32) (epoch int32, ok bool) {
+func (t *Topic) DiscardedFrom(partition, leaderEpoch, lastEpoch int32) (epoch int32, ok bool) {
 	switch {
 	case t == nil:
 		return 0, false
-	case t.Undone.FirstEpoch <= lastEpoch && lastEpoch < t.Undone.EndEpoch:
+	case partition < t.Undone.Partitions && t.Undone.Distinct(leaderEpoch) && t.Undone.FirstEpoch <= lastEpoch && lastEpoch < t.Undone.EndEpoch:
 		return t.Undone.FirstEpoch, true
 	}
 	return t.Epoch, t.EndsDrill()
