@@ -157,6 +157,6 @@ func BenchmarkRewrite(b *testing.B) {
 func (r *run) rewriteOnly() error {
 	segments := r.view.Between(0, r.latest+1)
 	r.out = output{log: r.log, used: r.wrote, bufSize: r.source.size}
-	err := r.fillOutput(segments)
+	err := r.fillOutput(segments, r.rewriteSegment)
 	return errors.Join(err, r.out.discard())
 }

@@ -20,7 +20,7 @@ func (g *testLog) remove(t *testing.T, offsets ...int64) error {
 func TestRemoveSurvivesCrashes(t *testing.T) {
 	for _, codec := range []record.Codec{record.None, record.Gzip} {
 		g := newTestLog(t)
-		g.put(kind{codec: codec}, "a=1", "b=1", "c=")
+		g.put(kind{codec: codec}, "a=1", "b=1", "c")
 		g.put(kind{producer: 1, txn: true}, "b=aborted", "d=aborted")
 		g.roll()
 		g.end(1, 0, record.ControlAbort)
