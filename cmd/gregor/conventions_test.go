@@ -304,7 +304,7 @@ func TestStructuredOutputParses(t *testing.T) {
 		"tokens renew", "topics decide", "topics undelete", "transactions abort", "transactions describe", "cluster unregister", "log-dirs move",
 		"cluster repair status", "cluster repair cancel", "cluster repair resume",
 		"mirror alter", "mirror create", "mirror delete", "mirror describe", "mirror failover", "mirror pause", "mirror promote",
-		"mirror recover", "mirror resume", "mirror verify",
+		"mirror drill", "mirror recover", "mirror resume", "mirror verify",
 	}
 	for _, cmd := range leafCommands() {
 		name := nameOf(cmd)

@@ -71,6 +71,20 @@ func definitionOf(t *testing.T, name string) mirroring.Definition {
 	return m.Definition
 }
 
+func TestMirrorDrillAsJSON(t *testing.T) {
+	source, target := mirrorBroker(t), mirrorBroker(t)
+	t.Setenv("GREGOR_BROKER", target.Addr())
+	mustRun(t, "", "topics create orders -b "+source.Addr())
+	mustRun(t, "", "mirror create dr --topics .* --from "+source.Addr())
+	for _, flags := range []string{"", "--execute", "--end", "--end --execute"} {
+		var got struct{ Done bool }
+		out := mustRun(t, "", "mirror drill dr -o json "+flags)
+		if err := json.Unmarshal([]byte(out), &got); err != nil || got.Done != strings.HasSuffix(flags, "--execute") {
+			t.Errorf("%s: got %s, %v", flags, out, err)
+		}
+	}
+}
+
 func TestMirrorCutover(t *testing.T) {
 	source, target := mirrorBroker(t), mirrorBroker(t)
 	t.Setenv("GREGOR_BROKER", target.Addr())

@@ -17,6 +17,7 @@ var uncoded = map[string]string{
 	"coordinator.ErrBatchTooLarge":  "UNKNOWN_SERVER_ERROR: a client can do nothing about it, as in Kafka",
 	"coordinator.ErrUncertain":      "always joined with its cause, which has a code",
 	"coordinator.ErrIncomplete":     "only becomes the status of a transaction in an inquiry",
+	"group.ErrOtherType":            "only appears in the status of a mirror",
 	"replica.ErrIneligibleReplica":  "only received in AlterPartition responses",
 	"replica.ErrInvalidRequest":     "only received in AlterPartition responses",
 	"replica.ErrNewLeaderElected":   "only received in AlterPartition responses",

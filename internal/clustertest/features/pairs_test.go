@@ -197,7 +197,7 @@ func TestUndeleteKeepsPendingDeadLetters(t *testing.T) {
 	})
 }
 
-// A copy takes no dead letters before its promotion, and the config that admits them is not copied.
+// A copy takes no dead letters before its promotion, although the config that admits them is copied.
 func TestMirroredDeadLetterTopic(t *testing.T) {
 	withFeatures(t, 1, "", func(target *harness.Site) {
 		source := secondSite(target, "")
@@ -206,8 +206,7 @@ func TestMirroredDeadLetterTopic(t *testing.T) {
 		source.Write("t", "before")
 		target.MirrorFrom(source, nil)
 		target.AwaitCaughtUp()
-		target.Want("the copy's config", target.TopicConfig("dlq.t", deadLettersKey), "false")
-		target.SetTopicConfig("dlq.t", deadLettersKey, "true")
+		target.Want("the copy's config", target.TopicConfig("dlq.t", deadLettersKey), "true")
 		sendDeadLettersTo(target, "dlq.t")
 		target.ResetShares("workers", "t", 0)
 		wantRejected(target, "t", 1)
