@@ -59,7 +59,7 @@ func (p pair) differences(want string, printed pair) (result, text error) {
 	if err != nil {
 		return fmt.Errorf("%w\n  reader %s\n  writer %s", err, p.reader, p.writer), nil
 	}
-	c := &schema.Comparison{Budget: new(schema.NewBudget(schema.StepsMax))}
+	c := &schema.Comparison{Budget: schema.NewBudget(nil, schema.StepsMax)}
 	reader.Compare(writer, c)
 	if c.Err() != nil || (len(c.Found) == 0) != (want == "compatible") {
 		result = fmt.Errorf("got %v (error %v), want %s\n  reader %s\n  writer %s", c.Found, c.Err(), want, p.reader, p.writer)

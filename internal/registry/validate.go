@@ -146,7 +146,7 @@ func (c *checker) check(r *record.Reader, p *part, field record.Field, strategy 
 	if !inHeader {
 		payload = payload[len(prefix)-len(rest):]
 	}
-	if err := known.compiled.Check(c.indexes, payload); err != nil {
+	if err := known.compiled.Check(c.indexes, payload, schema.NewBudget(nil, schema.PayloadSteps(len(payload)))); err != nil {
 		return fmt.Errorf("the %s does not match its schema with the %v: %w", p.name, id, err)
 	}
 	return nil

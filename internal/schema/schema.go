@@ -10,6 +10,7 @@
 package schema
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 )
@@ -31,6 +32,8 @@ const (
 	ReferencesMax = 1000      // direct and indirect
 	NestingMax    = 500       // levels of objects, arrays, messages or references
 	StepsMax      = 2_000_000 // of one compatibility check
+
+	CompileStepsMax = 100_000_000 // of one schema with its references
 )
 
 // ErrLimit matches the errors of operations that exceed a limit.
@@ -50,6 +53,9 @@ type Source struct {
 
 	// Lenient accepts the invalid names and default values that older registries have stored.
 	Lenient bool
+
+	// Account pays for the compilation, and may be nil. The memory that stays charged is the size of the result.
+	Account Account
 }
 
 // An Import is the text of a reference.
@@ -60,6 +66,11 @@ type Compiled interface {
 	// Canonical returns the text that a registry stores. With normalize, it also sorts what has no meaningful order.
 	Canonical(normalize bool) string
 
+	// Meanings identifies the schema without its spelling. With normalize, the order that Canonical sorts does not count either,
+	// and the result is that of the normalized text. The first digest is the schema's own. Any others are those of schemas that a
+	// registry may have stored for it, and by which its records are read correctly.
+	Meanings(normalize bool) []Digest
+
 	// Compare adds to c the reasons why this schema cannot read data of writer, which has the same format.
 	Compare(writer Compiled, c *Comparison)
 
@@ -67,50 +78,21 @@ type Compiled interface {
 	RecordName(indexes []int) string
 
 	// Check returns an error unless payload is exactly one value of the schema.
-	Check(indexes []int, payload []byte) error
+	Check(indexes []int, payload []byte, budget *Budget) error
 
 	// Encode converts a JSON value to a payload. For Protobuf, message names the message or is empty for the first one,
 	// and the payload starts with its indexes.
 	Encode(message string, json []byte) ([]byte, error)
 }
 
-// A Budget limits the steps of an operation. The zero value is exhausted.
-type Budget struct {
-	left  int
-	depth int
-}
+// A Digest stands for a sequence of texts.
+type Digest [sha256.Size]byte
 
-// NewBudget returns a Budget of so many steps.
-func NewBudget(steps int) Budget { return Budget{left: steps} }
-
-// PayloadBudget returns the Budget for checking or encoding a payload of that size.
-func PayloadBudget(size int) Budget { return NewBudget(100_000 + 64*size) }
-
-// Spend takes steps, and reports whether they were available.
-func (b *Budget) Spend(steps int) bool {
-	b.left -= steps
-	return b.left >= 0
-}
-
-// Enter takes one step and one level of recursion. If it returns true, the caller must call Leave.
-func (b *Budget) Enter() bool {
-	if b.depth >= 4*NestingMax {
-		b.left = -1
+// DigestOf returns the Digest of texts.
+func DigestOf(texts ...string) Digest {
+	h := sha256.New()
+	for _, text := range texts {
+		fmt.Fprintf(h, "%d:%s", len(text), text)
 	}
-	if !b.Spend(1) {
-		return false
-	}
-	b.depth++
-	return true
-}
-
-// Leave ends a level of recursion.
-func (b *Budget) Leave() { b.depth-- }
-
-// Err returns an error that matches ErrLimit if the steps or levels were not sufficient.
-func (b *Budget) Err() error {
-	if b.left >= 0 {
-		return nil
-	}
-	return fmt.Errorf("%w: it is nested too deeply or needs too many steps", ErrLimit)
+	return Digest(h.Sum(nil))
 }

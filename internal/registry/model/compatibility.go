@@ -76,8 +76,8 @@ func (r *Registry) compare(c *candidate, old *store.Version, level string, lenie
 	if err != nil {
 		return []schema.Incompatibility{{Type: "INVALID_OLD_SCHEMA", Problem: fmt.Sprintf("the old schema is invalid: %.500v", err), Remedy: remedy}}, nil
 	}
-	budget := schema.NewBudget(schema.StepsMax)
-	backward, forward := &schema.Comparison{Budget: &budget, Lenient: lenient}, &schema.Comparison{Budget: &budget, Lenient: lenient, Forward: true}
+	budget := schema.NewBudget(nil, schema.StepsMax)
+	backward, forward := &schema.Comparison{Budget: budget, Lenient: lenient}, &schema.Comparison{Budget: budget, Lenient: lenient, Forward: true}
 	if !strings.HasPrefix(level, "FORWARD") {
 		c.compiled.Compare(stored, backward)
 	}

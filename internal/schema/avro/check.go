@@ -13,8 +13,8 @@ import (
 var errShort = errors.New("the data ends too early")
 
 // Check implements schema.Compiled.
-func (s *Schema) Check(_ []int, payload []byte) error {
-	c := checker{payload, schema.PayloadBudget(len(payload))}
+func (s *Schema) Check(_ []int, payload []byte, budget *schema.Budget) error {
+	c := checker{payload, budget}
 	err := c.skip(s.root)
 	if err == nil && len(c.rest) > 0 {
 		return fmt.Errorf("%d bytes follow the value", len(c.rest))
@@ -25,7 +25,7 @@ func (s *Schema) Check(_ []int, payload []byte) error {
 // A checker reads Avro's binary encoding without building a value.
 type checker struct {
 	rest   []byte
-	budget schema.Budget
+	budget *schema.Budget
 }
 
 func (c *checker) long() (int64, error) {

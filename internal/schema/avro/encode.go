@@ -24,14 +24,14 @@ func (s *Schema) Encode(_ string, json []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := encoder{out: []byte{}, budget: schema.PayloadBudget(len(json))}
+	e := encoder{out: []byte{}, budget: schema.NewBudget(nil, schema.PayloadSteps(len(json)))}
 	err = e.value(s.root, v)
 	return e.out, cmp.Or(e.budget.Err(), err)
 }
 
 type encoder struct {
 	out       []byte
-	budget    schema.Budget
+	budget    *schema.Budget
 	inDefault bool // a default value has bytes as ISO 8859-1 and no logical types
 }
 

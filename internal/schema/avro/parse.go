@@ -34,7 +34,7 @@ type parser struct {
 	importing bool
 
 	checks []func() error // of the current document; they need all its types to be defined
-	budget schema.Budget
+	budget *schema.Budget
 }
 
 func (p *parser) document(text string) (*node, error) {
@@ -42,7 +42,7 @@ func (p *parser) document(text string) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.checks, p.budget = nil, schema.NewBudget(schema.StepsMax)
+	p.checks, p.budget = nil, schema.NewBudget(nil, schema.StepsMax)
 	root, err := p.parse(tree, "")
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 )
 
@@ -175,4 +176,9 @@ func withFraction(digits string) string {
 		return digits
 	}
 	return digits + ".0"
+}
+
+// Meanings implements schema.Compiled.
+func (s *Schema) Meanings(normalize bool) []schema.Digest {
+	return []schema.Digest{schema.DigestOf(s.Canonical(normalize))}
 }

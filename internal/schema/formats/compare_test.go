@@ -22,7 +22,7 @@ func mustCompile(t testing.TB, format schema.Type, text string, imports ...schem
 }
 
 func compare(reader, writer schema.Compiled) *schema.Comparison {
-	c := &schema.Comparison{Budget: new(schema.NewBudget(schema.StepsMax))}
+	c := &schema.Comparison{Budget: schema.NewBudget(nil, schema.StepsMax)}
 	reader.Compare(writer, c)
 	return c
 }
@@ -151,7 +151,7 @@ func TestJSONSchemaChanges(t *testing.T) {
 	f(`{"type":"string","title":"a","default":"a"}`, `{"type":"string","description":"b"}`, "")
 
 	open, closed := mustCompile(t, schema.JSON, `{"properties":{"a":{"type":"string"}}}`), mustCompile(t, schema.JSON, `{"properties":{"b":{"type":"string"}},"additionalProperties":false}`)
-	c := &schema.Comparison{Budget: new(schema.NewBudget(100)), Lenient: true}
+	c := &schema.Comparison{Budget: schema.NewBudget(nil, 100), Lenient: true}
 	closed.Compare(open, c)
 	if len(c.Found) > 0 {
 		t.Errorf("the lenient policy: got %v", c.Found)

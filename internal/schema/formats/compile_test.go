@@ -121,7 +121,7 @@ func TestReferences(t *testing.T) {
 	for _, ref := range []string{"a.json#/$defs/n", "https://example.com/a.json#number", "./a.json#/%24defs/n"} {
 		s := mustCompile(t, schema.JSON, fmt.Sprintf(`{"items":{"$ref":%q}}`, ref),
 			schema.Import{Name: "a.json", Text: `{"$id":"https://example.com/a.json","$defs":{"n":{"$anchor":"number","type":"number"}}}`})
-		if s.Check(nil, []byte(`[1]`)) != nil || s.Check(nil, []byte(`["1"]`)) == nil {
+		if s.Check(nil, []byte(`[1]`), payloadBudget()) != nil || s.Check(nil, []byte(`["1"]`), payloadBudget()) == nil {
 			t.Errorf("%s does not resolve to the number", ref)
 		}
 	}
@@ -168,7 +168,7 @@ func TestEncode(t *testing.T) {
 func TestCheck(t *testing.T) {
 	f := func(s schema.Compiled, indexes []int, payload, want string) {
 		t.Helper()
-		if err := s.Check(indexes, []byte(payload)); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err := s.Check(indexes, []byte(payload), payloadBudget()); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", payload, err, want)
 		}
 	}
@@ -202,7 +202,7 @@ func TestCheck(t *testing.T) {
 	f(json, nil, `{"id":2,"kind":null}`, "field tags: it is required")
 	f(json, nil, `{"id":2,"other":1}`, "field other: the schema does not allow it")
 	f(json, nil, `{"id":2} x`, "invalid JSON")
-	if err := mustCompile(t, schema.JSON, `{"anyOf":[{"$ref":"#"},{"$ref":"#"}]}`).Check(nil, []byte("1")); !errors.Is(err, schema.ErrLimit) {
+	if err := mustCompile(t, schema.JSON, `{"anyOf":[{"$ref":"#"},{"$ref":"#"}]}`).Check(nil, []byte("1"), payloadBudget()); !errors.Is(err, schema.ErrLimit) {
 		t.Errorf("an endless schema: got %v", err)
 	}
 }
@@ -217,9 +217,9 @@ func fuzzFormat(f *testing.F, format schema.Type, seeds ...string) {
 		if err != nil {
 			return
 		}
-		_ = s.Check([]int{0}, payload)
-		if data, err := s.Encode("", payload); err == nil && format == schema.Avro && s.Check(nil, data) != nil && len(data) < 100 && !errors.Is(s.Check(nil, data), schema.ErrLimit) {
-			t.Errorf("%s is encoded as %x: %v", payload, data, s.Check(nil, data))
+		_ = s.Check([]int{0}, payload, payloadBudget())
+		if data, err := s.Encode("", payload); err == nil && format == schema.Avro && s.Check(nil, data, payloadBudget()) != nil && len(data) < 100 && !errors.Is(s.Check(nil, data, payloadBudget()), schema.ErrLimit) {
+			t.Errorf("%s is encoded as %x: %v", payload, data, s.Check(nil, data, payloadBudget()))
 		}
 		for _, normalize := range []bool{false, true} {
 			printed := s.Canonical(normalize)
@@ -249,3 +249,5 @@ func FuzzProtobuf(f *testing.F) {
 func FuzzJSONSchema(f *testing.F) {
 	fuzzFormat(f, schema.JSON, jsonSample, `{"$id":"a","oneOf":[{"not":{"$ref":"#"}},{"items":[{"pattern":"a+"}],"enum":[[1e3]]}],"dependencies":{"a":["b"]}}`)
 }
+
+func payloadBudget() *schema.Budget { return schema.NewBudget(nil, schema.PayloadSteps(100)) }

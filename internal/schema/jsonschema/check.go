@@ -16,30 +16,30 @@ import (
 
 // Check implements schema.Compiled. It does not check format, unevaluatedItems, unevaluatedProperties, or a pattern that
 // compilePattern rejects.
-func (s *Schema) Check(_ []int, payload []byte) error {
-	_, err := s.validate(payload)
+func (s *Schema) Check(_ []int, payload []byte, budget *schema.Budget) error {
+	_, err := s.validate(payload, budget)
 	return err
 }
 
 // Encode implements schema.Compiled.
 func (s *Schema) Encode(_ string, json []byte) ([]byte, error) {
-	v, err := s.validate(json)
+	v, err := s.validate(json, schema.NewBudget(nil, schema.PayloadSteps(len(json))))
 	return v.Append(nil), err
 }
 
-func (s *Schema) validate(json []byte) (*jsontree.Value, error) {
-	v, err := jsontree.Parse(string(json))
+func (s *Schema) validate(json []byte, budget *schema.Budget) (*jsontree.Value, error) {
+	v, err := jsontree.ParseWithin(string(json), budget)
 	if err != nil {
 		return nil, err
 	}
-	c := &checker{s, schema.PayloadBudget(len(json))}
+	c := &checker{s, budget}
 	err = c.check(s.root, v)
 	return v, cmp.Or(c.budget.Err(), err)
 }
 
 type checker struct {
 	*Schema
-	budget schema.Budget
+	budget *schema.Budget
 }
 
 // A violation is a keyword that a value does not satisfy. Its text is made on demand, because most are discarded by anyOf.

@@ -315,3 +315,8 @@ func (c *compiler) within(n node, fragment string) node {
 	}
 	return n
 }
+
+// Meanings implements schema.Compiled.
+func (s *Schema) Meanings(normalize bool) []schema.Digest {
+	return []schema.Digest{schema.DigestOf(s.Canonical(normalize))}
+}

@@ -11,12 +11,20 @@ import (
 	"github.com/gregor-kafka/gregor/internal/schema"
 )
 
-// valuesMax limits the nodes of a tree, each of which takes about 100 bytes.
+// ValueSize is the memory of a Value, with its place in an object.
+const ValueSize = 160
+
+// valuesMax limits the nodes of a tree.
 const valuesMax = 500_000
 
 // Parse parses one JSON value. If an object repeats a name, the last value counts. Strings of the result may share memory
 // with text. An error names the line and the column.
 func Parse(text string) (*Value, error) { return (&parser{text: text}).document() }
+
+// ParseWithin is like Parse, and charges the tree, but not the text, to a budget.
+func ParseWithin(text string, budget *schema.Budget) (*Value, error) {
+	return (&parser{text: text, budget: budget}).document()
+}
 
 // ParseWithComments is like Parse, but skips the comments that Java's Avro library allows.
 func ParseWithComments(text string) (*Value, error) {
@@ -28,7 +36,8 @@ type parser struct {
 	at       int
 	comments bool
 	values   int
-	scratch  []byte // for strings with escapes
+	budget   *schema.Budget // may be nil
+	scratch  []byte         // for strings with escapes
 }
 
 func (p *parser) document() (*Value, error) {
@@ -108,6 +117,8 @@ func (p *parser) value(depth int) (*Value, error) {
 		return nil, fmt.Errorf("%w: more than %d levels of nesting", schema.ErrLimit, schema.NestingMax)
 	case p.values > valuesMax:
 		return nil, fmt.Errorf("%w: more than %d values", schema.ErrLimit, valuesMax)
+	case p.budget != nil && !(p.budget.Spend(1) && p.budget.Take(ValueSize)):
+		return nil, p.budget.Err()
 	case p.token('"'):
 		s, err := p.string()
 		return NewString(s), err

@@ -20,11 +20,10 @@ import (
 var errMalformed = errors.New("the data is truncated or is not Protobuf")
 
 // Check implements schema.Compiled. Fields that the schema lacks are valid, because applications pass them on.
-func (s *Schema) Check(indexes []int, payload []byte) error {
+func (s *Schema) Check(indexes []int, payload []byte, budget *schema.Budget) error {
 	var errs []error
 	for _, m := range s.messagesAt(indexes) {
-		budget := schema.PayloadBudget(len(payload))
-		err := checkMessage(m, payload, &budget)
+		err := checkMessage(m, payload, budget)
 		if err == nil {
 			return nil
 		}

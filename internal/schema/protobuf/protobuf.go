@@ -168,3 +168,8 @@ func (s *Schema) messageInCode(indexes []int) (m protoreflect.MessageDescriptor)
 	}
 	return m
 }
+
+// Meanings implements schema.Compiled.
+func (s *Schema) Meanings(normalize bool) []schema.Digest {
+	return []schema.Digest{schema.DigestOf(s.Canonical(normalize))}
+}

@@ -1,0 +1,49 @@
+package model
+
+import (
+	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
+)
+
+// A Submission is a schema in a request.
+type Submission struct {
+	store.Content
+	Normalize bool
+
+	// An import sets these. If GUID is that of the Content, its text is stored unchanged.
+	ID, Version int32
+	GUID        string
+
+	// RestoreLost confirms that an import has the schema that its ID had before a loss.
+	RestoreLost bool
+}
+
+// ParseSubmission reads the body of a request.
+func ParseSubmission(body *jsontree.Value) (s Submission, err error) {
+	for name, want := range map[string]jsontree.Kind{
+		"schema": jsontree.String, "schemaType": jsontree.String, "references": jsontree.Array, "id": jsontree.Number, "version": jsontree.Number,
+	} {
+		if member := body.Get(name); member.IsSet() && member.Kind() != want {
+			return s, Errorf(BadRequest, "The member %q must be %v, but it is %v.", name, want, member.Kind())
+		}
+	}
+	if s.Content, err = store.ParseContent(body); err != nil {
+		return s, Errorf(InvalidSchema, "Invalid schema: %v", err)
+	}
+	id, validID := body.Get("id").Int(32)
+	version, validVersion := body.Get("version").Int(32)
+	s.ID, s.Version, s.GUID = int32(max(id, 0)), int32(max(version, 0)), body.Get("guid").Str()
+	switch {
+	case body.Get("id").IsSet() && !validID, body.Get("version").IsSet() && !validVersion:
+		return s, Errorf(BadRequest, "The ID and the version must be integers below 2^31.")
+	case len(s.Text) > schema.TextMax:
+		return s, Errorf(TooLarge, "The schema has %d bytes; the limit is %d.", len(s.Text), schema.TextMax)
+	case len(s.References) > schema.ReferencesMax:
+		return s, Errorf(InvalidSchema, "Invalid schema: it has more than %d references.", schema.ReferencesMax)
+	}
+	if err := checkMetadata(body.Get("metadata")); err != nil {
+		return s, err
+	}
+	return s, checkRuleSet(body.Get("ruleSet"))
+}
