@@ -22,7 +22,7 @@ const inUndeleteConfigs = "ConfigRecord of broker " + UndeleteBroker
 var _ = declare(
 	Entry{
 		Kind: TaggedField, In: "DescribeCluster", Number: UndeleteTag,
-		Permission: "Describe on a topic to list it; Delete to purge it; Delete and Create to undelete it, and Read for another name; " +
+		Permission: "Describe on a topic to list it; Delete to purge it; Delete and Create to undelete it, and Read and Write for another name; " +
 			clusterAction + " between brokers",
 		Codec:   "request: JSON (`undeletion.Request`); response: JSON (`undeletion.Response`)",
 		Purpose: "lists, undeletes and purges deleted topics",

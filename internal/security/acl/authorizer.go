@@ -76,6 +76,8 @@ type decision struct {
 	by      *Binding
 }
 
+const defaultAllow, defaultDeny = "DefaultAllow", "DefaultDeny"
+
 // decide authorizes an action against the index x. id must be the caller's principal ID in x.
 func (z *Authorizer) decide(x *Index, c *security.Caller, id principalID, a Action) decision {
 	if z.IsSuper(c) {
@@ -88,9 +90,9 @@ func (z *Authorizer) decide(x *Index, c *security.Caller, id principalID, a Acti
 	case f.By != nil:
 		return decision{!f.Denied, "MatchingAcl", f.By}
 	case !f.HasACL && z.o.AllowEveryone:
-		return decision{true, "DefaultAllow", nil}
+		return decision{true, defaultAllow, nil}
 	}
-	return decision{false, "DefaultDeny", nil}
+	return decision{false, defaultDeny, nil}
 }
 
 // Allows authorizes an action without logging or counting it. Use it to filter a response, or when another permission
@@ -101,6 +103,34 @@ func (z *Authorizer) Allows(c *security.Caller, a Action) bool {
 	}
 	x := z.index.Load()
 	return z.decide(x, c, x.idOf(c), a).allowed
+}
+
+// A Standing is the result of an authorization, and whether a rule or the default has produced it.
+type Standing int8
+
+// The standings.
+const (
+	Denied  Standing = iota // by an ACL, or because the ACLs are not loaded
+	Closed                  // no ACL allows the action
+	Open                    // the resource has no ACLs, and allow.everyone.if.no.acl.found is set
+	Granted                 // by an ACL, or because the caller is a super user
+)
+
+// Standing is like Allows, for an object to which the ACLs of several resources apply.
+func (z *Authorizer) Standing(c *security.Caller, a Action) Standing {
+	if z == nil {
+		return Granted
+	}
+	x := z.index.Load()
+	switch d := z.decide(x, c, x.idOf(c), a); {
+	case d.rule == defaultAllow:
+		return Open
+	case d.rule == defaultDeny:
+		return Closed
+	case d.allowed:
+		return Granted
+	}
+	return Denied
 }
 
 // AllowsSome reports whether an operation is allowed on at least one resource of a type.
