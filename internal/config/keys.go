@@ -203,6 +203,9 @@ func Keys(scope Scope) []*Key { return loadTable().sorted[scope] }
 
 // Nearest returns the key whose name is closest to a misspelled name, if one is close enough.
 func Nearest(scope Scope, name string) (string, bool) {
+	if scope == ScopeBroker && strings.HasSuffix(name, ".compatibility.level") { // as Confluent's registry calls it
+		return RegistryLevelKey, true
+	}
 	var names []string
 	for _, k := range Keys(scope) {
 		names = append(names, k.Name)

@@ -12,6 +12,12 @@ import (
 // RegistryListenerKey turns on the schema registry.
 const RegistryListenerKey = "gregor.registry.listener"
 
+// RegistryLevelKey sets the default compatibility level of the schema registry.
+const RegistryLevelKey = "gregor.registry.compatibility.level"
+
+// RegistryLevel returns the value of RegistryLevelKey in upper case, or "".
+func (b *Broker) RegistryLevel() string { return strings.ToUpper(b.String(RegistryLevelKey)) }
+
 // RegistryListener returns the host:port of the schema registry, or "" if this node serves none.
 func (b *Broker) RegistryListener() (string, error) {
 	address := b.String(RegistryListenerKey)

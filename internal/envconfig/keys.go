@@ -38,7 +38,7 @@ func isPluginKey(key string) bool {
 
 // KeyOf returns the broker key that a variable sets, if there is one.
 func KeyOf(name, value string) (key string, ok bool) {
-	if !strings.HasPrefix(name, "KAFKA_") || value == "" || isServiceLink(name, value) {
+	if !strings.HasPrefix(name, "KAFKA_") && !isRegistryLevel(name) || value == "" || isServiceLink(name, value) {
 		return "", false
 	}
 	key = keyOf(name)
@@ -47,6 +47,9 @@ func KeyOf(name, value string) (key string, ok bool) {
 
 // keyOf applies the naming rule: _ is a period, __ is an underscore and ___ is a hyphen.
 func keyOf(name string) string {
+	if isRegistryLevel(name) {
+		return config.RegistryLevelKey
+	}
 	switch name { // older names in Bitnami's image
 	case "KAFKA_LOGS_DIRS":
 		return "log.dirs"
@@ -64,6 +67,11 @@ func keyOf(name string) string {
 		return other // Apache's wrapper removes every KAFKA_, not only the prefix
 	}
 	return key
+}
+
+// isRegistryLevel reports whether a variable sets the default compatibility level in the image of Confluent's registry.
+func isRegistryLevel(name string) bool {
+	return name == "SCHEMA_REGISTRY_SCHEMA_COMPATIBILITY_LEVEL" || name == "SCHEMA_REGISTRY_AVRO_COMPATIBILITY_LEVEL"
 }
 
 // variableOf returns the variable that sets a key, in the dialect that is in use.
@@ -129,7 +137,7 @@ func (t *translation) translate(name, key string) {
 	}
 	if other, ok := t.settings[key]; ok {
 		conflict := differs(other.Value)
-		if strings.HasPrefix(other.Source, bitnamiPrefix) != hasBitnamiAlias(key) {
+		if strings.HasPrefix(other.Source, bitnamiPrefix) != hasBitnamiAlias(key) || isRegistryLevel(name) {
 			v, other = other, v
 		}
 		if conflict {

@@ -17,7 +17,7 @@ func (t *translation) collect(environment []string) {
 		base := strings.TrimSuffix(name, "_FILE")
 		switch {
 		case isServiceLink(name, value):
-		case strings.HasPrefix(name, "KAFKA_") || strings.HasPrefix(name, "CONFLUENT_") || isImageVariable(base) || isCommandOfOtherImage(name):
+		case strings.HasPrefix(name, "KAFKA_") || strings.HasPrefix(name, "CONFLUENT_") || isImageVariable(base) || isCommandOfOtherImage(name) || isRegistryLevel(name):
 			t.variables[name] = value
 			t.bitnami = t.bitnami || strings.HasPrefix(name, bitnamiPrefix) || isBitnamiVariable(name) || isBitnamiVariable(base)
 		case value != "":

@@ -182,8 +182,10 @@ var (
 		"A broker that cannot validate records has a replica of a topic that requires it.")
 	RegistryReadOnly = define("registry-read-only", SchemaRegistry, Notice, "schema-registry.md#take-over-from-another-registry",
 		"A mirror or another registry writes `_schemas`.")
-	RegistryRecordsIgnored = define("registry-records-ignored", SchemaRegistry, Notice, "schema-registry.md#lost-schemas",
-		"`_schemas` has records that hold no schemas.")
+	RegistryRecordsIgnored = define("registry-records-ignored", SchemaRegistry, Notice, "schema-registry.md#skipped-records",
+		"`_schemas` has records that are malformed, or that give a known ID another schema.")
+	RegistryDefaultLevel = define("registry-default-level", SchemaRegistry, Notice, "schema-registry.md#compatibility-levels",
+		"The default compatibility level may differ from that of the previous registry, or differs between brokers.")
 )
 
 // The problems of mirrors.

@@ -71,7 +71,7 @@ func (f *follower) publish() {
 
 // reload begins with an empty state. Reads continue on the old one meanwhile.
 func (f *follower) reload(t host.Topic) {
-	f.topicID, f.state, f.loaded, f.corrupt, f.start = t.ID, store.New(), false, -1, 0
+	f.topicID, f.state, f.loaded, f.corrupt, f.start = t.ID, store.NewWithLevel(f.node.Level), false, -1, 0
 	f.replaced = t.Replaced
 	f.publish()
 }
@@ -143,6 +143,10 @@ func (f *follower) settle(loss string) {
 	if !f.loaded && loss == "" {
 		subjects, versions := f.state.Counts()
 		f.node.Logger.Info("loaded the schema registry", "subjects", subjects, "versions", versions)
+		if f.state.IsLevelAssumed() {
+			p := assumedLevelProblem(f.state)
+			f.node.Logger.Warn(p.Cause, "remedy", p.Remedy)
+		}
 	}
 	if f.served == nil || loss == "" {
 		f.served = f.state

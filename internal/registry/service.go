@@ -79,7 +79,7 @@ func (f *failure) lasts() bool { return f != nil && time.Since(f.since) > 15*tim
 func New(node host.Node) host.Registry {
 	s := &Service{node: node, compiler: model.NewCompiler(), writing: make(chan struct{}, 1), uploading: make(chan struct{}, largeBodiesMax)}
 	s.ctx, s.stop = context.WithCancel(context.Background())
-	s.view.Store(&view{state: store.New(), next: make(chan struct{})})
+	s.view.Store(&view{state: store.NewWithLevel(node.Level), next: make(chan struct{})})
 	return s
 }
 
@@ -150,6 +150,7 @@ func (s *Service) Status() host.Status {
 	} else if others := s.others.Load(); others != nil {
 		status.Problems = append(status.Problems, *others)
 	}
+	status.Problems = append(status.Problems, s.levelProblems(t, v)...)
 	if skipped := v.state.Skipped(); skipped.Count > 0 {
 		status.Problems = append(status.Problems, problem.RegistryRecordsIgnored.New(fmt.Sprintf("records of %s that the schema registry has ignored: %d, the last at %s", topic.Schemas, skipped.Count, skipped.Last),
 			"they hold no schemas; check them with gregor consume"))

@@ -50,6 +50,8 @@ auth:
 registry:
   # Serves the schema registry on the port 8081 of each node and of the Service, with the TLS and the users of the Kafka listeners.
   enabled: false
+  # The default compatibility level, such as FULL_TRANSITIVE. A new registry has BACKWARD.
+  compatibilityLevel: ""
 
 # broker.rack. Set at most one of these.
 rack:

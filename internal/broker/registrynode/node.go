@@ -114,7 +114,7 @@ func (n *Node) Make(c *config.Broker, o Options) {
 		return
 	}
 	n.o = o
-	n.registry = n.maker(host.Node{Cluster: newCluster(c, o), ID: o.NodeID, ClusterID: o.ClusterID, Authorizer: o.Channels.Authorizer, Now: o.Now, Logger: n.logger, ReadOnly: o.ReadOnly})
+	n.registry = n.maker(host.Node{Cluster: newCluster(c, o), ID: o.NodeID, ClusterID: o.ClusterID, Authorizer: o.Channels.Authorizer, Now: o.Now, Logger: n.logger, ReadOnly: o.ReadOnly, Level: c.RegistryLevel()})
 	o.Web.Collect(web.Registry(n.registry.Status))
 	n.started.OnStop("schema registry", func(context.Context) error {
 		n.registry.Close()

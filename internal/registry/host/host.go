@@ -66,7 +66,8 @@ type Node struct {
 	Authorizer *acl.Authorizer // nil allows everything
 	Now        func() time.Time
 	Logger     *slog.Logger
-	ReadOnly   bool // every change is rejected
+	ReadOnly   bool   // every change is rejected
+	Level      string // the default compatibility level in the broker's configuration, or ""
 }
 
 // A Topic is what the metadata says about _schemas.

@@ -36,7 +36,7 @@ func (r *Registry) Config(scope string) *jsontree.Value {
 		stored := r.State.Config(s)
 		nearest, level = cmp.Or(nearest, stored), cmp.Or(level, stored.Get(levelMember).Str())
 	}
-	return nearest.Without("subject").Set(levelMember, jsontree.NewString(cmp.Or(level, "BACKWARD")))
+	return nearest.Without("subject").Set(levelMember, jsontree.NewString(cmp.Or(level, r.State.DefaultLevel())))
 }
 
 // OwnConfig returns the config that is stored for a scope. The default context always has one.

@@ -31,8 +31,14 @@ type Change struct {
 func (s *State) Begin() *Change {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	c := &Change{s: s, At: s.next, checkpoint: s.checkpoint, holders: map[*Schema]int{}, removed: map[*Schema]string{}}
-	c.checkpoint.Sequence, c.checkpoint.Versions = c.checkpoint.Sequence+1, s.versions
+	return &Change{s: s, At: s.next, checkpoint: s.nextCheckpointLocked(), holders: map[*Schema]int{}, removed: map[*Schema]string{}}
+}
+
+// nextCheckpointLocked returns the checkpoint of a write that changes nothing.
+func (s *State) nextCheckpointLocked() Checkpoint {
+	c := s.checkpoint
+	c.TakenOver = c.TakenOver || c.Sequence == 0 && s.versions > 0
+	c.Sequence, c.Versions, c.Level = c.Sequence+1, s.versions, cmp.Or(s.configuredLevel, c.Level)
 	return c
 }
 
@@ -129,9 +135,10 @@ func (c *Change) SetMode(scope, mode string) {
 // RemoveContext deletes the record of a context.
 func (c *Change) RemoveContext(context string) { c.add(key{kind: contextKey, subject: context}, nil) }
 
-// Maintain makes the change write if the topic has no checkpoint, or lacks the records of retired IDs.
+// Maintain makes the change write if the topic lacks a checkpoint, the configured level or the records of retired IDs.
 func (c *Change) Maintain() {
-	c.forced = c.forced || c.checkpoint.Sequence == 1 || len(c.s.unsavedRecords()) > 0
+	last, _ := c.s.Checkpoint()
+	c.forced = c.forced || last.Sequence == 0 || last.Level != c.checkpoint.Level || len(c.s.unsavedRecords()) > 0
 }
 
 // SetRecoveries records how many recoveries of the metadata have preceded the write.
@@ -202,6 +209,8 @@ func (s *State) Snapshot() []Record {
 	s.mu.RLock()
 	subjects, configs, modes, declared := maps.Clone(s.subjects), maps.Clone(s.configs), maps.Clone(s.modes), maps.Clone(s.declared)
 	checkpoint := Checkpoint{Sequence: s.checkpoint.Sequence, Versions: s.versions, Floor: s.checkpoint.Floor, Failover: s.checkpoint.Failover, Restored: true}
+	next := s.nextCheckpointLocked()
+	checkpoint.Level, checkpoint.TakenOver = next.Level, next.TakenOver
 	c := &Change{s: New()}
 	for _, context := range slices.Sorted(maps.Keys(s.spaces)) {
 		retired := s.spaces[context].retired

@@ -36,6 +36,13 @@ type Checkpoint struct {
 
 	// Failover is the leader epoch of the last failover of a mirror for which Floor has been raised.
 	Failover int32 `json:"failover,omitempty"`
+
+	// Level is the default compatibility level of the last writer that had one in its configuration. Mirrors, backups and brokers
+	// without that key get it from here.
+	Level string `json:"level,omitempty"`
+
+	// TakenOver means that the topic had versions before gregor's first write.
+	TakenOver bool `json:"takenOver,omitempty"`
 }
 
 // IsFromOlderState reports whether the topic and the progress w may have gone back together, and no IDs were skipped since.

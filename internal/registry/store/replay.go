@@ -209,6 +209,7 @@ func (s *State) linkLocked(v *Version) {
 	space := s.spaceLocked(context)
 	if len(v.holders) == 0 {
 		space.byID[v.ID], space.byGUID[v.GUID], v.sameGUID = v.Schema, v.Schema, space.byGUID[v.GUID]
+		s.size += v.Schema.size()
 		delete(space.retired, v.ID)
 		delete(space.unsaved, v.ID)
 	}
@@ -218,6 +219,7 @@ func (s *State) linkLocked(v *Version) {
 		s.referrers[target] = append(s.referrers[target], v)
 	}
 	s.versions++
+	s.size += v.size()
 }
 
 func (s *State) unlinkLocked(v *Version) {
@@ -229,9 +231,11 @@ func (s *State) unlinkLocked(v *Version) {
 		}
 	}
 	s.versions--
+	s.size -= v.size()
 	if v.holders = without(v.holders, v); len(v.holders) > 0 {
 		return
 	}
+	s.size -= v.Schema.size()
 	space := s.spaces[context]
 	delete(space.byID, v.ID)
 	space.retired[v.ID], space.unsaved[v.ID] = v.GUID, true

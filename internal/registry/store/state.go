@@ -12,12 +12,15 @@ import (
 
 // A State is the replay of a topic up to some offset.
 type State struct {
-	// mu guards all fields, and is held only briefly. The elements of a slice that a method returns are never modified.
+	configuredLevel string // never changes
+
+	// mu guards the other fields, and is held only briefly. The elements of a slice that a method returns are never modified.
 	mu sync.RWMutex
 
 	next      int64
 	subjects  map[string][]*Version // ascending; never empty
 	versions  int
+	size      int64               // see Size
 	spaces    map[string]*idSpace // by context
 	referrers map[key][]*Version  // by the key of the version that they refer to
 	configs   map[string]*jsontree.Value
@@ -66,6 +69,13 @@ func (s *State) Counts() (subjects, versions int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return len(s.subjects), s.versions
+}
+
+// Size returns an estimate of the bytes of memory that all versions occupy. It takes constant time.
+func (s *State) Size() int64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.size + int64(len(s.subjects))*subjectSize
 }
 
 // Subjects returns the sorted names of the subjects that have a version, even a soft-deleted one.

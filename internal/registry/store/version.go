@@ -79,19 +79,35 @@ type Version struct {
 	Deleted   bool
 	Timestamp int64 // of its record
 
-	unknown *jsontree.Value // the other members of its record, or nil
+	unknown string // the other members of its record in JSON, each after a comma
 }
 
 func (v *Version) key() key { return key{schemaKey, v.Subject, v.Number} }
+
+// The memory of the state's objects with their entries in its indexes, but without their texts.
+const (
+	subjectSize   = 100
+	schemaSize    = 210
+	versionSize   = 70
+	referenceSize = 80
+)
+
+func (s *Schema) size() int64 {
+	texts := len(s.Text) + len(s.Metadata) + len(s.RuleSet)
+	for _, r := range s.References {
+		texts += referenceSize + len(r.Name) + len(r.Subject)
+	}
+	return int64(schemaSize + texts + texts/16) // allocations are rounded up
+}
+
+func (v *Version) size() int64 { return int64(versionSize + len(v.unknown)) }
 
 // value returns the value of the version's record.
 func (v *Version) value() []byte {
 	o := jsontree.NewObject().Set("subject", jsontree.NewString(v.Subject)).Set("version", jsontree.NewInt(v.Number)).Set("id", jsontree.NewInt(v.ID))
 	b := o.Append(nil)
 	b = v.AppendMembers(append(b[:len(b)-1], ','), v.Text)
-	for name, member := range v.unknown.Members() {
-		b = member.Append(append(jsontree.AppendString(append(b, ','), name), ':'))
-	}
+	b = append(b, v.unknown...)
 	return append(jsontree.NewBool(v.Deleted).Append(append(b, `,"deleted":`...)), '}')
 }
 
@@ -149,11 +165,12 @@ func parseVersion(k key, value *jsontree.Value, timestamp int64) (*Version, erro
 		return nil, err
 	}
 	v := &Version{Schema: NewSchema(int32(id), c), Subject: k.subject, Number: k.version, Deleted: value.Get("deleted").IsTrue(), Timestamp: timestamp}
-	for name := range value.Members() {
+	var unknown []byte
+	for name, member := range value.Members() {
 		if !slices.Contains(versionMembers, name) {
-			v.unknown, _ = jsontree.Parse(value.Without(versionMembers...).String()) // a copy, which does not keep the record alive
-			break
+			unknown = member.Append(append(jsontree.AppendString(append(unknown, ','), name), ':'))
 		}
 	}
+	v.unknown = string(unknown)
 	return v, nil
 }

@@ -52,6 +52,9 @@ gregor.http.listener: ":9644"
 {{- with include "gregor.registryScheme" $root }}
 gregor.registry.listener: ":8081"
 gregor.registry.tls: {{ eq . "https" }}
+{{- with $root.Values.registry.compatibilityLevel }}
+gregor.registry.compatibility.level: {{ . }}
+{{- end }}
 {{- end }}
 listeners:
   - CLIENT://:9092
