@@ -4,10 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // incompatibilitiesMax limits the list of a Comparison.
 const incompatibilitiesMax = 20
+
+// pathMax is enough bytes for the part of a path that Description shows.
+const pathMax = 300 * utf8.UTFMax
 
 // An Incompatibility is one reason why a reader cannot read a writer's data.
 type Incompatibility struct {
@@ -58,7 +62,7 @@ func (c *Comparison) Either(backward, forward string) string {
 
 // Within runs compare for a part of the schemas.
 func (c *Comparison) Within(name string, compare func()) {
-	c.path = append(c.path, name)
+	c.path = append(c.path, name[:min(len(name), pathMax)])
 	compare()
 	c.path = c.path[:len(c.path)-1]
 }
@@ -69,6 +73,7 @@ func (c *Comparison) Report(kind, remedy, problem string, args ...any) {
 	if c.trials > 0 || len(c.Found) >= incompatibilitiesMax {
 		return
 	}
+	c.Spend(100 + len(c.path))
 	problem = strings.NewReplacer("{reader}", c.Reader(), "{writer}", c.Writer()).Replace(problem)
 	found := Incompatibility{kind, strings.Join(c.path, "."), fmt.Sprintf("%.1000s", fmt.Sprintf(problem, args...)), fmt.Sprintf("%.1000s", remedy)}
 	if !slices.Contains(c.Found, found) {
@@ -86,6 +91,9 @@ func (c *Comparison) Try(compare func()) bool {
 	c.reports = before
 	return compatible
 }
+
+// pairSize is the memory of one pair in a Memo.
+const pairSize = 128
 
 // A Memo remembers the pairs of types that have been compared, because types can recur and can be recursive.
 type Memo[T comparable] struct {
@@ -105,7 +113,7 @@ func (m *Memo[T]) Once(c *Comparison, reader, writer T, compare func()) {
 		}
 		return
 	}
-	if !c.Enter() {
+	if !c.Take(pairSize) || !c.Enter() {
 		return
 	}
 	defer c.Leave()
@@ -118,6 +126,7 @@ func (m *Memo[T]) Once(c *Comparison, reader, writer T, compare func()) {
 	if c.reports == before {
 		return
 	}
+	c.Free(pairSize * len(m.order[mark+1:]))
 	for _, assumed := range m.order[mark:] {
 		delete(m.failed, assumed)
 	}

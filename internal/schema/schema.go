@@ -33,7 +33,8 @@ const (
 	NestingMax    = 500       // levels of objects, arrays, messages or references
 	StepsMax      = 2_000_000 // of one compatibility check
 
-	CompileStepsMax = 100_000_000 // of one schema with its references
+	RequestStepsMax = 50_000_000 // of all work for one request
+	CompileStepsMax = RequestStepsMax
 )
 
 // ErrLimit matches the errors of operations that exceed a limit.

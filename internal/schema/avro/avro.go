@@ -3,6 +3,7 @@
 package avro
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -59,6 +60,12 @@ func (n fullName) String() string {
 	return n.space + "." + n.name
 }
 
+// steps returns the cost of checking or finding the name. All types of a schema can inherit one long namespace.
+func (n fullName) steps() int { return 1 + (len(n.space)+len(n.name))/8 }
+
+// primitives are the types without attributes, which all schemas share.
+var primitives = [fixed]node{{kind: null}, {kind: boolean}, {kind: integer}, {kind: long}, {kind: float}, {kind: double}, {kind: bytes}, {kind: text}}
+
 // A node is a type. The uses of a named type share one node, so a recursive schema is a cyclic graph.
 type node struct {
 	kind  kind
@@ -66,10 +73,9 @@ type node struct {
 
 	// Of named types.
 	fullName
-	aliases  []fullName
-	doc      *jsontree.Value
-	imported bool // a reference defines it
-	isError  bool
+	aliases []fullName
+	doc     *jsontree.Value
+	isError bool
 
 	size     int
 	symbols  []string
@@ -96,20 +102,31 @@ func (n *node) label() string {
 	return n.kind.String()
 }
 
-// String describes the type for a message.
+// String describes the type for a message, in a limited length.
 func (n *node) String() string {
-	if n.kind != union {
+	const branchesMax, nameMax = 12, 200
+	switch {
+	case n.kind == union:
+	case len(n.space)+len(n.name) > nameMax:
+		return fmt.Sprintf("%.*s", nameMax, n.name)
+	default:
 		return n.label()
 	}
-	labels := make([]string, len(n.types))
-	for i, branch := range n.types {
-		labels[i] = branch.label()
+	var labels []string
+	for _, branch := range n.types[:min(len(n.types), branchesMax)] {
+		labels = append(labels, branch.String())
+	}
+	if len(n.types) > branchesMax {
+		labels = append(labels, "...")
 	}
 	return "[" + strings.Join(labels, ", ") + "]"
 }
 
 // A Schema is a compiled Avro schema. It implements schema.Compiled.
-type Schema struct{ root *node }
+type Schema struct {
+	root *node
+	own  map[fullName]*node // the named types that no reference defines
+}
 
 // RecordName implements schema.Compiled.
 func (s *Schema) RecordName([]int) string { return s.root.fullName.String() }

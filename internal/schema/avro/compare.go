@@ -53,9 +53,11 @@ func promotes(from, to kind) bool {
 // findBranch reports unless a branch of the reader's union can read writer. If a branch is another version of the same
 // type, its own incompatibilities are listed too, because they name the field.
 func (c *comparison) findBranch(reader, writer *node) {
-	c.Spend(len(reader.types) / 16)
+	if !c.Spend(len(reader.types) / 16) {
+		return
+	}
 	candidates := slices.DeleteFunc(slices.Clone(reader.types), func(branch *node) bool {
-		return branch.kind != writer.kind && !promotes(writer.kind, branch.kind) || branch.kind.isNamed() && !branch.isNameOf(writer)
+		return branch.kind != writer.kind && !promotes(writer.kind, branch.kind) || branch.kind.isNamed() && !c.isNameOf(branch, writer)
 	})
 	if slices.ContainsFunc(candidates, func(branch *node) bool { return c.Try(func() { c.compare(branch, writer) }) }) {
 		return
@@ -69,14 +71,13 @@ func (c *comparison) findBranch(reader, writer *node) {
 }
 
 // isNameOf reports whether a reader's type stands for a writer's. Their namespaces may differ.
-func (n *node) isNameOf(writer *node) bool {
-	return n.name == writer.name || slices.Contains(n.aliases, writer.fullName)
+func (c *comparison) isNameOf(reader, writer *node) bool {
+	return c.Spend(len(writer.name)/256+len(reader.aliases)*(1+writer.steps()/32)) && (reader.name == writer.name || slices.Contains(reader.aliases, writer.fullName))
 }
 
 func (c *comparison) named(reader, writer *node) {
-	c.Spend(len(reader.aliases))
-	if !reader.isNameOf(writer) {
-		c.Report("NAME_MISMATCH", c.Either(fmt.Sprintf("keep the name, or add the alias %q", writer.label()), fmt.Sprintf("keep the name %s", reader.name)),
+	if !c.isNameOf(reader, writer) {
+		c.Report("NAME_MISMATCH", c.Either(fmt.Sprintf("keep the name, or add the alias %q", writer), fmt.Sprintf("keep the name %.200s", reader.name)),
 			"the %v is named %v in {reader} and %v in {writer}", reader.kind, reader, writer)
 	}
 	switch reader.kind {
@@ -100,6 +101,7 @@ func (c *comparison) symbols(reader, writer *node) {
 		return
 	}
 	missing := slices.DeleteFunc(slices.Clone(writer.symbols), func(symbol string) bool {
+		c.Spend(len(symbol) / 256)
 		_, known := reader.position[symbol]
 		return known
 	})
@@ -110,9 +112,11 @@ func (c *comparison) symbols(reader, writer *node) {
 }
 
 func (c *comparison) field(f *field, writer *node) {
-	c.Spend(1 + len(f.aliases))
 	found := -1
 	for _, name := range append([]string{f.name}, f.aliases...) {
+		if !c.Spend(1 + len(name)/256) {
+			return
+		}
 		i, ok := writer.position[name]
 		if ok && found >= 0 { // Java also rejects an alias that is the field's own name
 			c.Report("NAME_MISMATCH", c.Either(fmt.Sprintf("remove the alias %q", name), fmt.Sprintf("first register a version without the alias %q", name)), "the name and the aliases of the field in {reader} have more than one match in {writer}")

@@ -1,9 +1,9 @@
 package avro
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"unicode"
@@ -12,62 +12,62 @@ import (
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 )
 
-// Compile parses a schema and the schemas that it refers to.
-func Compile(source schema.Source) (*Schema, error) {
-	p := &parser{named: map[fullName]*node{}, lenient: true, importing: true}
-	for _, i := range source.Imports {
-		if _, err := p.document(i.Text); err != nil {
-			return nil, fmt.Errorf("reference %.200q: %w", i.Name, err)
-		}
-	}
-	p.lenient, p.importing = source.Lenient, false
-	root, err := p.document(source.Text)
-	if err != nil {
-		return nil, err
-	}
-	return &Schema{root}, nil
-}
-
+// A parser parses one text.
 type parser struct {
-	named     map[fullName]*node
-	lenient   bool
-	importing bool
+	budget   *schema.Budget
+	lenient  bool
+	imported func(fullName) *node // returns a type of the references, or nil
 
-	checks []func() error // of the current document; they need all its types to be defined
-	budget *schema.Budget
+	named   map[fullName]*node
+	forward []*node        // the types that were used before their definition
+	checks  []func() error // they need all types to be defined
+	size    int            // of the nodes
 }
 
-func (p *parser) document(text string) (*node, error) {
-	tree, err := jsontree.ParseWithComments(text)
+func (p *parser) text(text string) (*node, error) {
+	p.budget.Spend(len(text) / 16)
+	p.budget.Take(len(text))
+	tree, err := jsontree.ParseWithComments(text, p.budget)
 	if err != nil {
 		return nil, err
 	}
-	p.checks, p.budget = nil, schema.NewBudget(nil, schema.StepsMax)
 	root, err := p.parse(tree, "")
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range slices.SortedFunc(maps.Keys(p.named), compareNames) {
-		if p.named[name].kind == undefined {
-			return nil, fmt.Errorf("unknown type %.200q; define it, or add a reference to the subject that does", name)
-		}
-	}
-	for _, check := range p.checks {
-		err := check()
-		if err = errors.Join(err, p.budget.Err()); err != nil {
-			return nil, err
-		}
-	}
-	return root, nil
+	p.budget.Free(tree.Size())
+	return root, cmp.Or(p.budget.Err(), err)
 }
 
-func compareNames(a, b fullName) int { return strings.Compare(a.String(), b.String()) }
+// keep charges the memory of a part of the result.
+func (p *parser) keep(size int) {
+	p.size += size
+	p.budget.Take(size)
+}
+
+// propsOf returns the members of an object except the named ones, or nil if it has no others.
+func (p *parser) propsOf(v *jsontree.Value, except ...string) *jsontree.Value {
+	for name := range v.Members() {
+		if !slices.Contains(except, name) {
+			props := v.Without(except...)
+			p.keep(props.Size())
+			return props
+		}
+	}
+	return nil
+}
+
+// find returns a named type, or nil.
+func (p *parser) find(name fullName) *node {
+	p.budget.Spend(name.steps())
+	return cmp.Or(p.named[name], p.imported(name))
+}
 
 func (p *parser) parse(v *jsontree.Value, space string) (*node, error) {
+	if !p.budget.Spend(4) {
+		return nil, p.budget.Err()
+	}
 	switch v.Kind() {
 	case jsontree.String:
 		if k, ok := primitive(v.Str()); ok {
-			return &node{kind: k}, nil
+			return &primitives[k], nil
 		}
 		return p.use(v.Str(), space), nil
 	case jsontree.Array:
@@ -81,16 +81,18 @@ func (p *parser) parse(v *jsontree.Value, space string) (*node, error) {
 // use returns a named type, which may be defined later. A short name that the namespace lacks may be in the null namespace.
 func (p *parser) use(name, space string) *node {
 	full := qualify(name, space)
-	if n := p.named[qualify(name, "")]; p.named[full] == nil && n != nil {
-		return n
+	p.keep(full.printedExtra())
+	n := cmp.Or(p.find(full), p.find(qualify(name, "")))
+	if n == nil {
+		p.keep(nodeSize + nameSize)
+		n = &node{kind: undefined, fullName: full}
+		p.named[full], p.forward = n, append(p.forward, n)
 	}
-	if p.named[full] == nil {
-		p.named[full] = &node{kind: undefined, fullName: full}
-	}
-	return p.named[full]
+	return n
 }
 
 func (p *parser) union(v *jsontree.Value, space string) (*node, error) {
+	p.keep(nodeSize + 16*v.Len())
 	n := &node{kind: union}
 	for _, item := range v.Items() {
 		branch, err := p.parse(item, space)
@@ -100,15 +102,16 @@ func (p *parser) union(v *jsontree.Value, space string) (*node, error) {
 		n.types = append(n.types, branch)
 	}
 	p.checks = append(p.checks, func() error {
-		seen := map[string]bool{}
+		seen := map[fullName]bool{}
 		for _, branch := range n.types {
 			if branch.kind == union {
 				return errors.New("a union must not contain a union")
 			}
-			if seen[branch.label()] {
+			name := cmp.Or(branch.fullName, fullName{name: branch.kind.String()})
+			if seen[name] {
 				return fmt.Errorf("a union contains %.200s twice", branch.label())
 			}
-			seen[branch.label()] = true
+			seen[name] = true
 		}
 		return nil
 	})
@@ -121,11 +124,12 @@ func (p *parser) object(v *jsontree.Value, space string) (*node, error) {
 	if v.Get("type").Kind() != jsontree.String {
 		return nil, fmt.Errorf(`the attribute "type" must be a string, but it is %v in %.100s`, v.Get("type").Kind(), v)
 	}
-	name, n := v.Get("type").Str(), &node{props: v.Without(reserved...)}
+	p.keep(nodeSize)
+	name, n := v.Get("type").Str(), &node{props: p.propsOf(v, reserved...)}
 	attribute := "items"
 	switch name {
 	case "record", "error", "enum", "fixed":
-		return p.define(v, space)
+		return p.define(v, space, n.props)
 	case "array":
 		n.kind = array
 	case "map":
@@ -147,7 +151,7 @@ func (p *parser) object(v *jsontree.Value, space string) (*node, error) {
 }
 
 // define parses the definition of a named type. A second definition must equal the first, and stands for it.
-func (p *parser) define(v *jsontree.Value, space string) (*node, error) {
+func (p *parser) define(v *jsontree.Value, space string, props *jsontree.Value) (*node, error) {
 	if own := v.Get("namespace"); own.Kind() == jsontree.String {
 		space = own.Str()
 	}
@@ -155,16 +159,19 @@ func (p *parser) define(v *jsontree.Value, space string) (*node, error) {
 	if err := p.checkFullName(full); err != nil {
 		return nil, fmt.Errorf("%s: %w", v.Get("type").Str(), err)
 	}
-	first, n := p.named[full], new(node)
+	first, n := p.find(full), new(node)
 	if first == nil {
 		first, p.named[full] = n, n
 	} else if first.kind == undefined {
 		n = first
 	}
-	*n = node{kind: record, fullName: full, doc: docOf(v), props: v.Without(reserved...), imported: p.importing}
+	*n = node{kind: record, fullName: full, doc: docOf(v), props: props}
+	p.keep(nodeSize + n.doc.Size() + nameSize*(1+v.Get("aliases").Len()+v.Get("symbols").Len()))
 	aliases, err := stringsOf(v, "aliases")
 	for _, alias := range unique(aliases) {
-		n.aliases = append(n.aliases, qualify(alias, full.space))
+		name := qualify(alias, full.space)
+		p.keep(name.printedExtra())
+		n.aliases = append(n.aliases, name)
 	}
 	if err == nil {
 		err = p.fill(n, v)
@@ -174,10 +181,11 @@ func (p *parser) define(v *jsontree.Value, space string) (*node, error) {
 	}
 	if n != first {
 		p.checks = append(p.checks, func() error {
-			if shallowText(n) != shallowText(first) {
+			text := shallowText(first)
+			if shallowText(n) != text {
 				return fmt.Errorf("the type %.200s has two different definitions", full)
 			}
-			p.budget.Spend(len(first.fields) + len(first.symbols))
+			p.budget.Spend(len(text) / 8)
 			return nil
 		})
 	}
@@ -238,7 +246,8 @@ func (p *parser) symbols(n *node, v *jsontree.Value) (err error) {
 }
 
 func (p *parser) field(owner *node, v *jsontree.Value) (f *field, err error) {
-	f = &field{name: v.Get("name").Str(), doc: docOf(v), initial: v.Get("default"), props: v.Without("default", "doc", "name", "order", "type", "aliases")}
+	f = &field{name: v.Get("name").Str(), doc: docOf(v), initial: v.Get("default"), props: p.propsOf(v, "default", "doc", "name", "order", "type", "aliases")}
+	p.keep(fieldSize + f.doc.Size() + f.initial.Size() + nameSize*v.Get("aliases").Len())
 	if err := p.checkName(f.name); err != nil {
 		return nil, err
 	}
@@ -265,7 +274,7 @@ func (p *parser) field(owner *node, v *jsontree.Value) (f *field, err error) {
 
 // isDefault reports whether v may be the default value of a type.
 func (p *parser) isDefault(n *node, v *jsontree.Value) bool {
-	if !p.budget.Enter() {
+	if !p.budget.Spend((len(v.Str())+len(v.Digits()))/16) || !p.budget.Enter() {
 		return false
 	}
 	defer p.budget.Leave()
@@ -292,7 +301,9 @@ func (p *parser) isDefault(n *node, v *jsontree.Value) bool {
 	case union:
 		return slices.ContainsFunc(n.types, func(branch *node) bool { return p.isDefault(branch, v) })
 	case record:
-		return v.Kind() == jsontree.Object && !slices.ContainsFunc(n.fields, func(f *field) bool { return !p.isDefault(f.typ, f.valueIn(v)) })
+		return v.Kind() == jsontree.Object && !slices.ContainsFunc(n.fields, func(f *field) bool {
+			return !p.budget.Spend(len(f.name)/256) || !p.isDefault(f.typ, f.valueIn(v))
+		})
 	}
 	return v.Kind() == jsontree.String
 }
@@ -314,7 +325,7 @@ func (f *field) valueIn(object *jsontree.Value) *jsontree.Value {
 }
 
 func (p *parser) checkFullName(n fullName) error {
-	if _, taken := primitive(n.String()); taken {
+	if _, taken := primitive(n.name); taken && n.space == "" {
 		return fmt.Errorf("the name %q belongs to a primitive type", n)
 	}
 	err := p.checkName(n.name)

@@ -13,77 +13,108 @@ import (
 // Canonical implements schema.Compiled. The text is that of Java's Schema.toString, with the types of references as
 // names. It is not Avro's Parsing Canonical Form, which drops docs and defaults.
 func (s *Schema) Canonical(normalize bool) string {
-	p := printer{normalize: normalize, isKnown: func(n *node) bool { return n.imported }, printed: map[*node]bool{}}
-	return p.print(s.root, "").String()
+	return textOf(s.root, normalize, func(n *node) bool { return s.own[n.fullName] == nil })
 }
 
 // Resolved is like Canonical, but includes the definitions from references.
-func (s *Schema) Resolved() string {
-	p := printer{isKnown: func(*node) bool { return false }, printed: map[*node]bool{}}
-	return p.print(s.root, "").String()
+func (s *Schema) Resolved() string { return textOf(s.root, false, noneKnown) }
+
+// Meanings implements schema.Compiled. It does not matter which types come from references, because serializers write them out.
+func (s *Schema) Meanings(normalize bool) []schema.Digest {
+	return []schema.Digest{schema.DigestOf(textOf(s.root, normalize, noneKnown))}
 }
+
+func noneKnown(*node) bool { return false }
 
 // shallowText returns a definition with all other named types as names, in order to compare it with another.
 func shallowText(root *node) string {
-	p := printer{normalize: true, isKnown: func(n *node) bool { return n != root }, printed: map[*node]bool{}}
-	return p.print(root, "").String()
+	return textOf(root, true, func(n *node) bool { return n != root })
+}
+
+func textOf(root *node, normalize bool, isKnown func(*node) bool) string {
+	p := printer{normalize: normalize, isKnown: isKnown, printed: map[*node]bool{}}
+	p.print(root, "")
+	return string(p.out)
 }
 
 type printer struct {
 	normalize bool
 	isKnown   func(*node) bool // the reader of the text has the definition
 	printed   map[*node]bool
+	out       []byte
 }
 
-// print returns a type as it is written within a namespace.
-func (p *printer) print(n *node, space string) *jsontree.Value {
-	if n.kind.isNamed() {
-		return p.named(n, space)
+func (p *printer) raw(json string) { p.out = append(p.out, json...) }
+
+// quoted writes some JSON, and then a string.
+func (p *printer) quoted(json, s string) { p.out = jsontree.AppendString(append(p.out, json...), s) }
+
+// member continues an object, unless v is nil.
+func (p *printer) member(name string, v *jsontree.Value) {
+	if v != nil {
+		p.quoted(",", name)
+		p.out = v.Append(append(p.out, ':'))
 	}
-	name := jsontree.NewString(n.kind.String())
-	v := jsontree.NewObject().Set("type", name)
-	switch {
-	case n.kind == union:
-		var branches []*jsontree.Value
-		for _, branch := range n.types {
-			branches = append(branches, p.print(branch, space))
+}
+
+// list writes some JSON, and then an array.
+func list[T any](p *printer, json string, items []T, write func(T)) {
+	p.raw(json + "[")
+	for i, item := range items {
+		if i > 0 {
+			p.raw(",")
 		}
-		return jsontree.NewArray(branches...)
-	case n.kind == array:
-		v.Set("items", p.print(n.types[0], space))
-	case n.kind == dictionary:
-		v.Set("values", p.print(n.types[0], space))
-	case n.props.Len() == 0:
-		return name
+		write(item)
 	}
-	return p.addProps(v, n.props)
+	p.raw("]")
 }
 
-func (p *printer) named(n *node, space string) *jsontree.Value {
-	if p.isKnown(n) || p.printed[n] {
-		return jsontree.NewString(n.within(space))
+// print writes a type as it is written within a namespace.
+func (p *printer) print(n *node, space string) {
+	switch {
+	case n.kind.isNamed() && (p.printed[n] || p.isKnown(n)):
+		p.quoted("", n.within(space))
+	case n.kind.isNamed():
+		p.define(n, space)
+	case n.kind == union:
+		list(p, "", n.types, func(branch *node) { p.print(branch, space) })
+	case n.types == nil && n.props.Len() == 0:
+		p.quoted("", n.kind.String())
+	default:
+		p.quoted(`{"type":`, n.kind.String())
+		switch n.kind {
+		case array:
+			p.raw(`,"items":`)
+			p.print(n.types[0], space)
+		case dictionary:
+			p.raw(`,"values":`)
+			p.print(n.types[0], space)
+		}
+		p.props(n.props)
+		p.raw("}")
 	}
+}
+
+func (p *printer) define(n *node, space string) {
 	p.printed[n] = true
 	kind := n.kind.String()
 	if n.isError {
 		kind = "error"
 	}
-	v := jsontree.NewObject().Set("type", jsontree.NewString(kind)).Set("name", jsontree.NewString(n.name))
+	p.quoted(`{"type":`, kind)
+	p.quoted(`,"name":`, n.name)
 	if n.space != space {
-		v.Set("namespace", jsontree.NewString(n.space))
+		p.quoted(`,"namespace":`, n.space)
 	}
-	v.Set("doc", n.doc)
+	p.member("doc", n.doc)
 	switch n.kind {
 	case fixed:
-		v.Set("size", jsontree.NewInt(n.size))
+		p.member("size", jsontree.NewInt(n.size))
 	case enum:
-		v.Set("symbols", jsontree.NewStrings(n.symbols)).Set("default", n.fallback)
+		list(p, `,"symbols":`, n.symbols, func(symbol string) { p.quoted("", symbol) })
+		p.member("default", n.fallback)
 	default:
-		fields := make([]*jsontree.Value, len(n.fields))
-		for i, f := range n.fields {
-			fields[i] = p.field(f, n.space)
-		}
-		v.Set("fields", jsontree.NewArray(fields...))
+		list(p, `,"fields":`, n.fields, func(f *field) { p.field(f, n.space) })
 	}
 	var aliases []string
 	for _, alias := range n.aliases {
@@ -93,7 +124,9 @@ func (p *printer) named(n *node, space string) *jsontree.Value {
 			aliases = append(aliases, alias.within(n.space))
 		}
 	}
-	return p.addProps(v, n.props).Set("aliases", p.aliases(unique(aliases)))
+	p.props(n.props)
+	p.aliases(unique(aliases))
+	p.raw("}")
 }
 
 // within returns the name without its namespace, unless that would change its meaning.
@@ -104,34 +137,48 @@ func (n fullName) within(space string) string {
 	return n.String()
 }
 
-func (p *printer) field(f *field, space string) *jsontree.Value {
-	v := jsontree.NewObject().Set("name", jsontree.NewString(f.name)).Set("type", p.print(f.typ, space)).Set("doc", f.doc)
-	initial := f.initial
-	if x, ok := floatOf(initial); ok && initial.Kind() == jsontree.String && (f.typ.kind == float || f.typ.kind == double) {
-		initial = javaDouble(x)
+// printedExtra returns by how much the result of within can exceed the name as it was written.
+func (n fullName) printedExtra() int {
+	if slices.Contains(kindNames[:], n.name) {
+		return len(n.space)
 	}
-	v.Set("default", p.value(initial))
-	if f.order != "" && f.order != "ascending" {
-		v.Set("order", jsontree.NewString(f.order))
-	}
-	return p.addProps(v.Set("aliases", p.aliases(f.aliases)), f.props)
+	return 0
 }
 
-func (p *printer) aliases(list []string) *jsontree.Value {
-	if len(list) == 0 {
-		return nil
+func (p *printer) field(f *field, space string) {
+	p.quoted(`{"name":`, f.name)
+	p.raw(`,"type":`)
+	p.print(f.typ, space)
+	p.member("doc", f.doc)
+	initial := f.initial
+	if initial.Kind() == jsontree.String && (f.typ.kind == float || f.typ.kind == double) {
+		if x, ok := floatOf(initial); ok {
+			initial = javaDouble(x)
+		}
+	}
+	p.member("default", p.value(initial))
+	if f.order != "" && f.order != "ascending" {
+		p.quoted(`,"order":`, f.order)
+	}
+	p.aliases(f.aliases)
+	p.props(f.props)
+	p.raw("}")
+}
+
+func (p *printer) aliases(names []string) {
+	if len(names) == 0 {
+		return
 	}
 	if p.normalize {
-		list = slices.Sorted(slices.Values(list))
+		names = slices.Sorted(slices.Values(names))
 	}
-	return jsontree.NewStrings(list)
+	list(p, `,"aliases":`, names, func(name string) { p.quoted("", name) })
 }
 
-func (p *printer) addProps(v, props *jsontree.Value) *jsontree.Value {
-	for key, member := range p.value(props).Members() {
-		v.Set(key, member)
+func (p *printer) props(props *jsontree.Value) {
+	for name, member := range p.value(props).Members() {
+		p.member(name, member)
 	}
-	return v
 }
 
 // value returns a default or a property as Java prints it after it has read fractions as doubles.
@@ -176,9 +223,4 @@ func withFraction(digits string) string {
 		return digits
 	}
 	return digits + ".0"
-}
-
-// Meanings implements schema.Compiled.
-func (s *Schema) Meanings(normalize bool) []schema.Digest {
-	return []schema.Digest{schema.DigestOf(s.Canonical(normalize))}
 }

@@ -26,9 +26,9 @@ func ParseWithin(text string, budget *schema.Budget) (*Value, error) {
 	return (&parser{text: text, budget: budget}).document()
 }
 
-// ParseWithComments is like Parse, but skips the comments that Java's Avro library allows.
-func ParseWithComments(text string) (*Value, error) {
-	return (&parser{text: text, comments: true}).document()
+// ParseWithComments is like ParseWithin, but skips the comments that Java's Avro library allows.
+func ParseWithComments(text string, budget *schema.Budget) (*Value, error) {
+	return (&parser{text: text, budget: budget, comments: true}).document()
 }
 
 type parser struct {

@@ -244,3 +244,15 @@ func (v *Value) Identity() string {
 		return c
 	}).String()
 }
+
+// Size returns the memory of a tree, without its text.
+func (v *Value) Size() int {
+	if v == nil {
+		return 0
+	}
+	size := ValueSize
+	for _, item := range v.items {
+		size += item.Size()
+	}
+	return size
+}
