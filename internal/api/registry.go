@@ -56,7 +56,7 @@ func appendWithRules(ctx context.Context, registry host.Registry, partition *rep
 	if registry == nil {
 		return info, errNoValidation
 	}
-	err = registry.Validate(ctx, partition.ID().Topic, rules, func(c record.Checker) (err error) {
+	err = registry.Validate(ctx, partition.ID().Topic, rules, set, func(c record.Checker) (err error) {
 		o.Checker = c
 		info, err = partition.Append(set, o)
 		return err

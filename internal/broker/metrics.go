@@ -85,6 +85,12 @@ func (b *Broker) memoryUse() (pools []web.MemoryPool) {
 	used, limit = b.pools.ReplicaFetches.Memory()
 	add("replica_fetch", used+b.replicas.StepMemory(), limit)
 	add("coordinator_load", b.pools.CoordinatorLoads.InUse(), b.pools.CoordinatorLoads.Size())
+	if s := b.registry.Status(); s.Started {
+		add("schemas", s.Used.Stored, s.Limits.Stored)
+		add("schema_cache", s.Used.Cache, s.Limits.Cache)
+		add("schema_work", s.Used.Work, s.Limits.Work)
+		add("schema_messages", s.Used.Messages, s.Limits.Messages)
+	}
 	if b.tier != nil {
 		cache := b.tier.Storage.Stats()
 		add("tier_cache", cache.CacheBytes, cache.CacheSize)

@@ -171,6 +171,7 @@ func (b *Broker) makeRegistry(_ context.Context, c *config.Broker) error {
 		Current: b.metadataCurrent, Connections: b.pools.Descriptors.Registry, Now: b.env.Now, ReadOnly: b.isReadOnly(),
 		TierContested: func() bool { return b.tier.IsContested() },
 		Holds:         b.isHeld,
+		Memory:        b.pools.Registry(c),
 	})
 	b.tier.BackUpSchemas(b.registry.Snapshot)
 	return nil

@@ -29,10 +29,11 @@ type call struct {
 	id      string
 	number  int32 // of the version, or 0
 	query   url.Values
-	body    *jsontree.Value
+	json    []byte // of the body
 
 	// Set for each run.
 	*model.Registry
+	body   *jsontree.Value
 	change *store.Change // nil unless this broker is the leader
 	loss   string
 }

@@ -1,6 +1,9 @@
 package registry
 
 import (
+	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"io"
 	"mime"
@@ -12,16 +15,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/registry/model"
+	"github.com/gregor-kafka/gregor/internal/registry/work"
+	"github.com/gregor-kafka/gregor/internal/security"
 )
 
-const (
-	// A body above largeBody waits until fewer than largeBodiesMax others are in memory.
-	largeBody      = 64 << 10
-	largeBodiesMax = 4
-
-	// StaleHeader marks a response from a broker that could not confirm that it has all changes.
-	StaleHeader = "Gregor-Stale"
-)
+// StaleHeader marks a response from a broker that could not confirm that it has all changes.
+const StaleHeader = "Gregor-Stale"
 
 var (
 	responseTypes = []string{"application/vnd.schemaregistry.v1+json", "application/vnd.schemaregistry+json", "application/json"}
@@ -46,14 +45,18 @@ func (s *Service) Handler(authenticate host.Authenticator) http.Handler {
 		case !acceptable:
 			err = model.Errorf(model.NotAcceptable, "The registry responds only with %s or %s.", responseTypes[0], responseTypes[2])
 		default:
-			err = s.withBody(w, r, func(body []byte) {
-				resp = s.Serve(r.Context(), caller, extension.RegistryRequest{Method: r.Method, Target: r.URL.RequestURI(), Body: body})
+			var held int64
+			err = s.withBody(w, r, userOf(caller), func(body []byte) {
+				resp, held = s.respondWithin(r.Context(), caller, extension.RegistryRequest{Method: r.Method, Target: r.URL.RequestURI(), Body: body})
 			})
+			if held > 0 {
+				defer s.responses.Release(userOf(caller), held)
+			}
 		}
 		if err != nil {
 			resp = errorResponse(err)
-			s.count(resp.Status)
 		}
+		s.count(resp.Status)
 		h := w.Header()
 		h["Content-Type"], h["Content-Length"] = []string{contentType}, []string{strconv.Itoa(len(resp.Body))}
 		if resp.Stale {
@@ -74,9 +77,28 @@ func negotiate(accept string) (contentType string, ok bool) {
 	return responseTypes[0], accept == "" || strings.Contains(accept, "*/*") || strings.Contains(accept, "application/*")
 }
 
+// respondWithin also returns the bytes of s.responses that the caller must release. A large response that finds no room is dropped,
+// and made again when there is some. That is safe, because only a deletion cannot be repeated.
+func (s *Service) respondWithin(ctx context.Context, caller security.Caller, r extension.RegistryRequest) (_ extension.RegistryResponse, held int64) {
+	resp := s.respond(ctx, caller, r)
+	size := int64(len(resp.Body))
+	switch {
+	case size <= largeMessage || r.Method == http.MethodDelete:
+		return resp, 0
+	case s.responses.TryAcquire(userOf(caller), size):
+		return resp, size
+	}
+	if err := s.responses.Acquire(ctx, userOf(caller), size); err != nil {
+		return errorResponse(errBusy), 0
+	}
+	return s.respond(ctx, caller, r), size
+}
+
+func hasBody(method string) bool { return method == http.MethodPost || method == http.MethodPut }
+
 // withBody reads the body of a request, and calls use unless it returns an error.
-func (s *Service) withBody(w http.ResponseWriter, r *http.Request, use func([]byte)) error {
-	if r.Method != http.MethodPost && r.Method != http.MethodPut {
+func (s *Service) withBody(w http.ResponseWriter, r *http.Request, user work.User, use func([]byte)) error {
+	if !hasBody(r.Method) {
 		use(nil)
 		return nil
 	}
@@ -87,15 +109,19 @@ func (s *Service) withBody(w http.ResponseWriter, r *http.Request, use func([]by
 		_, _ = io.CopyN(io.Discard, r.Body, 4*bodyMax) // a client that is still writing would see a broken pipe instead of the error
 		return errBodyTooLarge
 	}
-	if r.ContentLength < 0 || r.ContentLength > largeBody {
-		select {
-		case s.uploading <- struct{}{}:
-			defer func() { <-s.uploading }()
-		case <-r.Context().Done():
-			return model.Errorf(model.TimedOut, "The request has waited too long for other large ones.")
+	in := http.MaxBytesReader(w, r.Body, bodyMax)
+	body, err := io.ReadAll(io.LimitReader(in, largeMessage+1))
+	if len(body) > largeMessage {
+		size := cmp.Or(max(r.ContentLength, 0), bodyMax)
+		if err := s.bodies.Acquire(r.Context(), user, size); err != nil {
+			_, _ = io.Copy(io.Discard, in) // as above
+			return errBusy
 		}
+		defer s.bodies.Release(user, size)
+		all := bytes.NewBuffer(slices.Grow(body, int(max(r.ContentLength, 0))))
+		_, err = all.ReadFrom(in)
+		body = all.Bytes()
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, bodyMax))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		return errBodyTooLarge
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/registry/model"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
-	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
+	"github.com/gregor-kafka/gregor/internal/registry/work"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -25,12 +25,17 @@ const (
 	responseMax = 32 << 20
 )
 
-// Serve implements host.Registry.
-func (s *Service) Serve(ctx context.Context, caller security.Caller, r extension.RegistryRequest) extension.RegistryResponse {
-	s.Start()
-	resp, err := s.serve(ctx, caller, r)
-	if err != nil {
-		resp = errorResponse(err)
+// Serve implements host.Registry. A large request does not wait for memory, because it already holds some that producers need.
+func (s *Service) Serve(ctx context.Context, caller security.Caller, r extension.RegistryRequest) (resp extension.RegistryResponse) {
+	switch size := int64(len(r.Body)); {
+	case size <= largeMessage:
+		resp = s.respond(ctx, caller, r)
+	case s.relayed.TryAcquire(userOf(caller), size):
+		defer s.relayed.Release(userOf(caller), size)
+		resp = s.respond(ctx, caller, r)
+	default:
+		resp = errorResponse(errBusy)
+		resp.Moved = true // a forwarding broker tries again
 	}
 	if r.Principal == "" { // the forwarding broker counts it
 		s.count(resp.Status)
@@ -38,9 +43,18 @@ func (s *Service) Serve(ctx context.Context, caller security.Caller, r extension
 	return resp
 }
 
+func (s *Service) respond(ctx context.Context, caller security.Caller, r extension.RegistryRequest) extension.RegistryResponse {
+	s.Start()
+	resp, err := s.serve(ctx, caller, r)
+	if err != nil {
+		return errorResponse(err)
+	}
+	return resp
+}
+
 func (s *Service) count(status int) {
-	if 0 <= status && status < len(s.responses) {
-		s.responses[status].Add(1)
+	if 0 <= status && status < len(s.statuses) {
+		s.statuses[status].Add(1)
 	}
 }
 
@@ -61,7 +75,7 @@ func success(body []byte) extension.RegistryResponse {
 }
 
 func (s *Service) serve(ctx context.Context, caller security.Caller, r extension.RegistryRequest) (resp extension.RegistryResponse, err error) {
-	c := &call{service: s, caller: caller}
+	c := &call{service: s, caller: caller, json: r.Body}
 	if err := c.match(r.Method, r.Target); err != nil {
 		return resp, err
 	}
@@ -70,14 +84,6 @@ func (s *Service) serve(ctx context.Context, caller security.Caller, r extension
 	}
 	if err := c.authorize(); err != nil { // before the body is parsed
 		return resp, err
-	}
-	if r.Method == http.MethodPost || r.Method == http.MethodPut {
-		if c.body, err = jsontree.Parse(string(r.Body)); err != nil {
-			return resp, model.Errorf(model.BadRequest, "The request body is not valid: %v", err)
-		}
-		if c.body.Kind() != jsontree.Object {
-			return resp, model.Errorf(model.BadRequest, "The request body must be a JSON object.")
-		}
 	}
 	if c.route.flags&readsFirst != 0 && r.Principal == "" || c.route.flags&writes == 0 {
 		resp, err = s.readConfirmed(ctx, c)
@@ -94,10 +100,13 @@ func (s *Service) serve(ctx context.Context, caller security.Caller, r extension
 // read runs a call on this broker's state. If the leader cannot confirm that the state is current, a result is marked as stale, and
 // an error may be due to that. So may a schema of another context, which is then not returned, because clients cache it.
 func (s *Service) read(ctx context.Context, c *call) (resp extension.RegistryResponse, _ error) {
-	run := func(state *store.State) ([]byte, model.Guess, error) {
+	run := func(state *store.State) (body []byte, _ model.Guess, err error) {
 		t, _ := s.node.Topic()
-		r := &model.Registry{State: state, Compiler: s.compiler, Progress: t.Progress}
-		body, err := c.run(r, nil)
+		r := &model.Registry{State: state, Progress: t.Progress}
+		err = c.withTask(ctx, func(task *work.Task) (err error) {
+			body, err = c.runIn(task, r, nil)
+			return err
+		})
 		return body, r.Guess, err
 	}
 	v := s.view.Load()
@@ -110,9 +119,9 @@ func (s *Service) read(ctx context.Context, c *call) (resp extension.RegistryRes
 			return resp, nil
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	limited, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	current, t, syncErr := s.catchUp(ctx)
+	current, t, syncErr := s.catchUp(limited)
 	if v = s.view.Load(); v.served == nil {
 		return resp, unavailable(syncErr)
 	}
@@ -167,9 +176,10 @@ func (s *Service) route(ctx context.Context, c *call, r extension.RegistryReques
 func (s *Service) execute(ctx context.Context, c *call) (extension.RegistryResponse, error) {
 	var body []byte
 	var changed bool
-	err := s.write(ctx, func(r *model.Registry, change *store.Change, loss string) (err error) {
+	decide := func(task *work.Task, r *model.Registry, change *store.Change, loss string) (err error) {
+		defer task.Release()
 		c.loss = loss
-		body, err = c.run(r, change)
+		body, err = c.runIn(task, r, change)
 		changed = !change.IsEmpty()
 		switch {
 		case !changed && (err == nil || c.route.flags&endsLoss != 0):
@@ -177,8 +187,13 @@ func (s *Service) execute(ctx context.Context, c *call) (extension.RegistryRespo
 			return lossError(loss)
 		case s.node.MayHaveGoneBack():
 			return model.Errorf(model.StoreFailed, "The registry accepts no changes while the cluster appears to be rolled back or a copy; see gregor cluster health.")
+		case err == nil && c.route.grows() && s.isFull(r.State):
+			return model.Errorf(model.StoreFailed, "%v", s.fullProblem(r.State))
 		}
 		return err
+	}
+	err := c.withTask(ctx, func(task *work.Task) error {
+		return s.write(ctx, func(r *model.Registry, change *store.Change, loss string) error { return decide(task, r, change, loss) })
 	})
 	if err == nil && changed {
 		s.node.Logger.Info("changed the schema registry", "request", c.route.method+" "+c.route.pattern, "subject", c.subject, "by", c.caller.Principal)

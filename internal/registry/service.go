@@ -10,7 +10,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
-	"github.com/gregor-kafka/gregor/internal/registry/model"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -18,8 +17,8 @@ import (
 
 // A Service implements host.Registry.
 type Service struct {
-	node     host.Node
-	compiler *model.Compiler
+	node host.Node
+	memory
 
 	ctx     context.Context // of the background tasks
 	stop    context.CancelFunc
@@ -27,13 +26,12 @@ type Service struct {
 	started atomic.Bool
 	tasks   sync.WaitGroup
 
-	view      atomic.Pointer[view] // only the follower replaces it
-	writing   chan struct{}        // holds a token during a write
-	uploading chan struct{}        // holds a token for each large request body in memory
+	view    atomic.Pointer[view] // only the follower replaces it
+	writing chan struct{}        // holds a token during a write
 
 	others    atomic.Pointer[problem.Problem] // why the leader does not write, if another registry is running
 	unwritten atomic.Pointer[failure]         // of the leader's upkeep
-	responses [600]atomic.Int64               // by HTTP status
+	statuses  [600]atomic.Int64               // by HTTP status
 	rejected  atomic.Int64
 
 	lookups [lookupsMax]atomic.Pointer[cachedLookup] // by the schema ID
@@ -77,7 +75,7 @@ func (f *failure) lasts() bool { return f != nil && time.Since(f.since) > 15*tim
 
 // New implements host.Maker.
 func New(node host.Node) host.Registry {
-	s := &Service{node: node, compiler: model.NewCompiler(), writing: make(chan struct{}, 1), uploading: make(chan struct{}, largeBodiesMax)}
+	s := &Service{node: node, memory: newMemory(node.Memory), writing: make(chan struct{}, 1)}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.view.Store(&view{state: store.NewWithLevel(node.Level), next: make(chan struct{})})
 	return s
@@ -112,14 +110,15 @@ func lossProblem(loss string) problem.Problem {
 func (s *Service) Status() host.Status {
 	v := s.view.Load()
 	status := host.Status{Started: s.started.Load(), Loaded: v.served != nil, Responses: map[int]int64{}, RejectedBatches: s.rejected.Load()}
-	for code := range s.responses {
-		if n := s.responses[code].Load(); n > 0 {
+	for code := range s.statuses {
+		if n := s.statuses[code].Load(); n > 0 {
 			status.Responses[code] = n
 		}
 	}
 	if !status.Started {
 		return status
 	}
+	status.Used, status.Limits = s.memoryUse(), s.node.Memory
 	if status.Loaded {
 		status.Subjects, status.Versions = v.served.Counts()
 	}
@@ -129,6 +128,8 @@ func (s *Service) Status() host.Status {
 		status.Problems = append(status.Problems, *t.Unsuitable)
 	case v.loss != "":
 		status.Problems = append(status.Problems, lossProblem(v.loss))
+	case t.Leader == s.node.ID && s.isFull(v.state):
+		status.Problems = append(status.Problems, s.fullProblem(v.state))
 	case v.failure.lasts():
 		status.Problems = append(status.Problems, problem.RegistryFailing.New(fmt.Sprintf("the schema registry cannot read %s: %v", topic.Schemas, v.failure.err),
 			"check that the topic has a leader, and that this broker's principal may read it"))

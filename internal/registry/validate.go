@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/registry/model"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/registry/work"
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
@@ -16,26 +18,47 @@ import (
 // payloadMax limits a key or value that is decoded, because a small compressed batch can hold a huge one.
 const payloadMax = 16 << 20
 
+// ordinarySteps are the steps for each byte of a payload that need no turn, so that ordinary batches are validated in parallel.
+const ordinarySteps = 8
+
 // Validate implements host.Registry. A rejection because of an unknown or unregistered schema stands only after this broker has
 // caught up, because the producer may have registered the schema a moment ago on another one.
-func (s *Service) Validate(ctx context.Context, topic string, rules record.SchemaRules, appendChecked func(record.Checker) error) error {
+func (s *Service) Validate(ctx context.Context, topic string, rules record.SchemaRules, set []byte, appendChecked func(record.Checker) error) error {
 	s.Start()
 	attempt := func(state *store.State) (missed bool, err error) {
-		c := &checker{registry: model.Registry{State: state, Compiler: s.compiler}, topic: topic, rules: rules}
-		err = appendChecked(c)
-		if !c.missed && errors.Is(err, record.ErrInvalidRecord) {
+		err = s.pool.Do(ctx, work.User{Name: topic}, func(task *work.Task) error {
+			c := &checker{registry: model.Registry{State: state, Compiler: model.Compiler{Task: task}}, topic: topic, rules: rules}
+			c.budget.Account = task
+			defer func() { missed = c.missed }()
+			if !task.HasTurn() {
+				return appendChecked(c)
+			}
+			result := c.checkAll(set) // an append holds locks that must not wait for long work, and a turn must not wait for the disk
+			task.Release()
+			if task.Err() != nil {
+				return task.Err()
+			}
+			return appendChecked(result)
+		})
+		switch {
+		case errors.Is(err, work.ErrBusy):
+			return false, fmt.Errorf("%w: %v", host.ErrNotCurrent, err)
+		case errors.Is(err, schema.ErrLimit):
+			missed, err = false, fmt.Errorf("%w: the batch cannot be validated: %v", record.ErrInvalidRecord, err)
+		}
+		if !missed && errors.Is(err, record.ErrInvalidRecord) {
 			s.rejected.Add(1)
 		}
-		return c.missed, err
+		return missed, err
 	}
 	if state := s.view.Load().served; state != nil {
 		if missed, err := attempt(state); !missed {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	limited, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	v, t, err := s.catchUpConfirmed(ctx)
+	v, t, err := s.catchUpConfirmed(limited)
 	if err != nil {
 		return fmt.Errorf("%w: %v", host.ErrNotCurrent, err)
 	}
@@ -63,6 +86,7 @@ type checker struct {
 	last    [2]admitted // for keys and values
 	scratch [schema.PrefixMax]byte
 	indexes []int
+	budget  schema.Budget
 }
 
 // An admitted is a schema that the topic accepts.
@@ -83,6 +107,9 @@ var keys, values = part{0, "key", schema.KeyHeader}, part{1, "value", schema.Val
 
 // Check implements record.Checker. Null keys and values pass.
 func (c *checker) Check(r *record.Reader) error {
+	if err := c.registry.Compiler.Err(); err != nil {
+		return err
+	}
 	if c.rules.Key != record.Unchecked && !r.Key.IsNull() {
 		if err := c.check(r, &keys, r.Key, c.rules.Key); err != nil {
 			return err
@@ -92,6 +119,48 @@ func (c *checker) Check(r *record.Reader) error {
 		return c.check(r, &values, r.Value, c.rules.Value)
 	}
 	return nil
+}
+
+// A verdict implements record.Checker for a set that has been checked. It rejects one record, unless err is nil.
+type verdict struct {
+	valid int // the records before that one
+	err   error
+}
+
+func (v *verdict) Accepts() []byte { return nil }
+
+func (v *verdict) Check(*record.Reader) error {
+	v.valid--
+	if v.valid == -1 {
+		return v.err
+	}
+	return nil
+}
+
+// checkAll checks a record set up to its first invalid record. The append rejects one that cannot be read.
+func (c *checker) checkAll(set []byte) *verdict {
+	v, r := new(verdict), new(record.Reader)
+	for b, err := range record.Batches(set) {
+		if err == nil {
+			err = c.checkBatch(r, b, &v.valid)
+		}
+		if err != nil {
+			v.err = err
+			break
+		}
+	}
+	return v
+}
+
+func (c *checker) checkBatch(r *record.Reader, b record.Batch, valid *int) error {
+	r.Open(b)
+	defer r.Close()
+	for ; r.Next(); *valid++ {
+		if err := c.Check(r); err != nil {
+			return err
+		}
+	}
+	return r.Err()
 }
 
 // Accepts implements record.Checker. If only the value's ID decides, the ID that was admitted last is admitted again.
@@ -142,11 +211,19 @@ func (c *checker) check(r *record.Reader, p *part, field record.Field, strategy 
 	case field.Len() > payloadMax:
 		return fmt.Errorf("the %s has %d bytes, and payloads are validated only up to %d", p.name, field.Len(), payloadMax)
 	}
+	task := c.registry.Compiler.Task
+	defer task.Rewind(task.Mark())
+	task.Allow(ordinarySteps * field.Len())
+	c.budget.Reset(schema.PayloadSteps(field.Len()))
+	if field.Len() > largeMessage && !c.budget.Take(field.Len()) { // it may have to be decompressed
+		return c.budget.Err()
+	}
 	payload := field.Bytes()
 	if !inHeader {
 		payload = payload[len(prefix)-len(rest):]
 	}
-	if err := known.compiled.Check(c.indexes, payload, schema.NewBudget(nil, schema.PayloadSteps(len(payload)))); err != nil {
+	err = known.compiled.Check(c.indexes, payload, &c.budget)
+	if err := cmp.Or(task.Err(), err); err != nil {
 		return fmt.Errorf("the %s does not match its schema with the %v: %w", p.name, id, err)
 	}
 	return nil

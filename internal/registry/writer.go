@@ -62,7 +62,7 @@ func (s *Service) writeOnce(ctx context.Context, decide decision) error {
 		return err
 	}
 	change := v.state.Begin()
-	if err := decide(&model.Registry{State: v.state, Compiler: s.compiler, Progress: t.Progress}, change, v.lossAt(t)); err != nil {
+	if err := decide(&model.Registry{State: v.state, Progress: t.Progress}, change, v.lossAt(t)); err != nil {
 		return err
 	}
 	if change.IsEmpty() {

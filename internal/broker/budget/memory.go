@@ -36,6 +36,13 @@ var (
 	TierUploadsShare     = Share{16, 4 * mebibyte, 0, 0}
 )
 
+// The schema registry adds these shares. Its work has the limit of one request.
+var (
+	storedSchemasShare  = Share{4, 16 * mebibyte, 0, 0}
+	schemaCacheShare    = Share{8, 8 * mebibyte, 0, 128 * mebibyte}
+	schemaMessagesShare = Share{16, 6 * mebibyte, 0, 96 * mebibyte}
+)
+
 // oneRequestShare limits a single request, which is charged to the shares of requests and responses.
 var oneRequestShare = Share{4, 16 * mebibyte, 0, api.DefaultRequestMemoryMax}
 

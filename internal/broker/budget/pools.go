@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
+	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -61,6 +62,13 @@ func (p *Pools) divideMemory(c *config.Broker) {
 
 // Limits returns the limits for requests and responses.
 func (p *Pools) Limits(c *config.Broker) Limits { return newMemoryLimits(c, p.heap) }
+
+// Registry returns the limits of the schema registry.
+func (p *Pools) Registry(c *config.Broker) host.Memory {
+	return host.Memory{
+		Stored: storedSchemasShare.Of(p.heap), Cache: schemaCacheShare.Of(p.heap), Messages: schemaMessagesShare.Of(p.heap), Work: p.Limits(c).OneRequest,
+	}
+}
 
 // WithLimits completes the configuration of a server. The controller listeners have their own server, so that
 // the clients of a combined node cannot use up the memory that its controller needs.

@@ -68,6 +68,7 @@ type Options struct {
 	Channels    *channels.Set
 	Web         *web.Server
 	Connections int
+	Memory      host.Memory
 	ReadOnly    bool // see host.Node
 	Now         func() time.Time
 
@@ -114,7 +115,7 @@ func (n *Node) Make(c *config.Broker, o Options) {
 		return
 	}
 	n.o = o
-	n.registry = n.maker(host.Node{Cluster: newCluster(c, o), ID: o.NodeID, ClusterID: o.ClusterID, Authorizer: o.Channels.Authorizer, Now: o.Now, Logger: n.logger, ReadOnly: o.ReadOnly, Level: c.RegistryLevel()})
+	n.registry = n.maker(host.Node{Cluster: newCluster(c, o), ID: o.NodeID, ClusterID: o.ClusterID, Authorizer: o.Channels.Authorizer, Now: o.Now, Logger: n.logger, ReadOnly: o.ReadOnly, Memory: o.Memory, Level: c.RegistryLevel()})
 	o.Web.Collect(web.Registry(n.registry.Status))
 	n.started.OnStop("schema registry", func(context.Context) error {
 		n.registry.Close()

@@ -33,8 +33,9 @@ type Registry interface {
 	// Serve answers a request that has arrived through the Kafka protocol.
 	Serve(ctx context.Context, caller security.Caller, r extension.RegistryRequest) extension.RegistryResponse
 
-	// Validate calls appendChecked with a checker for a topic's rules, and again if the registry was not up to date.
-	Validate(ctx context.Context, topic string, rules record.SchemaRules, appendChecked func(record.Checker) error) error
+	// Validate calls appendChecked with a checker for a topic's rules, and again if the registry was not up to date or the
+	// record set has had to wait.
+	Validate(ctx context.Context, topic string, rules record.SchemaRules, set []byte, appendChecked func(record.Checker) error) error
 
 	// Snapshot returns the records of a backup, unless the offset that the state has reached is unchanged. It fails rather than
 	// return a state that may lack schemas.
@@ -53,6 +54,7 @@ type Status struct {
 	Problems           []problem.Problem
 	Responses          map[int]int64 // by HTTP status
 	RejectedBatches    int64
+	Used, Limits       Memory
 }
 
 // An Authenticator identifies the sender of an HTTP request.
@@ -66,8 +68,17 @@ type Node struct {
 	Authorizer *acl.Authorizer // nil allows everything
 	Now        func() time.Time
 	Logger     *slog.Logger
+	Memory     Memory
 	ReadOnly   bool   // every change is rejected
 	Level      string // the default compatibility level in the broker's configuration, or ""
+}
+
+// Memory is the registry's part of the broker's memory, in bytes. As a limit, 0 means none.
+type Memory struct {
+	Stored   int64 // all versions and settings
+	Cache    int64 // compiled schemas
+	Work     int64 // parsing, comparing and validating
+	Messages int64 // large requests and responses
 }
 
 // A Topic is what the metadata says about _schemas.

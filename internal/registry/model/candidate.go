@@ -13,9 +13,9 @@ type candidate struct {
 	subject       string
 	submitted     string
 	compiled      schema.Compiled
-	normalized    string
-	invalid       error // why it may match a stored version, but may not become a new one
-	anyMetadata   bool  // it matches a version whatever that one's metadata and rules are
+	meanings
+	invalid     error // why it may match a stored version, but may not become a new one
+	anyMetadata bool  // it matches a version whatever that one's metadata and rules are
 }
 
 // prepare resolves the references, the metadata and the text of a Submission. With mayReferToDeleted unset, its references must
@@ -61,6 +61,7 @@ func (r *Registry) Lookup(subject string, s Submission, which Visibility) (*stor
 	if err != nil {
 		return nil, err
 	}
+	c.anyOrder = true
 	c.anyMetadata = s.Metadata == "" && s.RuleSet == ""
 	if v := r.find(c, s, versions); v != nil {
 		return v, nil

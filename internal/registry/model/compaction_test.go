@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/registry/work"
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 )
@@ -64,14 +65,19 @@ func describe(r *Registry) (lines []string) {
 
 // Random requests alternate with compactions and restarts. A restart changes nothing, and no ID ever gets a second schema.
 func TestCompactionKeepsStateAndIDs(t *testing.T) {
+	pool := work.NewPool(work.Limits{Cache: 1 << 20, Small: 1 << 20, Large: 1 << 20, Turns: 1})
 	for seed := range uint64(100) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		r := &Registry{State: store.New(), Compiler: NewCompiler(), MayRead: func(string) bool { return true }}
+		r := &Registry{State: store.New(), MayRead: func(string) bool { return true }}
 		var log []store.Record
 		texts := map[string]string{} // by context and ID
 		for step := range 150 {
 			change := r.State.Begin()
-			if randomRequest(rng, r, change) != nil || change.IsEmpty() {
+			err := pool.Do(t.Context(), work.User{}, func(task *work.Task) error {
+				r.Compiler = Compiler{task}
+				return randomRequest(rng, r, change)
+			})
+			if err != nil || change.IsEmpty() {
 				continue
 			}
 			records := change.Records()

@@ -72,11 +72,12 @@ func (r *Registry) compare(c *candidate, old *store.Version, level string, lenie
 	if old.Type != c.Type {
 		return []schema.Incompatibility{{Type: "SCHEMA_TYPE_CHANGED", Problem: fmt.Sprintf("the new schema is %s, and the old one is %s", c.Type, old.Type), Remedy: remedy}}, nil
 	}
+	defer r.Compiler.Rewind(r.Compiler.Mark())
 	stored, err := r.Compiler.Stored(r.State, old)
 	if err != nil {
 		return []schema.Incompatibility{{Type: "INVALID_OLD_SCHEMA", Problem: fmt.Sprintf("the old schema is invalid: %.500v", err), Remedy: remedy}}, nil
 	}
-	budget := schema.NewBudget(nil, schema.StepsMax)
+	budget := schema.NewBudget(r.Compiler.Task, schema.StepsMax)
 	backward, forward := &schema.Comparison{Budget: budget, Lenient: lenient}, &schema.Comparison{Budget: budget, Lenient: lenient, Forward: true}
 	if !strings.HasPrefix(level, "FORWARD") {
 		c.compiled.Compare(stored, backward)

@@ -2,81 +2,87 @@ package model
 
 import (
 	"fmt"
-	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/registry/work"
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/schema/formats"
 )
 
-const (
-	// cachedTextMax limits the text of the cached schemas. Their compiled form is about ten times as large.
-	cachedTextMax = 8 << 20
-	// compilationsMax limits the memory of concurrent compilations.
-	compilationsMax = 2
-)
+// A Compiler compiles schemas at the expense of a task.
+type Compiler struct{ *work.Task }
 
-// A Compiler compiles schemas, and caches the stored ones. It is safe for concurrent use.
-type Compiler struct {
-	slots chan struct{}
+// printFactor is the memory that printing a schema may take, relative to its compiled form.
+const printFactor = 2
 
-	mu struct {
-		sync.Mutex
-		cached map[*store.Schema]cachedSchema
-		size   int
+// A sized is a compiled schema with its memory, apart from its references.
+type sized struct {
+	schema.Compiled
+	size int
+}
+
+func (c Compiler) compile(t schema.Type, source schema.Source) (sized, error) {
+	mark, before := c.Mark(), c.Size()
+	source.Account = c.Task
+	compiled, err := formats.Compile(t, source)
+	if err != nil {
+		c.Rewind(mark)
+		return sized{}, err
 	}
+	return sized{compiled, c.Size() - before}, nil
 }
 
-type cachedSchema struct {
-	compiled schema.Compiled
-	size     int
+// print charges a function that prints a schema, and calls it unless the task is stopped.
+func (c Compiler) print(s sized, print func()) error {
+	defer c.Rewind(c.Mark())
+	err := c.Charge(s.size/32, printFactor*s.size)
+	if err == nil {
+		print()
+	}
+	return err
 }
 
-// NewCompiler returns a Compiler with an empty cache.
-func NewCompiler() *Compiler {
-	c := &Compiler{slots: make(chan struct{}, compilationsMax)}
-	c.mu.cached = map[*store.Schema]cachedSchema{}
-	return c
-}
-
-func (c *Compiler) compile(t schema.Type, source schema.Source) (schema.Compiled, error) {
-	c.slots <- struct{}{}
-	defer func() { <-c.slots }()
-	return formats.Compile(t, source)
+func (c Compiler) stored(state *store.State, v *store.Version) (sized, error) {
+	cached, err := c.Cached(v.Schema, func() (any, error) {
+		source, err := sourceOf(state, store.ContextOf(v.Subject), &v.Content)
+		if err != nil {
+			return nil, err
+		}
+		source.Lenient = true
+		return c.compile(v.Type, source)
+	})
+	s, _ := cached.(sized)
+	return s, err
 }
 
 // Stored returns the compiled schema of a version.
-func (c *Compiler) Stored(state *store.State, v *store.Version) (schema.Compiled, error) {
-	c.mu.Lock()
-	found, ok := c.mu.cached[v.Schema]
-	c.mu.Unlock()
-	if ok {
-		return found.compiled, nil
+func (c Compiler) Stored(state *store.State, v *store.Version) (schema.Compiled, error) {
+	s, err := c.stored(state, v)
+	return s.Compiled, err
+}
+
+// Convert returns the text that print makes of a version.
+func (c Compiler) Convert(state *store.State, v *store.Version, print func(schema.Compiled) string) (text string, _ error) {
+	defer c.Rewind(c.Mark())
+	s, err := c.stored(state, v)
+	if err == nil {
+		err = c.print(s, func() { text = print(s.Compiled) })
 	}
-	source, err := sourceOf(state, store.ContextOf(v.Subject), &v.Content)
-	if err != nil {
-		return nil, err
+	return text, err
+}
+
+// meaning returns the Meaning of a version, or nil if it is invalid. Each version is compiled for that only once.
+func (c Compiler) meaning(state *store.State, v *store.Version) *store.Meaning {
+	if m := v.Meaning.Load(); m != nil {
+		return m
 	}
-	source.Lenient = true
-	if found.compiled, err = c.compile(v.Type, source); err != nil {
-		return nil, err
+	defer c.Rewind(c.Mark())
+	if s, err := c.stored(state, v); err == nil {
+		_ = c.print(s, func() { // the task keeps the error
+			v.Meaning.Store(&store.Meaning{Ordered: s.Meanings(false)[0], Normalized: s.Meanings(true)[0]})
+		})
 	}
-	found.size = 1024 + len(source.Text)
-	for _, i := range source.Imports {
-		found.size += len(i.Text)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for other, entry := range c.mu.cached { // in random order
-		if c.mu.size+found.size <= cachedTextMax {
-			break
-		}
-		delete(c.mu.cached, other)
-		c.mu.size -= entry.size
-	}
-	c.mu.size += found.size - c.mu.cached[v.Schema].size
-	c.mu.cached[v.Schema] = found
-	return found.compiled, nil
+	return v.Meaning.Load()
 }
 
 // sourceOf collects the texts of a schema's direct and indirect references.

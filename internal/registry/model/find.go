@@ -1,75 +1,115 @@
 package model
 
 import (
+	"cmp"
+	"errors"
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/schema"
-	"github.com/gregor-kafka/gregor/internal/schema/avro"
 )
 
-// compile sets the canonical text, or else the reason why the candidate is invalid.
+// This file decides which stored version a submitted schema is.
+
+// meanings are what a compiled candidate is found by.
+type meanings struct {
+	ordered, normalized []schema.Digest
+	anyOrder            bool // otherwise another order is another schema, unless it is the normalized one
+}
+
+// compile sets the canonical text and the meanings, or else the reason why the candidate is invalid.
 func (r *Registry) compile(c *candidate, normalize, lenient bool) {
 	config := r.Config(c.subject)
+	normalize = normalize || config.Get("normalize").IsTrue()
+	var s sized
 	source, err := sourceOf(r.State, store.ContextOf(c.subject), &c.Content)
 	if err == nil {
 		source.Lenient = lenient || config.Get("validateNewSchemas").IsFalse()
-		c.compiled, err = r.Compiler.compile(c.Type, source)
+		s, err = r.Compiler.compile(c.Type, source)
+		if err != nil && !source.Lenient && !errors.Is(err, schema.ErrLimit) { // it may still be a version that was stored earlier
+			source.Lenient = true
+			s, _ = r.Compiler.compile(c.Type, source)
+		}
 	}
-	if err != nil && c.Type == schema.Avro && !source.Lenient {
-		source.Lenient = true
-		c.compiled, _ = r.Compiler.compile(c.Type, source)
+	if s.Compiled != nil {
+		err = cmp.Or(err, r.Compiler.print(s, func() {
+			c.compiled, c.Text = s.Compiled, s.Canonical(normalize)
+			c.meanings = meanings{s.Meanings(false), s.Meanings(true), c.anyOrder || normalize}
+		}))
 	}
 	if err != nil {
 		c.invalid = Errorf(InvalidSchema, "Invalid schema of type %.40s: %.2000v", c.Type, err)
 	}
-	if c.compiled == nil {
-		return
-	}
-	c.normalized = c.compiled.Canonical(true)
-	c.Text = c.normalized
-	if !normalize && !config.Get("normalize").IsTrue() {
-		c.Text = c.compiled.Canonical(false)
-	}
 }
 
 func (c *candidate) hasTextOf(v *store.Version) bool {
-	return c.hasDetailsOf(v) && (v.Text == c.Text || v.Text == c.submitted) && slices.Equal(v.References, c.References)
+	return (v.Text == c.Text || v.Text == c.submitted) && slices.Equal(v.References, c.References) && c.hasDetailsOf(v)
+}
+
+// hasReferencesOf ignores the order of the references, and whether they name their context.
+func (c *candidate) hasReferencesOf(v *store.Version) bool {
+	sorted := func(list []schema.Reference) []schema.Reference {
+		list = slices.Clone(list)
+		for i := range list {
+			list[i].Subject = store.Qualify(store.ContextOf(c.subject), list[i].Subject)
+		}
+		slices.SortStableFunc(list, func(a, b schema.Reference) int { return strings.Compare(a.Name, b.Name) })
+		return list
+	}
+	writtenOut := c.Type == schema.Avro && len(c.References) == 0 // as serializers send it
+	return writtenOut || slices.Equal(sorted(c.References), sorted(v.References))
+}
+
+// distance is 0 if a version differs from the candidate only in spelling, more for a looser match, and -1 for another schema.
+func (r *Registry) distance(c *candidate, v *store.Version) int {
+	if c.compiled == nil || c.Type != v.Type {
+		return -1
+	}
+	m := r.Compiler.meaning(r.State, v)
+	if m == nil {
+		return -1
+	}
+	ordered, normalized := slices.Index(c.ordered, m.Ordered), slices.Index(c.normalized, m.Ordered)
+	if normalized < 0 && c.anyOrder {
+		normalized = slices.Index(c.normalized, m.Normalized)
+	}
+	switch {
+	case max(ordered, normalized) < 0 || !c.hasDetailsOf(v) || !c.hasReferencesOf(v):
+		return -1
+	case ordered >= 0:
+		return 2 * ordered
+	}
+	return 2*normalized + 1
 }
 
 // means reports whether a version has the same schema in another spelling, as another registry may have stored it.
-func (r *Registry) means(c *candidate, v *store.Version) bool {
-	sameReferences := slices.Equal(v.References, c.References)
-	if c.compiled == nil || !c.hasDetailsOf(v) || !sameReferences && (c.Type != schema.Avro || len(c.References) > 0) {
-		return false
-	}
-	stored, err := r.Compiler.Stored(r.State, v)
-	switch {
-	case err != nil:
-		return false
-	case !sameReferences: // serializers send the types of references written out
-		return stored.(*avro.Schema).Resolved() == c.compiled.Canonical(false)
-	}
-	printed := stored.Canonical(false)
-	return printed == c.Text || printed == c.normalized && c.Type != schema.Protobuf // normalizing can change message indexes
-}
+func (r *Registry) means(c *candidate, v *store.Version) bool { return r.distance(c, v) >= 0 }
 
-// find returns the newest of the versions that has the submitted schema, or nil. It compiles the candidate only if necessary.
-func (r *Registry) find(c *candidate, s Submission, versions []*store.Version) *store.Version {
-	newest := func(matches func(*store.Version) bool) *store.Version {
-		for _, v := range slices.Backward(versions) {
-			if matches(v) {
-				return v
-			}
-		}
-		return nil
-	}
-	if v := newest(c.hasTextOf); v != nil {
+// find returns the newest of the versions that are closest to the submitted schema, or nil. It compiles the candidate only if necessary.
+func (r *Registry) find(c *candidate, s Submission, versions []*store.Version) (closest *store.Version) {
+	if v := c.newestWithText(versions); v != nil {
 		return v
 	}
 	r.compile(c, s.Normalize, s.ID > 0)
-	if v := newest(c.hasTextOf); v != nil {
+	if v := c.newestWithText(versions); v != nil {
 		return v
 	}
-	return newest(func(v *store.Version) bool { return r.means(c, v) })
+	least := math.MaxInt
+	for i := len(versions) - 1; i >= 0 && least > 0; i-- {
+		if d := r.distance(c, versions[i]); d >= 0 && d < least {
+			closest, least = versions[i], d
+		}
+	}
+	return closest
+}
+
+func (c *candidate) newestWithText(versions []*store.Version) *store.Version {
+	for _, v := range slices.Backward(versions) {
+		if c.hasTextOf(v) {
+			return v
+		}
+	}
+	return nil
 }

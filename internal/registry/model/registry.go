@@ -23,7 +23,7 @@ const (
 // A Registry answers one request. The methods that take a *store.Change add to it what the request writes.
 type Registry struct {
 	State    *store.State
-	Compiler *Compiler
+	Compiler Compiler
 	Progress extension.RegistryProgress
 
 	// MayRead reports whether the client may see a subject.

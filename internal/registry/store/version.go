@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
@@ -63,10 +64,15 @@ type Schema struct {
 	GUID schema.GUID
 	ID   int32
 
+	Meaning atomic.Pointer[Meaning] // nil until a lookup has needed it
+
 	// Guarded by State.mu.
 	holders  []*Version // never empty while the State has the Schema
 	sameGUID *Schema    // the previous Schema of the context with this GUID
 }
+
+// A Meaning has the first results of schema.Compiled.Meanings.
+type Meaning struct{ Ordered, Normalized schema.Digest }
 
 // NewSchema returns a Schema that is not stored yet.
 func NewSchema(id int32, c Content) *Schema { return &Schema{Content: c, GUID: c.Hash(), ID: id} }

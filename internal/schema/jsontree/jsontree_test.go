@@ -33,7 +33,7 @@ func FuzzParse(f *testing.F) {
 		return v
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		_, _ = ParseWithComments(text)
+		_, _ = ParseWithComments(text, nil)
 		v, err := Parse(text)
 		if errors.Is(err, schema.ErrLimit) || !utf8.ValidString(text) || strings.HasPrefix(text, "\uFEFF") {
 			return

@@ -37,7 +37,7 @@ var order = [][]string{
 	{"internal/storage/logdir", "internal/storage/cleaner"},
 	{"internal/envconfig", "internal/backup/archive"},
 	{"internal/metadata"},
-	{"internal/registry/store", "internal/registry/progress"},
+	{"internal/registry/store", "internal/registry/progress", "internal/registry/work"},
 	{"internal/mirror/state", "internal/undelete/state"},
 	{"internal/registry/host", "internal/registry/model"},
 	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
