@@ -3,6 +3,7 @@ package jsontree
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -38,6 +39,7 @@ type parser struct {
 	values   int
 	budget   *schema.Budget // may be nil
 	scratch  []byte         // for strings with escapes
+	free     []Value        // see Recycler
 }
 
 func (p *parser) document() (*Value, error) {
@@ -121,7 +123,7 @@ func (p *parser) value(depth int) (*Value, error) {
 		return nil, p.budget.Err()
 	case p.token('"'):
 		s, err := p.string()
-		return NewString(s), err
+		return p.node(String, s), err
 	case p.token('{'):
 		return p.object(depth)
 	case p.token('['):
@@ -129,19 +131,19 @@ func (p *parser) value(depth int) (*Value, error) {
 	case p.accept("null"):
 		return &Value{kind: Null}, nil
 	case p.accept("true"):
-		return NewBool(true), nil
+		return p.node(Bool, "true"), nil
 	case p.accept("false"):
-		return NewBool(false), nil
+		return p.node(Bool, "false"), nil
 	}
 	return p.number()
 }
 
 func (p *parser) object(depth int) (*Value, error) {
-	v := NewObject()
+	v := p.node(Object, "")
 	if p.token('}') {
 		return v, nil
 	}
-	v.keys, v.items = make([]string, 0, 4), make([]*Value, 0, 4)
+	v.keys, v.items = slices.Grow(v.keys, 4), slices.Grow(v.items, 4)
 	for {
 		if !p.token('"') {
 			return nil, p.want("a name in quotes")
@@ -210,38 +212,47 @@ func (p *parser) number() (*Value, error) {
 			return nil, p.want("a digit")
 		}
 	}
-	return NewNumber(p.text[start:p.at]), nil
+	return p.node(Number, p.text[start:p.at]), nil
 }
 
 // string reads the rest of a string after its opening quote.
 func (p *parser) string() (string, error) {
-	text, start, content := p.text, p.at, p.scratch[:0]
-	for i := start; i < len(text); {
+	text, start, i := p.text, p.at, p.at
+	for i < len(text) && isPlain(text[i]) {
+		i++
+	}
+	if i < len(text) && text[i] == '"' {
+		p.at = i + 1
+		return text[start:i], nil
+	}
+	content := append(p.scratch[:0], text[start:i]...)
+	for i < len(text) {
 		switch c := text[i]; {
-		case c == '"' && len(content) == 0:
-			p.at = i + 1
-			return text[start:i], nil
+		case isPlain(c):
+			content, i = append(content, c), i+1
+		case strings.HasPrefix(text[i:], `\"`): // a schema in a string has one every few bytes
+			content, i = append(content, '"'), i+2
 		case c == '"':
-			p.at, p.scratch = i+1, append(content, text[start:i]...)
-			return string(p.scratch), nil
+			p.at, p.scratch = i+1, content
+			return string(content), nil
 		case c == '\\':
 			p.at = i + 1
 			r, ok := p.escape()
 			if !ok {
 				return "", p.want("an escape sequence")
 			}
-			content = utf8.AppendRune(append(content, text[start:i]...), r)
-			i, start = p.at, p.at
-		case c < ' ':
+			content, i = utf8.AppendRune(content, r), p.at
+		default:
 			p.at = i
 			return "", p.want("an escape sequence for a control character")
-		default:
-			i++
 		}
 	}
 	p.at = len(text)
 	return "", p.want("a closing quote")
 }
+
+// isPlain reports whether a byte of a string stands for itself.
+func isPlain(c byte) bool { return c >= ' ' && c != '"' && c != '\\' }
 
 // escape reads an escape sequence after its backslash. Half of a surrogate pair becomes U+FFFD when it is appended.
 func (p *parser) escape() (r rune, ok bool) {
@@ -249,7 +260,7 @@ func (p *parser) escape() (r rune, ok bool) {
 		return 0, false
 	}
 	c := p.text[p.at]
-	if c == '"' || c == '/' {
+	if c == '/' {
 		p.at++
 		return rune(c), true
 	}

@@ -45,7 +45,7 @@ func AppendString(dst []byte, s string) []byte {
 	start := 0
 	for i := range len(s) {
 		c := s[i]
-		if c >= ' ' && c != '"' && c != '\\' {
+		if isPlain(c) {
 			continue
 		}
 		dst, start = append(dst, s[start:i]...), i+1

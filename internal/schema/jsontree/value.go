@@ -102,7 +102,10 @@ func (v *Value) IsFalse() bool { return v.Kind() == Bool && v.text == "false" }
 
 // Int returns a number that is written as an integer and fits into so many bits.
 func (v *Value) Int(bits int) (n int64, ok bool) {
-	n, err := strconv.ParseInt(v.Digits(), 10, bits)
+	if v.Kind() != Number { // ParseInt would allocate an error
+		return 0, false
+	}
+	n, err := strconv.ParseInt(v.text, 10, bits)
 	if err != nil {
 		return 0, false
 	}
