@@ -227,16 +227,36 @@ func TestOddRecordsOfOtherRegistries(t *testing.T) {
 }
 
 // Two registries that wrote at the same time have given one ID to two schemas.
-func TestConflictingRecordStopsWrites(t *testing.T) {
+func TestConflictingRecordIsSkipped(t *testing.T) {
 	withStoppedNode(t, func(n *node) {
 		n.takeOver(versionRecord("first", 1, 1, numbered(1)), versionRecord("second", 1, 1, numbered(2)))
 		n.Want("GET /schemas/ids/1", "", numbered(1))
-		n.WantError("POST /subjects/s/versions", numbered(3), 50001, "offset 1", "another schema")
-		n.Want("POST /gregor/accept-loss", `{"execute":true,"nextId":10}`, `{"accepted":true}`)
+		n.WantError("GET /subjects/second/versions", "", 40401)
+		n.WantID("s", numbered(3), 2)
+		n.awaitHealth(true, "offset 1: it gives the ID 1 another schema")
+		n.Must("DELETE /subjects/first/versions/1", "") // its record now follows the skipped one
 		n.compact()
 		n.start()
 		n.Want("GET /schemas/ids/1", "", numbered(1))
-		n.WantID("s", numbered(3), 10)
+		n.WantID("second", numbered(2), 3)
+	})
+}
+
+func TestDefaultLevelAfterTakeover(t *testing.T) {
+	withStoppedNode(t, func(n *node) {
+		n.takeOver(versionRecord("s", 1, 1, schema(avroRecord(fieldA))))
+		n.WantID("other", numbered(2), 2)
+		n.start()
+		n.awaitHealth(true, "has no default compatibility level, so BACKWARD applies")
+
+		n.start("gregor.registry.compatibility.level=full_transitive")
+		n.WantError("POST /subjects/s/versions", schema(avroRecord()), 40901, "FULL_TRANSITIVE")
+		n.Must("PUT /config", `{"compatibility":"NONE"}`)
+		n.WantID("s", schema(avroRecord()), 3)
+		n.Must("DELETE /config", "")
+
+		n.start() // like a broker that lacks the key
+		n.Want("GET /config", "", `{"compatibilityLevel":"FULL_TRANSITIVE"}`)
 	})
 }
 

@@ -135,10 +135,12 @@ func (c *Change) SetMode(scope, mode string) {
 // RemoveContext deletes the record of a context.
 func (c *Change) RemoveContext(context string) { c.add(key{kind: contextKey, subject: context}, nil) }
 
-// Maintain makes the change write if the topic lacks a checkpoint, the configured level or the records of retired IDs.
+// Maintain makes the change write if the topic lacks a checkpoint, the configured level or the records of retired IDs, or
+// if compaction could give a skipped record an effect.
 func (c *Change) Maintain() {
+	c.records = append(c.s.restateShadowed(), c.records...)
 	last, _ := c.s.Checkpoint()
-	c.forced = c.forced || last.Sequence == 0 || last.Level != c.checkpoint.Level || len(c.s.unsavedRecords()) > 0
+	c.forced = c.forced || last.Sequence == 0 || last.Level != c.checkpoint.Level || len(c.s.unsavedRecords()) > 0 || len(c.s.supersedeConflicts(nil)) > 0
 }
 
 // SetRecoveries records how many recoveries of the metadata have preceded the write.
@@ -149,28 +151,16 @@ func (c *Change) SkipIDs(floor, failover int32) {
 	c.forced, c.checkpoint.Floor, c.checkpoint.Failover = true, max(c.checkpoint.Floor, floor), failover
 }
 
-// AcceptLoss lets writes resume with IDs above floor. It supersedes each skipped record, because compaction could otherwise make
-// it the first one with its ID.
+// AcceptLoss lets writes resume with IDs above floor.
 func (c *Change) AcceptLoss(w extension.RegistryProgress, floor int32, importsOnly bool) {
 	k := &c.checkpoint
 	k.Sequence, k.ImportsOnly = max(k.Sequence, w.Sequence+1), importsOnly
 	c.forced, k.Floor, k.Accepted, k.AcceptedIn, k.Restored = true, max(k.Floor, floor), c.At, k.Sequence, false
-	c.s.mu.RLock()
-	faults := maps.Clone(c.s.faults)
-	c.s.mu.RUnlock()
-	for _, spelling := range slices.Sorted(maps.Keys(faults)) {
-		if f := faults[spelling]; f.key.kind != "" {
-			c.records = append(c.records, Record{Key: []byte(spelling)})
-			if v := c.s.Version(f.key.subject, f.key.version); v != nil {
-				c.add(v.key(), v.value())
-			}
-		}
-	}
 }
 
 // Records returns the records to append as one batch.
 func (c *Change) Records() []Record {
-	records := slices.Concat(c.s.unsavedRecords(), c.records)
+	records := slices.Concat(c.s.unsavedRecords(), c.s.supersedeConflicts(c.records), c.records)
 	for _, removed := range slices.SortedFunc(maps.Keys(c.removed), func(a, b *Schema) int { return cmp.Compare(a.ID, b.ID) }) {
 		if context := c.removed[removed]; len(c.s.Holders(context, removed.ID))+c.holders[removed] == 0 {
 			records = append(records, retiredRecord(context, retiredID{removed.ID, removed.GUID.String()}))

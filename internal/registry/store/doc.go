@@ -20,6 +20,6 @@
 //
 //   - A key is compared by its meaning. Each spelling of it gets a tombstone, because compaction compares bytes.
 //   - A stored text is never printed anew, and unknown members of a value are kept.
-//   - A record that gives a known ID another schema is skipped, and is a Fault.
+//   - A record that is malformed or gives a known ID another schema is skipped, as by Confluent's registry. That is no loss.
 //   - A Version and its Content are immutable. The methods of State may be called concurrently.
 package store

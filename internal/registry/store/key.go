@@ -44,24 +44,23 @@ func (k key) append(b []byte) []byte {
 
 var errKey = errors.New(`its key is not a JSON object with a "keytype"`)
 
-func parseKey(text string) (key, *jsontree.Value, error) {
-	v, _ := jsontree.Parse(text)
+func parseKey(v *jsontree.Value) (key, error) {
 	k := key{kind: v.Get("keytype").Str(), subject: v.Get("subject").Str()}
 	if k.kind == "" {
-		return k, nil, errKey
+		return k, errKey
 	}
 	if k.kind == contextKey {
 		k.subject = v.Get("context").Str()
 	}
 	if k.kind == schemaKey {
-		version, _ := v.Get("version").Int(32)
-		k.version = int32(version)
+		k.version, _ = integer(v.Get("version"))
 	}
-	return k, v, nil
+	return k, nil
 }
 
 // CheckKey returns an error for a key that no registry writes.
 func CheckKey(text []byte) error {
-	_, _, err := parseKey(string(text))
+	v, _ := jsontree.Parse(string(text))
+	_, err := parseKey(v)
 	return err
 }

@@ -1,14 +1,12 @@
 package store
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 )
 
 // A Checkpoint lets a reader notice that records are missing. Compaction keeps the latest one.
@@ -45,6 +43,28 @@ type Checkpoint struct {
 	TakenOver bool `json:"takenOver,omitempty"`
 }
 
+// parseCheckpoint does what json.Unmarshal would, but faster, because every second record of a topic can be a checkpoint.
+func parseCheckpoint(v *jsontree.Value) (c Checkpoint, err error) {
+	number := func(name string, bits int) int64 {
+		member := v.Get(name)
+		n, ok := member.Int(bits)
+		if member.IsSet() && !ok {
+			err = fmt.Errorf("its member %s is not an integer", name)
+		}
+		return n
+	}
+	c = Checkpoint{
+		Sequence: number("sequence", 64), Versions: int(number("versions", 32)),
+		Floor: int32(number("floor", 32)), Accepted: number("accepted", 64), AcceptedIn: number("acceptedIn", 64),
+		Recoveries: int32(number("recoveries", 32)), Failover: int32(number("failover", 32)), Level: v.Get("level").Str(),
+		ImportsOnly: v.Get("importsOnly").IsTrue(), Restored: v.Get("restored").IsTrue(), TakenOver: v.Get("takenOver").IsTrue(),
+	}
+	if at := v.Get("skippedAt"); at.IsSet() && err == nil {
+		c.SkippedAt, err = time.Parse(time.RFC3339, at.Str())
+	}
+	return c, err
+}
+
 // IsFromOlderState reports whether the topic and the progress w may have gone back together, and no IDs were skipped since.
 func (c Checkpoint) IsFromOlderState(w extension.RegistryProgress) bool {
 	return c.Restored || c.AcceptedIn < w.RolledBackAt
@@ -54,28 +74,14 @@ func (c Checkpoint) IsFromOlderState(w extension.RegistryProgress) bool {
 type Fault struct {
 	Offset  int64
 	Problem string
-	key     key // of a skipped record; zero for offsets that cannot be read
-}
-
-// Skipped counts the records that were ignored although they cannot hold a schema.
-type Skipped struct {
-	Count int
-	Last  string // the offset and the reason
 }
 
 // SkipTo records that the offsets from Next up to next cannot be read, for the given reason.
 func (s *State) SkipTo(next int64, reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.faults[fmt.Sprint(s.next)] = Fault{Offset: next - 1, Problem: fmt.Sprintf("the offsets %d to %d %s", s.next, next-1, reason)}
+	s.faults = append(s.faults, Fault{Offset: next - 1, Problem: fmt.Sprintf("the offsets %d to %d %s", s.next, next-1, reason)})
 	s.next = next
-}
-
-// Skipped returns the records that were ignored.
-func (s *State) Skipped() Skipped {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.skipped
 }
 
 // Checkpoint returns the latest checkpoint, and whether no record follows it.
@@ -114,14 +120,14 @@ func (s *State) KnownLoss(w extension.RegistryProgress) string {
 	defer s.mu.RUnlock()
 	switch c := s.checkpoint; {
 	case len(s.faults) > 0:
-		first := slices.MinFunc(slices.Collect(maps.Values(s.faults)), func(a, b Fault) int { return cmp.Compare(a.Offset, b.Offset) })
+		first := s.faults[0]
 		if len(s.faults) > 1 {
 			return fmt.Sprintf("%s (and %d more faults)", first.Problem, len(s.faults)-1)
 		}
 		return first.Problem
 	case c.Sequence < w.Sequence:
 		return fmt.Sprintf("it ends with write %d, but %d were acknowledged", c.Sequence, w.Sequence)
-	case s.checkpointAt == s.next && s.versions < c.Versions:
+	case (s.checkpointAt == s.next || s.overwritten) && s.versions < c.Versions:
 		return fmt.Sprintf("it has %d versions, but %d were stored", s.versions, c.Versions)
 	}
 	return ""

@@ -32,26 +32,20 @@ func (s *State) Apply(records []Record, next int64) {
 
 func (s *State) applyLocked(r Record) {
 	spelling := string(r.Key)
-	k, members, err := parseKey(spelling)
-	if err == nil && r.Value != nil && s.isLostAttemptLocked(members, r.Offset) {
+	k, members, err := s.readKeyLocked(spelling)
+	if r.Value != nil && s.isLostAttemptLocked(members, r.Offset) {
 		return
 	}
-	var value *jsontree.Value
-	if err == nil && r.Value != nil && k.kind != noopKey {
-		value, err = jsontree.Parse(string(r.Value))
-	}
 	if err == nil {
-		delete(s.faults, spelling) // this record replaces the faulty one
 		s.noteSpellingLocked(k, spelling, r.Value != nil)
-		err = s.dispatchLocked(k, value, r)
+		err = s.dispatchLocked(k, r)
 	}
-	switch {
-	case err == nil:
-	case k.kind == schemaKey:
-		s.faults[spelling] = Fault{Offset: r.Offset, key: k, Problem: fmt.Sprintf("the record at offset %d, for version %d of subject %.200q, was skipped: %v", r.Offset, k.version, k.subject, err)}
-	default:
-		s.skipped = Skipped{s.skipped.Count + 1, fmt.Sprintf("offset %d: %v", r.Offset, err)}
+	if err == nil || r.Value == nil {
+		delete(s.skips, spelling)
+		return
 	}
+	s.skips[spelling] = skip{r.Offset, spelling, k, err}
+	s.overwritten = s.overwritten || s.lacking && k.kind == schemaKey
 }
 
 // isLostAttemptLocked reports whether Redpanda has ignored a record, because its key expected another offset. In a copy of the
@@ -79,16 +73,17 @@ func (s *State) noteSpellingLocked(k key, spelling string, present bool) {
 	}
 }
 
-func (s *State) dispatchLocked(k key, value *jsontree.Value, r Record) error {
-	if value != nil && value.Kind() != jsontree.Object {
-		return errors.New("its value is not a JSON object")
+func (s *State) dispatchLocked(k key, r Record) error {
+	value, err := s.readValueLocked(k, r.Value)
+	if err != nil {
+		return err
 	}
 	switch k.kind {
 	case schemaKey:
 		return s.applyVersionLocked(k, value, r)
 	case deleteSubjectKey:
-		last, _ := value.Get("version").Int(32)
-		s.deleteSubjectLocked(k.subject, int32(last))
+		last, _ := integer(value.Get("version"))
+		s.deleteSubjectLocked(k.subject, last)
 	case clearSubjectKey:
 		if value != nil {
 			s.clearLocked(k.subject)
@@ -100,7 +95,7 @@ func (s *State) dispatchLocked(k key, value *jsontree.Value, r Record) error {
 	case contextKey:
 		setOrDelete(s.declared, k.subject, value != nil)
 	case noopKey:
-		return s.applyNoopLocked(k.subject, r)
+		return s.applyNoopLocked(k.subject, value, r)
 	default:
 		return fmt.Errorf("the key type %.40q is not supported", k.kind)
 	}
@@ -127,19 +122,20 @@ func (s *State) applyVersionLocked(k key, value *jsontree.Value, r Record) error
 		s.removeLocked(k)
 		return nil
 	}
-	v, err := parseVersion(k, value, r.Timestamp)
-	if err != nil {
-		return err
+	id, ok := integer(value.Get("id"))
+	space := s.spaceLocked(ContextOf(k.subject))
+	space.highest = max(space.highest, id) // Confluent's registry counts the ID of an incomplete record too
+	if !ok || id < 0 || k.subject == "" || k.version < 1 || value.Get("schema").Kind() != jsontree.String {
+		return errors.New("it lacks a subject, a version, an ID or a schema")
 	}
-	space := s.spaceLocked(ContextOf(v.Subject))
-	space.highest = max(space.highest, v.ID)
+	v := parseVersion(k, id, value, r.Timestamp)
 	if known := space.byID[v.ID]; known != nil {
-		if !known.Equal(&v.Content) && !sameJSON(&known.Content, &v.Content) {
-			return fmt.Errorf("it gives the ID %d another schema than version %d of subject %.200q has", v.ID, known.holders[0].Number, known.holders[0].Subject)
+		if !decodeAlike(&known.Content, &v.Content) {
+			return idConflict{known.holders[0]}
 		}
 		v.Schema = known
 	} else if s.reusesIDLocked(space, v) { // the other registry serves the new schema, so the record is not skipped
-		s.faults[fmt.Sprint(r.Offset)] = Fault{Offset: r.Offset, Problem: fmt.Sprintf("the record at offset %d gives the ID %d of a deleted schema to another one", r.Offset, v.ID)}
+		s.faults = append(s.faults, Fault{Offset: r.Offset, Problem: fmt.Sprintf("the record at offset %d gives the ID %d of a deleted schema to another one", r.Offset, v.ID)})
 	}
 	s.putLocked(v)
 	return nil
@@ -156,11 +152,18 @@ func (s *State) reusesIDLocked(space *idSpace, v *Version) bool {
 	return guid != placeholder.Hash()
 }
 
-// sameJSON reports whether two contents differ only in the layout of their JSON, as when Karapace has rewritten a record.
-func sameJSON(a, b *Content) bool {
+// decodeAlike reports whether two contents differ only in their metadata and rules, or in the layout of their JSON, as when Karapace
+// has rewritten a record.
+func decodeAlike(a, b *Content) bool {
+	if a.Type != b.Type || !slices.Equal(a.References, b.References) {
+		return false
+	}
+	if a.Text == b.Text {
+		return true
+	}
 	first, errFirst := jsontree.Parse(a.Text)
 	second, errSecond := jsontree.Parse(b.Text)
-	return errFirst == nil && errSecond == nil && first.Identity() == second.Identity() && a.Type == b.Type && slices.Equal(a.References, b.References)
+	return errFirst == nil && errSecond == nil && first.Identity() == second.Identity()
 }
 
 // putLocked adds a version, or replaces the one with its number.
@@ -293,17 +296,18 @@ type retiredID struct {
 	GUID string `json:"guid"`
 }
 
-func (s *State) applyNoopLocked(subject string, r Record) error {
+func (s *State) applyNoopLocked(subject string, value *jsontree.Value, r Record) error {
 	context, name := Split(subject)
 	switch {
-	case r.Value == nil:
+	case value == nil:
 	case subject == checkpointSubject:
-		var c Checkpoint
-		if err := json.Unmarshal(r.Value, &c); err != nil {
+		c, err := parseCheckpoint(value)
+		if err != nil {
 			return err
 		}
 		s.checkpoint, s.checkpointAt = c, r.Offset+1
-		maps.DeleteFunc(s.faults, func(_ string, f Fault) bool { return f.Offset < min(c.Accepted, r.Offset) })
+		s.lacking, s.overwritten = s.versions < c.Versions, false
+		s.faults = slices.DeleteFunc(s.faults, func(f Fault) bool { return f.Offset < min(c.Accepted, r.Offset) })
 	case strings.HasPrefix(name, retiredPrefix):
 		var retired retiredID
 		if err := json.Unmarshal(r.Value, &retired); err != nil {

@@ -68,7 +68,7 @@ func TestReplay(t *testing.T) {
 	const deleteSubject = `{"keytype":"DELETE_SUBJECT","subject":"s","magic":0}` + "\t" + `{"subject":"s","version":2}`
 	for name, c := range map[string]struct {
 		records, want []string
-		loss          string
+		skipped       string
 	}{
 		"DELETE_SUBJECT covers only earlier records": {
 			records: []string{version("s", 1, 1, "a", ""), version("s", 3, 3, "c", ""), deleteSubject, version("s", 2, 2, "b", "")},
@@ -92,10 +92,10 @@ func TestReplay(t *testing.T) {
 		},
 		"another schema for a known ID": {
 			records: []string{version("s", 1, 1, "a", ""), version("t", 1, 1, "b", "")},
-			want:    []string{"s/1 id=1 deleted=false a"}, loss: "the record at offset 1",
+			want:    []string{"s/1 id=1 deleted=false a"}, skipped: "offset 1",
 		},
 		"an unreadable version": {
-			records: []string{`{"keytype":"SCHEMA","subject":"s","version":1,"magic":1}` + "\t{"}, loss: "the record at offset 0",
+			records: []string{`{"keytype":"SCHEMA","subject":"s","version":1,"magic":1}` + "\t{"}, skipped: "offset 0",
 		},
 		"an unreadable version with a later tombstone": {
 			records: []string{`{"keytype":"SCHEMA","subject":"s","version":1,"magic":1}` + "\t{", `{"keytype":"SCHEMA","subject":"s","version":1,"magic":1}`},
@@ -105,8 +105,9 @@ func TestReplay(t *testing.T) {
 		if diff := cmp.Diff(c.want, describe(t, s)); diff != "" {
 			t.Errorf("%s: -want +got:\n%s", name, diff)
 		}
-		if loss := s.Loss(extension.RegistryProgress{}); !strings.HasPrefix(loss, c.loss) || (loss == "") != (c.loss == "") {
-			t.Errorf("%s: got the loss %q, want %q", name, loss, c.loss)
+		skipped, loss := strings.Join(s.Skipped(), "; "), s.Loss(extension.RegistryProgress{})
+		if !strings.HasPrefix(skipped, c.skipped) || (skipped == "") != (c.skipped == "") || loss != "" {
+			t.Errorf("%s: got the skipped records %q and the loss %q, want %q and no loss", name, skipped, loss, c.skipped)
 		}
 	}
 }
@@ -141,6 +142,7 @@ func FuzzReplay(f *testing.F) {
 			t.Errorf("-state +snapshot:\n%s", diff)
 		}
 		change := s.Begin()
+		change.Maintain()
 		change.AcceptLoss(extension.RegistryProgress{}, 0, false)
 		apply(s, change.Records())
 		if loss := s.Loss(extension.RegistryProgress{}); loss != "" {

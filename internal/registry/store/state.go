@@ -31,9 +31,13 @@ type State struct {
 	sequenced *bool            // whether Redpanda's sequence numbers are valid; nil before the first
 
 	checkpoint   Checkpoint
-	checkpointAt int64 // the offset after the checkpoint's record, or 0
-	faults       map[string]Fault
-	skipped      Skipped
+	checkpointAt int64           // the offset after the checkpoint's record, or 0
+	lacking      bool            // the state had fewer versions at the checkpoint than that counts, as after compaction
+	overwritten  bool            // lacking, and a later record of a version was skipped, so that it may have replaced a valid one
+	faults       []Fault         // ascending
+	skips        map[string]skip // by the spelling of the key
+
+	parser jsontree.Recycler
 }
 
 // An idSpace holds the IDs of one context.
@@ -49,7 +53,7 @@ type idSpace struct {
 func New() *State {
 	return &State{
 		subjects: map[string][]*Version{}, spaces: map[string]*idSpace{}, referrers: map[key][]*Version{}, configs: map[string]*jsontree.Value{},
-		modes: map[string]string{}, declared: map[string]bool{}, spellings: map[key][]string{}, faults: map[string]Fault{},
+		modes: map[string]string{}, declared: map[string]bool{}, spellings: map[key][]string{}, skips: map[string]skip{},
 	}
 }
 

@@ -29,7 +29,7 @@ func (c *Content) Equal(o *Content) bool {
 
 // Hash computes the GUID as Confluent's registry does. MD5 is not trusted to tell contents apart.
 func (c *Content) Hash() schema.GUID {
-	data := append(make([]byte, 0, len(c.Text)), c.Text...)
+	data := append(make([]byte, 0, 2048), c.Text...) // on the stack for most schemas
 	for _, r := range c.References {
 		data = binary.BigEndian.AppendUint32(append(append(data, r.Name...), r.Subject...), uint32(r.Version))
 	}
@@ -136,8 +136,8 @@ func (c *Content) AppendMembers(b []byte, text string) []byte {
 	return jsontree.AppendString(append(b, `,"schema":`...), text)
 }
 
-// ParseContent reads the members that AppendMembers writes. The result shares no memory with v.
-func ParseContent(v *jsontree.Value) (c Content, _ error) {
+// ParseContent reads the members that AppendMembers writes. The result shares no memory with v, and is complete even after an error.
+func ParseContent(v *jsontree.Value) (c Content, err error) {
 	c.Type, c.Text = schema.Type(cmp.Or(v.Get("schemaType").Str(), string(schema.Avro))), strings.Clone(v.Get("schema").Str())
 	known := []schema.Type{schema.Avro, schema.Protobuf, schema.JSON}
 	if i := slices.Index(known, c.Type); i >= 0 {
@@ -146,7 +146,7 @@ func ParseContent(v *jsontree.Value) (c Content, _ error) {
 	for _, r := range v.Get("references").Items() {
 		version, ok := r.Get("version").Int(32)
 		if !ok || r.Get("name").Str() == "" || r.Get("subject").Str() == "" {
-			return c, errors.New("a reference needs a name, a subject and a version")
+			err = errors.New("a reference needs a name, a subject and a version")
 		}
 		c.References = append(c.References, schema.Reference{Name: strings.Clone(r.Get("name").Str()), Subject: strings.Clone(r.Get("subject").Str()), Version: int32(version)})
 	}
@@ -156,27 +156,20 @@ func ParseContent(v *jsontree.Value) (c Content, _ error) {
 	if r := v.Get("ruleSet"); r.IsSet() {
 		c.RuleSet = r.String()
 	}
-	return c, nil
+	return c, err
 }
 
-var versionMembers = []string{"subject", "version", "id", "schemaType", "references", "metadata", "ruleSet", "schema", "deleted"}
-
-func parseVersion(k key, value *jsontree.Value, timestamp int64) (*Version, error) {
-	id, ok := value.Get("id").Int(32)
-	if !ok || id < 0 || k.subject == "" || k.version < 1 || value.Get("schema").Kind() != jsontree.String {
-		return nil, errors.New("it lacks a subject, a version, an ID or a schema")
-	}
-	c, err := ParseContent(value)
-	if err != nil {
-		return nil, err
-	}
-	v := &Version{Schema: NewSchema(int32(id), c), Subject: k.subject, Number: k.version, Deleted: value.Get("deleted").IsTrue(), Timestamp: timestamp}
+func parseVersion(k key, id int32, value *jsontree.Value, timestamp int64) *Version {
+	c, _ := ParseContent(value) // Confluent's registry serves a version with an incomplete reference
+	v := &Version{Schema: NewSchema(id, c), Subject: k.subject, Number: k.version, Timestamp: timestamp}
+	v.Deleted, _ = boolean(value.Get("deleted"))
+	known := valueShapes[schemaKey]
 	var unknown []byte
 	for name, member := range value.Members() {
-		if !slices.Contains(versionMembers, name) {
+		if known[name] == nil {
 			unknown = member.Append(append(jsontree.AppendString(append(unknown, ','), name), ':'))
 		}
 	}
 	v.unknown = string(unknown)
-	return v, nil
+	return v
 }
