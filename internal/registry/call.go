@@ -110,6 +110,9 @@ func page[T any](c *call, list []T) []T {
 
 // list returns a page of the items as a JSON array.
 func list[T, Item any](c *call, all []T, item func(T) Item) ([]byte, error) {
+	if err := c.chargeResponse(itemSize * len(page(c, all))); err != nil {
+		return nil, err
+	}
 	items := []Item{}
 	for _, element := range page(c, all) {
 		items = append(items, item(element))

@@ -28,6 +28,9 @@ const (
 	largeMessage = 32 << 10
 
 	bodyValuesMax = 50_000
+
+	// itemSize is the usual size of an item of a list in a response.
+	itemSize = 64
 )
 
 // A memory is the registry's part of the broker's memory. Its queues are acquired in the order of the fields.
@@ -100,6 +103,9 @@ func (c *call) parseBody(task *work.Task) (err error) {
 	}
 	return nil
 }
+
+// chargeResponse charges a part of the response, with room for escapes and for the growth of the buffer.
+func (c *call) chargeResponse(bytes int) error { return c.Compiler.Charge(bytes/32, 3*bytes) }
 
 // isFull reports whether a state must not grow. Every broker loads all of it at each startup.
 func (s *Service) isFull(state *store.State) bool {

@@ -18,23 +18,23 @@ import (
 // schemasMax is the longest page of GET /schemas.
 const schemasMax = 1000
 
-// text returns a schema in the form that the parameter format selects.
-func (c *call) text(v *store.Version) (string, error) {
-	format := c.query.Get("format")
-	if (format != "serialized" || v.Type != schema.Protobuf) && (format != "resolved" || v.Type != schema.Avro) {
-		return v.Text, nil
-	}
-	compiled, err := c.Compiler.Stored(c.State, v)
-	if err != nil {
-		return "", model.Errorf(model.InvalidSchema, "The schema with the ID %d cannot be converted, because it is invalid: %.2000v", v.ID, err)
-	}
-	if s, ok := compiled.(*avro.Schema); ok {
+// text returns a schema in the form that the parameter format selects, and charges its part of the response.
+func (c *call) text(v *store.Version) (text string, err error) {
+	switch format := c.query.Get("format"); {
+	case format == "serialized" && v.Type == schema.Protobuf:
+		text, err = c.Compiler.Convert(c.State, v, func(s schema.Compiled) string { return s.(*protobuf.Schema).Serialized() })
+	case format == "resolved" && v.Type == schema.Avro:
 		if !c.MayReadReferences(v) {
 			return "", model.Errorf(model.Forbidden, "Resolving this schema needs the Describe permission on the topics of all subjects that it refers to.")
 		}
-		return s.Resolved(), nil
+		text, err = c.Compiler.Convert(c.State, v, func(s schema.Compiled) string { return s.(*avro.Schema).Resolved() })
+	default:
+		text = v.Text
 	}
-	return compiled.(*protobuf.Schema).Serialized(), nil
+	if err != nil {
+		return "", model.Errorf(model.InvalidSchema, "The schema with the ID %d cannot be converted, because it is invalid: %.2000v", v.ID, err)
+	}
+	return text, c.chargeResponse(len(v.Subject) + len(text) + len(v.Metadata) + len(v.RuleSet) + itemSize*len(v.References))
 }
 
 // appendEntry appends a version as a JSON object.
@@ -77,7 +77,7 @@ func (c *call) schemaByID() ([]byte, error) {
 		return nil, err
 	}
 	v := model.Best(holders, subject)
-	if !c.query.Has("format") && !c.flag("fetchMaxId") && len(v.Text) <= lookupTextMax {
+	if !c.query.Has("format") && !c.flag("fetchMaxId") && len(v.Text) <= largeMessage {
 		return c.cachedEntry(v)
 	}
 	b, err := c.appendEntry(nil, v, false)
@@ -87,28 +87,11 @@ func (c *call) schemaByID() ([]byte, error) {
 	return b, err
 }
 
-// Limits of the responses that are kept for lookups by ID, because escaping a schema's text costs more than the rest of a request.
-const (
-	lookupsMax    = 256
-	lookupTextMax = 32 << 10
-)
-
-// A cachedLookup is the response for a version. Both are immutable.
-type cachedLookup struct {
-	version *store.Version
-	body    []byte
-}
-
-// cachedEntry returns the JSON of a version without its ID. The caller must not modify it.
+// cachedEntry returns the JSON of a version without its ID, which the caller must not modify. Escaping the text costs more than the
+// rest of a request.
 func (c *call) cachedEntry(v *store.Version) ([]byte, error) {
-	slot := &c.service.lookups[v.ID%lookupsMax]
-	if cached := slot.Load(); cached != nil && cached.version == v {
-		return cached.body, nil
-	}
-	body, err := c.appendEntry(nil, v, false)
-	if err == nil {
-		slot.Store(&cachedLookup{v, body})
-	}
+	cached, err := c.Compiler.Cached(v, func() (any, error) { return c.appendEntry(nil, v, false) })
+	body, _ := cached.([]byte)
 	return body, err
 }
 

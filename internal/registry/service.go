@@ -33,8 +33,6 @@ type Service struct {
 	unwritten atomic.Pointer[failure]         // of the leader's upkeep
 	statuses  [600]atomic.Int64               // by HTTP status
 	rejected  atomic.Int64
-
-	lookups [lookupsMax]atomic.Pointer[cachedLookup] // by the schema ID
 }
 
 // A view is what the follower has published. Its fields never change, but its states advance.

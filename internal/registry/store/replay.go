@@ -89,6 +89,7 @@ func (s *State) dispatchLocked(k key, r Record) error {
 			s.clearLocked(k.subject)
 		}
 	case configKey:
+		s.size += configSize(value) - configSize(s.configs[k.subject])
 		setOrDelete(s.configs, k.subject, value)
 	case modeKey:
 		setOrDelete(s.modes, k.subject, value.Get("mode").Str())

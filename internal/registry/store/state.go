@@ -75,11 +75,18 @@ func (s *State) Counts() (subjects, versions int) {
 	return len(s.subjects), s.versions
 }
 
-// Size returns an estimate of the bytes of memory that all versions occupy. It takes constant time.
+// Size returns an estimate of the bytes of memory that all versions and configs occupy. It takes constant time.
 func (s *State) Size() int64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.size + int64(len(s.subjects))*subjectSize
+}
+
+func configSize(config *jsontree.Value) int64 {
+	if config == nil {
+		return 0
+	}
+	return int64(config.Size() + len(config.String()))
 }
 
 // Subjects returns the sorted names of the subjects that have a version, even a soft-deleted one.
