@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -60,7 +61,7 @@ func (s *Server) alter(ctx context.Context, r *Request, requested []alteration, 
 			continue
 		}
 		if a.err == nil {
-			a.err = s.checkAlterable(a.Resource)
+			a.err = cmp.Or(s.checkAlterable(a.Resource), s.authorizeDeadLetters(r, a))
 		}
 		if a.err == nil {
 			allowed, at = append(allowed, a.AlterConfig), append(at, i)

@@ -25,6 +25,9 @@ func (s *Server) serveMirror(ctx context.Context, r *Request, request mirroring.
 	if !s.authorize(r, operation, acl.Cluster, acl.ClusterName) {
 		return none, kerr.ClusterAuthorizationFailed
 	}
+	if request.Batches != nil && !s.authorize(r, acl.Write, acl.Topic, request.Batches.Topic) {
+		return none, errTopicDenied
+	}
 	if denied := s.missingRestoreRights(r, request); denied != nil {
 		return mirroring.Response{Plan: &mirroring.Plan{Problems: denied}}, nil
 	}
@@ -35,7 +38,7 @@ func (s *Server) serveMirror(ctx context.Context, r *Request, request mirroring.
 const restoreDenialsMax = 100
 
 // missingRestoreRights lists the permissions that the caller lacks for the later steps of a restore, so that it fails before any
-// topic is created. Those steps look up the leaders of the topics, and commit the offsets of the groups.
+// topic is created. Those steps look up the leaders of the topics, write their records, and commit the offsets of the groups.
 func (s *Server) missingRestoreRights(r *Request, request mirroring.Request) (denied []string) {
 	need := func(op acl.Operation, on acl.ResourceType, name, right string) {
 		if len(denied) < restoreDenialsMax && !s.authorize(r, op, on, name) {
@@ -45,6 +48,7 @@ func (s *Server) missingRestoreRights(r *Request, request mirroring.Request) (de
 	for _, t := range request.Restored {
 		need(acl.Describe, acl.Topic, t.Name, "Describe on topic")
 		need(acl.Read, acl.Topic, t.Name, "Read on topic")
+		need(acl.Write, acl.Topic, t.Name, "Write on topic")
 	}
 	for _, id := range request.Groups {
 		need(acl.Read, acl.Group, id, "Read on group")

@@ -127,7 +127,7 @@ type Deps struct {
 	Mirrors func(context.Context, mirroring.Request) mirroring.Response
 
 	// DeletedTopics lists, undeletes and purges deleted topics. It may be nil.
-	DeletedTopics func(context.Context, undeletion.Request) undeletion.Response
+	DeletedTopics func(context.Context, security.Caller, undeletion.Request) undeletion.Response
 
 	// RebuildTier starts or polls a step of gregor tier rebuild. It may be nil.
 	RebuildTier func(context.Context, extension.RebuildOrder) extension.RebuildReport

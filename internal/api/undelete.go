@@ -18,7 +18,7 @@ func (s *Server) serveDeleted(ctx context.Context, r *Request, request undeletio
 	if err := s.authorizeDeleted(r, &request); err != nil {
 		return none, err
 	}
-	response := s.DeletedTopics(ctx, request)
+	response := s.DeletedTopics(ctx, r.Caller, request)
 	if l := response.Listing; l != nil {
 		l.Topics = slices.DeleteFunc(l.Topics, func(t undeletion.Topic) bool { return !s.authorizeSilently(r, acl.Describe, acl.Topic, t.Name) })
 	}
@@ -26,7 +26,7 @@ func (s *Server) serveDeleted(ctx context.Context, r *Request, request undeletio
 }
 
 // authorizeDeleted checks a request about deleted topics. Another name has other ACLs, so the caller must be able to read the
-// records under the old one.
+// records under the old one, and to write them under the new one.
 func (s *Server) authorizeDeleted(r *Request, request *undeletion.Request) error {
 	onTopicOrCluster := func(op acl.Operation, name string) error {
 		if s.authorizeSilently(r, op, acl.Cluster, acl.ClusterName) {
@@ -42,7 +42,7 @@ func (s *Server) authorizeDeleted(r *Request, request *undeletion.Request) error
 	case undeletion.Undelete:
 		err := cmp.Or(onTopicOrCluster(acl.Delete, request.Topic), onTopicOrCluster(acl.Create, request.As))
 		if err == nil && request.As != request.Topic {
-			err = s.require(r, acl.Read, acl.Topic, request.Topic)
+			err = cmp.Or(s.require(r, acl.Read, acl.Topic, request.Topic), s.require(r, acl.Write, acl.Topic, request.As))
 		}
 		return err
 	}

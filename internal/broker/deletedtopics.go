@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/undelete"
@@ -37,11 +38,11 @@ func (b *Broker) makeKeeper(context.Context, *config.Broker) error {
 }
 
 // serveDeleted serves the commands about deleted topics.
-func (b *Broker) serveDeleted(ctx context.Context, r undeletion.Request) undeletion.Response {
+func (b *Broker) serveDeleted(ctx context.Context, by security.Caller, r undeletion.Request) undeletion.Response {
 	if b.isReadOnly() {
 		return undeletion.Response{Error: "this broker is read-only (gregor serve --read-only), and does not serve deleted topics"}
 	}
-	return b.deleted.Serve(ctx, r)
+	return b.deleted.Serve(ctx, by, r)
 }
 
 // withDeleted makes the loading of the logs keep those of deleted topics, according to img and to the image that the ownership

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
@@ -26,8 +27,8 @@ const (
 
 var errNotListed = errors.New("it is not among the deleted topics: it has been undeleted or purged, or its grace period has ended")
 
-// Serve executes a request. The caller has authorized it.
-func (k *Keeper) Serve(ctx context.Context, r undeletion.Request) (response undeletion.Response) {
+// Serve executes a request. The caller has authorized it; by is only for the log.
+func (k *Keeper) Serve(ctx context.Context, by security.Caller, r undeletion.Request) (response undeletion.Response) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	var err error
@@ -35,9 +36,9 @@ func (k *Keeper) Serve(ctx context.Context, r undeletion.Request) (response unde
 	case undeletion.List:
 		response.Listing, err = k.list(ctx)
 	case undeletion.Undelete:
-		response.Undeleted, err = k.undelete(ctx, &r)
+		response.Undeleted, err = k.undelete(ctx, by, &r)
 	case undeletion.Purge:
-		err = k.purge(ctx, &r)
+		err = k.purge(ctx, by, &r)
 	case undeletion.Survey:
 		response.Logs, err = k.describeLogs(ctx, &r)
 	default:
@@ -95,7 +96,7 @@ func (k *Keeper) find(ctx context.Context, r *undeletion.Request) (*metadata.Ima
 }
 
 // purge succeeds if the topic's data has gone already.
-func (k *Keeper) purge(ctx context.Context, r *undeletion.Request) error {
+func (k *Keeper) purge(ctx context.Context, by security.Caller, r *undeletion.Request) error {
 	_, t, err := k.find(ctx, r)
 	if err == nil {
 		_, err = k.commit(ctx, state.Change{Kind: state.Purge, ID: t.ID, Deletion: t.Deletion})
@@ -107,7 +108,7 @@ func (k *Keeper) purge(ctx context.Context, r *undeletion.Request) error {
 	case state.Holds(k.applied.Load(), r.ID):
 		return errors.New("the topic with this ID is not deleted, or has another name")
 	case t != nil:
-		k.o.Logger.Info("purged a deleted topic", "topic", t.Name, "id", t.ID)
+		k.o.Logger.Info("purged a deleted topic", "topic", t.Name, "id", t.ID, "by", by.Principal, "host", by.Addr)
 	}
 	return nil
 }
@@ -124,7 +125,7 @@ func (k *Keeper) commit(ctx context.Context, c state.Change) (state.Result, erro
 	return result, err
 }
 
-func (k *Keeper) undelete(ctx context.Context, r *undeletion.Request) (*undeletion.Undeleted, error) {
+func (k *Keeper) undelete(ctx context.Context, by security.Caller, r *undeletion.Request) (*undeletion.Undeleted, error) {
 	img, t, err := k.find(ctx, r)
 	if err != nil {
 		return nil, err
@@ -145,7 +146,7 @@ func (k *Keeper) undelete(ctx context.Context, r *undeletion.Request) (*undeleti
 	}
 	result.Undeleted.Warnings = append(result.Undeleted.Warnings, warnings...)
 	if !r.ValidateOnly {
-		k.o.Logger.Info("undeleted a topic", "topic", r.As, "former name", t.Name, "id", t.ID, "warnings", result.Undeleted.Warnings)
+		k.o.Logger.Info("undeleted a topic", "topic", r.As, "former name", t.Name, "id", t.ID, "by", by.Principal, "host", by.Addr, "warnings", result.Undeleted.Warnings)
 	}
 	return result.Undeleted, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
@@ -19,7 +20,7 @@ func TestCommands(t *testing.T) {
 		scenario(t, name, func(f *fixture) {
 			f.addDeleted("a")
 			prepare(f)
-			f.want(f.k.Serve(f.Context(), r).Error, wantErr)
+			f.want(f.k.Serve(f.Context(), security.Caller{Principal: "User:alice"}, r).Error, wantErr)
 			f.wantChanges(changes)
 			f.want(f.logged.String(), logged)
 		})
@@ -46,7 +47,7 @@ func TestCommands(t *testing.T) {
 	timeout := errors.New("timeout")
 
 	purge := undeletion.Request{Action: undeletion.Purge, Topic: "a", ID: idOf("a")}
-	row("purge", does(purged, state.Result{}), purge, "purge:a", "", ".*purged a deleted topic.*")
+	row("purge", does(purged, state.Result{}), purge, "purge:a", "", ".*purged a deleted topic.*by=User:alice.*")
 	row("purge again", purged, purge, "", "", "")
 	row("purge of an undeleted topic", undeleted, purge, "", ".*is not deleted.*", "")
 	row("purge under another name", nothing, undeletion.Request{Action: undeletion.Purge, Topic: "b", ID: idOf("a")}, "", ".*has another name", "")
@@ -58,7 +59,7 @@ func TestCommands(t *testing.T) {
 	undelete, done := undeletion.Request{Action: undeletion.Undelete, Topic: "a", ID: idOf("a"), As: "a"}, state.Result{Undeleted: new(undeletion.Undeleted)}
 	dryRun := undelete
 	dryRun.ValidateOnly = true
-	row("undelete", does(undeleted, done), undelete, "undelete:a", "", ".*undeleted a topic.*")
+	row("undelete", does(undeleted, done), undelete, "undelete:a", "", ".*undeleted a topic.*by=User:alice.*")
 	row("dry run", responds(done, nil), dryRun, "undelete:a", "", "")
 	row("dry run times out", responds(state.Result{}, timeout), dryRun, "undelete:a", "timeout", "")
 	row("undelete of a purged topic", purged, undelete, "", "it is not among the deleted topics.*", "")
@@ -96,7 +97,7 @@ func TestSurvey(t *testing.T) {
 func TestList(t *testing.T) {
 	scenario(t, "sorted by name", func(f *fixture) {
 		list := func() string {
-			l := f.k.Serve(f.Context(), undeletion.Request{Action: undeletion.List}).Listing
+			l := f.k.Serve(f.Context(), security.Caller{}, undeletion.Request{Action: undeletion.List}).Listing
 			text := fmt.Sprintf("stale=%s disabled=%.8s", l.Stale, l.Disabled)
 			for _, listed := range l.Topics {
 				text += " " + listed.Name

@@ -518,7 +518,7 @@ func TestUndeletePermissions(t *testing.T) {
 		s.ChangeACLs(true, "Allow ANONYMOUS Alter Cluster kafka-cluster", "Allow ANONYMOUS All Topic *")
 		s.RestartWith(allFeatures + harness.WithACLs)
 		denying(s, "Describe Topic t", func() { s.Want("deleted topics", deletedTopics(s), "[]") })
-		for _, acl := range []string{"Delete Topic t", "Read Topic t", "Create Topic other"} {
+		for _, acl := range []string{"Delete Topic t", "Read Topic t", "Create Topic other", "Write Topic other"} {
 			denying(s, acl, func() { wantError(s.TestCluster, s.TryUndelete("t", id, "other"), "AUTHORIZATION_FAILED") })
 		}
 		denying(s, "Delete Topic t", func() {
