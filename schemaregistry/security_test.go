@@ -54,13 +54,18 @@ func wantPrincipal(c registrytest.Client, principal string) {
 // allow adds ACLs in the syntax of "gregor acls".
 func (n *node) allow(user, operations, resource string) {
 	n.Helper()
+	n.addACLs(acl.Allow, user, operations, resource)
+}
+
+func (n *node) addACLs(permission acl.Permission, user, operations, resource string) {
+	n.Helper()
 	client, err := admin.Connect(n.Context(), admin.Brokers{Addresses: n.cluster.Addrs(), Dial: n.cluster.Dial})
 	n.check(err)
 	defer client.Close()
 	bindings, err := admin.ParseBindings(user, operations, resource)
 	n.check(err)
 	for _, b := range bindings {
-		b.Permission, b.Host = acl.Allow, acl.Wildcard
+		b.Permission, b.Host = permission, acl.Wildcard
 		n.check(client.AddACL(n.Context(), b))
 	}
 	time.Sleep(time.Second) // virtual time passes only after the broker has applied the change
@@ -255,9 +260,10 @@ func (n *node) checkACLs(root, alice registrytest.Client) {
 		n.Errorf("the response names a hidden subject: %s", body)
 	}
 
-	// References reveal nothing of a hidden subject, in either direction.
+	// References reveal nothing of a denied subject, in either direction.
 	root.WantID("secret", schema(`{"type":"fixed","name":"Hidden","size":1}`), 4)
 	root.WantID("orders", schema(`["null","Hidden"]`, refersTo("Hidden", "secret", 1)), 5)
+	n.addACLs(acl.Deny, "alice", "describe", "topic:secret")
 	alice.Must("GET /schemas/ids/5", "")
 	alice.WantError("GET /schemas/ids/5?format=resolved", "", 40301)
 	root.Must("GET /schemas/ids/5?format=resolved", "")

@@ -42,6 +42,7 @@ func clusterCalls() []clusterCall {
 		{tag: extension.UndeleteTag, needs: perRequest, serve: withJSON((*Server).serveDeleted), command: true},
 		{tag: extension.HoldsTag, needs: perRequest, serve: withJSON((*Server).serveHolds), command: true},
 		{tag: extension.DiagnosticsTag, needs: perRequest, serve: (*Server).serveDiagnostics, onController: true},
+		{tag: extension.ReadableSubjectsTag, needs: perRequest, serve: (*Server).serveReadableSubjects},
 		{tag: extension.GroupViewTag, needs: acl.ClusterAction, serve: (*Server).serveGroupView},
 		{tag: extension.HistoryTag, needs: acl.Describe, serve: (*Server).serveHistory},
 		{tag: extension.ExplainTopicTag, needs: perRequest, serve: (*Server).explainTopic},

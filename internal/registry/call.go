@@ -9,10 +9,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/registry/model"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
-	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 	"github.com/gregor-kafka/gregor/internal/security"
-	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // errNeedsWrite is the result of a route with readsFirst that must go to the leader.
@@ -40,7 +38,10 @@ type call struct {
 
 func (c *call) run(r *model.Registry, change *store.Change) ([]byte, error) {
 	run := *c
-	run.Registry, run.change, r.MayRead = r, change, c.mayRead
+	run.Registry, run.change, r.MayRead, r.IsDenied = r, change, run.mayRead, run.isDenied
+	if err := run.authorize(); err != nil {
+		return nil, err
+	}
 	if c.route.flags&ofAlias == 0 && c.route.needs != anyone && !c.flag("ignoreAlias") {
 		if run.subject = r.Resolve(c.subject); run.subject != c.subject {
 			if err := run.authorize(); err != nil {
@@ -49,40 +50,6 @@ func (c *call) run(r *model.Registry, change *store.Change) ([]byte, error) {
 		}
 	}
 	return c.route.handle(&run)
-}
-
-// actionOn returns the permission for an operation on a subject or a scope. Kafka's ACLs have no type for subjects, so those of the
-// subject's topic apply.
-func actionOn(subject string, op acl.Operation) acl.Action {
-	if _, name := store.Split(subject); name == "" {
-		return acl.Action{Operation: op, Type: acl.Cluster, Name: acl.ClusterName}
-	}
-	return acl.Action{Operation: op, Type: acl.Topic, Name: schema.TopicOf(subject)}
-}
-
-func (c *call) mayRead(subject string) bool {
-	z := c.service.node.Authorizer
-	return z == nil || z.Allows(&c.caller, actionOn(subject, acl.Describe))
-}
-
-func (c *call) authorize() error {
-	// Any client may read the config and the mode of the default context, because they apply to its own subjects.
-	readsDefaults := c.subject == "" && c.route.needs == acl.Describe && c.route.flags&ofAlias != 0
-	if c.route.needs == anyone || readsDefaults {
-		return nil
-	}
-	return c.require(actionOn(c.subject, c.route.needs))
-}
-
-func (c *call) require(a acl.Action) error {
-	z := c.service.node.Authorizer
-	if z == nil || z.Authorize(&c.caller, a, "schema registry: "+c.route.method+" "+c.route.pattern, new(acl.Memo)) {
-		return nil
-	}
-	if a.Type == acl.Cluster {
-		return model.Errorf(model.Forbidden, "%s needs the %v permission on the cluster.", c.caller.Principal, a.Operation)
-	}
-	return model.Errorf(model.Forbidden, "%s needs the %v permission on the topic %s.", c.caller.Principal, a.Operation, a.Name)
 }
 
 // flag returns a boolean of the query. Python writes "True".

@@ -25,7 +25,7 @@ func (c *call) text(v *store.Version) (text string, err error) {
 		text, err = c.Compiler.Convert(c.State, v, func(s schema.Compiled) string { return s.(*protobuf.Schema).Serialized() })
 	case format == "resolved" && v.Type == schema.Avro:
 		if !c.MayReadReferences(v) {
-			return "", model.Errorf(model.Forbidden, "Resolving this schema needs the Describe permission on the topics of all subjects that it refers to.")
+			return "", model.Errorf(model.Forbidden, "This schema cannot be resolved, because an ACL denies Describe on the topic of a subject that it refers to.")
 		}
 		text, err = c.Compiler.Convert(c.State, v, func(s schema.Compiled) string { return s.(*avro.Schema).Resolved() })
 	default:
@@ -56,6 +56,9 @@ func (c *call) appendEntry(b []byte, v *store.Version, withID bool) ([]byte, err
 func (c *call) entry(v *store.Version, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
+	}
+	if !c.MayReadAny(v) { // a lookup in a subject of which the client may see only the imported versions
+		return nil, model.Errorf(model.SchemaNotFound, "Schema not found")
 	}
 	return c.appendEntry(nil, v, true)
 }

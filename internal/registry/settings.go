@@ -26,7 +26,7 @@ func (c *call) config() ([]byte, error) {
 
 func (c *call) setConfig() ([]byte, error) {
 	if alias := c.body.Get("alias").Str(); alias != "" { // it redirects the registrations of other clients
-		if err := c.require(actionOn(store.Qualify(store.ContextOf(c.subject), alias), acl.Write)); err != nil {
+		if err := c.require(store.Qualify(store.ContextOf(c.subject), alias), acl.Write); err != nil {
 			return nil, err
 		}
 	}
@@ -49,7 +49,7 @@ func (c *call) mode() ([]byte, error) {
 func (c *call) setMode() ([]byte, error) {
 	mode := strings.ToUpper(c.body.Get("mode").Str())
 	if mode == model.Import { // an import chooses IDs, which all subjects share
-		if err := c.require(actionOn("", acl.AlterConfigs)); err != nil {
+		if err := c.require("", acl.AlterConfigs); err != nil {
 			return nil, err
 		}
 	}
@@ -64,7 +64,7 @@ func (c *call) listContexts() ([]byte, error) { return list(c, c.visibleContexts
 
 func (c *call) visibleContexts() []string {
 	contexts := c.State.Contexts()
-	if z := c.service.node.Authorizer; z != nil && !z.Allows(&c.caller, actionOn("", acl.Describe)) {
+	if !c.mayRead("") {
 		visible := map[string]bool{store.DefaultContext: true}
 		for _, subject := range c.Subjects(":*:", model.All) {
 			visible[store.ContextOf(subject)] = true

@@ -251,7 +251,7 @@ func (c *checker) find(a *admitted, id schema.Identifier, p *part, strategy reco
 	}
 	found := admitted{id: id, version: holders[0]}
 	if strategy == record.TopicName {
-		if err := c.checkSubject(holders, c.topic+"-"+p.name); err != nil {
+		if err := c.checkSubject(holders, schema.SubjectOf(c.topic, p.name)); err != nil {
 			return err
 		}
 	}
@@ -274,7 +274,7 @@ func (c *checker) admitRecordName(a *admitted, strategy record.SubjectStrategy) 
 	}
 	subject := name
 	if strategy == record.TopicRecordName {
-		subject = c.topic + "-" + name
+		subject = schema.SubjectOf(c.topic, name)
 	}
 	err := c.checkSubject(c.holders(a.id), subject)
 	if err == nil {

@@ -80,6 +80,9 @@ func describe(img *metadata.Image, c *config.Broker) host.Topic {
 	return t
 }
 
+// HasTopic implements host.Cluster.
+func (c *cluster) HasTopic(name string) bool { return c.o.Quorum.Image().Topic(name) != nil }
+
 // Current implements host.Cluster.
 func (c *cluster) Current() bool { return c.o.Current() }
 

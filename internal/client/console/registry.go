@@ -5,19 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-	"unicode"
 
-	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
-	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/schema"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // Limits on loading the details of a list's rows, each of which needs its own requests to the registry.
@@ -84,52 +78,23 @@ func (a registryAccess) noteStale(p *page) {
 const staleReason = `the schema registry could not confirm that it has all changes. "gregor cluster health" shows why.`
 
 // permitted removes the subjects that the user must not see. In a broker, all users would otherwise share the credentials of
-// an external registry, so the console applies the rule of the built-in one: reading a subject needs Describe on its topic.
+// an external registry, so the broker applies the rule of the built-in one: reading a subject needs Describe on its topic.
 func (a registryAccess) permitted(subjects []string) ([]string, error) {
 	if !a.external || a.r.console.options.Node == nil || len(subjects) == 0 {
 		return subjects, nil
 	}
-	names := make([]string, len(subjects))
-	for i, subject := range subjects {
-		names[i] = schema.TopicOf(subject)
-	}
-	slices.Sort(names)
-	allowed, err := a.r.describable(slices.Compact(names))
+	readable, err := a.r.client.ReadableSubjects(a.r.ctx, subjects)
 	if err != nil {
 		return nil, fmt.Errorf("cannot check the permissions for subjects: %w", err)
 	}
-	return slices.DeleteFunc(subjects, func(subject string) bool { return !allowed[schema.TopicOf(subject)] }), nil
-}
-
-// describable reports for each name whether the user has the permission Describe on it, whether or not it is a topic.
-func (r *request) describable(names []string) (map[string]bool, error) {
-	allowed := map[string]bool{}
-	if len(names) > 1 { // one request covers the names that are topics
-		topics, err := r.client.OutlineAllTopics(r.ctx)
-		if err != nil {
-			return nil, err
-		}
-		for _, t := range topics {
-			allowed[t.Name] = true
-		}
-	}
-	names = slices.DeleteFunc(names, func(name string) bool { return allowed[name] || len(name) > changeNameBytes })
-	errs := make([]error, len(names))
-	concurrently(len(names), func(i int) { _, errs[i] = r.client.OutlineTopic(r.ctx, names[i]) })
-	for i, err := range errs {
-		if err != nil && !admin.Denied(err) && !admin.NotFound(err) {
-			return nil, err
-		}
-		allowed[names[i]] = !admin.Denied(err) // brokers check the permission before they look for the topic
-	}
-	return allowed, nil
+	return readable, nil
 }
 
 // require returns an error if permitted would remove a subject.
 func (a registryAccess) require(subject string) error {
 	left, err := a.permitted([]string{subject})
 	if err == nil && len(left) == 0 {
-		return errorf(http.StatusForbidden, "reading the subject needs the permission Describe on the topic %.300q", schema.TopicOf(subject))
+		return errorf(http.StatusForbidden, "reading the subject %.300q needs the permission Describe on its topic", subject)
 	}
 	return err
 }
@@ -181,19 +146,19 @@ type subjectUse struct {
 	Strategy string `json:"strategy"`
 }
 
-// useOf recognizes TOPIC-key, TOPIC-value and TOPIC-RECORD in any context. A record name has no hyphen. To tell it from an
-// ordinary word, it must have a namespace or start with a capital letter.
-func useOf(subject string) (_ subjectUse, ok bool) {
-	_, name := store.Split(subject)
-	i := strings.LastIndexByte(name, '-')
-	if i < 0 || topic.ValidateName(name[:i]) != nil {
-		return subjectUse{}, false
+// useOf describes a reading of a subject's name.
+func useOf(r schema.Reading) subjectUse {
+	if r.IsKeyOrValue() {
+		return subjectUse{r.Topic, r.Part, "TopicNameStrategy"}
 	}
-	switch suffix := name[i+1:]; {
-	case suffix == "key" || suffix == "value":
-		return subjectUse{name[:i], suffix, "TopicNameStrategy"}, true
-	case strings.Contains(suffix, ".") || strings.IndexFunc(suffix, unicode.IsUpper) == 0:
-		return subjectUse{name[:i], "", "TopicRecordNameStrategy"}, true
+	return subjectUse{r.Topic, "", "TopicRecordNameStrategy"}
+}
+
+// fits reports whether a topic's serializers would register a schema under a reading of its subject.
+func fits(r schema.Reading, s *schemas.Schema) bool {
+	if !r.NeedsTitle() {
+		return r.Part != ""
 	}
-	return subjectUse{}, false
+	title, _ := schema.TitleOf(s.Type, s.Text)
+	return title == r.Part
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // Limits on what a page shows of a schema and of a diff. Its JSON has all of both.
@@ -91,7 +92,7 @@ func subjectPage(r *request) (*page, error) {
 	d.Versions = v.Versions.Rows
 	d.subjectLevel, err = registry.level(r.ctx, d.Subject)
 	p.note("The compatibility level is unknown", err)
-	d.Topics, err = r.topicsOfSubject(name)
+	d.Topics, err = r.topicsOfSubject(name, d.Schema)
 	p.note("The topics are unknown", err)
 	if len(d.Topics) > 0 && !d.Deleted {
 		field := "value-schema"
@@ -151,19 +152,23 @@ func (a registryAccess) versionIn(parameter, subject string, ifEmpty int32) (*sc
 	return s, a.failed(fmt.Sprint("version ", number), err)
 }
 
-// topicsOfSubject returns the existing topics that the name of a subject implies.
-func (r *request) topicsOfSubject(subject string) ([]subjectUse, error) {
-	use, ok := useOf(subject)
-	if !ok {
-		return []subjectUse{}, nil
+// topicsOfSubject returns the existing topic that the name of a subject implies, if there is one.
+func (r *request) topicsOfSubject(subject string, s *schemas.Schema) (_ []subjectUse, failure error) {
+	for _, reading := range schema.Readings(subject) {
+		if topic.ValidateName(reading.Topic) != nil || !fits(reading, s) {
+			continue
+		}
+		switch _, err := r.client.OutlineTopic(r.ctx, reading.Topic); {
+		case err == nil:
+			return []subjectUse{useOf(reading)}, nil
+		case !admin.NotFound(err):
+			failure = err
+		}
 	}
-	switch _, err := r.client.OutlineTopic(r.ctx, use.Topic); {
-	case admin.NotFound(err):
-		return []subjectUse{}, nil
-	case err != nil:
-		return nil, err
+	if failure != nil {
+		return nil, failure
 	}
-	return []subjectUse{use}, nil
+	return []subjectUse{}, nil
 }
 
 // TopicsKnown reports whether Topics could be loaded.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
@@ -94,12 +95,6 @@ func (a registryAccess) subjects(topic string) ([]subjectRow, error) {
 	if err != nil {
 		return nil, a.failed("the subjects", err)
 	}
-	if topic != "" {
-		all = slices.DeleteFunc(all, func(subject string) bool {
-			use, _ := useOf(subject)
-			return use.Topic != topic
-		})
-	}
 	if all, err = a.permitted(all); err != nil {
 		return nil, err
 	}
@@ -111,7 +106,30 @@ func (a registryAccess) subjects(topic string) ([]subjectRow, error) {
 	slices.SortFunc(rows, func(a, b subjectRow) int {
 		return cmp.Or(cmp.Compare(a.Context, b.Context), cmp.Compare(a.Subject, b.Subject))
 	})
+	if topic != "" {
+		return a.ofTopic(topic, rows)
+	}
 	return rows, nil
+}
+
+// ofTopic returns the rows of a topic's subjects. It loads a schema only if its title decides that.
+func (a registryAccess) ofTopic(topic string, rows []subjectRow) ([]subjectRow, error) {
+	own, errs := make([]subjectRow, len(rows)), make([]error, len(rows))
+	concurrently(len(rows), func(i int) {
+		for _, r := range schema.Readings(rows[i].Subject) {
+			var latest *schemas.Schema
+			if r.Topic == topic && r.NeedsTitle() {
+				latest, errs[i] = a.latest(a.r.ctx, &rows[i])
+			}
+			if r.Topic == topic && errs[i] == nil && fits(r, latest) {
+				own[i] = rows[i]
+			}
+		}
+	})
+	errs = slices.DeleteFunc(errs, func(err error) bool { // deleted meanwhile, or an alias of a hidden subject
+		return schemas.StatusOf(err) == http.StatusNotFound || schemas.StatusOf(err) == http.StatusForbidden
+	})
+	return slices.DeleteFunc(own, func(row subjectRow) bool { return row.Subject == "" }), a.failed("the subjects", cmp.Or(errs...))
 }
 
 // describe sets the details of a row.

@@ -270,13 +270,15 @@ func TestFailingRegistry(t *testing.T) {
 
 // The credentials of an external registry belong to the broker, so they must not give each user all schemas.
 func TestExternalRegistryInBrokerObeysACLs(t *testing.T) {
-	subjects := []string{"no topic", "orders-value", "private-value", ":.staging:private-value"}
+	subjects := []string{"no topic", "orders-a.Event", "orders-value", "private-a.Event", "private-value", ":.staging:private-value"}
 	m := newMockRegistry(t, subjects...)
 	withBrokerConsole(t, 1, "SASL_PLAINTEXT", "gregor.console.changes.enable=true gregor.console.schema.registry.url="+m.url, func(f *brokerFixture) {
 		f.addTopic("orders", 1, nil)
 		f.addTopic("private", 1, nil)
 		f.addACL(topicACL(acl.Allow, "alice", "*", "orders"))
-		for user, want := range map[string][]string{"admin": subjects, "alice": {"orders-value"}, "bob": nil} {
+		f.addACL(topicACL(acl.Allow, "reader", "*", "*"))
+		f.addACL(topicACL(acl.Deny, "reader", "*", "private"))
+		for user, want := range map[string][]string{"admin": subjects, "alice": subjects[1:3], "reader": subjects[:3], "bob": nil} {
 			f.signIn(user)
 			var rows []subjectRow
 			f.json("schemas", &rows)

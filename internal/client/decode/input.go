@@ -15,7 +15,7 @@ type origin struct {
 }
 
 // subject returns the subject of the default naming strategy.
-func (o origin) subject() string { return o.topic + "-" + o.part.String() }
+func (o origin) subject() string { return schema.SubjectOf(o.topic, o.part.String()) }
 
 // An input is a key or a value to decode.
 type input struct {

@@ -122,6 +122,8 @@ type Cluster interface {
 	// MayHaveGoneBack is like WentBack, but is also true while this broker cannot tell a rollback from late metadata.
 	MayHaveGoneBack() bool
 	CreateTopic(context.Context) error
+	// HasTopic reports whether any topic has a name.
+	HasTopic(name string) bool
 
 	// Start returns the log start offset, and End the high watermark.
 	Start(context.Context, Topic) (int64, error)

@@ -33,10 +33,10 @@ func (r *Registry) prepare(subject string, s Submission, mayReferToDeleted bool)
 	c.References = slices.Clone(c.References)
 	for i, reference := range c.References {
 		target := store.Qualify(store.ContextOf(subject), reference.Subject)
-		if !r.MayRead(target) {
+		v, err := r.Version(target, reference.Version, Live)
+		if !r.MayRead(target) && (err != nil || !r.MayReadAny(v)) {
 			return nil, Errorf(Forbidden, "The reference to subject '%s' needs the Describe permission on its topic.", target)
 		}
-		v, err := r.Version(target, reference.Version, Live)
 		if err == nil {
 			c.References[i].Version = v.Number
 		} else if !mayReferToDeleted {

@@ -26,8 +26,8 @@ type Registry struct {
 	Compiler Compiler
 	Progress extension.RegistryProgress
 
-	// MayRead reports whether the client may see a subject.
-	MayRead func(subject string) bool
+	// MayRead reports whether the client may see a subject. IsDenied reports whether an ACL forbids that, even for an import.
+	MayRead, IsDenied func(subject string) bool
 
 	// Guess is set by Holders.
 	Guess Guess
@@ -143,7 +143,11 @@ func (r *Registry) Holders(id int32, subject string) ([]*store.Version, error) {
 func (r *Registry) visible(holders []*store.Version) ([]*store.Version, error) {
 	hidden := func(v *store.Version) bool { return !r.MayRead(v.Subject) }
 	if slices.ContainsFunc(holders, hidden) {
-		holders = slices.DeleteFunc(slices.Clone(holders), hidden)
+		own := slices.DeleteFunc(slices.Clone(holders), hidden)
+		if len(own) > 0 {
+			return own, nil
+		}
+		holders = slices.DeleteFunc(slices.Clone(holders), func(v *store.Version) bool { return !r.MayReadAny(v) })
 	}
 	if len(holders) == 0 {
 		return nil, Errorf(Forbidden, "Reading this schema needs the Describe permission on the topic of one of its subjects.")
@@ -151,13 +155,31 @@ func (r *Registry) visible(holders []*store.Version) ([]*store.Version, error) {
 	return holders, nil
 }
 
-// MayReadReferences reports whether the client may see all versions to which v refers, directly or indirectly.
+// MayReadAny reports whether the client may see one of some versions. A client that may see a version may also see those that it
+// imports, unless their subject is denied.
+func (r *Registry) MayReadAny(versions ...*store.Version) bool {
+	seen := map[*store.Version]bool{}
+	for pending := [][]*store.Version{versions}; len(pending) > 0; pending = pending[1:] {
+		for _, v := range pending[0] {
+			switch {
+			case seen[v]:
+			case r.MayRead(v.Subject):
+				return true
+			case !r.IsDenied(v.Subject):
+				seen[v], pending = true, append(pending, r.State.Referrers(v))
+			}
+		}
+	}
+	return false
+}
+
+// MayReadReferences reports whether a client that may see v may see all versions to which it refers, directly or indirectly.
 func (r *Registry) MayReadReferences(v *store.Version) bool {
 	seen := map[*store.Version]bool{nil: true}
 	for pending := []*store.Version{v}; len(pending) > 0; pending = pending[1:] {
 		for _, reference := range pending[0].References {
 			subject := store.Qualify(store.ContextOf(pending[0].Subject), reference.Subject)
-			if !r.MayRead(subject) {
+			if r.IsDenied(subject) {
 				return false
 			}
 			if target := r.State.Version(subject, reference.Version); !seen[target] {
