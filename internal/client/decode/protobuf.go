@@ -2,12 +2,22 @@ package decode
 
 import (
 	"fmt"
+	"sync"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/schema"
+
+	"github.com/gregor-kafka/gregor/internal/schema/protobuf"
 )
+
+// A protoFile is a linked Protobuf file. Each has its own scope, so that unrelated files may define the same names.
+type protoFile struct {
+	types   *protobuf.File
+	plans   sync.Map  // the *protoPlan of each message descriptor that has been decoded
+	readers sync.Pool // of *protoReader, for their stacks
+}
 
 // A protoMessage is a message type with what its decoding needs.
 type protoMessage struct {
@@ -29,41 +39,16 @@ func (m *protoMessage) decodePayload(b *typed.Builder, id schema.Identifier, dat
 		return failed(b, data, fmt.Errorf("cannot decode as protobuf %s: %w", withSchemaID("", id), err))
 	}
 	selected := *m
-	if d := m.file.selectMessage(indexes); d != nil {
+	d, other, err := m.file.types.Select(indexes, payload)
+	if err == nil {
 		selected.descriptor = d
 	} else if m.descriptor == nil {
-		return failed(b, data, fmt.Errorf("cannot decode as protobuf %s: the schema has no message with the indexes %v", withSchemaID("", id), indexes))
+		return failed(b, data, fmt.Errorf("cannot decode as protobuf %s: %w", withSchemaID("", id), err))
 	}
 	selected.read(b, payload)
-	return built(b, "protobuf", withSchemaID(string(selected.descriptor.FullName()), id), data)
-}
-
-// selectMessage returns the message that the message indexes select, or nil.
-func (f *protoFile) selectMessage(indexes []int) (selected protoreflect.MessageDescriptor) {
-	messages := f.Messages()
-	for _, index := range indexes {
-		if selected = f.messageAt(messages, index); selected == nil || selected.IsMapEntry() {
-			return nil
-		}
-		messages = selected.Messages()
+	result := built(b, "protobuf", withSchemaID(string(selected.descriptor.FullName()), id), data)
+	if other != "" {
+		result.Warning = fmt.Sprintf("decoded as %s, but the message is %s if its producer counts map entries in the message indexes, as Confluent's clients for Python and Go do", result.Schema, other)
 	}
-	return selected
-}
-
-// messageAt returns the message with an index, or nil. Confluent's Java serializer counts the messages in the schema's
-// text (ProtobufSchema.toMessageIndexes). If that finds none, the generated map entries count too, as in a descriptor.
-func (f *protoFile) messageAt(messages protoreflect.MessageDescriptors, index int) protoreflect.MessageDescriptor {
-	skip := index
-	for i := range messages.Len() {
-		if m := messages.Get(i); !f.generated[m.FullName()] {
-			skip--
-			if skip < 0 {
-				return m
-			}
-		}
-	}
-	if index < messages.Len() {
-		return messages.Get(index)
-	}
-	return nil
+	return result
 }

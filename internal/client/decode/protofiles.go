@@ -2,19 +2,41 @@ package decode
 
 import (
 	"bytes"
-	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile/walk"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
 
+	"github.com/gregor-kafka/gregor/internal/client/typed"
+	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/textfile"
+
+	"github.com/gregor-kafka/gregor/internal/schema/protobuf"
 )
+
+// A protoSource is a Protobuf file together with the way to its imports.
+type protoSource struct {
+	file *protobuf.File
+
+	// find returns the source that an import refers to, or nil if there is none. It returns the same pointer each time.
+	find func(path string) (*protoSource, error)
+}
+
+func (s *protoSource) link() error {
+	return s.file.Link(func(path string) (*protobuf.File, error) {
+		imported, err := s.find(path)
+		if imported == nil || err != nil {
+			return nil, err
+		}
+		return imported.file, imported.link()
+	})
+}
 
 // A protoLoader reads .proto files and descriptor sets, and finds their imports.
 type protoLoader struct {
@@ -43,66 +65,33 @@ func loadProtoFiles(files *schemaFiles) ([]fileSchema, error) {
 		sources, paths = append(sources, source), append(paths, path)
 	}
 
-	var linker protoLinker
 	var schemas []fileSchema
 	payloads := map[protoreflect.FullName]*protoMessage{} // nil for a name with several definitions
 	definitions := map[protoreflect.FullName]string{}
-	fingerprints := map[protoreflect.FileDescriptor]string{}
+	fingerprints := map[*protobuf.File]schema.Digest{}
 	for i, source := range sources {
-		if source.file.GetPackage() == "google.protobuf" { // a copy of a well-known file
+		if source.file.Package() == "google.protobuf" { // a copy of a well-known file
 			continue
 		}
-		file, err := linker.link(source)
+		if err := source.link(); err != nil {
+			return nil, err
+		}
+		messages, err := source.file.Messages()
 		if err != nil {
 			return nil, err
 		}
-		definition := fingerprint(file.FileDescriptor, fingerprints)
-		_ = walk.Descriptors(file, func(d protoreflect.Descriptor) error {
-			if d, ok := d.(protoreflect.MessageDescriptor); ok && !d.IsMapEntry() {
-				m := &protoMessage{descriptor: d, file: file, others: payloads}
-				schemas = append(schemas, fileSchema{"protobuf", string(d.FullName()), paths[i], definition, m})
-				if previous, ok := definitions[d.FullName()]; ok && previous != definition {
-					payloads[d.FullName()] = nil
-				} else if !ok {
-					payloads[d.FullName()], definitions[d.FullName()] = m, definition
-				}
+		file, definition := &protoFile{types: source.file}, fmt.Sprint(source.file.Fingerprint(fingerprints))
+		for _, d := range messages {
+			m := &protoMessage{descriptor: d, file: file, others: payloads}
+			schemas = append(schemas, fileSchema{"protobuf", string(d.FullName()), paths[i], definition, m})
+			if previous, ok := definitions[d.FullName()]; ok && previous != definition {
+				payloads[d.FullName()] = nil
+			} else if !ok {
+				payloads[d.FullName()], definitions[d.FullName()] = m, definition
 			}
-			return nil
-		})
+		}
 	}
 	return schemas, nil
-}
-
-// fingerprint identifies the types of a file and its imports, so that a file which is given both as text and in a
-// descriptor set appears once. known has the fingerprints that are already computed.
-func fingerprint(file protoreflect.FileDescriptor, known map[protoreflect.FileDescriptor]string) string {
-	if sum, ok := known[file]; ok {
-		return sum
-	}
-	hash := sha256.New()
-	addType := func(d protoreflect.Descriptor) {
-		if d == nil {
-			return
-		}
-		fmt.Fprintln(hash, d.FullName())
-		if d.ParentFile() != file {
-			fmt.Fprintln(hash, fingerprint(d.ParentFile(), known))
-		}
-	}
-	_ = walk.Descriptors(file, func(d protoreflect.Descriptor) error {
-		fmt.Fprintln(hash, d.FullName())
-		switch d := d.(type) {
-		case protoreflect.EnumValueDescriptor:
-			fmt.Fprintln(hash, d.Number())
-		case protoreflect.FieldDescriptor:
-			fmt.Fprintln(hash, d.Number(), d.Kind(), d.Cardinality(), d.HasPresence())
-			addType(d.Message())
-			addType(d.Enum())
-		}
-		return nil
-	})
-	known[file] = string(hash.Sum(nil))
-	return known[file]
 }
 
 func (l *protoLoader) readDescriptorSet(path string) ([]*protoSource, error) {
@@ -117,7 +106,11 @@ func (l *protoLoader) readDescriptorSet(path string) ([]*protoSource, error) {
 	var sources []*protoSource
 	own := map[string]*protoSource{}
 	for _, file := range files {
-		s := &protoSource{origin: path + ": " + file.GetName(), file: file}
+		converted, err := protobuf.FromDescriptor(path+": "+file.GetName(), file)
+		if err != nil {
+			return nil, err
+		}
+		s := &protoSource{file: converted}
 		s.find = func(imported string) (*protoSource, error) {
 			if own[imported] != nil {
 				return own[imported], nil
@@ -142,11 +135,11 @@ func (l *protoLoader) read(path string) (*protoSource, error) {
 	if len(bytes.TrimSpace(text)) == 0 && slices.Equal(l.files.proto, []string{path}) {
 		return nil, fmt.Errorf("%s: the file is empty", path) // among other files, it is a valid import
 	}
-	s, err := parseProtoSource(path, text)
+	file, err := protobuf.Parse(path, string(text))
 	if err != nil {
 		return nil, err
 	}
-	s.file.Name = proto.String(id)
+	s := &protoSource{file: file}
 	s.find = func(imported string) (*protoSource, error) { return l.findImport(path, imported) }
 	l.byFile[id] = s
 	return s, nil
@@ -179,4 +172,15 @@ func (l *protoLoader) findImport(importer, imported string) (*protoSource, error
 		}
 	}
 	return l.fromSet[imported], nil
+}
+
+// parseDescriptorSet parses the output of protoc --descriptor_set_out or buf build.
+func parseDescriptorSet(data []byte) ([]*descriptorpb.FileDescriptorProto, error) {
+	var set descriptorpb.FileDescriptorSet
+	unnamed := func(f *descriptorpb.FileDescriptorProto) bool { return f.GetName() == "" }
+	err := proto.UnmarshalOptions{RecursionLimit: typed.MaxDepth}.Unmarshal(data, &set)
+	if err != nil || len(set.File) == 0 || slices.ContainsFunc(set.File, unnamed) {
+		return nil, errors.New("not a Protobuf descriptor set; create one with protoc --include_imports --descriptor_set_out=FILE")
+	}
+	return set.File, nil
 }

@@ -3,6 +3,8 @@ package decode
 import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/gregor-kafka/gregor/internal/schema/protobuf"
 )
 
 // protoTableSize is the number of field numbers that a plan finds without a search.
@@ -67,26 +69,12 @@ func (f *protoFile) field(p *protoPlan, number protowire.Number) *protoField {
 }
 
 func newProtoField(d protoreflect.FieldDescriptor, name string, rank int32) protoField {
-	f := protoField{descriptor: d, name: name, rank: rank, oneof: -1, kind: d.Kind(), wire: wireTypeOf(d.Kind()),
+	f := protoField{descriptor: d, name: name, rank: rank, oneof: -1, kind: d.Kind(), wire: protobuf.WireTypeOf(d.Kind()),
 		isList: d.IsList(), isMap: d.IsMap(), hasPresence: d.HasPresence(), required: d.Cardinality() == protoreflect.Required}
 	if oneof := d.ContainingOneof(); oneof != nil && oneof.Fields().Len() > 1 {
 		f.oneof = oneof.Index()
 	}
 	return f
-}
-
-func wireTypeOf(kind protoreflect.Kind) protowire.Type {
-	switch kind {
-	case protoreflect.StringKind, protoreflect.BytesKind, protoreflect.MessageKind:
-		return protowire.BytesType
-	case protoreflect.GroupKind:
-		return protowire.StartGroupType
-	case protoreflect.Fixed32Kind, protoreflect.Sfixed32Kind, protoreflect.FloatKind:
-		return protowire.Fixed32Type
-	case protoreflect.Fixed64Kind, protoreflect.Sfixed64Kind, protoreflect.DoubleKind:
-		return protowire.Fixed64Type
-	}
-	return protowire.VarintType
 }
 
 // accepts reports whether data of a wire type is a value of the field, or a packed list of values. Other data counts as an

@@ -3,11 +3,14 @@ package decode
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/schema"
+
+	"github.com/gregor-kafka/gregor/internal/schema/protobuf"
 )
 
 // A registryBundle is a schema with its direct and indirect references.
@@ -89,28 +92,15 @@ func (b *registryBundle) compileAvro() (payloadDecoder, error) {
 
 func (b *registryBundle) compileProtobuf() (payloadDecoder, error) {
 	// As in Confluent's client, an import path has one version in the whole schema. The nearest reference decides.
-	imports := map[string]*protoSource{}
-	find := func(path string) (*protoSource, error) { return imports[path], nil }
-	for _, ref := range b.dependencies {
-		if imports[ref.Name] != nil || wellKnownFile(ref.Name) != nil {
-			continue
-		}
-		source, err := parseProtoSource(ref.Name, []byte(ref.Schema.Text))
-		if err != nil {
-			return nil, err
-		}
-		source.find, imports[ref.Name] = find, source
+	source := schema.Source{Text: b.root.Text}
+	for _, ref := range slices.Backward(b.dependencies) {
+		source.Imports = append(source.Imports, schema.Import{Name: ref.Name, Text: ref.Schema.Text})
 	}
-	root, err := parseProtoSource("schema", []byte(b.root.Text))
+	file, err := protobuf.CompileFile(source)
 	if err != nil {
 		return nil, err
 	}
-	root.find = find
-	file, err := new(protoLinker).link(root)
-	if err != nil {
-		return nil, err
-	}
-	id, m := b.id, &protoMessage{file: file}
+	id, m := b.id, &protoMessage{file: &protoFile{types: file}}
 	return func(tree *typed.Builder, data, payload []byte) Result {
 		return m.decodePayload(tree, id, data, payload)
 	}, nil

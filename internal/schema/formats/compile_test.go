@@ -69,7 +69,7 @@ func TestDescriptorKeepsEverything(t *testing.T) {
 		}
 	}
 	text := mustCompile(t, schema.Protobuf, s.Serialized()).Canonical(false)
-	for _, part := range []string{`tags : "PII"`, `json_name = "S"`, "default = -inf", "group G = 5", "map<int64, .p.M> children = 8;", "(stream .p.M)"} {
+	for _, part := range []string{`"PII",`, `json_name = "S"`, "default = -inf", "group G = 5", "map<int64, .p.M> children = 8", "(stream .p.M)"} {
 		if !strings.Contains(text, part) {
 			t.Errorf("%s is missing in\n%s", part, text)
 		}
@@ -95,10 +95,10 @@ func TestInvalidSchemas(t *testing.T) {
 	f(schema.Avro, record(`{"name":"a","type":{"type":"fixed","name":"F","size":1}},{"name":"b","type":{"type":"fixed","name":"F","size":2}}`), "two different definitions")
 	f(schema.Avro, strings.Repeat(`{"type":"array","items":`, 600), "levels of nesting")
 	f(schema.Protobuf, `edition = "2023"; message M {}`, "editions are not supported")
-	f(schema.Protobuf, `syntax="proto3"; message M { X x = 1; }`, "unknown type X")
+	f(schema.Protobuf, `syntax="proto3"; message M { X x = 1; }`, `unknown type "X"`)
 	f(schema.Protobuf, `syntax="proto3"; message M { int32 x = 1 }`, "line 1:")
-	f(schema.Protobuf, `syntax="proto3"; import "/etc/passwd";`, "needs a reference")
-	f(schema.Protobuf, `syntax="proto3"; import "compile_test.go";`, "needs a reference")
+	f(schema.Protobuf, `syntax="proto3"; import "/etc/passwd"; message M { X x = 1; }`, "needs a reference")
+	f(schema.Protobuf, `syntax="proto3"; import "compile_test.go"; message M { X x = 1; }`, "needs a reference")
 	f(schema.Protobuf, "option (a) = "+strings.Repeat("{a ", 100_000), "levels of nesting")
 	f(schema.Protobuf, "message "+strings.Repeat("A", 1000)+" {}", "a name of more than")
 	f(schema.JSON, `{"properties":{"a":{"type":"text"}}}`, `properties.a.type: "text" is not one of`)

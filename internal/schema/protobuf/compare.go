@@ -11,72 +11,79 @@ import (
 
 // Compare implements schema.Compiled. It matches messages by name and fields by number.
 func (s *Schema) Compare(writer schema.Compiled, shared *schema.Comparison) {
-	c, other := &comparison{Comparison: shared}, writer.(*Schema).file
-	if s.file.Package() != other.Package() {
-		c.Report("PACKAGE_CHANGED", "keep the package", "the package is %q in {reader} and %q in {writer}", s.file.Package(), other.Package())
+	other := writer.(*Schema).File
+	c := &comparison{Comparison: shared, reader: s.File, writer: other}
+	if s.Package() != other.Package() {
+		c.Report("PACKAGE_CHANGED", "keep the package", "the package is %q in {reader} and %q in {writer}", s.Package(), other.Package())
 	}
-	c.messages(s.file.Messages(), other.Messages())
+	c.messages(s.root, other.root)
 }
+
+// pairBytes is the memory that remembers a compared pair of messages.
+const pairBytes = 96
 
 type comparison struct {
 	*schema.Comparison
-	compared schema.Memo[protoreflect.MessageDescriptor]
+	reader, writer *File
+	compared       schema.Memo[*node]
 }
 
-func (c *comparison) messages(readers, writers protoreflect.MessageDescriptors) {
-	for i := range writers.Len() {
-		writer := writers.Get(i)
-		if writer.IsMapEntry() {
+func (c *comparison) messages(readers, writers *node) {
+	for _, writer := range writers.messages[asWritten] {
+		c.Spend(1 + len(readers.fullName)/64)
+		if writer.isEntry || c.Err() != nil {
 			continue
 		}
-		c.Within(string(writer.Name()), func() {
-			reader := readers.ByName(writer.Name())
-			if reader == nil {
+		c.Within(writer.name, func() {
+			reader := c.reader.symbols[join(readers.fullName, writer.name)]
+			if reader == nil || reader.kind != messageNode {
 				c.Report("MESSAGE_REMOVED", c.Either("keep the message", "declare the message in an imported schema"), "the message of {writer} is missing in {reader}")
 				return
 			}
 			c.message(reader, writer)
-			c.messages(reader.Messages(), writer.Messages())
+			c.messages(reader, writer)
 		})
 	}
 }
 
-func (c *comparison) message(reader, writer protoreflect.MessageDescriptor) {
+func (c *comparison) message(reader, writer *node) {
 	c.compared.Once(c.Comparison, reader, writer, func() {
-		c.Spend(reader.Fields().Len() + writer.Fields().Len())
-		for i := range writer.Fields().Len() {
-			w := writer.Fields().Get(i)
-			c.Within(string(w.Name()), func() { c.field(reader, w) })
+		c.Spend(len(reader.children) + len(reader.byNumber) + len(writer.byNumber))
+		oneofs := map[string]bool{}
+		for _, o := range reader.all(oneofNode) {
+			oneofs[o.name] = true
 		}
-		for i := range reader.Fields().Len() {
-			if r := reader.Fields().Get(i); r.Cardinality() == protoreflect.Required && writer.Fields().ByNumber(r.Number()) == nil {
-				c.Within(string(r.Name()), func() {
-					c.Report("REQUIRED_FIELD_ADDED", c.Either("make the field optional", "keep the field"), "field %d is required in {reader}, and is missing in {writer}", r.Number())
+		c.Take(pairBytes + 64*len(oneofs))
+		for _, w := range writer.byNumber {
+			c.Within(w.name, func() { c.field(reader.numbered(w.number), w, oneofs[w.oneof()]) })
+		}
+		for _, r := range reader.byNumber {
+			if r.label == protoreflect.Required && writer.numbered(r.number) == nil {
+				c.Within(r.name, func() {
+					c.Report("REQUIRED_FIELD_ADDED", c.Either("make the field optional", "keep the field"), "field %d is required in {reader}, and is missing in {writer}", r.number)
 				})
 			}
 		}
-		for i := range reader.Oneofs().Len() {
-			if o := reader.Oneofs().Get(i); !o.IsSynthetic() {
-				c.Within(string(o.Name()), func() { c.oneof(o, writer) })
-			}
+		for _, o := range reader.all(oneofNode) {
+			c.Within(o.name, func() { c.oneof(o, writer) })
 		}
 	})
 }
 
-func (c *comparison) field(reader protoreflect.MessageDescriptor, w protoreflect.FieldDescriptor) {
-	r := reader.Fields().ByNumber(w.Number())
-	if o := oneofOf(w); o != nil && reader.Oneofs().ByName(o.Name()) != nil && (r == nil || oneofOf(r) == nil || oneofOf(r).Name() != o.Name()) {
+// field compares w with the reader's field of its number, which may be nil.
+func (c *comparison) field(r, w *node, readerHasOneof bool) {
+	if readerHasOneof && (r == nil || r.oneof() != w.oneof()) {
 		c.Report("ONEOF_FIELD_REMOVED", c.Either("keep the field in the oneof, and mark it as deprecated", "add the field outside of the oneof"),
-			"field %d is in the oneof %s of {writer}, but not in that of {reader}", w.Number(), o.Name())
+			"field %d is in the oneof %s of {writer}, but not in that of {reader}", w.number, w.oneof())
 	}
 	if r == nil {
-		if w.Cardinality() == protoreflect.Required {
-			c.Report("REQUIRED_FIELD_REMOVED", c.Either("keep the field", "make the field optional"), "field %d is required in {writer}, and is missing in {reader}", w.Number())
+		if w.label == protoreflect.Required {
+			c.Report("REQUIRED_FIELD_REMOVED", c.Either("keep the field", "make the field optional"), "field %d is required in {writer}, and is missing in {reader}", w.number)
 		}
 		return
 	}
-	if hasLabel(r) && hasLabel(w) && r.Cardinality() != w.Cardinality() && isNumeric(r) && isNumeric(w) {
-		c.Report("FIELD_NUMERIC_LABEL_CHANGED", newNumber("label"), "field %d is %v in {reader} and %v in {writer}", w.Number(), r.Cardinality(), w.Cardinality())
+	if r.label != 0 && w.label != 0 && r.label != w.label && r.isNumeric() && w.isNumeric() {
+		c.Report("FIELD_NUMERIC_LABEL_CHANGED", newNumber("label"), "field %d is %v in {reader} and %v in {writer}", w.number, r.label, w.label)
 	}
 	c.types(r, w)
 }
@@ -85,89 +92,47 @@ func newNumber(what string) string {
 	return fmt.Sprintf("keep the %s, or give the field an unused number", what)
 }
 
-func (c *comparison) types(r, w protoreflect.FieldDescriptor) {
+func (c *comparison) types(r, w *node) {
 	report := func(kind string) {
-		c.Report(kind, newNumber("type"), "the type is %s in {reader} and %s in {writer}", describeType(r), describeType(w))
+		c.Report(kind, newNumber("type"), "the type is %s in {reader} and %s in {writer}", r.describeType(), w.describeType())
 	}
 	switch {
-	case r.IsMap() != w.IsMap() || (r.Message() == nil) != (w.Message() == nil):
+	case r.isMap() != w.isMap() || r.isMessage() != w.isMessage():
 		report("FIELD_KIND_CHANGED")
-	case r.IsMap():
-		c.types(r.MapKey(), w.MapKey())
-		c.types(r.MapValue(), w.MapValue())
-	case r.Message() == nil:
-		if encodingOf(r.Kind()) != encodingOf(w.Kind()) {
+	case r.isMap():
+		c.types(r.target.numbered(1), w.target.numbered(1))
+		c.types(r.target.numbered(2), w.target.numbered(2))
+	case !r.isMessage():
+		if encodingOf(r.valueKind) != encodingOf(w.valueKind) {
 			report("FIELD_SCALAR_KIND_CHANGED")
 		}
-	case localName(r.Message()) != localName(w.Message()) || isImported(r.Message()) && r.Message().FullName() != w.Message().FullName():
+	case r.target.localName() != w.target.localName() || r.target.file != c.reader && r.target.fullName != w.target.fullName:
 		report("FIELD_NAMED_TYPE_CHANGED")
-	case isImported(r.Message()) || isImported(w.Message()): // a reference may name another version
-		c.message(r.Message(), w.Message())
+	case r.target != w.target && (r.target.file != c.reader || w.target.file != c.writer): // a reference may name another version
+		c.message(r.target, w.target)
 	}
 }
 
-func isImported(m protoreflect.MessageDescriptor) bool { return m.ParentFile().Path() != rootName }
-
-// localName returns a message's name within its package.
-func localName(m protoreflect.MessageDescriptor) string {
-	return strings.TrimPrefix(string(m.FullName()), string(m.ParentFile().Package())+".")
-}
-
-func describeType(f protoreflect.FieldDescriptor) string {
-	if f.IsMap() {
-		return fmt.Sprintf("map<%s, %s>", describeType(f.MapKey()), describeType(f.MapValue()))
-	}
-	return strings.TrimPrefix(typeName(nil, f), ".")
-}
-
-// encodingOf returns the same kind for all kinds that can read each other's values.
-func encodingOf(k protoreflect.Kind) protoreflect.Kind {
-	switch k {
-	case protoreflect.Int32Kind, protoreflect.Uint32Kind, protoreflect.Uint64Kind, protoreflect.BoolKind, protoreflect.EnumKind:
-		return protoreflect.Int64Kind
-	case protoreflect.Sint32Kind:
-		return protoreflect.Sint64Kind
-	case protoreflect.Sfixed32Kind:
-		return protoreflect.Fixed32Kind
-	case protoreflect.Sfixed64Kind:
-		return protoreflect.Fixed64Kind
-	case protoreflect.StringKind:
-		return protoreflect.BytesKind
-	}
-	return k
-}
-
-func isNumeric(f protoreflect.FieldDescriptor) bool {
-	return f.Message() == nil && encodingOf(f.Kind()) != protoreflect.BytesKind
-}
-
-// hasLabel reports whether a field is written with optional, required or repeated.
-func hasLabel(f protoreflect.FieldDescriptor) bool {
-	return f.Cardinality() != protoreflect.Optional || f.HasOptionalKeyword()
-}
-
-// oneofOf returns a field's oneof, unless that only stands for the label optional.
-func oneofOf(f protoreflect.FieldDescriptor) protoreflect.OneofDescriptor {
-	if o := f.ContainingOneof(); o != nil && !o.IsSynthetic() {
-		return o
-	}
-	return nil
+// localName returns a name within its package.
+func (s *symbol) localName() string {
+	return strings.TrimPrefix(s.fullName[len(s.file.Package()):], ".")
 }
 
 // oneof reports fields that the writer can set together, but of which the reader keeps only one.
-func (c *comparison) oneof(reader protoreflect.OneofDescriptor, writer protoreflect.MessageDescriptor) {
+func (c *comparison) oneof(reader, writer *node) {
 	var free, all []string
-	oneofs := map[protoreflect.Name]bool{}
-	for i := range reader.Fields().Len() {
-		w := writer.Fields().ByNumber(reader.Fields().Get(i).Number())
+	oneofs := map[string]bool{}
+	c.Spend(len(reader.children))
+	for _, r := range reader.children {
+		w := writer.numbered(r.number)
 		if w == nil {
 			continue
 		}
-		all = append(all, string(w.Name()))
-		if o := oneofOf(w); o != nil {
-			oneofs[o.Name()] = true
+		all = append(all, w.name)
+		if w.oneof() != "" {
+			oneofs[w.oneof()] = true
 		} else {
-			free = append(free, string(w.Name()))
+			free = append(free, w.name)
 		}
 	}
 	kind := "FIELD_MOVED_TO_EXISTING_ONEOF"

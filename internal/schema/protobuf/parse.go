@@ -1,181 +1,215 @@
 package protobuf
 
 import (
-	"errors"
-	"fmt"
-	"slices"
+	"math"
 	"strings"
-	"text/scanner"
 
-	"github.com/bufbuild/protocompile/parser"
-	"github.com/bufbuild/protocompile/reporter"
-	"github.com/bufbuild/protocompile/walk"
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/gregor-kafka/gregor/internal/schema"
 )
 
-// nameMax limits an identifier, because the linker copies it into the full name of everything that it encloses.
-const nameMax = 255
+// Limits of a file. docs/schema-registry.md lists them.
+const (
+	nameMax           = 255 // bytes of an identifier
+	messageNestingMax = 31  // as in protoc
+)
 
-// ParseFile parses the text of a .proto file without linking it. A syntax error starts with name.
-func ParseFile(name, text string) (_ parser.Result, err error) {
-	defer func() {
-		if p := recover(); p != nil { // protocompile's compiler also guards against panics of its parser
-			err = fmt.Errorf("cannot parse %s: %v", name, p)
-		}
-	}()
-	tree, err := parser.Parse(name, strings.NewReader(text), reporter.NewHandler(nil))
-	if err != nil {
-		return nil, err
+// A parser accepts the grammars of both protoc and Wire.
+type parser struct{ lexer }
+
+// Parse parses the text of a .proto file without linking it. An error starts with origin and the position.
+func Parse(origin, text string) (*File, error) { return parse(origin, text, freeBudget()) }
+
+func freeBudget() *schema.Budget { return schema.NewBudget(nil, schema.CompileStepsMax) }
+
+func parse(origin, text string, budget *schema.Budget) (*File, error) {
+	p := parser{lexer{builder: newBuilder(origin, text, budget), rest: strings.TrimPrefix(text, "\ufeff")}}
+	p.keepsOrder = strings.Contains(text, orderComment)
+	p.next()
+	if p.token == "syntax" || p.token == "edition" {
+		p.header()
 	}
-	// protoc rejects a handwritten map entry, but Confluent's serializer registers map fields in that form.
-	allowMapEntry := reporter.NewReporter(func(err reporter.ErrorWithPos) error {
-		if strings.Contains(err.Error(), "map_entry option should not be set explicitly") {
-			return nil
-		}
-		return err
-	}, nil)
-	parsed, err := parser.ResultFromAST(tree, true, reporter.NewHandler(allowMapEntry))
-	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) {
-		return nil, err
+	for p.token != "" {
+		p.declaration(p.root)
 	}
-	return parsed, nil
+	return p.File, p.err
 }
 
-// parse returns the unlinked descriptor of a .proto file that is within the registry's limits.
-func parse(name, text string) (*descriptorpb.FileDescriptorProto, error) {
-	if err := checkSize(text); err != nil {
-		return nil, err
+func (p *parser) header() {
+	start := p.start
+	keyword := p.next()
+	p.expect("=")
+	p.syntax, _ = p.literal()
+	p.expect(";")
+	switch keyword + " " + p.syntax {
+	case "syntax proto2", "syntax proto3":
+	case "edition 2023":
+		p.syntax = "editions"
+	default:
+		p.failAt(start, "the %s %.40q is not supported", keyword, p.syntax)
 	}
-	parsed, err := ParseFile(name, text)
+}
+
+func (p *parser) body(n *node) {
+	p.expect("{")
+	for p.until("}") {
+		p.declaration(n)
+	}
+}
+
+func (p *parser) declaration(in *node) {
+	start := p.start
+	add := func(kind nodeKind, name string) *node {
+		return p.add(in, &node{kind: kind, name: name, position: start})
+	}
+	inFile, inMessage := in.kind == fileNode, in.kind == messageNode
 	switch {
-	case err != nil && name == rootName:
-		return nil, errors.New(strings.Replace(err.Error(), rootName+":", "line ", 1))
-	case err != nil:
-		return nil, err
-	case parsed.AST().Edition != nil:
-		return nil, errors.New(`editions are not supported; use syntax = "proto3" or "proto2"`)
-	}
-	file := parsed.FileDescriptorProto()
-	if syntax := parsed.AST().Syntax; syntax != nil {
-		file.Syntax = new(syntax.Syntax.AsString())
-	}
-	return file, nil
-}
-
-// checkSize limits the nesting and the names of a text before it is parsed.
-func checkSize(text string) error {
-	var s scanner.Scanner
-	s.Init(strings.NewReader(text))
-	s.Error = func(*scanner.Scanner, string) {} // the parser has better messages
-	s.Mode = scanner.ScanIdents | scanner.ScanChars | scanner.ScanStrings | scanner.ScanComments | scanner.SkipComments
-	depth := 0
-	for token := s.Scan(); token != scanner.EOF; token = s.Scan() {
-		switch token {
-		case '{', '[', '<':
-			depth++
-		case '}', ']', '>':
-			depth--
-		}
-		if depth > schema.NestingMax {
-			return fmt.Errorf("%w: more than %d levels of nesting", schema.ErrLimit, schema.NestingMax)
-		}
-		if token == scanner.Ident && len(s.TokenText()) > nameMax {
-			return fmt.Errorf("%w: line %d has a name of more than %d bytes", schema.ErrLimit, s.Line, nameMax)
-		}
-	}
-	return nil
-}
-
-// linkable returns a copy of a parsed file that protoc's rules accept, with its messages in the order of the message indexes.
-func linkable(source *descriptorpb.FileDescriptorProto, customOptions bool) *descriptorpb.FileDescriptorProto {
-	file := proto.CloneOf(source)
-	if !customOptions {
-		dropCustomOptions(file)
-	}
-	_ = walk.DescriptorProtos(file, func(_ protoreflect.FullName, element proto.Message) error {
-		if m, ok := element.(*descriptorpb.DescriptorProto); ok {
-			arrangeEntries(m)
-		}
-		if !customOptions {
-			dropCustomOptions(element)
-		}
-		return nil
-	})
-	return file
-}
-
-// isGenerated reports whether the parser has made a message for a map field.
-func isGenerated(m *descriptorpb.DescriptorProto) bool { return m.GetOptions().GetMapEntry() }
-
-func marksEntry(o *descriptorpb.UninterpretedOption) bool {
-	return optionName(o) == "map_entry" && o.GetIdentifierValue() == "true"
-}
-
-// isEntry reports whether a message is a map entry, generated or written out.
-func isEntry(m *descriptorpb.DescriptorProto) bool {
-	return isGenerated(m) || slices.ContainsFunc(m.GetOptions().GetUninterpretedOption(), marksEntry)
-}
-
-// shortName returns the last part of a type name.
-func shortName(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
-
-// arrangeEntries moves the generated map entries of a message to the end, and makes those that are written out look generated.
-func arrangeEntries(m *descriptorpb.DescriptorProto) {
-	var written, generated []*descriptorpb.DescriptorProto
-	entries := map[string]*descriptorpb.DescriptorProto{}
-	for _, nested := range m.NestedType {
-		if isGenerated(nested) {
-			generated = append(generated, nested)
-			continue
-		}
-		written = append(written, nested)
-		if isEntry(nested) {
-			entries[nested.GetName()] = nested
-			nested.Options.MapEntry, nested.Options.UninterpretedOption = new(true), slices.DeleteFunc(nested.Options.UninterpretedOption, marksEntry)
-		}
-	}
-	m.NestedType = append(written, generated...)
-	for _, f := range m.Field {
-		if entry := entries[shortName(f.GetTypeName())]; entry != nil {
-			entry.Name = new(entryName(f.GetName()))
-			f.TypeName = entry.Name
-		}
+	case p.accept(";"):
+	case in.kind != extendNode && p.accept("option"):
+		in.options = append(in.options, p.option()...)
+		p.expect(";")
+	case inFile && in.fullName == "" && p.accept("package"):
+		in.fullName = p.name()
+		p.expect(";")
+	case inFile && p.accept("import"):
+		n := add(importNode, "")
+		n.public = !p.accept("weak") && p.accept("public")
+		n.name, _ = p.literal()
+		p.expect(";")
+	case inFile && p.accept("service"):
+		p.body(add(serviceNode, p.name()))
+	case (inFile || inMessage) && p.accept("message"):
+		p.body(add(messageNode, p.name()))
+	case (inFile || inMessage) && p.accept("enum"):
+		p.body(add(enumNode, p.name()))
+	case (inFile || inMessage) && p.accept("extend"):
+		n := add(extendNode, "")
+		n.typeName = p.name()
+		p.body(n)
+	case inMessage && p.accept("oneof"):
+		p.body(add(oneofNode, p.name()))
+	case inMessage && p.accept("extensions"):
+		p.ranges(add(extensionsNode, ""))
+	case (inMessage || in.kind == enumNode) && p.accept("reserved"):
+		p.ranges(add(reservedNode, ""))
+	case in.kind == serviceNode && p.accept("rpc"):
+		p.method(add(methodNode, p.name()))
+	case in.kind == enumNode:
+		p.numberAndOptions(add(constantNode, p.name()))
+		p.expect(";")
+	case inMessage || in.kind == oneofNode || in.kind == extendNode:
+		p.field(add(fieldNode, ""))
+	default:
+		p.unexpected("a declaration")
 	}
 }
 
-// entryName returns the name that protoc gives the entries of a map field.
-func entryName(field string) string {
-	return jsonName("_"+field) + "Entry"
+func (p *parser) numberAndOptions(n *node) {
+	p.expect("=")
+	n.number = p.integer()
+	n.options = p.optionsInBrackets()
 }
 
-// jsonName returns a field's default name in JSON.
-func jsonName(field string) string {
-	parts := strings.Split(field, "_")
-	for i, part := range parts {
-		if i > 0 && part != "" {
-			parts[i] = strings.ToUpper(part[:1]) + part[1:]
+func (p *parser) field(f *node) {
+	for label := protoreflect.Optional; label <= protoreflect.Repeated && f.label == 0 && f.parent.kind != oneofNode; label++ {
+		if p.token == label.String() {
+			f.label = label
+			p.next()
 		}
 	}
-	return strings.Join(parts, "")
-}
-
-func dropCustomOptions(element proto.Message) {
-	m := element.ProtoReflect()
-	field := m.Descriptor().Fields().ByName("options")
-	if !m.Has(field) {
+	f.typeName = p.name()
+	switch {
+	case f.typeName == "map" && f.label == 0 && p.accept("<"):
+		p.mapField(f)
+		return
+	case f.label == 0 && f.parent.kind != oneofNode && (p.syntax == "" || p.syntax == "proto2"):
+		p.failAt(f.position, `a field of proto2 needs the label optional, required or repeated; or start the file with syntax = "proto3";`)
+	case f.label == protoreflect.Required && p.syntax == "proto3":
+		p.failAt(f.position, "a field of proto3 cannot be required")
+	}
+	f.name = p.name()
+	p.numberAndOptions(f)
+	if f.typeName != "group" || p.token != "{" {
+		p.expect(";")
 		return
 	}
-	options := m.Mutable(field).Message()
-	list, kept := options.Mutable(options.Descriptor().Fields().ByName("uninterpreted_option")).List(), 0
-	for i := range list.Len() {
-		if o := list.Get(i).Message().Interface().(*descriptorpb.UninterpretedOption); !o.Name[0].GetIsExtension() {
-			list.Set(kept, list.Get(i))
-			kept++
+	p.body(p.inlineMessage(f, f.name))
+	f.name, f.valueKind = strings.ToLower(f.name), protoreflect.GroupKind
+}
+
+func (p *parser) mapField(f *node) {
+	if !isMapKey(p.token) {
+		p.unexpected("an integer type, bool or string")
+	}
+	key := p.next()
+	p.expect(",")
+	value := p.name()
+	p.expect(">")
+	f.name, f.label = p.name(), protoreflect.Repeated
+	p.numberAndOptions(f)
+	p.expect(";")
+	entry := p.inlineMessage(f, entryName(f.name))
+	entry.isEntry = true
+	p.add(entry, &node{kind: fieldNode, name: "key", number: 1, typeName: key, position: f.position})
+	p.add(entry, &node{kind: fieldNode, name: "value", number: 2, typeName: value, position: f.position})
+}
+
+// inlineMessage adds the message that a map field or a group declares.
+func (p *parser) inlineMessage(f *node, name string) *node {
+	m := p.add(f.scope(), &node{kind: messageNode, name: name, position: f.position})
+	m.owner, m.inline, m.hasIndex = f, true, false
+	f.typeName, f.target = name, m
+	return m
+}
+
+// highestNumber returns the value of max in the ranges of a message or an enum.
+func (n *node) highestNumber() int32 {
+	if n.kind == enumNode {
+		return math.MaxInt32
+	}
+	return int32(protowire.MaxValidNumber)
+}
+
+func (p *parser) ranges(list *node) {
+	for more := true; more; more = p.accept(",") {
+		n := p.add(list, &node{kind: reservedNameNode})
+		switch {
+		case list.kind == reservedNode && p.atString():
+			n.name, _ = p.literal()
+		case list.kind == reservedNode && p.syntax == "editions" && !isNumber(p.token):
+			n.name = p.name()
+		default:
+			n.kind, n.number = rangeNode, p.integer()
+			switch {
+			case !p.accept("to"):
+				n.last = n.number
+			case p.accept("max"):
+				n.last = list.parent.highestNumber()
+			default:
+				n.last = p.integer()
+			}
 		}
 	}
-	list.Truncate(kept)
+	if list.kind == extensionsNode {
+		list.options = p.optionsInBrackets()
+	}
+	p.expect(";")
+}
+
+func (p *parser) method(m *node) {
+	argument := func() {
+		p.expect("(")
+		p.add(m, &node{kind: argumentNode, position: m.position, stream: p.accept("stream"), typeName: p.name()})
+		p.expect(")")
+	}
+	argument()
+	p.expect("returns")
+	argument()
+	if p.token == "{" {
+		p.body(m)
+	} else {
+		p.expect(";")
+	}
 }

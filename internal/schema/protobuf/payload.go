@@ -1,13 +1,13 @@
 package protobuf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -19,122 +19,149 @@ import (
 
 var errMalformed = errors.New("the data is truncated or is not Protobuf")
 
+// cutField returns the first field of an encoded message, without its tags and length. All results are zero if it is malformed.
+func cutField(data []byte) (_ int32, _ protowire.Type, content, rest []byte) {
+	number, wire, n := protowire.ConsumeTag(data)
+	if n < 0 {
+		return 0, 0, nil, nil
+	}
+	data = data[n:]
+	switch wire {
+	case protowire.BytesType:
+		content, n = protowire.ConsumeBytes(data)
+	case protowire.StartGroupType:
+		content, n = protowire.ConsumeGroup(number, data)
+	default:
+		n = protowire.ConsumeFieldValue(number, wire, data)
+		content = data[:max(n, 0)]
+	}
+	if n < 0 {
+		return 0, 0, nil, nil
+	}
+	return int32(number), wire, content, data[n:]
+}
+
+// accepts reports whether data of a wire type is a value of a field, or a packed list of values.
+func (n *node) accepts(wire protowire.Type) bool {
+	return wire == WireTypeOf(n.valueKind) || wire == protowire.BytesType && n.isRepeated() && n.isNumeric()
+}
+
 // Check implements schema.Compiled. Fields that the schema lacks are valid, because applications pass them on.
-func (s *Schema) Check(indexes []int, payload []byte, budget *schema.Budget) error {
-	var errs []error
+func (s *Schema) Check(indexes []int, payload []byte, budget *schema.Budget) (first error) {
 	for _, m := range s.messagesAt(indexes) {
-		err := checkMessage(m, payload, budget)
+		if m == nil {
+			continue
+		}
+		err := checker{Budget: budget}.message(m, payload)
 		if err == nil {
 			return nil
 		}
-		errs = append(errs, err)
+		first = cmp.Or(first, err)
 	}
-	if errs == nil {
-		return fmt.Errorf("the schema has no message with the indexes %v", slices.Clone(indexes))
+	if first == nil {
+		return noMessage(indexes)
 	}
-	return errs[0]
+	return first
 }
 
-func checkMessage(m protoreflect.MessageDescriptor, data []byte, budget *schema.Budget) error {
-	if !budget.Enter() {
-		return budget.Err()
-	}
-	defer budget.Leave()
-	var missing []protowire.Number
-	for i := range m.RequiredNumbers().Len() {
-		missing = append(missing, m.RequiredNumbers().Get(i))
-	}
-	for len(data) > 0 && budget.Spend(1+len(missing)) {
-		number, wire, n := protowire.ConsumeTag(data)
-		if n < 0 {
-			return errMalformed
-		}
-		size := protowire.ConsumeFieldValue(number, wire, data[n:])
-		if size < 0 {
-			return errMalformed
-		}
-		if f := m.Fields().ByNumber(number); f != nil {
-			if err := checkField(f, wire, data[n:n+size], budget); err != nil {
-				return schema.InField(string(f.Name()), err)
-			}
-		}
-		data, missing = data[n+size:], slices.DeleteFunc(missing, func(required protowire.Number) bool { return required == number })
-	}
-	if len(missing) > 0 && len(data) == 0 {
-		return schema.InField(string(m.Fields().ByNumber(missing[0]).Name()), errors.New("it is required, but missing"))
-	}
-	return budget.Err()
+type checker struct {
+	*schema.Budget
+	knownOnly bool // rejects the fields that the schema lacks
 }
 
-func checkField(f protoreflect.FieldDescriptor, wire protowire.Type, value []byte, budget *schema.Budget) error {
-	want := wireTypeOf(f.Kind())
-	switch {
-	case wire == protowire.BytesType && f.IsList() && isNumeric(f):
-		packed, _ := protowire.ConsumeBytes(value)
-		for len(packed) > 0 {
-			n := protowire.ConsumeFieldValue(f.Number(), want, packed)
+func (c checker) message(m *node, data []byte) error {
+	if !c.Enter() {
+		return c.Err()
+	}
+	defer c.Leave()
+	seen := make([]bool, 64) // by position in byNumber, for required fields
+	if size := len(m.byNumber); m.hasRequired && size > len(seen) {
+		c.Spend(size / 16)
+		c.Take(size)
+		defer c.Free(size)
+		seen = make([]bool, size)
+	}
+	for len(data) > 0 && c.Spend(1) {
+		number, wire, content, rest := cutField(data)
+		f, i := m.find(number)
+		if number == 0 || f == nil && c.knownOnly {
+			return errMalformed
+		}
+		data = rest
+		if wire == protowire.StartGroupType {
+			c.Spend(len(content) / 16) // each level of groups scans its content again
+		}
+		if f == nil {
+			continue
+		}
+		if err := c.field(f, wire, content); err != nil {
+			return schema.InField(f.name, err)
+		}
+		if m.hasRequired {
+			seen[i] = true
+		}
+	}
+	for i := 0; m.hasRequired && len(data) == 0 && i < len(m.byNumber); i++ {
+		if f := m.byNumber[i]; f.label == protoreflect.Required && !seen[i] {
+			return schema.InField(f.name, errors.New("it is required, but missing"))
+		}
+	}
+	return c.Err()
+}
+
+func (c checker) field(f *node, wire protowire.Type, content []byte) error {
+	switch want := WireTypeOf(f.valueKind); {
+	case !f.accepts(wire):
+		return fmt.Errorf("the wire type is %d, but %s has %d", wire, f.describeType(), want)
+	case wire != want:
+		c.Spend(len(content) / 16)
+		for len(content) > 0 {
+			n := protowire.ConsumeFieldValue(1, want, content)
 			if n < 0 {
 				return errMalformed
 			}
-			packed = packed[n:]
+			content = content[n:]
 		}
-	case wire != want:
-		return fmt.Errorf("the wire type is %d, but %s has %d", wire, describeType(f), want)
-	case wire == protowire.StartGroupType:
-		budget.Spend(len(value) / 16) // each level of groups scans its content again
-		content, _ := protowire.ConsumeGroup(f.Number(), value)
-		return checkMessage(f.Message(), content, budget)
-	case f.Message() != nil:
-		content, _ := protowire.ConsumeBytes(value)
-		return checkMessage(f.Message(), content, budget)
-	case f.Kind() == protoreflect.StringKind && f.Syntax() == protoreflect.Proto3:
-		if content, _ := protowire.ConsumeBytes(value); !utf8.Valid(content) {
+	case f.isMessage():
+		return c.message(f.target, content)
+	case f.valueKind == protoreflect.StringKind && f.inProto3():
+		c.Spend(len(content) / 256)
+		if !utf8.Valid(content) {
 			return errors.New("the string is not UTF-8")
 		}
 	}
 	return nil
 }
 
-func wireTypeOf(k protoreflect.Kind) protowire.Type {
-	switch encodingOf(k) {
-	case protoreflect.Int64Kind, protoreflect.Sint64Kind:
-		return protowire.VarintType
-	case protoreflect.Fixed32Kind, protoreflect.FloatKind:
-		return protowire.Fixed32Type
-	case protoreflect.Fixed64Kind, protoreflect.DoubleKind:
-		return protowire.Fixed64Type
-	case protoreflect.GroupKind:
-		return protowire.StartGroupType
-	}
-	return protowire.BytesType
-}
-
 // Encode implements schema.Compiled. It accepts Protobuf's JSON mapping.
 func (s *Schema) Encode(message string, json []byte) ([]byte, error) {
-	m, err := s.findMessage(message)
+	m := s.indexed().findMessage(message)
+	if m == nil {
+		return nil, fmt.Errorf("the schema has no message %.200q", message)
+	}
+	value, err := dynamicType(m, dynamicpb.NewMessage)
 	if err != nil {
 		return nil, err
 	}
-	value := dynamicpb.NewMessage(m)
-	if err := (protojson.UnmarshalOptions{Resolver: linker.ResolverFromFile(s.file), RecursionLimit: schema.NestingMax}).Unmarshal(json, value); err != nil {
-		return nil, errors.New(strings.TrimSpace(strings.TrimPrefix(err.Error(), "proto:"))) // a non-breaking space may follow
+	if err := (protojson.UnmarshalOptions{Resolver: s.File, RecursionLimit: schema.NestingMax}).Unmarshal(json, value); err != nil {
+		return nil, libraryError(err)
 	}
 	var indexes []int
-	for d := protoreflect.Descriptor(m); d.Parent() != nil; d = d.Parent() {
-		indexes = slices.Insert(indexes, 0, d.Index())
+	for ; m.parent != nil; m = m.parent {
+		indexes = slices.Insert(indexes, 0, slices.Index(m.parent.messages[asWritten], m))
 	}
 	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(schema.AppendIndexes(nil, indexes), value)
 }
 
-// findMessage returns the message with a name, which may lack the package, or the first one.
-func (s *Schema) findMessage(name string) (protoreflect.MessageDescriptor, error) {
-	if name == "" && s.file.Messages().Len() > 0 {
-		return s.file.Messages().Get(0), nil
+// findMessage returns the message with a name, which may lack the package, or the first one. It returns nil if there is none.
+func (f *File) findMessage(name string) *node {
+	if top := f.root.messages[asWritten]; name == "" && len(top) > 0 {
+		return top[0]
 	}
-	for _, full := range []string{name, string(s.file.Package()) + "." + name} {
-		if m, ok := s.file.FindDescriptorByName(protoreflect.FullName(full)).(protoreflect.MessageDescriptor); ok && !m.IsMapEntry() {
-			return m, nil
+	for _, full := range []string{strings.TrimPrefix(name, "."), join(f.Package(), name)} {
+		if m := f.symbols[full]; m != nil && m.kind == messageNode && !m.isEntry {
+			return m
 		}
 	}
-	return nil, fmt.Errorf("the schema has no message %.200q", name)
+	return nil
 }

@@ -2,286 +2,298 @@ package protobuf
 
 import (
 	"cmp"
-	"fmt"
-	"math"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/bufbuild/protocompile/linker"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// Canonical implements schema.Compiled. The text has no comments, and a fixed layout and order of declarations. With
-// normalize, fields are sorted by number, type names are fully qualified, and all maps are written as map fields.
-func (s *Schema) Canonical(normalize bool) string {
-	return (&printer{normalize: normalize, linked: s.file}).file(s.source)
+// A style says how a file is printed. The zero value keeps the spelling of names and options.
+type style struct {
+	resolved    bool // full names, map fields, and sorted imports, ranges and options
+	sorted      bool // fields and constants by number
+	skipEntries bool // written-out map entries do not count in the message indexes
+
+	// These give the input of a digest, which need not be a valid text.
+	meaning     bool // one spelling for each value, and no layout
+	wireStrings bool // strings as Wire reads them
+	keptOnly    bool // only the options that Confluent's registry takes from a descriptor
+	sortedFully bool // constants as Confluent's registry sorts them, which can change the default
 }
 
+// A printer writes the layout of Confluent's registry.
 type printer struct {
-	normalize      bool
-	linked         linker.File // resolves names for normalize
-	fromDescriptor bool        // the input is not validated
-	proto3         bool
+	style
+	out     io.StringWriter // cannot fail
+	depth   int
+	midLine bool
 }
 
-// A scope is a file or a message.
-type scope struct {
-	name     protoreflect.FullName
-	messages map[string]*descriptorpb.DescriptorProto
-	inlined  map[*descriptorpb.DescriptorProto]bool // the messages that were printed as part of a field
-}
-
-func newScope(name protoreflect.FullName, messages []*descriptorpb.DescriptorProto) *scope {
-	s := &scope{name, map[string]*descriptorpb.DescriptorProto{}, map[*descriptorpb.DescriptorProto]bool{}}
-	for _, m := range messages {
-		s.messages[m.GetName()] = m
+// write indents each line, even an empty one. Only the last byte of a part may be a newline.
+func (p *printer) write(parts ...string) {
+	for _, part := range parts {
+		for i := 0; i < p.depth && !p.midLine && !p.meaning; i++ {
+			_, _ = p.out.WriteString("  ")
+		}
+		_, _ = p.out.WriteString(part)
+		p.midLine = !strings.HasSuffix(part, "\n")
 	}
-	return s
 }
 
-// sections joins the groups of declarations that are not empty with blank lines.
-func sections(groups ...[]string) string {
-	var texts []string
-	for _, group := range groups {
-		if len(group) > 0 {
-			texts = append(texts, strings.Join(group, ""))
+// section prints a newline and declarations, unless there are none.
+func section[T any](p *printer, in *node, items []T, print func(T)) {
+	if len(items) > 0 {
+		p.write("\n")
+	}
+	indented(p, in, items, print)
+}
+
+func indented[T any](p *printer, in *node, items []T, print func(T)) {
+	outer := p.depth
+	if in.kind != fileNode {
+		p.depth++
+	}
+	for _, item := range items {
+		print(item)
+	}
+	p.depth = outer
+}
+
+func (p *printer) file(f *File) {
+	root := f.root
+	if f.syntax != "" && (f.syntax != "proto2" || !p.resolved || len(root.children) == 0) {
+		p.write("syntax = ", quote(f.syntax), ";\n")
+	}
+	if root.fullName != "" {
+		p.write("package ", root.fullName, ";\n")
+	}
+	var imports []string
+	for _, public := range []string{"", "public "} {
+		for _, n := range root.all(importNode) {
+			if n.public == (public != "") {
+				imports = append(imports, public+quote(n.name))
+			}
 		}
 	}
-	return strings.Join(texts, "\n")
+	if p.resolved {
+		slices.Sort(imports)
+		imports = slices.Compact(imports)
+	}
+	section(p, root, imports, func(path string) { p.write("import ", path, ";\n") })
+	section(p, root, p.optionsOf(root), p.optionStatement)
+	section(p, root, append(p.messagesOf(root), root.all(enumNode)...), p.declaration)
+	section(p, root, p.extendsOf(root), p.declaration)
+	section(p, root, root.all(serviceNode), p.declaration)
 }
 
-// block returns a declaration with a body. Blank lines within a nested declaration are indented too.
-func block(head string, groups ...[]string) string {
-	for _, group := range groups {
-		for i, declaration := range group {
-			group[i] = "  " + strings.ReplaceAll(strings.TrimSuffix(declaration, "\n"), "\n", "\n  ") + "\n"
+func (p *printer) declaration(n *node) {
+	switch n.kind {
+	case messageNode:
+		switch {
+		case !p.isInline(n):
+			p.write("message ", n.name)
+			p.messageBody(n)
+		case p.meaning:
+			p.write("placeholder\n")
+		default:
+			p.write("message ", n.placeholderName(), " {}\n")
 		}
+	case enumNode:
+		p.enum(n)
+	case fieldNode:
+		p.field(n)
+	case constantNode:
+		p.numbered(n.name, n)
+		p.write(";\n")
+	case oneofNode:
+		p.block("oneof ", n.name, n)
+	case extendNode:
+		p.block("extend ", p.typeOf(n), n)
+	case serviceNode:
+		p.block("service ", n.name, n)
+	case methodNode:
+		p.method(n)
+	case reservedNode:
+		p.ranges("reserved ", n)
+	case extensionsNode:
+		p.ranges("extensions ", n)
 	}
-	if body := sections(groups...); body != "" {
-		return head + " {\n" + body + "}\n"
-	}
-	return head + " {}\n"
 }
 
-func statements(keyword string, items []string) []string {
-	for i, item := range items {
-		items[i] = keyword + " " + item + ";\n"
-	}
-	return items
+func (p *printer) block(keyword, name string, n *node) {
+	p.write(keyword, name, " {")
+	section(p, n, p.optionsOf(n), p.optionStatement)
+	section(p, n, p.fieldsOf(n, false), p.declaration)
+	section(p, n, p.fieldsOf(n, true), p.declaration)
+	section(p, n, n.all(methodNode), p.declaration)
+	p.write("}\n")
 }
 
-func (p *printer) file(f *descriptorpb.FileDescriptorProto) string {
-	var header, imports, services []string
-	p.proto3 = f.GetSyntax() == "proto3"
-	if f.Syntax != nil {
-		header = append(header, "syntax = "+quote(f.GetSyntax())+";\n")
-	}
-	if f.GetPackage() != "" {
-		header = append(header, "package "+f.GetPackage()+";\n")
-	}
-	public := map[int32]string{}
-	for _, i := range f.PublicDependency {
-		public[i] = "public "
-	}
-	for i, path := range f.Dependency {
-		imports = append(imports, public[int32(i)]+quote(path))
-	}
-	slices.SortStableFunc(imports, func(a, b string) int {
-		if p.normalize {
-			return strings.Compare(a, b)
-		}
-		return cmp.Compare(a[0], b[0]) // public ones last
-	})
-	s := newScope(protoreflect.FullName(f.GetPackage()), f.MessageType)
-	extensions := p.extensions(s, f.Extension)
-	for _, service := range f.Service {
-		services = append(services, p.service(s, service))
-	}
-	return sections(header, statements("import", imports), statements("option", p.optionsOf(f.GetOptions())), p.types(s, f.MessageType, f.EnumType), extensions, services)
-}
+// isInline reports whether a message is printed as part of its field.
+func (p *printer) isInline(m *node) bool { return m.inline || m.isEntry && p.resolved }
 
-// types must be called after the scope's fields have been printed.
-func (p *printer) types(s *scope, messages []*descriptorpb.DescriptorProto, enums []*descriptorpb.EnumDescriptorProto) (list []string) {
-	for _, m := range messages {
-		if !s.inlined[m] {
-			list = append(list, p.message("message "+m.GetName(), s, m))
-		}
-	}
-	for _, e := range enums {
-		list = append(list, p.enum(e))
+// messagesOf returns the messages that need a declaration or a placeholder.
+func (p *printer) messagesOf(scope *node) []*node {
+	list := slices.DeleteFunc(slices.Clone(scope.messages[asWritten]), func(m *node) bool { return p.skipEntries && m.isEntry && !m.inline })
+	for len(list) > 0 && p.isInline(list[len(list)-1]) {
+		list = list[:len(list)-1]
 	}
 	return list
 }
 
-func (p *printer) message(head string, outer *scope, m *descriptorpb.DescriptorProto) string {
-	s := newScope(outer.name.Append(protoreflect.Name(m.GetName())), m.NestedType)
-	fields := slices.Clone(m.Field)
-	if p.normalize {
-		slices.SortFunc(fields, func(a, b *descriptorpb.FieldDescriptorProto) int { return cmp.Compare(a.GetNumber(), b.GetNumber()) })
+func (p *printer) messageBody(m *node) {
+	p.write(" {")
+	section(p, m, p.rangesOf(m, reservedNode), p.declaration)
+	section(p, m, p.optionsOf(m), p.optionStatement)
+	nested := p.messagesOf(m)
+	if !p.meaning && (slices.ContainsFunc(nested, p.isInline) || m.file.keepsOrder && len(nested) > 0 && len(nested) < len(m.messages[asWritten])) {
+		p.write("\n", "  ", orderComment)
+		indented(p, m, nested, p.declaration)
+		nested = nil
 	}
-	var plain, oneofs, reserved, ranges []string
-	var order []int32
-	members := map[int32][]string{}
-	for _, f := range fields {
-		i := f.GetOneofIndex()
-		if f.OneofIndex == nil || f.GetProto3Optional() || i < 0 || int(i) >= len(m.OneofDecl) {
-			plain = append(plain, p.field(s, f, true))
-			continue
+	oneofs := m.all(oneofNode)
+	if p.sorted {
+		oneofs = nil
+		seen := map[*node]bool{m: true}
+		for _, f := range slices.SortedStableFunc(slices.Values(m.members()), compareNumbers) {
+			if !seen[f.parent] {
+				seen[f.parent], oneofs = true, append(oneofs, f.parent)
+			}
 		}
-		if members[i] == nil {
-			order = append(order, i)
-		}
-		members[i] = append(members[i], p.field(s, f, false))
 	}
-	for _, i := range order {
-		oneofs = append(oneofs, block("oneof "+m.OneofDecl[i].GetName(), statements("option", p.optionsOf(m.OneofDecl[i].GetOptions())), members[i]))
+	for _, group := range [][]*node{
+		p.fieldsOf(m, false), oneofs, p.fieldsOf(m, true), p.rangesOf(m, extensionsNode), p.extendsOf(m), append(nested, m.all(enumNode)...),
+	} {
+		section(p, m, group, p.declaration)
 	}
-	for _, r := range m.ReservedRange {
-		reserved = append(reserved, rangeText(r.GetStart(), r.GetEnd()-1, int32(protowire.MaxValidNumber)))
-	}
-	for _, r := range m.ExtensionRange {
-		ranges = append(ranges, rangeText(r.GetStart(), r.GetEnd()-1, int32(protowire.MaxValidNumber))+inBrackets(p.optionsOf(r.GetOptions())))
-	}
-	extensions := p.extensions(s, m.Extension)
-	return block(head, reservations(reserved, m.ReservedName), statements("option", p.optionsOf(m.GetOptions())), plain, oneofs,
-		statements("extensions", ranges), p.types(s, m.NestedType, m.EnumType), extensions)
+	p.write("}\n")
 }
 
-func rangeText(first, last, highest int32) string {
-	switch {
-	case first == last:
-		return strconv.Itoa(int(first))
-	case last >= highest:
-		return fmt.Sprint(first, " to max")
+// fieldsOf returns either the groups or the other fields.
+func (p *printer) fieldsOf(n *node, groups bool) []*node {
+	fields := slices.DeleteFunc(n.all(fieldNode), func(f *node) bool { return f.isGroup() != groups })
+	if p.sorted {
+		slices.SortStableFunc(fields, compareNumbers)
 	}
-	return fmt.Sprint(first, " to ", last)
+	return fields
 }
 
-func reservations(numbers, names []string) []string {
-	for _, name := range names {
-		numbers = append(numbers, quote(name))
+func (p *printer) typeOf(n *node) string {
+	if p.resolved {
+		return n.fullTypeName()
 	}
-	return statements("reserved", numbers)
+	return n.typeName
 }
 
-func inBrackets(options []string) string {
-	switch len(options) {
-	case 0:
-		return ""
-	case 1:
-		return " [" + options[0] + "]"
-	}
-	return " [\n  " + strings.Join(options, ",\n  ") + "\n]"
-}
-
-func (p *printer) field(s *scope, f *descriptorpb.FieldDescriptorProto, labeled bool) string {
-	label := ""
-	if labeled && (!p.proto3 || f.GetProto3Optional() || f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED) {
-		label = strings.ToLower(strings.TrimPrefix(f.GetLabel().String(), "LABEL_")) + " "
-	}
-	number := fmt.Sprintf(" = %d%s", f.GetNumber(), inBrackets(p.fieldOptions(f)))
-	var linked protoreflect.FieldDescriptor
-	if p.normalize {
-		linked, _ = p.linked.FindDescriptorByName(s.name.Append(protoreflect.Name(f.GetName()))).(protoreflect.FieldDescriptor)
-	}
-	switch nested := s.messages[shortName(f.GetTypeName())]; {
-	case nested == nil || s.inlined[nested]:
-	case f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP:
-		s.inlined[nested] = true
-		return p.message(label+"group "+nested.GetName()+number, s, nested)
-	case linked != nil && linked.IsMap() && len(nested.Field) == 2:
-		s.inlined[nested] = true
-		return fmt.Sprintf("map<%s, %s> %s%s;\n", linked.MapKey().Kind(), typeName(nested.Field[1], linked.MapValue()), f.GetName(), number)
-	case p.isMap(s, f, nested):
-		s.inlined[nested] = true
-		return fmt.Sprintf("map<%s, %s> %s%s;\n", typeName(nested.Field[0], nil), typeName(nested.Field[1], nil), f.GetName(), number)
-	}
-	return label + typeName(f, linked) + " " + f.GetName() + number + ";\n"
-}
-
-// isMap reports whether a field is a map, and nested the message that was generated for it.
-func (p *printer) isMap(s *scope, f *descriptorpb.FieldDescriptorProto, nested *descriptorpb.DescriptorProto) bool {
-	if !p.fromDescriptor {
-		return isGenerated(nested) && f.GetTypeName() == entryName(f.GetName())
-	}
-	refersToNested := f.GetTypeName() == nested.GetName() || f.GetTypeName() == "."+string(s.name)+"."+nested.GetName()
-	return isGenerated(nested) && refersToNested && f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED &&
-		len(nested.Field) == 2 && nested.Field[0].GetNumber() == 1 && nested.Field[1].GetNumber() == 2
-}
-
-// typeName returns a field's type as it was written, or fully qualified if linked is not nil.
-func typeName(f *descriptorpb.FieldDescriptorProto, linked protoreflect.FieldDescriptor) string {
-	switch {
-	case linked != nil && linked.Message() != nil:
-		return "." + string(linked.Message().FullName())
-	case linked != nil && linked.Enum() != nil:
-		return "." + string(linked.Enum().FullName())
-	case linked != nil:
-		return linked.Kind().String()
-	case f.TypeName != nil:
-		return f.GetTypeName()
-	}
-	return strings.ToLower(strings.TrimPrefix(f.GetType().String(), "TYPE_"))
-}
-
-// fieldOptions includes the default value and the JSON name, which a descriptor has outside of its options.
-func (p *printer) fieldOptions(f *descriptorpb.FieldDescriptorProto) []string {
-	options := p.optionsOf(f.GetOptions())
-	if p.fromDescriptor && f.JsonName != nil && f.GetJsonName() != jsonName(f.GetName()) {
-		options = append(options, "json_name = "+quote(f.GetJsonName()))
+func (p *printer) field(f *node) {
+	isMap := f.isMap() && p.isInline(f.target)
+	if f.label != 0 && !isMap {
+		p.write(f.label.String(), " ")
 	}
 	switch {
-	case f.DefaultValue == nil:
-		return options
-	case f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_STRING:
-		return append(options, "default = "+quote(f.GetDefaultValue()))
-	case f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_BYTES: // already escaped
-		return append(options, `default = "`+f.GetDefaultValue()+`"`)
+	case isMap:
+		for i, before := range []string{"map<", ", "} {
+			p.write(before, p.typeOf(f.target.byNumber[i]))
+			if p.meaning && !p.skipEntries { // a written-out entry can have options
+				p.optionsInBrackets(f.target.byNumber[i])
+			}
+		}
+		p.write("> ")
+	case f.isGroup() && f.target.owner == f:
+		p.numbered("group "+f.target.name, f)
+		p.messageBody(f.target)
+		return
+	default:
+		p.write(p.typeOf(f), " ")
 	}
-	return append(options, "default = "+f.GetDefaultValue())
+	p.numbered(f.name, f)
+	p.write(";\n")
 }
 
-func (p *printer) extensions(s *scope, fields []*descriptorpb.FieldDescriptorProto) (blocks []string) {
-	var body []string
-	for i, f := range fields {
-		body = append(body, p.field(s, f, true))
-		if i+1 == len(fields) || fields[i+1].GetExtendee() != f.GetExtendee() {
-			blocks, body = append(blocks, block("extend "+f.GetExtendee(), body)), nil
+func (p *printer) numbered(name string, n *node) {
+	p.write(name, " = ", strconv.Itoa(int(n.number)))
+	p.optionsInBrackets(n)
+}
+
+// extendsOf returns the extend blocks of a scope. The resolved style has one for each extended message.
+func (p *printer) extendsOf(scope *node) (blocks []*node) {
+	if !p.resolved {
+		return scope.all(extendNode)
+	}
+	merged := map[*node]*node{}
+	for _, f := range scope.within(extendNode) {
+		extended := f.parent.target
+		if merged[extended] == nil {
+			merged[extended] = &node{kind: extendNode, target: extended}
+			blocks = append(blocks, merged[extended])
 		}
+		merged[extended].children = append(merged[extended].children, f)
 	}
 	return blocks
 }
 
-func (p *printer) enum(e *descriptorpb.EnumDescriptorProto) string {
-	var reserved, constants []string
-	for _, r := range e.ReservedRange {
-		reserved = append(reserved, rangeText(r.GetStart(), r.GetEnd(), math.MaxInt32))
+// rangesOf returns the reserved or extensions statements. The resolved style has one for each range or name.
+func (p *printer) rangesOf(n *node, kind nodeKind) []*node {
+	if !p.resolved {
+		return n.all(kind)
 	}
-	for _, v := range e.Value { // never sorted, because the first one is the default
-		constants = append(constants, fmt.Sprintf("%s = %d%s;\n", v.GetName(), v.GetNumber(), inBrackets(p.optionsOf(v.GetOptions()))))
+	list := n.within(kind)
+	slices.SortStableFunc(list, func(a, b *node) int {
+		return cmp.Or(cmp.Compare(a.kind, b.kind), compareNumbers(a, b), cmp.Compare(a.name, b.name))
+	})
+	for i, item := range list {
+		list[i] = &node{kind: kind, parent: n, children: []*node{item}, options: item.parent.options}
 	}
-	return block("enum "+e.GetName(), reservations(reserved, e.ReservedName), append(statements("option", p.optionsOf(e.GetOptions())), constants...))
+	return list
 }
 
-func (p *printer) service(s *scope, service *descriptorpb.ServiceDescriptorProto) string {
-	var methods []string
-	streaming := map[bool]string{true: "stream "}
-	for _, m := range service.Method {
-		input, output := m.GetInputType(), m.GetOutputType()
-		if p.normalize {
-			name := s.name.Append(protoreflect.Name(service.GetName())).Append(protoreflect.Name(m.GetName()))
-			linked := p.linked.FindDescriptorByName(name).(protoreflect.MethodDescriptor)
-			input, output = "."+string(linked.Input().FullName()), "."+string(linked.Output().FullName())
+func (p *printer) ranges(before string, list *node) {
+	for _, n := range list.children {
+		switch first := strconv.Itoa(int(n.number)); {
+		case n.kind == reservedNameNode:
+			p.write(before, quote(n.name))
+		case n.number == n.last:
+			p.write(before, first)
+		case n.last >= list.parent.highestNumber():
+			p.write(before, first, " to max")
+		default:
+			p.write(before, first, " to ", strconv.Itoa(int(n.last)))
 		}
-		head := fmt.Sprintf("rpc %s (%s%s) returns (%s%s)", m.GetName(), streaming[m.GetClientStreaming()], input, streaming[m.GetServerStreaming()], output)
-		if options := p.optionsOf(m.GetOptions()); len(options) > 0 {
-			methods = append(methods, block(head, statements("option", options)))
-		} else {
-			methods = append(methods, head+";\n")
-		}
+		before = ", "
 	}
-	return block("service "+service.GetName(), statements("option", p.optionsOf(service.GetOptions())), methods)
+	p.optionsInBrackets(list)
+	p.write(";\n")
+}
+
+func (p *printer) enum(e *node) {
+	constants, options := e.members(), p.optionsOf(e)
+	if p.sortedFully {
+		slices.SortFunc(constants, func(a, b *node) int { return cmp.Or(compareNumbers(a, b), cmp.Compare(a.name, b.name)) })
+	} else if p.sorted && len(constants) > 0 {
+		slices.SortStableFunc(constants[1:], compareNumbers) // the first one is the default
+	}
+	p.write("enum ", e.name, " {")
+	if len(e.children)+len(options) > 0 {
+		p.write("\n")
+	}
+	indented(p, e, p.rangesOf(e, reservedNode), p.declaration)
+	indented(p, e, options, p.optionStatement)
+	indented(p, e, constants, p.declaration)
+	p.write("}\n")
+}
+
+func (p *printer) method(m *node) {
+	for i, before := range []string{"rpc " + m.name, " returns"} {
+		p.write(before, " (")
+		if m.children[i].stream {
+			p.write("stream ")
+		}
+		p.write(p.typeOf(m.children[i]), ")")
+	}
+	if options := p.optionsOf(m); len(options) > 0 {
+		p.write(" {")
+		section(p, m, options, p.optionStatement)
+		p.write("}")
+	}
+	p.write(";\n")
 }
