@@ -37,6 +37,9 @@ type call struct {
 }
 
 func (c *call) run(r *model.Registry, change *store.Change) ([]byte, error) {
+	if err := c.checkMembers(); err != nil {
+		return nil, err
+	}
 	run := *c
 	run.Registry, run.change, r.MayRead, r.IsDenied = r, change, run.mayRead, run.isDenied
 	if err := run.authorize(); err != nil {
@@ -69,7 +72,7 @@ func (c *call) visibility() model.Visibility {
 func page[T any](c *call, list []T) []T {
 	offset, _ := strconv.Atoi(c.query.Get("offset"))
 	list = list[min(max(offset, 0), len(list)):]
-	if limit, err := strconv.Atoi(c.query.Get("limit")); err == nil && limit >= 0 {
+	if limit, err := strconv.Atoi(c.query.Get("limit")); err == nil && limit > 0 {
 		list = list[:min(limit, len(list))]
 	}
 	return list

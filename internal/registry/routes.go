@@ -1,10 +1,13 @@
 package registry
 
 import (
+	"cmp"
+	"encoding/json"
 	"net/url"
 	"strconv"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/buildinfo"
 	"github.com/gregor-kafka/gregor/internal/registry/model"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -73,6 +76,7 @@ var routes = withSegments([]route{
 	{method: "DELETE", pattern: "/contexts/{id}", needs: acl.AlterConfigs, flags: writes, handle: (*call).deleteContext},
 	{method: "GET", pattern: "/", flags: timeless, handle: constant(`{}`)},
 	{method: "GET", pattern: "/v1/metadata/id", flags: timeless, handle: (*call).clusterID},
+	{method: "GET", pattern: "/v1/metadata/version", flags: timeless, handle: (*call).serverVersion},
 	{method: "GET", pattern: "/associations/resources/{id}/{id}", flags: timeless, handle: constant(`[]`)},
 	{method: "GET", pattern: "/gregor/ids", handle: (*call).usedIDs},
 	{method: "POST", pattern: "/gregor/accept-loss", needs: acl.Alter, flags: writes | endsLoss, handle: (*call).acceptLoss},
@@ -91,6 +95,11 @@ func splitPath(path string) []string {
 
 func constant(json string) func(*call) ([]byte, error) {
 	return func(*call) ([]byte, error) { return []byte(json), nil }
+}
+
+func (*call) serverVersion() ([]byte, error) {
+	build := buildinfo.Read()
+	return json.Marshal(map[string]string{"version": build.Version, "commitId": cmp.Or(build.Commit, "unknown")})
 }
 
 // match finds the route of a request, and sets the call's parameters. It splits the path before it decodes the segments, because

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/registry/model"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
@@ -48,9 +49,23 @@ func (c *call) appendEntry(b []byte, v *store.Version, withID bool) ([]byte, err
 	if withID {
 		b = strconv.AppendInt(append(b, `,"id":`...), int64(v.ID), 10)
 	}
-	b = v.AppendMembers(append(v.GUID.Append(append(b, `,"guid":"`...)), `",`...), text)
+	content := v.Content
+	if c.query.Get("referenceFormat") == "qualified" {
+		content = withQualifiedReferences(v)
+	}
+	b = content.AppendMembers(append(v.GUID.Append(append(b, `,"guid":"`...)), `",`...), text)
 	b = strconv.AppendInt(append(b, `,"ts":`...), v.Timestamp, 10)
 	return append(strconv.AppendBool(append(b, `,"deleted":`...), v.Deleted), '}'), nil
+}
+
+// withQualifiedReferences returns the content of a version with its context in the subject of each reference.
+func withQualifiedReferences(v *store.Version) store.Content {
+	content := v.Content
+	content.References = slices.Clone(content.References)
+	for i, r := range content.References {
+		content.References[i].Subject = store.Qualify(store.ContextOf(v.Subject), r.Subject)
+	}
+	return content
 }
 
 func (c *call) entry(v *store.Version, err error) ([]byte, error) {
@@ -80,7 +95,7 @@ func (c *call) schemaByID() ([]byte, error) {
 		return nil, err
 	}
 	v := model.Best(holders, subject)
-	if !c.query.Has("format") && !c.flag("fetchMaxId") && len(v.Text) <= largeMessage {
+	if !c.query.Has("format") && !c.query.Has("referenceFormat") && !c.flag("fetchMaxId") && len(v.Text) <= largeMessage {
 		return c.cachedEntry(v)
 	}
 	b, err := c.appendEntry(nil, v, false)
@@ -142,11 +157,7 @@ func (c *call) schemaByGUID() ([]byte, error) {
 		return nil, err
 	}
 	text, err := c.text(holders[0])
-	content := holders[0].Content
-	content.References = slices.Clone(content.References)
-	for i, r := range content.References { // the client does not learn the context otherwise
-		content.References[i].Subject = store.Qualify(store.ContextOf(holders[0].Subject), r.Subject)
-	}
+	content := withQualifiedReferences(holders[0]) // the client does not learn the context otherwise
 	return append(content.AppendMembers([]byte(`{"guid":"`+holders[0].GUID.String()+`",`), text), '}'), err
 }
 
@@ -166,6 +177,9 @@ func (c *call) subjectPrefix() string {
 	prefix := c.query.Get("subjectPrefix")
 	if c.context == store.DefaultContext && !c.query.Has("subjectPrefix") {
 		return ":*:"
+	}
+	if strings.HasPrefix(prefix, ":*:") {
+		return prefix
 	}
 	return store.Qualify(c.context, prefix)
 }

@@ -60,7 +60,10 @@ func (c *call) deleteMode() ([]byte, error) {
 	return encodedMode(c.DeleteMode(c.change, c.subject, c.flag("recursive")))
 }
 
-func (c *call) listContexts() ([]byte, error) { return list(c, c.visibleContexts(), itself) }
+func (c *call) listContexts() ([]byte, error) {
+	prefix := c.query.Get("contextPrefix")
+	return list(c, slices.DeleteFunc(c.visibleContexts(), func(context string) bool { return !strings.HasPrefix(context, prefix) }), itself)
+}
 
 func (c *call) visibleContexts() []string {
 	contexts := c.State.Contexts()
@@ -109,6 +112,9 @@ type lossReport struct {
 // acceptLoss describes the loss. With "execute": true it lets writes resume, with IDs from "nextId" on. With
 // "importsOnly": true, other registrations wait for a second such request.
 func (c *call) acceptLoss() ([]byte, error) {
+	if err := model.CheckKinds(c.body, map[string]jsontree.Kind{"execute": jsontree.Bool, "importsOnly": jsontree.Bool}); err != nil {
+		return nil, err
+	}
 	checkpoint, _ := c.State.Checkpoint()
 	w := c.Progress.Merge(c.State.Progress())
 	r := lossReport{Loss: c.loss, HighestID: max(w.HighestID, w.HighestOtherID, checkpoint.Floor), Certain: c.Progress.Sequence > 0 && !checkpoint.IsFromOlderState(c.Progress)}

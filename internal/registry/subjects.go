@@ -16,7 +16,11 @@ func (c *call) listSubjects() ([]byte, error) {
 }
 
 func (c *call) listVersions() ([]byte, error) {
-	versions, err := c.Versions(c.subject, c.visibility())
+	which := c.visibility()
+	if c.flag("deletedAsNegative") {
+		which = model.All
+	}
+	versions, err := c.Versions(c.subject, which)
 	if err != nil {
 		return nil, err
 	}
@@ -28,12 +32,17 @@ func (c *call) listVersions() ([]byte, error) {
 	})
 }
 
+// versionInPath returns the version that a read names.
+func (c *call) versionInPath(which model.Visibility) (*store.Version, error) {
+	return c.InAnyContext(c.subject, func(subject string) (*store.Version, error) { return c.Version(subject, c.number, which) })
+}
+
 func (c *call) version() ([]byte, error) {
-	return c.entry(c.Version(c.subject, c.number, c.visibility()))
+	return c.entry(c.versionInPath(c.visibility()))
 }
 
 func (c *call) textOfVersion() ([]byte, error) {
-	v, err := c.Version(c.subject, c.number, c.visibility())
+	v, err := c.versionInPath(c.visibility())
 	if err != nil {
 		return nil, err
 	}
@@ -47,8 +56,11 @@ func (c *call) latestWithMetadata() ([]byte, error) {
 		return nil, err
 	}
 	keys, values := c.query["key"], c.query["value"]
+	if len(keys) != len(values) {
+		return nil, model.Errorf(model.BadRequest, "Each parameter key needs one parameter value, but there are %d and %d of them.", len(keys), len(values))
+	}
 	for _, v := range slices.Backward(versions) {
-		if slices.EqualFunc(keys, values, func(key, value string) bool { return model.Property(&v.Content, key) == value }) {
+		if model.HasProperties(&v.Content, keys, values) {
 			return c.entry(v, nil)
 		}
 	}
@@ -56,7 +68,7 @@ func (c *call) latestWithMetadata() ([]byte, error) {
 }
 
 func (c *call) referencedBy() ([]byte, error) {
-	v, err := c.Version(c.subject, c.number, model.All)
+	v, err := c.versionInPath(model.All)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +93,7 @@ func (c *call) lookup() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.entry(c.Lookup(c.subject, s, c.visibility()))
+	return c.entry(c.InAnyContext(c.subject, func(subject string) (*store.Version, error) { return c.Lookup(subject, s, c.visibility()) }))
 }
 
 func (c *call) register() ([]byte, error) {

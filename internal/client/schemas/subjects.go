@@ -90,11 +90,29 @@ func (c *Client) Versions(ctx context.Context, subject string, deleted bool) ([]
 // Version returns a version of a subject. One that is named by its number may be soft-deleted, because records outlive their
 // schemas.
 func (c *Client) Version(ctx context.Context, subject string, version int32) (*Schema, error) {
-	s, err := c.schema(ctx, http.MethodGet, atVersion(subject, version).flag("deleted", version != Latest), nil)
-	if err == nil {
-		s.Subject = cmp.Or(s.Subject, subject)
+	return c.versionOf(ctx, subject, http.MethodGet, atVersion(subject, version).flag("deleted", version != Latest), nil)
+}
+
+// versionOf is schema for a request that must return a version of subject. A registry that has none may return one of the same name
+// in another context, which counts only if an alias or the registry URL leads there.
+func (c *Client) versionOf(ctx context.Context, subject, method string, e endpoint, body any) (*Schema, error) {
+	s, err := c.schema(ctx, method, e, body)
+	if err != nil {
+		return nil, err
 	}
-	return s, err
+	s.Subject = cmp.Or(s.Subject, subject)
+	if store.ContextOf(s.Subject) == store.ContextOf(subject) {
+		return s, nil
+	}
+	// Registries do not search other contexts for a list of versions.
+	versions, err := c.Versions(ctx, subject, e.query.Has("deleted"))
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(versions, s.Version) {
+		return nil, &Error{Status: http.StatusNotFound, Message: fmt.Sprintf("Subject %q does not have that version.", subject)}
+	}
+	return s, nil
 }
 
 // Find returns the schema that a record names. subject may be empty. It selects a context: its own, or else the one in which
@@ -124,7 +142,7 @@ func (s *Schema) content() Schema {
 
 // Lookup returns the version of s.Subject that has the content of s.
 func (c *Client) Lookup(ctx context.Context, s *Schema, normalize bool) (*Schema, error) {
-	return c.schema(ctx, http.MethodPost, at("subjects", s.Subject).flag("normalize", normalize), s.content())
+	return c.versionOf(ctx, s.Subject, http.MethodPost, at("subjects", s.Subject).flag("normalize", normalize), s.content())
 }
 
 // Register adds s to s.Subject, unless it is there already, and returns that version.

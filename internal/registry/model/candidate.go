@@ -1,10 +1,12 @@
 package model
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 )
 
 // A candidate is a Submission that has been prepared for a subject.
@@ -14,8 +16,8 @@ type candidate struct {
 	submitted     string
 	compiled      schema.Compiled
 	meanings
-	invalid     error // why it may match a stored version, but may not become a new one
-	anyMetadata bool  // it matches a version whatever that one's metadata and rules are
+	invalid error // why it may match a stored version, but may not become a new one
+	wanted  selection
 }
 
 // prepare resolves the references, the metadata and the text of a Submission. With mayReferToDeleted unset, its references must
@@ -23,12 +25,23 @@ type candidate struct {
 func (r *Registry) prepare(subject string, s Submission, mayReferToDeleted bool) (*candidate, error) {
 	config := r.Config(subject)
 	latest, _ := r.Version(subject, Latest, Live)
-	if s.Text == "" && latest != nil && (s.Metadata != "" || s.RuleSet != "") {
+	if s.Text == "" && latest != nil && len(s.References) == 0 && (s.Metadata != "" || s.RuleSet != "" || s.Version != 0 && s.ID == 0) {
 		s.Type, s.Text, s.References = latest.Type, latest.Text, latest.References
 	}
 	c := &candidate{Content: s.Content, subject: subject, submitted: s.Text}
+	texts := []string{s.Metadata, s.RuleSet, config.String()}
+	if latest != nil {
+		texts = append(texts, latest.Metadata, latest.RuleSet)
+	}
+	if err := r.Compiler.chargeDetails(texts...); err != nil {
+		return nil, err
+	}
+	c.wanted = selection{compiler: r.Compiler, own: detailsOf(&s.Content), exact: s.ID != 0}
 	if s.ID == 0 {
+		next, _ := r.nextNumber(subject) // Register reports the error
 		c.inherit(config, latest)
+		c.wanted.selectNumber(s.Version, latest, next)
+		c.invalid = cmp.Or(checkRules(parsed(s.RuleSet)), c.checkReserved(config, latest))
 	}
 	c.References = slices.Clone(c.References)
 	for i, reference := range c.References {
@@ -46,8 +59,13 @@ func (r *Registry) prepare(subject string, s Submission, mayReferToDeleted bool)
 	return c, nil
 }
 
-func (c *candidate) hasDetailsOf(v *store.Version) bool {
-	return c.Type == v.Type && (c.anyMetadata || c.Metadata == v.Metadata && c.RuleSet == v.RuleSet)
+// checkReserved returns an error if a config that another registry has stored would need a check of reserved fields.
+func (c *candidate) checkReserved(config *jsontree.Value, latest *store.Version) error {
+	const reserved = "confluent:reserved"
+	if config.Get("validateFields").IsTrue() && (Property(&c.Content, reserved) != "" || latest != nil && Property(&latest.Content, reserved) != "") {
+		return Errorf(InvalidSchema, "The registry cannot check the fields in %s; set validateFields to false for subject '%s'.", reserved, c.subject)
+	}
+	return nil
 }
 
 // Lookup returns the version of a subject that has the submitted schema.
@@ -56,15 +74,15 @@ func (r *Registry) Lookup(subject string, s Submission, which Visibility) (*stor
 	if err != nil {
 		return nil, err
 	}
-	s.ID = 0
+	s.ID, s.Version = 0, 0
 	c, err := r.prepare(subject, s, true)
 	if err != nil {
 		return nil, err
 	}
 	c.anyOrder = true
-	c.anyMetadata = s.Metadata == "" && s.RuleSet == ""
+	c.wanted.configured, c.wanted.repeats = false, 0 // both concern only registrations
 	if v := r.find(c, s, versions); v != nil {
-		return v, nil
+		return c.wanted.bestFit(v, versions), nil
 	}
 	if c.compiled == nil {
 		return nil, c.invalid

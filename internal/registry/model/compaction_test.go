@@ -34,7 +34,7 @@ func randomRequest(rng *rand.Rand, r *Registry, change *store.Change) (err error
 	case 8:
 		err = r.SetMode(change, subject, []string{Import, ReadWrite}[rng.IntN(2)], true)
 	case 9:
-		_, err = r.SetConfig(change, subject, jsontree.NewObject().Set("compatibility", jsontree.NewString(levels[rng.IntN(len(levels))])))
+		_, err = r.SetConfig(change, subject, jsontree.NewObject().Set("compatibility", jsontree.NewString(store.Levels[rng.IntN(len(store.Levels))])))
 	}
 	return err
 }

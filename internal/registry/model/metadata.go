@@ -68,30 +68,70 @@ func isInvalidRule(rule *jsontree.Value) bool {
 		slices.ContainsFunc([]string{"doc", "type", "expr", "onSuccess", "onFailure"}, func(name string) bool { return !optional(rule.Get(name), isString) })
 }
 
-// inherit completes the metadata and the rules from the latest version, which may be nil, and from the config.
-func (c *candidate) inherit(config *jsontree.Value, latest *store.Version) {
-	c.anyMetadata = c.Metadata == "" && c.RuleSet == ""
-	var previous store.Content
-	if latest != nil {
-		previous = latest.Content
+// checkRules returns an error if clients could not run a rule of a well-formed set. Stored rules need not pass this check.
+func checkRules(ruleSet *jsontree.Value) error {
+	if at := ruleSet.Get("enableAt"); !optional(at, isOneOf("ALL", "CLIENT", "GATEWAY", "SERVER", "NONE")) {
+		return Errorf(InvalidRuleSet, "enableAt must be ALL, CLIENT, GATEWAY, SERVER or NONE, but it is %.100s.", at)
 	}
-	complete := func(name, own, inherited string) string {
-		initial, override := config.Get("default"+name), config.Get("override"+name)
-		c.anyMetadata = c.anyMetadata && !initial.IsSet() && !override.IsSet()
-		if own == "" {
-			own = inherited
+	names := map[string]bool{}
+	for _, list := range ruleLists {
+		for _, rule := range ruleSet.Get(list).Items() {
+			name := rule.Get("name").Str()
+			switch {
+			case names[name]:
+				return Errorf(InvalidRuleSet, "Two rules have the name %.100q.", name)
+			case !rule.Get("type").IsSet():
+				return Errorf(InvalidRuleSet, "The rule %.100q has no type.", name)
+			case isOneOf("UPGRADE", "DOWNGRADE", "UPDOWN")(rule.Get("mode")) != (list == "migrationRules"):
+				return Errorf(InvalidRuleSet, "The mode of the rule %.100q does not fit %s: migration rules, and no others, have UPGRADE, DOWNGRADE or UPDOWN.", name, list)
+			}
+			names[name] = true
 		}
-		parsed, _ := jsontree.Parse(own) // nil if it is empty
-		merged := merge(merge(merge(nil, initial), parsed), override)
-		switch {
-		case merged.Len() == 0:
-			return ""
-		case name == "Metadata":
-			return merged.Sorted().String()
-		}
-		return merged.String()
 	}
-	c.Metadata, c.RuleSet = complete("Metadata", c.Metadata, previous.Metadata), complete("RuleSet", c.RuleSet, previous.RuleSet)
+	return nil
+}
+
+// parsed returns the tree of a schema's metadata or rules, or nil if it has none.
+func parsed(text string) *jsontree.Value {
+	if text == "" {
+		return nil
+	}
+	v, _ := jsontree.Parse(text) // it was printed from a tree
+	return v
+}
+
+// printed is the inverse of parsed.
+func printed(v *jsontree.Value) string {
+	if v.Len() == 0 {
+		return ""
+	}
+	return v.String()
+}
+
+// mergeMetadata combines metadata, where a later layer replaces a property or the tags of a path. The result is sorted, because the
+// GUID depends on the order.
+func mergeMetadata(layers ...*jsontree.Value) *jsontree.Value {
+	tags, properties := jsontree.NewObject(), jsontree.NewObject()
+	var sensitive []*jsontree.Value
+	for _, layer := range layers {
+		for path, list := range layer.Get("tags").Members() {
+			tags.Set(path, sortedSet(list.Items()))
+		}
+		for name, value := range layer.Get("properties").Members() {
+			properties.Set(name, value)
+		}
+		sensitive = append(sensitive, layer.Get("sensitive").Items()...)
+	}
+	return merge(nil, jsontree.NewObject().Set("properties", properties.Sorted()).Set("sensitive", sortedSet(sensitive)).Set("tags", tags.Sorted()))
+}
+
+func sortedSet(items []*jsontree.Value) *jsontree.Value {
+	set := make([]string, len(items))
+	for i, item := range items {
+		set[i] = item.Str()
+	}
+	slices.Sort(set)
+	return jsontree.NewStrings(slices.Compact(set))
 }
 
 // merge combines objects by member and lists by item, where a rule replaces one with its name. It drops null and empty members.
@@ -120,6 +160,13 @@ func merge(base, over *jsontree.Value) *jsontree.Value {
 
 // Property returns a property in the metadata of a schema, or "".
 func Property(c *store.Content, name string) string {
-	metadata, _ := jsontree.Parse(c.Metadata) // nil if it is empty
-	return metadata.Get("properties").Get(name).Str()
+	return parsed(c.Metadata).Get("properties").Get(name).Str()
+}
+
+// HasProperties reports whether a schema has metadata in which each of the names has the value with the same index.
+func HasProperties(c *store.Content, names, values []string) bool {
+	properties := parsed(c.Metadata).Get("properties")
+	return c.Metadata != "" && slices.EqualFunc(names, values, func(name, value string) bool {
+		return properties.Get(name).IsSet() && properties.Get(name).Str() == value
+	})
 }

@@ -26,10 +26,14 @@ func (r *Registry) Register(change *store.Change, subject string, s Submission) 
 	}
 	all := r.State.Versions(subject)
 	live := Live.of(all)
-	existing := r.find(c, s, live)
+	eligible := live
+	if id > 0 {
+		eligible = slices.DeleteFunc(slices.Clone(live), func(v *store.Version) bool { return v.ID != id })
+	}
+	existing := c.wanted.bestFit(r.find(c, s, eligible), eligible)
 	checkpoint, _ := r.State.Checkpoint()
 	switch {
-	case existing != nil && (id == 0 || id == existing.ID):
+	case existing != nil:
 		return existing, nil
 	case change == nil:
 		return nil, nil
@@ -51,6 +55,7 @@ func (r *Registry) Register(change *store.Change, subject string, s Submission) 
 	if s.Version > 0 && s.Version != v.Number {
 		return nil, Errorf(InvalidSchema, "The request names version %d, but the next version of subject '%s' is %d.", s.Version, subject, v.Number)
 	}
+	c.setNumber(v.Number)
 	messages, err := r.incompatibilities(c, live, false)
 	if err != nil {
 		return nil, err
@@ -119,7 +124,7 @@ func (r *Registry) importVersion(change *store.Change, subject string, s Submiss
 		}
 	}
 	context, all := store.ContextOf(subject), r.State.Versions(subject)
-	v := &store.Version{Subject: subject, Number: s.Version, Schema: store.NewSchema(s.ID, c.Content)}
+	v := &store.Version{Subject: subject, Number: max(s.Version, 0), Schema: store.NewSchema(s.ID, c.Content)}
 	if holders := r.State.Holders(context, s.ID); len(holders) > 0 {
 		if !c.hasTextOf(holders[0]) && !r.means(c, holders[0]) {
 			return nil, Errorf(NotPermitted, "Overwrite new schema with id %d is not permitted: the ID belongs to another schema.", s.ID)
@@ -130,7 +135,7 @@ func (r *Registry) importVersion(change *store.Change, subject string, s Submiss
 	}
 	checkpoint, _ := r.State.Checkpoint()
 	i := slices.IndexFunc(all, func(old *store.Version) bool {
-		return old.Number == v.Number || v.Number == 0 && old.Schema == v.Schema
+		return old.Number == v.Number || old.Schema == v.Schema && (s.Version == 0 || s.Version == Latest && old == all[len(all)-1])
 	})
 	switch {
 	case i >= 0 && all[i].Schema != v.Schema:

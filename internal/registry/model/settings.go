@@ -21,8 +21,6 @@ const (
 
 const levelMember = "compatibilityLevel"
 
-var levels = []string{"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"}
-
 // scopesOf returns a scope and those that it inherits from.
 func scopesOf(scope string) [3]string {
 	return [3]string{scope, store.Join(store.ContextOf(scope), ""), store.GlobalScope}
@@ -53,7 +51,7 @@ func (r *Registry) OwnConfig(scope string) (*jsontree.Value, error) {
 
 // Resolve returns the subject for which a subject is an alias, or the subject itself.
 func (r *Registry) Resolve(subject string) string {
-	if alias := r.State.Config(subject).Get("alias").Str(); alias != "" {
+	if alias := r.State.Config(subject).Get("alias").Str(); alias != "" && subject != "" {
 		return store.Qualify(store.ContextOf(subject), alias)
 	}
 	return subject
@@ -71,65 +69,70 @@ func checkScope(scope string) error {
 	return CheckSubject(store.Join(context, "subject"))
 }
 
-// checkSetting validates a member of a config. known is false for a member that the registry ignores.
+// checkSetting validates a member of a config, which may be null. known is false for a member that configs do not have.
 func checkSetting(name string, v *jsontree.Value) (known bool, err error) {
-	valid := true
+	valid, want := isString(v), "a string"
 	switch name {
-	case "normalize", "validateNewSchemas", "validateRules":
-		valid = isBool(v)
-	case "validateFields":
-		if !v.IsFalse() {
-			return true, Errorf(InvalidLevel, "validateFields is not supported.")
-		}
-	case "alias", "compatibilityGroup":
-		valid = isString(v)
+	case "alias", "aliasForDeks", "compatibilityGroup":
+	case "normalize", "validateFields", "validateNewSchemas", "validateRules":
+		valid, want = isBool(v), "true or false"
+	case "compatibility":
+		valid, want = isOneOf(store.Levels...)(v), "one of "+strings.Join(store.Levels, ", ")
 	case "compatibilityPolicy":
-		valid = isOneOf("STRICT", "LENIENT")(v)
+		valid, want = isOneOf("STRICT", "LENIENT")(v), "STRICT or LENIENT"
 	case "defaultMetadata", "overrideMetadata":
 		return true, checkMetadata(v)
 	case "defaultRuleSet", "overrideRuleSet":
-		return true, checkRuleSet(v)
+		return true, cmp.Or(checkRuleSet(v), checkRules(v))
 	default:
 		return false, nil
 	}
-	if !valid {
-		return true, Errorf(InvalidLevel, "%.100s is not a valid value for %s.", v, name)
+	if v.IsSet() && !valid {
+		return true, Errorf(InvalidLevel, "Invalid %s %.100s: it must be %s.", name, v, want)
 	}
 	return true, nil
 }
 
-// SetConfig merges the members of a request into the config of a scope, and returns those that it has applied.
+// renamed returns a copy of an object in which a member has another name.
+func renamed(object *jsontree.Value, from, to string) *jsontree.Value {
+	return object.Without(from, to).Set(to, object.Get(from))
+}
+
+// SetConfig merges the members of a request into the config of a scope, where null removes a member. It returns the result in the
+// form of a request, which has another name for the level.
 func (r *Registry) SetConfig(change *store.Change, scope string, body *jsontree.Value) (*jsontree.Value, error) {
 	if err := checkScope(scope); err != nil {
 		return nil, err
 	}
-	config, applied := r.State.Config(scope).Without(), jsontree.NewObject()
+	config, applied := renamed(r.State.Config(scope).Without("subject"), levelMember, "compatibility"), false
 	for name, v := range body.Members() {
-		if !v.IsSet() {
-			continue
+		if isString(v) && (name == "compatibility" || name == "compatibilityPolicy") {
+			v = jsontree.NewString(strings.ToUpper(v.Str()))
 		}
 		known, err := checkSetting(name, v)
-		if err != nil {
+		switch {
+		case err != nil:
 			return nil, err
-		}
-		if known {
-			config.Set(name, v)
-			applied.Set(name, v)
+		case known && v.IsSet():
+			config, applied = config.Set(name, v), true
+		case known:
+			config, applied = config.Without(name), true
 		}
 	}
-	if level := body.Get("compatibility"); level.IsSet() || applied.Len() == 0 {
-		level = jsontree.NewString(strings.ToUpper(level.Str()))
-		if !slices.Contains(levels, level.Str()) {
-			return nil, Errorf(InvalidLevel, `Invalid compatibility level. Set "compatibility" to one of %s.`, strings.Join(levels, ", "))
-		}
-		config.Set(levelMember, level)
-		applied.Set("compatibility", level)
+	// A client may send back the level that it has read, but cannot change it under that name.
+	level := body.Get(levelMember).Str()
+	if !applied || level != "" && !body.Get("compatibility").IsSet() && level != r.Config(scope).Get(levelMember).Str() {
+		return nil, Errorf(InvalidLevel, `Invalid compatibility level. Set "compatibility" to one of %s.`, strings.Join(store.Levels, ", "))
 	}
 	if r.isReadOnly(scope) {
 		return nil, readOnly(scope)
 	}
-	change.SetConfig(scope, config)
-	return applied, nil
+	if config.Len() > 0 {
+		change.SetConfig(scope, renamed(config, "compatibility", levelMember))
+	} else if r.State.Config(scope) != nil { // an empty config would hide the inherited one
+		change.SetConfig(scope, nil)
+	}
+	return config, nil
 }
 
 // DeleteConfig deletes the config of a scope, and returns it.
@@ -201,9 +204,10 @@ func (r *Registry) SetMode(change *store.Change, scope, mode string, force bool)
 // DeleteMode deletes the mode of a scope, with recursive also those of its subjects, and returns it.
 func (r *Registry) DeleteMode(change *store.Change, scope string, recursive bool) (string, error) {
 	mode, err := r.OwnMode(scope)
-	if err != nil {
+	if err != nil && !recursive {
 		return "", subjectNotFound(scope)
 	}
+	mode = cmp.Or(mode, r.Mode(scope))
 	for _, other := range r.State.ModeScopes() {
 		if other == scope || recursive && other != store.GlobalScope && store.InScope(other, scope) {
 			change.SetMode(other, "")

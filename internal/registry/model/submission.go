@@ -11,9 +11,12 @@ type Submission struct {
 	store.Content
 	Normalize bool
 
+	// Version is the number that the schema must have or get, Latest if it must be or become the latest version, or 0.
+	Version int32
+
 	// An import sets these. If GUID is that of the Content, its text is stored unchanged.
-	ID, Version int32
-	GUID        string
+	ID   int32
+	GUID string
 
 	// RestoreLost confirms that an import has the schema that its ID had before a loss.
 	RestoreLost bool
@@ -21,22 +24,23 @@ type Submission struct {
 
 // ParseSubmission reads the body of a request.
 func ParseSubmission(body *jsontree.Value) (s Submission, err error) {
-	for name, want := range map[string]jsontree.Kind{
+	kinds := map[string]jsontree.Kind{
 		"schema": jsontree.String, "schemaType": jsontree.String, "references": jsontree.Array, "id": jsontree.Number, "version": jsontree.Number,
-	} {
-		if member := body.Get(name); member.IsSet() && member.Kind() != want {
-			return s, Errorf(BadRequest, "The member %q must be %v, but it is %v.", name, want, member.Kind())
-		}
+	}
+	if err := CheckKinds(body, kinds); err != nil {
+		return s, err
 	}
 	if s.Content, err = store.ParseContent(body); err != nil {
 		return s, Errorf(InvalidSchema, "Invalid schema: %v", err)
 	}
 	id, validID := body.Get("id").Int(32)
 	version, validVersion := body.Get("version").Int(32)
-	s.ID, s.Version, s.GUID = int32(max(id, 0)), int32(max(version, 0)), body.Get("guid").Str()
+	s.ID, s.Version, s.GUID = int32(max(id, 0)), int32(version), body.Get("guid").Str()
 	switch {
 	case body.Get("id").IsSet() && !validID, body.Get("version").IsSet() && !validVersion:
 		return s, Errorf(BadRequest, "The ID and the version must be integers below 2^31.")
+	case s.Version < Latest:
+		return s, Errorf(InvalidVersion, "The version must be positive, or -1 for the latest one, but it is %d.", s.Version)
 	case len(s.Text) > schema.TextMax:
 		return s, Errorf(TooLarge, "The schema has %d bytes; the limit is %d.", len(s.Text), schema.TextMax)
 	case len(s.References) > schema.ReferencesMax:
@@ -46,4 +50,14 @@ func ParseSubmission(body *jsontree.Value) (s Submission, err error) {
 		return s, err
 	}
 	return s, checkRuleSet(body.Get("ruleSet"))
+}
+
+// CheckKinds returns an error if a member of a request's body is set, and has another kind than the given one.
+func CheckKinds(body *jsontree.Value, kinds map[string]jsontree.Kind) error {
+	for name, want := range kinds {
+		if member := body.Get(name); member.IsSet() && member.Kind() != want {
+			return Errorf(BadRequest, "The member %q must be %v, but it is %v.", name, want, member.Kind())
+		}
+	}
+	return nil
 }
