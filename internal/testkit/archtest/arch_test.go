@@ -20,7 +20,7 @@ var order = [][]string{
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
 	{"internal/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/storage/overlay", "internal/testkit/machine"},
 	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/extension/selfrepair", "internal/extension/mirroring", "internal/extension/undeletion"},
-	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/smalldisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble", "internal/testkit/registrytest"}, // only tests import them
+	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/smalldisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble", "internal/testkit/registrytest", "internal/testkit/protogen"}, // only tests import them
 	{"internal/testkit/cluster"},
 	{"internal/storage/record", "internal/storage/checkpoint", "internal/config"},
 	{"internal/storage/logmatch", "internal/objectstore/s3", "internal/storage/diskspace"},
