@@ -21,7 +21,7 @@ clusterId: MkU3OEVBNTcwNTJENDM2Qk
 fullnameOverride: "on"
 image: {repository: "registry.example:5000/gregor", digest: "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"}
 imagePullSecrets: [{name: "123"}]
-config: {super.users: "User:ops", ssl.key.password: "${env:KEY}"}
+config: {super.users: "User:ops", ssl.key.password: "${env:KEY}", gregor.console.schema.registry.url: "https://a:${env:KEY}@registry.example"}
 nodeConfig: {"4": {num.replica.fetchers: 4}}
 tls: {secretName: "true"}
 auth: {secretName: "1e3"}
@@ -150,6 +150,12 @@ func (c chart) checkRejections() {
 		`config: {num: {partitions: 3}}`:    "num",
 		`config: {listeners: "A://:1"}`:     "listeners cannot be set",
 		`config: {ssl.key.password: x}`:     "ssl.key.password would be readable",
+
+		`config: {rsm.config.storage.aws.secret.access.key: x}`:                  "access.key would be readable",
+		`nodeConfig: {"1": {KAFKA_DELEGATION_TOKEN_MASTER_KEY: x}}`:              "MASTER_KEY would be readable",
+		`config: {gregor.console.schema.registry.url: "https://${env:U}:x@a"}`:   "url would be readable",
+		`config: {sasl.jaas.config: 'A required user_a="${env:A}" user_b="x";'}`: "jaas.config would be readable",
+		`backup: {schedule: "@daily", url: "s3://id:x@bucket"}`:                  "backup.envSecretName",
 
 		`external: {type: NodePort, hosts: [a, b]}`:       "external.hosts has 2 entries",
 		`{replicas: 1, config: {min.insync.replicas: 2}}`: "min.insync.replicas=2 needs more brokers",

@@ -56,7 +56,8 @@ func (b *Broker) DescribeDefaults() []Entry {
 	for _, name := range slices.Sorted(maps.Keys(b.cluster)) {
 		k, _ := Lookup(ScopeBroker, name)
 		e := b.describeKey(name, k)
-		e.Value = shown(b.cluster[name], e.Sensitive)
+		e.Value = shown(name, b.cluster[name])
+		e.Sensitive = e.Value == nil
 		e.Synonyms = slices.DeleteFunc(e.Synonyms, func(s Synonym) bool { return s.Source != SourceDynamicDefaultBroker })
 		e.Source = SourceDynamicDefaultBroker
 		entries = append(entries, e)
@@ -66,15 +67,16 @@ func (b *Broker) DescribeDefaults() []Entry {
 
 // describeKey describes one broker key. k is nil for an unknown key.
 func (b *Broker) describeKey(name string, k *Key) Entry {
-	e := Entry{Name: name, ReadOnly: true, Sensitive: true, Source: SourceDefault}
+	value, ok := b.Get(name)
+	e := Entry{Name: name, ReadOnly: true, Sensitive: MayBeSecret(ScopeBroker, name, value), Source: SourceDefault}
 	if k != nil {
-		e.Type, e.Sensitive, e.Doc = k.Type, k.Sensitive(), k.Description()
+		e.Type, e.Doc = k.Type, k.Description()
 		e.ReadOnly = k.Dynamic == ReadOnly
 	}
-	if value, ok := b.Get(name); ok {
-		e.Value = shown(value, e.Sensitive)
+	if ok {
+		e.Value = shown(name, value)
 	}
-	e.Synonyms = b.synonymsOf(name, e.Sensitive)
+	e.Synonyms = b.synonymsOf(name)
 	if len(e.Synonyms) > 0 {
 		e.Source = e.Synonyms[0].Source
 	}
@@ -83,13 +85,13 @@ func (b *Broker) describeKey(name string, k *Key) Entry {
 
 // synonymsOf lists the sources that set a broker key or another member of its family, in order of precedence. The list
 // starts at the first source that sets the key itself.
-func (b *Broker) synonymsOf(name string, secret bool) []Synonym {
+func (b *Broker) synonymsOf(name string) []Synonym {
 	var list []Synonym
 	names := synonyms(name)
 	add := func(values map[string]string, source Source) {
 		for _, n := range names {
 			if value, ok := values[n]; ok {
-				list = append(list, Synonym{n, shown(value, secret), source})
+				list = append(list, Synonym{n, shown(name, value), source})
 			}
 		}
 	}
@@ -99,7 +101,7 @@ func (b *Broker) synonymsOf(name string, secret bool) []Synonym {
 	add(b.static, SourceStaticBroker)
 	for _, n := range names {
 		if k, ok := Lookup(ScopeBroker, n); ok && k.HasDefault && k.Name == n {
-			list = append(list, Synonym{n, shown(k.Default, secret), SourceDefault})
+			list = append(list, Synonym{n, shown(name, k.Default), SourceDefault})
 		}
 	}
 	i := slices.IndexFunc(list, func(s Synonym) bool { return s.Name == name })
@@ -109,8 +111,9 @@ func (b *Broker) synonymsOf(name string, secret bool) []Synonym {
 	return list[i:]
 }
 
-func shown(value string, secret bool) *string {
-	if secret {
+// shown returns the value of a broker key, or nil if it may be a secret.
+func shown(name, value string) *string {
+	if MayBeSecret(ScopeBroker, name, value) {
 		return nil
 	}
 	return &value
@@ -142,7 +145,7 @@ func (t Topic) describeKey(k *Key) Entry {
 	if value, ok := t.enforced[k.Name]; ok {
 		e.Synonyms = append(e.Synonyms, Synonym{k.Name, &value, SourceDefault})
 	} else if k.BrokerKey != "" {
-		e.Synonyms = append(e.Synonyms, t.broker.synonymsOf(k.BrokerKey, false)...)
+		e.Synonyms = append(e.Synonyms, t.broker.synonymsOf(k.BrokerKey)...)
 	}
 	if len(e.Synonyms) > 0 {
 		e.Source = e.Synonyms[0].Source
@@ -199,7 +202,7 @@ func brokerKeyOfGroupKey(k *Key) (name string, ok bool) {
 // synonymsOfGroupKey lists the sources of a group key's broker key, or the default if it has none.
 func (b *Broker) synonymsOfGroupKey(k *Key) []Synonym {
 	if name, ok := brokerKeyOfGroupKey(k); ok {
-		return b.synonymsOf(name, false)
+		return b.synonymsOf(name)
 	}
 	if k.HasDefault {
 		return []Synonym{{k.Name, &k.Default, SourceDefault}}

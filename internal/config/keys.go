@@ -84,7 +84,7 @@ func (k *Key) Description() string {
 	return k.Doc + " gregor ignores this key because " + k.Ignored.Because + "."
 }
 
-// Sensitive reports whether the value must not be shown.
+// Sensitive reports whether the key has the type password. MayBeSecret decides whether a value is shown.
 func (k *Key) Sensitive() bool { return k.Type == TypePassword }
 
 //go:embed keys.tsv
@@ -215,5 +215,5 @@ func Nearest(scope Scope, name string) (string, bool) {
 
 // nearest is human.Nearest for keys, which may also be written like environment variables.
 func nearest(name string, keys []string) (string, bool) {
-	return human.Nearest(strings.ReplaceAll(strings.ToLower(name), "_", "."), keys)
+	return human.Nearest(dotted(name), keys)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var update = flag.Bool("update", false, "rewrite docs/configuration-reference.md")
+var update = flag.Bool("update", false, "rewrite the generated files")
 
 // allKeys returns the current and the former keys of a scope, sorted by name.
 func allKeys(scope Scope) (list []*Key) {
@@ -60,8 +60,12 @@ func TestDescriptionGivesTheReasonForIgnoring(t *testing.T) {
 }
 
 func TestReferenceIsCurrent(t *testing.T) {
-	const path = "../../docs/configuration-reference.md"
-	want := referencePage()
+	checkGenerated(t, "../../docs/configuration-reference.md", referencePage())
+	checkGenerated(t, "../../deploy/helm/gregor/templates/_secrets.tpl", chartSecrets())
+}
+
+func checkGenerated(t *testing.T, path, want string) {
+	t.Helper()
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)

@@ -46,14 +46,13 @@ func (s *setting) shown() string {
 	return s.name + "=" + trim(s.raw)
 }
 
-// secret reports whether the key holds a password, or is unknown and might. A URL of a store that is not valid might too.
+// secret reports whether the value must not be shown. An invalid URL of a store may have credentials in any place.
 func (s *setting) secret() bool {
 	if s.name == TierKey {
 		_, err := ParseTierURL(trim(s.value))
 		return err != nil
 	}
-	k, known := Lookup(ScopeBroker, s.name)
-	return known && k.Sensitive() || !known && !slices.Contains(clientWords, s.name)
+	return MayBeSecret(ScopeBroker, s.name, s.value) && !slices.Contains(clientWords, s.name)
 }
 
 func (s *setting) problem(severity Severity, err error) Problem {

@@ -110,7 +110,7 @@ func (k *Key) canonical(value string) (string, error) {
 		return canon, nil
 	}
 	shown := value
-	if k.Sensitive() {
+	if MayBeSecret(k.Scope, k.Name, value) {
 		shown = "(hidden)"
 	}
 	return "", &ValueError{Key: k.Name, Value: shown, Want: k.want()}

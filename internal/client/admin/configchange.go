@@ -98,14 +98,16 @@ func planConfigs(r ConfigResource, current map[string]Config, edits []ConfigEdit
 	for _, e := range edits {
 		old, described := current[e.Key]
 		if !described {
-			key, known := config.Lookup(scope, e.Key) // an internal key, or one with a listener prefix
+			_, known := config.Lookup(scope, e.Key) // an internal key, or one with a listener prefix
 			known = known && hasScope
 			brokerChecks := e.Op != kmsg.IncrementalAlterConfigOpDelete && r.Kind != BrokerConfigs && r.Kind != ClusterConfigs
 			if !known && !allowUnknown && !brokerChecks {
 				err = errors.Join(err, unknownConfig(r, e.Key))
 			}
 			unset := ConfigValue{Origin: DefaultOrigin}
-			old = Config{ConfigValue: unset, inherited: unset, Sensitive: !known || key.Sensitive()}
+			old = Config{ConfigValue: unset, inherited: unset, Sensitive: !hasScope || config.MayBeSecret(scope, e.Key, e.Value)}
+		} else if hasScope && config.IsSecret(e.Key, e.Value) {
+			old.Sensitive = true
 		}
 		plan.Changes = append(plan.Changes, e.effect(r.Kind, old))
 	}

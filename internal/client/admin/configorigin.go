@@ -27,8 +27,26 @@ func withoutBrokerValue(entry describedConfig) describedConfig {
 	return entry
 }
 
+// withoutSecrets removes the secrets that Apache Kafka and earlier releases return, such as a URL with a password.
+func withoutSecrets(kind ConfigKind, entry describedConfig) describedConfig {
+	if kind != BrokerConfigs && kind != ClusterConfigs {
+		return entry
+	}
+	if entry.Value != nil && config.IsSecret(entry.Name, *entry.Value) {
+		entry.Value, entry.IsSensitive = nil, true
+	}
+	entry.ConfigSynonyms = slices.Clone(entry.ConfigSynonyms)
+	for i, s := range entry.ConfigSynonyms {
+		if s.Value != nil && config.IsSecret(s.Name, *s.Value) {
+			entry.ConfigSynonyms[i].Value = nil
+		}
+	}
+	return entry
+}
+
 // configOf converts a described config. Its synonyms list every place that sets the key, highest precedence first.
 func configOf(kind ConfigKind, entry describedConfig) Config {
+	entry = withoutSecrets(kind, entry)
 	result := Config{
 		Key: entry.Name, ConfigValue: ConfigValue{Value: entry.Value, Origin: originOf(entry.Source)},
 		ReadOnly: entry.ReadOnly, Sensitive: entry.IsSensitive, inherited: ConfigValue{Origin: DefaultOrigin}, ignored: ignoredValue(entry),

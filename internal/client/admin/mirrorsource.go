@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/properties"
 	"github.com/gregor-kafka/gregor/internal/textfile"
@@ -22,19 +23,7 @@ type MirrorSource struct {
 	Files   []string // the absolute paths of the files that every broker needs
 }
 
-var (
-	providerReference = regexp.MustCompile(`\$\{(env|file|dir|directory):[^}]*\}`)
-	bareLoginModule   = regexp.MustCompile(`^[\w.]+LoginModule\s+required\s*;$`)
-	urlWithUser       = regexp.MustCompile(`^\w+://[^/?#]*@`)
-)
-
-// holdsSecret reports whether the value of a client property must not be sent.
-func holdsSecret(key, value string) bool {
-	if mirroring.IsSecret(key) {
-		return key != "sasl.jaas.config" || !bareLoginModule.MatchString(value)
-	}
-	return strings.Contains(value, "PRIVATE KEY-----") || urlWithUser.MatchString(value)
-}
+var providerReference = regexp.MustCompile(`\$\{(env|file|dir|directory):[^}]*\}`)
 
 // ReadMirrorSource reads the client properties file for the source of a mirror. It keeps the keys that apply to a mirror, replaces
 // each secret by a reference to the file, and makes the paths of stores absolute. As in Kafka, a relative path starts at the working
@@ -62,12 +51,12 @@ func ReadMirrorSource(file string) (*MirrorSource, error) {
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		value := all[key]
 		switch {
-		case !mirroring.Applies(key), value == "" && mirroring.IsSecret(key):
+		case !mirroring.Applies(key), value == "" && config.IsSecretKey(key):
 			continue
 		case value == "" || mirroring.IsReference(value):
 		case providerReference.MatchString(value):
 			return nil, fmt.Errorf("%s: %s has a reference that a mirror cannot resolve: the whole value must be ${file:PATH:KEY} or ${directory:DIR:FILE}", file, key)
-		case holdsSecret(key, value):
+		case config.IsSecret(key, value):
 			value = "${file:" + path + ":" + key + "}"
 			if !mirroring.IsReference(value) {
 				return nil, fmt.Errorf("%s has the secret %s, but its path cannot be part of a reference: move the file to a path without braces", path, key)

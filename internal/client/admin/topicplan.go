@@ -106,8 +106,7 @@ func (c *Client) PlanCreateTopic(ctx context.Context, o CreateOptions, name stri
 	plan := &CreatePlan{Options: o, Sensitive: map[string]bool{}}
 	for _, key := range slices.Sorted(maps.Keys(o.Configs)) {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(o.Configs[key])})
-		definition, known := config.Lookup(config.ScopeTopic, key)
-		plan.Sensitive[key] = !known || definition.Sensitive()
+		plan.Sensitive[key] = config.MayBeSecret(config.ScopeTopic, key, o.Configs[key])
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics, req.ValidateOnly = []kmsg.CreateTopicsRequestTopic{t}, true

@@ -2,7 +2,6 @@ package mirroring
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -11,17 +10,8 @@ func Applies(key string) bool {
 	return key == "security.protocol" || key == "client.id" || strings.HasPrefix(key, "ssl.") || strings.HasPrefix(key, "sasl.")
 }
 
-// secretEndings identify the keys that hold secrets. They also cover librdkafka's names, which a user may try.
-var secretEndings = []string{"password", "passphrase", "secret", ".token", ".key", ".key.pem", ".config"}
-
-// IsSecret reports whether the value of a client property is a secret. Definition.Properties must have a reference in its
-// place, because the metadata log is not encrypted.
-func IsSecret(key string) bool {
-	key = strings.ToLower(key)
-	return slices.ContainsFunc(secretEndings, func(ending string) bool { return strings.HasSuffix(key, ending) })
-}
-
-// A Reference names a value in a file on the brokers, in the syntax of Kafka's config providers: ${file:PATH:KEY} is a key of a
+// A Reference takes the place of a secret, because the metadata log is not encrypted.
+// It names a value in a file on the brokers, in the syntax of Kafka's config providers: ${file:PATH:KEY} is a key of a
 // properties file, and ${directory:DIR:FILE} is the content of a file. The file must be inside gregor.mirror.secrets.dirs.
 type Reference struct {
 	Directory  bool

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -24,12 +23,7 @@ const jaasKey = "sasl.jaas.config"
 var clientKeys = []string{"security.protocol", "client.id", "sasl.mechanism", "sasl.oauthbearer.header.urlencode", awsIDKey, awsSecretKey, awsTokenKey}
 
 // referableKeys may be references although they are no secrets. Errors do not quote an invalid value of them.
-var referableKeys = []string{
-	"ssl.truststore.certificates", "ssl.keystore.certificate.chain", "sasl.oauthbearer.client.credentials.client.id", oauth.TokenEndpointKey, awsIDKey,
-}
-
-// bareLoginModule matches a JAAS entry without options, which has no secret.
-var bareLoginModule = regexp.MustCompile(`^\s*[\w.]+LoginModule\s+required\s*;\s*$`)
+var referableKeys = []string{"sasl.oauthbearer.client.credentials.client.id", oauth.TokenEndpointKey, awsIDKey}
 
 // checkProperty returns an error if a property must not be stored. The error does not contain the value.
 func checkProperty(key, value string) error {
@@ -40,17 +34,13 @@ func checkProperty(key, value string) error {
 	case !known && !slices.Contains(clientKeys, key):
 		return errors.New("unknown key; use the names of Kafka's Java client")
 	case mirroring.IsReference(value):
-		if !mirroring.IsSecret(key) && !slices.Contains(referableKeys, key) {
+		if !config.IsSecretKey(key) && !slices.Contains(referableKeys, key) {
 			return errors.New("only secrets and certificates can be references; set the value itself")
 		}
-	case mirroring.IsSecret(key):
-		if value != "" && (key != jaasKey || !bareLoginModule.MatchString(value)) {
-			return errLiteralSecret
-		}
-	case strings.Contains(value, "PRIVATE KEY-----"):
-		return errLiteralSecret
 	case key == oauth.TokenEndpointKey:
 		return checkLiteralEndpoint(value)
+	case config.IsSecret(key, value):
+		return errLiteralSecret
 	}
 	return nil
 }
@@ -61,10 +51,11 @@ var errLiteralSecret = errors.New("a secret cannot be stored in the metadata log
 // checkLiteralEndpoint rejects a token endpoint that only the broker's operator may choose. The broker passes the endpoint's token
 // on to the source, and services that issue tokens to a host without authentication use plain HTTP (CVE-2025-27817).
 func checkLiteralEndpoint(value string) error {
+	address, _, _ := strings.Cut(value, "?") // mirrors that earlier releases have stored may have any parameters
 	switch u, err := url.Parse(strings.TrimSpace(value)); {
 	case err != nil:
 		return errors.New("want a URL that starts with https:// or file:/")
-	case u.User != nil:
+	case u.User != nil, config.IsSecret(oauth.TokenEndpointKey, address):
 		return errLiteralSecret
 	case u.Scheme == "http":
 		return errors.New("use https, or put the URL in a file in a directory of " + config.MirrorSecretDirsKey + " and set the property to ${file:PATH:KEY}")

@@ -42,7 +42,7 @@ func withoutSecrets(value []byte, sure bool) []byte {
 		if r.Name == extension.HistoryIDKey || r.Name == extension.RegistryProgressKey || suspension.IsKey(r.Name) || isMirrorState(r) {
 			return value
 		}
-		if k, known := config.Lookup(config.ScopeBroker, r.Name); r.ResourceType == metadata.ResourceBroker && r.Value != nil && (!known || k.Sensitive()) {
+		if r.ResourceType == metadata.ResourceBroker && r.Value != nil && config.MayBeSecret(config.ScopeBroker, r.Name, *r.Value) {
 			r.Value = new(security.Hidden)
 			return metadata.Append(nil, r, 0)
 		}

@@ -71,7 +71,7 @@ func describeConfig(kept, other *metadata.Image, r metadata.ConfigResource, key 
 		switch {
 		case !set:
 			return "the default"
-		case !known || k.Sensitive():
+		case config.MayBeSecret(scope, key, value):
 			return "a hidden value"
 		}
 		return fmt.Sprintf("%.100q", value)

@@ -82,7 +82,8 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 			if v.ResourceType == metadata.ResourceBroker && (v.ResourceName == extension.MirrorBroker || v.ResourceName == extension.UndeleteBroker) { // the tier lacks their logs
 				continue
 			}
-			if !withSecrets && v.ResourceType == metadata.ResourceBroker && mayBeSecret(v.Name) {
+			if !withSecrets && v.ResourceType == metadata.ResourceBroker && v.Name != extension.RegistryProgressKey &&
+				config.MayBeSecret(config.ScopeBroker, v.Name, *v.Value) {
 				m.Omitted = append(m.Omitted, "the broker config "+v.Name)
 				continue
 			}
@@ -92,15 +93,6 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 	slices.SortFunc(m.Omitted, strings.Compare)
 	m.Omitted = slices.Compact(m.Omitted)
 	return m
-}
-
-// mayBeSecret reports whether a broker config is a password, or is unknown and could be one.
-func mayBeSecret(name string) bool {
-	k, known := config.Lookup(config.ScopeBroker, name)
-	if !known {
-		return name != extension.RegistryProgressKey
-	}
-	return k.Sensitive()
 }
 
 // Image decodes the records.

@@ -3,6 +3,9 @@
 {{/* What a container needs to reach the backups, as YAML. The argument is (list ROOT URL READ-ONLY). */}}
 {{- define "gregor.backupAccess" -}}
 {{- $backup := (index . 0).Values.backup | default dict }}{{ $url := index . 1 }}{{ $readOnly := index . 2 -}}
+{{- if include "gregor.isSecret" (list "url" $url) -}}
+{{- fail "the credentials in backup.url or restore.url would be readable in the pods' arguments; use backup.envSecretName" -}}
+{{- end -}}
 {{- if and (not (hasPrefix "s3://" $url)) (not (and $backup.claimName (regexMatch "^/backups/[^.]" $url))) -}}
 {{- fail "backup.url and restore.url must start with s3://, or be a folder below /backups/ together with backup.claimName" -}}
 {{- end -}}

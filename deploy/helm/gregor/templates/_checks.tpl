@@ -56,10 +56,19 @@
 {{- if or (hasKey (index . 3) $key) (has $key $conflicting) -}}
 {{- fail (printf "config: %s cannot be set, because the chart's listeners, probes or other values determine it" $key) -}}
 {{- end -}}
-{{- if and (regexMatch "(password|secret|secret\\.key|jaas\\.config|keystore\\.key)$" $key) (not (regexMatch "\\$\\{(env|dir|file):" $value)) -}}
+{{- if include "gregor.isSecret" (list $key $value) -}}
 {{- fail (printf "config: %s would be readable in the pods' annotations; put it in a Secret, and refer to it as ${env:NAME} with extraEnv" $key) -}}
 {{- end -}}
 {{- if and (regexMatch "(replication\\.factor|min\\.insync\\.replicas|min\\.isr)$" $key) (gt (int $value) $replicas) -}}
 {{- fail (printf "config: %s=%s needs more brokers than replicas=%d" $key $value $replicas) -}}
 {{- end -}}
+{{- end }}
+
+{{/* Not empty if a setting has a secret outside its references to config providers. The argument is (list KEY VALUE). */}}
+{{- define "gregor.isSecret" -}}
+{{- $key := index . 0 | lower | replace "_" "." }}{{ $value := index . 1 }}{{ $reference := `\$\{(env|dir|file):[^}]*\}` -}}
+{{- /* No secret starts with the character that replaces a reference. */ -}}
+{{- $literal := regexReplaceAll `://([^/:@]*:)?&@` (regexReplaceAll $reference $value "&") "://" -}}
+{{- $public := or (regexMatch $reference $value) (regexMatch (include "gregor.publicSettings" .) (printf "%s=%s" $key $value)) -}}
+{{- if or (regexMatch (include "gregor.secretValues" .) $literal) (and (regexMatch (include "gregor.secretKeys" .) $key) (not $public)) }}true{{ end -}}
 {{- end }}

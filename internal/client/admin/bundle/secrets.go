@@ -11,30 +11,29 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security"
 )
 
-// hideSecrets replaces the values of configs that can hold a secret. Brokers withhold only the values of type password.
+// hideSecrets replaces the values of configs that can hold a secret. It also shortens URLs and commands, because an archive goes to outsiders.
 func hideSecrets(c *admin.Configs) {
 	scope, _ := c.Resource.Kind.Scope()
 	for i := range c.Configs {
 		entry := &c.Configs[i]
-		key, _ := config.Lookup(scope, entry.Key)
 		for _, value := range []**string{&entry.Value, &entry.Default} {
 			if *value != nil {
-				*value = new(shownValue(key, **value))
+				*value = new(shownValue(scope, entry.Key, **value))
 			}
 		}
 	}
 }
 
-// shownValue returns what the archive may have of a config's value. key is nil for a key of another vendor or of a later release.
-func shownValue(key *config.Key, value string) string {
+// shownValue returns what the archive may have of a config's value.
+func shownValue(scope config.Scope, name, value string) string {
+	key, _ := config.Lookup(scope, name)
+	scheme, rest, isURL := strings.Cut(value, "://")
 	switch {
 	case value == "", value == "true", value == "false":
 		return value
-	case key == nil, key.Sensitive(), strings.HasSuffix(key.Name, ".cmd") && value != key.Default:
+	case config.MayBeSecret(scope, name, scheme), strings.HasSuffix(key.Name, ".cmd") && value != key.Default:
 		return security.Hidden
-	}
-	scheme, rest, isURL := strings.Cut(value, "://")
-	if !isURL {
+	case !isURL:
 		return value
 	}
 	// A password may have characters that are not escaped, so the URL is not parsed.
