@@ -88,7 +88,7 @@ func (r *backupRestoreFlags) restoreTopics(ctx context.Context, client *admin.Cl
 		matched[name], matched[id] = true, true
 		for _, pattern := range t.patterns {
 			matches, _ := path.Match(pattern, name) // check has validated it
-			if matches && (name != topic.Schemas || pattern == name) {
+			if matches && (topic.IsRegular(name) || pattern == name) {
 				matched[pattern], selected = true, true
 			}
 		}

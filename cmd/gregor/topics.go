@@ -12,7 +12,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 func topicsCommand() *cobra.Command {
@@ -178,9 +177,6 @@ func (o *alterFlags) alter(c *call) (err error) {
 	if o.all {
 		if c.args, err = c.client.ListTopics(c.ctx, o.internal); err != nil {
 			return err
-		}
-		if !o.internal { // Metadata responses do not mark __remote_log_metadata or _schemas as internal
-			c.args = slices.DeleteFunc(c.args, func(name string) bool { return topic.IsBrokerState(name) || name == topic.Schemas })
 		}
 	}
 	plan, err := c.client.PlanAlterTopics(c.ctx, o.AlterOptions, c.args...)

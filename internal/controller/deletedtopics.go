@@ -39,7 +39,7 @@ func mayHaveRemoteSegments(img *metadata.Image, name string) bool {
 // mayUndelete reports whether a topic could be undeleted. The records of internal topics and of a mirror's copies depend on other
 // state, which does not wait for the grace period.
 func mayUndelete(img *metadata.Image, t *metadata.Topic) bool {
-	return !topic.IsBrokerState(t.Name) && t.Name != topic.Schemas && !isProbeTopic(img, t) && !mirrorstate.TopicOf(img, t).ReadOnly()
+	return topic.IsRegular(t.Name) && !isProbeTopic(img, t) && !mirrorstate.TopicOf(img, t).ReadOnly()
 }
 
 // A release collects the records that let the brokers delete the data of topics.

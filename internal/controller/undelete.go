@@ -94,7 +94,7 @@ func checkUndelete(img *metadata.Image, t *state.Topic, details *state.Details, 
 			"if another topic has the name, delete that one first", t.Name)
 	case img.Topic(name) != nil:
 		return fmt.Errorf("topic %s already exists; choose another name with --as, or delete that topic first", name)
-	case topic.IsBrokerState(name) || name == topic.Schemas:
+	case !topic.IsRegular(name):
 		return fmt.Errorf("%s is the name of an internal topic", name)
 	}
 	return cmp.Or(state.CheckBrokers(img), names.check(img, name), g.validate(topicResource(name), details.Configs),

@@ -65,7 +65,7 @@ func (m *Manager) planRestore(c command) (topics []state.SourceTopic, _ *mirrori
 		err := topic.ValidateName(t.Name)
 		switch {
 		case err != nil:
-		case !state.Copyable(t.Name) || t.Name == topic.Schemas:
+		case !state.Copyable(t.Name) || !topic.IsRegular(t.Name):
 			err = errors.New("an internal topic cannot be restored into a running cluster")
 		case own.ReadOnly() && !resumed:
 			err = fmt.Errorf("it already exists, and belongs to mirror %s; see gregor mirror describe %[1]s", own.Mirror)

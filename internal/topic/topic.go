@@ -13,21 +13,6 @@ import (
 // 255 bytes.
 const NameLengthMax = 249
 
-// The names of Kafka's internal topics.
-const (
-	ClusterMetadata  = "__cluster_metadata"
-	ConsumerOffsets  = "__consumer_offsets"
-	TransactionState = "__transaction_state"
-	ShareGroupState  = "__share_group_state"
-)
-
-// RemoteLogMetadata is the topic that lists the segments in tiered storage. It is not internal, because Kafka's brokers
-// write it as ordinary clients.
-const RemoteLogMetadata = "__remote_log_metadata"
-
-// Schemas is the topic of a schema registry. It belongs to the brokers only in a cluster that uses the built-in one.
-const Schemas = "_schemas"
-
 // A Partition names one partition of a topic.
 type Partition struct {
 	Topic     string
@@ -82,14 +67,6 @@ func isLegal(c byte) bool {
 // CollisionKey returns the same key for topic names that would share a metric name, because '.' and '_' are equivalent
 // there. Kafka rejects the creation of the second of two such topics.
 func CollisionKey(name string) string { return strings.ReplaceAll(name, ".", "_") }
-
-// IsInternal reports whether clients may read but not write the topic.
-func IsInternal(name string) bool {
-	return name == ConsumerOffsets || name == TransactionState || name == ShareGroupState
-}
-
-// IsBrokerState reports whether the brokers create the topic to store their own state.
-func IsBrokerState(name string) bool { return IsInternal(name) || name == RemoteLogMetadata }
 
 // StoresGroups reports whether a topic holds the offsets of consumer groups or share groups.
 func StoresGroups(name string) bool { return name == ConsumerOffsets || name == ShareGroupState }

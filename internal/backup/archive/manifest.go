@@ -307,7 +307,7 @@ func (t *Topic) validate() error {
 	if err := topic.ValidateName(t.Name); err != nil {
 		return err
 	}
-	if topic.IsBrokerState(t.Name) || t.Name == topic.ClusterMetadata {
+	if topic.IsClusterState(t.Name) {
 		return errors.New("a backup cannot hold an internal topic")
 	}
 	id, err := uuid.Parse(t.ID)

@@ -99,7 +99,7 @@ func matchesAny(patterns []string, name string) bool {
 }
 
 func (o *Options) selects(name string) bool {
-	isData := !topic.IsBrokerState(name) && name != topic.ClusterMetadata && !probetopic.Named(name)
+	isData := !topic.IsClusterState(name) && !probetopic.Named(name)
 	return isData && (len(o.Topics) == 0 || matchesAny(o.Topics, name)) && !matchesAny(o.Exclude, name)
 }
 

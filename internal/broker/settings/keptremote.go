@@ -28,7 +28,7 @@ func (s *Settings) FindRemoteRecords(fsys vfs.FS, img *metadata.Image) {
 		}
 		for p, start := range starts {
 			t := img.Topic(p.Topic)
-			if t == nil || topic.IsInternal(t.Name) || t.Name == topic.RemoteLogMetadata || s.decidesTiering(img, t) {
+			if t == nil || topic.IsBrokerState(t.Name) || s.decidesTiering(img, t) {
 				continue
 			}
 			first, _ := checkpoint.FirstSegment(fsys, filepath.Join(dir, p.String()))

@@ -99,7 +99,7 @@ func (o *Overview) summarize(s *clusterState) {
 		o.Nodes = append(o.Nodes, *nodes[id])
 	}
 	for _, p := range s.partitions {
-		if p.Partition == 0 && !topic.IsInternal(p.Topic) {
+		if p.Partition == 0 && topic.IsRegular(p.Topic) {
 			o.Topics++
 		}
 		if p.Leader < 0 {

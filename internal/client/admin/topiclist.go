@@ -9,8 +9,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
+
+// isInternal also accepts the broker's mark, because other vendors' brokers have further internal topics.
+func isInternal(t *kmsg.MetadataResponseTopic) bool {
+	return t.IsInternal || !topic.IsRegular(*t.Topic)
+}
 
 // ListTopics returns the sorted names of all topics. It includes internal topics only if withInternal is set.
 func (c *Client) ListTopics(ctx context.Context, withInternal bool) ([]string, error) {
@@ -24,7 +30,7 @@ func (c *Client) ListTopics(ctx context.Context, withInternal bool) ([]string, e
 	}
 	names := make([]string, 0, len(m.Topics))
 	for i := range m.Topics {
-		if t := &m.Topics[i]; withInternal || !t.IsInternal {
+		if t := &m.Topics[i]; withInternal || !isInternal(t) {
 			names = append(names, *t.Topic)
 		}
 	}
@@ -145,7 +151,7 @@ func (m *TopicMeasurement) addReports(t *kmsg.MetadataResponseTopic, reports ser
 
 // summarize returns the summary of a topic without its health, and the size of its largest partition.
 func summarize(t *kmsg.MetadataResponseTopic, replicas []*Replica) (summary TopicSummary, largest int64) {
-	summary = TopicSummary{Name: *t.Topic, Internal: t.IsInternal, Partitions: len(t.Partitions), ReplicationFactor: replicationFactor(t)}
+	summary = TopicSummary{Name: *t.Topic, Internal: isInternal(t), Partitions: len(t.Partitions), ReplicationFactor: replicationFactor(t)}
 	logs := make([]struct {
 		largest  int64
 		reported int

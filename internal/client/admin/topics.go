@@ -137,7 +137,7 @@ func (c *Client) DescribeTopicsWith(ctx context.Context, o DescribeOptions, name
 	m.Topics = slices.DeleteFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool {
 		failure := topicFailure(&t)
 		failures = errors.Join(failures, failure)
-		return failure != nil || t.IsInternal && len(names) == 0 && !o.Internal && !o.Unhealthy
+		return failure != nil || isInternal(&t) && len(names) == 0 && !o.Internal && !o.Unhealthy
 	})
 	if len(m.Topics) == 0 {
 		return nil, failures

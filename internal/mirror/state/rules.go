@@ -17,7 +17,7 @@ import (
 
 // Copyable reports whether a mirror may copy a topic. The others describe the cluster that has them.
 func Copyable(name string) bool {
-	return !topic.IsBrokerState(name) && name != topic.ClusterMetadata && !probetopic.Named(name)
+	return !topic.IsClusterState(name) && !probetopic.Named(name)
 }
 
 // vendorTopics matches the topics in which other vendors' brokers keep their own state, metrics and probes. The groups are the

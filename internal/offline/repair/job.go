@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -216,8 +217,8 @@ func (j *job) warnAboutLosses() {
 	if j.config.Tiered {
 		j.out.warn("%s: the tier may have the lost records; a broker reads them from there once it has deleted the local segment", j.Path)
 	}
-	if strings.HasPrefix(j.Partition.Topic, "__") {
-		j.out.warn("%s: the lost records held internal state, so groups or transactions may return to an earlier state", j.Path)
+	if !topic.IsRegular(j.Partition.Topic) {
+		j.out.warn("%s: the lost records held internal state, so groups, transactions or schemas may return to an earlier state", j.Path)
 	}
 }
 

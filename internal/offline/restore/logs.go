@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	fillers "github.com/gregor-kafka/gregor/internal/tier/filler"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A plannedPartition is a partition of the new cluster. The log of a topic that is not tiered is empty and starts at 0.
@@ -59,7 +60,7 @@ func (p *plan) planLogs(ctx context.Context) error {
 		switch old := positions[backup.PartitionID{TopicID: log.id.TopicID, Index: log.id.Index}]; {
 		case p.topics[log.id.Topic].tiered():
 			err = p.planTiered(ctx, log, old)
-		case !isInternal(log.id.Topic) && !p.restoresSchemasTo(log.id.Topic):
+		case !topic.IsBrokerState(log.id.Topic) && !p.restoresSchemasTo(log.id.Topic):
 			log.lacks(old.LogStart, old.HighWatermark-1, notTiered)
 		}
 		log.leaderEpoch += metadata.EpochMargin

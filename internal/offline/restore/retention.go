@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 const (
@@ -38,7 +39,7 @@ func (p *plan) planRetention(ctx context.Context) error {
 	complete := p.chooseDefaults(outdated)
 	c, _ := config.Default().With(p.defaults, nil)
 	for _, t := range p.sortedTopics() {
-		if isInternal(t.name) {
+		if topic.IsBrokerState(t.name) {
 			continue
 		}
 		switch own := c.Topic(t.configs); {

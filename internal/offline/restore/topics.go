@@ -40,11 +40,9 @@ func (t *plannedTopic) grow(count, factor int) {
 	}
 }
 
-func isInternal(name string) bool { return topic.IsBrokerState(name) }
-
 func countTopics(img *metadata.Image) (count int) {
 	for t := range img.Topics() {
-		if !isInternal(t.Name) {
+		if !topic.IsBrokerState(t.Name) {
 			count++
 		}
 	}
@@ -56,7 +54,7 @@ func (p *plan) chooseTopics() error {
 	matched := map[string]bool{}
 	excluded := func(name string, id uuid.UUID) (found bool) {
 		for _, pattern := range p.o.Exclude {
-			if !isInternal(name) && (pattern == name || pattern == id.String()) {
+			if !topic.IsBrokerState(name) && (pattern == name || pattern == id.String()) {
 				matched[pattern], found = true, true
 			}
 		}
@@ -102,7 +100,7 @@ func (p *plan) addFound(found *foundTopic) {
 	hasTopic := func(b *backup.Backup) bool { return b.Image != nil && b.Image.TopicByID(found.id) != nil }
 	t := p.topics[found.name]
 	switch known, older := t != nil && t.id == found.id, found.first.Before(p.old.Time); {
-	case count > partitionsMax || topic.ValidateName(found.name) != nil || isInternal(found.name):
+	case count > partitionsMax || topic.ValidateName(found.name) != nil || topic.IsBrokerState(found.name):
 		skip("its name or a partition number is invalid")
 		return
 	case known && !t.tiered() && older:

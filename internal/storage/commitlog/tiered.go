@@ -26,7 +26,7 @@ func (l *Log) Tiered() bool { return l.config.Load().Tiered }
 // A tiered topic can become compacted only through the broker's default. It stays tiered and is not compacted, because
 // its remote records would otherwise be deleted.
 func (c Config) forPartition(p topic.Partition) Config {
-	c.Tiered = c.Tiered && !topic.IsInternal(p.Topic) && p.Topic != "__remote_log_metadata"
+	c.Tiered = c.Tiered && !topic.IsBrokerState(p.Topic)
 	c.Compact = c.Compact && !c.Tiered
 	return c
 }

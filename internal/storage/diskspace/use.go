@@ -109,7 +109,7 @@ func useOfFile(path string) (u Use, isLog bool) {
 	name, parent := filepath.Base(path), topicOf(filepath.Dir(path))
 	isIndex := strings.Contains(name, ".index") || strings.Contains(name, ".timeindex")
 	isSnapshot := strings.Contains(name, checkpoint.ProducersSuffix)
-	isInternal := parent == topic.ClusterMetadata || topic.IsBrokerState(parent)
+	isInternal := topic.IsClusterState(parent)
 	switch {
 	case !isInternal && (isIndex || isSnapshot || strings.HasPrefix(name, checkpoint.TxnSummaries)):
 		return Rebuildable, false

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // Exported is a cluster's state in the form of a manifest. A section that was not exported is nil.
@@ -87,7 +88,7 @@ func (e *Exported) readTopics(ctx context.Context, client *admin.Client) error {
 	}
 	topics := map[string]ExportedTopic{}
 	for _, t := range outlines {
-		if isManaged(t.Name) {
+		if isManaged(t.Name) && topic.IsRegular(t.Name) {
 			topics[t.Name] = ExportedTopic{t.Partitions, t.ReplicationFactor, map[string]string{}}
 		}
 	}

@@ -99,12 +99,12 @@ type quotaSpec struct {
 
 // isManaged reports whether a file may list a topic. The others belong to the brokers or to a health probe.
 func isManaged(name string) bool {
-	return !topic.IsBrokerState(name) && name != topic.ClusterMetadata && !strings.HasPrefix(name, probetopic.Prefix)
+	return !topic.IsClusterState(name) && !strings.HasPrefix(name, probetopic.Prefix)
 }
 
 // isPrunable reports whether a topic is deleted if the file does not list it. By convention, names that start with two
-// underscores hold the state of some program, which the file's author may not know of. So does the topic of a schema registry.
-func isPrunable(name string) bool { return !strings.HasPrefix(name, "__") && name != topic.Schemas }
+// underscores hold the state of some program, which the file's author may not know of.
+func isPrunable(name string) bool { return !strings.HasPrefix(name, "__") && topic.IsRegular(name) }
 
 // mistakesMax limits the mistakes that one error lists.
 const mistakesMax = 20

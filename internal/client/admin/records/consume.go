@@ -159,7 +159,8 @@ func newConsumer(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Reco
 		opts = append(opts, kgo.ConsumerGroup(o.Group), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(o.From.ResetOffset()),
 			kgo.MetadataMaxAge(discoveryInterval))
 		if o.Pattern != nil {
-			opts = append(opts, kgo.ConsumeRegex(), kgo.ConsumeTopics(o.Pattern.String()))
+			opts = append(opts, kgo.ConsumeRegex(), kgo.ConsumeTopics(o.Pattern.String()),
+				kgo.ConsumeExcludeTopics("^("+strings.Join(topic.Irregular(), "|")+")$"))
 		} else {
 			opts = append(opts, kgo.ConsumeTopics(o.Topics...))
 		}

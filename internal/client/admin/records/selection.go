@@ -85,7 +85,7 @@ func (o ConsumeOptions) partitions(ctx context.Context, adm *kadm.Client) (list 
 	}
 	for _, t := range m.Topics.Sorted() {
 		switch {
-		case o.Pattern != nil && (t.IsInternal || !o.Pattern.MatchString(t.Topic) || t.Err != nil):
+		case o.Pattern != nil && (t.IsInternal || !topic.IsRegular(t.Topic) || !o.Pattern.MatchString(t.Topic) || t.Err != nil):
 			continue
 		case errors.Is(t.Err, kerr.UnknownTopicOrPartition):
 			return nil, unknownTopicError(ctx, adm, t.Topic)
