@@ -4,18 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math/big"
-	"slices"
 	"strconv"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 )
 
-// Check implements schema.Compiled. It does not check format, unevaluatedItems, unevaluatedProperties, or a pattern that
-// compilePattern rejects.
+// Check implements schema.Compiled. It does not check format, or a pattern that compilePattern does not support.
 func (s *Schema) Check(_ []int, payload []byte, budget *schema.Budget) error {
 	_, err := s.validate(payload, budget)
 	return err
@@ -28,257 +23,245 @@ func (s *Schema) Encode(_ string, json []byte) ([]byte, error) {
 }
 
 func (s *Schema) validate(json []byte, budget *schema.Budget) (*jsontree.Value, error) {
-	v, err := jsontree.ParseWithin(string(json), budget)
+	v, err := parse(json, budget)
 	if err != nil {
 		return nil, err
 	}
-	c := &checker{s, budget}
-	err = c.check(s.root, v)
-	return v, cmp.Or(c.budget.Err(), err)
+	c := &checker{Schema: s, matcher: matcher{budget: budget}}
+	err = c.check(s.root, v, nil)
+	return v, cmp.Or(c.budget.Err(), c.matcher.err, err)
 }
 
 type checker struct {
 	*Schema
-	budget *schema.Budget
+	matcher
+	scope []*resource // through which the current subschema was reached, from the outermost
+}
+
+// evaluated tells for each item or member of a value whether a subschema has applied to it. It is nil if no keyword needs that.
+type evaluated []bool
+
+func (e evaluated) mark(i int) {
+	if e != nil {
+		e[i] = true
+	}
 }
 
 // A violation is a keyword that a value does not satisfy. Its text is made on demand, because most are discarded by anyOf.
 type violation struct {
-	n       node
-	keyword string
-	value   *jsontree.Value
+	keyword      string
+	limit, value *jsontree.Value
 }
 
 func (v *violation) Error() string {
-	return fmt.Sprintf("%.60s does not satisfy %q: %.100s", v.value, v.keyword, v.n.Get(v.keyword))
+	return fmt.Sprintf("%v does not satisfy %q: %v", excerpt{v.value}, v.keyword, excerpt{v.limit})
 }
 
-var errForbidden = errors.New("the schema does not allow it")
+var (
+	errForbidden = errors.New("the schema does not allow it")
+	errMissing   = errors.New("it is required, but missing")
+)
 
-func (c *checker) accepts(n node, v *jsontree.Value) bool { return c.check(n, v) == nil }
-
-func (c *checker) check(n node, v *jsontree.Value) error {
+// check validates a value. Only if it is valid, check adds to outer what the subschema has evaluated.
+func (c *checker) check(n node, v *jsontree.Value, outer evaluated) error {
+	if !c.budget.Enter() {
+		return c.budget.Err()
+	}
+	defer c.budget.Leave()
 	if n.IsFalse() {
 		return errForbidden
 	}
 	if n.Kind() != jsontree.Object {
 		return nil
 	}
-	if !c.budget.Enter() {
+	if depth := len(c.scope); depth == 0 || c.scope[depth-1] != n.resource {
+		c.scope = append(c.scope, n.resource)
+		defer func() { c.scope = c.scope[:depth] }()
+	}
+	if n.onlyRefers() {
+		return c.check(c.target(n, "$ref"), v, outer)
+	}
+	if v.Len() == 0 || outer == nil && unevaluated(n, v).missing() {
+		return c.keywords(n, v, nil)
+	}
+	if !c.budget.Spend(1+v.Len()/bytesPerStep) || !c.budget.Take(v.Len()) {
 		return c.budget.Err()
 	}
-	defer c.budget.Leave()
-	if target := c.targets[n]; target != nil {
-		if err := c.check(target, v); err != nil || c.ignoring[n] {
-			return err
-		}
+	defer c.budget.Free(v.Len())
+	seen := make(evaluated, v.Len())
+	if err := c.keywords(n, v, seen); err != nil {
+		return err
 	}
-	for keyword, value := range n.Members() {
-		c.budget.Spend(1)
-		if !c.satisfies(n, keyword, value, v) {
-			return &violation{n, keyword, v}
-		}
+	for i := range outer {
+		outer[i] = outer[i] || seen[i]
 	}
-	for _, part := range n.Get("allOf").Items() {
-		if err := c.check(part, v); err != nil {
-			return err
-		}
-	}
-	if condition := n.Get("if"); condition != nil {
-		branch := "else"
-		if c.accepts(condition, v) {
-			branch = "then"
-		}
-		if err := c.check(n.Get(branch), v); err != nil {
-			return err
-		}
-	}
-	if v.Kind() == jsontree.Object {
-		return c.object(n, v)
-	}
-	return c.items(n, v)
+	return nil
 }
 
-// satisfies checks a keyword whose failure concerns the value as a whole.
-func (c *checker) satisfies(n node, keyword string, value, v *jsontree.Value) bool {
-	switch keyword {
-	case "type":
-		return slices.ContainsFunc(typesOf(n), func(name string) bool { return hasType(v, name) })
-	case "enum", "const":
-		identity := v.Identity()
-		return c.budget.Spend(len(identity)/4) && (c.values[n] == nil || c.values[n][identity])
-	case "anyOf":
-		return slices.ContainsFunc(value.Items(), func(part node) bool { return c.accepts(part, v) })
-	case "oneOf":
-		return count(value.Items(), func(part node) bool { return c.accepts(part, v) }) == 1
-	case "not":
-		return !c.accepts(value, v)
+func unevaluated(n node, v *jsontree.Value) node {
+	if v.Kind() == jsontree.Array {
+		return n.sub("unevaluatedItems")
+	}
+	return n.sub("unevaluatedProperties")
+}
+
+func (c *checker) keywords(n node, v *jsontree.Value, seen evaluated) error {
+	for keyword, value := range n.Members() {
+		if !c.budget.Spend(1) {
+			return c.budget.Err()
+		}
+		if !n.draft.has(keyword) || n.lacksValidation && !appliesSubschemas(keyword) {
+			continue
+		}
+		if err := c.apply(n, keyword, value, v, seen); err != nil {
+			return err
+		}
 	}
 	switch v.Kind() {
-	case jsontree.Number:
-		return c.number(n, keyword, value, v)
-	case jsontree.String:
-		if keyword == "pattern" {
-			return c.patterns[value.Str()] == nil || c.matches(value.Str(), v.Str())
-		}
-		return !strings.HasSuffix(keyword, "Length") || c.budget.Spend(len(v.Str())/64) && c.sized(keyword, "Length", value, utf8.RuneCountInString(v.Str()))
-	case jsontree.Array:
-		return c.array(n, keyword, value, v)
 	case jsontree.Object:
-		return c.sized(keyword, "Properties", value, v.Len())
+		return c.members(n, v, seen)
+	case jsontree.Array:
+		return c.items(n, v, seen)
 	}
-	return true
+	return nil
 }
 
-func (c *checker) matches(pattern, text string) bool {
-	return c.budget.Spend(len(text)/4) && c.patterns[pattern].MatchString(text)
-}
-
-func count(list []*jsontree.Value, holds func(*jsontree.Value) bool) (n int) {
-	for _, item := range list {
-		if holds(item) {
-			n++
-		}
-	}
-	return n
-}
-
-func hasType(v *jsontree.Value, name string) bool {
-	if name != "integer" {
-		return name == [...]string{"", "null", "boolean", "number", "string", "array", "object"}[v.Kind()]
-	}
-	if v.Kind() != jsontree.Number || !strings.ContainsAny(v.Digits(), ".eE") {
-		return v.Kind() == jsontree.Number
-	}
-	x := v.Rat()
-	return x != nil && x.IsInt()
-}
-
-// sized checks the keywords minWHAT and maxWHAT.
-func (c *checker) sized(keyword, what string, value *jsontree.Value, size int) bool {
-	limit := c.numbers[value]
-	if limit == nil || keyword[3:] != what {
-		return true
-	}
-	order := big.NewRat(int64(size), 1).Cmp(limit)
-	return order == 0 || order > 0 == strings.HasPrefix(keyword, "min")
-}
-
-func (c *checker) number(n node, keyword string, value, v *jsontree.Value) bool {
-	limit := c.numbers[value]
-	if limit == nil || !strings.HasSuffix(keyword, "imum") && keyword != "multipleOf" {
-		return true
-	}
-	x := v.Rat()
-	if x == nil || !c.budget.Spend(len(v.Digits())) {
-		return false
-	}
-	switch order := x.Cmp(limit); keyword {
-	case "minimum":
-		return order > 0 || order == 0 && !n.Get("exclusiveMinimum").IsTrue()
-	case "maximum":
-		return order < 0 || order == 0 && !n.Get("exclusiveMaximum").IsTrue()
-	case "exclusiveMinimum":
-		return order > 0
-	case "exclusiveMaximum":
-		return order < 0
-	}
-	return x.Quo(x, limit).IsInt()
-}
-
-func (c *checker) array(n node, keyword string, value, v *jsontree.Value) bool {
-	switch {
-	case keyword == "contains":
-		found := count(v.Items(), func(item *jsontree.Value) bool { return c.accepts(value, item) })
-		return (found > 0 || n.Get("minContains") != nil) &&
-			c.sized("minContains", "Contains", n.Get("minContains"), found) && c.sized("maxContains", "Contains", n.Get("maxContains"), found)
-	case keyword == "uniqueItems" && value.IsTrue():
-		seen := map[string]bool{}
-		for _, item := range v.Items() {
-			identity := item.Identity()
-			if seen[identity] || !c.budget.Spend(len(identity)) {
-				return false
+// apply checks one keyword, except for those that assign subschemas to items and members.
+func (c *checker) apply(n node, keyword string, value, v *jsontree.Value, seen evaluated) error {
+	switch keyword {
+	case "$ref", "$dynamicRef", "$recursiveRef":
+		return c.check(c.follow(n, keyword), v, seen)
+	case "allOf":
+		for _, part := range value.Items() {
+			if err := c.check(n.child(part), v, seen); err != nil {
+				return err
 			}
-			seen[identity] = true
+		}
+	case "if":
+		if c.check(n.child(value), v, seen) == nil {
+			return c.check(n.sub("then"), v, seen)
+		}
+		return c.check(n.sub("else"), v, seen)
+	case "required":
+		return c.required(value, v)
+	case "dependencies", "dependentRequired", "dependentSchemas":
+		for name := range v.Members() {
+			dependency := member(value, name, c.budget)
+			if err := cmp.Or(c.required(dependency, v), c.check(n.child(dependency), v, seen)); err != nil {
+				return err
+			}
+		}
+	default:
+		if !c.satisfies(n, keyword, value, v, seen) {
+			return &violation{keyword, value, v}
 		}
 	}
-	return c.sized(keyword, "Items", value, v.Len())
+	return nil
 }
 
-// itemsOf returns the schemas of the first items of an array, and that of the others.
-func itemsOf(n node) (first []node, rest node) {
-	if n.Get("items").Kind() == jsontree.Array {
-		return n.Get("items").Items(), n.Get("additionalItems")
+// follow returns the target of a reference. A dynamic one leads to the outermost resource that has the same anchor.
+func (c *checker) follow(n node, keyword string) node {
+	target := c.target(n, keyword)
+	if keyword == "$ref" || !c.budget.Spend(len(c.scope)*(1+len(n.Get(keyword).Str())/bytesPerStep)) {
+		return target
 	}
-	return n.Get("prefixItems").Items(), n.Get("items")
-}
-
-func itemAt(n node, i int) node {
-	first, rest := itemsOf(n)
-	if i < len(first) {
-		return first[i]
+	_, name := splitURI(n.Get(keyword).Str())
+	recursive := keyword == "$recursiveRef" && target.Get("$recursiveAnchor").IsTrue()
+	dynamic := keyword == "$dynamicRef" && name != "" && target.Get("$dynamicAnchor").Str() == name
+	for _, r := range c.scope {
+		if recursive && r.top.Get("$recursiveAnchor").IsTrue() {
+			return node{r.top, r}
+		}
+		if outer := r.document.anchors[anchor{r, name}]; dynamic && outer.Get("$dynamicAnchor").Str() == name {
+			return outer
+		}
 	}
-	return rest
+	return target
 }
 
-func (c *checker) items(n node, v *jsontree.Value) error {
+// member is Get for a name that can be long.
+func member(object *jsontree.Value, name string, budget *schema.Budget) *jsontree.Value {
+	if !budget.Spend(1 + len(name)/bytesPerStep) {
+		return nil
+	}
+	return object.Get(name)
+}
+
+func (c *checker) required(names, v *jsontree.Value) error {
+	if v.Kind() != jsontree.Object {
+		return nil
+	}
+	for _, name := range names.Items() {
+		if member(v, name.Str(), c.budget) == nil {
+			return schema.InField(shorten(name.Str()), errMissing)
+		}
+	}
+	return nil
+}
+
+func (c *checker) items(n node, v *jsontree.Value, seen evaluated) error {
+	first, rest := n.tuple()
 	for i, item := range v.Items() {
-		if err := c.check(itemAt(n, i), item); err != nil {
+		applied := rest
+		switch {
+		case i < len(first):
+			applied = n.child(first[i])
+		case rest.missing() && seen == nil:
+			return nil
+		case rest.missing() && !seen[i]:
+			applied = unevaluated(n, v)
+		}
+		if err := c.part(applied, item, seen, i); err != nil {
 			return schema.InField(strconv.Itoa(i), err)
 		}
 	}
 	return nil
 }
 
-func (c *checker) required(names, v *jsontree.Value) error {
-	c.budget.Spend(names.Len())
-	for _, name := range names.Items() {
-		if v.Get(name.Str()) == nil {
-			return schema.InField(name.Str(), errors.New("it is required, but missing"))
+// part checks item or member i.
+func (c *checker) part(n node, v *jsontree.Value, seen evaluated, i int) error {
+	if !n.missing() {
+		seen.mark(i)
+	}
+	return c.check(n, v, nil)
+}
+
+func (c *checker) members(n node, v *jsontree.Value, seen evaluated) error {
+	i := 0
+	for name, value := range v.Members() {
+		err := c.property(n, name, value, seen, i)
+		if err == nil && seen != nil && !seen[i] {
+			err = c.part(unevaluated(n, v), value, seen, i)
 		}
+		if err != nil {
+			return schema.InField(shorten(name), err)
+		}
+		i++
 	}
 	return nil
 }
 
-func (c *checker) object(n node, v *jsontree.Value) error {
-	if err := c.required(n.Get("required"), v); err != nil {
-		return err
-	}
-	for name, member := range v.Members() {
-		if err := c.property(n, name, member); err != nil {
-			return schema.InField(name, err)
-		}
-		for _, keyword := range dependencyKeywords {
-			dependency, check := n.Get(keyword).Get(name), c.check
-			if dependency.Kind() == jsontree.Array {
-				check = c.required
-			}
-			if err := check(dependency, v); err != nil {
-				return err
-			}
+func (c *checker) property(n node, name string, v *jsontree.Value, seen evaluated, i int) error {
+	if names := n.sub("propertyNames"); !names.missing() {
+		if err := c.check(names, jsontree.NewString(name), nil); err != nil {
+			return err
 		}
 	}
-	return nil
-}
-
-var dependencyKeywords = []string{"dependencies", "dependentRequired", "dependentSchemas"}
-
-func (c *checker) property(n node, name string, v *jsontree.Value) error {
-	declared := n.Get("properties").Get(name)
-	err := c.check(declared, v)
-	if names := n.Get("propertyNames"); names != nil && err == nil {
-		err = c.check(names, jsontree.NewString(name))
-	}
-	additional := declared == nil
+	applied := n.child(member(n.Get("properties"), name, c.budget))
 	for pattern, matching := range n.Get("patternProperties").Members() {
-		if c.patterns[pattern] == nil {
-			additional = false // it may match
-		} else if err == nil && c.budget.Spend(1) && c.matches(pattern, name) {
-			additional, err = false, c.check(matching, v)
+		matches, supported := c.match(pattern, name)
+		if applied.missing() && (matches || !supported) {
+			applied = acceptAll
+		}
+		if !matches {
+			continue
+		}
+		if err := c.check(n.child(matching), v, nil); err != nil {
+			return err
 		}
 	}
-	if additional && err == nil {
-		return c.check(n.Get("additionalProperties"), v)
+	if applied.missing() {
+		applied = n.sub("additionalProperties")
 	}
-	return err
+	return c.part(applied, v, seen, i)
 }

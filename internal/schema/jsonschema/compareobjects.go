@@ -1,147 +1,122 @@
 package jsonschema
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 )
 
 func (c *comparison) objects(r, w node) {
 	c.bounds(r, w, "minProperties", "maxProperties")
-	c.unchanged(r, w, "propertyNames", "PROPERTY_NAMES")
 	c.dependencies(r, w)
-	c.required(r, w)
 	readers, writers := r.Get("properties"), w.Get("properties")
-	c.Spend((readers.Len() + writers.Len()) * (1 + r.Get("patternProperties").Len() + w.Get("patternProperties").Len()))
-	if c.Err() != nil {
-		return
-	}
+	required, before := c.namesIn(r.Get("required")), c.namesIn(w.Get("required"))
+	defer c.Free(entrySize * (r.Get("required").Len() + w.Get("required").Len()))
 	for name, writer := range writers.Members() {
-		c.Within(name, func() {
-			if reader := readers.Get(name); reader != nil {
-				c.nodes(reader, writer)
-			} else if !c.Lenient {
-				c.removed("PROPERTY", c.reader.undeclared(r, name), writer)
+		reader := member(readers, name, c.Budget)
+		if c.Err() != nil {
+			return
+		}
+		c.Within(shorten(name), func() {
+			if reader == nil {
+				allowed, open := c.undeclared(c.reader, r, name)
+				c.removed("PROPERTY", w.child(writer), allowed, open || c.Lenient && allowed.missing())
+				return
 			}
+			if required[name] && !before[name] && reader.Get("default") == nil {
+				c.newlyRequired("REQUIRED_ATTRIBUTE_ADDED")
+			}
+			c.nodes(r.child(reader), w.child(writer))
 		})
 	}
-	required := namesIn(r.Get("required"))
 	for name, reader := range readers.Members() {
-		kind := "OPTIONAL_PROPERTY"
-		if required[name] {
-			kind = "REQUIRED_PROPERTY"
+		if c.Err() != nil {
+			return
 		}
-		if writers.Get(name) == nil && !c.Lenient {
-			c.Within(name, func() { c.added(kind, reader, c.writer.undeclared(w, name)) })
+		if member(writers, name, c.Budget) == nil {
+			c.Within(shorten(name), func() { c.addedProperty(r.child(reader), w, name, required[name]) })
 		}
 	}
-	for pattern, writer := range w.Get("patternProperties").Members() {
-		c.Within(pattern, func() { c.nodes(r.Get("patternProperties").Get(pattern), writer) })
-	}
-	if !c.Lenient {
-		c.additional("additionalProperties", r.Get("additionalProperties"), w.Get("additionalProperties"))
-	}
+	c.contents("Properties", propertiesOf(r), propertiesOf(w), c.Lenient)
 }
 
-func namesIn(list *jsontree.Value) map[string]bool {
-	names := map[string]bool{}
+func propertiesOf(n node) content {
+	return content{n.sub("additionalProperties"), n.sub("unevaluatedProperties"), n.Get("patternProperties").Len() > 0}
+}
+
+// namesIn returns the strings of a list, and takes entrySize for each item.
+func (c *comparison) namesIn(list *jsontree.Value) (names map[string]bool) {
+	if !c.Take(entrySize * list.Len()) {
+		return nil
+	}
+	names = make(map[string]bool, len(list.Items()))
 	for _, item := range list.Items() {
+		c.Spend(1 + len(item.Str())/bytesPerStep)
 		names[item.Str()] = true
 	}
 	return names
 }
 
-// undeclared returns the schema that an object has for a property that it does not name.
-func (s *Schema) undeclared(object node, name string) node {
+// undeclared is side.rest for a property that an object does not name.
+func (c *comparison) undeclared(s *side, object node, name string) (allowed node, open bool) {
 	for pattern, matching := range object.Get("patternProperties").Members() {
-		if compiled := s.patterns[pattern]; compiled != nil && compiled.MatchString(name) {
-			return matching
+		if matches, _ := c.patterns.match(pattern, name); matches {
+			return object.child(matching), false
 		}
 	}
-	return object.Get("additionalProperties")
+	return s.rest(propertiesOf(object))
 }
 
-// added compares a property or an item that only the reader declares with what the writer allows in its place.
-func (c *comparison) added(kind string, reader, allowed node) {
-	what := strings.ToLower(kind[strings.LastIndexByte(kind, '_')+1:])
-	switch {
-	case c.Try(func() { c.nodes(reader, allowed) }):
-	case c.writer.shapeOf(allowed).kind == anything:
-		c.Report(kind+"_ADDED_TO_OPEN_CONTENT_MODEL",
-			c.Either("give the "+what+" the schema {}, or set the subject's compatibilityPolicy to LENIENT", "keep the "+what+", or forbid additional ones"),
-			"only {reader} declares the %s, and {writer} allows any value for it", what)
-	default:
-		c.Report(strings.ToUpper(what)+"_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", c.Either("let it accept the values that were allowed before", "keep the "+what),
-			"only {reader} declares the %s, and {writer} allows other values for it", what)
+func (c *comparison) addedProperty(reader, w node, name string, required bool) {
+	allowed, open := c.undeclared(c.writer, w, name)
+	kind, needed := "OPTIONAL_PROPERTY", required && reader.Get("default") == nil
+	if needed {
+		kind = "REQUIRED_PROPERTY"
+	} else if required {
+		kind = "REQUIRED_PROPERTY_WITH_DEFAULT"
+	}
+	c.added(kind, reader, allowed, open && (needed || !c.Lenient))
+	if needed && !open {
+		c.newlyRequired("REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL")
 	}
 }
 
-// removed compares a property or an item that only the writer declares with what the reader allows in its place.
-func (c *comparison) removed(kind string, allowed, writer node) {
-	what := strings.ToLower(kind)
-	switch {
-	case c.Try(func() { c.nodes(allowed, writer) }):
-	case allowed.IsFalse():
-		c.Report(kind+"_REMOVED_FROM_CLOSED_CONTENT_MODEL", c.Either("keep the "+what+", or allow additional ones", "do not add the "+what),
-			"only {writer} declares the %s, and {reader} allows no additional ones", what)
-	default:
-		c.Report(kind+"_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", c.Either("keep the "+what, "give it a schema that the old schema allows"),
-			"only {writer} declares the %s, and {reader} allows other values for it", what)
-	}
+func (c *comparison) newlyRequired(kind string) {
+	c.Report(kind, c.Either("make the property optional, or give it a default", "keep the property required"), "the property is required in {reader}, but not in {writer}")
 }
 
-// additional compares additionalProperties or additionalItems.
-func (c *comparison) additional(keyword string, r, w node) {
-	switch {
-	case c.Try(func() { c.nodes(r, w) }):
-	case r.IsFalse():
-		c.Report(errorType(keyword)+"_REMOVED", c.keep(keyword), "%q is false in {reader}, but not in {writer}", keyword)
-	case c.writer.shapeOf(w).kind == anything:
-		c.Report(errorType(keyword)+"_NARROWED", c.keep(keyword), "%q has a schema in {reader}, and allows any value in {writer}", keyword)
-	default:
-		c.Within(keyword, func() { c.nodes(r, w) })
-	}
-}
-
-func (c *comparison) required(r, w node) {
-	before := namesIn(w.Get("required"))
-	c.Spend(len(before) + r.Get("required").Len())
-	for _, item := range r.Get("required").Items() {
-		name := item.Str()
-		property := r.Get("properties").Get(name)
-		if before[name] || property.Get("default") != nil || c.reader.shapeOf(property).n.Get("default") != nil {
-			continue
-		}
-		kind := "REQUIRED_ATTRIBUTE_ADDED"
-		if property != nil && w.Get("properties").Get(name) == nil && w.Get("additionalProperties").IsFalse() {
-			kind = "REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL"
-		}
-		c.Within(name, func() {
-			c.Report(kind, c.Either("make the property optional, or give it a default", "keep the property required"), "the property is required in {reader}, but not in {writer}")
-		})
-	}
-}
+var dependencyKeywords = []string{"dependencies", "dependentRequired", "dependentSchemas"}
 
 func (c *comparison) dependencies(r, w node) {
 	for _, keyword := range dependencyKeywords {
-		for name, dependency := range r.Get(keyword).Members() {
-			before := w.Get(keyword).Get(name)
-			known := namesIn(before)
-			c.Spend(1 + len(known) + dependency.Len())
-			c.Within(name, func() {
-				switch {
-				case dependency.Kind() != jsontree.Array && before == nil:
-					c.Report("DEPENDENCY_SCHEMA_ADDED", c.keep(keyword), "only {reader} has a schema that depends on the property")
-				case dependency.Kind() != jsontree.Array:
-					c.nodes(dependency, before)
-				case !slices.ContainsFunc(dependency.Items(), func(item *jsontree.Value) bool { return !known[item.Str()] }):
-				case before == nil:
-					c.Report("DEPENDENCY_ARRAY_ADDED", c.keep(keyword), "the property requires %v in {reader}, and nothing in {writer}", dependency)
-				default:
-					c.Report("DEPENDENCY_ARRAY_EXTENDED", c.keep(keyword), "the property requires %v in {reader}, and %v in {writer}", dependency, before)
+		for name, dependency := range r.keyword(keyword).Members() {
+			if !c.Spend(4) {
+				return
+			}
+			var before *jsontree.Value
+			for _, other := range dependencyKeywords { // the draft may have changed
+				if v := member(w.keyword(other), name, c.Budget); v != nil && (v.Kind() == jsontree.Array) == (dependency.Kind() == jsontree.Array) && (before == nil || other == keyword) {
+					before = v
 				}
-			})
+			}
+			c.Within(shorten(name), func() { c.dependency(keyword, r.child(dependency), w.child(before)) })
+		}
+	}
+}
+
+func (c *comparison) dependency(keyword string, r, w node) {
+	switch {
+	case r.Kind() != jsontree.Array && w.missing():
+		c.Report("DEPENDENCY_SCHEMA_ADDED", c.keep(keyword), "only {reader} has a schema that depends on the property")
+	case r.Kind() != jsontree.Array:
+		c.nodes(r, w)
+	case w.missing() && r.Len() > 0:
+		c.Report("DEPENDENCY_ARRAY_ADDED", c.keep(keyword), "the property requires %v in {reader}, and nothing in {writer}", excerpt{r.Value})
+	default:
+		readers, writers, kind := newValueSet(r.Items(), c.Budget), newValueSet(w.Items(), c.Budget), "DEPENDENCY_ARRAY_CHANGED"
+		if readers.includes(writers, c.Budget) {
+			kind = "DEPENDENCY_ARRAY_EXTENDED"
+		}
+		if !writers.includes(readers, c.Budget) {
+			c.Report(kind, c.keep(keyword), "the property requires %v in {reader}, and %v in {writer}", excerpt{r.Value}, excerpt{w.Value})
 		}
 	}
 }

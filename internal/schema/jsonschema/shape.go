@@ -1,114 +1,159 @@
 package jsonschema
 
 import (
+	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 )
 
-// A shape is one aspect of a subschema. Compatibility compares like with like: {"type": "string", "enum": ["a"]} is all of
-// a string and an enum, and {"type": ["string", "null"]} is any of a string and a null.
+// A shape is one aspect of a subschema. Compatibility compares like with like: {"type": "string", "enum": ["a"]} is allOf
+// a string and an enum, and {"type": ["string", "null"]} is anyOf a string and a null.
 type shape struct {
-	kind string // a type name, one of the constants below, or a keyword such as enum, not, if or oneOf
-	n    node
+	kind  string // a type name, one of the constants below, or a keyword such as enum, not, if or oneOf
+	n     node
+	parts []*shape // of a combination; see side.parts
+
+	distinct bool // repeated parts have been removed
 }
 
 const (
 	anything = "any value"
 	nothing  = "no value"
-	product  = "all of several constraints"
-	typeList = "a list of types"
+
+	shapeSize = 80
 )
 
-// typeKeywords lists the keywords that imply a type in a subschema without one.
+// typeKeywords lists the keywords that imply an aspect.
 var typeKeywords = []struct {
 	kind     string
 	keywords []string
 }{
-	{"object", []string{"properties", "required", "minProperties", "maxProperties", "dependencies", "dependentRequired", "dependentSchemas", "patternProperties", "additionalProperties", "propertyNames"}},
-	{"array", []string{"items", "prefixItems", "additionalItems", "minItems", "maxItems", "uniqueItems", "contains"}},
-	{"number", []string{"minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"}},
-	{"string", []string{"minLength", "maxLength", "pattern"}},
+	{"object", []string{"properties", "required", "minProperties", "maxProperties", "dependencies", "dependentRequired", "dependentSchemas", "patternProperties", "additionalProperties", "propertyNames", "unevaluatedProperties"}},
+	{"array", []string{"items", "prefixItems", "additionalItems", "minItems", "maxItems", "uniqueItems", "contains", "unevaluatedItems"}},
+	{"number", numberKeywords},
+	{"string", []string{"minLength", "maxLength", "pattern", "format"}},
+	{"if", []string{"if", "then", "else"}},
 }
 
-// shapeOf returns the shape of a whole subschema, after following its references.
-func (s *Schema) shapeOf(n node) shape {
-	for range len(s.targets) + 1 {
-		aspects := ownAspects(n)
-		switch target := s.targets[n]; {
-		case n.IsFalse():
-			return shape{nothing, n}
-		case target != nil && (s.ignoring[n] || len(aspects) == 0):
-			n = target
-		case target != nil || len(aspects) > 1:
-			return shape{product, n}
-		case len(aspects) == 1:
-			return aspects[0]
-		default:
-			return shape{anything, n}
-		}
-	}
-	return shape{anything, n} // the references form a cycle
+// A side is one of the two schemas in a comparison.
+type side struct {
+	*Schema
+	budget *schema.Budget
+	shapes map[*jsontree.Value]*shape
 }
 
-func ownAspects(n node) (list []shape) {
-	switch types := typesOf(n); {
-	case len(types) == 1:
-		list = append(list, shape{types[0], n})
-	case len(types) > 1:
-		list = append(list, shape{typeList, n})
-	default:
-		for _, t := range typeKeywords {
-			if slices.ContainsFunc(t.keywords, func(keyword string) bool { return n.Get(keyword) != nil }) {
-				list = append(list, shape{t.kind, n})
-			}
+var anyShape = &shape{kind: anything}
+
+// shapeOf returns the shape of a whole subschema, after following its references. A dynamic reference counts as a static one.
+func (s *side) shapeOf(n node) *shape {
+	if known := s.shapes[n.Value]; known != nil || n.missing() || !s.budget.Spend(8) || !s.budget.Enter() {
+		return cmp.Or(known, anyShape)
+	}
+	defer s.budget.Leave()
+	s.budget.Take(entrySize)
+	s.shapes[n.Value] = anyShape // if the references form a cycle
+	var aspects []*shape
+	if !n.onlyRefers() {
+		aspects = s.aspects(n)
+	}
+	for _, keyword := range referenceKeywords {
+		if target := s.target(n, keyword); !target.missing() {
+			aspects = append(aspects, s.shapeOf(target))
 		}
 	}
-	if n.Get("enum") != nil || n.Get("const") != nil {
-		list = append(list, shape{"enum", n})
+	if len(aspects) == 1 {
+		s.shapes[n.Value] = aspects[0]
+	} else if len(aspects) > 1 {
+		s.shapes[n.Value] = s.newShape("allOf", n, aspects...)
 	}
-	for _, keyword := range []string{"allOf", "anyOf", "oneOf", "not", "if"} {
-		if n.Get(keyword) != nil {
-			list = append(list, shape{keyword, n})
+	return s.shapes[n.Value]
+}
+
+func (s *side) newShape(kind string, n node, parts ...*shape) *shape {
+	s.budget.Take(shapeSize)
+	return &shape{kind: kind, n: n, parts: parts}
+}
+
+func (s *side) aspects(n node) (list []*shape) {
+	if n.IsFalse() {
+		return []*shape{s.newShape(nothing, n)}
+	}
+	var types []string
+	s.budget.Spend(len(n.types()))
+	for _, name := range n.types() {
+		if slices.Contains(typeNames, name.Str()) && !slices.Contains(types, name.Str()) {
+			types, list = append(types, name.Str()), append(list, s.newShape(name.Str(), n))
+		}
+	}
+	if n.Get("type").Kind() == jsontree.Array && len(list) > 0 {
+		list = []*shape{s.newShape("anyOf", n, list...)}
+	}
+	has := func(keyword string) bool {
+		v := n.keyword(keyword)
+		idle := keyword == "format" || keyword == "properties" && v.Len() == 0
+		return v != nil && (!idle || n.draft < draft2019)
+	}
+	for _, t := range typeKeywords {
+		declared := slices.Contains(types, t.kind) || t.kind == "number" && slices.Contains(types, "integer")
+		if !declared && slices.ContainsFunc(t.keywords, has) {
+			list = append(list, s.newShape(t.kind, n))
+		}
+	}
+	for _, keyword := range []string{"enum", "const", "allOf", "anyOf", "oneOf", "not"} {
+		if has(keyword) {
+			list = append(list, s.newShape(keyword, n))
 		}
 	}
 	return list
 }
 
-func (h shape) isSum() bool { return h.kind == typeList || h.kind == "anyOf" || h.kind == "oneOf" }
+func (h *shape) isCombined() bool { return h.kind == "allOf" || h.kind == "anyOf" || h.kind == "oneOf" }
 
-func (h shape) isProduct() bool { return h.kind == product || h.kind == "allOf" }
-
-// parts returns the alternatives of a sum, or the constraints of a product.
-func (s *Schema) parts(h shape) (list []shape) {
-	switch h.kind {
-	case product:
-		if target := s.targets[h.n]; target != nil {
-			return append(ownAspects(h.n), s.shapeOf(target))
-		}
-		return ownAspects(h.n)
-	case typeList:
-		for _, name := range typesOf(h.n) {
-			list = append(list, shape{name, h.n})
-		}
-	default:
+// parts returns the alternatives or constraints of a combination, and nothing for other shapes.
+func (s *side) parts(h *shape) []*shape {
+	if h.parts == nil && h.isCombined() {
 		for _, item := range h.n.Get(h.kind).Items() {
-			list = append(list, s.shapeOf(item))
+			h.parts = append(h.parts, s.shapeOf(h.n.child(item)))
 		}
 	}
-	return list
+	return h.parts
+}
+
+// distinct returns the parts without repetitions.
+func (s *side) distinct(h *shape) []*shape {
+	type identity struct {
+		kind   string
+		digest schema.Digest
+	}
+	if !h.distinct {
+		var seen map[identity]bool
+		h.distinct, h.parts = true, slices.DeleteFunc(slices.Clone(s.parts(h)), func(part *shape) bool {
+			id := identity{kind: part.kind}
+			if part.n != h.n {
+				id.digest = digestOf(part.n.Value, true, s.budget)
+			}
+			repeated := seen[id]
+			put(s.budget, &seen, id, true)
+			return repeated
+		})
+	}
+	return h.parts
 }
 
 // String describes the shape for a message.
-func (h shape) String() string {
+func (h *shape) String() string {
+	if len(h.parts) == 0 || len(h.parts) > len(typeNames) {
+		return h.kind
+	}
 	var names []string
-	switch h.kind {
-	case typeList:
-		return strings.Join(typesOf(h.n), " or ")
-	case product:
-		for _, aspect := range ownAspects(h.n) {
-			names = append(names, aspect.String())
-		}
+	for _, part := range h.parts {
+		names = append(names, part.kind)
+	}
+	if h.kind == "allOf" {
 		return strings.Join(names, " with ")
 	}
-	return h.kind
+	return strings.Join(names, " or ")
 }
