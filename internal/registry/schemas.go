@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -29,6 +30,10 @@ func (c *call) text(v *store.Version) (text string, err error) {
 			return "", model.Errorf(model.Forbidden, "This schema cannot be resolved, because an ACL denies Describe on the topic of a subject that it refers to.")
 		}
 		text, err = c.Compiler.Convert(c.State, v, func(s schema.Compiled) string { return s.(*avro.Schema).Resolved() })
+	case format != "stored" && v.Type == schema.Protobuf && protobuf.MayNeedRepair(v.Text):
+		// An invalid text is served as it is. If the request has run out of memory or time, chargeResponse fails.
+		repaired, _ := c.Compiler.Convert(c.State, v, func(s schema.Compiled) string { return s.(*protobuf.Schema).Repaired() })
+		text = cmp.Or(repaired, v.Text)
 	default:
 		text = v.Text
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/schema/protobuf"
 )
 
 // This file decides which stored version a submitted schema is.
@@ -22,7 +23,6 @@ type meanings struct {
 // compile sets the canonical text and the meanings, or else the reason why the candidate is invalid.
 func (r *Registry) compile(c *candidate, normalize, lenient bool) {
 	config := r.Config(c.subject)
-	normalize = normalize || config.Get("normalize").IsTrue()
 	var s sized
 	source, err := sourceOf(r.State, store.ContextOf(c.subject), &c.Content)
 	if err == nil {
@@ -33,6 +33,10 @@ func (r *Registry) compile(c *candidate, normalize, lenient bool) {
 			s, _ = r.Compiler.compile(c.Type, source)
 		}
 	}
+	if p, ok := s.Compiled.(*protobuf.Schema); ok && normalize && !lenient { // an import has records whose indexes must stay
+		s.Compiled = p.ForNormalizingClient()
+	}
+	normalize = normalize || config.Get("normalize").IsTrue()
 	if s.Compiled != nil {
 		err = cmp.Or(err, r.Compiler.print(s, func() {
 			c.compiled, c.Text = s.Compiled, s.Canonical(normalize)
@@ -89,7 +93,9 @@ func (r *Registry) means(c *candidate, v *store.Version) bool { return r.distanc
 
 // find returns the newest of the versions that are closest to the submitted schema, or nil. It compiles the candidate only if necessary.
 func (r *Registry) find(c *candidate, s Submission, versions []*store.Version) (closest *store.Version) {
-	if v := c.newestWithText(versions); v != nil {
+	if s.Normalize && c.Type == schema.Protobuf && strings.Contains(c.submitted, "map_entry") {
+		c.submitted = "" // the client does not count the map entries of its text; see ForNormalizingClient
+	} else if v := c.newestWithText(versions); v != nil {
 		return v
 	}
 	r.compile(c, s.Normalize, s.ID > 0)
