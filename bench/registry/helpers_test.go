@@ -22,7 +22,7 @@ import (
 
 const loopback = "127.0.0.1:0"
 
-func check(b *testing.B, err error) {
+func check(b testing.TB, err error) {
 	b.Helper()
 	if err != nil {
 		b.Fatal(err)
@@ -30,7 +30,7 @@ func check(b *testing.B, err error) {
 }
 
 // start starts a broker on a directory. It runs until stop is called or the benchmark ends.
-func start(b *testing.B, dir string, withRegistry bool) (broker *gregor.Broker, stop func()) {
+func start(b testing.TB, dir string, withRegistry bool) (broker *gregor.Broker, stop func()) {
 	o := gregor.Options{DataDir: dir, Listen: loopback, Logger: slog.New(slog.DiscardHandler)}
 	if withRegistry {
 		schemaregistry.Listen(loopback)(&o)
@@ -94,7 +94,7 @@ func call(client *http.Client, url, schema string) ([]byte, error) {
 }
 
 // await repeats an attempt until it succeeds.
-func await(b *testing.B, attempt func() error) {
+func await(b testing.TB, attempt func() error) {
 	b.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		err := attempt()
@@ -106,7 +106,7 @@ func await(b *testing.B, attempt func() error) {
 }
 
 // request is call with retries.
-func request(b *testing.B, client *http.Client, url, schema string) (body []byte) {
+func request(b testing.TB, client *http.Client, url, schema string) (body []byte) {
 	b.Helper()
 	await(b, func() (err error) {
 		body, err = call(client, url, schema)

@@ -112,8 +112,9 @@ func (r *Registry) find(c *candidate, s Submission, versions []*store.Version) (
 }
 
 func (c *candidate) newestWithText(versions []*store.Version) *store.Version {
+	sum := store.SumOf(c.Text)
 	for _, v := range slices.Backward(versions) {
-		if c.hasTextOf(v) {
+		if v.Sum == sum && c.hasTextOf(v) {
 			return v
 		}
 	}

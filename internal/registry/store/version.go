@@ -5,6 +5,7 @@ import (
 	"crypto/md5"
 	"encoding/binary"
 	"errors"
+	"hash/maphash"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -63,6 +64,7 @@ type Schema struct {
 	Content
 	GUID schema.GUID
 	ID   int32
+	Sum  uint32 // of the text; versions often differ only near their ends
 
 	Meaning atomic.Pointer[Meaning] // nil until a lookup has needed it
 
@@ -71,11 +73,18 @@ type Schema struct {
 	sameGUID *Schema    // the previous Schema of the context with this GUID
 }
 
+var sumSeed = maphash.MakeSeed()
+
+// SumOf returns a checksum that is valid within this process.
+func SumOf(text string) uint32 { return uint32(maphash.String(sumSeed, text)) }
+
 // A Meaning has the first results of schema.Compiled.Meanings.
 type Meaning struct{ Ordered, Normalized schema.Digest }
 
 // NewSchema returns a Schema that is not stored yet.
-func NewSchema(id int32, c Content) *Schema { return &Schema{Content: c, GUID: c.Hash(), ID: id} }
+func NewSchema(id int32, c Content) *Schema {
+	return &Schema{Content: c, GUID: c.Hash(), ID: id, Sum: SumOf(c.Text)}
+}
 
 // A Version is a schema's place in a subject.
 type Version struct {
