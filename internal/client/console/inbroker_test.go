@@ -77,7 +77,7 @@ func withBrokerConsole(t *testing.T, nodes int, protocol, settings string, test 
 			files[name+"ca"], files[name+"node"] = ca.CertPEM(), append(key, cert...)
 		}
 		const users = `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="pw-admin" ` +
-			`user_admin="pw-admin" user_alice="pw-alice" user_bob="pw-bob" user_reader="pw-reader";`
+			`user_admin="pw-admin" user_alice="pw-alice" user_bob="pw-bob" user_reader="pw-reader" user_auditor="pw-auditor" user_denied="pw-denied";`
 		all := slices.Concat(strings.Fields(`listeners=L://n{id}:9094,B://n{id}:9092 inter.broker.listener.name=B gregor.http.listener=n{id}:80
 			authorizer.class.name=`+config.StandardAuthorizer+` super.users=User:admin;User:CN=node delegation.token.secret.key=key
 			ssl.keystore.type=PEM ssl.keystore.location=node ssl.truststore.type=PEM ssl.truststore.location=ca

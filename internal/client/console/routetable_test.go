@@ -361,7 +361,8 @@ func TestEveryRouteObeysACLs(t *testing.T) {
 
 func TestEveryChangeObeysACLs(t *testing.T) {
 	withMarkers(t, "gregor.console.changes.enable=true", func(f *brokerFixture) {
-		cookies := map[string]*http.Cookie{"admin": f.signIn("admin"), "alice": f.signIn("alice"), "bob": f.signIn("bob")}
+		cookies := map[string]*http.Cookie{"admin": f.signIn("admin"), "alice": f.signIn("alice"), "bob": f.signIn("bob"), "auditor": f.signIn("auditor")}
+		f.addAuditor()
 		forEachRoute(f.T, func(r route, p routeProbe) {
 			if !r.changes {
 				return
@@ -376,6 +377,8 @@ func TestEveryChangeObeysACLs(t *testing.T) {
 				f.post(target, p.fields()).hasNoMarker(user)
 				f.applyChange(target, p.fields()).hasStatus(http.StatusForbidden).hasNoMarker(user)
 			}
+			f.cookie = cookies["auditor"]
+			f.applyChange(target, p.fields()).hasStatus(http.StatusForbidden)
 			if f.clusterState() != before {
 				f.Errorf("%s has changed the cluster without a permitted confirmation", r.path)
 			}
@@ -386,4 +389,51 @@ func TestEveryChangeObeysACLs(t *testing.T) {
 			}
 		})
 	})
+}
+
+// A Deny hides a topic from an auditor, who may describe everything else, and from a tenant who owns all other topics and groups.
+func TestEveryRouteObeysADeny(t *testing.T) {
+	withMarkers(t, "", func(f *brokerFixture) {
+		f.register("hidden-topic-com.example.Order", schema.Avro, orderV1)
+		f.addAuditor()
+		for _, kind := range []acl.ResourceType{acl.Topic, acl.Group} {
+			b := topicACL(acl.Allow, "denied", "*", "*")
+			b.Type = kind
+			f.addACL(b)
+		}
+		for _, name := range []string{"hidden-topic", "hidden-deleted", "private", "__consumer_offsets"} {
+			f.addACL(topicACL(acl.Deny, "*", "*", name))
+		}
+		for user, hidden := range map[string]*regexp.Regexp{
+			"auditor": regexp.MustCompile(markerPrefix + "(topic|deleted|schema|key|value|header)"),
+			"denied":  regexp.MustCompile(markerPrefix + "(topic|deleted|schema|dir|principal|user|quota)"),
+		} {
+			f.signIn(user)
+			f.page("topics").shows("orders")
+			forEachRoute(f.T, func(r route, p routeProbe) {
+				if r.public || r.changes || r.path == "acls" && user == "auditor" { // the Deny itself names the topic
+					return
+				}
+				if r.path == "group" { // as in Kafka, DescribeGroups has the whole assignment of a classic group's members
+					p.query = "id=stopped"
+				}
+				for _, format := range allFormats[:2] {
+					got := f.probe("GET", p.target(r.path, format), nil)
+					if found := hidden.FindString(got.body); found != "" || got.status == http.StatusUnauthorized {
+						f.Errorf("%s has the status %d, and shows %q to %s", got.target, got.status, found, user)
+					}
+				}
+			})
+		}
+	})
+}
+
+func (f *brokerFixture) addAuditor() {
+	for kind, name := range map[acl.ResourceType]string{acl.Topic: "*", acl.Group: "*", acl.TransactionalID: "*", acl.Cluster: acl.ClusterName} {
+		for _, op := range []acl.Operation{acl.Describe, acl.DescribeConfigs} {
+			b := topicACL(acl.Allow, "auditor", "*", name)
+			b.Type, b.Operation = kind, op
+			f.addACL(b)
+		}
+	}
 }

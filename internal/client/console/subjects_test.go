@@ -296,3 +296,16 @@ func TestExternalRegistryInBrokerObeysACLs(t *testing.T) {
 		}
 	})
 }
+
+func TestSubjectsOfRecordNames(t *testing.T) {
+	withBrokerConsole(t, 1, "SASL_PLAINTEXT", registrySetting, func(f *brokerFixture) {
+		f.addTopic("orders", 1, nil)
+		f.register("orders-event", schema.Avro, orderV1)
+		f.register("orders-order-placed", schema.JSON, `{"title":"order-placed"}`)
+		f.register("orders-eu-Event", schema.JSON, `{"title":"Event"}`)
+		f.signIn("admin")
+		f.page("topic-schemas?name=orders").shows("orders-event", "orders-order-placed").hides("orders-eu-Event")
+		f.page("subject?name=orders-order-placed").shows("TopicRecordNameStrategy")
+		f.page("subject?name=orders-eu-Event").hides("TopicRecordNameStrategy")
+	})
+}
