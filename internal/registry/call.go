@@ -34,6 +34,8 @@ type call struct {
 	body   *jsontree.Value
 	change *store.Change // nil unless this broker is the leader
 	loss   string
+
+	scanned scannedTitle
 }
 
 func (c *call) run(r *model.Registry, change *store.Change) ([]byte, error) {

@@ -60,8 +60,11 @@ func (c *call) hasTitle(subject string, op acl.Operation, title string, denies b
 		return !denies
 	}
 	matches := func(t schema.Type, text string) bool {
-		own, known := schema.TitleOf(t, text)
-		return known && own == title || !known && denies
+		if t != schema.JSON {
+			return false
+		}
+		own := c.titleOf(text)
+		return own.known && own.title == title || !own.known && denies
 	}
 	versions := c.State.Versions(subject)
 	if n := len(versions); n > 0 && matches(versions[n-1].Type, versions[n-1].Text) {
@@ -69,6 +72,25 @@ func (c *call) hasTitle(subject string, op acl.Operation, title string, denies b
 	}
 	submits := subject == c.subject && op != acl.AlterConfigs && (denies || len(versions) == 0)
 	return submits && matches(schema.Type(c.body.Get("schemaType").Str()), c.body.Get("schema").Str())
+}
+
+// A scannedTitle is the result of schema.TitleOf for a text.
+type scannedTitle struct {
+	text, title string
+	known       bool
+}
+
+// titleOf scans a JSON Schema at the request's cost. It keeps the last result, because each version of a subject needs the same one.
+func (c *call) titleOf(text string) scannedTitle {
+	if c.scanned.text != text {
+		c.scanned = scannedTitle{text: text}
+		buffers := 4 * len(text)
+		if c.Compiler.Charge(len(text)/4, buffers) == nil { // otherwise the request fails with the task's error
+			c.scanned.title, c.scanned.known = schema.TitleOf(schema.JSON, text)
+		}
+		_ = c.Compiler.Charge(0, -buffers)
+	}
+	return c.scanned
 }
 
 func (c *call) mayRead(subject string) bool {
