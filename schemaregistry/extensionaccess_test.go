@@ -174,7 +174,7 @@ func TestEveryExtensionObeysACLs(t *testing.T) {
 				name = fmt.Sprint(strings.Replace(row.key.Name(), "PartitionAssignments", "PartitionReassignments", 1), " tag ", row.tag)
 			}
 			tested = append(tested, name)
-			n.checkRoles(fmt.Sprintf("%s %.70q", name, row.value), row.permitted, onlyRoot, func(role string) (bool, string) {
+			n.checkRoles(fmt.Sprintf("%s %.70q", name, row.value), row.permitted, func(role string) (bool, string) {
 				if row.tag != 0 {
 					return n.requestAs(role, row.forController(), row.request())
 				}
@@ -202,11 +202,27 @@ func TestDeadLetterTopicNeedsWrite(t *testing.T) {
 				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "orders",
 				Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "errors.deadletterqueue.topic.name", Value: &topic}},
 			}}}
-			n.checkRoles(topic, permitted, onlyRoot, func(role string) (bool, string) { return n.requestAs(role, false, req) })
+			n.checkRoles(topic, permitted, func(role string) (bool, string) { return n.requestAs(role, false, req) })
 		}
 		f("orders.dlq", topicOwners)
 		f("dlq.other", onlyRoot)
 		f("dlq.other", topicOwners) // the group has it now
 		f("", topicOwners)
+	})
+}
+
+func TestExplanationHidesTopicsOfTopology(t *testing.T) {
+	withRoles(t, func(n *node) {
+		n.requestAs("root", false, &kmsg.StreamsGroupHeartbeatRequest{
+			Group: "orders.app", MemberID: "m", RebalanceTimeoutMillis: 60_000, ProcessID: new("p"),
+			ActiveTasks: []kmsg.TaskIDs{}, StandbyTasks: []kmsg.TaskIDs{}, WarmupTasks: []kmsg.TaskIDs{},
+			Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+				{SubtopologyID: "0", SourceTopics: []string{hidden + ".missing"}},
+			}},
+		})
+		req := extensionRow{key: kmsg.DescribeCluster, tag: extension.ExplainGroupTag, value: "orders.app"}.request()
+		n.checkRoles("explain", topicViewers, func(role string) (bool, string) { return n.requestAs(role, false, req) })
+		_, response := n.requestAs("root", false, req)
+		n.wantText(response, "the topics of its topology: ", hidden)
 	})
 }

@@ -77,16 +77,15 @@ func withRoles(t *testing.T, test func(*node), settings ...string) {
 	})
 }
 
-// checkRoles sends a request as each role. It checks who is permitted, and that only those in seesHidden get a hidden name.
-func (n *node) checkRoles(name, permitted, seesHidden string, send func(role string) (allowed bool, response string)) {
+// checkRoles sends a request as each role. It checks who is permitted, and that only the super user gets a hidden name.
+func (n *node) checkRoles(name, permitted string, send func(role string) (allowed bool, response string)) {
 	n.Helper()
 	for _, role := range roles {
-		in := func(set string) bool { return role == "root" || slices.Contains(strings.Fields(set), role) }
 		allowed, response := send(role)
-		if allowed != in(permitted) {
+		if allowed != (role == "root" || slices.Contains(strings.Fields(permitted), role)) {
 			n.Errorf("%s as %s: allowed is %v: %.200q", name, role, allowed, response)
 		}
-		if i := strings.Index(response, hidden); i >= 0 && !in(seesHidden) {
+		if i := strings.Index(response, hidden); i >= 0 && role != "root" {
 			n.Errorf("%s shows a hidden name to %s: %.200q", name, role, response[max(0, i-80):])
 		}
 	}

@@ -94,7 +94,7 @@ func TestEveryRegistryRouteObeysACLs(t *testing.T) {
 			tested = append(tested, row.route)
 			for _, subject := range subjects {
 				request := strings.NewReplacer("guids/{id}", "guids/"+stored.GUID, "{id}", "1", "{version}", "1", "{subject}", subject).Replace(row.route)
-				n.checkRoles(request, row.permitted, onlyRoot, func(role string) (bool, string) {
+				n.checkRoles(request, row.permitted, func(role string) (bool, string) {
 					got := signedIn(n.Client, role).Do(request, row.body)
 					repeated := role == "root" && strings.HasPrefix(request, "DELETE") && got.Status == http.StatusNotFound
 					if got.Status >= 300 && got.Status != http.StatusForbidden && !repeated {

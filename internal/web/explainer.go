@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/rpc"
@@ -37,6 +38,10 @@ func (e *Explainer) ExplainGroup(ctx context.Context, id string, mayDescribe fun
 	r, err := mergeViews(id, e.Groups.Views(ctx, id))
 	if err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(r.Topics, func(topic string) bool { return !mayDescribe(topic) }) {
+		r.Waits, _, _ = strings.Cut(r.Waits, ":")
+		r.Topics = nil
 	}
 	if s := r.Shares; s != nil {
 		all := len(s.Partitions)

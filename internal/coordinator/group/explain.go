@@ -42,6 +42,9 @@ type Explanation struct {
 	Waits      string           `json:"waits,omitempty"` // what the group is waiting for, other than members
 	Holdups    []BlockingMember `json:"holdups"`
 	Rebalances []Rebalance      `json:"rebalances"` // the most recent ones since this broker loaded the group
+
+	// Topics are those that Waits may name after its first colon.
+	Topics []string `json:"topics,omitempty"`
 }
 
 // rebalanceReason formats the reason for a rebalance from a member's action and the reason that its client gave, if

@@ -164,6 +164,9 @@ func (sg *streamsGroup) explain(s *Shard, g *group, e *Explanation) {
 	switch state := sg.currentState(); {
 	case state == NotReady:
 		e.Waits = "the topics of its topology"
+		if sg.Topology != nil {
+			e.Topics = sg.Topology.Topics()
+		}
 		for _, status := range sg.lastStatus {
 			if status.Code >= streams.MissingSourceTopics && status.Code <= streams.MissingInternalTopics {
 				e.Waits += ": " + status.Detail
