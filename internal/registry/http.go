@@ -47,7 +47,7 @@ func (s *Service) Handler(authenticate host.Authenticator) http.Handler {
 		default:
 			var held int64
 			err = s.withBody(w, r, userOf(caller), func(body []byte) {
-				resp, held = s.respondWithin(r.Context(), caller, extension.RegistryRequest{Method: r.Method, Target: r.URL.RequestURI(), Body: body})
+				resp, held = s.respondWithin(r.Context(), caller, extension.RegistryRequest{Method: r.Method, Target: targetOf(r), Body: body})
 			})
 			if held > 0 {
 				defer s.responses.Release(userOf(caller), held)
@@ -65,6 +65,19 @@ func (s *Service) Handler(authenticate host.Authenticator) http.Handler {
 		w.WriteHeader(resp.Status)
 		_, _ = w.Write(resp.Body) // the client has gone
 	})
+}
+
+// skipMapEntries is the parameter that sets model.Submission.SkipsMapEntries.
+const skipMapEntries = "skipMapEntries"
+
+// targetOf returns the path and the query of a request. Only a header tells the descriptors of Confluent's JavaScript client from
+// Python's, and it becomes a parameter because headers are not forwarded to the writer.
+func targetOf(r *http.Request) string {
+	target := *r.URL
+	if r.Method == http.MethodPost && strings.HasPrefix(r.Header.Get("Confluent-Client-Version"), "javascript/") {
+		target.RawQuery += "&" + skipMapEntries + "=true"
+	}
+	return target.RequestURI()
 }
 
 // negotiate returns the type of the response for an Accept header.

@@ -30,7 +30,7 @@ func (c *call) text(v *store.Version) (text string, err error) {
 			return "", model.Errorf(model.Forbidden, "This schema cannot be resolved, because an ACL denies Describe on the topic of a subject that it refers to.")
 		}
 		text, err = c.Compiler.Convert(c.State, v, func(s schema.Compiled) string { return s.(*avro.Schema).Resolved() })
-	case format != "stored" && v.Type == schema.Protobuf && protobuf.MayNeedRepair(v.Text):
+	case v.Type == schema.Protobuf && !c.flag("asStored") && protobuf.MayNeedRepair(v.Text):
 		// An invalid text is served as it is. If the request has run out of memory or time, chargeResponse fails.
 		repaired, _ := c.Compiler.Convert(c.State, v, func(s schema.Compiled) string { return s.(*protobuf.Schema).Repaired() })
 		text = cmp.Or(repaired, v.Text)
@@ -100,7 +100,7 @@ func (c *call) schemaByID() ([]byte, error) {
 		return nil, err
 	}
 	v := model.Best(holders, subject)
-	if !c.query.Has("format") && !c.query.Has("referenceFormat") && !c.flag("fetchMaxId") && len(v.Text) <= largeMessage {
+	if !c.query.Has("format") && !c.flag("asStored") && !c.query.Has("referenceFormat") && !c.flag("fetchMaxId") && len(v.Text) <= largeMessage {
 		return c.cachedEntry(v)
 	}
 	b, err := c.appendEntry(nil, v, false)

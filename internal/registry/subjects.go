@@ -85,6 +85,7 @@ func (c *call) referencedBy() ([]byte, error) {
 func (c *call) submission() (model.Submission, error) {
 	s, err := model.ParseSubmission(c.body)
 	s.Normalize, s.RestoreLost = c.flag("normalize"), c.flag("restoreLost")
+	s.SkipsMapEntries = c.flag(skipMapEntries)
 	return s, err
 }
 

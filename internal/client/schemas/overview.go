@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/parallel"
@@ -72,6 +73,11 @@ func (c *Client) Last(ctx context.Context, subject string) (*Schema, error) {
 	return s, err
 }
 
+// storedVersion is Version with the text to which the GUID belongs, even if gregor repairs that text for other clients.
+func (c *Client) storedVersion(ctx context.Context, subject string, version int32) (*Schema, error) {
+	return c.versionOf(ctx, subject, http.MethodGet, atVersion(subject, version).flag("deleted", true).flag("asStored", true), nil)
+}
+
 // History returns all versions of a subject in ascending order, including the soft-deleted ones.
 func (c *Client) History(ctx context.Context, subject string) ([]*Schema, error) {
 	all, err := c.Versions(ctx, subject, true)
@@ -85,7 +91,7 @@ func (c *Client) History(ctx context.Context, subject string) ([]*Schema, error)
 	listed := err == nil || IsNotFound(err) // a stale registry never says "not found", but its versions have the field Deleted
 	history := make([]*Schema, len(all))
 	for i, version := range all {
-		if history[i], err = c.Version(ctx, subject, version); err != nil {
+		if history[i], err = c.storedVersion(ctx, subject, version); err != nil {
 			return nil, fmt.Errorf("version %d of subject %q: %w", version, subject, err)
 		}
 		_, asked := store.Split(subject)

@@ -29,7 +29,7 @@ func (r *Registry) Check(subject string, number int32, s Submission) (messages [
 		return nil, nil
 	}
 	if number != 0 {
-		r.compile(c, s.Normalize, false)
+		r.compile(c, s, false)
 	}
 	if c.invalid != nil {
 		return nil, c.invalid

@@ -21,7 +21,7 @@ type meanings struct {
 }
 
 // compile sets the canonical text and the meanings, or else the reason why the candidate is invalid.
-func (r *Registry) compile(c *candidate, normalize, lenient bool) {
+func (r *Registry) compile(c *candidate, request Submission, lenient bool) {
 	config := r.Config(c.subject)
 	var s sized
 	source, err := sourceOf(r.State, store.ContextOf(c.subject), &c.Content)
@@ -33,10 +33,10 @@ func (r *Registry) compile(c *candidate, normalize, lenient bool) {
 			s, _ = r.Compiler.compile(c.Type, source)
 		}
 	}
-	if p, ok := s.Compiled.(*protobuf.Schema); ok && normalize && !lenient { // an import has records whose indexes must stay
-		s.Compiled = p.ForNormalizingClient()
+	if p, ok := s.Compiled.(*protobuf.Schema); ok && !lenient { // an import has records whose indexes must stay
+		s.Compiled = p.For(protobuf.Request{Normalize: request.Normalize, SkipsEntries: request.SkipsMapEntries, Lookup: c.anyOrder})
 	}
-	normalize = normalize || config.Get("normalize").IsTrue()
+	normalize := request.Normalize || config.Get("normalize").IsTrue()
 	if s.Compiled != nil {
 		err = cmp.Or(err, r.Compiler.print(s, func() {
 			c.compiled, c.Text = s.Compiled, s.Canonical(normalize)
@@ -94,11 +94,11 @@ func (r *Registry) means(c *candidate, v *store.Version) bool { return r.distanc
 // find returns the newest of the versions that are closest to the submitted schema, or nil. It compiles the candidate only if necessary.
 func (r *Registry) find(c *candidate, s Submission, versions []*store.Version) (closest *store.Version) {
 	if s.Normalize && c.Type == schema.Protobuf && strings.Contains(c.submitted, "map_entry") {
-		c.submitted = "" // the client does not count the map entries of its text; see ForNormalizingClient
+		c.submitted = "" // the client does not count the map entries of its text; see protobuf.Request
 	} else if v := c.newestWithText(versions); v != nil {
 		return v
 	}
-	r.compile(c, s.Normalize, s.ID > 0)
+	r.compile(c, s, s.ID > 0)
 	if v := c.newestWithText(versions); v != nil {
 		return v
 	}

@@ -118,7 +118,7 @@ func (r *Registry) importVersion(change *store.Change, subject string, s Submiss
 		return nil, err
 	}
 	if guid, ok := schema.ParseGUID(s.GUID); !ok || guid != c.Hash() || !slices.Contains([]schema.Type{schema.Avro, schema.Protobuf, schema.JSON}, c.Type) || c.Text == "" {
-		r.compile(c, s.Normalize, true)
+		r.compile(c, s, true)
 		if c.invalid != nil {
 			return nil, c.invalid
 		}

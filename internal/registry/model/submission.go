@@ -11,6 +11,9 @@ type Submission struct {
 	store.Content
 	Normalize bool
 
+	// SkipsMapEntries is set for a client whose message indexes do not count the map entries of its Protobuf descriptor.
+	SkipsMapEntries bool
+
 	// Version is the number that the schema must have or get, Latest if it must be or become the latest version, or 0.
 	Version int32
 

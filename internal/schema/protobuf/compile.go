@@ -32,8 +32,12 @@ func Compile(source schema.Source) (*Schema, error) {
 		return &Schema{File: f}, nil
 	}
 	// A descriptor is valid if the text that will be stored for it is.
+	available := c.budget.Spend(f.size/32) && c.budget.Take(f.size)
+	if !available {
+		return nil, c.budget.Err()
+	}
 	text := f.print(style{})
-	c.budget.Free(f.size)
+	c.budget.Free(2 * f.size)
 	if text == "" {
 		return nil, errors.New("the text is neither a .proto file nor a FileDescriptorProto with declarations")
 	}

@@ -63,6 +63,29 @@ func (l *linker) assignIndexes(scope *node) {
 	scope.messages = [countings][]*node{written, all, slices.DeleteFunc(slices.Clone(all), func(m *node) bool { return m.isEntry })}
 }
 
+// maySkipEntries reports whether map entries shift an index, but the text without them would still not select another message. Each
+// shifted index must be past the messages of that text, and right for a reader that counts as protoc does.
+func (f *File) maySkipEntries() (shifted bool) {
+	for scope := range f.nodes() {
+		if scope.kind != messageNode {
+			continue
+		}
+		all, others, before := scope.messages[asWritten], len(scope.messages[withoutEntry]), 0
+		for i, m := range all {
+			switch {
+			case m.isEntry:
+				before++
+			case before == 0 || !m.hasIndex:
+			case i < others || before < len(all)-others:
+				return false
+			default:
+				shifted = true
+			}
+		}
+	}
+	return shifted
+}
+
 // indexed returns the file whose messages the indexes select. As for Confluent's serializers, a file that consists of one public
 // import stands for that import.
 func (f *File) indexed() *File {

@@ -165,7 +165,7 @@ func (l *lexer) literal() (value, forWire string) {
 		l.unexpected("a string")
 	}
 	var a, b []byte
-	for l.atString() && l.charge(len(l.token)/8, 4*len(l.token)) {
+	for l.atString() && l.charge(len(l.token)/8, literalBytes(l.token)) {
 		content := l.token[1 : len(l.token)-1]
 		a, b = appendUnescaped(a, content, false), appendUnescaped(b, content, true)
 		l.next()

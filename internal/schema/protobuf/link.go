@@ -135,7 +135,7 @@ func (l *linker) declare(n *node) {
 }
 
 func (l *linker) linkType(n *node) {
-	if n.typeName == "" {
+	if n.typeName == "" || n.kind == extendNode && len(n.children) == 0 {
 		return
 	}
 	if n.parent.kind == extendNode {
@@ -151,6 +151,9 @@ func (l *linker) linkType(n *node) {
 		}
 	}
 	switch {
+	case n.target == nil && l.lenient && n.scope().isEntry: // Confluent's registry does not resolve the values of a map
+		n.valueKind = protoreflect.BytesKind
+		return
 	case n.target == nil:
 		l.unknownType(n)
 		return
@@ -211,7 +214,7 @@ func (f *File) extension(message string, number int32) *node {
 // adopt makes f the owner of its message, if that is a written-out map entry or a descriptor's group.
 func (l *linker) adopt(f *node) {
 	m := f.target
-	if f.kind != fieldNode || !f.isMessage() || l.users[m] != 1 || m.owner != nil || m.parent != f.scope() {
+	if f.kind != fieldNode || !f.isMessage() || l.users[m] != 1 && !f.isGroup() || m.owner != nil || m.parent != f.scope() {
 		return
 	}
 	key, value := m.numbered(1), m.numbered(2)

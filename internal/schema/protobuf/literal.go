@@ -77,6 +77,17 @@ func escape(s string, ascii bool) string {
 	return b.String()
 }
 
+// literalBytes returns the charge for a string literal: its two values, and its share of the canonical text.
+func literalBytes(literal string) int {
+	size := 4 * len(literal)
+	for _, c := range []byte(literal) {
+		if c < ' ' || c >= 0x7f { // it may be escaped
+			size += 4
+		}
+	}
+	return size
+}
+
 func quote(s string) string { return `"` + escape(s, !utf8.ValidString(s)) + `"` }
 
 // parseInteger returns a negative number in two's complement.

@@ -30,7 +30,8 @@ func (o *option) rank() int {
 
 // linkOptions finds the definitions of a declaration's options. As at Confluent's registry, they may be missing.
 func (l *linker) linkOptions(n *node) {
-	if len(n.options) == 0 {
+	if len(n.options) == 0 || n.kind == extendNode {
+		n.options = nil // Wire accepts options in an extend block, and drops them
 		return
 	}
 	definition := builtInFiles()["google/protobuf/descriptor.proto"].symbols["google.protobuf."+optionMessages[n.kind]]
@@ -49,6 +50,9 @@ func (l *linker) linkOptions(n *node) {
 	}
 	size := l.linkMembers(n.options, definition, scope)
 	l.charge((copies-1)*size/16, (copies-1)*size)
+	if slices.ContainsFunc(n.options, (*option).hasExtensionAfterField) {
+		n.options, l.needsRepair = fold(n.options), true
+	}
 	if n.kind != fieldNode {
 		return
 	}
@@ -70,6 +74,23 @@ func (l *linker) linkOptions(n *node) {
 }
 
 var fieldSettings = []string{"default", "json_name"}
+
+// hasExtensionAfterField reports whether an option has a name such as (a).b.(c), which Wire cannot read.
+func (o *option) hasExtensionAfterField() bool {
+	return o.form == pathForm && (!o.extension && o.members[0].extension || o.members[0].hasExtensionAfterField())
+}
+
+// fold replaces names with several parts by values in braces.
+func fold(options []*option) []*option {
+	options = slices.Concat((&printer{style: style{resolved: true, folded: true}}).byName(options)...)
+	for _, o := range options {
+		o.name = strings.TrimPrefix(o.fullName(), ".")
+		if o.hasMembers() {
+			o.form, o.members = messageForm, fold(o.members)
+		}
+	}
+	return options
+}
 
 // linkMembers finds fields in message, which may be nil. It returns an estimate of the options' printed size.
 func (l *linker) linkMembers(options []*option, message, scope *node) (size int) {

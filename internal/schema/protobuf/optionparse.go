@@ -138,12 +138,13 @@ func (p *parser) values(list []*option, named option, depth int) []*option {
 func (p *parser) members(o *option, end string, depth int) {
 	o.form = messageForm
 	for p.until(end) {
-		member := option{extension: p.accept("["), name: p.name()}
+		closing := map[string]string{"[": "]", "(": ")"}[p.token]
+		member := option{extension: p.accept("[") || p.accept("("), name: p.name()}
 		if member.extension && p.token == "/" { // the type URL of a google.protobuf.Any
 			member.name, p.needsRepair = member.name+p.next()+p.name(), true
 		}
 		if member.extension {
-			p.expect("]")
+			p.expect(closing)
 		}
 		switch p.token {
 		case "{":

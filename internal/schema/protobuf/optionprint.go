@@ -65,7 +65,7 @@ func (p *printer) merged(values []*option) []*option {
 		}
 		slices.SortStableFunc(values, func(a, b *option) int { return cmp.Compare(keys[a], keys[b]) })
 	}
-	singular := f != nil && !f.isRepeated() || p.meaning && f == nil && values[len(values)-1].form == pathForm
+	singular := f != nil && !f.isRepeated() || (p.meaning || p.folded) && f == nil && values[len(values)-1].form == pathForm
 	if len(values) == 1 || !singular || slices.ContainsFunc(values, func(o *option) bool { return !o.hasMembers() }) {
 		return values
 	}
@@ -160,7 +160,7 @@ func (p *printer) value(o *option) {
 		p.write("[]")
 	case p.meaning && isNumber:
 		p.write("#", strconv.FormatUint(bits, 16))
-	case o.form == stringForm && p.wireStrings:
+	case o.form == stringForm && p.asWire:
 		p.write(quote(cmp.Or(o.wireText, o.text)))
 	case o.form == stringForm:
 		p.write(quote(o.text))

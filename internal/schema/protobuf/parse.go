@@ -67,16 +67,20 @@ func (p *parser) declaration(in *node) {
 	inFile, inMessage := in.kind == fileNode, in.kind == messageNode
 	switch {
 	case p.accept(";"):
-	case in.kind != extendNode && p.accept("option"):
+	case p.accept("option"):
 		in.options = append(in.options, p.option()...)
 		p.expect(";")
-	case inFile && in.fullName == "" && p.accept("package"):
+	case inFile && p.accept("package"):
 		in.fullName = p.name()
 		p.expect(";")
 	case inFile && p.accept("import"):
 		n := add(importNode, "")
-		n.public = !p.accept("weak") && p.accept("public")
-		n.name, _ = p.literal()
+		n.weak, n.public = p.accept("weak"), p.accept("public")
+		if p.atWord() {
+			n.name = p.next()
+		} else {
+			n.name, _ = p.literal()
+		}
 		p.expect(";")
 	case inFile && p.accept("service"):
 		p.body(add(serviceNode, p.name()))

@@ -11,12 +11,13 @@ import (
 // A style says how a file is printed. The zero value keeps the spelling of names and options.
 type style struct {
 	resolved    bool // full names, map fields, and sorted imports, ranges and options
+	folded      bool // merge the parts of an option even if its definition is missing
 	sorted      bool // fields and constants by number
-	skipEntries bool // written-out map entries do not count in the message indexes
+	skipEntries bool // map entries do not count in the message indexes
 
 	// These give the input of a digest, which need not be a valid text.
 	meaning     bool // one spelling for each value, and no layout
-	wireStrings bool // strings as Wire reads them
+	asWire      bool // strings as Wire reads them, and no weak imports
 	keptOnly    bool // only the options that Confluent's registry takes from a descriptor
 	sortedFully bool // constants as Confluent's registry sorts them, which can change the default
 }
@@ -70,7 +71,7 @@ func (p *printer) file(f *File) {
 	var imports []string
 	for _, public := range []string{"", "public "} {
 		for _, n := range root.all(importNode) {
-			if n.public == (public != "") {
+			if n.public == (public != "") && (!n.weak || !p.asWire) {
 				imports = append(imports, public+quote(n.name))
 			}
 		}
@@ -134,7 +135,7 @@ func (p *printer) isInline(m *node) bool { return m.inline || m.isEntry && p.res
 
 // messagesOf returns the messages that need a declaration or a placeholder.
 func (p *printer) messagesOf(scope *node) []*node {
-	list := slices.DeleteFunc(slices.Clone(scope.messages[asWritten]), func(m *node) bool { return p.skipEntries && m.isEntry && !m.inline })
+	list := slices.DeleteFunc(slices.Clone(scope.messages[asWritten]), func(m *node) bool { return p.skipEntries && m.isEntry && p.isInline(m) })
 	for len(list) > 0 && p.isInline(list[len(list)-1]) {
 		list = list[:len(list)-1]
 	}

@@ -13,18 +13,36 @@ import (
 // A Schema is a compiled Protobuf schema. It implements schema.Compiled.
 type Schema struct {
 	*File
-	fromDescriptor    bool
-	normalizingClient bool
+	fromDescriptor bool
+	request        Request
 }
 
-// ForNormalizingClient returns the schema as a client means it that asks for normalization. Confluent's Java serializer then sends
-// written-out map entries as usual, but does not count them in its message indexes.
-func (s *Schema) ForNormalizingClient() *Schema { return &Schema{s.File, s.fromDescriptor, true} }
+// A Request has what affects the meaning of a submitted schema.
+type Request struct {
+	// Normalize is set if the client itself asks for normalization. Confluent's Java serializer then sends written-out map entries
+	// as usual, but does not count them in its message indexes.
+	Normalize bool
+	// SkipsEntries is set if the client does not count the map entries of a descriptor.
+	SkipsEntries bool
+	// Lookup is set if the client fails without a match, instead of getting a new version.
+	Lookup bool
+}
+
+// For returns the schema as the client of a request means it.
+func (s *Schema) For(r Request) *Schema { return &Schema{s.File, s.fromDescriptor, r} }
+
+// skipsEntries reports whether the client's message indexes do not count the map entries that have an index in s.
+func (s *Schema) skipsEntries() bool {
+	if s.fromDescriptor {
+		return s.request.SkipsEntries
+	}
+	return s.request.Normalize && !s.keepsOrder
+}
 
 // Canonical implements schema.Compiled. The text has no comments of the source, and a fixed layout and order of declarations. With
 // normalize, fields are sorted by number, names are fully qualified, and all maps are written as map fields.
 func (s *Schema) Canonical(normalize bool) string {
-	return s.print(style{resolved: normalize, sorted: normalize, skipEntries: normalize && s.normalizingClient})
+	return s.print(style{resolved: normalize, sorted: normalize, skipEntries: s.skipsEntries()})
 }
 
 func (f *File) print(s style) string {
@@ -33,13 +51,21 @@ func (f *File) print(s style) string {
 	return text.String()
 }
 
-// Meanings implements schema.Compiled. Each digest covers the message indexes. A second one describes what Confluent's registry
-// stores, if that loses something.
-func (s *Schema) Meanings(normalize bool) []schema.Digest {
-	own := style{resolved: true, sorted: normalize, meaning: true, skipEntries: s.normalizingClient}
-	lossy := own
-	lossy.wireStrings, lossy.keptOnly, lossy.sortedFully = !s.fromDescriptor, s.fromDescriptor, normalize && s.normalizingClient
-	return slices.Compact([]schema.Digest{s.digest(own), s.digest(lossy)})
+// Meanings implements schema.Compiled. Each digest covers the message indexes, and is followed by the digest of what Confluent's
+// registry stores for it, if that loses something.
+func (s *Schema) Meanings(normalize bool) (digests []schema.Digest) {
+	countings := []bool{s.skipsEntries()}
+	// A lookup also finds a descriptor as it was sent, and a text without the entries if no index then selects another message.
+	if s.request.Lookup && (s.fromDescriptor && s.skipsEntries() || !s.skipsEntries() && s.maySkipEntries()) {
+		countings = append(countings, !s.skipsEntries())
+	}
+	for _, skip := range countings {
+		own := style{resolved: true, sorted: normalize, meaning: true, skipEntries: skip}
+		lossy := own
+		lossy.asWire, lossy.keptOnly, lossy.sortedFully = !s.fromDescriptor, s.fromDescriptor, normalize && s.request.Normalize
+		digests = append(digests, s.digest(own), s.digest(lossy))
+	}
+	return slices.Compact(digests)
 }
 
 func (f *File) digest(s style) schema.Digest {
@@ -51,9 +77,9 @@ func (f *File) digest(s style) schema.Digest {
 }
 
 // MayNeedRepair reports cheaply whether a stored text may have an option that an earlier gregor has printed in a way that Wire
-// cannot read, such as "{ gte : - 90 }" or "1e+06".
+// cannot read, such as "{ gte : - 90 }", "1e+06" or "(a).b.(c)".
 func MayNeedRepair(text string) bool {
-	return strings.Contains(text, " = { ") || strings.Contains(text, "e+")
+	return strings.Contains(text, " = { ") || strings.Contains(text, "e+") || strings.Contains(text, ".(")
 }
 
 // Repaired returns the text of the schema, or its canonical text if Wire cannot read that.

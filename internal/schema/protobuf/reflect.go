@@ -37,6 +37,7 @@ type reflector struct {
 	file     *descriptorpb.FileDescriptorProto
 	known    map[*node]protoreflect.Descriptor
 	external map[protoreflect.FullName]protoreflect.Descriptor
+	ranges   map[*node][]*descriptorpb.DescriptorProto_ExtensionRange
 	err      error
 }
 
@@ -53,6 +54,7 @@ func (r *reflector) FindDescriptorByName(name protoreflect.FullName) (protorefle
 
 func reflectFile(f *File) (map[*node]protoreflect.Descriptor, error) {
 	r := &reflector{known: map[*node]protoreflect.Descriptor{}, external: map[protoreflect.FullName]protoreflect.Descriptor{}}
+	r.ranges = map[*node][]*descriptorpb.DescriptorProto_ExtensionRange{}
 	files := protoregistry.GlobalFiles
 	if f.builtIn == nil {
 		r.file = &descriptorpb.FileDescriptorProto{
@@ -184,10 +186,11 @@ func (r *reflector) message(m *node) *descriptorpb.DescriptorProto {
 		}
 	}
 	for _, f := range m.within(extendNode) {
-		inRange := func(r *descriptorpb.DescriptorProto_ExtensionRange) bool {
-			return *r.Start <= f.number && f.number < *r.End
-		}
-		if slices.ContainsFunc(extensionRanges(f.parent.target), inRange) && f.label != protoreflect.Required && f.number/1000 != 19 {
+		_, inRange := slices.BinarySearchFunc(r.extensionRanges(f.parent.target), f.number, func(r *descriptorpb.DescriptorProto_ExtensionRange, n int32) int {
+			return cmp.Compare(min(max(n, *r.Start), *r.End-1), n)
+		})
+		reserved := f.number >= int32(protowire.FirstReservedNumber) && f.number <= int32(protowire.LastReservedNumber)
+		if inRange && !reserved && f.label != protoreflect.Required {
 			field := r.field(f, names)
 			field.JsonName, field.Extendee = nil, r.refer(m.file, f.parent.target)
 			d.Extension = append(d.Extension, field)
@@ -196,7 +199,7 @@ func (r *reflector) message(m *node) *descriptorpb.DescriptorProto {
 	for _, o := range oneofs {
 		d.OneofDecl = append(d.OneofDecl, &descriptorpb.OneofDescriptorProto{Name: names.take(o.name)})
 	}
-	d.ExtensionRange = extensionRanges(m)
+	d.ExtensionRange = r.extensionRanges(m)
 	if m.isEntry {
 		r.markEntry(m, d)
 	}
@@ -212,7 +215,11 @@ func (r *reflector) markEntry(m *node, d *descriptorpb.DescriptorProto) {
 }
 
 // extensionRanges omits the ranges that overlap a field or another range.
-func extensionRanges(m *node) (ranges []*descriptorpb.DescriptorProto_ExtensionRange) {
+func (r *reflector) extensionRanges(m *node) []*descriptorpb.DescriptorProto_ExtensionRange {
+	ranges, known := r.ranges[m]
+	if known {
+		return ranges
+	}
 	end := int32(1)
 	for _, n := range slices.SortedFunc(slices.Values(m.within(extensionsNode)), compareNumbers) {
 		last := min(n.last, m.highestNumber())
@@ -221,6 +228,7 @@ func extensionRanges(m *node) (ranges []*descriptorpb.DescriptorProto_ExtensionR
 			end, ranges = last+1, append(ranges, &descriptorpb.DescriptorProto_ExtensionRange{Start: &n.number, End: new(last + 1)})
 		}
 	}
+	r.ranges[m] = ranges
 	return ranges
 }
 

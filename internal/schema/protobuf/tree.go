@@ -65,12 +65,12 @@ const (
 
 // A node is a declaration, as it was written.
 type node struct {
-	kind      nodeKind
-	label     protoreflect.Cardinality // of a field; 0 if it has none
-	valueKind protoreflect.Kind        // of a field
-	public    bool                     // of an import
-	stream    bool                     // of an argument
-	depth     uint8                    // the number of messages that are or enclose the node
+	kind         nodeKind
+	label        protoreflect.Cardinality // of a field; 0 if it has none
+	valueKind    protoreflect.Kind        // of a field
+	public, weak bool                     // of an import
+	stream       bool                     // of an argument
+	depth        uint8                    // the number of messages that are or enclose the node
 
 	position     int32 // in the text
 	number, last int32 // only a range has last
