@@ -84,7 +84,12 @@ func (c *Client) automaticTopics(ctx context.Context, s *clusterState) (names []
 	if err != nil {
 		return nil
 	}
-	for _, t := range config.InternalTopics {
+	topics := config.InternalTopics
+	builtIn, _ := c.HasRegistry(ctx) // after a failure, _schemas keeps its replicas
+	if builtIn {
+		topics = append(slices.Clip(topics), config.SchemasTopic)
+	}
+	for _, t := range topics {
 		setByOperator := func(broker kadm.ResourceConfig) bool {
 			_, isGregor := findConfig(kadm.ResourceConfigs{broker}, ManualFactorsKey)
 			factor, described := findConfig(kadm.ResourceConfigs{broker}, t.FactorKey) // a plugin's key is described only if it is set

@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
@@ -11,6 +13,15 @@ import (
 // Registry returns a client for the cluster's built-in schema registry. It uses the connections of c, so it needs no URL and
 // has the same principal. Its methods return schemas.ErrNoRegistry if the cluster has none.
 func (c *Client) Registry() *schemas.Client { return schemas.New(c.callRegistry) }
+
+// HasRegistry reports whether the cluster has the built-in registry, so that the brokers manage _schemas.
+func (c *Client) HasRegistry(ctx context.Context) (bool, error) {
+	_, err := c.callRegistry(ctx, schemas.Request{Method: http.MethodGet, Target: "/"})
+	if errors.Is(err, schemas.ErrNoRegistry) {
+		return false, nil
+	}
+	return err == nil, err
+}
 
 // Registry is Client.Registry for a program that may not need it: it connects on first use. The caller must call release.
 func (b Brokers) Registry() (_ *schemas.Client, release func()) {

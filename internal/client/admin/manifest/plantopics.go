@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // partitionsPerRequest limits the partitions that one request creates. Controllers accept 10,000.
@@ -77,7 +78,13 @@ func (p *planner) topics(ctx context.Context) error {
 		t := &p.manifest.topics[i]
 		outline, exists := unlisted[t.name]
 		delete(unlisted, t.name)
-		if !exists {
+		skip, err := p.skips(ctx, t.name, exists)
+		if err != nil {
+			return err
+		}
+		if skip {
+			p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf("topic %s is internal, so its entry is ignored; use gregor topics alter to change it", t.name))
+		} else if !exists {
 			creations.add(admin.CreateOptions{Partitions: int32(cmp.Or(t.partitions, -1)), ReplicationFactor: int16(cmp.Or(t.replicas, -1)), Configs: t.configs}, t)
 		} else if o := p.differences(t, outline, overrides[t.name]); o.Partitions+o.Replicas+len(o.Configs) > 0 {
 			changes.add(o, t)
@@ -95,6 +102,18 @@ func (p *planner) topics(ctx context.Context) error {
 	}
 	maps.DeleteFunc(unlisted, func(name string, _ admin.TopicOutline) bool { return !isPrunable(name) })
 	return p.pruneTopics(ctx, unlisted)
+}
+
+// skips reports whether a topic's entry is ignored. Earlier releases exported _schemas with the replicas of their own cluster, so a
+// file never changes that topic. It may create it for a registry other than the built-in one.
+func (p *planner) skips(ctx context.Context, name string, exists bool) (bool, error) {
+	switch {
+	case topic.IsRegular(name):
+		return false, nil
+	case exists:
+		return true, nil
+	}
+	return p.client.HasRegistry(ctx)
 }
 
 // differences returns the changes that an existing topic needs.
