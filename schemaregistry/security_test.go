@@ -2,8 +2,6 @@ package schemaregistry_test
 
 import (
 	"bytes"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -164,24 +162,8 @@ func TestTLSAndClientCertificates(t *testing.T) {
 		n.check(err)
 		otherCA, err := certs.NewCA("ca")
 		n.check(err)
-		cert, key, err := ca.Issue(certs.Leaf{Name: "node", Hosts: []string{"n1"}})
-		n.check(err)
-		n.startSecured("gregor.registry.tls=true", "listener.name.gregor_registry.ssl.client.auth=requested", "ssl.keystore.type=PEM", "ssl.truststore.type=PEM",
-			"ssl.keystore.key="+string(key), "ssl.keystore.certificate.chain="+string(cert), "ssl.truststore.certificates="+string(ca.CertPEM()))
-		client := func(issuer *certs.CA) registrytest.Client {
-			config := &tls.Config{RootCAs: x509.NewCertPool()}
-			config.RootCAs.AppendCertsFromPEM(ca.CertPEM())
-			if issuer != nil {
-				cert, key, err := issuer.Issue(certs.Leaf{Name: "erin"})
-				n.check(err)
-				pair, err := tls.X509KeyPair(cert, key)
-				n.check(err)
-				config.Certificates = []tls.Certificate{pair}
-			}
-			c := registrytest.New(n, "https://n1:8081", n.cluster.Dial)
-			c.Transport.(*http.Transport).TLSClientConfig = config
-			return c
-		}
+		n.startWithTLS(ca)
+		client := func(issuer *certs.CA) registrytest.Client { return n.tlsClient(ca, issuer) }
 		wantPrincipal(client(ca), "User:CN=erin")
 		wantPrincipal(basic(client(nil), "alice", "pw-alice"), "User:alice")
 		client(nil).WantError("GET /subjects", "", 40101)

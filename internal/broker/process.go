@@ -90,7 +90,7 @@ func (b *Broker) mountConsole(c *config.Broker) error {
 	}
 	node := consolenode.New(c, consolenode.Options{
 		Listeners: b.listeners, HTTPAddr: b.HTTPAddr(), HTTPURL: b.HTTPURL(), Network: b.env.Network, Channels: b.channels, Logger: b.logger,
-		Running: b.running, Limiter: b.limiter.Load, Image: func() *metadata.Image { return b.quorum.Image() },
+		Running: b.running, Entrance: b.entrance(c), Image: func() *metadata.Image { return b.quorum.Image() },
 		ListenersOf: func(ctx context.Context, id int32) (string, error) { return b.peers.Listeners(ctx, id) },
 	})
 	console, err := b.process.Console(node)

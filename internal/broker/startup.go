@@ -243,7 +243,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 }
 
 func (b *Broker) serveRegistry(_ context.Context, c *config.Broker) error {
-	b.registry.Serve(c)
+	b.registry.Serve(b.entrance(c))
 	return nil
 }
 

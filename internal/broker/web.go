@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"net/url"
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
@@ -51,9 +52,14 @@ func (b *Broker) serveWeb(_ context.Context, c *config.Broker) error {
 	}
 	b.started.OnStop("HTTP", b.web.Shutdown) // stops late, so that the closing of logs can be monitored
 	if b.http != nil {
-		b.web.ServeTCP(b.http, b.channels.WebAccess(c, b.running))
+		b.web.ServeTCP(b.http, b.entrance(c).WebAccess(b.running))
 	}
 	return nil
+}
+
+// entrance returns the rules for who may sign in over HTTP. The listeners must be bound.
+func (b *Broker) entrance(c *config.Broker) channels.Entrance {
+	return b.channels.Entrance(c, b.listeners, func(addr netip.Addr) bool { return b.limiter.Load().Excludes(addr) })
 }
 
 // serveSocket adds the metrics that need the log directories, and opens gregor.sock. Startup continues if the directory

@@ -36,7 +36,11 @@ func (s *Service) Handler(authenticate host.Authenticator) http.Handler {
 		contentType, acceptable := negotiate(r.Header.Get("Accept"))
 		var resp extension.RegistryResponse
 		caller, err := authenticate(r)
+		limit, limited := errors.AsType[host.LimitError](err)
 		switch {
+		case limited:
+			w.Header().Set("Retry-After", limit.RetryAfter())
+			err = model.Errorf(http.StatusTooManyRequests, "Authentication failed: %v", err)
 		case err != nil:
 			w.Header().Set("WWW-Authenticate", `Basic realm="schema registry"`)
 			err = model.Errorf(model.Unauthorized, "Authentication failed: %v", err)

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http"
 	"net/url"
@@ -79,10 +80,17 @@ func (a Access) handler(h http.Handler) http.Handler {
 	if a.Token.Reveal() == "" {
 		return h
 	}
+	var attempts Attempts // apart from those of users, whose failures must not stop the monitoring
 	want := sha256.Sum256([]byte(a.Token.Reveal()))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-		if got := sha256.Sum256([]byte(token)); strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(got[:], want[:]) == 1 {
+		var ok bool
+		var err error
+		if strings.EqualFold(scheme, "Bearer") {
+			got := sha256.Sum256([]byte(token))
+			ok, err = attempts.Verify(r, "", func() bool { return subtle.ConstantTimeCompare(got[:], want[:]) == 1 })
+		}
+		if ok {
 			h.ServeHTTP(w, r)
 			return
 		}
@@ -90,6 +98,11 @@ func (a Access) handler(h http.Handler) http.Handler {
 		// request body.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now())
 		w.Header().Set("Connection", "close")
+		if limit, ok := errors.AsType[LimitError](err); ok {
+			w.Header().Set("Retry-After", limit.RetryAfter())
+			writeError(w, statusErrorf(http.StatusTooManyRequests, "%v", limit))
+			return
+		}
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		writeError(w, statusErrorf(http.StatusUnauthorized, "authentication failed: send the broker's gregor.http.token as a bearer token"))
 	})

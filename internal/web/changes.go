@@ -2,19 +2,9 @@ package web
 
 import (
 	"context"
-	"crypto/x509"
 	"mime"
-	"net"
 	"net/http"
-	"net/netip"
 )
-
-// A Remote describes the sender of a request on the TCP listener.
-type Remote struct {
-	Addr         netip.Addr
-	Local        bool                // it connected to a loopback address, and not through a proxy that identifies itself
-	Certificates []*x509.Certificate // the chain that it presented in the TLS handshake, if any
-}
 
 // cleanPath is the only route that changes the broker and is served on the TCP listener.
 const cleanPath = "/clean"
@@ -41,7 +31,7 @@ func (a Access) restrict(h http.Handler) http.Handler {
 		case contentType != "application/json":
 			writeError(w, statusErrorf(http.StatusUnsupportedMediaType, "the request needs the header Content-Type: application/json"))
 		default:
-			permit := func(topic string) error { return a.MayAlterTopic(remoteOf(r), topic) }
+			permit := func(topic string) error { return a.MayAlterTopic(RemoteOf(r), topic) }
 			h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), permitKey{}, permit)))
 		}
 	})
@@ -54,19 +44,6 @@ func hasHeader(r *http.Request, names ...string) bool {
 		}
 	}
 	return false
-}
-
-func remoteOf(r *http.Request) (remote Remote) {
-	peer, _ := netip.ParseAddrPort(r.RemoteAddr)
-	remote.Addr = peer.Addr().Unmap()
-	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok && !ForwardingOf(r).Proxied {
-		own, _ := netip.ParseAddrPort(local.String())
-		remote.Local = own.Addr().IsLoopback() && remote.Addr.IsLoopback()
-	}
-	if r.TLS != nil {
-		remote.Certificates = r.TLS.PeerCertificates
-	}
-	return remote
 }
 
 // authorizeChange returns a 403 error unless the sender of r may change a topic.

@@ -1,6 +1,7 @@
 package channels
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -14,7 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security"
-	"github.com/gregor-kafka/gregor/internal/security/sasl"
+	"github.com/gregor-kafka/gregor/internal/web"
 )
 
 // Registry is the listener name whose ssl.* keys apply to gregor.registry.listener.
@@ -32,28 +33,20 @@ func registryListener(c *config.Broker) (l config.Listener, enabled bool, _ erro
 
 // A RegistryAccess decides who the clients of the schema registry are. It is safe for concurrent use.
 type RegistryAccess struct {
-	channel   *Channel       // nil without TLS
-	servers   []*sasl.Server // of the listeners whose users may authenticate
+	Entrance
+	channel   *Channel // nil without TLS
+	loopback  bool     // otherwise a client that seems local may have come through a sidecar proxy
 	anonymous bool
-	delay     time.Duration // after a failure
-	cs        *Set
+	attempts  web.Attempts
 }
 
 // RegistryAccess returns the access rules of gregor.registry.listener. Clients need credentials if they need them on any listener,
 // because an open listener is often meant only for the brokers.
-func (cs *Set) RegistryAccess(c *config.Broker) *RegistryAccess {
-	own, _, _ := registryListener(c) // validated at startup
-	listeners, _ := c.Listeners()
-	listeners = slices.DeleteFunc(slices.Clone(listeners), func(l config.Listener) bool { return l.Controller })
-	a := &RegistryAccess{channel: cs.Find(Registry), delay: c.Milliseconds("connection.failed.authentication.delay.ms"), cs: cs}
-	a.anonymous = c.Bool("gregor.registry.anonymous") || !slices.ContainsFunc(listeners, func(l config.Listener) bool { return !AllowsAnonymous(c, l) })
-	for _, l := range listeners {
-		// A loopback listener may accept credentials that are unsafe elsewhere, such as unsigned tokens.
-		if ch := cs.Find(l.Name); ch != nil && ch.SASL != nil && (own.Loopback() || !l.Loopback()) {
-			a.servers = append(a.servers, ch.SASL)
-		}
-	}
-	return a
+func (e Entrance) RegistryAccess() *RegistryAccess {
+	own, _, _ := registryListener(e.config) // validated at startup
+	e.applications = true
+	secured := slices.ContainsFunc(e.listeners, func(l boundListener) bool { return !AllowsAnonymous(e.config, l.Listener) })
+	return &RegistryAccess{Entrance: e, channel: e.cs.Find(Registry), loopback: own.Loopback(), anonymous: !secured || e.config.Bool("gregor.registry.anonymous")}
 }
 
 // secureRegistry gives gregor.registry.listener a channel if it uses TLS, and warns of unsafe settings.
@@ -65,18 +58,20 @@ func (cs *Set) secureRegistry(ctx context.Context, c *config.Broker) error {
 	if err := cs.addChannel(ctx, c, l, true); err != nil {
 		return err
 	}
-	a := cs.RegistryAccess(c)
+	a := cs.Entrance(c, nil, func(netip.Addr) bool { return false }).RegistryAccess()
+	usable, _ := a.Listeners(web.Remote{Browser: web.Browser{Local: a.loopback}})
+	passwords := slices.ContainsFunc(usable, usesSASL)
 	certificates := l.Protocol.TLS() && c.Channel(Registry).String("ssl.client.auth") != "none"
 	warn := func(what, remedy string) {
 		cs.logger.Warn(what, "listener", config.RegistryListenerKey, "remedy", remedy+": docs/schema-registry.md#security")
 	}
 	switch {
-	case !a.anonymous && len(a.servers) == 0 && !certificates:
-		warn("no client can authenticate to the schema registry", "set gregor.registry.tls=true and ssl.client.auth, or use SASL on a listener with the same reach")
+	case !a.anonymous && !passwords && !certificates:
+		warn("no client can authenticate to the schema registry", "set gregor.registry.tls=true and ssl.client.auth, or use SASL on a listener with the same reach that is not the inter-broker listener")
 	case l.Loopback():
 	case a.anonymous && cs.Authorizer == nil:
 		warn("the schema registry has no authentication: any client that reaches it can change and delete schemas", "listen on 127.0.0.1, or use SASL_SSL and authorizer.class.name")
-	case len(a.servers) > 0 && !l.Protocol.TLS():
+	case passwords && !l.Protocol.TLS():
 		warn("passwords and tokens are sent to the schema registry unencrypted", "gregor.registry.tls=true")
 	}
 	return nil
@@ -95,41 +90,61 @@ var (
 	errBadCredentials = errors.New("the user, the password or the token is not valid")
 )
 
-// Authenticate identifies a client by its Authorization header, or else by its certificate. A cluster without users ignores the
-// header, so that clients that were set up for another registry keep working.
+func usesSASL(l config.Listener) bool { return l.Protocol.SASL() }
+
+// Authenticate identifies a client by its Authorization header, or else by its certificate. Without a SASL listener for the client, it
+// ignores the header, so that clients that were set up for another registry keep working.
 func (a *RegistryAccess) Authenticate(r *http.Request) (caller security.Caller, err error) {
-	if address, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
-		caller.Addr = address.Addr().Unmap()
+	from := web.RemoteOf(r)
+	from.Local, caller.Addr = from.Local && a.loopback, from.Peer
+	if err := a.checkAddress(from.Browser); err != nil {
+		return caller, err
 	}
+	var usable []config.Listener
+	var reason error
+	if slices.ContainsFunc(a.listeners, func(l boundListener) bool { return l.Protocol.SASL() }) { // spares verifying the certificate again
+		usable, reason = a.Listeners(from)
+	}
+	passwords := slices.ContainsFunc(usable, usesSASL)
+	needsBoth := passwords && !slices.ContainsFunc(usable, func(l config.Listener) bool { return !usesSASL(l) || !a.cs.NeedsCertificate(l.Name) })
 	switch {
-	case len(a.servers) > 0 && r.Header.Get("Authorization") != "":
-		if caller.Principal = a.checkHeader(r); caller.Principal == "" {
-			user, _, _ := r.BasicAuth()
-			a.cs.logger.Info("authentication failed", "listener", config.RegistryListenerKey, "host", caller.Addr, "user", user[:min(len(user), 256)])
-			_ = backoff.Sleep(r.Context(), a.delay) // the client has gone
-			err = errBadCredentials
-		}
-	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0:
+	case passwords && r.Header.Get("Authorization") != "":
+		caller.Principal, err = a.signIn(r, usable)
+	case len(from.Certificates) > 0 && !needsBoth:
 		caller.Principal, err = a.channel.TLS.Load().Principal(*r.TLS)
 	case a.anonymous:
 		caller.Principal = security.Anonymous
+	case needsBoth:
+		err = errors.New("send a password or a token in addition to the certificate, as on the Kafka listeners")
+	case !passwords && reason != nil:
+		err = reason
 	default:
 		err = errNoCredentials
 	}
 	return caller, err
 }
 
-func (a *RegistryAccess) checkHeader(r *http.Request) (p security.Principal) {
+// signIn checks the Authorization header against the users of some listeners, within the limit on failures.
+func (a *RegistryAccess) signIn(r *http.Request, listeners []config.Listener) (p security.Principal, _ error) {
 	user, password, basic := r.BasicAuth()
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	for _, server := range a.servers {
+	accepts := func(l config.Listener) bool {
 		switch {
-		case p != "":
+		case !usesSASL(l):
 		case basic:
-			p = server.CheckPassword(r.Context(), user, password, time.Now())
+			p = a.cs.Find(l.Name).SASL.CheckPassword(r.Context(), user, password, time.Now())
 		case strings.EqualFold(scheme, "Bearer"):
-			p = server.CheckToken(r.Context(), strings.TrimSpace(token), time.Now())
+			p = a.cs.Find(l.Name).SASL.CheckToken(r.Context(), strings.TrimSpace(token), time.Now())
 		}
+		return p != ""
 	}
-	return p
+	ok, err := a.attempts.Verify(r, cmp.Or(user, token), func() bool { return slices.ContainsFunc(listeners, accepts) })
+	if ok {
+		return p, nil
+	}
+	if err == nil {
+		a.cs.logger.Info("authentication failed", "listener", config.RegistryListenerKey, "host", web.BrowserOf(r).Peer, "user", user[:min(len(user), 256)])
+	}
+	_ = backoff.Sleep(r.Context(), a.config.Milliseconds("connection.failed.authentication.delay.ms")) // the client has gone
+	return "", cmp.Or(err, errBadCredentials)
 }

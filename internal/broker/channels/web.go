@@ -3,7 +3,6 @@ package channels
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -11,7 +10,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
-	"github.com/gregor-kafka/gregor/internal/security/tlsconf"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -43,15 +41,15 @@ func (cs *Set) SecureWeb(ctx context.Context, c *config.Broker) error {
 }
 
 // WebAccess returns the access rules of gregor.http.listener. running reports whether the node serves clients.
-func (cs *Set) WebAccess(c *config.Broker, running func() bool) web.Access {
-	a := web.Access{Token: security.Hide(c.String("gregor.http.token"))}
+func (e Entrance) WebAccess(running func() bool) web.Access {
+	a := web.Access{Token: security.Hide(e.config.String("gregor.http.token"))}
 	a.MayAlterTopic = func(remote web.Remote, topic string) error {
 		if !running() { // the ACLs may not be loaded
 			return errors.New("the broker is starting or shutting down")
 		}
-		return cs.MayAlterTopic(c, remote, topic)
+		return e.MayAlterTopic(remote, topic)
 	}
-	if ch := cs.Find(Web); ch != nil {
+	if ch := e.cs.Find(Web); ch != nil {
 		a.TLS = func() *tls.Config { return ch.TLS.Load().Server() }
 	}
 	return a
@@ -63,50 +61,33 @@ var errNoPrincipal = errors.New("this broker's Kafka listeners would not accept 
 // MayAlterTopic decides whether the sender of an HTTP request may force the compaction of a topic. It may if it could
 // alter the topic's configs through one of the Kafka listeners, which has the same effect. gregor.http.token grants
 // nothing here, because monitoring systems have it.
-func (cs *Set) MayAlterTopic(c *config.Broker, remote web.Remote, topic string) error {
-	principal, ok := cs.principalOf(c, remote)
+func (e Entrance) MayAlterTopic(remote web.Remote, topic string) error {
+	principal, ok := e.principalOf(remote)
 	if !ok {
 		return errNoPrincipal
 	}
 	action := acl.Action{Operation: acl.AlterConfigs, Type: acl.Topic, Name: topic}
-	if cs.Authorizer != nil && !cs.Authorizer.Authorize(&security.Caller{Principal: principal, Addr: remote.Addr}, action, "POST /clean", new(acl.Memo)) {
+	if e.cs.Authorizer != nil && !e.cs.Authorizer.Authorize(&security.Caller{Principal: principal, Addr: remote.Peer}, action, "POST /clean", new(acl.Memo)) {
 		return fmt.Errorf("authorization failed: %s needs the AlterConfigs permission on topic %s", principal, topic)
 	}
-	cs.logger.Info("forced compaction requested over HTTP", "topic", topic, "by", principal, "host", remote.Addr)
+	e.cs.logger.Info("forced compaction requested over HTTP", "topic", topic, "by", principal, "host", remote.Peer)
 	return nil
 }
 
 // principalOf returns the principal that the sender of an HTTP request would have on a client listener that it can
 // reach. ok is false if no listener would accept it.
-func (cs *Set) principalOf(c *config.Broker, remote web.Remote) (p security.Principal, ok bool) {
-	listeners, _ := c.Listeners() // validated at startup
+func (e Entrance) principalOf(remote web.Remote) (p security.Principal, ok bool) {
+	listeners, _ := e.Listeners(remote)
 	for _, l := range listeners {
-		if l.Controller || l.Protocol.SASL() || l.Loopback() && !remote.Local {
+		if l.Protocol.SASL() {
 			continue
 		}
 		if l.Protocol.TLS() {
-			if named, accepted := certificatePrincipal(cs.Find(l.Name).TLS.Load(), remote.Certificates); accepted {
+			if named := e.cs.certificatePrincipal(l.Name, remote.Certificates); named != "" {
 				return named, true
 			}
 		}
-		ok = ok || AllowsAnonymous(c, l)
+		ok = ok || AllowsAnonymous(e.config, l)
 	}
 	return security.Anonymous, ok
-}
-
-// certificatePrincipal applies a listener's truststore and principal mapping rules to a client's certificate chain.
-func certificatePrincipal(listener *tlsconf.Context, chain []*x509.Certificate) (_ security.Principal, accepted bool) {
-	server := listener.Server()
-	if len(chain) == 0 || server.ClientAuth == tls.NoClientCert {
-		return "", false
-	}
-	o := x509.VerifyOptions{Roots: server.ClientCAs, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	for _, certificate := range chain[1:] {
-		o.Intermediates.AddCert(certificate)
-	}
-	if _, err := chain[0].Verify(o); err != nil {
-		return "", false
-	}
-	p, err := listener.Principal(tls.ConnectionState{PeerCertificates: chain})
-	return p, err == nil
 }

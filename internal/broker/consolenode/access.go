@@ -1,15 +1,13 @@
 package consolenode
 
 import (
-	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/web"
@@ -23,43 +21,16 @@ func (n *consoleNode) Listeners(from web.Browser) (offered []web.ClientListener,
 	if !n.opts.Running() { // the ACLs may not be loaded
 		return nil, errors.New("the broker is starting or shutting down")
 	}
-	var reason error
+	usable, reason := n.opts.Entrance.Listeners(web.Remote{Browser: from}) // the console lacks the key of the browser's certificate
 	for _, l := range n.listeners {
-		if err := n.checkListener(l, from); err != nil {
-			reason = cmp.Or(reason, err)
-			continue
+		if slices.ContainsFunc(usable, func(u config.Listener) bool { return u.Name == l.Name }) {
+			offered = append(offered, n.describe(l))
 		}
-		offered = append(offered, n.describe(l))
 	}
 	if offered == nil {
 		return nil, reason
 	}
 	return offered, nil
-}
-
-// checkListener returns an error if a browser's user could not be assumed to reach a listener, or the console cannot use it.
-func (n *consoleNode) checkListener(l clientListener, from web.Browser) error {
-	public := func(o clientListener) bool { return o.Name != l.Name && !o.addr().IsLoopback() }
-	switch addr := l.addr(); {
-	case n.needsCertificate(l):
-		return fmt.Errorf("listener %s requires a client certificate, and the console does not have your private key", l.Name)
-	case from.Local:
-	case addr.IsLoopback():
-		return fmt.Errorf("listener %s accepts only clients on the broker's machine, and your browser is elsewhere", l.Name)
-	case l.Name == n.config.InterBrokerListener() && slices.ContainsFunc(n.listeners, public): // usually behind a firewall
-		return fmt.Errorf("listener %s is reserved for other brokers", l.Name)
-	case !addr.IsUnspecified() && addr != from.Reached && !from.Peer.IsLoopback(): // the peer may be a proxy on this machine
-		return fmt.Errorf("listener %s is on another network interface than the one that your browser has reached", l.Name)
-	}
-	return nil
-}
-
-func (n *consoleNode) needsCertificate(l clientListener) bool {
-	if !l.Protocol.TLS() {
-		return false
-	}
-	auth := n.opts.Channels.Find(l.Name).TLS.Load().Server().ClientAuth
-	return auth == tls.RequireAnyClientCert || auth == tls.RequireAndVerifyClientCert
 }
 
 // addr returns the address that the listener is bound to.
@@ -76,7 +47,7 @@ func (n *consoleNode) describe(l clientListener) web.ClientListener {
 		d.Mechanisms, d.DelegationTokens = n.opts.Channels.Find(l.Name).SASL.Mechanisms(), n.config.TokenKey() != ""
 		d.SubjectClaim = n.config.Channel(l.Name).OfMechanism("OAUTHBEARER").String("sasl.oauthbearer.sub.claim.name")
 	} else if i := slices.IndexFunc(n.listeners, func(o clientListener) bool {
-		return o.Name == n.config.InterBrokerListener() && o.Protocol == l.Protocol && !n.needsCertificate(o)
+		return o.Name == n.config.InterBrokerListener() && o.Protocol == l.Protocol && !n.opts.Channels.NeedsCertificate(o.Name)
 	}); i >= 0 {
 		via = n.listeners[i]
 	}
@@ -91,13 +62,7 @@ func (n *consoleNode) CheckAddress(from web.Browser, p security.Principal) error
 	if from.Local {
 		return nil
 	}
-	addr := from.Peer
-	if from.Proxied {
-		addr = netip.Addr{}
-	}
-	if n.opts.Limiter().Excludes(addr) {
-		return errors.New("some addresses have a max.connections.per.ip of 0, and yours may be among them")
-	}
+	addr := from.Addr()
 	if n.opts.Channels.Authorizer.IsSuper(&security.Caller{Principal: p}) {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/web"
@@ -36,14 +37,18 @@ func TestConsoleOffersOnlyReachableListeners(t *testing.T) {
 			t.Error("a broker that is not running offers listeners")
 		}
 		running = true
+		var bound []hostenv.Listener
 		all, _ := c.Listeners()
 		for _, l := range all {
 			address := l.Addr()
 			if l.Host == "" {
 				address = "[::]" + address
 			}
-			n.listeners = append(n.listeners, clientListener{l, hostenv.Listener{Socket: boundSocket{addr: address}}})
+			socket := hostenv.Listener{Name: l.Name, Socket: boundSocket{addr: address}}
+			bound, n.listeners = append(bound, socket), append(n.listeners, clientListener{l, socket})
 		}
+		n.opts.Channels = new(channels.Set)
+		n.opts.Entrance = n.opts.Channels.Entrance(c, bound, func(netip.Addr) bool { return false })
 		offered, err := n.Listeners(from)
 		var got string
 		for _, l := range offered {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
-	"github.com/gregor-kafka/gregor/internal/broker/connlimit"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -21,11 +20,11 @@ type Options struct {
 	HTTPAddr, HTTPURL string
 	Network           hostenv.Network
 	Channels          *channels.Set
+	Entrance          channels.Entrance
 	Logger            *slog.Logger
 
-	Running func() bool               // reports whether the broker serves clients
-	Limiter func() *connlimit.Limiter // returns nil until then
-	Image   func() *metadata.Image    // called only after Limiter has returned a limiter
+	Running func() bool            // reports whether the broker serves clients
+	Image   func() *metadata.Image // called only after Running has returned true
 
 	// ListenersOf returns the value of another broker's key listeners. It is called only after Running has returned true.
 	ListenersOf func(ctx context.Context, broker int32) (string, error)

@@ -147,14 +147,14 @@ func (n *Node) Apply(d *metadata.Delta) {
 }
 
 // Serve begins to answer requests on the listener.
-func (n *Node) Serve(c *config.Broker) {
+func (n *Node) Serve(entrance channels.Entrance) {
 	if n != nil && progress.Enabled(n.o.Quorum.Image()) {
 		n.registry.Start()
 	}
 	if n == nil || n.listener == nil {
 		return
 	}
-	access := n.o.Channels.RegistryAccess(c)
+	access := entrance.RegistryAccess()
 	handler := n.registry.Handler(access.Authenticate)
 	var open atomic.Int64
 	base, cancel := context.WithCancel(context.Background())

@@ -50,7 +50,7 @@ type shared struct {
 	renderer renderer
 	sessions *sessions
 	links    links
-	attempts attempts
+	attempts web.Attempts
 	reads    readLimiter   // the searches, downloads and tails of all sessions
 	streams  chan struct{} // one element for each open event stream
 }

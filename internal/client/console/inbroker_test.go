@@ -310,14 +310,14 @@ func TestConsoleGainsNothingFromTheBrokersAddress(t *testing.T) {
 
 func TestFailedSignInsAreLimited(t *testing.T) {
 	withBrokerConsole(t, 1, "SASL_PLAINTEXT", "connection.failed.authentication.delay.ms=0", func(f *brokerFixture) {
-		for range attemptBurst + 1 {
+		for range web.AttemptBurst + 1 {
 			f.signIn("alice")
 		}
-		for range attemptBurst {
+		for range web.AttemptBurst {
 			f.trySignIn("alice", "wrong").hasStatus(http.StatusUnauthorized)
 		}
 		f.trySignIn("alice", "pw-alice").hasStatus(http.StatusTooManyRequests)
-		time.Sleep(attemptInterval)
+		time.Sleep(web.AttemptInterval)
 		f.signIn("alice")
 
 		f.browser, f.cookie = "2001:db8::1", nil
@@ -325,7 +325,7 @@ func TestFailedSignInsAreLimited(t *testing.T) {
 			return f.do(setHeaders(f.request(http.MethodPost, "sign-in?format=json", url.Values{}),
 				"X-Forwarded-For", fmt.Sprint("198.51.100.", i), "X-Forwarded-Proto", "https"))
 		}
-		for i := range attemptBurst * proxyFactor {
+		for i := range web.AttemptBurst * web.PeerFactor {
 			forwarded(i).hasStatus(http.StatusBadRequest)
 		}
 		f.browser = "2001:db8::2"

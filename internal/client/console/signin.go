@@ -86,9 +86,10 @@ func (r *request) useLink(token string) error {
 
 // postSignIn starts a session with credentials, or has a new link printed.
 func postSignIn(r *request) (*page, error) {
-	forgive, err := r.console.attempts.begin(r)
+	forgive, err := r.console.attempts.Begin(r.http)
 	if err != nil {
-		return r.signInPage(err), nil
+		r.w.Header().Set("Retry-After", web.LimitError{}.RetryAfter())
+		return r.signInPage(&statusError{err, http.StatusTooManyRequests}), nil
 	}
 	if show := r.console.options.PrintLink; show != nil && r.http.PostForm.Has("print") {
 		show()

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/web"
 )
 
 // withHeaders makes all further requests have headers, given as pairs of name and value.
@@ -89,13 +91,13 @@ func TestFurtherLinkIsPrinted(t *testing.T) {
 		}
 		f.wantSession(false)
 		f.page("sign-in").shows("Print a new link")
-		for i := range attemptBurst {
+		for i := range web.AttemptBurst {
 			if r := f.post("sign-in", url.Values{"print": {"link"}}).shows("A new link is in the terminal"); strings.Contains(r.body, printed[i][len("sign-in?token="):]) {
 				f.Error("the page contains the token")
 			}
 		}
 		f.post("sign-in", url.Values{"print": {"link"}}).hasStatus(http.StatusTooManyRequests)
-		if len(printed) != attemptBurst {
+		if len(printed) != web.AttemptBurst {
 			f.Errorf("%d links were printed", len(printed))
 		}
 		f.cookie = f.get(printed[0]).cookie()

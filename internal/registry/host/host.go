@@ -60,6 +60,12 @@ type Status struct {
 // An Authenticator identifies the sender of an HTTP request.
 type Authenticator func(*http.Request) (security.Caller, error)
 
+// A LimitError from an Authenticator means that the sender has failed too often.
+type LimitError interface {
+	error
+	RetryAfter() string // the value of the header Retry-After
+}
+
 // A Node is the broker of a registry.
 type Node struct {
 	Cluster
