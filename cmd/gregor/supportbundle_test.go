@@ -74,6 +74,7 @@ func TestSupportBundleHasNoSecretsOrRecords(t *testing.T) {
 		"ssl.keystore.password=" + plant("keystore"), "ssl.keystore.key=" + plant("key"), "delegation.token.secret.key=" + plant("tokenkey"),
 		"gregor.http.token=" + plant("http"), "sasl.kerberos.kinit.cmd=login -p " + plant("command"), "vendor.license=" + plant("unknown"),
 		"sasl.oauthbearer.token.endpoint.url=http://id:" + plant("user") + "@" + store.Listener.Addr().String() + "/" + plant("path") + "?key=" + plant("query"),
+		"sasl.oauthbearer.jwks.endpoint.url=" + store.URL + "/" + plant("keyspath") + "?a=" + plant("keysquery"),
 	} {
 		args = append(args, "--set", setting)
 	}
@@ -119,7 +120,7 @@ func TestSupportBundleHasNoSecretsOrRecords(t *testing.T) {
 	files["standard output"] = output
 	for name, want := range map[string]string{
 		"standard output": ", complete", "manifest.json": `"complete": true`, "cluster/topics.json": `"orders"`, "cluster/groups.json": `"billing"`,
-		"nodes/1/configs.json": "http://[hidden]@127.0.0.1", "nodes/1/metrics.txt": "go_goroutines", "nodes/1/goroutines.txt": "internal/wire",
+		"nodes/1/configs.json": store.URL + "/[hidden]", "nodes/1/metrics.txt": "go_goroutines", "nodes/1/goroutines.txt": "internal/wire",
 		"nodes/1/heap.pprof": "inuse_space", "nodes/1/cpu.pprof": "nanoseconds", "local/1/health.json": `"running"`, "local/1/heap.pprof": "inuse_space",
 	} {
 		if !strings.Contains(files[name], want) {

@@ -10,10 +10,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
 // tryPassword returns the status of a request from one address. The correct password is "right".
@@ -35,7 +35,7 @@ func tryPassword(a *Attempts, user, password, forwarded string) int {
 }
 
 func TestAttempts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var a Attempts
 		// f sends 200 requests at once, with their number in place of #, and counts those that have a status.
 		f := func(user, password, forwarded string, status int, want int32) {
@@ -84,7 +84,7 @@ func TestAttempts(t *testing.T) {
 }
 
 func TestTokenGuessesAreLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		h := Access{Token: security.Hide("hush")}.handler(http.NotFoundHandler())
 		f := func(header string, want int) {
 			t.Helper()

@@ -31,7 +31,7 @@ type boundListener struct {
 	addr netip.Addr
 }
 
-func (l boundListener) loopback() bool { return l.Loopback() || l.addr.IsLoopback() }
+func (l boundListener) loopback() bool { return l.addr.IsLoopback() }
 
 // Entrance returns the rules for the given client listeners. excludes is connlimit.Limiter.Excludes.
 func (cs *Set) Entrance(c *config.Broker, bound []hostenv.Listener, excludes func(netip.Addr) bool) Entrance {
@@ -42,6 +42,8 @@ func (cs *Set) Entrance(c *config.Broker, bound []hostenv.Listener, excludes fun
 		if i := slices.IndexFunc(bound, func(b hostenv.Listener) bool { return b.Name == l.Name }); i >= 0 {
 			socket, _ := netip.ParseAddrPort(bound[i].Socket.Addr().String())
 			addr = socket.Addr().Unmap().WithZone("")
+		} else if l.Loopback() {
+			addr = netip.IPv6Loopback()
 		}
 		if !l.Controller {
 			e.listeners = append(e.listeners, boundListener{l, addr})
@@ -91,7 +93,7 @@ func (e Entrance) checkReach(l boundListener, from web.Browser) error {
 		return fmt.Errorf("listener %s accepts only clients on the broker's machine", l.Name)
 	case l.Name == e.config.InterBrokerListener() && slices.ContainsFunc(e.listeners, alternative): // usually behind a firewall
 		return fmt.Errorf("listener %s is reserved for other brokers", l.Name)
-	case !l.addr.IsUnspecified() && l.addr != from.Reached && !from.Peer.IsLoopback(): // the peer may be a proxy on this machine
+	case !from.Local && !l.addr.IsUnspecified() && l.addr != from.Reached && !from.Peer.IsLoopback(): // the peer may be a proxy on this machine
 		return fmt.Errorf("listener %s is on another network interface than the one that you have reached", l.Name)
 	}
 	return nil
