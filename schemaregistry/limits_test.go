@@ -27,7 +27,7 @@ func TestLimits(t *testing.T) {
 			n.WantError(register, `{"x":`+nested("[", "", "]", 10_000)+"}", 400, "500")
 			n.WantError(register, schema(nested(`{"type":"array","items":`, `"int"`, "}", 10_000)), 42201, "500")
 			n.WantError(register, schema(nested(`{"not":`, "{}", "}", 10_000), jsonSchema), 42201, "500")
-			n.WantError(register, schema(nested("message M {", "", "}", 10_000), protobuf), 42201, "500")
+			n.WantError(register, schema(nested("message M {", "", "}", 10_000), protobuf), 42201, "31 levels")
 			n.WantError(register, schema(`"int"`, `"references":[`+strings.Repeat(reference+",", 1000)+reference+"]"), 42201, "1000 references")
 			n.WantError(register, schema(`"int"`, `"metadata":{"properties":{"p":"`+incompressible+`"}}`), 42209, "does not fit")
 			n.WantError("POST /subjects/"+strings.Repeat("s", 1001)+"/versions", schema(`"int"`), 42208, "the limit is 1000")

@@ -21,7 +21,7 @@ func TestEachSerializerGetsItsMessageIndexes(t *testing.T) {
 		n.takeOver(versionRecord("confluent", 1, 1, withEntry), versionRecord("gregor", 1, 2, schema(orderWithMap, protobuf)))
 		javascript := n.With("Confluent-Client-Version", "javascript/1.10.1")
 		n.WantID("confluent", descriptor, 1)
-		javascript.Want("POST /subjects/confluent", descriptor, `{"id":1}`)
+		javascript.WantError("POST /subjects/confluent", descriptor, 40403)
 		n.Want("POST /subjects/confluent/versions?normalize=true", withEntry, `{"id":2}`)
 
 		n.WantError("POST /subjects/gregor", descriptor, 40403)

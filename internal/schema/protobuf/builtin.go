@@ -22,18 +22,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/schema/protobuf/standard"
 )
 
-// standardFiles has the files that need no reference, by path. They are linked at their first use, once for the whole process.
-var standardFiles struct {
-	sync.Once
-	byPath map[string]*File
-}
+// builtInFiles returns the files that need no reference, by path. They are linked at their first use, and are immutable.
+var builtInFiles = sync.OnceValue(linkBuiltInFiles)
 
-func builtInFiles() map[string]*File {
-	standardFiles.Do(linkBuiltInFiles)
-	return standardFiles.byPath
-}
-
-func linkBuiltInFiles() {
+func linkBuiltInFiles() map[string]*File {
 	files := map[string]*File{}
 	add := func(f *File, err error) *File {
 		for n := range f.nodes() { // descriptor.proto, which defines options, is one of these files
@@ -58,7 +50,7 @@ func linkBuiltInFiles() {
 	for path, text := range standard.Sources() {
 		add(Parse(path, text))
 	}
-	standardFiles.byPath = files
+	return files
 }
 
 // isWellKnown reports whether an import is a file of Protobuf itself, which a reference cannot replace.

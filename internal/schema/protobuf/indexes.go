@@ -63,8 +63,8 @@ func (l *linker) assignIndexes(scope *node) {
 	scope.messages = [countings][]*node{written, all, slices.DeleteFunc(slices.Clone(all), func(m *node) bool { return m.isEntry })}
 }
 
-// maySkipEntries reports whether map entries shift an index, but the text without them would still not select another message. Each
-// shifted index must be past the messages of that text, and right for a reader that counts as protoc does.
+// maySkipEntries reports whether map entries shift an index, but neither way of counting then selects another declared message.
+// Each shifted index must be past the messages of the text without entries, and right for a reader that counts as protoc does.
 func (f *File) maySkipEntries() (shifted bool) {
 	for scope := range f.nodes() {
 		if scope.kind != messageNode {

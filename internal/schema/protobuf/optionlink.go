@@ -34,7 +34,8 @@ func (l *linker) linkOptions(n *node) {
 		n.options = nil // Wire accepts options in an extend block, and drops them
 		return
 	}
-	definition := builtInFiles()["google/protobuf/descriptor.proto"].symbols["google.protobuf."+optionMessages[n.kind]]
+	definitions, _ := l.find("google/protobuf/descriptor.proto") // it is built in
+	definition := definitions.symbols["google.protobuf."+optionMessages[n.kind]]
 	if first := n.options[0]; first.form == encodedForm {
 		decoded := slices.DeleteFunc(l.decodeOptions(definition, []byte(first.text), 0), func(o *option) bool { return o.is("uninterpreted_option") })
 		slices.SortStableFunc(decoded, func(a, b *option) int { return a.rank() - b.rank() })

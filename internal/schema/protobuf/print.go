@@ -255,7 +255,7 @@ func (p *printer) ranges(before string, list *node) {
 			p.write(before, quote(n.name))
 		case n.number == n.last:
 			p.write(before, first)
-		case n.last >= list.parent.highestNumber():
+		case n.last >= list.parent.highestNumber() && list.parent.kind != enumNode: // for Wire, max is always the highest field number
 			p.write(before, first, " to max")
 		default:
 			p.write(before, first, " to ", strconv.Itoa(int(n.last)))

@@ -55,8 +55,7 @@ func (f *File) print(s style) string {
 // registry stores for it, if that loses something.
 func (s *Schema) Meanings(normalize bool) (digests []schema.Digest) {
 	countings := []bool{s.skipsEntries()}
-	// A lookup also finds a descriptor as it was sent, and a text without the entries if no index then selects another message.
-	if s.request.Lookup && (s.fromDescriptor && s.skipsEntries() || !s.skipsEntries() && s.maySkipEntries()) {
+	if s.request.Lookup && (s.fromDescriptor || !s.skipsEntries()) && s.maySkipEntries() { // the other messages are still usable
 		countings = append(countings, !s.skipsEntries())
 	}
 	for _, skip := range countings {
