@@ -39,13 +39,31 @@ consumer, share and streams groups. To show or change the configs of a group, us
 offsets can be deleted only for whole topics.`,
 		Args:    cobra.MatchAll(cobra.MinimumNArgs(2), selections(1, new([]admin.Selection))),
 		Example: "  gregor groups delete-offsets billing refunds orders:0,1",
-	}, avoidHanging(1, destructive(render.Changes, func(c *call) ([]admin.Change, error) {
-		return c.client.PreviewDeleteOffsets(c.ctx, c.args[0], c.args[1:]...)
-	}, show(render.DeletedOffsets, func(c *call) ([]topic.Partition, error) {
-		return c.client.DeleteOffsets(c.ctx, c.args[0], c.args[1:]...)
-	}))))
+	}, avoidHanging(1, deleteGroupOffsets))
 	addChangeFlags(deleteGroups, deleteOffsets)
 	return f.Command
+}
+
+func deleteGroupOffsets(c *call) error {
+	var confirmed []admin.TopicOutline
+	preview := func(c *call) (_ []admin.Change, err error) {
+		var names []string
+		for _, arg := range c.args[1:] {
+			name, _, _ := strings.Cut(arg, ":")
+			names = append(names, name)
+		}
+		confirmed, err = c.client.PinTopics(c.ctx, names...)
+		if err != nil {
+			return nil, err
+		}
+		return c.client.PreviewDeleteOffsets(c.ctx, c.args[0], c.args[1:]...)
+	}
+	return destructive(render.Changes, preview, show(render.DeletedOffsets, func(c *call) ([]topic.Partition, error) {
+		if err := c.client.CheckSameTopics(c.ctx, confirmed...); err != nil {
+			return nil, err
+		}
+		return c.client.DeleteOffsets(c.ctx, c.args[0], c.args[1:]...)
+	}))(c)
 }
 
 // avoidHanging returns an action that changes the groups in its first n arguments without waiting for brokers that hang.

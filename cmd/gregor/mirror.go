@@ -122,7 +122,7 @@ Without --execute the command only prints its plan.
 
 If the copy is right and the source is wrong, use failover instead.`,
 		Example: "  gregor mirror recover old\n  gregor mirror recover old --topics orders --execute",
-	}, func(c *call) error {
+	}, onSameMirror(func(c *call) error {
 		c.unlimited("the brokers to compare the failed partitions with the source")
 		execute := isSet(c.cmd, "execute")
 		asks := execute && c.interactive()
@@ -146,7 +146,7 @@ If the copy is right and the source is wrong, use failover instead.`,
 			return c.say("the partitions follow the source again; `gregor set-aside list` shows what was set aside")
 		}
 		return c.say(notExecuted)
-	})
+	}))
 	addTopicsPattern(cmd, &topics)
 	addExecuteFlags("recover the partitions", cmd)
 }
@@ -162,7 +162,18 @@ func addMirrorDelete(f *adminFamily) {
 		Long: `Delete a mirror, and keep its promoted topics. The command fails if a topic is not promoted, unless
 --delete-topics allows it to delete that topic with its records. The source is not changed.`,
 		Example: "  gregor mirror delete old\n  gregor mirror delete trial --delete-topics",
-	}, destructive(render.MirrorDeletion, run(false), show(render.MirrorDeletion, run(true))))
+	}, onSameMirror(destructive(render.MirrorDeletion, run(false), show(render.MirrorDeletion, run(true)))))
 	cmd.Flags().Bool("delete-topics", false, "also delete the topics that are not promoted")
 	addChangeFlags(cmd)
+}
+
+// onSameMirror returns an action that applies only to the mirror that has the name in the first argument now.
+func onSameMirror(run action) action {
+	return func(c *call) (err error) {
+		c.client, err = c.client.PinMirror(c.ctx, c.args[0])
+		if err != nil {
+			return err
+		}
+		return run(c)
+	}
 }

@@ -19,7 +19,7 @@ does not need the source. --keep makes the drill a real failover, with all that 
 
 Without --execute the command only prints its plan. If it is interrupted, repeat it.`,
 		Example: "  gregor mirror drill dr --execute\n  gregor mirror drill dr --end --execute",
-	}, func(c *call) error {
+	}, onSameMirror(func(c *call) error {
 		switch {
 		case isSet(c.cmd, "end"):
 			return endDrill(c)
@@ -27,7 +27,7 @@ Without --execute the command only prints its plan. If it is interrupted, repeat
 			return runPromotion(c, mirroring.KeepDrill, "")
 		}
 		return runPromotion(c, mirroring.Drill, topics)
-	})
+	}))
 	addTopicsPattern(cmd, &topics)
 	cmd.Flags().Bool("end", false, "undo the drill, and continue to copy")
 	cmd.Flags().Bool("keep", false, "make the drill a real failover")

@@ -13,7 +13,7 @@ import (
 func addMirrorPromotions(f *adminFamily) {
 	add := func(cmd *cobra.Command, action mirroring.Action) *cobra.Command {
 		var topics string
-		f.add(cmd, func(c *call) error { return runPromotion(c, action, topics) })
+		f.add(cmd, onSameMirror(func(c *call) error { return runPromotion(c, action, topics) }))
 		addTopicsPattern(cmd, &topics)
 		addExecuteFlags("make the topics writable", cmd)
 		return cmd

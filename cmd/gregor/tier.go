@@ -36,6 +36,9 @@ which exist only on the brokers. It includes the active segment, which is upload
 		if err != nil {
 			return err
 		}
+		for _, warning := range status.Warnings {
+			c.warn(warning)
+		}
 		if err := write(c, render.TierStatus, status); err != nil || status.Healthy() {
 			return err
 		}

@@ -72,25 +72,24 @@ A topic with the config gregor.deletion.protection=true cannot be deleted.`,
 }
 
 func deleteTopics(c *call, purge bool) error {
+	plan, err := c.client.PlanTopicDeletion(c.ctx, purge, c.args...)
+	if err != nil {
+		return err
+	}
 	preview := func(c *call) ([]admin.Change, error) { return c.client.PreviewDeleteTopics(c.ctx, c.args...) }
 	if ok, err := approve(c, render.Changes, preview); !ok {
 		return err
 	}
-	if purge {
-		return show(render.DeletedTopics, func(c *call) ([]string, error) {
-			deleted, err := c.client.DeleteAndPurgeTopics(c.ctx, c.args...)
-			if len(deleted) > 0 {
-				c.warn(c.client.PurgeDelay(c.ctx))
-			}
-			return deleted, err
-		})(c)
-	}
 	var deleted []string
-	err := show(render.DeletedTopics, func(c *call) (_ []string, err error) {
-		deleted, err = c.client.DeleteTopics(c.ctx, c.args...)
+	err = show(render.DeletedTopics, func(c *call) (_ []string, err error) {
+		deleted, err = c.client.ApplyTopicDeletion(c.ctx, plan)
 		return deleted, err
 	})(c)
-	if len(deleted) > 0 && c.format == render.Text && isTerminal(c.out) {
+	switch {
+	case len(deleted) == 0:
+	case purge:
+		c.warn(c.client.PurgeDelay(c.ctx))
+	case c.format == render.Text && isTerminal(c.out):
 		mentionUndelete(c, deleted)
 	}
 	return err

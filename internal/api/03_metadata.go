@@ -46,6 +46,9 @@ func (s *Server) metadata(ctx context.Context, r *Request, w *wire.Response) err
 	default:
 		named, err = m.namedTopics(ctx, req)
 	}
+	if err == nil {
+		err = m.addHidden(req, resp)
+	}
 	if err != nil {
 		return err
 	}

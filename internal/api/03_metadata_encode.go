@@ -58,7 +58,10 @@ func (m *metadataBuilder) appendTail(b []byte, resp *kmsg.MetadataResponse) []by
 	if m.version >= 13 {
 		b = binary.BigEndian.AppendUint16(b, uint16(resp.ErrorCode))
 	}
-	return m.appendTags(b)
+	if !m.flexible() {
+		return b
+	}
+	return resp.UnknownTags.AppendEach(binary.AppendUvarint(b, uint64(resp.UnknownTags.Len())))
 }
 
 // A describedTopic is one topic of a response.

@@ -28,6 +28,7 @@ func (s *Server) listGroups(ctx context.Context, r *Request, req *kmsg.ListGroup
 			})
 		}
 	}
+	s.addHiddenGroups(r, req, resp)
 	return resp, nil
 }
 

@@ -1,12 +1,17 @@
 package api
 
 import (
+	"bytes"
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -14,7 +19,9 @@ import (
 // A recordDeletion is the part of a DeleteRecords request that concerns one partition.
 type recordDeletion struct {
 	id        topic.Partition
+	topicID   []byte // from extension.TopicIDTag; nil for any topic with the name
 	offset    int64
+	advanced  bool // the log start offset was lower
 	partition *replica.Partition
 	err       error
 	result    *kmsg.DeleteRecordsResponseTopicPartition
@@ -24,10 +31,10 @@ type recordDeletion struct {
 // therefore takes one round of follower fetches, regardless of its number of partitions.
 func (s *Server) deleteRecords(ctx context.Context, r *Request, req *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error) {
 	deadline := time.Now().Add(time.Duration(req.TimeoutMillis) * time.Millisecond)
-	var once merged[int64]
+	var once merged[*kmsg.DeleteRecordsRequestTopicPartition]
 	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			once.add(t.Topic, p.Partition, p.Offset)
+		for i, p := range t.Partitions {
+			once.add(t.Topic, p.Partition, &t.Partitions[i])
 		}
 	}
 	resp := kmsg.NewPtrDeleteRecordsResponse()
@@ -35,11 +42,14 @@ func (s *Server) deleteRecords(ctx context.Context, r *Request, req *kmsg.Delete
 	for _, t := range once.topics {
 		results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.partitions))
 		for i, p := range t.partitions {
-			deletions = append(deletions, recordDeletion{id: topic.Partition{Topic: t.name, Partition: p.index}, offset: p.value, result: &results[i]})
+			d := recordDeletion{id: topic.Partition{Topic: t.name, Partition: p.index}, offset: p.value.Offset, result: &results[i]}
+			d.topicID, _ = extension.Find(&p.value.UnknownTags, extension.TopicIDTag)
+			deletions = append(deletions, d)
 		}
 		resp.Topics = append(resp.Topics, kmsg.DeleteRecordsResponseTopic{Topic: t.name, Partitions: results})
 	}
 	s.pool.Each(len(deletions), func(i int) { s.beginDeletion(r, &deletions[i]) }) // each may wait for a sync
+	s.auditDeletions(r, deletions)
 	s.syncDeletions(deletions)
 	for _, d := range deletions {
 		low := int64(-1)
@@ -72,7 +82,29 @@ func (s *Server) beginDeletion(r *Request, d *recordDeletion) {
 		d.err = errInternalTopic
 		return
 	}
-	if d.partition, d.err = s.Replicas.Partition(d.id); d.err == nil {
-		d.offset, d.err = d.partition.BeginDeleteRecords(d.offset)
+	d.partition, d.err = s.Replicas.Partition(d.id)
+	if d.err != nil {
+		return
+	}
+	if id := d.partition.TopicID(); d.topicID != nil && !bytes.Equal(d.topicID, id[:]) {
+		d.err = kerr.UnknownTopicID
+		return
+	}
+	start, _, _ := d.partition.Range(replica.NoEpoch) // the deletion reports the error
+	d.offset, d.err = d.partition.BeginDeleteRecords(d.offset)
+	d.advanced = d.err == nil && d.offset > start
+}
+
+// auditDeletions logs one line per topic, because Kafka Streams deletes records from many partitions twice a minute.
+func (s *Server) auditDeletions(r *Request, deletions []recordDeletion) {
+	var starts []string
+	for i, d := range deletions {
+		if d.advanced {
+			starts = append(starts, fmt.Sprintf("%d:%d", d.id.Partition, d.offset))
+		}
+		if starts != nil && (i+1 == len(deletions) || deletions[i+1].id.Topic != d.id.Topic) {
+			s.audit(r, "records deleted", "topic", d.id.Topic, "logStartOffsets", strings.Join(starts, ","))
+			starts = nil
+		}
 	}
 }

@@ -84,7 +84,7 @@ func (s *Server) createACLs(ctx context.Context, r *Request, req *kmsg.CreateACL
 	for i, result := range results {
 		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: errcode.Of(result.Err), ErrorMessage: errcode.Message(result.Err)})
 		if result.Created {
-			s.Logger.Info("ACL created", "acl", list[i].String(), "by", r.Caller.Principal)
+			s.audit(r, "ACL created", "acl", list[i].String())
 		}
 	}
 	return resp, nil
@@ -111,7 +111,7 @@ func (s *Server) deleteACLs(ctx context.Context, r *Request, req *kmsg.DeleteACL
 		default:
 			for _, b := range deleted[i] {
 				result.MatchingACLs = append(result.MatchingACLs, matchingACL(b))
-				s.Logger.Info("ACL deleted", "acl", b.String(), "by", r.Caller.Principal)
+				s.audit(r, "ACL deleted", "acl", b.String())
 			}
 		}
 		resp.Results = append(resp.Results, result)

@@ -76,8 +76,11 @@ func (s *Server) alter(ctx context.Context, r *Request, requested []alteration, 
 		if err == nil { // err is the error of the whole request
 			requested[i].err = results[n]
 		}
+		if a := &requested[i]; a.err == nil && !validateOnly && a.Resource.Type == metadata.ResourceTopic { // a shorter retention deletes records
+			s.audit(r, "topic configs changed", "topic", a.Resource.Name, "keys", a.keys())
+		}
 		if a := &requested[i]; a.err == nil && !validateOnly && a.Resource.Type == metadata.ResourceBroker {
-			s.Logger.Info("dynamic broker configs changed", "broker", a.Resource.Name, "keys", a.keys(), "by", r.Caller.Principal, "host", r.Caller.Addr)
+			s.audit(r, "dynamic broker configs changed", "broker", a.Resource.Name, "keys", a.keys())
 			if s.mayCordon(a) {
 				s.awaitCordon(ctx, s.Metadata().Configs(a.Resource)[controller.CordonedKey])
 			}

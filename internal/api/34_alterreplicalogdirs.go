@@ -14,7 +14,7 @@ import (
 
 // alterReplicaLogDirs starts moving replicas to other log directories of this broker. The response only confirms that
 // the moves have started; DescribeLogDirs reports their progress.
-func (s *Server) alterReplicaLogDirs(_ context.Context, _ *Request, req *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error) {
+func (s *Server) alterReplicaLogDirs(_ context.Context, r *Request, req *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error) {
 	var once merged[string] // the value is the target directory
 	for _, d := range req.Dirs {
 		for _, t := range d.Topics {
@@ -36,7 +36,7 @@ func (s *Server) alterReplicaLogDirs(_ context.Context, _ *Request, req *kmsg.Al
 		resp.Topics = append(resp.Topics, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.name, Partitions: results})
 	}
 	s.pool.Each(len(moves), func(i int) { moves[i]() }) // each creates a log and syncs it
-	s.removeSetAside(&req.UnknownTags, &resp.UnknownTags)
+	s.removeSetAside(r, &req.UnknownTags, &resp.UnknownTags)
 	return resp, nil
 }
 

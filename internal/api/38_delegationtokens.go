@@ -30,7 +30,7 @@ func (s *Server) tokenHMAC(t *controller.Token) []byte {
 }
 
 func (s *Server) logToken(r *Request, what string, t *controller.Token) {
-	s.Logger.Info(what, "id", t.TokenID, "owner", t.Owner, "expires", time.UnixMilli(t.ExpirationTimestamp), "by", r.Caller.Principal)
+	s.audit(r, what, "id", t.TokenID, "owner", t.Owner, "expires", time.UnixMilli(t.ExpirationTimestamp))
 }
 
 func (s *Server) createToken(ctx context.Context, r *Request, req *kmsg.CreateDelegationTokenRequest) (*kmsg.CreateDelegationTokenResponse, error) {

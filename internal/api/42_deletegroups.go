@@ -13,7 +13,7 @@ import (
 
 // deleteGroups deletes groups. The partitions of __consumer_offsets are processed concurrently, because each waits for
 // its own commit.
-func (s *Server) deleteGroups(ctx context.Context, _ *Request, req *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
+func (s *Server) deleteGroups(ctx context.Context, r *Request, req *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	img, byShard := s.Metadata(), map[int32][]int{} // indexes into resp.Groups
 	for i, id := range distinct(req.Groups) {
@@ -31,6 +31,9 @@ func (s *Server) deleteGroups(ctx context.Context, _ *Request, req *kmsg.DeleteG
 		for i, err := range s.Groups.Delete(ctx, ids) {
 			result := &resp.Groups[indexes[i]]
 			result.ErrorCode, result.ErrorMessage = errcode.OfGroup(err), errcode.Message(err)
+			if err == nil {
+				s.audit(r, "group deleted", "group", result.Group)
+			}
 		}
 	})
 	return resp, nil

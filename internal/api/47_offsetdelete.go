@@ -11,7 +11,7 @@ import (
 )
 
 // offsetDelete deletes a group's committed offsets for topics to which no member is subscribed.
-func (s *Server) offsetDelete(ctx context.Context, _ *Request, req *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDeleteResponse, error) {
+func (s *Server) offsetDelete(ctx context.Context, r *Request, req *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDeleteResponse, error) {
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	img := s.Metadata()
 	var topics []group.TopicPartitions
@@ -38,6 +38,9 @@ func (s *Server) offsetDelete(ctx context.Context, _ *Request, req *kmsg.OffsetD
 	}
 	for i, err := range errs {
 		failTopic(&resp.Topics[i], err)
+		if err == nil && len(topics[i].Partitions) > 0 {
+			s.audit(r, "offsets deleted", "group", req.Group, "topic", topics[i].Topic, "partitions", len(topics[i].Partitions))
+		}
 	}
 	return resp, nil
 }

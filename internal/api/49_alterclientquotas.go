@@ -74,9 +74,9 @@ func (s *Server) logQuotaChange(r *Request, c *controller.QuotaChange) {
 	entity := quota.EntityOf(c.Entity).String()
 	for _, op := range c.Ops {
 		if _, known := quota.KindOf(op.Key); known && op.Remove {
-			s.Logger.Info("quota removed", "entity", entity, "key", op.Key, "by", r.Caller.Principal)
+			s.audit(r, "quota removed", "entity", entity, "key", op.Key)
 		} else if known {
-			s.Logger.Info("quota set", "entity", entity, "key", op.Key, "value", op.Value, "by", r.Caller.Principal)
+			s.audit(r, "quota set", "entity", entity, "key", op.Key, "value", op.Value)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (s *Server) alterUserSCRAM(ctx context.Context, r *Request, req *kmsg.Alter
 			what = "SCRAM credential removed"
 		}
 		if u.Err == nil {
-			s.Logger.Info(what, "user", u.Name, "mechanism", u.Mechanism.String(), "by", r.Caller.Principal)
+			s.audit(r, what, "user", u.Name, "mechanism", u.Mechanism.String())
 		}
 	}
 	return resp, nil

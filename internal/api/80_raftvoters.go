@@ -49,6 +49,9 @@ func (s *Server) removeRaftVoter(ctx context.Context, r *Request, req *kmsg.Remo
 			return resp, resp.ReadFrom(body)
 		}
 	}
+	if err == nil {
+		s.audit(r, "voter removed", "voter", req.VoterID)
+	}
 	return &kmsg.RemoveRaftVoterResponse{ErrorCode: errcode.Of(err), ErrorMessage: errcode.Message(err)}, nil
 }
 

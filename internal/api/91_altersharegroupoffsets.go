@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,6 +40,9 @@ func (s *Server) alterShareGroupOffsets(ctx context.Context, r *Request, req *km
 	resp := &kmsg.AlterShareGroupOffsetsResponse{ErrorCode: errcode.OfGroup(err), ErrorMessage: errcode.Message(err)}
 	if err != nil {
 		return resp, nil
+	}
+	if slices.Contains(errs, nil) {
+		s.audit(r, "share group offsets reset", "group", req.GroupID)
 	}
 	for _, t := range req.Topics {
 		result := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic}

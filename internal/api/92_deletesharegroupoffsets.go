@@ -36,6 +36,9 @@ func (s *Server) deleteShareGroupOffsets(ctx context.Context, r *Request, req *k
 	}
 	for i, t := range topics {
 		resp.Topics = append(resp.Topics, deletedShareTopic(t, errs[i]))
+		if errs[i] == nil {
+			s.audit(r, "offsets deleted", "group", req.GroupID, "topic", t.Name, "partitions", len(t.Partitions))
+		}
 	}
 	return resp, nil
 }

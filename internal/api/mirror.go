@@ -31,7 +31,21 @@ func (s *Server) serveMirror(ctx context.Context, r *Request, request mirroring.
 	if denied := s.missingRestoreRights(r, request); denied != nil {
 		return mirroring.Response{Plan: &mirroring.Plan{Problems: denied}}, nil
 	}
-	return s.Mirrors(ctx, request), nil
+	response := s.Mirrors(ctx, request)
+	s.auditMirror(r, request, response)
+	return response, nil
+}
+
+// auditMirror logs a user's command that has changed a mirror.
+func (s *Server) auditMirror(r *Request, request mirroring.Request, response mirroring.Response) {
+	if !request.Execute || request.Local != nil || request.Action.Reads() || request.Action == mirroring.Append || response.Error != "" {
+		return
+	}
+	args := []any{"action", request.Action, "mirror", request.Name}
+	if d := response.Deletion; d != nil {
+		args = append(args, "deletedTopics", d.Deleted)
+	}
+	s.audit(r, "mirror command executed", args...)
 }
 
 // restoreDenialsMax limits the missing permissions that one response lists.

@@ -22,7 +22,7 @@ func (s *Server) listSetAside(req, resp *kmsg.Tags) error {
 }
 
 // removeSetAside serves extension.SetAsideTag of AlterReplicaLogDirs.
-func (s *Server) removeSetAside(req, resp *kmsg.Tags) {
+func (s *Server) removeSetAside(r *Request, req, resp *kmsg.Tags) {
 	path, requested := extension.Find(req, extension.SetAsideTag)
 	if !requested {
 		return
@@ -30,6 +30,8 @@ func (s *Server) removeSetAside(req, resp *kmsg.Tags) {
 	var failure []byte
 	if err := s.Logs.RemoveSetAside(string(path), discard.Requested); err != nil {
 		failure = []byte(err.Error())
+	} else {
+		s.audit(r, "set-aside data removed", "path", string(path))
 	}
 	resp.Set(extension.SetAsideTag, failure)
 }

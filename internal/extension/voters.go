@@ -9,7 +9,7 @@ const (
 
 var _ = declare(
 	Entry{
-		Kind: PrivateAPI, In: "Hello", Number: HelloKey, Permission: clusterAction,
+		Kind: PrivateAPI, In: "Hello", Number: HelloKey, Permission: "a super user",
 		Codec:   "request: binary (`quorum.Hello`), with JSON (`quorum.Facts`) in the client ID; response: a string with the reason for a rejection, then JSON",
 		Purpose: "opens a Raft connection between two voters; the byte 0xfe after it offers the connection for requests in the other direction",
 	},

@@ -44,14 +44,21 @@ func (m *Manager) serve(ctx context.Context, r mirroring.Request, resp *mirrorin
 		err = m.catchUp(ctx, r)
 	}
 	_, links, _ := m.current()
-	switch l := links[r.Name]; {
+	l := links[r.Name]
+	var instance mirroring.Instance
+	if l != nil {
+		instance = l.view.Load().instance()
+	}
+	switch {
 	case err != nil:
 		return err
+	case instance.Replaces(r.Instance):
+		return fmt.Errorf("mirror %s or its drill was replaced after the command began; repeat the command to change the new one", r.Name)
 	case r.Action == mirroring.List:
 		resp.Mirrors = m.list(ctx)
 		return nil
 	case r.Action == mirroring.Copies:
-		resp.Copies = readOnlyTopics(links)
+		resp.Copies, resp.Instance = readOnlyTopics(links), instance
 		for _, l := range m.sortedLinks() {
 			resp.Drilled = append(resp.Drilled, l.view.Load().namesWhere(func(t *topicView) bool { return t.state.InDrill() })...)
 		}
@@ -72,6 +79,14 @@ func (m *Manager) serve(ctx context.Context, r mirroring.Request, resp *mirrorin
 	default:
 		return l.execute(ctx, c, resp)
 	}
+}
+
+func (v *mirrorView) instance() mirroring.Instance {
+	i := mirroring.Instance{Created: v.Created}
+	if v.Drill != nil {
+		i.DrillSince = v.Drill.Since
+	}
+	return i
 }
 
 // catchUp waits until the links reflect the metadata that the sender of a query has, or that this broker has applied.

@@ -23,8 +23,8 @@ func TestCommands(t *testing.T) {
 		})
 	}
 	row("list", unchanged, request{Action: mirroring.List}, "{mirrors:[{name:m...remainingSeconds:null,groups:", "")
-	row("copies", unchanged, request{Action: mirroring.Copies}, "{copies:{t:m}}", "")
-	row("no copies", promoted, request{Action: mirroring.Copies}, "", "")
+	row("copies", unchanged, request{Action: mirroring.Copies}, "{instance:{created:1},copies:{t:m}}", "")
+	row("no copies", promoted, request{Action: mirroring.Copies}, "{instance:{created:1}}", "")
 	row("unknown mirror", unchanged, request{Action: mirroring.Pause, Name: "n"}, "does not exist,notFound:true", "")
 	row("unknown action", unchanged, request{Action: "later"}, "does not know the action", "")
 	row("invalid pattern", unchanged, request{Action: mirroring.Failover, Topics: "(", Execute: true}, "error:pattern", "")

@@ -131,9 +131,11 @@ func (s *fakeSource) respond(broker int32, req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind()
 	switch r := resp.(type) {
 	case *kmsg.ApiVersionsResponse:
-		for _, key := range []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata, kmsg.ListGroups, kmsg.DescribeConfigs, kmsg.DescribeLogDirs, kmsg.DescribeCluster} {
+		for _, key := range []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata, kmsg.ListGroups, kmsg.DescribeConfigs, kmsg.DescribeLogDirs, kmsg.DescribeCluster, kmsg.DescribeACLs} {
 			r.ApiKeys = append(r.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: key.Request().MaxVersion()})
 		}
+	case *kmsg.DescribeACLsResponse:
+		r.ErrorCode = kerr.SecurityDisabled.Code
 	case *kmsg.MetadataResponse:
 		s.describe(r)
 	case *kmsg.DescribeConfigsResponse:

@@ -57,10 +57,29 @@ func (m *Manager) plan(ctx context.Context, c command, existing *link) (*mirrori
 	p.listLeftOver()
 	ctx, cancel = context.WithTimeout(ctx, planTimeout+statusTimeout)
 	defer cancel()
-	checks := []func(context.Context){p.checkBrokers, p.checkConfigs, p.checkReads, p.checkCycle, p.countRecords, p.countBytes, p.countGroups, p.checkAccess}
+	checks := []func(context.Context){p.checkBrokers, p.checkConfigs, p.checkReads, p.checkCycle, p.countRecords, p.countBytes, p.countGroups, p.checkAccess, p.checkHidden}
 	m.pool.Each(len(checks), func(i int) { checks[i](ctx) })
 	p.plan.Problems, p.plan.Warnings = distinct(p.plan.Problems), distinct(p.plan.Warnings)
 	return &p.plan, nil
+}
+
+func (p *planner) checkHidden(ctx context.Context) {
+	for _, warning := range hiddenWarnings(ctx, p.cluster) {
+		p.warn("%s", warning)
+	}
+}
+
+// hiddenWarnings says what the mirror may lack without any error. The source does not reveal names, so the selection cannot be applied.
+func hiddenWarnings(ctx context.Context, from *source.Cluster) (list []string) {
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	if from.HidesTopics(ctx) {
+		list = append(list, "the source's ACLs may hide topics from the mirror's user; those are not copied")
+	}
+	if from.HidesGroups(ctx) {
+		list = append(list, "the source's ACLs may hide groups from the mirror's user; their offsets are not copied")
+	}
+	return list
 }
 
 // isCluster reports whether md describes the cluster of img. The cluster ID is not enough, because images have a default one.

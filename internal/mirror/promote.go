@@ -118,6 +118,7 @@ func (l *link) checkPromotion(ctx context.Context, c command, p *mirroring.Promo
 	p.Obstacles = partitionObstacles(&s, before)
 	addRisks(p, &s, c.Execute)
 	l.checkChain(ctx, c, p)
+	p.Warnings = append(p.Warnings, hiddenWarnings(ctx, l.cluster)...)
 	if c.Execute && len(p.Obstacles) == 0 {
 		p.Groups = l.syncAllGroups(ctx)
 	}

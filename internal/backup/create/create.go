@@ -146,7 +146,8 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 	m.GroupLogs = c.groups.positions(r.latest())
 	m.Controllers = r.readControllers(ctx, m.Brokers)
 	m.Gaps, m.Notes = slices.Concat(m.Gaps, c.groups.gaps, c.gaps), append(m.Notes, c.notes...)
-	return m, cmp.Or(r.checkBlind(ctx, m), ctx.Err())
+	r.checkHidden(ctx, m)
+	return m, ctx.Err()
 }
 
 // previous returns the newest finished backup, or an empty one.

@@ -1,8 +1,10 @@
 package create_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -46,7 +48,7 @@ func TestRightsOfThePrincipal(t *testing.T) {
 		}
 		return result
 	}
-	wantUnread(create.Options{}, "the ACLs", "the quotas", "all topics")
+	wantUnread(create.Options{}, "the ACLs", "the quotas") // no topic exists
 
 	producer := must(kgo.NewClient(kgo.SeedBrokers(broker.Addr()), kgo.SASL(scram.Auth{User: "root", Pass: "pen"}.AsSha256Mechanism())))
 	defer producer.Close()
@@ -54,6 +56,10 @@ func TestRightsOfThePrincipal(t *testing.T) {
 	must(super.CreateTopic(t.Context(), 1, 1, nil, "orders"))
 	must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).First())
 	must(0, super.CommitAllOffsets(t.Context(), "billing", kadm.Offsets{"orders": {0: {Topic: "orders", At: 1}}}))
+	blind := create.Options{Cluster: cluster, Repository: must(archive.Open(archive.Options{URL: t.TempDir()}))}
+	if got := fmt.Sprint(must(create.Run(t.Context(), blind))); !strings.Contains(got, "all topics") || !strings.Contains(got, "may hide groups") {
+		t.Errorf("a backup without permissions does not report the hidden topic and group: %s", got)
+	}
 	rights := func() *kadm.ACLBuilder {
 		return kadm.NewACLs().Allow("User:bob").AllowHosts("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll)
 	}
@@ -74,4 +80,10 @@ func TestRightsOfThePrincipal(t *testing.T) {
 	must(super.DeleteGroup(t.Context(), "billing"))
 	must(super.DeleteACLs(t.Context(), rights().Topics("*")))
 	wantUnread(create.Options{Exclude: []string{"orders"}}, "all topics")
+
+	must(super.CreateTopic(t.Context(), 1, 1, nil, "visible"))
+	must(super.CreateACLs(t.Context(), rights().Topics("visible")))
+	if got := fmt.Sprint(wantUnread(create.Options{})); !strings.Contains(got, "may hide topics") {
+		t.Errorf("a backup does not report a hidden topic: %s", got)
+	}
 }

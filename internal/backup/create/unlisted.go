@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 var (
@@ -118,14 +118,18 @@ func (r *run) keepUnreadLocked(old *archive.Topic, reason error) {
 	}
 }
 
-// checkBlind adds a gap if the principal sees no topic at all, unless it is known that none exists.
-func (r *run) checkBlind(ctx context.Context, m *archive.Manifest) error {
-	if len(m.Topics) > 0 || len(r.latest().Topics) > 0 {
-		return nil
-	}
-	named, err := r.describe(ctx, map[string]*archive.Topic{topic.ConsumerOffsets: {}})
-	if err == nil && errors.Is(named[topic.ConsumerOffsets].Err, source.ErrDenied) {
+// checkHidden records that ACLs hide topics or groups. That is only a note unless the principal sees no topic at all, because the
+// cluster does not reveal names, so --exclude could not acknowledge a gap.
+func (r *run) checkHidden(ctx context.Context, m *archive.Manifest) {
+	byName := len(r.Topics) > 0 && !strings.ContainsAny(strings.Join(r.Topics, ""), "*?[") // checkPatterns has found each
+	switch {
+	case byName || !r.Cluster.HidesTopics(ctx):
+	case len(m.Topics) == 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(r.latest().Topics)), new(Options).selects):
 		m.Gaps = append(m.Gaps, newGap(archive.TopicUnread, "", "all topics", errors.New("the backup's principal may describe none of them")))
+	default:
+		m.Notes = append(m.Notes, "ACLs may hide topics from the backup's principal; the backup lacks those")
 	}
-	return err
+	if !r.SkipGroups && r.Cluster.HidesGroups(ctx) {
+		m.Notes = append(m.Notes, "ACLs may hide groups from the backup's principal; the backup lacks their offsets")
+	}
 }

@@ -2,6 +2,7 @@ package quorumrecovery
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -36,10 +37,19 @@ func (r *Node) serve(ctx context.Context, req *wire.Request, w *wire.Response) e
 	var result any
 	err := r.authorize(req)
 	if err == nil {
+		r.audit(req)
 		result, err = r.Agent.Serve(ctx, req.Key, req.Body, r.maybeClient(req))
 	}
 	w.Buf, err = rebuild.AppendResponse(w.Buf, result, err)
 	return err
+}
+
+// audit logs the caller of a recovery before it begins, because the recovery restarts this node.
+func (r *Node) audit(req *wire.Request) {
+	var command rebuild.Request
+	if req.Key == extension.RecoverKey && json.Unmarshal(req.Body, &command) == nil && command.Execute {
+		r.opts.Logger.Info("quorum recovery requested", "by", req.Caller.Principal, "host", req.Caller.Addr)
+	}
 }
 
 // maybeClient reports whether an authorized request may be from an ordinary client. It is not if it has arrived on a

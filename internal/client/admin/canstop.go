@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/human"
@@ -41,16 +40,14 @@ func (c *Client) CanStop(ctx context.Context, nodes ...int32) (*StopCheck, error
 		return nil, err
 	}
 	defer release()
-	if hidden, err := c.hidesTopics(ctx); err != nil {
-		return nil, err
-	} else if hidden {
-		return nil, fmt.Errorf("the check needs the permission Describe on all topics: %w", kerr.TopicAuthorizationFailed)
-	}
-	m, err := topicMetadata(ctx, c.kafka)
+	s, err := c.loadMetadata(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s, check := stateOf(m), &StopCheck{Nodes: slices.Compact(slices.Sorted(slices.Values(nodes))), Reasons: []string{}, Warnings: []string{}}
+	if s.hidden.Unknown() {
+		return nil, errHiddenReplicas
+	}
+	check := &StopCheck{Nodes: slices.Compact(slices.Sorted(slices.Values(nodes))), Reasons: []string{}, Warnings: []string{}}
 	s.hideProbeTopics()
 	limited, cancel := c.statusStep(ctx)
 	defer cancel()
@@ -152,8 +149,15 @@ func (c *Client) checkStopOfReplicas(ctx context.Context, s *clusterState, check
 	}
 	var waiting, tooMany, unwritable, offline []topic.Partition
 	var missing []int32
-	for _, p := range s.partitions {
-		minISR := min(settings[p.Topic].minISR, len(p.Replicas)) // as brokers apply it
+	for p := range s.allPartitions {
+		if !slices.ContainsFunc(p.ISR, stopping) {
+			continue
+		}
+		minISR := settings[p.Topic].minISR
+		if p.Topic == "" {
+			minISR = s.hidden.Partitions[p.Partition].MinISR
+		}
+		minISR = min(minISR, len(p.Replicas)) // as brokers apply it
 		if minISR == 0 {
 			return fmt.Errorf("cannot read min.insync.replicas of topic %s; that needs the permission DescribeConfigs", p.Topic)
 		}
@@ -171,6 +175,9 @@ func (c *Client) checkStopOfReplicas(ctx context.Context, s *clusterState, check
 		}
 	}
 	counted := func(list []topic.Partition) string {
+		if list[0].Topic == "" {
+			return human.Count(len(list), "partition") + " of hidden topics"
+		}
 		return fmt.Sprintf("%s, such as %v,", human.Count(len(list), "partition"), list[0])
 	}
 	if waiting != nil {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/advertised"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/clientauth"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
@@ -62,6 +63,8 @@ type Client struct {
 	kafka   *kgo.Client
 	timeout time.Duration // for requests that carry one; 0 for kadm's default
 	outage  outage        // only in a Client that reachable has returned
+
+	mirror mirroring.Instance // only in a Client that PinMirror has returned
 }
 
 // Connect returns a Client once a broker has responded. The caller must close it.

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/visibility"
 )
 
 // A clusterState is a snapshot of the cluster's metadata and of its controller quorum.
@@ -23,7 +24,9 @@ type clusterState struct {
 	partitions      []kadm.PartitionDetail       // sorted by topic and partition
 	quorum          kmsg.DescribeQuorumResponseTopicPartition
 	quorumErr       error
-	unchecked       []int32            // offline brokers, if some topics are hidden from the user
+	topicIDs        topicIDs
+	hidden          visibility.Hidden  // see loadHidden
+	unchecked       []int32            // offline brokers, if it is unknown where hidden replicas are
 	storageProblems []brokerProblem    // set only by survey
 	elections       []Problem          // likewise
 	unavailable     []Problem          // likewise
@@ -35,20 +38,13 @@ type clusterState struct {
 // controllerTimeout limits the wait for the active controller. A broker would keep looking for one for a minute.
 const controllerTimeout = 5 * time.Second
 
-// loadMetadata returns a clusterState with the brokers and partitions, but without the quorum.
+// loadMetadata returns a clusterState with the brokers and all partitions, including the hidden ones, but without the quorum.
 func (c *Client) loadMetadata(ctx context.Context) (*clusterState, error) {
-	m, err := c.adm().Metadata(ctx)
+	s, err := c.selectPartitions(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
-	s := &clusterState{id: m.Cluster, brokers: map[int32]kgo.BrokerMetadata{}}
-	for _, b := range m.Brokers {
-		s.brokers[b.NodeID] = b
-	}
-	for _, t := range m.Topics.Sorted() {
-		s.partitions = append(s.partitions, t.Partitions.Sorted()...)
-	}
-	return s, nil
+	return s, c.loadHidden(ctx, s)
 }
 
 func (c *Client) describeQuorum(ctx context.Context) (quorumPartition, error) {
@@ -91,7 +87,7 @@ func (s *clusterState) nodes() map[int32]*Node {
 		node(v.ReplicaID).Quorum = Voter
 		node(s.quorum.LeaderID).Quorum = ActiveController
 	}
-	for _, p := range s.partitions {
+	for p := range s.allPartitions {
 		for _, id := range p.Replicas {
 			node(id).Replicas++
 		}
@@ -140,7 +136,7 @@ func (c *Client) DescribeCluster(ctx context.Context) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, nodes := &Cluster{ID: s.id, Partitions: len(s.partitions), Problems: s.problems(), Repair: s.repair}, s.nodes()
+	d, nodes := &Cluster{ID: s.id, Partitions: s.partitionCount(), Problems: s.problems(), Repair: s.repair}, s.nodes()
 	d.Unconfirmed = leaveUnconfirmed(d.Problems)
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		d.Nodes = append(d.Nodes, *nodes[id])

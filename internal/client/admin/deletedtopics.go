@@ -126,26 +126,22 @@ func (c *Client) PurgeDeletedTopic(ctx context.Context, name string, id uuid.UUI
 	return nil
 }
 
-// DeleteAndPurgeTopics is like DeleteTopics, but skips the grace period. It leaves earlier deleted topics with these names alone,
-// so repeating it cannot purge one of those.
-func (c *Client) DeleteAndPurgeTopics(ctx context.Context, names ...string) (deleted []string, _ error) {
-	topics, err := c.deleteTopics(ctx, names)
-	for _, t := range topics {
-		deleted, err = append(deleted, t.Topic), errors.Join(err, c.PurgeDeletedTopic(ctx, t.Topic, uuid.UUID(t.ID)))
-	}
+// withPurgeAdvice adds the commands that purge earlier topics with the names to an error of PinTopics.
+func (c *Client) withPurgeAdvice(ctx context.Context, err error, names ...string) error {
 	if !errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return deleted, err
+		return err
 	}
-	if l, listErr := c.ListDeletedTopics(ctx); listErr == nil {
-		earlier := slices.DeleteFunc(l.Topics, func(t undeletion.Topic) bool {
-			return !slices.Contains(names, t.Name) || slices.Contains(deleted, t.Name)
-		})
-		for _, t := range earlier {
+	l, listErr := c.ListDeletedTopics(ctx)
+	if listErr != nil {
+		return err
+	}
+	for _, t := range l.Topics {
+		if slices.Contains(names, t.Name) {
 			err = errors.Join(err, fmt.Errorf("to purge the topic that was deleted at %s, run: gregor topics delete --purge --id=%s %s",
 				t.Deleted.Local().Format(time.DateTime), t.ID, t.Name))
 		}
 	}
-	return deleted, err
+	return err
 }
 
 // PurgeDelay explains why purged files may stay on the disks for a while, or returns "".

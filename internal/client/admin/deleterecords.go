@@ -1,18 +1,24 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // A RecordDeletion advances the log start offset of one partition.
@@ -27,6 +33,8 @@ type RecordDeletion struct {
 type DeletionPlan struct {
 	Partitions []RecordDeletion `json:"partitions"`
 	Warning    string           `json:"warning,omitempty"` // about a position that may not be meant
+
+	topicIDs topicIDs
 }
 
 // Offsets returns the number of offsets that the plan deletes. Transaction markers and compacted records have offsets too.
@@ -82,7 +90,7 @@ func (c *Client) planDeletion(ctx context.Context, selected []Selection, positio
 	if err != nil {
 		return nil, err
 	}
-	plan, now, emptied := new(DeletionPlan), time.Now(), 0
+	plan, now, emptied := &DeletionPlan{topicIDs: s.topicIDs}, time.Now(), 0
 	for _, p := range s.partitions {
 		id := partitionID(p)
 		start, end, at := starts[id], ends[id], position(id)
@@ -128,43 +136,101 @@ func topicResources(names []string) (list []ConfigResource) {
 	return list
 }
 
+// deletionRetryMax is how long DeleteRecords follows changes of leaders.
+const deletionRetryMax = 15 * time.Second
+
 // DeleteRecords applies a plan, and waits until all online replicas have deleted the records. It removes the partitions that
-// fail from the plan.
-func (c *Client) DeleteRecords(ctx context.Context, plan *DeletionPlan) error {
-	req := kmsg.NewPtrDeleteRecordsRequest()
+// fail from the plan. It compares the topic IDs before each attempt, because Kafka ignores extension.TopicIDTag.
+func (c *Client) DeleteRecords(ctx context.Context, plan *DeletionPlan) (err error) {
+	pending, results := map[topic.Partition]int64{}, map[topic.Partition]error{}
 	for _, d := range plan.Partitions {
-		if d.NewStart == d.OldStart {
+		if d.NewStart != d.OldStart {
+			pending[d.Partition] = d.NewStart
+		}
+	}
+	began := time.Now()
+	interrupted := backoff.Retry(ctx, backoff.Exponential(100*time.Millisecond, time.Second), func() bool {
+		var s *clusterState
+		s, err = c.sameTopics(ctx, plan.topicIDs, slices.Collect(maps.Keys(byTopic(slices.Collect(maps.Keys(pending))))))
+		if err != nil {
+			return true
+		}
+		maps.Copy(results, c.deleteOnLeaders(ctx, s, pending))
+		maps.DeleteFunc(pending, func(p topic.Partition, _ int64) bool {
+			return errors.Is(results[p], kerr.RequestTimedOut) || !kerr.IsRetriable(results[p]) && !isTransient(results[p])
+		})
+		return len(pending) == 0 || time.Since(began) > deletionRetryMax
+	})
+	plan.Partitions = slices.DeleteFunc(plan.Partitions, func(d RecordDeletion) bool {
+		failure, sent := results[d.Partition]
+		if failure != nil {
+			err = errors.Join(err, fmt.Errorf("%v: %w", d.Partition, failure))
+		}
+		return d.NewStart != d.OldStart && (!sent || failure != nil)
+	})
+	return errors.Join(err, interrupted)
+}
+
+// deleteOnLeaders sends one request to each leader, and returns a result for every partition in starts.
+func (c *Client) deleteOnLeaders(ctx context.Context, s *clusterState, starts map[topic.Partition]int64) map[topic.Partition]error {
+	results, requests := map[topic.Partition]error{}, map[int32]*kmsg.DeleteRecordsRequest{}
+	for p := range starts {
+		results[p] = kerr.LeaderNotAvailable
+	}
+	for _, p := range s.partitions {
+		start, wanted := starts[partitionID(p)]
+		if !wanted || p.Leader < 0 {
 			continue
 		}
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != d.Partition.Topic {
-			req.Topics = append(req.Topics, kmsg.DeleteRecordsRequestTopic{Topic: d.Partition.Topic})
+		req := cmp.Or(requests[p.Leader], kmsg.NewPtrDeleteRecordsRequest())
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
+			req.Topics = append(req.Topics, kmsg.DeleteRecordsRequestTopic{Topic: p.Topic})
 		}
 		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: d.Partition.Partition, Offset: d.NewStart})
+		t.Partitions, requests[p.Leader] = append(t.Partitions, PinnedDeletion(s.topicIDs[p.Topic], p.Partition, start)), req
 	}
-	if len(req.Topics) == 0 {
-		return nil
+	var mu sync.Mutex
+	var sending sync.WaitGroup
+	for leader, req := range requests {
+		sending.Go(func() {
+			resp, err := req.RequestWith(ctx, c.kafka.Broker(int(leader)))
+			mu.Lock()
+			defer mu.Unlock()
+			addDeletionResults(results, req, resp, err)
+		})
 	}
-	resp, err := req.RequestWith(ctx, c.kafka)
-	deleted := map[topic.Partition]bool{}
-	if resp == nil {
-		resp = new(kmsg.DeleteRecordsResponse)
+	sending.Wait()
+	return results
+}
+
+// PinnedDeletion returns the part of a DeleteRecords request for a partition of the topic with an ID, which may be zero.
+func PinnedDeletion(id uuid.UUID, partition int32, start int64) kmsg.DeleteRecordsRequestTopicPartition {
+	p := kmsg.DeleteRecordsRequestTopicPartition{Partition: partition, Offset: start}
+	if !id.IsZero() {
+		p.UnknownTags.Set(extension.TopicIDTag, id[:])
+	}
+	return p
+}
+
+func addDeletionResults(results map[topic.Partition]error, req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse, err error) {
+	if err != nil {
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				results[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = err
+			}
+		}
+		return
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			id, failure := topic.Partition{Topic: t.Topic, Partition: p.Partition}, kerr.ErrorForCode(p.ErrorCode)
+			failure := kerr.ErrorForCode(p.ErrorCode)
 			if errors.Is(failure, kerr.RequestTimedOut) {
 				failure = withMessage(failure, "the leader has deleted the records, but a follower has not confirmed it yet")
 			}
 			if internal := config.InternalTopicNamed(t.Topic); internal != nil && errors.Is(failure, kerr.InvalidTopicException) {
 				failure = withMessage(failure, internal.Rejection("its records are still needed").Error())
 			}
-			deleted[id] = failure == nil
-			if failure != nil {
-				err = errors.Join(err, fmt.Errorf("%v: %w", id, failure))
-			}
+			results[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = failure
 		}
 	}
-	plan.Partitions = slices.DeleteFunc(plan.Partitions, func(d RecordDeletion) bool { return d.NewStart != d.OldStart && !deleted[d.Partition] })
-	return err
 }

@@ -76,15 +76,6 @@ func (r *quorumRecorder) Request(ctx context.Context, req kmsg.Request) (kmsg.Re
 	return resp, err
 }
 
-// CheckTopicVisibility returns an error if brokers may hide topics from this user, which they do without an error.
-func (c *Client) CheckTopicVisibility(ctx context.Context) error {
-	hidden, err := c.hidesTopics(ctx)
-	if hidden {
-		return errors.New("only the topics that this user may describe are included: grant Describe on topic:* to include all")
-	}
-	return err
-}
-
 // Avoiding returns a Client with its own connections, so that a request that blocks one of them delays no other Client. responds
 // says for the address of each broker whether it has responded. A request to a broker that has not fails at once, and a request
 // that any broker can serve goes to another one. The caller must close the Client.

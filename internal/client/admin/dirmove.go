@@ -50,7 +50,11 @@ func (c *Client) PlanDirMoves(ctx context.Context, o DirMoveOptions) (*DirMovePl
 	if err != nil {
 		return nil, err
 	}
-	l, err := c.listDirs(ctx, []int32{o.Broker}, s.partitionIDs())
+	var partitions []topic.Partition // nil also lists those of hidden topics
+	if len(o.Partitions) > 0 {
+		partitions = s.partitionIDs()
+	}
+	l, err := c.listDirs(ctx, []int32{o.Broker}, partitions)
 	if err != nil {
 		return nil, err
 	}

@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/visibility"
 )
 
 // An Election is a change of the leader of one partition.
@@ -28,6 +32,8 @@ type Election struct {
 type ElectionPlan struct {
 	Unclean   bool       `json:"unclean"`
 	Elections []Election `json:"elections"`
+
+	topicIDs topicIDs
 }
 
 // PlanElections plans to elect the preferred leaders of the selected partitions, or of all if none is selected. With unclean,
@@ -39,11 +45,11 @@ func (c *Client) PlanElections(ctx context.Context, unclean bool, selected ...Se
 	if err != nil {
 		return nil, err
 	}
-	plan := &ElectionPlan{Unclean: unclean, Elections: []Election{}}
+	plan := &ElectionPlan{Unclean: unclean, Elections: []Election{}, topicIDs: s.topicIDs}
 	var blocked []topic.Partition
 	tiered, diskLost := map[string]bool{}, false
 	for _, p := range s.partitions {
-		if len(p.Replicas) == 0 || unclean && p.Leader >= 0 || !unclean && p.Leader == p.Replicas[0] {
+		if !needsElection(p.Leader, p.Replicas, unclean) {
 			continue
 		}
 		i := slices.IndexFunc(p.Replicas, func(id int32) bool {
@@ -72,6 +78,8 @@ func (c *Client) PlanElections(ctx context.Context, unclean bool, selected ...Se
 		}
 	}
 	switch {
+	case len(blocked) == 0 && len(selected) == 0:
+		return plan, c.checkHiddenElections(ctx, s, unclean)
 	case len(blocked) == 0:
 		return plan, nil
 	case diskLost:
@@ -84,6 +92,22 @@ func (c *Client) PlanElections(ctx context.Context, unclean bool, selected ...Se
 		err = withMessage(kerr.PreferredLeaderNotAvailable, "the preferred replica is offline or out of sync; run `gregor cluster health` for the cause")
 	}
 	return plan, fmt.Errorf("%s: %w", somePartitions(blocked), err)
+}
+
+func needsElection(leader int32, replicas []int32, unclean bool) bool {
+	return len(replicas) > 0 && (leader < 0 || !unclean && leader != replicas[0])
+}
+
+// checkHiddenElections returns an error if a plan for all partitions may lack some.
+func (c *Client) checkHiddenElections(ctx context.Context, s *clusterState, unclean bool) error {
+	err := c.loadHidden(ctx, s)
+	if err != nil || s.hidden.Unknown() {
+		return cmp.Or(err, errHiddenReplicas)
+	}
+	if n := s.hidden.Count(func(p visibility.Partitions) bool { return needsElection(p.Leader, p.Replicas, unclean) }); n > 0 {
+		return withMessage(kerr.TopicAuthorizationFailed, "cannot elect the leaders of "+human.Count(n, "partition")+" of hidden topics")
+	}
+	return nil
 }
 
 // resumesFromTier reports whether a topic is tiered, so that a replica on a new disk can lead it. known caches the results.
@@ -118,6 +142,12 @@ func (c *Client) ElectLeaders(ctx context.Context, plan *ElectionPlan) error {
 	var partitions []topic.Partition
 	for _, e := range plan.Elections {
 		partitions = append(partitions, e.Partition)
+	}
+	if plan.Unclean {
+		if _, err := c.sameTopics(ctx, plan.topicIDs, slices.Collect(maps.Keys(byTopic(partitions)))); err != nil {
+			plan.Elections = plan.Elections[:0]
+			return err
+		}
 	}
 	results, err := c.elect(ctx, plan.Unclean, partitions)
 	old := map[topic.Partition]int32{}

@@ -44,12 +44,8 @@ const (
 // Health checks the controller quorum, the brokers, their disks and all partitions.
 func (c *Client) Health(ctx context.Context) (*Health, error) {
 	h := &Health{}
-	var partly, settings, groups []string
-	var blind error
+	var settings, groups []string
 	s, err := c.survey(ctx,
-		func(ctx context.Context, c *Client, s *clusterState) {
-			partly, blind = c.visibility(ctx, len(s.partitions))
-		},
 		func(ctx context.Context, c *Client, s *clusterState) { settings = c.settingWarnings(ctx, s) },
 		func(ctx context.Context, c *Client, s *clusterState) { groups = c.groupWarnings(ctx) },
 		func(ctx context.Context, c *Client, s *clusterState) { h.Advice = c.durabilityWarnings(ctx, s) })
@@ -59,12 +55,12 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	if unauthorized(s.quorumErr) {
 		return nil, fmt.Errorf("cannot check the cluster without the permission Describe on the cluster: %w", s.quorumErr)
 	}
-	h.Brokers, h.Voters, h.Partitions, h.Problems = len(s.brokers), len(s.quorum.CurrentVoters), len(s.partitions), s.problems()
-	if blind != nil && (h.Healthy() || Denied(blind)) { // otherwise the verdict is known, and a connection may just have timed out
-		return nil, blind
+	h.Brokers, h.Voters, h.Partitions, h.Problems = len(s.brokers), len(s.quorum.CurrentVoters), s.partitionCount(), s.problems()
+	if s.hidden.Unknown() && len(s.partitions) == 0 {
+		return nil, errBlind
 	}
 	notices, messages := noticesOf(s.storageProblems)
-	h.Notices, h.Warnings = notices, slices.Concat(partly, messages, settings, groups)
+	h.Notices, h.Warnings = notices, slices.Concat(s.hiddenWarnings(), messages, settings, groups)
 	return h, nil
 }
 
@@ -142,21 +138,30 @@ func (s *clusterState) offlineBrokers() (list []Problem) {
 func (s *clusterState) partitionProblem(code problem.Code, label, remedy string, affected func(kadm.PartitionDetail) bool) []Problem {
 	var names []string
 	var nodes []int32
-	for _, p := range s.partitions {
-		if affected(p) {
-			names = append(names, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
-			if code == problem.PartitionsUnavailable {
-				nodes = append(nodes, p.Leader)
-			} else {
-				nodes = append(nodes, s.lackingReplicas(p)...)
-			}
+	hidden := 0
+	for p := range s.allPartitions {
+		switch {
+		case !affected(p):
+			continue
+		case p.Topic == "":
+			hidden++
+		default:
+			names = append(names, partitionID(p).String())
+		}
+		if code == problem.PartitionsUnavailable {
+			nodes = append(nodes, p.Leader)
+		} else {
+			nodes = append(nodes, s.lackingReplicas(p)...)
 		}
 	}
-	if len(names) == 0 {
+	if len(names)+hidden == 0 {
 		return nil
 	}
 	if more := len(names) - partitionsNamedMax; more > 0 {
 		names = append(names[:partitionsNamedMax], fmt.Sprintf("and %d more", more))
+	}
+	if hidden > 0 {
+		names = append(names, fmt.Sprintf("%d of hidden topics", hidden))
 	}
 	cause := label + ": " + strings.Join(names, ", ")
 	return []Problem{{Code: code, Kind: kindOf(code), Message: cause, Cause: cause, Remedy: remedy, nodes: nodes}}

@@ -50,7 +50,16 @@ func (c *Client) callMirrors(ctx context.Context, r mirroring.Request) (response
 	if err != nil {
 		return response, err
 	}
+	r.Instance = c.mirror
 	return sendToMirrors(ctx, to, r)
+}
+
+// PinMirror returns a view of c whose commands fail once the named mirror or its drill has been replaced by another.
+func (c *Client) PinMirror(ctx context.Context, name string) (*Client, error) {
+	resp, err := c.callMirrors(ctx, mirroring.Request{Action: mirroring.Copies, Name: name}) // no other broker has to respond
+	view := *c
+	view.mirror = resp.Instance
+	return &view, err
 }
 
 func sendToMirrors(ctx context.Context, to promptBroker, r mirroring.Request) (response mirroring.Response, _ error) {

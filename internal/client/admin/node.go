@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/visibility"
 )
 
 // A NodeCheck is a question about one node.
@@ -157,7 +158,11 @@ func (p nodeProbe) inferProblems(ctx context.Context, cluster *kmsg.DescribeClus
 		}
 	}
 	if lagging == nil {
-		return nil, nil
+		hidden, err := visibility.Topics(ctx, p.node, visibility.Summary)
+		if err == nil && hidden.Topics {
+			err = errHiddenReplicas
+		}
+		return nil, err
 	}
 	return []string{fmt.Sprintf("replicas that are not in sync: %d, the first is %s", len(lagging), slices.Min(lagging))}, nil
 }

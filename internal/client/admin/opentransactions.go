@@ -86,7 +86,7 @@ func (c *Client) SurveyTransactions(ctx context.Context) (s TransactionSurvey, i
 	for _, o := range suspects {
 		o.Unchecked = !o.Hanging && (listErr != nil || hangingErr != nil)
 	}
-	return s, errors.Join(listErr, openErr, hangingErr), ctx.Err()
+	return s, errors.Join(listErr, openErr, hangingErr, c.CheckTopicVisibility(limited)), ctx.Err()
 }
 
 // blockingTransactions returns the open transactions of the partitions whose last stable offset is below their high

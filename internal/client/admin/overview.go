@@ -23,6 +23,8 @@ type Overview struct {
 	UnderReplicated int `json:"underReplicated"`
 	Offline         int `json:"offline"` // partitions without a leader
 
+	HiddenTopics bool `json:"hiddenTopics,omitempty"` // Topics may lack some that the user may not describe
+
 	// Unconfirmed means that the metadata, and with it the counts of partitions, may not show a failure yet. Problems says why.
 	Unconfirmed bool `json:"unconfirmed"`
 
@@ -47,18 +49,15 @@ func (b *BrokerContact) Responded() bool {
 // the user may see.
 func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 	o := &Overview{Brokers: map[int32]*BrokerContact{}}
-	var partly, settings []string
+	var settings []string
 	s, err := c.survey(ctx, o.surveyBrokers,
 		func(ctx context.Context, c *Client, s *clusterState) { o.Holds, _ = c.holdsOf(ctx, s) },
-		func(ctx context.Context, c *Client, s *clusterState) {
-			partly, _ = c.visibility(ctx, max(len(s.partitions), 1))
-		},
 		func(ctx context.Context, c *Client, s *clusterState) { settings = c.settingWarnings(ctx, s) })
 	if err != nil {
 		return nil, err
 	}
 	_, notices := noticesOf(s.storageProblems)
-	o.Warnings = slices.Concat(partly, notices, settings)
+	o.Warnings = slices.Concat(s.hiddenWarnings(), notices, settings)
 	o.Holds = append(o.Holds, s.announcedHolds()...)
 	o.summarize(s)
 	return o, nil
@@ -89,17 +88,17 @@ func (c *Client) surveyBroker(ctx context.Context, id int32, contact *BrokerCont
 }
 
 func (o *Overview) summarize(s *clusterState) {
-	o.ID, o.Partitions, o.Problems, o.Repair = s.id, len(s.partitions), s.problems(), s.repair
+	o.ID, o.Partitions, o.Problems, o.Repair = s.id, s.partitionCount(), s.problems(), s.repair
 	if s.quorumErr == nil {
 		o.Quorum = quorumOf(s.quorum)
 	}
-	o.Unconfirmed = leaveUnconfirmed(o.Problems)
+	o.Unconfirmed, o.HiddenTopics = leaveUnconfirmed(o.Problems), s.hidden.UserTopics
 	nodes := s.nodes()
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		o.Nodes = append(o.Nodes, *nodes[id])
 	}
-	for _, p := range s.partitions {
-		if p.Partition == 0 && topic.IsRegular(p.Topic) {
+	for p := range s.allPartitions {
+		if p.Topic != "" && p.Partition == 0 && topic.IsRegular(p.Topic) {
 			o.Topics++
 		}
 		if p.Leader < 0 {

@@ -75,11 +75,12 @@ func topicFailure(t *kmsg.MetadataResponseTopic) error {
 
 // stateOf converts a Metadata response. The state has no quorum.
 func stateOf(m *kmsg.MetadataResponse) *clusterState {
-	s := &clusterState{brokers: brokersOf(m)}
+	s := &clusterState{brokers: brokersOf(m), topicIDs: topicIDs{}}
 	if m.ClusterID != nil {
 		s.id = *m.ClusterID
 	}
 	for _, t := range m.Topics {
+		s.topicIDs[*t.Topic] = t.TopicID
 		for _, p := range t.Partitions {
 			s.partitions = append(s.partitions, kadm.PartitionDetail{
 				Topic: *t.Topic, Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,

@@ -38,13 +38,13 @@ func (c *Client) PlanDrain(ctx context.Context, brokers ...int32) (*Reassignment
 
 // PlanRebalance plans to give all brokers about the same replicas, bytes and preferred leaders.
 func (c *Client) PlanRebalance(ctx context.Context) (*ReassignmentPlan, error) {
-	var full []string
+	var warnings []string
 	plan, err := c.plan(ctx, func(s *clusterState) ([]Move, error) {
-		full = s.fullBrokers()
+		warnings = append(s.fullBrokers(), s.hiddenWarnings()...)
 		return planRebalance(s)
 	})
 	if err == nil {
-		plan.Warnings = append(plan.Warnings, full...)
+		plan.Warnings = append(plan.Warnings, warnings...)
 	}
 	return plan, err
 }
@@ -78,7 +78,7 @@ func (c *Client) plan(ctx context.Context, compute func(*clusterState) ([]Move, 
 
 // planningState returns all partitions except those of probes, the online brokers, and which of those are cordoned.
 func (c *Client) planningState(ctx context.Context) (*clusterState, error) {
-	s, err := c.selectPartitions(ctx, nil)
+	s, err := c.loadMetadata(ctx)
 	if err == nil {
 		s.dropProbeTopics(ctx, c.kafka)
 		l, _ := c.listDirs(ctx, s.brokerIDs(), []topic.Partition{}) // if this fails, the controller rejects a cordoned broker

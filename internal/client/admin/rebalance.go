@@ -76,6 +76,9 @@ func (s *clusterState) fullBrokers() (warnings []string) {
 // planDrain moves all replicas off the leaving brokers, which may be down, and moves no other replica. If too few brokers
 // remain, the topics in mayShrink lose replicas and any other topic is an error.
 func planDrain(s *clusterState, leaving []int32, mayShrink ...string) (moves []Move, _ error) {
+	if err := s.checkNoneHidden(leaving); err != nil {
+		return nil, err
+	}
 	nodes := s.nodes()
 	for _, id := range leaving {
 		if nodes[id] == nil {
@@ -144,7 +147,7 @@ func (s *clusterState) brokerChanges(moves []Move) (list []BrokerChange) {
 			}
 		}
 	}
-	for _, p := range s.partitions {
+	for p := range s.allPartitions {
 		add(p.Replicas, 1, sizes[partitionID(p)])
 	}
 	for _, c := range changes {

@@ -90,6 +90,14 @@ type ResetPlan struct {
 	Changes    []OffsetChange `json:"changes"` // sorted by topic and partition
 	hasMembers bool
 	share      bool
+	topicIDs   topicIDs
+}
+
+func (p *ResetPlan) topicNames() (names []string) {
+	for _, change := range p.Changes {
+		names = append(names, change.Topic)
+	}
+	return slices.Compact(names)
 }
 
 // PlanReset computes new offsets for a group, which does not have to exist yet. It clamps each offset to the range of
@@ -129,7 +137,13 @@ func (c *Client) PlanReset(ctx context.Context, id string, o ResetOptions) (*Res
 	if err != nil {
 		return nil, err
 	}
-	return &ResetPlan{Group: id, Changes: changes, hasMembers: len(g.Members) > 0, share: g.Type == ShareGroup}, nil
+	plan := &ResetPlan{Group: id, Changes: changes, hasMembers: len(g.Members) > 0, share: g.Type == ShareGroup}
+	s, err := c.selectPartitions(ctx, wholeTopics(plan.topicNames()))
+	if err != nil {
+		return nil, err
+	}
+	plan.topicIDs = s.topicIDs
+	return plan, nil
 }
 
 // checkExisting returns an error for the first offset whose partition does not exist.
@@ -230,12 +244,12 @@ func (o *ResetOptions) target(p *GroupPartition, atTime int64) (int64, error) {
 
 // ResetOffsets commits the offsets of a plan. Only a gregor coordinator accepts that while the group has members.
 func (c *Client) ResetOffsets(ctx context.Context, plan *ResetPlan) error {
-	if plan.share {
-		return c.alterShareOffsets(ctx, plan)
-	}
-	topics, err := c.adm().ListTopicsWithInternal(ctx)
+	s, err := c.sameTopics(ctx, plan.topicIDs, plan.topicNames())
 	if err != nil {
 		return err
+	}
+	if plan.share {
+		return c.alterShareOffsets(ctx, plan)
 	}
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = plan.Group
@@ -244,7 +258,7 @@ func (c *Client) ResetOffsets(ctx context.Context, plan *ResetPlan) error {
 	}
 	for i, change := range plan.Changes {
 		if i == 0 || plan.Changes[i-1].Topic != change.Topic {
-			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: change.Topic, TopicID: topics[change.Topic].ID})
+			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: change.Topic, TopicID: s.topicIDs[change.Topic]})
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: change.Partition, Offset: change.To, LeaderEpoch: -1, Timestamp: -1})

@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/visibility"
 )
 
 // quorumSourcesMax is how many brokers are asked for the quorum. One of them may be cut off from the active controller.
@@ -48,9 +50,14 @@ func (c *Client) survey(ctx context.Context, inquiries ...inquiry) (*clusterStat
 		s.unavailable = c.unavailablePartitions(limited, s)
 	})
 	requests.Go(func() { c.surveyController(limited, s) })
-	var uncheckedErr error
-	s.unchecked, uncheckedErr = c.uncheckedBrokers(limited)
+	hidden, uncheckedErr := visibility.Topics(limited, c.kafka, visibility.WithPartitions)
+	if uncheckedErr == nil && hidden.Unknown() {
+		s.unchecked, uncheckedErr = c.fencedBrokers(limited)
+	}
 	requests.Wait()
+	if uncheckedErr == nil {
+		s.hidden = hidden
+	}
 	if len(s.problems()) == 0 { // otherwise the verdict is known
 		err = uncheckedErr
 	}

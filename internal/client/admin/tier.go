@@ -16,8 +16,9 @@ import (
 
 // TierStatus is the progress of tiered storage in a cluster.
 type TierStatus struct {
-	Problems   []Problem         `json:"problems"`   // of the brokers' storage, which includes the tier
-	Partitions []TieredPartition `json:"partitions"` // those with a problem come first
+	Problems   []Problem         `json:"problems"`           // of the brokers' storage, which includes the tier
+	Partitions []TieredPartition `json:"partitions"`         // those with a problem come first
+	Warnings   []string          `json:"warnings,omitempty"` // about topics that were not checked
 }
 
 // Healthy reports whether neither a broker nor a partition has a problem.
@@ -66,10 +67,14 @@ func (c *Client) TierStatus(ctx context.Context, selected ...Selection) (*TierSt
 	if err != nil {
 		return nil, err
 	}
+	var warnings []string
+	if len(selected) == 0 && (c.CheckTopicVisibility(ctx) != nil || slices.ContainsFunc(s.topicNames(), func(name string) bool { return settings[name].minISR == 0 })) {
+		warnings = []string{"only the topics on which this user has Describe and DescribeConfigs were checked"}
+	}
 	s.partitions = slices.DeleteFunc(s.partitions, func(p kadm.PartitionDetail) bool { return !enabled(p.Topic, "remote.storage.enable") })
 	online, _ := s.withLeader() // the others are reported below
 
-	status := &TierStatus{Problems: []Problem{}, Partitions: []TieredPartition{}}
+	status := &TierStatus{Problems: []Problem{}, Partitions: []TieredPartition{}, Warnings: warnings}
 	timestamps := []int64{EarliestTimestamp, EarliestLocalTimestamp, latestTieredTimestamp, LatestTimestamp}
 	offsets, errs := make([]map[topic.Partition]int64, len(timestamps)), make([]error, len(timestamps))
 	var requests sync.WaitGroup

@@ -129,24 +129,3 @@ func (c *Client) PlanCreateTopic(ctx context.Context, o CreateOptions, name stri
 	}
 	return plan, nil
 }
-
-// DeleteOutlinedTopic deletes a topic by its ID, so that it cannot delete a newer topic of the same name.
-func (c *Client) DeleteOutlinedTopic(ctx context.Context, t TopicOutline) error {
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TopicNames = []string{t.Name} // for versions before 6, which have no IDs
-	req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: t.ID}}
-	if t.ID == (uuid.UUID{}) {
-		req.Topics[0].Topic = &t.Name
-	}
-	resp, err := req.RequestWith(ctx, c.kafka)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Topics {
-		if err := responseError(r.ErrorCode, r.ErrorMessage); err != nil {
-			return topicError(t.Name, err, "")
-		}
-	}
-	c.awaitMetadata(ctx, []string{t.Name}, func(s *clusterState) bool { return len(s.partitions) == 0 })
-	return nil
-}

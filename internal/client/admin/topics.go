@@ -57,33 +57,6 @@ func (c *Client) CreateTopics(ctx context.Context, o CreateOptions, names ...str
 	return created, err
 }
 
-// DeleteTopics deletes topics and returns the sorted names of those it deleted.
-func (c *Client) DeleteTopics(ctx context.Context, names ...string) (deleted []string, _ error) {
-	topics, err := c.deleteTopics(ctx, names)
-	for _, t := range topics {
-		deleted = append(deleted, t.Topic)
-	}
-	return deleted, err
-}
-
-func (c *Client) deleteTopics(ctx context.Context, names []string) (deleted []kadm.DeleteTopicResponse, _ error) {
-	responses, err := c.adm().DeleteTopics(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range slices.Sorted(maps.Keys(responses)) {
-		if r := responses[name]; r.Err != nil {
-			err = errors.Join(err, topicError(r.Topic, r.Err, r.ErrMessage))
-		} else {
-			deleted = append(deleted, r)
-		}
-	}
-	if len(deleted) > 0 {
-		c.awaitMetadata(ctx, []string{deleted[0].Topic}, func(s *clusterState) bool { return len(s.partitions) == 0 })
-	}
-	return deleted, err
-}
-
 // A Topic is the description of a topic.
 type Topic struct {
 	Name              string            `json:"name"`

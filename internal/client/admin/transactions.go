@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/visibility"
 )
 
 // transactions describes the given transactional IDs, or all if none is given. One failed ID fails the call.
@@ -160,12 +161,14 @@ func (c *Client) FindHangingTransactions(ctx context.Context, warn func(string))
 	if err != nil {
 		return nil, err
 	}
-	warnings, err := c.visibility(ctx, len(m.Topics))
-	if err != nil {
+	hidden, err := visibility.Topics(ctx, c.kafka, visibility.Summary)
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	for _, warning := range warnings {
-		warn(warning)
+	case hidden.Topics && len(m.Topics) == 0:
+		return nil, errBlind
+	case hidden.Topics:
+		warn(partlyChecked)
 	}
 	online, offlineErr := partitionsWithLeader(m)
 	list, err := c.hanging(ctx, online)

@@ -186,7 +186,9 @@ func TestHangingTransactionWithHiddenStateTopic(t *testing.T) {
 		f.fails(errorOf(f.admin.FindHangingTransactions(f.Context(), nil)), nil, "no broker has loaded one of the partitions")
 
 		f.beginTransaction("live", "t") // creates the topic
-		list, err := f.admin.FindHangingTransactions(f.Context(), nil)
+		var warning string
+		list, err := f.admin.FindHangingTransactions(f.Context(), func(text string) { warning = text })
+		f.contains(warning, "only the topics that this user may describe")
 		f.must(err)
 		if len(list) != 1 || list[0].ProducerID != 77 {
 			f.Errorf("got %+v, want the transaction of producer 77", list)

@@ -54,6 +54,8 @@ func (c *Client) PlanUnregisterBroker(ctx context.Context, id int32, force bool)
 	case force:
 	case plan.Replicas > 0:
 		return nil, fmt.Errorf("broker %d still has %s: move them with `gregor cluster drain %[1]d --execute`, or add --force", id, human.Count(plan.Replicas, "replica"))
+	case s.hidden.Unknown():
+		return nil, fmt.Errorf("%w; or add --force", errHiddenReplicas)
 	case plan.Online:
 		return nil, brokerOnlineError(id)
 	}

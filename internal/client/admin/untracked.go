@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/visibility"
 )
 
 // UntrackedProducers returns those of the producer IDs that belong to no transactional ID.
@@ -142,15 +143,15 @@ func coordinatorProbes(count int) []string {
 	const base = 31
 	ids := make([]string, count)
 	for i := range ids {
-		ids[i] = fmt.Sprintf("%s-%c%c%c", probeTopic, 'A'+i/base/base, 'A'+i/base%base, 'A'+i%base)
+		ids[i] = fmt.Sprintf("%s-%c%c%c", visibility.ProbeName, 'A'+i/base/base, 'A'+i/base%base, 'A'+i%base)
 	}
 	return ids
 }
 
-// requireAllTransactionalIDs returns an error unless the user may describe all of transactionalIDProbes. Any broker can
+// requireAllTransactionalIDs returns an error unless the user may describe all transactional IDs. Any broker can
 // tell, because brokers authorize the request before they check that they are the coordinator.
 func requireAllTransactionalIDs(ctx context.Context, broker kmsg.Requestor) error {
-	probes, complete, err := transactionalIDProbes(ctx, broker)
+	probes, complete, err := visibility.Probes(ctx, broker, kmsg.ACLResourceTypeTransactionalId)
 	if err != nil {
 		return err
 	}
@@ -169,24 +170,4 @@ func requireAllTransactionalIDs(ctx context.Context, broker kmsg.Requestor) erro
 		return withMessage(kerr.ClusterAuthorizationFailed, "that needs the permission Describe on the cluster, because an ACL may hide particular transactional IDs")
 	}
 	return nil
-}
-
-// transactionalIDProbes returns an ID that no ACL is likely to mention, and one ID for each name and prefix in the ACLs.
-// Every other ID matches the same ACLs as one of these. complete is false if the user may not list the ACLs.
-func transactionalIDProbes(ctx context.Context, from kmsg.Requestor) (probes []string, complete bool, _ error) {
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeTransactionalId, kmsg.ACLResourcePatternTypeAny
-	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, err := req.RequestWith(ctx, from)
-	if err != nil {
-		return nil, false, fmt.Errorf("cannot list the ACLs of transactional IDs: %w", err)
-	}
-	probes = []string{probeTopic}
-	for _, r := range resp.Resources {
-		if r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
-			r.ResourceName += probeTopic
-		}
-		probes = append(probes, r.ResourceName)
-	}
-	return probes, resp.ErrorCode != kerr.ClusterAuthorizationFailed.Code, nil
 }

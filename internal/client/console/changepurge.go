@@ -57,6 +57,9 @@ func planPurgeTopic(r *request, in changeInput, earlier any) (*changePlan, error
 	} else {
 		validated, err = r.client.PlanDeleteRecords(r.ctx, admin.End(), selected...)
 	}
+	if err == nil {
+		err = r.client.CheckSameTopics(r.ctx, t)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +93,7 @@ func planPurgeTopic(r *request, in changeInput, earlier any) (*changePlan, error
 func (p *changePlan) addReaders(r *request, topic string) {
 	groups, incomplete, err := r.client.SummarizeGroups(r.ctx, admin.LagOptions{Topic: topic})
 	p.Facts = append(p.Facts, changeFact{Name: "Groups that read it", Value: previewGroups(groups)})
-	if err := cmp.Or(err, incomplete); err != nil {
+	if err := cmp.Or(err, incomplete, r.client.CheckGroupVisibility(r.ctx)); err != nil {
 		p.Warnings = append(p.Warnings, "The list of groups may be incomplete: "+err.Error())
 	}
 }

@@ -204,19 +204,13 @@ func TestGracePeriodEnds(t *testing.T) {
 			s.Write(name, "a")
 		}
 		s.Create("brief", 1, "file.delete.delay.ms=5000")
-		s.Must(s.Command(func(c *admin.Client) error {
-			_, err := c.DeleteAndPurgeTopics(s.Context(), "purged")
-			return err
-		}))
+		s.Must(deleteAndPurge(s, "purged"))
 		time.Sleep(time.Second)
 		wantNoLeftovers(s.TestCluster, 1)
 		s.Drop("t")
 		s.Drop("brief")
 		s.Want("deleted topics", len(deletedTopics(s)), 2)
-		wantError(s.TestCluster, s.Command(func(c *admin.Client) error {
-			_, err := c.DeleteAndPurgeTopics(s.Context(), "t")
-			return err
-		}), "--purge --id=")
+		wantError(s.TestCluster, deleteAndPurge(s, "t"), "--purge --id=")
 		time.Sleep(9 * time.Minute)
 		s.Want("kept directories", len(s.DirsWith(1, "-delete")), 1)
 		time.Sleep(time.Minute)
@@ -367,5 +361,14 @@ func TestDeletionProtection(t *testing.T) {
 		}
 		wantError(target.TestCluster, errors.New(target.TryMirror(mirroring.Request{Action: mirroring.Delete, DeleteTopics: true, Execute: true}).Error), "protected from deletion")
 		target.WantCode("Metadata", target.Topic(1, "t").ErrorCode, nil)
+	})
+}
+
+func deleteAndPurge(s *harness.Site, name string) error {
+	return s.Command(func(c *admin.Client) error {
+		plan, err := c.PlanTopicDeletion(s.Context(), true, name)
+		s.Must(err)
+		_, err = c.ApplyTopicDeletion(s.Context(), plan)
+		return err
 	})
 }

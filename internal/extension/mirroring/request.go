@@ -33,6 +33,9 @@ type Request struct {
 	Name       string      `json:"name,omitempty"`
 	Definition *Definition `json:"definition,omitempty"`
 
+	// Instance is from an earlier Response. The request fails if the mirror or its drill has been replaced since then.
+	Instance Instance `json:"instance,omitzero"`
+
 	// Topics limits Describe, Verify, Recover, Promote, Failover and Drill to the mirror's topics that match it. Empty means all.
 	Topics string `json:"topics,omitempty"`
 
@@ -51,6 +54,18 @@ type Request struct {
 
 	// Local asks only about the receiver's own partitions and groups. Brokers send it to each other.
 	Local *Query `json:"local,omitempty"`
+}
+
+// An Instance tells a mirror from others that have had its name, and a drill from its other drills. A zero matches any.
+type Instance struct {
+	Created    int64 `json:"created"`
+	DrillSince int64 `json:"drillSince,omitempty"`
+}
+
+// Replaces reports whether i is another mirror or drill than the planned one.
+func (i Instance) Replaces(planned Instance) bool {
+	differ := func(a, b int64) bool { return a != 0 && b != 0 && a != b }
+	return differ(i.Created, planned.Created) || differ(i.DrillSince, planned.DrillSince)
 }
 
 // A Query is one broker's question to another. Request.Action selects the answer, unless a field here does.
@@ -75,6 +90,8 @@ type Position struct {
 type Response struct {
 	Error    string `json:"error,omitempty"`
 	NotFound bool   `json:"notFound,omitempty"` // the error is that no mirror has the name
+
+	Instance Instance `json:"instance,omitzero"` // comes with Copies, if the request names a mirror
 
 	Mirrors     []Mirror     `json:"mirrors,omitempty"`
 	Plan        *Plan        `json:"plan,omitempty"`

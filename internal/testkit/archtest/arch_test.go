@@ -19,7 +19,7 @@ var order = [][]string{
 	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics", "internal/probetopic"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
 	{"internal/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/storage/overlay", "internal/testkit/machine"},
-	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/extension/selfrepair", "internal/extension/mirroring", "internal/extension/undeletion"},
+	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/extension/selfrepair", "internal/extension/mirroring", "internal/extension/undeletion", "internal/visibility"},
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/smalldisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble", "internal/testkit/registrytest", "internal/testkit/protogen"}, // only tests import them
 	{"internal/testkit/cluster"},
 	{"internal/storage/record", "internal/storage/checkpoint", "internal/config"},
@@ -129,11 +129,11 @@ var importers = map[string][]string{
 }
 
 // knowsCodes lists the packages that may use the protocol's error codes.
-var knowsCodes = []string{"internal/errcode", "internal/api", "internal/rpc", "internal/mirror/source", "internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster/harness", "conformance", "bench"}
+var knowsCodes = []string{"internal/errcode", "internal/visibility", "internal/api", "internal/rpc", "internal/mirror/source", "internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster/harness", "conformance", "bench"}
 
 // speaksKafka lists the packages that may use the protocol's request and response structs.
 var speaksKafka = []string{
-	"internal/peer", "internal/rpc", "internal/mirror/source", "internal/backup/create", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
+	"internal/peer", "internal/visibility", "internal/rpc", "internal/mirror/source", "internal/backup/create", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
 	"internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster", "internal/testkit/cluster/harness", ".", "gregortest", "cmd", "conformance", "bench",
 }
 

@@ -163,6 +163,8 @@ func TestMissingPermissions(t *testing.T) {
 		client, err := admin.Connect(t.Context(), optionsFor(c).Brokers)
 		must(t, err)
 		defer client.Close()
+		_, err = client.CreateTopics(t.Context(), admin.CreateOptions{Partitions: 1, ReplicationFactor: 1}, "hidden")
+		must(t, err)
 		for _, denied := range [][2]string{{"describe", "topic:*"}, {"alter", "cluster"}} {
 			list, err := admin.ParseBindings("ANONYMOUS", denied[0], denied[1])
 			must(t, err)

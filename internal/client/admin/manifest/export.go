@@ -22,7 +22,7 @@ type Exported struct {
 	ACLs   *[]ExportedACL            `json:"acls,omitempty" yaml:"acls,omitempty"`
 	Quotas *[]ExportedQuota          `json:"quotas,omitempty" yaml:"quotas,omitempty"`
 
-	Omitted []string `json:"-" yaml:"-"` // what a manifest cannot express
+	Omitted []string `json:"-" yaml:"-"` // what a manifest cannot express, or ACLs hide
 }
 
 // An ExportedTopic has the configs that are set on the topic itself.
@@ -85,6 +85,9 @@ func (e *Exported) readTopics(ctx context.Context, client *admin.Client) error {
 	outlines, err := client.OutlineAllTopics(ctx)
 	if err != nil {
 		return err
+	}
+	if err := client.CheckTopicVisibility(ctx); err != nil {
+		e.Omitted = append(e.Omitted, "any hidden topics; "+err.Error())
 	}
 	topics := map[string]ExportedTopic{}
 	for _, t := range outlines {

@@ -285,6 +285,12 @@ func (p *planner) findRejected(ctx context.Context, b *batch[admin.AlterOptions]
 
 func (p *planner) pruneTopics(ctx context.Context, unlisted map[string]admin.TopicOutline) error {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(unlisted)), func(string) bool { return !p.prunes(Topics) })
+	if !slices.Contains(p.options.Prune, Topics) {
+		return nil
+	}
+	if err := p.client.CheckTopicVisibility(ctx); err != nil {
+		p.plan.Warnings = append(p.plan.Warnings, "the pruning may be incomplete: "+err.Error())
+	}
 	if len(names) == 0 {
 		return nil
 	}

@@ -102,7 +102,7 @@ func (c *command) deleteTopics(ctx context.Context, topics []string) (kept []str
 	}
 	req := &kmsg.DeleteTopicsRequest{TimeoutMillis: c.client.TimeoutMillis(), TopicNames: topics,
 		Topics: each(topics, func(topic string) kmsg.DeleteTopicsRequestTopic { return kmsg.DeleteTopicsRequestTopic{Topic: &topic} })}
-	resp, err := req.RequestWith(ctx, c.client.Call("deleteTopics"))
+	resp, err := req.RequestWith(ctx, c.client.Call("deleteTopics").Once()) // a retry could delete what the application has recreated
 	if err != nil {
 		return resultOrder(topics), err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 )
@@ -91,8 +92,9 @@ func (s session) deleteRecords(ctx context.Context, offsets map[tool.Partition]i
 	ctx, cancel := context.WithTimeout(ctx, s.client.APITimeout)
 	defer cancel()
 	results, pending := map[tool.Partition]deletion{}, maps.Clone(offsets)
+	ids := map[string][16]byte{}
 	for start := time.Now(); len(pending) > 0; {
-		for partition, r := range s.tryDeletion(ctx, pending) {
+		for partition, r := range s.tryDeletion(ctx, pending, ids) {
 			results[partition] = r
 			unknown := errors.Is(r.err, kerr.UnknownTopicOrPartition)
 			if r.err == nil || !kerr.IsRetriable(kerr.ErrorForCode(tool.AsException(r.err).Code)) || unknown && time.Since(start) > creationDelay {
@@ -110,8 +112,9 @@ func (s session) deleteRecords(ctx context.Context, offsets map[tool.Partition]i
 	return results
 }
 
-// tryDeletion sends one request to each leader, and returns a result for every partition.
-func (s session) tryDeletion(ctx context.Context, offsets map[tool.Partition]int64) map[tool.Partition]deletion {
+// tryDeletion sends one request to each leader, and returns a result for every partition. ids keeps the first ID of each
+// topic, so that a retry cannot delete from a recreated one.
+func (s session) tryDeletion(ctx context.Context, offsets map[tool.Partition]int64, ids map[string][16]byte) map[tool.Partition]deletion {
 	var names []string
 	for partition := range offsets {
 		names = append(names, partition.Topic)
@@ -119,14 +122,19 @@ func (s session) tryDeletion(ctx context.Context, offsets map[tool.Partition]int
 	topics, err := s.client.TopicMetadata(ctx, names)
 	results, byLeader := map[tool.Partition]deletion{}, map[int32][]tool.Partition{}
 	for _, partition := range sortedPartitions(offsets) {
-		leader, lookupErr := leaderOf(topics[partition.Topic], partition)
+		t := topics[partition.Topic]
+		ids[partition.Topic] = cmp.Or(ids[partition.Topic], t.TopicID)
+		if t.ErrorCode == 0 && t.TopicID != ids[partition.Topic] {
+			t.ErrorCode = kerr.UnknownTopicOrPartition.Code
+		}
+		leader, lookupErr := leaderOf(t, partition)
 		if results[partition] = (deletion{err: cmp.Or(err, lookupErr)}); results[partition].err == nil {
 			byLeader[leader] = append(byLeader[leader], partition)
 		}
 	}
 	done := make(chan map[tool.Partition]deletion)
 	for leader, partitions := range byLeader {
-		go func() { done <- s.deleteOn(ctx, leader, partitions, offsets) }()
+		go func() { done <- s.deleteOn(ctx, leader, partitions, offsets, ids) }()
 	}
 	for range byLeader {
 		maps.Copy(results, <-done)
@@ -154,14 +162,14 @@ func leaderOf(t kmsg.MetadataResponseTopic, partition tool.Partition) (int32, er
 }
 
 // deleteOn sends one request to a leader. The partitions must be sorted.
-func (s session) deleteOn(ctx context.Context, leader int32, partitions []tool.Partition, offsets map[tool.Partition]int64) map[tool.Partition]deletion {
+func (s session) deleteOn(ctx context.Context, leader int32, partitions []tool.Partition, offsets map[tool.Partition]int64, ids map[string][16]byte) map[tool.Partition]deletion {
 	req := &kmsg.DeleteRecordsRequest{TimeoutMillis: s.client.TimeoutMillis()}
 	for i, partition := range partitions {
 		if i == 0 || partitions[i-1].Topic != partition.Topic {
 			req.Topics = append(req.Topics, kmsg.DeleteRecordsRequestTopic{Topic: partition.Topic})
 		}
 		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: partition.Number, Offset: offsets[partition]})
+		t.Partitions = append(t.Partitions, admin.PinnedDeletion(ids[partition.Topic], partition.Number, offsets[partition]))
 	}
 	resp, err := req.RequestWith(ctx, s.client.Call("deleteRecords").To(leader).Once())
 	if err != nil && tool.AsException(err).Class == tool.KafkaErrors+"DisconnectException" {

@@ -134,11 +134,16 @@ func (c *command) deleteTopics(ctx context.Context) error {
 	if err != nil || len(topics) == 0 {
 		return err
 	}
+	call := c.client.Call("deleteTopics")
 	req := &kmsg.DeleteTopicsRequest{TimeoutMillis: c.client.TimeoutMillis(), TopicNames: names(topics)}
 	for _, t := range topics {
-		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: t.Topic})
+		ref := kmsg.DeleteTopicsRequestTopic{TopicID: t.TopicID} // so that a retry cannot delete a recreated topic
+		if t.TopicID == [16]byte{} {
+			ref.Topic, call = t.Topic, call.Once()
+		}
+		req.Topics = append(req.Topics, ref)
 	}
-	resp, err := req.RequestWith(ctx, c.client.Call("deleteTopics"))
+	resp, err := req.RequestWith(ctx, call)
 	if err != nil {
 		return err
 	}
