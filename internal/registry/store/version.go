@@ -5,10 +5,11 @@ import (
 	"crypto/md5"
 	"encoding/binary"
 	"errors"
-	"hash/maphash"
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
@@ -73,10 +74,8 @@ type Schema struct {
 	sameGUID *Schema    // the previous Schema of the context with this GUID
 }
 
-var sumSeed = maphash.MakeSeed()
-
-// SumOf returns a checksum that is valid within this process.
-func SumOf(text string) uint32 { return uint32(maphash.String(sumSeed, text)) }
+// SumOf returns the checksum of a text.
+func SumOf(text string) uint32 { return uint32(xxhash.Sum64String(text)) }
 
 // A Meaning has the first results of schema.Compiled.Meanings.
 type Meaning struct{ Ordered, Normalized schema.Digest }
