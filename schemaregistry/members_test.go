@@ -178,3 +178,15 @@ func TestSubjectInAnotherContext(t *testing.T) {
 		n.WantError("POST /subjects/s", schema(`"int"`), 40403)
 	})
 }
+
+func TestCompatibilityGroupAppliesToEveryCheck(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.Must("PUT /config/s", `{"compatibilityGroup":"major"}`)
+		n.Register("s", schema(`"int"`))
+		n.Register("s", schema(`"string"`, `"metadata":{"properties":{"major":"2"}}`))
+		n.Want("POST /compatibility/subjects/s/versions/latest", schema(`"int"`, `"metadata":{"properties":{"major":"3"}}`), `{"is_compatible":true}`)
+		const withoutGroup = `"metadata":{"properties":{"owner":"me"}}`
+		n.WantError("POST /subjects/s/versions", schema(`"bytes"`, withoutGroup), 40901)
+		n.WantID("s", schema(`"long"`, withoutGroup), 3)
+	})
+}

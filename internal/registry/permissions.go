@@ -37,7 +37,7 @@ func (c *call) readsImport() bool {
 	case c.number == 0:
 		return c.MayReadAny(c.State.Versions(c.subject)...)
 	}
-	v, err := c.Version(c.subject, c.number, c.visibility())
+	v, err := c.versionInPath(c.visibility())
 	return err == nil && c.MayReadAny(v)
 }
 

@@ -34,17 +34,17 @@ func (r *Registry) Check(subject string, number int32, s Submission) (messages [
 	if c.invalid != nil {
 		return nil, c.invalid
 	}
-	return r.incompatibilities(c, versions, number != 0)
+	return r.incompatibilities(c, versions)
 }
 
-// incompatibilities compares a valid candidate with those of the versions that the subject's config selects, or with all of them
-// if they were named. It describes the newest one that is incompatible.
-func (r *Registry) incompatibilities(c *candidate, versions []*store.Version, named bool) (messages []string, _ error) {
+// incompatibilities compares a valid candidate with those of the versions that the subject's config selects. It describes
+// the newest one that is incompatible.
+func (r *Registry) incompatibilities(c *candidate, versions []*store.Version) (messages []string, _ error) {
 	config := r.Config(c.subject)
 	level := config.Get(levelMember).Str()
-	if group := config.Get("compatibilityGroup").Str(); group != "" && !named {
+	if group := config.Get("compatibilityGroup").Str(); group != "" {
 		own := Property(&c.Content, group)
-		versions = slices.DeleteFunc(slices.Clone(versions), func(v *store.Version) bool { return own != "" && Property(&v.Content, group) != own })
+		versions = slices.DeleteFunc(slices.Clone(versions), func(v *store.Version) bool { return Property(&v.Content, group) != own })
 	}
 	if level == "NONE" || len(versions) == 0 {
 		return nil, nil

@@ -14,7 +14,7 @@ func (r *Registry) InAnyContext(subject string, get func(subject string) (*store
 	}
 	for _, context := range r.State.Contexts() {
 		other := store.Join(context, subject)
-		if len(r.State.Versions(other)) == 0 || !r.MayRead(other) {
+		if !r.MayReadAny(r.State.Versions(other)...) {
 			continue
 		}
 		v, err := get(other)
@@ -26,7 +26,7 @@ func (r *Registry) InAnyContext(subject string, get func(subject string) (*store
 		}
 		// A producer writes the ID into records, so consumers must get the same schema for it. Holders also sets r.Guess.
 		holders, err := r.Holders(v.ID, subject)
-		if err == nil && holders[0].Schema == v.Schema {
+		if err == nil && holders[0].Schema == v.Schema && r.MayReadAny(v) {
 			return v, nil
 		}
 	}

@@ -56,7 +56,7 @@ func (r *Registry) Register(change *store.Change, subject string, s Submission) 
 		return nil, Errorf(InvalidSchema, "The request names version %d, but the next version of subject '%s' is %d.", s.Version, subject, v.Number)
 	}
 	c.setNumber(v.Number)
-	messages, err := r.incompatibilities(c, live, false)
+	messages, err := r.incompatibilities(c, live)
 	if err != nil {
 		return nil, err
 	}
