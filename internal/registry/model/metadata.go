@@ -111,18 +111,18 @@ func printed(v *jsontree.Value) string {
 // mergeMetadata combines metadata, where a later layer replaces a property or the tags of a path. The result is sorted, because the
 // GUID depends on the order.
 func mergeMetadata(layers ...*jsontree.Value) *jsontree.Value {
-	tags, properties := jsontree.NewObject(), jsontree.NewObject()
+	byPath, properties := jsontree.NewObject(), jsontree.NewObject()
 	var sensitive []*jsontree.Value
 	for _, layer := range layers {
 		for path, list := range layer.Get("tags").Members() {
-			tags.Set(path, sortedSet(list.Items()))
+			byPath.Set(path, sortedSet(list.Items()))
 		}
 		for name, value := range layer.Get("properties").Members() {
 			properties.Set(name, value)
 		}
 		sensitive = append(sensitive, layer.Get("sensitive").Items()...)
 	}
-	return merge(nil, jsontree.NewObject().Set("properties", properties.Sorted()).Set("sensitive", sortedSet(sensitive)).Set("tags", tags.Sorted()))
+	return merge(nil, jsontree.NewObject().Set("properties", properties.Sorted()).Set("sensitive", sortedSet(sensitive)).Set("tags", byPath.Sorted()))
 }
 
 func sortedSet(items []*jsontree.Value) *jsontree.Value {
