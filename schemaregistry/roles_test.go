@@ -36,10 +36,10 @@ func withRoles(t *testing.T, test func(*node), settings ...string) {
 	withStoppedNode(t, func(n *node) {
 		settings = append(settings,
 			"process.roles=broker,controller", "node.id=1", "controller.quorum.voters=1@n1:9095", "controller.listener.names=NODES,OPEN",
-			"listeners=PLAINTEXT://n1:9092,OPEN://n1:9093,USERS://n1:9094,NODES://n1:9095", "inter.broker.listener.name=USERS",
-			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OPEN:PLAINTEXT,USERS:SASL_PLAINTEXT,NODES:SASL_PLAINTEXT",
+			"listeners=PLAINTEXT://n1:9092,OPEN://n1:9093,USERS://n1:9094,NODES://n1:9095,BROKERS://n1:9096", "inter.broker.listener.name=BROKERS",
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OPEN:PLAINTEXT,USERS:SASL_PLAINTEXT,NODES:SASL_PLAINTEXT,BROKERS:SASL_PLAINTEXT",
 			"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "sasl.mechanism.controller.protocol=PLAIN",
-			plainUsers("users", roles[1:len(roles)-1]...), plainUsers("nodes", roles[1:len(roles)-1]...),
+			plainUsers("users", roles[1:len(roles)-1]...), plainUsers("nodes", roles[1:len(roles)-1]...), plainUsers("brokers"),
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "offsets.topic.replication.factor=1",
 			"gregor.registry.anonymous=true", "gregor.http.listener=n1:80", "gregor.undelete.grace.ms=3600000")
 		n.start(append(settings, "super.users=User:ANONYMOUS;User:root")...)
