@@ -7,6 +7,7 @@ import (
 	"net"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -178,6 +179,11 @@ func TestEveryExtensionObeysACLs(t *testing.T) {
 			}
 			tested = append(tested, name)
 			n.checkRoles(fmt.Sprintf("%s %.70q", name, row.value), row.permitted, func(role string) (bool, string) {
+				if row.key == kmsg.ListGroups && slices.Contains(strings.Fields(clusterViewers), role) {
+					allowed, response := n.requestAs(role, false, row.request())
+					n.wantText(response, hidden) // as in Kafka, Describe on the cluster lists all groups
+					return allowed, ""
+				}
 				if row.tag != 0 {
 					return n.requestAs(role, row.forController(), row.request())
 				}
