@@ -45,9 +45,9 @@ librdkafka_reports_rejection() {
 }
 kcat_is_rejected() { echo 'plain text' | timeout 60 kcat -P -b "$BROKER" -t unframed 2>&1 | grep 'Broker failed to validate record'; }
 
-choose_parts avro clients || return
+choose_parts avro clients protobuf || return
 registry_languages=(java)
-! has_part clients || registry_languages+=(go python node)
+if has_part clients || has_part protobuf; then registry_languages+=(go python node); fi
 check "the drivers for ${registry_languages[*]} install" install_registry_drivers "${registry_languages[@]}"
 if has_part avro; then
   counted "$WORK/registry" -drivers "$REGISTRY_DRIVERS" -seed "${AVRO_SEED:-1}" -pairs "${AVRO_PAIRS:-5000}" avro
@@ -56,5 +56,13 @@ if has_part clients; then
   check "gregor starts with a registry" start_registry
   LIMIT=600 counted "$WORK/registry" -drivers "$REGISTRY_DRIVERS" -gregor "$GREGOR" -broker "$BROKER" -registry "http://$REGISTRY_ADDRESS" clients
   check "librdkafka reports that a value without a schema ID is rejected" librdkafka_reports_rejection
+  stop "$GREGOR_PID"
+fi
+if has_part protobuf; then
+  check "protoc installs" from_conda_forge 'libprotobuf>=6' # Debian's accepts texts that later versions reject
+  check "gregor starts with an empty registry" start_registry
+  proto_files=${PROTO_FILES:-24}
+  LIMIT=$((300 + 10 * proto_files)) counted "$WORK/registry" -drivers "$REGISTRY_DRIVERS" -gregor "$GREGOR" -broker "$BROKER" \
+    -registry "http://$REGISTRY_ADDRESS" -seed "${PROTO_SEED:-1}" -files "$proto_files" protobuf
   stop "$GREGOR_PID"
 fi

@@ -34,6 +34,7 @@ type request struct {
 	Descriptors []byte      `json:"descriptors"` // a FileDescriptorSet, in place of generated Protobuf code
 	Message     string      `json:"message"`
 	InHeader    bool        `json:"inHeader"`
+	Normalize   bool        `json:"normalize"` // only for Protobuf
 	content
 }
 

@@ -15,12 +15,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protodesc"
-	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/gregor-kafka/gregor/internal/testkit/protogen"
 )
 
 //go:embed testdata/schemas
@@ -54,10 +53,9 @@ var scenarios = []scenario{
 }
 
 // unreadable lists, for a scenario and a reader, the writers whose records that library cannot read. A check fails if it can.
-// Python and Go count map entries in the message indexes, and JavaScript and gregor produce do not. gregor's registry also
-// drops those entries from the schemas that it stores; see docs/internals/test-exceptions.md.
+// These pairs fail with Confluent's registry too; see docs/internals/test-exceptions.md.
 var unreadable = map[[2]string][]string{
-	{"protobuf-nested-after-map", "go"}:         {"javascript", "gregor"},
+	{"protobuf-nested-after-map", "go"}:         {"gregor"},
 	{"protobuf-nested-after-map", "javascript"}: {"python", "go"},
 }
 
@@ -96,14 +94,7 @@ func (s scenario) run(drivers []*driver, topic string, validated bool) (err erro
 	if e.request, err = s.newRequest(topic); err != nil {
 		return err
 	}
-	create := []string{"topics", "create", topic, "-p", "1"}
-	if validated {
-		create = append(create, "--config", "confluent."+s.part+".schema.validation=true", "--config", "gregor.schema.validation=payload")
-	}
-	if _, err := gregor("", create...); err != nil {
-		return err
-	}
-	if e.kafka, err = kgo.NewClient(kgo.SeedBrokers(*brokerAddr), kgo.DefaultProduceTopic(topic), kgo.ConsumeTopics(topic)); err != nil {
+	if e.kafka, err = createTopic(topic, s.part, validated); err != nil {
 		return err
 	}
 	defer e.kafka.Close()
@@ -131,6 +122,18 @@ func (s scenario) run(drivers []*driver, topic string, validated bool) (err erro
 	return nil
 }
 
+// createTopic returns a client that produces to the new topic and consumes it.
+func createTopic(topic, part string, validated bool) (*kgo.Client, error) {
+	create := []string{"topics", "create", topic, "-p", "1"}
+	if validated {
+		create = append(create, "--config", "confluent."+part+".schema.validation=true", "--config", "gregor.schema.validation=payload")
+	}
+	if _, err := gregor("", create...); err != nil {
+		return nil, err
+	}
+	return kgo.NewClient(kgo.SeedBrokers(*brokerAddr), kgo.DefaultProduceTopic(topic), kgo.ConsumeTopics(topic))
+}
+
 func schemaText(name string) (string, error) {
 	text, err := schemaFiles.ReadFile("testdata/schemas/" + name)
 	return string(text), err
@@ -146,24 +149,18 @@ func (s scenario) newRequest(topic string) (r request, err error) {
 		r.References = []reference{{Name: s.referenceName, Subject: s.referenceName, Schema: text}}
 	}
 	if err == nil && s.format == "PROTOBUF" {
-		r.Descriptors, err = descriptors(s.file, map[string]string{s.file: r.Schema, s.referenceName: text})
+		r.Descriptors, err = descriptors(protogen.File{Name: s.referenceName, Text: text}, protogen.File{Name: s.file, Text: r.Schema})
 	}
 	return r, err
 }
 
-// descriptors compiles a file as protoc would, and returns a FileDescriptorSet of it and its direct imports.
-func descriptors(name string, sources map[string]string) ([]byte, error) {
-	resolver := protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(sources)})
-	files, err := (&protocompile.Compiler{Resolver: resolver}).Compile(context.Background(), name)
+// descriptors returns a FileDescriptorSet of the last file and its imports.
+func descriptors(files ...protogen.File) ([]byte, error) {
+	compiled, err := protogen.Compile(files)
 	if err != nil {
 		return nil, err
 	}
-	set := new(descriptorpb.FileDescriptorSet)
-	for i := range files[0].Imports().Len() {
-		set.File = append(set.File, protodesc.ToFileDescriptorProto(files[0].Imports().Get(i)))
-	}
-	set.File = append(set.File, protodesc.ToFileDescriptorProto(files[0]))
-	return proto.Marshal(set)
+	return proto.Marshal(compiled.Set)
 }
 
 func (e *exchange) write(d *driver, inHeader bool) error {
@@ -227,17 +224,32 @@ func (e *exchange) writeWithGregor() error {
 
 func register(subject, format, text string, references []map[string]any) (version int, _ error) {
 	body := jsonText(map[string]any{"schemaType": format, "schema": text, "references": references})
-	response, err := http.Post(*registryURL+"/subjects/"+subject+"/versions", "application/json", strings.NewReader(body))
-	if err != nil {
-		return 0, err
-	}
-	defer response.Body.Close()
+	response, err := callRegistry("POST /subjects/"+subject+"/versions", body)
 	var entry struct{ Version int }
-	data, err := io.ReadAll(response.Body)
-	if err != nil || json.Unmarshal(data, &entry) != nil || entry.Version == 0 {
-		return 0, errors.Join(fmt.Errorf("registering %s: %s", subject, data), err)
+	if err != nil || json.Unmarshal([]byte(response), &entry) != nil || entry.Version == 0 {
+		return 0, errors.Join(fmt.Errorf("registering %s: %s", subject, response), err)
 	}
 	return entry.Version, nil
+}
+
+// callRegistry is a protogen.Registry.
+func callRegistry(line, body string) (string, error) {
+	method, route, _ := strings.Cut(line, " ")
+	r, err := http.NewRequest(method, *registryURL+route, strings.NewReader(body))
+	if err != nil {
+		return "", err
+	}
+	r.Header.Set("Content-Type", "application/json")
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	data, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("%s: %s: %s", line, response.Status, data)
+	}
+	return string(data), err
 }
 
 // fetch returns the serialized part of each record of the topic.
@@ -291,23 +303,31 @@ func (e *exchange) read(d *driver, records []content) (count int, _ error) {
 	return count, errors.Join(errs...)
 }
 
-func (e *exchange) readWithGregor() error {
-	output, err := gregor("", "consume", e.request.Topic, "--to-end", "--readable", "--format", "%"+e.part[:1]+`\n`)
+// consume returns the key or value of each record as gregor decodes it.
+func consume(topic, part string, count int) ([][]byte, error) {
+	output, err := gregor("", "consume", topic, "--to-end", "--readable", "--format", "%"+part[:1]+`\n`)
 	lines := slices.Collect(bytes.Lines(output))
-	if err != nil || len(lines) != len(e.writers) {
-		return errors.Join(fmt.Errorf("got %d lines, want %d", len(lines), len(e.writers)), err)
+	if err != nil || len(lines) != count {
+		return nil, errors.Join(fmt.Errorf("got %d lines, want %d", len(lines), count), err)
 	}
-	var errs []error
+	return lines, nil
+}
+
+func (e *exchange) readWithGregor() error {
+	lines, err := consume(e.request.Topic, e.part, len(e.writers))
 	for i, line := range lines {
-		errs = append(errs, e.compare(line, i))
+		err = errors.Join(err, e.compare(line, i))
 	}
-	return errors.Join(errs...)
+	return err
 }
 
 // compare returns an error unless text is the JSON value of the record at that offset.
 func (e *exchange) compare(text []byte, offset int) error {
+	return compareJSON(text, fmt.Appendf(nil, e.value, e.writers[offset]))
+}
+
+func compareJSON(text, written []byte) error {
 	var got, want any
-	written := fmt.Appendf(nil, e.value, e.writers[offset])
 	if json.Unmarshal(text, &got) != nil || json.Unmarshal(written, &want) != nil || !reflect.DeepEqual(got, want) {
 		return fmt.Errorf("got %q, want %q", text, written)
 	}

@@ -3,6 +3,7 @@
 //
 //	registry -drivers DIR [-seed N] [-pairs N] avro
 //	registry -drivers DIR -gregor BINARY -broker ADDRESS -registry URL clients
+//	registry -drivers DIR -gregor BINARY -broker ADDRESS -registry URL [-seed N] [-files N] protobuf
 package main
 
 import (
@@ -20,15 +21,16 @@ var (
 	gregorPath  = flag.String("gregor", "gregor", "the binary")
 	brokerAddr  = flag.String("broker", "", "the broker's address")
 	registryURL = flag.String("registry", "", "the URL of the broker's registry")
-	seed        = flag.Uint64("seed", 1, "the seed of the Avro schemas")
+	seed        = flag.Uint64("seed", 1, "the seed of the Avro schemas, or of the first Protobuf schema")
+	fileCount   = flag.Uint64("files", 24, "the number of Protobuf schemas")
 	pairCount   = flag.Int("pairs", 5000, "the number of pairs of Avro schemas")
 )
 
 func main() {
 	flag.Parse()
-	run := map[string]func() error{"avro": compareAvro, "clients": exchangeRecords}[flag.Arg(0)]
+	run := map[string]func() error{"avro": compareAvro, "clients": exchangeRecords, "protobuf": checkGenerated}[flag.Arg(0)]
 	if run == nil {
-		log.Fatal("the argument must be avro or clients")
+		log.Fatal("the argument must be avro, clients or protobuf")
 	}
 	if err := run(); err != nil {
 		report(err, "the checks of %s run", flag.Arg(0))

@@ -18,7 +18,7 @@ type File struct {
 // Generate returns a file after the files that it imports. The names of files and packages contain the seed. Field 1 of each
 // declared message is a string with a unique name, so a record that is read as another message has another JSON value.
 func Generate(seed uint64) []File {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), root: fmt.Sprint("s", seed), hiding: true}
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), root: fmt.Sprint("s", seed)}
 	options := g.optionDefinitions()
 	files := []File{options, g.file("common", 1, options.Name)}
 	if g.oneIn(3) {
@@ -28,22 +28,23 @@ func Generate(seed uint64) []File {
 	return append(files, g.file(g.pick("shop", "shop.v1"), 3, options.Name, files[len(files)-1].Name))
 }
 
-// GeneratePortable is Generate without two features that Confluent's libraries cannot handle with any registry. The JavaScript
-// deserializer fails on indirect imports. The Go serializer prints wrong type names if an inner type hides an outer one.
+// GeneratePortable is Generate without the features that Confluent's libraries cannot handle with any registry. The JavaScript
+// deserializer fails on indirect imports. The Go serializer prints wrong type names if an inner type hides an outer one, and
+// misspells infinity and NaN.
 func GeneratePortable(seed uint64) []File {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), root: fmt.Sprint("p", seed)}
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), root: fmt.Sprint("p", seed), portable: true}
 	common, options := g.file("common", 1), g.optionDefinitions()
 	return []File{common, options, g.file("shop", 3, common.Name, options.Name)}
 }
 
 type generator struct {
 	*rand.Rand
-	root   string         // the first part of all packages
-	types  []*declaration // of this file and the earlier ones
-	serial int            // the last number in a unique name
-	proto3 bool           // of this file
-	hiding bool           // types in different scopes often have the same name
-	custom bool           // the custom options have been defined
+	root     string         // the first part of all packages
+	types    []*declaration // of this file and the earlier ones
+	serial   int            // the last number in a unique name
+	proto3   bool           // of this file
+	portable bool           // see GeneratePortable
+	custom   bool           // the custom options have been defined
 }
 
 // A declaration is a message or an enum. All are named before any is written, so that fields can refer to later ones.
@@ -102,12 +103,12 @@ func (g *generator) file(name string, depth int, imports ...string) File {
 func (g *generator) declare(scope protoreflect.FullName, messages, depth int) (list []*declaration) {
 	names := g.shuffled([]string{"Order", "Paid", "Item", "LogEntry", "Timestamp", "line_item", "Z9"})
 	for i, name := range names[:messages+g.IntN(2)] {
-		if !g.hiding {
+		if g.portable {
 			name = g.unique("T%d") + name
 		}
 		d := &declaration{name: scope.Append(protoreflect.Name(name)), proto3: g.proto3}
 		if i < messages {
-			d.nested = g.declare(d.name, g.IntN(depth), depth-1)
+			d.nested = g.declare(d.name, max(g.IntN(depth), depth-2), depth-1)
 		} else {
 			for range 1 + g.IntN(4) {
 				d.constants = append(d.constants, g.unique("OPEN_%d", "A%d", "closed%d"))

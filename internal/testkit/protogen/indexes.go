@@ -7,36 +7,48 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// A Counting reports whether a library counts a message when it computes the message indexes of a record.
-type Counting func(protoreflect.MessageDescriptor) bool
+// A Counting returns the index that a library gives to a message within its file or parent. A descriptor has an implicit nested
+// message for each map and group, and libraries disagree about those.
+type Counting func(protoreflect.MessageDescriptor) int
 
-// All counts as a descriptor does.
-func All(protoreflect.MessageDescriptor) bool { return true }
+// All counts as the descriptor does.
+func All(m protoreflect.MessageDescriptor) int { return m.Index() }
 
-// WithoutEntries skips the entries of map fields.
-func WithoutEntries(m protoreflect.MessageDescriptor) bool { return !m.IsMapEntry() }
+// WithoutEntries skips the entries of maps.
+func WithoutEntries(m protoreflect.MessageDescriptor) int {
+	return len(slices.DeleteFunc(siblings(m)[:m.Index()], protoreflect.MessageDescriptor.IsMapEntry))
+}
 
-// Declared counts what the keyword "message" declares, so it skips groups too.
-func Declared(m protoreflect.MessageDescriptor) bool {
+// Declared skips all implicit messages.
+func Declared(m protoreflect.MessageDescriptor) int {
+	return len(slices.DeleteFunc(siblings(m)[:m.Index()], isImplicit))
+}
+
+// FieldsFirst counts as protoc does in a text that has the fields before the nested messages.
+func FieldsFirst(m protoreflect.MessageDescriptor) int {
+	return len(siblings(m)) - len(slices.DeleteFunc(siblings(m)[m.Index():], isImplicit))
+}
+
+func siblings(m protoreflect.MessageDescriptor) []protoreflect.MessageDescriptor {
+	if parent, nested := m.Parent().(protoreflect.MessageDescriptor); nested {
+		return all(parent.Messages())
+	}
+	return all(m.ParentFile().Messages())
+}
+
+func isImplicit(m protoreflect.MessageDescriptor) bool {
 	parent, nested := m.Parent().(protoreflect.MessageDescriptor)
-	return !nested || !m.IsMapEntry() && !slices.ContainsFunc(all(parent.Fields()), func(f protoreflect.FieldDescriptor) bool {
-		return f.Kind() == protoreflect.GroupKind && f.Message() == m
+	return nested && slices.ContainsFunc(all(parent.Fields()), func(f protoreflect.FieldDescriptor) bool {
+		return f.Message() == m && (f.IsMap() || f.Kind() == protoreflect.GroupKind)
 	})
 }
 
 // Indexes returns the path to a message.
-func (counts Counting) Indexes(m protoreflect.MessageDescriptor) (path []int) {
-	siblings := m.ParentFile().Messages()
+func (index Counting) Indexes(m protoreflect.MessageDescriptor) (path []int) {
 	if parent, nested := m.Parent().(protoreflect.MessageDescriptor); nested {
-		siblings, path = parent.Messages(), counts.Indexes(parent)
+		path = index.Indexes(parent)
 	}
-	index := 0
-	for _, sibling := range all(siblings)[:m.Index()] {
-		if counts(sibling) {
-			index++
-		}
-	}
-	return append(path, index)
+	return append(path, index(m))
 }
 
 // Messages returns the declared messages of the main file, at every depth.
@@ -45,7 +57,7 @@ func (s *Schema) Messages() []protoreflect.MessageDescriptor {
 	for i := 0; i < len(list); i++ {
 		list = append(list, all(list[i].Messages())...)
 	}
-	return slices.DeleteFunc(list, func(m protoreflect.MessageDescriptor) bool { return !Declared(m) })
+	return slices.DeleteFunc(list, isImplicit)
 }
 
 // CompareIndexes returns an error unless a reader of got finds each message at the indexes that a writer of s gives it.

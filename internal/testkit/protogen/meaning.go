@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
@@ -12,7 +13,8 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// Compare returns an error unless got has the same declarations and options as s, in any order and spelling.
+// Compare returns an error unless got has the same declarations and options as s, in any order and spelling. It ignores the
+// empty messages by which the registry keeps the indexes of later ones.
 func (s *Schema) Compare(got *Schema) error {
 	want, have := s.meaning(), got.meaning()
 	if err := errors.Join(want.err, have.err); err != nil {
@@ -73,6 +75,9 @@ func (m *meaning) addFile(f protoreflect.FileDescriptor) {
 
 func (m *meaning) addScope(messages protoreflect.MessageDescriptors, enums protoreflect.EnumDescriptors, fields []protoreflect.FieldDescriptor) {
 	for _, d := range all(messages) {
+		if strings.HasSuffix(string(d.Name()), "_Placeholder") && d.Fields().Len() == 0 {
+			continue
+		}
 		m.add(d, "message", "reserved", merged(all(d.ReservedRanges())), sorted(d.ReservedNames()), "extensions", merged(all(d.ExtensionRanges())))
 		m.addScope(d.Messages(), d.Enums(), append(all(d.Fields()), all(d.Extensions())...))
 	}

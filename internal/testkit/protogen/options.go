@@ -89,7 +89,10 @@ func (g *generator) literal(kind string) string {
 	case "Level":
 		return g.pick("LOW", "HIGH", "BELOW")
 	case "float", "double":
-		return g.pick("0", "-90", "1.5", "-0.25", ".5", "-.5", "2.", "0.1", "1e30", "1E+21", "-2.5e-7", "1000000.0", "inf", "-inf", "nan")
+		if !g.portable && g.oneIn(5) {
+			return g.pick("inf", "-inf", "nan")
+		}
+		return g.pick("0", "-90", "1.5", "-0.25", ".5", "-.5", "2.", "0.1", "1e30", "1E+21", "-2.5e-7", "1000000.0")
 	case "uint32", "fixed32":
 		return g.pick("0", "7", "0xFFFFFFFF")
 	case "uint64", "fixed64":

@@ -30,6 +30,26 @@ var Forms = []Form{
 	{Name: "normalized-descriptor-json-names", Descriptor: true, JSONNames: true, Normalize: true},
 }
 
+// Counting returns how the message indexes of a schema in this form are defined.
+func (form Form) Counting() Counting {
+	if form.Descriptor {
+		return All
+	}
+	return Declared
+}
+
+// CheckDescriptor returns an error unless a served descriptor has the meaning and the message indexes of the registered schema.
+func (form Form) CheckDescriptor(registered, served *Schema) error {
+	return errors.Join(registered.Compare(served), registered.CompareIndexes(form.Counting(), served, All))
+}
+
+// CheckText is CheckDescriptor for a served text. Java clients count its declared messages. If a descriptor was registered,
+// Go clients, which count all messages, must get the same indexes.
+func (form Form) CheckText(registered, served *Schema) error {
+	return errors.Join(registered.Compare(served), registered.CompareIndexes(form.Counting(), served, Declared),
+		registered.CompareIndexes(form.Counting(), served, form.Counting()))
+}
+
 // A Registry sends a request such as "GET /subjects". It returns the body of the response, or an error unless the status is 200.
 type Registry func(request, body string) (string, error)
 

@@ -26,7 +26,7 @@ type request struct {
 	Topic, Part, Format, Schema, Message string
 	References                           []struct{ Name, Subject, Schema string }
 	Descriptors, Payload                 []byte
-	InHeader                             bool
+	InHeader, Normalize                  bool
 	Value                                json.RawMessage
 	Headers                              map[string][]byte
 }
@@ -83,7 +83,7 @@ func (r *request) serialize(client schemaregistry.Client, part serde.Type) ([]ka
 	}
 	if r.Format == "PROTOBUF" {
 		s, message := must(protobuf.NewSerializer(client, part, protobuf.NewSerializerConfig())), r.newMessage(r.Message)
-		s.SchemaIDSerializer = frame
+		s.SchemaIDSerializer, s.Conf.NormalizeSchemas = frame, r.Normalize
 		return s.SerializeWithHeaders(r.Topic, must(message, protojson.Unmarshal(r.Value, message)))
 	}
 	info := schemaregistry.SchemaInfo{SchemaType: r.Format, Schema: r.Schema}

@@ -4,7 +4,7 @@ const { createInterface } = require('node:readline')
 /**
  * @typedef {{name: string, subject: string, schema: string}} Reference
  * @typedef {{topic: string, part: string, format: string, schema: string, references: Reference[], descriptors: string,
- *   message: string, inHeader: boolean, value?: any, payload: string, headers?: Record<string, string>}} Request
+ *   message: string, inHeader: boolean, normalize: boolean, value?: any, payload: string, headers?: Record<string, string>}} Request
  * @typedef {{serialize(r: Request, headers: Record<string, Buffer>): Promise<Buffer>,
  *   deserialize(r: Request, payload: Buffer, headers: Record<string, Buffer>): Promise<any>}} Library
  */
@@ -22,7 +22,7 @@ function confluent(url) {
       const part = r.part.toUpperCase(), config = r.inHeader ? { schemaIdSerializer: sr.HeaderSchemaIdSerializer } : {}
       if (r.format === 'PROTOBUF') {
         const registry = createMutableRegistry(files(r))
-        return new sr.ProtobufSerializer(client, part, { ...config, registry, autoRegisterSchemas: true })
+        return new sr.ProtobufSerializer(client, part, { ...config, registry, autoRegisterSchemas: true, normalizeSchemas: r.normalize })
           .serialize(r.topic, fromJson(registry.getMessage(r.message), r.value), headers)
       }
       const references = []

@@ -29,6 +29,7 @@ def serialize(client: Any, request: Object) -> Object:
     value, kind = request["value"], request["format"]
     if kind == "PROTOBUF":
         message = message_class(request)
+        config["normalize.schemas"] = request["normalize"]
         value, serializer = json_format.ParseDict(value, message()), ProtobufSerializer(message, client, config)
     else:
         references = []
