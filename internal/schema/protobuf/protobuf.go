@@ -62,7 +62,9 @@ func (s *Schema) Meanings(normalize bool) (digests []schema.Digest) {
 		own := style{resolved: true, sorted: normalize, meaning: true, skipEntries: skip}
 		lossy := own
 		lossy.asWire, lossy.keptOnly, lossy.sortedFully = !s.fromDescriptor, s.fromDescriptor, normalize && s.request.Normalize
-		digests = append(digests, s.digest(own), s.digest(lossy))
+		for _, d := range slices.Compact([]schema.Digest{s.digest(own), s.digest(lossy)}) {
+			digests = append(digests, s.withOrder(d, skip)...)
+		}
 	}
 	return slices.Compact(digests)
 }
