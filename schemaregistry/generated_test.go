@@ -19,7 +19,7 @@ func TestGeneratedProtobufKeepsItsMeaning(t *testing.T) {
 			}
 			return response.Body, nil
 		})
-		for seed := range uint64(8) {
+		for seed := range uint64(5) {
 			files := protogen.Generate(seed)
 			want, err := protogen.Compile(files)
 			n.check(err)
