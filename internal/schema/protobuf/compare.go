@@ -31,7 +31,7 @@ type comparison struct {
 func (c *comparison) messages(readers, writers *node) {
 	for _, writer := range writers.messages[asWritten] {
 		c.Spend(1 + len(readers.fullName)/64)
-		if writer.isEntry || writer.setting("map_entry", "") == "true" || c.Err() != nil {
+		if writer.isEntry || writer.isPlaceholder || writer.setting("map_entry", "") == "true" || c.Err() != nil {
 			continue
 		}
 		c.Within(writer.name, func() {

@@ -28,7 +28,7 @@ func Compile(source schema.Source) (*Schema, error) {
 		return nil, err
 	case f.syntax == "editions":
 		return nil, errors.New(`editions are not supported; use syntax = "proto3" or "proto2"`)
-	case f.text != "":
+	case f.text != "" || source.Text == "" && source.Lenient: // the canonical text of a file of comments is empty
 		return &Schema{File: f}, nil
 	}
 	// A descriptor is valid if the text that will be stored for it is.

@@ -60,6 +60,8 @@ func TestChargedMemory(t *testing.T) {
 		"long names":          proto3 + repeated(30, "message "+long+"{") + repeated(300, "message M#{} M# m#=#;") + repeated(30, "}"),
 		"range options":       "message M{extensions " + repeated(300, "#,") + "999[" + repeated(100, "(a#)=1,") + "(b)=1];}",
 		"deep list":           "option (a)=" + repeated(400, "{a:") + "[" + repeated(2000, "1,") + "]" + repeated(400, "}") + ";",
+		"deep range options":  "message M{extensions " + repeated(10, "#,") + "999[(a)=" + repeated(400, "{a:") + "1" + repeated(400, "}") + "];}",
+		"extensions":          repeated(30, "message "+long+"{") + repeated(30, "}") + "extend " + repeated(30, "."+long) + "{" + repeated(300, "optional bool e#=#;") + "}",
 		"members":             "option (a)={" + repeated(5000, "a#:1 ") + "};",
 		"control bytes":       `option (a)="` + repeated(100_000, "\x01") + `";`,
 	} {
@@ -71,7 +73,7 @@ func TestChargedMemory(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		after := memory()
-		retained, printed := after-before, len(s.Canonical(true))
+		retained, printed := after-before, max(len(s.Canonical(true)), len(s.Serialized()))
 		t.Logf("%s: %d bytes, charged %d, retained %d, printed %d", name, len(text), account.bytes, retained, printed)
 		// A buffer that doubles and its copy take three times the text.
 		if retained > account.bytes || 3*printed > 2*account.bytes || strings.HasPrefix(name, "ordinary") && account.bytes > 2*retained {

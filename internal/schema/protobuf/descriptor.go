@@ -73,7 +73,7 @@ func (c converter) file(d *descriptorpb.FileDescriptorProto) (*File, error) {
 	if d.GetPackage() != "" {
 		c.root.fullName = c.checkName(0, d.GetPackage())
 	}
-	convert(c, c.root, d.Dependency, func(root *node, path string) { c.add(root, &node{kind: importNode, name: path}) })
+	convert(c, c.root, d.Dependency, func(root *node, path string) { c.add(root, &node{kind: importNode, name: c.literal(path)}) })
 	for _, i := range d.PublicDependency {
 		if i >= 0 && int(i) < len(c.root.children) {
 			c.root.children[i].public = true
@@ -92,6 +92,12 @@ func (c converter) options(options proto.Message) []*option {
 		return nil
 	}
 	return []*option{c.newOption(option{form: encodedForm, text: string(data)}, 0, 0)}
+}
+
+// literal charges a string that is printed in quotes.
+func (c converter) literal(s string) string {
+	c.charge(len(s)/8, literalBytes(s))
+	return s
 }
 
 func (c converter) named(parent *node, kind nodeKind, name string, options proto.Message) *node {
@@ -136,7 +142,7 @@ func (c converter) numbers(parent *node, kind nodeKind, first, last int32) *node
 }
 
 func (c converter) reservedName(parent *node, name string) {
-	c.add(c.add(parent, &node{kind: reservedNode}), &node{kind: reservedNameNode, name: name})
+	c.add(c.add(parent, &node{kind: reservedNode}), &node{kind: reservedNameNode, name: c.literal(name)})
 }
 
 func (c converter) field(parent *node, d *descriptorpb.FieldDescriptorProto) {
@@ -154,10 +160,10 @@ func (c converter) field(parent *node, d *descriptorpb.FieldDescriptorProto) {
 		} else if !f.isText() {
 			value = strings.ReplaceAll(value, "+", "")
 		}
-		f.options = append(f.options, c.newOption(option{name: "default", form: stringForm, text: value}, 0, 0))
+		f.options = append(f.options, c.newOption(option{name: "default", form: stringForm, text: c.literal(value)}, 0, 0))
 	}
 	if d.JsonName != nil && parent.kind != extendNode && !f.isGroup() { // protoc rejects it for an extension, and Wire for a group
-		f.options = append(f.options, c.newOption(option{name: "json_name", form: stringForm, text: d.GetJsonName()}, 0, 0))
+		f.options = append(f.options, c.newOption(option{name: "json_name", form: stringForm, text: c.literal(d.GetJsonName())}, 0, 0))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -29,8 +30,19 @@ func (n *node) declaredName() string {
 	return n.name
 }
 
+const placeholderSuffix = "_Placeholder"
+
 // placeholderName returns the name of the empty message that takes the index of a map entry or a group in a text.
-func (n *node) placeholderName() string { return n.declaredName() + "_Placeholder" }
+func (n *node) placeholderName() string { return n.declaredName() + placeholderSuffix }
+
+// unusedPlaceholderName avoids a placeholder that the file already has, because it was generated from a stored text.
+func (n *node) unusedPlaceholderName() string {
+	name := n.placeholderName()
+	for n.file.symbols[join(n.parent.fullName, name)] != nil {
+		name += placeholderSuffix
+	}
+	return name
+}
 
 // assignIndexes lists the messages of a scope for each way of counting. A message replaces its placeholder.
 func (l *linker) assignIndexes(scope *node) {
@@ -39,6 +51,7 @@ func (l *linker) assignIndexes(scope *node) {
 	}
 	all, replacements := scope.all(messageNode), map[string]*node{}
 	for _, m := range all {
+		m.isPlaceholder = strings.HasSuffix(m.name, placeholderSuffix) && len(m.children)+len(m.options) == 0 && l.users[m] == 0
 		if !m.hasIndex {
 			replacements[m.placeholderName()] = m
 		}
@@ -48,10 +61,10 @@ func (l *linker) assignIndexes(scope *node) {
 		switch other := replacements[m.name]; {
 		case m.inline && l.text != "":
 			inline = append(inline, m)
-		case other != nil && len(m.children)+len(m.options) == 0 && l.users[m] == 0 && !other.hasIndex:
+		case other != nil && m.isPlaceholder && !other.hasIndex:
 			other.hasIndex, written = true, append(written, other)
 			delete(l.symbols, m.fullName)
-			all = nil
+			all, l.hasPlaceholders = nil, true
 		default:
 			written = append(written, m)
 		}

@@ -96,6 +96,16 @@ func (l *lexer) accept(token string) bool {
 	return found
 }
 
+// keyword is accept for a word that a full name or a negative number may follow without a space.
+func (l *lexer) keyword(word string) bool {
+	rest, ok := strings.CutPrefix(l.token, word)
+	if ok && rest != "" && (rest[0] == '.' || rest[0] == '-' && isNumber(rest)) {
+		l.token, l.start = rest, l.start+int32(len(word))
+		return true
+	}
+	return l.accept(word)
+}
+
 func (l *lexer) expect(token string) {
 	if l.token != token {
 		l.unexpected(strconv.Quote(token))
@@ -128,12 +138,16 @@ func (l *lexer) name() string {
 func (b *builder) checkName(position int32, name string) string {
 	for part := range strings.SplitSeq(strings.TrimPrefix(name, "."), ".") {
 		if len(part) > nameMax {
-			b.failAt(position, "%w: %.20q starts a name of more than %d bytes", schema.ErrLimit, part, nameMax)
+			b.nameTooLong(position, part)
 		} else if !isWord(part) {
 			b.failAt(position, "the name %.200q is invalid", name)
 		}
 	}
 	return name
+}
+
+func (b *builder) nameTooLong(position int32, name string) {
+	b.failAt(position, "%w: %.20q starts a name of more than %d bytes", schema.ErrLimit, name, nameMax)
 }
 
 // signed reads a word together with its sign, in a spelling that Wire can read.
@@ -150,7 +164,7 @@ func (l *lexer) integer() int32 {
 	start := l.start
 	word := l.signed("a number")
 	n, err := strconv.ParseInt(word, 0, 32)
-	if err != nil {
+	if err != nil || hasGoSyntax(word) {
 		n, err = strconv.ParseInt(word, 10, 32) // Wire accepts 08
 	}
 	if err != nil {
@@ -167,6 +181,9 @@ func (l *lexer) literal() (value, forWire string) {
 	var a, b []byte
 	for l.atString() && l.charge(len(l.token)/8, literalBytes(l.token)) {
 		content := l.token[1 : len(l.token)-1]
+		if hasEmptyHexEscape(content) {
+			l.failAt(l.start, `syntax error: the string %.40q has \x without a digit`, content)
+		}
 		a, b = appendUnescaped(a, content, false), appendUnescaped(b, content, true)
 		l.next()
 	}

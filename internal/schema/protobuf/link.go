@@ -16,9 +16,10 @@ type linker struct {
 	find    func(path string) (*File, error) // returns a linked import, or nil
 	others  func() []*File                   // has types that the file uses without an import; may be nil
 
-	visible []*File       // the files in which protoc would look for a type
-	missing []string      // imports
-	users   map[*node]int // how many declarations refer to a type
+	visible  []*File       // the files in which protoc would look for a type
+	missing  []string      // imports
+	users    map[*node]int // how many declarations refer to a type
+	services map[string]bool
 }
 
 // Link resolves the names in f, unless that was done before. find returns the linked file for an import, or nil. Standard files
@@ -40,7 +41,7 @@ func (l *linker) link() error {
 	}
 	l.linking, l.symbols, l.extensions = true, map[string]*node{}, map[extensionKey]*node{}
 	l.linkImports()
-	l.users = map[*node]int{}
+	l.users, l.services = map[*node]int{}, map[string]bool{}
 	for _, pass := range []func(*node){l.declare, l.linkType, l.linkOptions, l.adopt, l.assignIndexes} {
 		for n := range l.nodes() {
 			if l.err != nil {
@@ -101,7 +102,18 @@ func (l *linker) reject(n *node, format string, args ...any) {
 }
 
 func (l *linker) declare(n *node) {
-	if n.kind == fieldNode && (n.number < 1 || n.number > int32(protowire.MaxValidNumber)) {
+	// Wire accepts dots in a declared name, and the lexer limits only the parts between them.
+	if len(n.name) > nameMax && strings.Contains(n.name, ".") && n.kind != importNode && n.kind != reservedNameNode {
+		l.nameTooLong(n.position, n.name)
+	}
+	if n.kind == serviceNode {
+		if l.services[n.name] {
+			l.reject(n, "the service %s is declared twice", n.name)
+		}
+		l.services[n.name] = true
+	}
+	// The extensions of a MessageSet may have higher numbers.
+	if n.kind == fieldNode && (n.number < 1 || n.number > int32(protowire.MaxValidNumber) && n.parent.kind != extendNode) {
 		l.reject(n, "the field %s has the number %d; want 1 to %d", n.name, n.number, protowire.MaxValidNumber)
 	}
 	if n.symbol == nil || n.kind == fileNode {
@@ -139,6 +151,7 @@ func (l *linker) linkType(n *node) {
 		return
 	}
 	if n.parent.kind == extendNode {
+		l.chargeUse(n.parent.target) // a descriptor names it in each field
 		l.extensions[extensionKey{n.parent.target.fullName, n.number}] = n
 	}
 	if kind := scalarKind(n.typeName); kind != 0 && n.kind == fieldNode && n.target == nil {
@@ -159,12 +172,18 @@ func (l *linker) linkType(n *node) {
 		return
 	case n.target.kind == enumNode:
 		n.valueKind = protoreflect.EnumKind
+	case n.target.isEntry && n.target.inline && n.target.owner != n:
+		l.reject(n, "%s is the entry of a map field, and cannot be used as a type", n.target.fullName)
+		fallthrough
 	case !n.isGroup():
 		n.valueKind = protoreflect.MessageKind
 	}
 	l.users[n.target]++
-	l.charge(len(n.target.fullName)/16, 2*len(n.target.fullName)) // for the normalized text
+	l.chargeUse(n.target)
 }
+
+// chargeUse pays for the full name of a type in the normalized text or the descriptor.
+func (l *linker) chargeUse(target *node) { l.charge(len(target.fullName)/16, 2*len(target.fullName)) }
 
 func (l *linker) unknownType(n *node) {
 	field, hint := "", ""

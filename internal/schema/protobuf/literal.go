@@ -49,6 +49,25 @@ func appendUnescaped(b []byte, s string, asWire bool) []byte {
 	}
 }
 
+// hasEmptyHexEscape reports whether a string literal has the only escape sequence that Wire rejects.
+func hasEmptyHexEscape(s string) bool {
+	for {
+		_, rest, _ := strings.Cut(s, `\`)
+		if rest == "" {
+			return false
+		}
+		s = rest[1:]
+		if rest[0]|0x20 == 'x' && !strings.ContainsAny(s[:min(1, len(s))], "0123456789abcdefABCDEF") {
+			return true
+		}
+	}
+}
+
+// hasGoSyntax reports whether an integer has a spelling that only package strconv accepts, such as 1_0 or 0b1.
+func hasGoSyntax(word string) bool {
+	return strings.ContainsAny(word, "_oO") || strings.ContainsAny(word, "bB") && !strings.ContainsAny(word, "xX")
+}
+
 func leadingDigits(s string, base int) (value rune, size int) {
 	for ; size < len(s); size++ {
 		digit, err := strconv.ParseUint(s[size:size+1], base, 8)

@@ -94,7 +94,7 @@ func numberText(f *node, bits uint64) string {
 
 func (l *linker) decodeOptions(message *node, data []byte, depth int) (options []*option) {
 	singular := map[*node]*option{} // protoc encodes each of (a).b = 1 and (a).c = 2 as a value of its own
-	for len(data) > 0 && l.charge(len(l.scope), 0) {
+	for len(data) > 0 && l.charge(len(l.scope)*(1+len(message.fullName)/256), 0) {
 		number, wire, content, rest := cutField(data)
 		if number == 0 {
 			l.failAt(0, "an option of the type %s is invalid: %w", message.fullName, errMalformed)

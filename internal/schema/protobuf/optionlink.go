@@ -49,7 +49,7 @@ func (l *linker) linkOptions(n *node) {
 	if n.kind == extensionsNode { // each range gets the options
 		copies = len(n.children)
 	}
-	size := l.linkMembers(n.options, definition, scope)
+	size := l.linkMembers(n.options, definition, scope, int(n.depth))
 	l.charge((copies-1)*size/16, (copies-1)*size)
 	if slices.ContainsFunc(n.options, (*option).hasExtensionAfterField) {
 		n.options, l.needsRepair = fold(n.options), true
@@ -94,9 +94,11 @@ func fold(options []*option) []*option {
 }
 
 // linkMembers finds fields in message, which may be nil. It returns an estimate of the options' printed size.
-func (l *linker) linkMembers(options []*option, message, scope *node) (size int) {
+func (l *linker) linkMembers(options []*option, message, scope *node, depth int) (size int) {
 	for _, o := range options {
 		switch {
+		case strings.Contains(o.name, "/"): // packAny has replaced the valid ones
+			l.reject(scope, "the type URL %.200q must name a known message, and be alone in an option of the type google.protobuf.Any", o.name)
 		case o.field != nil || message == nil:
 		case o.extension:
 			if f := l.resolve(l.scope, scope, o.name, true); f != nil && f.parent.target.fullName == message.fullName {
@@ -122,20 +124,20 @@ func (l *linker) linkMembers(options []*option, message, scope *node) (size int)
 			inner = o.field.target
 			l.packAny(o, scope)
 		}
-		size += optionBytes + len(o.fullName()) + 4*len(o.text) + l.linkMembers(o.members, inner, scope)
+		size += optionBytes + optionLevelBytes*depth + 2*len(o.fullName()) + literalBytes(o.text) + l.linkMembers(o.members, inner, scope, depth+1)
 	}
 	return size
 }
 
 // packAny replaces { [URL]: {...} }, which Wire cannot read, by the two fields of a google.protobuf.Any.
 func (l *linker) packAny(o *option, scope *node) {
-	if len(o.members) != 1 || o.field.target.fullName != "google.protobuf.Any" {
+	if len(o.members) != 1 || !o.members[0].hasMembers() || o.field.target.fullName != "google.protobuf.Any" {
 		return
 	}
 	content := o.members[0]
 	_, name, _ := strings.Cut(content.name, "/")
 	if message := l.resolve(l.scope, scope, "."+name, false); message != nil && message.kind == messageNode {
-		size := l.linkMembers(content.members, message, scope)
+		size := l.linkMembers(content.members, message, scope, 0)
 		l.charge(size/16, size+2*optionBytes)
 		if l.err == nil {
 			o.members = []*option{

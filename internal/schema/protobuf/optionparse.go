@@ -48,7 +48,7 @@ func (b *builder) newOption(o option, position int32, depth int) *option {
 	if depth > schema.NestingMax {
 		b.failAt(position, "%w: an option has more than %d levels of nesting", schema.ErrLimit, schema.NestingMax)
 	}
-	b.charge(10+depth/4, optionBytes+2*len(o.name)+16*depth)
+	b.charge(10+depth/4, optionBytes+2*len(o.name)+optionLevelBytes*depth)
 	return &o
 }
 

@@ -66,7 +66,7 @@ func (p *parser) declaration(in *node) {
 	}
 	inFile, inMessage := in.kind == fileNode, in.kind == messageNode
 	switch {
-	case p.accept(";"):
+	case in.kind != oneofNode && p.accept(";"):
 	case p.accept("option"):
 		in.options = append(in.options, p.option()...)
 		p.expect(";")
@@ -75,7 +75,8 @@ func (p *parser) declaration(in *node) {
 		p.expect(";")
 	case inFile && p.accept("import"):
 		n := add(importNode, "")
-		n.weak, n.public = p.accept("weak"), p.accept("public")
+		n.weak = p.accept("weak")
+		n.public = !n.weak && p.accept("public")
 		if p.atWord() {
 			n.name = p.next()
 		} else {
@@ -88,7 +89,7 @@ func (p *parser) declaration(in *node) {
 		p.body(add(messageNode, p.name()))
 	case (inFile || inMessage) && p.accept("enum"):
 		p.body(add(enumNode, p.name()))
-	case (inFile || inMessage) && p.accept("extend"):
+	case (inFile || inMessage) && p.keyword("extend"):
 		n := add(extendNode, "")
 		n.typeName = p.name()
 		p.body(n)
@@ -96,7 +97,7 @@ func (p *parser) declaration(in *node) {
 		p.body(add(oneofNode, p.name()))
 	case inMessage && p.accept("extensions"):
 		p.ranges(add(extensionsNode, ""))
-	case (inMessage || in.kind == enumNode) && p.accept("reserved"):
+	case inMessage && p.accept("reserved"), in.kind == enumNode && p.keyword("reserved"):
 		p.ranges(add(reservedNode, ""))
 	case in.kind == serviceNode && p.accept("rpc"):
 		p.method(add(methodNode, p.name()))
@@ -117,11 +118,14 @@ func (p *parser) numberAndOptions(n *node) {
 }
 
 func (p *parser) field(f *node) {
-	for label := protoreflect.Optional; label <= protoreflect.Repeated && f.label == 0 && f.parent.kind != oneofNode; label++ {
-		if p.token == label.String() {
-			f.label = label
-			p.next()
-		}
+	switch {
+	case f.parent.kind == oneofNode:
+	case p.keyword("optional"):
+		f.label = protoreflect.Optional
+	case p.keyword("required"):
+		f.label = protoreflect.Required
+	case p.keyword("repeated"):
+		f.label = protoreflect.Repeated
 	}
 	f.typeName = p.name()
 	switch {
@@ -135,7 +139,7 @@ func (p *parser) field(f *node) {
 	}
 	f.name = p.name()
 	p.numberAndOptions(f)
-	if f.typeName != "group" || p.token != "{" {
+	if f.typeName != "group" {
 		p.expect(";")
 		return
 	}
@@ -187,7 +191,7 @@ func (p *parser) ranges(list *node) {
 		default:
 			n.kind, n.number = rangeNode, p.integer()
 			switch {
-			case !p.accept("to"):
+			case !p.keyword("to"):
 				n.last = n.number
 			case p.accept("max"):
 				n.last = list.parent.highestNumber()
@@ -205,7 +209,7 @@ func (p *parser) ranges(list *node) {
 func (p *parser) method(m *node) {
 	argument := func() {
 		p.expect("(")
-		p.add(m, &node{kind: argumentNode, position: m.position, stream: p.accept("stream"), typeName: p.name()})
+		p.add(m, &node{kind: argumentNode, position: m.position, stream: p.keyword("stream"), typeName: p.name()})
 		p.expect(")")
 	}
 	argument()

@@ -91,13 +91,13 @@ func (p *printer) declaration(n *node) {
 	switch n.kind {
 	case messageNode:
 		switch {
-		case !p.isInline(n):
+		case p.meaning && (p.isInline(n) || n.isPlaceholder):
+			p.write("placeholder\n")
+		case p.isInline(n):
+			p.write("message ", n.unusedPlaceholderName(), " {}\n")
+		default:
 			p.write("message ", n.name)
 			p.messageBody(n)
-		case p.meaning:
-			p.write("placeholder\n")
-		default:
-			p.write("message ", n.placeholderName(), " {}\n")
 		}
 	case enumNode:
 		p.enum(n)
@@ -179,8 +179,14 @@ func (p *printer) fieldsOf(n *node, groups bool) []*node {
 	return fields
 }
 
+// keywords have another meaning at the start of a type name. A descriptor may still have them there.
+var keywords = []string{
+	"enum", "extend", "extensions", "group", "message", "oneof", "option", "optional", "repeated", "required", "reserved", "stream",
+}
+
 func (p *printer) typeOf(n *node) string {
-	if p.resolved {
+	first, _, _ := strings.Cut(n.typeName, ".")
+	if p.resolved || slices.Contains(keywords, first) && n.scope().file.text == "" {
 		return n.fullTypeName()
 	}
 	return n.typeName

@@ -36,7 +36,7 @@ func (s *Schema) skipsEntries() bool {
 	if s.fromDescriptor {
 		return s.request.SkipsEntries
 	}
-	return s.request.Normalize && !s.keepsOrder
+	return s.request.Normalize && !s.keepsOrder && !s.hasPlaceholders
 }
 
 // Canonical implements schema.Compiled. The text has no comments of the source, and a fixed layout and order of declarations. With

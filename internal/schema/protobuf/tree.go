@@ -21,8 +21,9 @@ type File struct {
 	root   *node  // its full name is the package
 	size   int    // the bytes that were charged
 
-	keepsOrder  bool // see orderComment
-	needsRepair bool // an option has a spelling that Wire cannot read
+	keepsOrder      bool // see orderComment
+	hasPlaceholders bool // a map entry or a group has taken the index of one
+	needsRepair     bool // an option has a spelling that Wire cannot read
 
 	linking, linked bool
 	imported        map[string]*File // by path, without the missing ones
@@ -99,6 +100,8 @@ type symbol struct {
 	isEntry  bool  // the owner is a map
 	inline   bool  // the owner declares the message, with the keyword map or group
 	hasIndex bool  // the message counts in message indexes
+
+	isPlaceholder bool // the message is empty, unused, and named like a placeholder; its map field may be gone
 }
 
 // Bytes that are charged, including the slices and maps that hold the value.
@@ -107,6 +110,8 @@ const (
 	nodeBytes   = 224
 	symbolBytes = 448
 	optionBytes = 128
+
+	optionLevelBytes = 16 // the indentation of a value in the canonical text, for each level of nesting
 )
 
 // all returns a new slice of the children of one kind.
