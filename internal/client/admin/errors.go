@@ -42,7 +42,7 @@ func Denied(err error) bool { return unauthorized(err) || schemas.Denied(err) }
 
 // NotFound reports whether an error means that a topic, a partition, a group, a transactional ID or a mirror does not exist.
 func NotFound(err error) bool {
-	return isAny(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, ErrNoGroup, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound, ErrNoMirror, ErrNoDeletedTopic)
+	return isAny(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.InvalidTopicException, ErrNoGroup, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound, ErrNoMirror, ErrNoDeletedTopic)
 }
 
 // Unanswered reports whether an error says nothing about the request itself, because the cluster could not be reached, did

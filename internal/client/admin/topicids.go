@@ -18,7 +18,7 @@ import (
 type topicIDs map[string]uuid.UUID
 
 func replacedError(name string) error {
-	return topicError(name, kerr.UnknownTopicOrPartition, "it was deleted and recreated after the command began; the new topic is unchanged")
+	return topicError(name, kerr.UnknownTopicID, "it was deleted and recreated after the command began; the new topic is unchanged")
 }
 
 // PinTopics returns the names and IDs of topics, sorted by name. The error names those that do not exist. A topic that the user may

@@ -143,7 +143,7 @@ func TestLateCommandsSpareReplacements(t *testing.T) {
 		c.Must(err)
 		reset, err := client.PlanReset(ctx, "g", admin.ResetOptions{Topics: []string{"t"}, To: new(admin.End())})
 		c.Must(err)
-		wantText(c, client.DeleteRecords(ctx, records), "UNKNOWN_TOPIC_ID")
+		wantText(c, client.DeleteRecords(ctx, records), "t-0: UNKNOWN_TOPIC_ID")
 		wantText(c, errorOf(client.ApplyTopicDeletion(ctx, purge)), "recreated")
 		wantText(c, client.ResetOffsets(ctx, reset), "recreated")
 		c.Want("records", s.Committed("t"), "new")
