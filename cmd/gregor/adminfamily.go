@@ -30,10 +30,11 @@ func (f *adminFamily) add(sub *cobra.Command, do action) *cobra.Command {
 
 // A call is one run of a command that connects to a cluster.
 type call struct {
-	ctx    context.Context // ends with --timeout
-	client *admin.Client
-	args   []string
-	out    io.Writer
+	ctx     context.Context // ends with --timeout
+	client  *admin.Client
+	brokers admin.Brokers // of client
+	args    []string
+	out     io.Writer
 	output
 	approval
 	progressShown bool // the terminal's last line is a progress line
@@ -73,7 +74,7 @@ func adminOrLocalCommand(cmd *cobra.Command, local func() bool, do action) *cobr
 		}
 		defer client.Close()
 		deadline.waitFor("the cluster to complete " + strings.TrimPrefix(cmd.CommandPath(), "gregor "))
-		c.client = client
+		c.client, c.brokers = client, brokers
 		defer c.endProgress()
 		return deadline.finish(do(c))
 	}

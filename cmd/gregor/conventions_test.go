@@ -293,6 +293,7 @@ func TestStructuredOutputParses(t *testing.T) {
 		"backup create": backups, "backup list": backups, "backup describe": backups, "backup verify": backups, "backup prune": backups + " --keep 1", "backup restore": backups + " --dry-run",
 		"schemas copy": "--from " + os.Getenv("EXAMPLE_REGISTRY"), "mirror create": "old --from 127.0.0.1:1 --topics (",
 	}
+	instead["schemas preflight"] = instead["schemas copy"]
 	instead["repair"] = filepath.Dir(dir)
 	exitCodes := map[string]int{
 		"tier rebuild":   1, // its output lists the broker without a tier as a problem

@@ -37,6 +37,7 @@ SUBJECT@VERSION names one version. A subject in a context is written as :.CONTEX
 	f.addCompatibility()
 	f.addDelete()
 	f.addCopy()
+	f.addPreflight()
 	f.addAcceptLoss()
 	return f.Command
 }

@@ -48,6 +48,10 @@ func TestSchemaRegistry(t *testing.T) {
 	}, {
 		name: "Bitnami's prefix", env: "KAFKA_CFG_GREGOR_REGISTRY_LISTENER=:8081", keys: "gregor.registry.listener=:8081",
 	}, {
+		name: "Confluent's variable for the level", env: "SCHEMA_REGISTRY_SCHEMA_COMPATIBILITY_LEVEL=full", keys: "gregor.registry.compatibility.level=full",
+	}, {
+		name: "an unknown level", env: "KAFKA_GREGOR_REGISTRY_COMPATIBILITY_LEVEL=most", problems: []string{"error KAFKA_GREGOR_REGISTRY_COMPATIBILITY_LEVEL: "},
+	}, {
 		name: "a port alone", env: "KAFKA_GREGOR_REGISTRY_LISTENER=8081", problems: []string{"error KAFKA_GREGOR_REGISTRY_LISTENER: "},
 	}, {
 		name: "the only listener with TLS", env: listener + tls + "KAFKA_SSL_KEYSTORE_FILENAME=k.jks", files: map[string]string{secretsDir + "/k.jks": ""},

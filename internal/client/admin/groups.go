@@ -30,7 +30,7 @@ const (
 // GroupTypes returns all types of groups.
 func GroupTypes() []string { return []string{ClassicGroup, ConsumerGroup, ShareGroup, StreamsGroup} }
 
-// A Group is a group of any type. ListGroups sets only the first four fields.
+// A Group is a group of any type. ListGroups sets only the first four fields and ProtocolType.
 type Group struct {
 	Group       string            `json:"group"`
 	Type        string            `json:"type"`
@@ -42,6 +42,8 @@ type Group struct {
 	Totals      *GroupTotals      `json:"totals,omitempty"`
 	Topology    *Topology         `json:"topology,omitempty"` // of a streams group
 	Configs     map[string]string `json:"configs,omitempty"`  // those set on a share group or streams group
+
+	ProtocolType string `json:"-"`
 
 	Repairs []extension.ShareRepair `json:"repairs,omitempty"` // of a share group in the last hour, latest first
 
@@ -122,7 +124,7 @@ func (c *Client) groupsOfBroker(ctx context.Context, id int32) (list []Group, er
 		}
 		list = nil
 		for _, g := range resp.Groups {
-			list = append(list, Group{Group: g.Group, Type: strings.ToLower(g.GroupType), State: g.GroupState, Coordinator: id})
+			list = append(list, Group{Group: g.Group, Type: strings.ToLower(g.GroupType), State: g.GroupState, Coordinator: id, ProtocolType: g.ProtocolType})
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})

@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 )
 
-const importMode = "IMPORT"
+const (
+	importMode  = "IMPORT"
+	levelMember = "compatibility"
+)
 
 var (
 	errStale  = errors.New("the target cannot confirm that it has all recent changes")
@@ -64,6 +68,10 @@ func PlanCopy(ctx context.Context, from, to *Client, restoreLost bool) (_ *Copy,
 		p.planVersion(ctx, s)
 	}
 	slices.Reverse(p.deletions) // a version cannot be deleted while another refers to it
+	err = p.inheritDefaultLevel(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read the level of a context: %w", err)
+	}
 	p.planSettings()
 	if !p.Stale { // another broker of the source may still have the schemas of these IDs
 		p.planReservations()
@@ -75,11 +83,11 @@ func PlanCopy(ctx context.Context, from, to *Client, restoreLost bool) (_ *Copy,
 func (p *Copy) planVersion(ctx context.Context, s *Schema) {
 	present, holder := p.target.versions[s.versionKey()], p.target.ids[s.idKey()]
 	switch {
-	case present != nil && present.ID != s.ID && (!p.restoreLost || p.source.isReferenced(s) && !p.sameSchema(ctx, s, present)):
+	case present != nil && present.ID != s.ID && (!p.restoreLost || p.source.isReferenced(s) && !sameSchema(ctx, p.source.client, p.target.client, s, present)):
 		p.conflictf("version %d of subject %q has the ID %d in the source, but %d in the target; "+
 			"if no record has the latter, delete that version permanently in the target", s.Version, s.Subject, s.ID, present.ID)
 		return
-	case holder != nil && !p.sameSchema(ctx, s, holder):
+	case holder != nil && !sameSchema(ctx, p.source.client, p.target.client, s, holder):
 		p.conflictf("the ID %d of subject %q means another schema in the target, where subject %q has it", s.ID, s.Subject, holder.Subject)
 		return
 	case present != nil && present.ID != s.ID:
@@ -142,16 +150,36 @@ func (p *Copy) conflictf(format string, args ...any) {
 }
 
 // sameSchema compares a schema of the source with one of the target, which may have stored it in another layout.
-func (p *Copy) sameSchema(ctx context.Context, s, held *Schema) bool {
+func sameSchema(ctx context.Context, source, target *Client, s, held *Schema) bool {
 	if s.Type != held.Type || !slices.Equal(s.QualifiedReferences(), held.QualifiedReferences()) {
 		return false
 	}
 	if s.Text == held.Text {
 		return true
 	}
-	a, errA := p.source.client.Compile(ctx, s)
-	b, errB := p.target.client.Compile(ctx, held)
+	a, errA := source.Compile(ctx, s)
+	b, errB := target.Compile(ctx, held)
 	return errA == nil && errB == nil && a.Canonical(true) == b.Canonical(true)
+}
+
+// inheritDefaultLevel gives the contexts of the source their inherited config as their own, if the target would apply another level.
+// The default level is part of a server's configuration, and the config of "" covers only the default context.
+func (p *Copy) inheritDefaultLevel(ctx context.Context) error {
+	for name := range p.source.highest {
+		scope := store.Join(name, "")
+		if p.Stale || p.source.configs[scope][levelMember] != nil || p.source.configs[store.GlobalScope][levelMember] != nil {
+			continue
+		}
+		config, errSource := p.source.client.effective(ctx, "config", scope)
+		held, errTarget := p.target.client.effective(ctx, "config", scope)
+		if err := cmp.Or(errSource, errTarget); err != nil {
+			return err
+		}
+		if !reflect.DeepEqual(config[levelMember], held[levelMember]) {
+			p.source.configs[scope] = config
+		}
+	}
+	return nil
 }
 
 func (p *Copy) planSettings() {

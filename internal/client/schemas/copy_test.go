@@ -304,3 +304,20 @@ func TestCopyRefusesConflicts(t *testing.T) {
 		t.Errorf("got %v and the subjects %q", err, subjects)
 	}
 }
+
+func TestCopyKeepsTheDefaultLevelOfAllContexts(t *testing.T) {
+	_, source := startBroker(t, "gregor.registry.compatibility.level=NONE")
+	target, subjects := startRegistry(t), []string{"a", ":.staging:a"}
+	for _, subject := range subjects {
+		register(t, source, subject, "A", "int")
+	}
+	plan, err := PlanCopy(t.Context(), source, target, false)
+	check(t, err)
+	check(t, plan.Apply(t.Context(), func(int) {}))
+	for _, subject := range subjects {
+		level, err := target.effectiveLevel(t.Context(), subject)
+		if level != "NONE" {
+			t.Errorf("%s: got %q and %v, want NONE", subject, level, err)
+		}
+	}
+}

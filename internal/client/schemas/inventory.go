@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/registry/store"
@@ -13,6 +14,8 @@ import (
 
 // inventoryMax limits the text of all schemas that a copy holds in memory, for each registry.
 const inventoryMax = 2 << 30
+
+const subjectsMax = 10_000_000
 
 // An inventory is the whole content of a registry.
 type inventory struct {
@@ -43,21 +46,34 @@ func (s *Schema) versionKey() versionKey { return versionKey{s.Subject, s.Versio
 func (s *Schema) idKey() idKey           { return idKey{store.ContextOf(s.Subject), s.ID} }
 
 // inventory reads all schemas, and the settings of their subjects and contexts and of the further scopes.
-func (c *Client) inventory(ctx context.Context, further []string) (_ *inventory, err error) {
+func (c *Client) inventory(ctx context.Context, further []string) (*inventory, error) {
+	inv, err := c.allSchemas(ctx, func(_ string, err error) error { return err })
+	if err != nil {
+		return nil, err
+	}
+	return inv, inv.readSettings(ctx, further)
+}
+
+// allSchemas returns an inventory without settings. It calls failed, concurrently, for each subject that cannot be read, and
+// continues without its versions if that returns nil.
+func (c *Client) allSchemas(ctx context.Context, failed func(subject string, err error) error) (_ *inventory, err error) {
 	inv := &inventory{client: c, versions: map[versionKey]*Schema{}, ids: map[idKey]*Schema{}, highest: map[string]int32{}}
-	if inv.subjects, err = c.Subjects(ctx, true); err != nil {
+	if inv.subjects, err = c.allSubjects(ctx); err != nil {
 		return nil, err
 	}
 	inv.histories = make([][]*Schema, len(inv.subjects))
 	var size atomic.Int64
 	err = each(ctx, len(inv.subjects), func(ctx context.Context, i int) (err error) {
 		inv.histories[i], err = c.History(ctx, inv.subjects[i])
+		if err != nil {
+			return failed(inv.subjects[i], err)
+		}
 		for _, s := range inv.histories[i] {
 			if size.Add(int64(len(s.Text))) > inventoryMax {
 				return fmt.Errorf("the schemas have more than %d bytes", int64(inventoryMax))
 			}
 		}
-		return err
+		return nil
 	})
 	if err != nil {
 		return nil, err
@@ -66,10 +82,28 @@ func (c *Client) inventory(ctx context.Context, further []string) (_ *inventory,
 		key := s.idKey()
 		inv.versions[s.versionKey()], inv.ids[key], inv.highest[key.context] = s, s, max(inv.highest[key.context], s.ID)
 	}
-	if err := inv.readHighestIDs(ctx); err != nil {
-		return nil, err
+	return inv, inv.readHighestIDs(ctx)
+}
+
+// allSubjects reads further pages until one has nothing new, because Confluent's registry silently limits the length of a list.
+func (c *Client) allSubjects(ctx context.Context) ([]string, error) {
+	subjects, err := c.Subjects(ctx, true)
+	for known := 0; err == nil && len(subjects) > known; {
+		known = len(subjects)
+		if known > subjectsMax {
+			return nil, fmt.Errorf("the registry has more than %d subjects", subjectsMax)
+		}
+		var page []string
+		e := at("subjects").flag("deleted", true).with("subjectPrefix", ":*:").with("offset", strconv.Itoa(known))
+		page, err = call[[]string](ctx, c, http.MethodGet, e, nil)
+		subjects = union(subjects, page)
 	}
-	return inv, inv.readSettings(ctx, further)
+	return subjects, err
+}
+
+// union returns the sorted items of the lists, each once.
+func union(lists ...[]string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
 }
 
 func (inv *inventory) readHighestIDs(ctx context.Context) error {
@@ -107,8 +141,7 @@ func (inv *inventory) scopes() []string {
 	for name := range inv.highest {
 		scopes = append(scopes, store.Join(name, ""))
 	}
-	slices.Sort(scopes)
-	return slices.Compact(scopes)
+	return union(scopes)
 }
 
 // readSettings asks a stale registry only for the scopes that it has listed, because it fails instead of saying that a setting does
@@ -118,7 +151,7 @@ func (inv *inventory) readSettings(ctx context.Context, further []string) error 
 	if inv.client.Stale() {
 		scopes = inv.withSettings
 	}
-	scopes = slices.Compact(slices.Sorted(slices.Values(scopes)))
+	scopes = union(scopes)
 	unlessUnknown := func(err error) error {
 		if inv.client.Stale() && StatusOf(err) == http.StatusInternalServerError {
 			return nil
@@ -146,7 +179,7 @@ func (inv *inventory) storesConfig(scope string) bool {
 }
 
 func (inv *inventory) historyOf(subject string) []*Schema {
-	if i := slices.Index(inv.subjects, subject); i >= 0 {
+	if i, found := slices.BinarySearch(inv.subjects, subject); found {
 		return inv.histories[i]
 	}
 	return nil

@@ -3,6 +3,7 @@ package schemas
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -78,6 +79,8 @@ func (c *Client) storedVersion(ctx context.Context, subject string, version int3
 	return c.versionOf(ctx, subject, http.MethodGet, atVersion(subject, version).flag("deleted", true).flag("asStored", true), nil)
 }
 
+var errAlias = errors.New("an alias")
+
 // History returns all versions of a subject in ascending order, including the soft-deleted ones.
 func (c *Client) History(ctx context.Context, subject string) ([]*Schema, error) {
 	all, err := c.Versions(ctx, subject, true)
@@ -96,7 +99,7 @@ func (c *Client) History(ctx context.Context, subject string) ([]*Schema, error)
 		}
 		_, asked := store.Split(subject)
 		if _, got := store.Split(history[i].Subject); got != asked {
-			return nil, fmt.Errorf("subject %q is an alias of %q", subject, history[i].Subject)
+			return nil, fmt.Errorf("subject %q is %w of %q", subject, errAlias, history[i].Subject)
 		}
 		_, isLive := slices.BinarySearch(live, version)
 		history[i].Subject, history[i].Deleted = subject, history[i].Deleted || listed && !isLive

@@ -7,12 +7,14 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/registry/store"
 )
 
 // This file has the settings. Their scope is a subject, a context such as ":.staging:", or "" for the whole registry.
 
 // Levels are the compatibility levels.
-var Levels = []string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"}
+var Levels = store.Levels
 
 // ParseLevel accepts one of Levels in any case.
 func ParseLevel(text string) (string, error) {
@@ -58,7 +60,16 @@ func (c *Client) SetLevel(ctx context.Context, scope, level string) error {
 
 // config returns the scope's own config in the form that setConfig takes, or nil.
 func (c *Client) config(ctx context.Context, scope string) (map[string]any, error) {
-	config, err := call[map[string]any](ctx, c, http.MethodGet, atSetting("config", scope), nil)
+	return c.setting(ctx, atSetting("config", scope))
+}
+
+// effective is like config for the "config" or the "mode" that applies to a scope.
+func (c *Client) effective(ctx context.Context, name, scope string) (map[string]any, error) {
+	return c.setting(ctx, atSetting(name, scope).flag("defaultToGlobal", true))
+}
+
+func (c *Client) setting(ctx context.Context, e endpoint) (map[string]any, error) {
+	config, err := call[map[string]any](ctx, c, http.MethodGet, e, nil)
 	if IsNotFound(err) {
 		return nil, nil
 	}

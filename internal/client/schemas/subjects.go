@@ -158,12 +158,14 @@ func (c *Client) Register(ctx context.Context, s *Schema, normalize bool) (*Sche
 	return &registered, nil
 }
 
+// A verdict is the response to a compatibility check.
+type verdict struct {
+	Compatible *bool    `json:"is_compatible"`
+	Messages   []string `json:"messages"`
+}
+
 // Check returns the reasons why s.Subject would not accept s as its next version. There are none if it would.
 func (c *Client) Check(ctx context.Context, s *Schema, normalize bool) ([]string, error) {
-	type verdict struct {
-		Compatible *bool    `json:"is_compatible"`
-		Messages   []string `json:"messages"`
-	}
 	e := at("compatibility", "subjects", s.Subject, "versions").flag("verbose", true).flag("normalize", normalize)
 	v, err := call[verdict](ctx, c, http.MethodPost, e, s.content())
 	switch {
