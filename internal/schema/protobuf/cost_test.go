@@ -103,6 +103,27 @@ func TestImportsAreShared(t *testing.T) {
 	}
 }
 
+func TestRepeatedNamesMakeLittleGarbage(t *testing.T) {
+	const count = 1000
+	for _, text := range []string{
+		message(repeated(count, "optional M a = 1;")),
+		message("M " + repeated(100, "a_") + " = 1 [" + repeated(count, "json_name = a,") + "a = 1];"),
+		"package " + repeated(100, "a.") + "a;" + repeated(count, "option (x#) = 1;"),
+	} {
+		allocations := testing.AllocsPerRun(1, func() {
+			s, err := Compile(schema.Source{Text: text, Lenient: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.Meanings(true)
+			s.Serialized()
+		})
+		if allocations > 40*count {
+			t.Errorf("%.60s: got %v allocations for %d declarations", text, allocations, count)
+		}
+	}
+}
+
 func TestDiamondsOfImportsWithoutAnAccount(t *testing.T) {
 	source := schema.Source{Text: `import "1";`}
 	for i := range 100 {

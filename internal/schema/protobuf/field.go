@@ -78,13 +78,16 @@ func entryName(field string) string { return jsonName("_"+field) + "Entry" }
 
 // jsonName returns a field's default name in JSON.
 func jsonName(field string) string {
-	parts := strings.Split(field, "_")
-	for i, part := range parts {
-		if i > 0 && part != "" {
-			parts[i] = strings.ToUpper(part[:1]) + part[1:]
+	name := make([]byte, 0, len(field))
+	for i, c := range []byte(field) {
+		if i > 0 && field[i-1] == '_' && 'a' <= c && c <= 'z' {
+			c -= 'a' - 'A'
+		}
+		if c != '_' {
+			name = append(name, c)
 		}
 	}
-	return strings.Join(parts, "")
+	return string(name)
 }
 
 // encodingOf returns the same kind for all kinds that can read each other's values.

@@ -20,6 +20,8 @@ type linker struct {
 	missing  []string      // imports
 	users    map[*node]int // how many declarations refer to a type
 	services map[string]bool
+
+	candidate []byte // the buffer of resolve
 }
 
 // Link resolves the names in f, unless that was done before. find returns the linked file for an import, or nil. Standard files
@@ -206,9 +208,13 @@ func (l *linker) resolve(files []*File, from *node, name string, extension bool)
 		scope, name = "", name[1:]
 	}
 	for l.charge((1+len(files)/4)*(1+(len(scope)+len(name))/64), 0) {
-		full := join(scope, name)
+		l.candidate = append(append(append(l.candidate[:0], scope...), '.'), name...)
+		full := l.candidate
+		if scope == "" {
+			full = full[1:]
+		}
 		for _, f := range files {
-			if n := f.symbols[full]; n != nil && (n.kind == fieldNode) == extension {
+			if n := f.symbols[string(full)]; n != nil && (n.kind == fieldNode) == extension {
 				return n
 			}
 		}

@@ -125,8 +125,8 @@ func parseFloat(word string) (float64, bool) {
 	if isNumber(word) {
 		word = strings.TrimRight(word, "fF")
 	}
-	x, err := strconv.ParseFloat(strings.Replace(word, "-nan", "nan", 1), 64)
-	return x, err == nil
+	x, err := strconv.ParseFloat(strings.Replace(strings.ToLower(word), "-nan", "nan", 1), 64)
+	return x, err == nil || math.IsInf(x, 0) // protoc reads 1e999 as infinity
 }
 
 // floatText avoids the plus sign, which Wire cannot read.

@@ -131,6 +131,7 @@ func (p *parser) values(list []*option, named option, depth int) []*option {
 		o.text, o.wireText = p.literal()
 	default:
 		o.text = p.signed("a value")
+		p.charge(0, 2*len(o.text)) // for the canonical text
 	}
 	return append(list, o)
 }

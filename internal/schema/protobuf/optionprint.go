@@ -12,9 +12,10 @@ func (p *printer) optionsOf(n *node) []*option {
 	if !p.resolved || len(n.options) == 0 {
 		return n.options
 	}
+	defaultName := jsonName(n.name)
 	return slices.DeleteFunc(slices.Concat(p.byName(n.options)...), func(o *option) bool {
 		dropped := p.keptOnly && o.rank() == len(keptOptions) && !strings.HasPrefix(o.fullName(), "confluent.")
-		return dropped || p.meaning && o.is("json_name") && o.text == jsonName(n.name)
+		return dropped || p.meaning && o.is("json_name") && o.text == defaultName
 	})
 }
 

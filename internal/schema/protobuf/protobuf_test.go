@@ -226,7 +226,18 @@ func FuzzMeaning(f *testing.F) {
 				continue
 			}
 			_, _ = s.Messages()
+			_, _ = s.Encode("", []byte(`{"m": {"a": 1}, "n": 1}`))
+			_ = s.Check([]int{0}, data, freeBudget())
 			s.Serialized()
+			for _, r := range []Request{{}, {Normalize: true, SkipsEntries: true, Lookup: true}} {
+				s.For(r).Meanings(r.Normalize)
+				source.Text = s.For(r).Canonical(r.Normalize)
+				stored, err := Compile(source)
+				if err != nil {
+					t.Fatalf("%s\nis stored as\n%s\n%v", text, source.Text, err)
+				}
+				s.Compare(stored, &schema.Comparison{Budget: freeBudget()})
+			}
 			source.Text, source.Lenient = s.Canonical(false), false
 			if again, err := Compile(source); err == nil && again.Meanings(true)[0] != s.Meanings(true)[0] {
 				t.Errorf("%s\nhas another meaning than\n%s", source.Text, text)

@@ -83,10 +83,11 @@ func serializeMessage(m *node) *descriptorpb.DescriptorProto {
 		}
 		d.Field[i].OneofIndex = new(int32(len(d.OneofDecl) - 1))
 	}
-	for _, f := range d.Field {
+	for i, f := range d.Field {
 		if f.GetProto3Optional() { // it has a oneof of its own
 			name := "_" + strings.TrimPrefix(f.GetName(), "_")
-			for m.byName[name] != nil || oneofs[name] && len(name) <= nameMax {
+			isDuplicate := m.byName[f.GetName()] != fields[i]
+			for !isDuplicate && (m.byName[name] != nil || oneofs[name]) {
 				name = "X" + name
 			}
 			oneofs[name], f.OneofIndex = true, new(int32(len(d.OneofDecl)))

@@ -26,7 +26,8 @@ func FuzzProtocompile(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		s, err := Compile(schema.Source{Text: text, Imports: []schema.Import{{Name: "rules.proto", Text: rules}}, Lenient: text == ""})
+		text += " " // a comment such as //00 is also base64
+		s, err := Compile(schema.Source{Text: text, Imports: []schema.Import{{Name: "rules.proto", Text: rules}}})
 		_, invalid := protogen.Compile([]protogen.File{{Name: "rules.proto", Text: rules}, {Name: "main.proto", Text: text}})
 		if invalid != nil || errors.Is(err, schema.ErrLimit) || strings.Contains(text, "edition") {
 			t.Skip(invalid)
@@ -108,5 +109,12 @@ func TestDescriptorStringsAddNoDeclarations(t *testing.T) {
 		if _, err := compile("M", field); err == nil {
 			t.Errorf("%s was accepted", field)
 		}
+	}
+}
+
+func TestSerializedKeepsUnusualFloats(t *testing.T) {
+	got := mustCompile(t, mustCompile(t, withOptions(`(r.rule) = {min: 1e999 max: -NaN}`)).Serialized()).Canonical(false)
+	if !strings.Contains(got, "min: inf") || !strings.Contains(got, "max: nan") {
+		t.Errorf("got %s, want inf and nan", got)
 	}
 }
