@@ -57,9 +57,13 @@ func New() *State {
 	}
 }
 
-var noIDs idSpace
-
-func (s *State) ids(context string) *idSpace { return cmp.Or(s.spaces[context], &noIDs) }
+// ids returns the IDs of a context for reading.
+func (s *State) ids(context string) *idSpace {
+	if space := s.spaces[context]; space != nil {
+		return space
+	}
+	return new(idSpace)
+}
 
 // Next returns the offset of the next record.
 func (s *State) Next() int64 {

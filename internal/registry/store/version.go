@@ -144,9 +144,12 @@ func (c *Content) AppendMembers(b []byte, text string) []byte {
 	return jsontree.AppendString(append(b, `,"schema":`...), text)
 }
 
-// ParseContent reads the members that AppendMembers writes. The result shares no memory with v, and is complete even after an error.
+// ParseContent reads the members that AppendMembers writes. The result does not keep the text of v alive, and is complete even after an error.
 func ParseContent(v *jsontree.Value) (c Content, err error) {
-	c.Type, c.Text = schema.Type(cmp.Or(v.Get("schemaType").Str(), string(schema.Avro))), strings.Clone(v.Get("schema").Str())
+	c.Type, c.Text = schema.Type(cmp.Or(v.Get("schemaType").Str(), string(schema.Avro))), v.Get("schema").Str()
+	if !strings.Contains(c.Text, `"`) { // the parser has already copied a string with an escape
+		c.Text = strings.Clone(c.Text)
+	}
 	known := []schema.Type{schema.Avro, schema.Protobuf, schema.JSON}
 	if i := slices.Index(known, c.Type); i >= 0 {
 		c.Type = known[i]
