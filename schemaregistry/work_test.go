@@ -36,7 +36,7 @@ func TestWorkHasTheMemoryOfOneRequest(t *testing.T) {
 		n.withoutWrites(func() { n.WantError("POST /subjects/s/versions", fixedTypes(10_000, "shop"), 42209, "7 MiB", key) })
 
 		zeros := func(count int) record.Record { return valued(1, "["+strings.Repeat("0,", count)+"0]") }
-		for _, codec := range []record.Codec{record.None, record.Zstd} { // 30,000 values need a turn
+		for _, codec := range []record.Codec{record.None, record.Gzip} { // 30,000 values need a turn
 			n.check(n.produce("t", codec, zeros(1), zeros(30_000), zeros(30_000)))
 			n.wantText(n.produce("t", codec, zeros(30_000), valued(1, "{}"), zeros(1)), kerr.InvalidRecord.Message, "[1] ")
 			n.wantText(n.produce("t", codec, zeros(30_000), valued(9, "[]")), "[1] ", "not in the registry")

@@ -4,6 +4,7 @@ package registry
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -20,8 +22,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/bench/internal/memgroup"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/testkit/registrytest"
 )
@@ -169,16 +173,19 @@ func TestLimitsInContainer(t *testing.T) {
 	c.floodRequests("subject, above", "rejected", "POST /subjects/"+strings.Repeat("s", 1001)+"/versions", avroBody(`"int"`))
 	c.floodRequests("subject, at the limit", "accepted", "POST /subjects/"+strings.Repeat("s", 1000)+"/versions", avroBody(`"int"`))
 
-	alternatives := func(n int, format string) string { return jsonBody(`{"anyOf":[` + join(n, format, ",") + "]}") }
-	c.Register("steps", alternatives(2000, `{"minLength":%[1]d,"maxLength":%[1]d}`))
-	c.floodRequests("steps", "accepted|rejected", "POST /compatibility/subjects/steps/versions", alternatives(2000, `{"minLength":1%[1]d,"maxLength":1%[1]d}`))
+	for want, n := range map[string]int{"accepted": 100, "rejected": 1000} {
+		list := strings.Split(join(n, `{"minLength":%[1]d,"maxLength":%[1]d}`, " "), " ")
+		c.Register(want, jsonBody(`{"anyOf":[`+strings.Join(list, ",")+"]}"))
+		slices.Reverse(list)
+		c.floodRequests("steps", want, "POST /compatibility/subjects/"+want+"/versions", jsonBody(`{"anyOf":[`+strings.Join(list, ",")+"]}"))
+	}
 
 	text := func(size int) string { return `"` + strings.Repeat("x", size-7) + `"` }
 	values := func(n int) string { return "[" + strings.Repeat("0,", n-2) + "0]" }
 	c.floodRecords("payload, above", "rejected", c.validated("a", jsonBody("{}"), text(16<<20+1)))
-	c.floodRecords("payload, at the limit", "accepted|rejected", c.validated("b", jsonBody("{}"), text(16<<20)))
+	c.floodRecords("payload, at the limit", "accepted", c.validated("b", jsonBody("{}"), text(16<<20)))
 	c.floodRecords("values, above", "rejected", c.validated("c", jsonBody("{}"), values(500_001)))
-	c.floodRecords("values, at the limit", "accepted|rejected", c.validated("d", jsonBody("{}"), values(500_000)))
+	c.floodRecords("values, at the limit, which needs more memory", "rejected", c.validated("d", jsonBody("{}"), values(500_000)))
 	large := c.validated("e", jsonBody("{}"), values(200_000))
 
 	for round, want := range []string{"accepted|busy", "accepted|full|busy", "accepted|full|busy"} {
@@ -188,14 +195,20 @@ func TestLimitsInContainer(t *testing.T) {
 		})
 	}
 	c.floodRecords("large values, when full", "accepted", large)
-	c.floodRequests("a large page", "accepted", "GET /schemas?subjectPrefix=fill&limit=12", "")
+	c.floodRequests("a large page", "accepted", "GET /schemas?subjectPrefix=fill&limit=11", "")
 	c.floodRequests("all schemas", "rejected", "GET /schemas", "")
 	for _, l := range limits[:3] {
 		c.floodRequests(l.name+", when full", "accepted", "POST /compatibility/subjects/new/versions", l.body(l.most))
 	}
-	c.flood("large schemas over Kafka's protocol", "accepted", func(int) string {
-		if out, err := exec.Command(*binaryPath, "schemas", "show", "large@1", "-b", c.address).CombinedOutput(); err != nil {
-			return string(out)
+	page, err := json.Marshal(extension.RegistryRequest{Method: "GET", Target: "/schemas?subjectPrefix=fill&limit=11"})
+	check(t, err)
+	c.flood("a large page over Kafka's protocol", "accepted", func(int) string {
+		client, req := c.producer(kgo.NoCompression()), kmsg.NewPtrDescribeClusterRequest()
+		defer client.Close()
+		req.UnknownTags.Set(uint32(extension.RegistryTag), page)
+		resp, err := req.RequestWith(t.Context(), client)
+		if err != nil || len(resp.AppendTo(nil)) < 11*len(largeReference) {
+			return fmt.Sprint("no page: ", err)
 		}
 		return "accepted"
 	})

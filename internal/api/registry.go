@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,8 +36,20 @@ func (s *Server) serveRegistry(ctx context.Context, r *Request, request extensio
 		address, _ := netip.ParseAddr(request.Address) // without one, only ACLs for all hosts match
 		caller = security.Caller{Principal: security.Principal(request.Principal), Addr: address}
 	}
+	resp := s.Registry.Serve(ctx, caller, request)
+	cost := registryResponseCopies * int64(len(resp.Body))
+	if request.Method == http.MethodDelete || r.TryReserve(cost) {
+		return resp, nil
+	}
+	// The response is dropped during the wait. Only a deletion cannot be repeated.
+	if err := r.Reserve(cost); err != nil {
+		return none, err
+	}
 	return s.Registry.Serve(ctx, caller, request), nil
 }
+
+// registryResponseCopies is the memory for encoding a response of the registry as a tagged field, relative to its body.
+const registryResponseCopies = 6
 
 var errNoValidation = errcode.New(kerr.InvalidRecord, "the topic requires schema validation, but this broker is a Go program without the package schemaregistry")
 

@@ -104,8 +104,8 @@ func (c *call) parseBody(task *work.Task) (err error) {
 	return nil
 }
 
-// chargeResponse charges a part of the response, with room for escapes and for the growth of the buffer.
-func (c *call) chargeResponse(bytes int) error { return c.Compiler.Charge(bytes/32, 3*bytes) }
+// chargeResponse charges a part of the response, with room for escapes and copies.
+func (c *call) chargeResponse(bytes int) error { return c.Compiler.Charge(bytes/32, 4*bytes) }
 
 // isFull reports whether a state must not grow. Every broker loads all of it at each startup.
 func (s *Service) isFull(state *store.State) bool {

@@ -199,20 +199,21 @@ func (c *call) listSchemas() ([]byte, error) {
 		all = append(all, versions...)
 	}
 	all = page(c, all)
-	b := []byte{'['}
+	parts, size := [][]byte{{'['}}, 0 // a growing buffer would leave several times its size as garbage
 	for i, v := range all[:min(len(all), schemasMax)] {
 		if i > 0 {
-			b = append(b, ',')
+			parts = append(parts, []byte{','})
 		}
-		var err error
-		if b, err = c.appendEntry(b, v, true); err != nil {
+		entry, err := c.appendEntry(nil, v, true)
+		if err != nil {
 			return nil, err
 		}
-		if len(b) > responseMax {
+		parts, size = append(parts, entry), size+len(entry)
+		if size > responseMax {
 			return nil, model.Errorf(model.TooLarge, "The response would have more than %d bytes; use the parameters offset and limit.", responseMax)
 		}
 	}
-	return append(b, ']'), nil
+	return slices.Concat(append(parts, []byte{']'})...), nil
 }
 
 func (c *call) clusterID() ([]byte, error) {

@@ -35,7 +35,7 @@ func (s *Service) Serve(ctx context.Context, caller security.Caller, r extension
 		resp = s.respond(ctx, caller, r)
 	default:
 		resp = errorResponse(errBusy)
-		resp.Moved = true // a forwarding broker tries again
+		resp.Moved = true // the sender tries again
 	}
 	if r.Principal == "" { // the forwarding broker counts it
 		s.count(resp.Status)
@@ -47,8 +47,9 @@ func (s *Service) respond(ctx context.Context, caller security.Caller, r extensi
 	s.Start()
 	resp, err := s.serve(ctx, caller, r)
 	if err != nil {
-		return errorResponse(err)
+		resp = errorResponse(err)
 	}
+	resp.Moved = resp.Moved && r.Principal != "" // route has already tried for long enough
 	return resp
 }
 

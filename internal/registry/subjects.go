@@ -60,7 +60,7 @@ func (c *call) latestWithMetadata() ([]byte, error) {
 		return nil, model.Errorf(model.BadRequest, "Each parameter key needs one parameter value, but there are %d and %d of them.", len(keys), len(values))
 	}
 	for _, v := range slices.Backward(versions) {
-		if model.HasProperties(&v.Content, keys, values) {
+		if c.HasProperties(&v.Content, keys, values) {
 			return c.entry(v, nil)
 		}
 	}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"net/http"
 	"sync"
+	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/extension"
 )
@@ -51,6 +53,9 @@ func (b Brokers) Registry() (_ *schemas.Client, release func()) {
 	}), release
 }
 
+// busyAttempts limits the repetitions of a request that a broker has had no memory for, to about ten seconds.
+const busyAttempts = 15
+
 // callRegistry is a schemas.Transport. Any broker serves the registry, so it uses one that responds.
 func (c *Client) callRegistry(ctx context.Context, r schemas.Request) (schemas.Response, error) {
 	to, _, err := c.responsiveBroker(ctx)
@@ -62,9 +67,14 @@ func (c *Client) callRegistry(ctx context.Context, r schemas.Request) (schemas.R
 		tag: extension.RegistryTag, body: extension.RegistryRequest{Method: r.Method, Target: r.Target, Body: r.Body}, subject: "schemas",
 		unsupported: unavailable(schemas.ErrNoRegistry), unanswered: unavailable,
 	}
-	var response extension.RegistryResponse
-	if err := req.send(ctx, to, &response); err != nil {
-		return schemas.Response{}, err
+	delay := backoff.Exponential(50*time.Millisecond, time.Second)
+	for attempt := 1; ; attempt++ {
+		var response extension.RegistryResponse
+		if err := req.send(ctx, to, &response); err != nil {
+			return schemas.Response{}, err
+		}
+		if !response.Moved || attempt == busyAttempts || delay.Wait(ctx) != nil {
+			return schemas.Response{Status: response.Status, Body: response.Body, Stale: response.Stale}, nil
+		}
 	}
-	return schemas.Response{Status: response.Status, Body: response.Body, Stale: response.Stale}, nil
 }

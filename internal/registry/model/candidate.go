@@ -41,7 +41,7 @@ func (r *Registry) prepare(subject string, s Submission, mayReferToDeleted bool)
 		next, _ := r.nextNumber(subject) // Register reports the error
 		c.inherit(config, latest)
 		c.wanted.selectNumber(s.Version, latest, next)
-		c.invalid = cmp.Or(checkRules(parsed(s.RuleSet)), c.checkReserved(config, latest))
+		c.invalid = cmp.Or(checkRules(parsed(s.RuleSet)), r.checkReserved(c, config, latest))
 	}
 	c.References = slices.Clone(c.References)
 	for i, reference := range c.References {
@@ -60,9 +60,9 @@ func (r *Registry) prepare(subject string, s Submission, mayReferToDeleted bool)
 }
 
 // checkReserved returns an error if a config that another registry has stored would need a check of reserved fields.
-func (c *candidate) checkReserved(config *jsontree.Value, latest *store.Version) error {
+func (r *Registry) checkReserved(c *candidate, config *jsontree.Value, latest *store.Version) error {
 	const reserved = "confluent:reserved"
-	if config.Get("validateFields").IsTrue() && (Property(&c.Content, reserved) != "" || latest != nil && Property(&latest.Content, reserved) != "") {
+	if config.Get("validateFields").IsTrue() && (r.property(&c.Content, reserved) != "" || latest != nil && r.property(&latest.Content, reserved) != "") {
 		return Errorf(InvalidSchema, "The registry cannot check the fields in %s; set validateFields to false for subject '%s'.", reserved, c.subject)
 	}
 	return nil

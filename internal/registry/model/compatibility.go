@@ -42,17 +42,15 @@ func (r *Registry) Check(subject string, number int32, s Submission) (messages [
 func (r *Registry) incompatibilities(c *candidate, versions []*store.Version) (messages []string, _ error) {
 	config := r.Config(c.subject)
 	level := config.Get(levelMember).Str()
-	if group := config.Get("compatibilityGroup").Str(); group != "" {
-		own := Property(&c.Content, group)
-		versions = slices.DeleteFunc(slices.Clone(versions), func(v *store.Version) bool { return Property(&v.Content, group) != own })
-	}
-	if level == "NONE" || len(versions) == 0 {
+	if level == "NONE" {
 		return nil, nil
 	}
-	if !strings.HasSuffix(level, "_TRANSITIVE") {
-		versions = versions[len(versions)-1:]
-	}
+	group := config.Get("compatibilityGroup").Str()
+	own := r.property(&c.Content, group)
 	for _, old := range slices.Backward(versions) {
+		if group != "" && r.property(&old.Content, group) != own {
+			continue
+		}
 		found, err := r.compare(c, old, level, config.Get("compatibilityPolicy").Str() == "LENIENT")
 		if err != nil {
 			return nil, Errorf(InvalidSchema, "The schema cannot be compared with version %d: %v", old.Number, err)
@@ -62,6 +60,9 @@ func (r *Registry) incompatibilities(c *candidate, versions []*store.Version) (m
 		}
 		if len(messages) > 0 {
 			return append(messages, fmt.Sprintf("{oldSchemaVersion: %d}", old.Number), fmt.Sprintf("{compatibility: '%s'}", level)), nil
+		}
+		if !strings.HasSuffix(level, "_TRANSITIVE") {
+			break
 		}
 	}
 	return nil, nil

@@ -158,14 +158,22 @@ func merge(base, over *jsontree.Value) *jsontree.Value {
 	return over
 }
 
-// Property returns a property in the metadata of a schema, or "".
-func Property(c *store.Content, name string) string {
-	return parsed(c.Metadata).Get("properties").Get(name).Str()
+// properties returns the properties of a schema's metadata, which the caller must not keep, or nil if the task is stopped.
+func (r *Registry) properties(c *store.Content) *jsontree.Value {
+	defer r.Compiler.Rewind(r.Compiler.Mark())
+	if err := r.Compiler.chargeDetails(c.Metadata); err != nil {
+		return nil
+	}
+	return parsed(c.Metadata).Get("properties")
+}
+
+func (r *Registry) property(c *store.Content, name string) string {
+	return r.properties(c).Get(name).Str()
 }
 
 // HasProperties reports whether a schema has metadata in which each of the names has the value with the same index.
-func HasProperties(c *store.Content, names, values []string) bool {
-	properties := parsed(c.Metadata).Get("properties")
+func (r *Registry) HasProperties(c *store.Content, names, values []string) bool {
+	properties := r.properties(c)
 	return c.Metadata != "" && slices.EqualFunc(names, values, func(name, value string) bool {
 		return properties.Get(name).IsSet() && properties.Get(name).Str() == value
 	})
