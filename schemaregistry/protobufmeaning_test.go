@@ -27,7 +27,8 @@ func TestEachSerializerGetsItsMessageIndexes(t *testing.T) {
 		n.WantError("POST /subjects/gregor", descriptor, 40403)
 		n.WantID("gregor", descriptor, 3)
 		n.WantID("gregor", withEntry, 3)
-		javascript.WantID("gregor", descriptor, 2)
+		javascript.Want("POST /subjects/gregor", descriptor, `{"id":2}`)
+		javascript.WantID("gregor", descriptor, 4) // with ID 2, a Go client would read its records as map entries
 	})
 }
 
