@@ -2,6 +2,7 @@ package schemaregistry_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -76,5 +77,20 @@ func TestLookupIgnoresOrderButRegistrationKeepsIt(t *testing.T) {
 			n.Want(path+"/versions", texts[1], `{"version":2}`)
 			n.Want(path, texts[0], `{"version":1}`)
 		}
+	})
+}
+
+// Each record is cheap, but together they exceed the steps of a request.
+func TestLongBatchTakesSeveralTurns(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of CPU time")
+	}
+	withNode(t, func(n *node) {
+		n.check(n.tryCreate("t", 1, validateValues, validatePayloads))
+		n.WantID("t-value", schema(`{"type":"integer","allOf":[`+strings.Repeat("true,", 10_000)+"true]}", jsonSchema), 1)
+		records := slices.Repeat([]record.Record{valued(1, "1")}, 5500)
+		n.wantAccepted("t", records...)
+		records[1234] = valued(1, "{}")
+		n.wantText(n.produce("t", record.None, records...), kerr.InvalidRecord.Message, "[1234] ")
 	})
 }

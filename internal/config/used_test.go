@@ -22,7 +22,7 @@ var readHere = []string{
 	"node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "cordoned.log.dirs", "gregor.http.listener",
 	"max.connections.per.ip.overrides", "controller.quorum.voters", "controller.quorum.auto.join.enable", "group.consumer.assignors",
 	"client.quota.callback.class", UnprotectedKey, RestoredDefaultsKey, MirrorSecretDirsKey,
-	RegistryListenerKey, keyValidationKey, valueValidationKey, payloadValidationKey,
+	RegistryListenerKey, RegistryLevelKey, keyValidationKey, valueValidationKey, payloadValidationKey,
 	"confluent.key.subject.name.strategy", "confluent.value.subject.name.strategy",
 	TierKey, tierEnableKey, storageClassKey, storagePrefixKey, catalogClassKey, catalogPrefixKey,
 	"group.streams.assignors", "group.streams.assignor.name", "group.streams.topology.description.plugin.class",

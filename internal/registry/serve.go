@@ -197,7 +197,8 @@ func (s *Service) execute(ctx context.Context, c *call) (extension.RegistryRespo
 		return s.write(ctx, func(r *model.Registry, change *store.Change, loss string) error { return decide(task, r, change, loss) })
 	})
 	if err == nil && changed {
-		s.node.Logger.Info("changed the schema registry", "request", c.route.method+" "+c.route.pattern, "subject", c.subject, "by", c.caller.Principal)
+		s.node.Logger.Info("changed the schema registry", "request", c.route.method+" "+c.route.pattern, "subject", c.subject,
+			"version", c.number, "permanent", c.flag("permanent"), "by", c.caller.Principal, "host", c.caller.Addr)
 	}
 	return success(body), err
 }

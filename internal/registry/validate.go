@@ -26,6 +26,7 @@ const ordinarySteps = 8
 func (s *Service) Validate(ctx context.Context, topic string, rules record.SchemaRules, set []byte, appendChecked func(record.Checker) error) error {
 	s.Start()
 	attempt := func(state *store.State) (missed bool, err error) {
+		valid := 0 // the records that earlier turns have checked
 		err = s.pool.Do(ctx, work.User{Name: topic}, func(task *work.Task) error {
 			c := &checker{registry: model.Registry{State: state, Compiler: model.Compiler{Task: task}}, topic: topic, rules: rules}
 			c.budget.Account = task
@@ -33,7 +34,8 @@ func (s *Service) Validate(ctx context.Context, topic string, rules record.Schem
 			if !task.HasTurn() {
 				return appendChecked(c)
 			}
-			result := c.checkAll(set) // an append holds locks that must not wait for long work, and a turn must not wait for the disk
+			result := c.checkFrom(set, valid) // an append holds locks that must not wait for long work, and a turn must not wait for the disk
+			valid = result.valid
 			task.Release()
 			if task.Err() != nil {
 				return task.Err()
@@ -137,12 +139,13 @@ func (v *verdict) Check(*record.Reader) error {
 	return nil
 }
 
-// checkAll checks a record set up to its first invalid record. The append rejects one that cannot be read.
-func (c *checker) checkAll(set []byte) *verdict {
+// checkFrom checks the records from an index to the first invalid one, or to the end of the turn.
+// The append rejects a set that cannot be read.
+func (c *checker) checkFrom(set []byte, from int) *verdict {
 	v, r := new(verdict), new(record.Reader)
 	for b, err := range record.Batches(set) {
 		if err == nil {
-			err = c.checkBatch(r, b, &v.valid)
+			err = c.checkBatch(r, b, from, &v.valid)
 		}
 		if err != nil {
 			v.err = err
@@ -152,10 +155,16 @@ func (c *checker) checkAll(set []byte) *verdict {
 	return v
 }
 
-func (c *checker) checkBatch(r *record.Reader, b record.Batch, valid *int) error {
+func (c *checker) checkBatch(r *record.Reader, b record.Batch, from int, valid *int) error {
 	r.Open(b)
 	defer r.Close()
 	for ; r.Next(); *valid++ {
+		if *valid < from {
+			continue
+		}
+		if err := c.registry.Compiler.Yield(); err != nil {
+			return err
+		}
 		if err := c.Check(r); err != nil {
 			return err
 		}

@@ -89,7 +89,7 @@ func TestGroupsWithMembers(t *testing.T) {
 				f.join("g", "t", opts...)
 				list, err := f.admin.ListGroups(ctx)
 				f.must(err)
-				f.equal(list, []admin.Group{{Group: "g", Type: kind, State: "Stable", Coordinator: 1}})
+				f.equal(list, []admin.Group{{Group: "g", Type: kind, State: "Stable", Coordinator: 1, ProtocolType: "consumer"}})
 
 				g := f.describeGroup("g")
 				if g.Type != kind || g.Assignor == "" || len(g.Members) != 1 || g.Members[0].ClientID != "app" {

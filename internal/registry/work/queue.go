@@ -11,9 +11,10 @@ import (
 const waitMax = 10 * time.Second
 
 // A Queue shares an amount, such as bytes, among users. Waiting users are served in rotation, however many requests each has, and
-// none holds more than half. A request for more counts as half. It is safe for concurrent use.
+// none holds more than half. One request counts as three eighths at most, and small ones pass those that do not fit, so that a stalled
+// client does not block them. It is safe for concurrent use.
 type Queue struct {
-	size, half int64
+	size, half, most int64
 
 	mu struct {
 		sync.Mutex
@@ -32,7 +33,7 @@ type waiter struct {
 
 // NewQueue returns a Queue of a positive size.
 func NewQueue(size int64) *Queue {
-	q := &Queue{size: size, half: max(size/2, 1)}
+	q := &Queue{size: size, half: max(size/2, 1), most: max(size/8*3, 1)}
 	q.mu.held = map[User]int64{}
 	return q
 }
@@ -59,7 +60,7 @@ func (q *Queue) TryAcquire(user User, amount int64) bool { return !q.leave(q.joi
 func (q *Queue) Release(user User, amount int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	amount = min(amount, q.half)
+	amount = min(amount, q.most)
 	q.mu.used -= amount
 	q.mu.held[user] -= amount
 	if q.mu.held[user] == 0 {
@@ -79,7 +80,7 @@ func (q *Queue) Used() int64 {
 func (q *Queue) join(user User, amount int64) *waiter {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	w, at := &waiter{user, min(amount, q.half), q.mu.round + 1, make(chan struct{})}, 0
+	w, at := &waiter{user, min(amount, q.most), q.mu.round + 1, make(chan struct{})}, 0
 	for ; at < len(q.mu.waiters) && q.mu.waiters[at].round <= w.round; at++ {
 		if other := q.mu.waiters[at]; other.user == user && other.round == w.round {
 			w.round++
@@ -104,14 +105,15 @@ func (q *Queue) leave(w *waiter) bool {
 
 func (q *Queue) grantLocked() {
 	var passed []User // they wait for what they hold themselves, which must not delay the others
+	full := false
 	for i := 0; i < len(q.mu.waiters); {
 		switch w := q.mu.waiters[i]; {
-		case slices.Contains(passed, w.user):
+		case w.amount > q.size/16 && (full || slices.Contains(passed, w.user)):
 			i++
 		case q.mu.held[w.user]+w.amount > q.half:
-			passed = append(passed, w.user)
+			passed, i = append(passed, w.user), i+1
 		case q.mu.used+w.amount > q.size:
-			return
+			full, i = true, i+1
 		default:
 			q.mu.used += w.amount
 			q.mu.held[w.user] += w.amount

@@ -14,6 +14,9 @@ const (
 	// reserveUnit keeps the counters that all tasks share out of inner loops.
 	reserveUnit = 16 << 10
 
+	// turnSteps is a fraction of a second of work.
+	turnSteps = 5_000_000
+
 	entrySize, pointerSize = 256, 8
 )
 
@@ -43,6 +46,14 @@ func (t *Task) Size() int { return int(t.own) }
 // Allow adds steps to the allowance of a task without a turn.
 func (t *Task) Allow(steps int) { t.allowed += steps }
 
+// Yield stops a task that has had its turn for long enough, so that Do runs it again with another. The caller keeps its progress.
+func (t *Task) Yield() error {
+	if t.err == nil && t.steps > turnSteps {
+		t.err = errNeedsTurn
+	}
+	return t.err
+}
+
 // Charge implements schema.Account.
 func (t *Task) Charge(steps, bytes int) error {
 	t.steps += steps
@@ -56,7 +67,7 @@ func (t *Task) Charge(steps, bytes int) error {
 func (t *Task) reserve() error {
 	bytes, limits := t.own+t.shared, &t.pool.limits
 	switch {
-	case !t.hasTurn && (bytes > smallBytes || t.steps > min(smallSteps+t.allowed, schema.RequestStepsMax/10)):
+	case !t.hasTurn && (bytes > smallBytes || t.steps > min(smallSteps+t.allowed, turnSteps)):
 		return errNeedsTurn
 	case t.steps > schema.RequestStepsMax:
 		return fmt.Errorf("%w: the work needs more than %d steps", schema.ErrLimit, schema.RequestStepsMax)

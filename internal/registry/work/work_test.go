@@ -80,10 +80,10 @@ func TestOneUserHoldsAtMostHalf(t *testing.T) {
 			t.Fatal("a request above the size does not run")
 		}
 		waited := make(chan error)
-		go func() { waited <- q.Acquire(t.Context(), a, 1) }()
+		go func() { waited <- q.Acquire(t.Context(), a, 20) }()
 		synctest.Wait()
-		if !q.TryAcquire(b, 50) || q.TryAcquire(User{}, 1) {
-			t.Error("want the second user to get the other half, and the third nothing")
+		if !q.TryAcquire(b, 50) || q.TryAcquire(User{}, 50) || !q.TryAcquire(a, 5) {
+			t.Error("want room for a second user and for a small request, but not for a third large one")
 		}
 		if err := <-waited; !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the wait has ended with %v", err)

@@ -15,6 +15,14 @@ import (
 // ValueSize is the memory of a Value, with its place in an object.
 const ValueSize = 160
 
+// savedInArray returns the part of ValueSize that v does not need as an item of an array.
+func (v *Value) savedInArray() int {
+	if v.Kind() >= Array {
+		return 0
+	}
+	return 56
+}
+
 // valuesMax limits the nodes of a tree.
 const valuesMax = 500_000
 
@@ -180,6 +188,9 @@ func (p *parser) array(depth int) (*Value, error) {
 			return nil, err
 		}
 		v.items = append(v.items, item)
+		if p.budget != nil {
+			p.budget.Free(item.savedInArray())
+		}
 		if p.token(']') {
 			return v, nil
 		}

@@ -256,6 +256,9 @@ func (v *Value) Size() int {
 	size := ValueSize
 	for _, item := range v.items {
 		size += item.Size()
+		if v.kind == Array {
+			size -= item.savedInArray()
+		}
 	}
 	return size
 }
