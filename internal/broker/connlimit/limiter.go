@@ -38,6 +38,7 @@ type Limiter struct {
 		sync.Mutex
 		config *config.Broker
 		addrs  map[string][]netip.Addr // by host name
+		limits wire.ConnectionLimits   // as last applied
 	}
 }
 
@@ -88,7 +89,7 @@ func (l *Limiter) Set(c *config.Broker) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.config = c
-	l.limit(l.limitsLocked())
+	l.applyLocked()
 	l.ScheduleLookup()
 }
 
@@ -128,8 +129,13 @@ func (l *Limiter) resolve(ctx context.Context) {
 	defer l.mu.Unlock()
 	if l.mu.config == c { // otherwise another round is already scheduled
 		l.mu.addrs = found
-		l.limit(l.limitsLocked())
+		l.applyLocked()
 	}
+}
+
+func (l *Limiter) applyLocked() {
+	l.mu.limits = l.limitsLocked()
+	l.limit(l.mu.limits)
 }
 
 func (l *Limiter) limitsLocked() wire.ConnectionLimits {
@@ -169,7 +175,7 @@ func (l *Limiter) Excludes(addr netip.Addr) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	limits := l.limitsLocked()
+	limits := &l.mu.limits
 	if limit, ok := limits.Of[addr]; ok {
 		return limit == 0
 	}
