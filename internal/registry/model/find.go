@@ -52,21 +52,8 @@ func (c *candidate) hasTextOf(v *store.Version) bool {
 	return (v.Text == c.Text || v.Text == c.submitted) && slices.Equal(v.References, c.References) && c.hasDetailsOf(v)
 }
 
-// hasReferencesOf ignores the order of the references, and whether they name their context.
-func (c *candidate) hasReferencesOf(v *store.Version) bool {
-	sorted := func(list []schema.Reference) []schema.Reference {
-		list = slices.Clone(list)
-		for i := range list {
-			list[i].Subject = store.Qualify(store.ContextOf(c.subject), list[i].Subject)
-		}
-		slices.SortStableFunc(list, func(a, b schema.Reference) int { return strings.Compare(a.Name, b.Name) })
-		return list
-	}
-	writtenOut := c.Type == schema.Avro && len(c.References) == 0 // as serializers send it
-	return writtenOut || slices.Equal(sorted(c.References), sorted(v.References))
-}
-
 // distance is 0 if a version differs from the candidate only in spelling, more for a looser match, and -1 for another schema.
+// It does not compare the references.
 func (r *Registry) distance(c *candidate, v *store.Version) int {
 	if c.compiled == nil || c.Type != v.Type {
 		return -1
@@ -80,7 +67,7 @@ func (r *Registry) distance(c *candidate, v *store.Version) int {
 		normalized = slices.Index(c.normalized, m.Normalized)
 	}
 	switch {
-	case max(ordered, normalized) < 0 || !c.hasDetailsOf(v) || !c.hasReferencesOf(v):
+	case max(ordered, normalized) < 0 || !c.hasDetailsOf(v):
 		return -1
 	case ordered >= 0:
 		return 2 * ordered
@@ -89,10 +76,13 @@ func (r *Registry) distance(c *candidate, v *store.Version) int {
 }
 
 // means reports whether a version has the same schema in another spelling, as another registry may have stored it.
-func (r *Registry) means(c *candidate, v *store.Version) bool { return r.distance(c, v) >= 0 }
+// The references must name the same versions.
+func (r *Registry) means(c *candidate, v *store.Version) bool {
+	return r.distance(c, v) >= 0 && c.hasReferencesOf(v, nil)
+}
 
 // find returns the newest of the versions that are closest to the submitted schema, or nil. It compiles the candidate only if necessary.
-func (r *Registry) find(c *candidate, s Submission, versions []*store.Version) (closest *store.Version) {
+func (r *Registry) find(c *candidate, s Submission, versions []*store.Version) *store.Version {
 	if s.Normalize && c.Type == schema.Protobuf && strings.Contains(c.submitted, "map_entry") {
 		c.submitted = "" // the client does not count the map entries of its text; see protobuf.Request
 	} else if v := c.newestWithText(versions); v != nil {
@@ -102,9 +92,16 @@ func (r *Registry) find(c *candidate, s Submission, versions []*store.Version) (
 	if v := c.newestWithText(versions); v != nil {
 		return v
 	}
+	if v := r.closest(c, versions, nil); v != nil || len(c.References) == 0 {
+		return v
+	}
+	return r.closest(c, versions, &equivalence{registry: r, candidate: c, known: map[[2]*store.Version]bool{}})
+}
+
+func (r *Registry) closest(c *candidate, versions []*store.Version, e *equivalence) (closest *store.Version) {
 	least := math.MaxInt
 	for i := len(versions) - 1; i >= 0 && least > 0; i-- {
-		if d := r.distance(c, versions[i]); d >= 0 && d < least {
+		if d := r.distance(c, versions[i]); d >= 0 && d < least && c.hasReferencesOf(versions[i], e) {
 			closest, least = versions[i], d
 		}
 	}

@@ -55,7 +55,8 @@ func (f *File) print(s style) string {
 // registry stores for it, if that loses something.
 func (s *Schema) Meanings(normalize bool) (digests []schema.Digest) {
 	countings := []bool{s.skipsEntries()}
-	if s.request.Lookup && (s.fromDescriptor || !s.skipsEntries()) && s.maySkipEntries() { // the other messages are still usable
+	// An earlier gregor stored every descriptor without its entries, and Confluent's registry stores every one with them.
+	if s.request.Lookup && s.fromDescriptor && s.maySkipEntries() {
 		countings = append(countings, !s.skipsEntries())
 	}
 	for _, skip := range countings {
@@ -67,6 +68,15 @@ func (s *Schema) Meanings(normalize bool) (digests []schema.Digest) {
 		}
 	}
 	return slices.Compact(digests)
+}
+
+// LooseMeaningsOf returns the normalized Meanings that an import has if the client sends it in the same way as s. A registration
+// gets none, because it may move to that import for the sake of what another version has lost.
+func (s *Schema) LooseMeaningsOf(imported *Schema) []schema.Digest {
+	if !s.request.Lookup {
+		return nil
+	}
+	return (&Schema{imported.File, s.fromDescriptor, s.request}).Meanings(true)
 }
 
 func (f *File) digest(s style) schema.Digest {

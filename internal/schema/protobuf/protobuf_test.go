@@ -130,6 +130,7 @@ func TestMeanings(t *testing.T) {
 	f(descriptor(t, one), plain, one, false)
 	f(descriptor(t, one), lookup, one, true)
 	f(descriptor(t, one), Request{Lookup: true, SkipsEntries: true}, message(writtenEntry+messageA), true)
+	f(message(writtenEntry+messageA), lookup, one, false)
 	f(two, lookup, descriptor(t, two), false)
 	f(message(messageA+messageB), normalize, message(messageB+messageA), false)
 	f(message(`int32 b = 2; int32 a = 1;`), plain, message(`int32 a = 1; int32 b = 2;`), false)
