@@ -67,7 +67,8 @@ func (cs *Set) secureRegistry(ctx context.Context, c *config.Broker) error {
 	}
 	switch {
 	case !a.anonymous && !passwords && !certificates:
-		warn("no client can authenticate to the schema registry", "set gregor.registry.tls=true and ssl.client.auth, or use SASL on a listener with the same reach that is not the inter-broker listener")
+		warn("no client can authenticate to the schema registry", "set gregor.registry.tls=true and ssl.client.auth, or use SASL on a listener with the same reach that is not the inter-broker listener, "+
+			"or admit clients without credentials with gregor.registry.anonymous=true")
 	case l.Loopback():
 	case a.anonymous && cs.Authorizer == nil:
 		warn("the schema registry has no authentication: any client that reaches it can change and delete schemas", "listen on 127.0.0.1, or use SASL_SSL and authorizer.class.name")
