@@ -36,7 +36,7 @@ func signedIn(c registrytest.Client, role string) registrytest.Client {
 
 func TestEveryRegistryRouteObeysACLs(t *testing.T) {
 	const level, mode = `{"compatibility":"NONE"}`, `{"mode":"READWRITE"}`
-	text := schema(`"string"`, `"metadata":{"properties":{"owner":"shop"}}`)
+	text := schema(`syntax = "proto3"; message event { message Placed {} }`, protobuf, `"metadata":{"properties":{"owner":"shop"}}`)
 	rows := []struct{ route, body, permitted string }{
 		{"GET /", "", everyone},
 		{"GET /v1/metadata/id", "", everyone},
@@ -80,7 +80,7 @@ func TestEveryRegistryRouteObeysACLs(t *testing.T) {
 		{"POST /gregor/accept-loss", "{}", operators},
 	}
 	withRoles(t, func(n *node) {
-		subjects := []string{"orders-value", "orders-com.example.Event", ":.staging:orders-event"}
+		subjects := []string{"orders-value", "orders-event.Placed", ":.staging:orders-event"}
 		for _, subject := range subjects { // a hidden subject is the first holder of the same ID
 			twin := strings.Replace(subject, "orders", hidden, 1)
 			n.as("root").WantID(twin, text, 1)

@@ -24,6 +24,10 @@ func (n *node) as(user string) registrytest.Client { return basic(n.Client, user
 
 func titled(title string) string { return schema(fmt.Sprintf(`{"title":%q}`, title), jsonSchema) }
 
+func avroNamed(name string) string {
+	return schema(fmt.Sprintf(`{"type":"record","name":%q,"fields":[]}`, name))
+}
+
 func TestTopicACLsCoverSubjects(t *testing.T) {
 	withStoppedNode(t, func(n *node) {
 		users := []string{"app", "shop", "eu", "named"}
@@ -55,21 +59,28 @@ func TestTopicACLsCoverSubjects(t *testing.T) {
 		avro := numbered(1)
 		f("orders", avro, "app shop")
 		f("orders-value", avro, "app shop")
-		f("orders-com.example.Event", avro, "app shop named")
-		f("orders-event", avro, "app shop")
+		f("orders-com.example.Event", avroNamed("com.example.Event"), "app shop named")
+		f("orders-event", avroNamed("event"), "app shop")
 		f("orders-Order placed", titled("Order placed"), "app shop")
 		f("orders-order-placed", titled("order-placed"), "app shop")
-		f("orders-Secret", avro, "")
+		f("orders-Secret", avroNamed("Secret"), "")
 		f("orders-types.proto", avro, "app")
 		f("orders-eu-value", titled("eu-value"), "app eu")
-		f("orders-eu-com.example.Event", avro, "app eu")
+		f("orders-eu-com.example.Event", avroNamed("com.example.Event"), "app eu")
 		f("orders-eu-Event", titled("Event"), "app eu")
-		f("orders-us", avro, "app")
+		f("orders-us", avroNamed("us"), "app")
 		f("orders-us-Event", titled("us-Event"), "app")
-		f("salaries-com.example.Event", avro, "")
-		f("salaries-event", avro, "")
+		f("salaries-com.example.Event", avroNamed("com.example.Event"), "")
+		f("salaries-event", avroNamed("event"), "")
 		f("salaries-pay-slip", titled("pay-slip"), "")
 		f("salaries-slip.json", titled("slip.json"), "")
+		messages := schema(`syntax = "proto3"; package p; message A {} message B { message C {} }`, protobuf)
+		f("orders-p.B.C", messages, "app shop")
+		f("orders-p.D", messages, "app")
+		f("salaries-p.B", messages, "")
+		f("orders-shared", avroNamed("Money"), "app")
+		f("orders-com.example.Other", avroNamed("Other"), "app")
+		f("salaries-shared", avroNamed("Money"), "app")
 		f("salaries-public-value", avro, "app")
 		f("salaries-public-Event", titled("Event"), "app")
 
@@ -82,6 +93,33 @@ func TestTopicACLsCoverSubjects(t *testing.T) {
 	})
 }
 
+func TestOldestVersionDecidesTopic(t *testing.T) {
+	withStoppedNode(t, func(n *node) {
+		n.startSecured()
+		root, owner, denied := n.as("root"), n.as("alice"), n.as("carol")
+		n.allow("alice", "all", "topic:orders")
+		n.allow("carol", "all", "topic:*")
+		n.addACLs(acl.Deny, "carol", "all", "topic:orders")
+		root.Must("PUT /config", `{"compatibility":"NONE"}`)
+		owner.WantError("GET /subjects/orders-Event/versions", "", 40401)
+		owner.WantError("PUT /config/orders-shared", `{"compatibility":"FULL"}`, 40301)
+		owner.Must("PUT /config/orders-a.Event", `{"compatibility":"FULL"}`)
+		for name, body := range map[string]func(string) string{"order-placed": titled, "Event": avroNamed} {
+			owner.Register("orders-"+name, body(name))
+			owner.Register("orders-"+name, body("Renamed"))
+			owner.Must("DELETE /subjects/orders-"+name+"/versions/1", "")
+			owner.Must("GET /subjects/orders-"+name+"/versions/2", "")
+			denied.WantError("GET /subjects/orders-"+name+"/versions/2", "", 40301)
+		}
+		denied.Register("orders-shared", avroNamed("Money"))
+		owner.WantError("POST /subjects/orders-shared/versions", avroNamed("shared"), 40301)
+		denied.Register("orders-shared", avroNamed("shared"))
+		owner.WantError("DELETE /subjects/orders-shared", "", 40301)
+		denied.Must("DELETE /subjects/orders-shared", "")
+		owner.WantError("DELETE /subjects/orders-shared?permanent=true", "", 40301)
+	})
+}
+
 func TestSubjectIsOpenOnlyIfItsTopicIs(t *testing.T) {
 	withStoppedNode(t, func(n *node) {
 		n.startSecured("allow.everyone.if.no.acl.found=true")
@@ -89,8 +127,9 @@ func TestSubjectIsOpenOnlyIfItsTopicIs(t *testing.T) {
 		n.allow("carol", "write", "topic:open-Named")
 		n.check(n.tryCreate("orders-Taken", 1))
 		for _, subject := range []string{"orders-Event", "orders-a-b", "orders-Taken", "open-Named"} {
-			n.as("alice").WantError("POST /subjects/"+subject+"/versions", titled("a-b"), 40301)
-			n.as("carol").Register(subject, titled("a-b"))
+			_, title, _ := strings.Cut(subject, "-")
+			n.as("alice").WantError("POST /subjects/"+subject+"/versions", titled(title), 40301)
+			n.as("carol").Register(subject, titled(title))
 		}
 		n.as("alice").Register("open-Event", numbered(1))
 		n.as("alice").Register("orders-eu-Event", numbered(1))

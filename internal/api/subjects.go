@@ -24,7 +24,7 @@ func (s *Server) serveReadableSubjects(ctx context.Context, r *Request, body []b
 	p := host.Permissions{Authorizer: s.Authorizer, Caller: &r.Caller, HasTopic: func(name string) bool { return img.Topic(name) != nil }}
 	return callJSON(ctx, body, func(_ context.Context, subjects []string) ([]string, error) {
 		return slices.DeleteFunc(subjects, func(subject string) bool {
-			standing, _ := p.On(subject, acl.Describe, host.UnknownTitle)
+			standing, _ := p.On(subject, acl.Describe, host.UnknownRecord)
 			return !host.Allows(standing)
 		}), nil
 	})

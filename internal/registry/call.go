@@ -34,8 +34,6 @@ type call struct {
 	body   *jsontree.Value
 	change *store.Change // nil unless this broker is the leader
 	loss   string
-
-	scanned scannedTitle
 }
 
 func (c *call) run(r *model.Registry, change *store.Change) ([]byte, error) {

@@ -49,48 +49,29 @@ func (c *call) standing(subject string, op acl.Operation) (acl.Standing, acl.Act
 		return node.Authorizer.Standing(&c.caller, a), a
 	}
 	p := host.Permissions{Authorizer: node.Authorizer, Caller: &c.caller, HasTopic: node.HasTopic}
-	standing, topic := p.On(subject, op, func(title string, denies bool) bool { return c.hasTitle(subject, op, title, denies) })
+	standing, topic := p.On(subject, op, func(r schema.Reading, denies bool) bool { return c.hasRecord(subject, op, r, denies) })
 	return standing, acl.Action{Operation: op, Type: acl.Topic, Name: topic}
 }
 
-// hasTitle is a host.TitleTest. A subject has the title of its latest version. A submitted schema counts for a Deny, and for an
-// Allow only if the subject is new, so that it cannot claim another topic's subject.
-func (c *call) hasTitle(subject string, op acl.Operation, title string, denies bool) bool {
+// hasRecord is a host.RecordTest. The oldest version decides, even if it is soft deleted, so that a new version cannot change who
+// has access. For a subject without versions, the submitted schema decides.
+func (c *call) hasRecord(subject string, op acl.Operation, r schema.Reading, denies bool) bool {
 	if c.Registry == nil {
 		return !denies
 	}
-	matches := func(t schema.Type, text string) bool {
-		if t != schema.JSON {
-			return false
+	if versions := c.State.Versions(subject); len(versions) > 0 {
+		has, known := c.HasRecord(versions[0], r.Part)
+		return has || !known && denies
+	}
+	if subject == c.subject && op != acl.AlterConfigs && c.body.Get("schema").IsSet() {
+		if s, err := model.ParseSubmission(c.body); err == nil {
+			if has, known := c.SubmitsRecord(subject, s.Content, r.Part); known {
+				return has
+			}
 		}
-		own := c.titleOf(text)
-		return own.known && own.title == title || !own.known && denies
 	}
-	versions := c.State.Versions(subject)
-	if n := len(versions); n > 0 && matches(versions[n-1].Type, versions[n-1].Text) {
-		return true
-	}
-	submits := subject == c.subject && op != acl.AlterConfigs && (denies || len(versions) == 0)
-	return submits && matches(schema.Type(c.body.Get("schemaType").Str()), c.body.Get("schema").Str())
-}
-
-// A scannedTitle is the result of schema.TitleOf for a text.
-type scannedTitle struct {
-	text, title string
-	known       bool
-}
-
-// titleOf scans a JSON Schema at the request's cost. It keeps the last result, because each version of a subject needs the same one.
-func (c *call) titleOf(text string) scannedTitle {
-	if c.scanned.text != text {
-		c.scanned = scannedTitle{text: text}
-		buffers := 4 * len(text)
-		if c.Compiler.Charge(len(text)/4, buffers) == nil { // otherwise the request fails with the task's error
-			c.scanned.title, c.scanned.known = schema.TitleOf(schema.JSON, text)
-		}
-		_ = c.Compiler.Charge(0, -buffers)
-	}
-	return c.scanned
+	// There is no schema to protect, so the topic's clients get "not found" or "invalid schema". But settings would stay in effect.
+	return !r.NeedsTitle() && (op != acl.AlterConfigs || host.UnknownRecord(r, denies))
 }
 
 func (c *call) mayRead(subject string) bool {

@@ -1,6 +1,8 @@
 package host
 
 import (
+	"strings"
+
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -13,27 +15,32 @@ type Permissions struct {
 	HasTopic   func(name string) bool
 }
 
-// A TitleTest reports whether a subject counts as having a title, for an ACL that denies or for one that allows.
-type TitleTest func(title string, denies bool) bool
+// A RecordTest reports whether a reading's Part counts as the subject's record name, for an ACL that denies or for one that allows.
+type RecordTest func(r schema.Reading, denies bool) bool
 
-// UnknownTitle is the TitleTest for a subject whose schema is not available.
-func UnknownTitle(_ string, denies bool) bool { return denies }
+// UnknownRecord is the RecordTest for a subject whose schema is not available. An Allow needs a name with a namespace.
+func UnknownRecord(r schema.Reading, denies bool) bool {
+	return denies || !r.NeedsTitle() && strings.Contains(r.Part, ".")
+}
 
 // On returns the caller's standing for an operation on a subject, and the topic whose ACLs decide it. A Deny on any of the
 // subject's readings wins. An Allow counts unless a longer reading is an existing topic, because the subject is then that topic's.
-func (p Permissions) On(subject string, op acl.Operation, hasTitle TitleTest) (result acl.Standing, topic string) {
+func (p Permissions) On(subject string, op acl.Operation, hasRecord RecordTest) (result acl.Standing, topic string) {
 	result, taken := acl.Open, false
 	for _, r := range schema.Readings(subject) {
 		standing := p.Authorizer.Standing(p.Caller, acl.Action{Operation: op, Type: acl.Topic, Name: r.Topic})
+		certain := r.Part == "" || r.IsKeyOrValue()
 		switch {
 		case standing == acl.Denied:
-			if !r.NeedsTitle() || hasTitle(r.Part, true) {
+			if certain || hasRecord(r, true) {
 				return acl.Denied, r.Topic
 			}
 		case result == acl.Granted: // only a Deny can change that
 		case taken && (standing == acl.Granted || result == acl.Closed):
 		case standing == acl.Open && result == acl.Closed: // a subject is open only if all its readings are
-		case !r.NeedsTitle() || standing != result && hasTitle(r.Part, standing == acl.Closed):
+		case standing == result && !r.NeedsTitle(): // an error names the likely topic, and reveals nothing about the schema
+			topic = r.Topic
+		case certain || standing != result && hasRecord(r, standing == acl.Closed):
 			result, topic = standing, r.Topic
 		}
 		taken = taken || result != acl.Granted && p.HasTopic(r.Topic)

@@ -164,3 +164,9 @@ func (s *Schema) RecordName(indexes []int) string {
 	}
 	return ""
 }
+
+// HasMessage reports whether RecordName returns name for some indexes.
+func (s *Schema) HasMessage(name string) bool {
+	m := s.indexed().symbols[name]
+	return m != nil && m.kind == messageNode && !m.isEntry
+}
