@@ -59,10 +59,7 @@ func deleteGroupOffsets(c *call) error {
 		return c.client.PreviewDeleteOffsets(c.ctx, c.args[0], c.args[1:]...)
 	}
 	return destructive(render.Changes, preview, show(render.DeletedOffsets, func(c *call) ([]topic.Partition, error) {
-		if err := c.client.CheckSameTopics(c.ctx, confirmed...); err != nil {
-			return nil, err
-		}
-		return c.client.DeleteOffsets(c.ctx, c.args[0], c.args[1:]...)
+		return c.client.WithPinnedTopics(confirmed).DeleteOffsets(c.ctx, c.args[0], c.args[1:]...)
 	}))(c)
 }
 

@@ -31,9 +31,26 @@ func (s *Server) serveMirror(ctx context.Context, r *Request, request mirroring.
 	if denied := s.missingRestoreRights(r, request); denied != nil {
 		return mirroring.Response{Plan: &mirroring.Plan{Problems: denied}}, nil
 	}
+	if reason := s.mirrorDeletionDenial(ctx, r, request); reason != "" {
+		return mirroring.Response{Error: reason}, nil
+	}
 	response := s.Mirrors(ctx, request)
 	s.auditMirror(r, request, response)
 	return response, nil
+}
+
+// mirrorDeletionDenial returns why the caller may not delete the topics that the request would delete, or "".
+func (s *Server) mirrorDeletionDenial(ctx context.Context, r *Request, request mirroring.Request) string {
+	if s.Authorizer == nil || request.Action != mirroring.Delete || !request.DeleteTopics {
+		return ""
+	}
+	current := s.Mirrors(ctx, mirroring.Request{Action: mirroring.Copies, Name: request.Name})
+	for name, mirror := range current.Copies {
+		if mirror == request.Name && !s.authorize(r, acl.Delete, acl.Topic, name) {
+			return fmt.Sprintf("cannot delete the topics of mirror %s: you need Delete on topic %q", mirror, name)
+		}
+	}
+	return current.Error
 }
 
 // auditMirror logs a user's command that has changed a mirror.

@@ -65,6 +65,7 @@ type Client struct {
 	outage  outage        // only in a Client that reachable has returned
 
 	mirror mirroring.Instance // only in a Client that PinMirror has returned
+	topics []TopicOutline     // only in a Client that WithPinnedTopics has returned
 }
 
 // Connect returns a Client once a broker has responded. The caller must close it.

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,6 +64,7 @@ type ConfigPlan struct {
 	Resource ConfigResource `json:"resource"`
 	Changes  []ConfigChange `json:"changes"`
 	edits    []ConfigEdit
+	topicIDs topicIDs // has the resource, if that is a topic
 }
 
 // Changed returns the number of configs that the plan changes.
@@ -78,8 +80,13 @@ func (p *ConfigPlan) Changed() (n int) {
 // PlanConfigs has the broker validate the edits, and returns the old and new values. Brokers store any key for a broker or
 // the cluster, because it may belong to a plugin. PlanConfigs rejects an unknown key unless allowUnknown is set.
 func (c *Client) PlanConfigs(ctx context.Context, r ConfigResource, edits []ConfigEdit, allowUnknown bool) (*ConfigPlan, error) {
+	var topics []TopicOutline
+	var pinErr error
+	if r.Kind == TopicConfigs {
+		topics, pinErr = c.PinTopics(ctx, r.Name)
+	}
 	current, err := c.resourceConfigs(ctx, r)
-	if err != nil {
+	if err := cmp.Or(err, pinErr); err != nil {
 		return nil, err
 	}
 	plan, err := planConfigs(r, current, edits, allowUnknown)
@@ -89,6 +96,7 @@ func (c *Client) PlanConfigs(ctx context.Context, r ConfigResource, edits []Conf
 	if err != nil {
 		return nil, err
 	}
+	plan.topicIDs = idsOf(topics)
 	return plan, nil
 }
 
@@ -174,11 +182,13 @@ func (c *Client) sendConfigs(ctx context.Context, plans []*ConfigPlan, validateO
 	for chunk := range slices.Chunk(plans, max(1, resourcesPerRequest/max(1, len(plans[0].edits)))) {
 		req, byName := kmsg.NewPtrIncrementalAlterConfigsRequest(), map[string]*ConfigPlan{}
 		req.ValidateOnly = validateOnly
+		ids := topicIDs{}
 		for _, plan := range chunk {
 			byName[plan.Resource.Name] = plan
+			ids[plan.Resource.Name] = plan.topicIDs[plan.Resource.Name]
 			req.Resources = append(req.Resources, plan.request())
 		}
-		resp, err := req.RequestWith(ctx, c.kafka)
+		resp, err := req.RequestWith(ctx, pinnedController{c, ids})
 		if err != nil {
 			return accepted, errors.Join(failures, err)
 		}

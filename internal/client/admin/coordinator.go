@@ -24,6 +24,11 @@ const (
 // extracts the error of a response. franz-go neither routes nor retries all requests of share groups and streams groups, so
 // this function does. A coordinator that lacks the API causes UNSUPPORTED_VERSION.
 func requestCoordinator[R kmsg.Response](ctx context.Context, c *Client, group string, req kmsg.Request, status func(R) error) (resp R, id int32, err error) {
+	return requestPinned(ctx, c, group, nil, req, status)
+}
+
+// requestPinned is requestCoordinator for a change to offsets. It fails if a topic in ids has been replaced.
+func requestPinned[R kmsg.Response](ctx context.Context, c *Client, group string, ids topicIDs, req kmsg.Request, status func(R) error) (resp R, id int32, err error) {
 	attempt := func() error {
 		found := c.adm().FindGroupCoordinators(ctx, group)[group]
 		if found.Err != nil {
@@ -38,14 +43,23 @@ func requestCoordinator[R kmsg.Response](ctx context.Context, c *Client, group s
 		if !serves(versions, kmsg.Key(req.Key())) {
 			return withMessage(kerr.UnsupportedVersion, fmt.Sprintf("broker %d does not serve %s: upgrade it", id, kmsg.NameForKey(req.Key())))
 		}
-		response, err := broker.RetriableRequest(ctx, req)
+		send := broker.Request
+		if ids == nil {
+			send = broker.RetriableRequest
+		}
+		response, err := send(ctx, req)
 		if err != nil {
 			return err
 		}
 		resp = response.(R)
 		return status(resp)
 	}
-	err = awaitCoordinator(ctx, attempt)
+	err = awaitCoordinator(ctx, func() error {
+		if ids == nil {
+			return attempt()
+		}
+		return c.retryPinned(ctx, ids, attempt)
+	})
 	return resp, id, err
 }
 

@@ -136,8 +136,8 @@ func topicResources(names []string) (list []ConfigResource) {
 	return list
 }
 
-// deletionRetryMax is how long DeleteRecords follows changes of leaders.
-const deletionRetryMax = 15 * time.Second
+// changeRetryMax is how long a destructive request is retried.
+const changeRetryMax = 15 * time.Second
 
 // DeleteRecords applies a plan, and waits until all online replicas have deleted the records. It removes the partitions that
 // fail from the plan. It compares the topic IDs before each attempt, because Kafka ignores extension.TopicIDTag.
@@ -159,7 +159,7 @@ func (c *Client) DeleteRecords(ctx context.Context, plan *DeletionPlan) (err err
 		maps.DeleteFunc(pending, func(p topic.Partition, _ int64) bool {
 			return errors.Is(results[p], kerr.RequestTimedOut) || !kerr.IsRetriable(results[p]) && !isTransient(results[p])
 		})
-		return len(pending) == 0 || time.Since(began) > deletionRetryMax
+		return len(pending) == 0 || time.Since(began) > changeRetryMax
 	})
 	plan.Partitions = slices.DeleteFunc(plan.Partitions, func(d RecordDeletion) bool {
 		failure, sent := results[d.Partition]

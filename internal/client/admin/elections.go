@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -143,13 +142,7 @@ func (c *Client) ElectLeaders(ctx context.Context, plan *ElectionPlan) error {
 	for _, e := range plan.Elections {
 		partitions = append(partitions, e.Partition)
 	}
-	if plan.Unclean {
-		if _, err := c.sameTopics(ctx, plan.topicIDs, slices.Collect(maps.Keys(byTopic(partitions)))); err != nil {
-			plan.Elections = plan.Elections[:0]
-			return err
-		}
-	}
-	results, err := c.elect(ctx, plan.Unclean, partitions)
+	results, err := c.elect(ctx, plan.topicIDs, plan.Unclean, partitions)
 	old := map[topic.Partition]int32{}
 	var names []string
 	plan.Elections = slices.DeleteFunc(plan.Elections, func(e Election) bool {
@@ -183,17 +176,21 @@ func (c *Client) ElectLeaders(ctx context.Context, plan *ElectionPlan) error {
 }
 
 // elect requests elections and returns the result of each partition. An election that is not needed counts as a success.
-func (c *Client) elect(ctx context.Context, unclean bool, partitions []topic.Partition) (map[topic.Partition]error, error) {
+func (c *Client) elect(ctx context.Context, planned topicIDs, unclean bool, partitions []topic.Partition) (map[topic.Partition]error, error) {
 	results := map[topic.Partition]error{}
 	for chunk := range slices.Chunk(partitions, resourcesPerRequest) {
 		req := kmsg.NewPtrElectLeadersRequest()
 		if unclean {
 			req.ElectionType = int8(kadm.ElectLiveReplica)
 		}
+		ids := topicIDs{}
 		for name, numbers := range byTopic(chunk) {
+			if unclean {
+				ids[name] = planned[name]
+			}
 			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: name, Partitions: numbers})
 		}
-		resp, err := req.RequestWith(ctx, c.kafka)
+		resp, err := req.RequestWith(ctx, pinnedController{c, ids})
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}

@@ -173,7 +173,7 @@ func (c *Client) sendAcceptances(ctx context.Context, list []hold.Hold) map[stri
 		}
 	}
 	if len(diskless) > 0 {
-		results, err := c.elect(ctx, true, slices.Collect(maps.Keys(diskless)))
+		results, err := c.elect(ctx, nil, true, slices.Collect(maps.Keys(diskless)))
 		for p, id := range diskless {
 			failed[id] = cmp.Or(results[p], err)
 		}

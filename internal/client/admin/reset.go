@@ -263,15 +263,14 @@ func (c *Client) ResetOffsets(ctx context.Context, plan *ResetPlan) error {
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: change.Partition, Offset: change.To, LeaderEpoch: -1, Timestamp: -1})
 	}
-	resp, err := req.RequestWith(ctx, c.kafka)
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+	_, _, err = requestPinned(ctx, c, plan.Group, s.topicIDs, req, func(resp *kmsg.OffsetCommitResponse) (err error) {
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			}
 		}
-	}
+		return err
+	})
 	if err == kerr.UnknownMemberID {
 		return fmt.Errorf("group %q has active members and its coordinator accepts offsets only from them: stop the consumers first", plan.Group)
 	}
@@ -282,12 +281,16 @@ func (c *Client) ResetOffsets(ctx context.Context, plan *ResetPlan) error {
 // whose offsets it deleted. The coordinator rejects topics that a member subscribes to. A share group must be empty, and
 // loses the offsets of whole topics.
 func (c *Client) DeleteOffsets(ctx context.Context, id string, topics ...string) (deleted []topic.Partition, _ error) {
+	pinned := c.topics
 	in, err := c.partitionsOf(ctx, topics)
+	if err == nil && pinned == nil {
+		pinned, err = c.PinTopics(ctx, in.Topics()...)
+	}
 	if err != nil {
 		return nil, err
 	}
 	if g, err := c.shareGroup(ctx, id); err == nil {
-		return c.deleteShareOffsets(ctx, g, in)
+		return c.deleteShareOffsets(ctx, idsOf(pinned), g, in)
 	} else if !errors.Is(err, ErrNoGroup) {
 		return nil, err
 	}
@@ -295,17 +298,40 @@ func (c *Client) DeleteOffsets(ctx context.Context, id string, topics ...string)
 	if err != nil {
 		return nil, err
 	}
-	responses, err := c.adm().DeleteOffsets(ctx, id, in)
+	responses, err := c.sendOffsetDelete(ctx, id, idsOf(pinned), in)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", id, err)
 	}
 	in.Sorted().Each(func(name string, index int32) {
 		p := topic.Partition{Topic: name, Partition: index}
-		if failure := responses[name][index]; failure != nil {
+		if failure := responses[p]; failure != nil {
 			err = errors.Join(err, fmt.Errorf("%v: %w", p, failure))
 		} else if o, ok := committed.Lookup(name, index); ok && o.At >= 0 {
 			deleted = append(deleted, p)
 		}
 	})
 	return deleted, err
+}
+
+// sendOffsetDelete returns the coordinator's result for each partition.
+func (c *Client) sendOffsetDelete(ctx context.Context, group string, ids topicIDs, in kadm.TopicsSet) (map[topic.Partition]error, error) {
+	req := &kmsg.OffsetDeleteRequest{Group: group}
+	for name, partitions := range in {
+		t := kmsg.OffsetDeleteRequestTopic{Topic: name}
+		for p := range partitions {
+			t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: p})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, _, err := requestPinned(ctx, c, group, ids, req, func(r *kmsg.OffsetDeleteResponse) error { return kerr.ErrorForCode(r.ErrorCode) })
+	if err != nil {
+		return nil, err
+	}
+	results := map[topic.Partition]error{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			results[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = kerr.ErrorForCode(p.ErrorCode)
+		}
+	}
+	return results, nil
 }

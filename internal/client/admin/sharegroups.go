@@ -79,7 +79,7 @@ func (c *Client) alterShareOffsets(ctx context.Context, plan *ResetPlan) error {
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: change.Partition, StartOffset: change.To})
 	}
-	_, _, err := requestCoordinator(ctx, c, plan.Group, req, func(r *kmsg.AlterShareGroupOffsetsResponse) error {
+	_, _, err := requestPinned(ctx, c, plan.Group, plan.topicIDs.only(plan.topicNames()), req, func(r *kmsg.AlterShareGroupOffsetsResponse) error {
 		err := responseError(r.ErrorCode, r.ErrorMessage)
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
@@ -113,7 +113,7 @@ func (c *Client) checkShareDeletion(ctx context.Context, g *Group, in kadm.Topic
 }
 
 // deleteShareOffsets deletes the state of a share group for whole topics, and returns the partitions that had state.
-func (c *Client) deleteShareOffsets(ctx context.Context, g *Group, in kadm.TopicsSet) (deleted []topic.Partition, _ error) {
+func (c *Client) deleteShareOffsets(ctx context.Context, ids topicIDs, g *Group, in kadm.TopicsSet) (deleted []topic.Partition, _ error) {
 	if err := c.checkShareDeletion(ctx, g, in); err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (c *Client) deleteShareOffsets(ctx context.Context, g *Group, in kadm.Topic
 	if len(deleted) == 0 {
 		return nil, nil
 	}
-	resp, _, err := requestCoordinator(ctx, c, g.Group, req, func(r *kmsg.DeleteShareGroupOffsetsResponse) error {
+	resp, _, err := requestPinned(ctx, c, g.Group, ids, req, func(r *kmsg.DeleteShareGroupOffsetsResponse) error {
 		return responseError(r.ErrorCode, r.ErrorMessage)
 	})
 	if err != nil {

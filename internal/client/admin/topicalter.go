@@ -1,12 +1,15 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/human"
 )
@@ -39,9 +42,10 @@ type AlterPlan struct {
 	Warnings  []string         `json:"warnings,omitempty"`
 	Throttles []ThrottleChange `json:"throttles,omitempty"` // set by PlanAlterThrottle
 
-	options AlterOptions
-	brokers []int32
-	configs []*ConfigPlan
+	options  AlterOptions
+	brokers  []int32
+	configs  []*ConfigPlan
+	topicIDs topicIDs
 }
 
 // PlanAlterTopics validates the changes to all named topics, and returns their old and new values.
@@ -50,7 +54,8 @@ func (c *Client) PlanAlterTopics(ctx context.Context, o AlterOptions, names ...s
 	if len(names) == 0 {
 		return nil, errors.New("there is no topic to alter")
 	}
-	plan := &AlterPlan{options: o}
+	topics, pinErr := c.PinTopics(ctx, names...) // the steps explain a missing topic better
+	plan := &AlterPlan{options: o, topicIDs: idsOf(topics)}
 	for _, name := range names {
 		plan.Topics = append(plan.Topics, AlteredTopic{Topic: name})
 	}
@@ -63,6 +68,12 @@ func (c *Client) PlanAlterTopics(ctx context.Context, o AlterOptions, names ...s
 				return nil, err
 			}
 		}
+	}
+	if pinErr != nil {
+		return nil, pinErr
+	}
+	for _, configs := range plan.configs {
+		configs.topicIDs = plan.topicIDs
 	}
 	return plan, nil
 }
@@ -109,22 +120,28 @@ func (c *Client) planPartitionCounts(ctx context.Context, plan *AlterPlan, names
 	for i, name := range names {
 		plan.Topics[i].Partitions = &CountChange{len(numbers[name]), plan.options.Partitions}
 	}
-	_, err = addPartitions(ctx, c.adm().ValidateUpdatePartitions, plan.options.Partitions, names)
+	_, err = c.addPartitions(ctx, plan, names, true)
 	return err
 }
 
 // addPartitions sends CreatePartitions requests, and returns the topics that succeeded.
-func addPartitions(ctx context.Context, send func(context.Context, int, ...string) (kadm.CreatePartitionsResponses, error), count int, names []string) (done map[string]bool, failures error) {
+func (c *Client) addPartitions(ctx context.Context, plan *AlterPlan, names []string, validateOnly bool) (done map[string]bool, failures error) {
 	done = map[string]bool{}
+	count := plan.options.Partitions
 	for chunk := range slices.Chunk(names, max(1, resourcesPerRequest/count)) {
-		responses, err := send(ctx, count, chunk...)
+		req := kmsg.NewPtrCreatePartitionsRequest()
+		req.ValidateOnly, req.TimeoutMillis = validateOnly, int32(min(cmp.Or(c.timeout, changeRetryMax).Milliseconds(), math.MaxInt32))
+		for _, name := range chunk {
+			req.Topics = append(req.Topics, kmsg.CreatePartitionsRequestTopic{Topic: name, Count: int32(count)})
+		}
+		resp, err := req.RequestWith(ctx, pinnedController{c, plan.topicIDs.only(chunk)})
 		if err != nil {
 			return done, errors.Join(failures, err)
 		}
-		for _, r := range responses.Sorted() {
-			done[r.Topic] = r.Err == nil
-			if r.Err != nil {
-				failures = errors.Join(failures, topicError(r.Topic, r.Err, r.ErrMessage))
+		for _, r := range resp.Topics {
+			done[r.Topic] = r.ErrorCode == 0
+			if r.ErrorCode != 0 {
+				failures = errors.Join(failures, topicError(r.Topic, kerr.ErrorForCode(r.ErrorCode), *cmp.Or(r.ErrorMessage, new(""))))
 			}
 		}
 	}
@@ -205,6 +222,9 @@ func (c *Client) AlterTopics(ctx context.Context, plan *AlterPlan, o ReassignOpt
 		names = append(names, t.Topic)
 	}
 	if plan.options.Replicas > 0 {
+		if err := c.checkIDs(ctx, plan.topicIDs); err != nil {
+			return nil, err
+		}
 		if len(plan.Moves) == 0 && o.Throttle > 0 {
 			o.notice("throttle: no new move starts, so no config is changed or restored; `gregor configs list` shows those of an interrupted command")
 		}
@@ -215,7 +235,8 @@ func (c *Client) AlterTopics(ctx context.Context, plan *AlterPlan, o ReassignOpt
 	var err error
 	var extended map[string]bool
 	if count := plan.options.Partitions; count > 0 {
-		if extended, err = addPartitions(ctx, c.adm().UpdatePartitions, count, names); err == nil {
+		extended, err = c.addPartitions(ctx, plan, names, false)
+		if err == nil {
 			c.awaitMetadata(ctx, names[len(names)-1:], func(s *clusterState) bool { return len(s.partitions) >= count })
 		}
 	}

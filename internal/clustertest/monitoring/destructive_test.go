@@ -160,3 +160,39 @@ func TestLateCommandsSpareReplacements(t *testing.T) {
 		wantAudited(s, "action=delete", 1)
 	})
 }
+
+func TestChangesByNameSpareRecreatedTopic(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.New(t)
+		s, ctx := c.StartSite(1, 1, ""), c.Context()
+		client := intercepted(c, net.Conn.Write)
+		create := func() {
+			s.Create("t", 1)
+			reset, err := client.PlanReset(ctx, "g", admin.ResetOptions{Topics: []string{"t"}, To: new(admin.End())})
+			c.Must(err)
+			c.Must(client.ResetOffsets(ctx, reset))
+		}
+		recreate := func() { s.Drop("t"); create() }
+		create()
+		edits := []admin.ConfigEdit{{Key: "retention.ms", Value: "1000"}}
+		for _, o := range []admin.AlterOptions{{Configs: edits}, {Partitions: 2}, {Replicas: 1}} {
+			plan, err := client.PlanAlterTopics(ctx, o, "t")
+			c.Must(err)
+			recreate()
+			wantText(c, errorOf(client.AlterTopics(ctx, plan, admin.ReassignOptions{})), "recreated")
+		}
+		plan, err := client.PlanConfigs(ctx, admin.ConfigResource{Kind: admin.TopicConfigs, Name: "t"}, edits, false)
+		c.Must(err)
+		c.Must(intercepted(c, losingResponse(kmsg.IncrementalAlterConfigs, func() {})).AlterConfigs(ctx, plan))
+		wantText(c, intercepted(c, losingResponse(kmsg.IncrementalAlterConfigs, recreate)).AlterConfigs(ctx, plan), "recreated")
+		overrides, err := client.TopicOverrides(ctx, "t")
+		c.Must(err)
+		c.Want("retention.ms is set", overrides["t"]["retention.ms"] != nil, false)
+
+		wantText(c, errorOf(intercepted(c, losingResponse(kmsg.OffsetDelete, recreate)).DeleteOffsets(ctx, "g", "t")), "recreated")
+		remaining, err := client.DeleteOffsets(ctx, "g", "t")
+		c.Must(err)
+		c.Want("offsets of the new topic", len(remaining), 1)
+	})
+}
