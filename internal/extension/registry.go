@@ -47,7 +47,7 @@ type RegistryResponse struct {
 	Status int    `json:"status"`
 	Body   []byte `json:"body"`
 	Stale  bool   `json:"stale,omitempty"` // the broker could not confirm that it has all changes
-	Moved  bool   `json:"moved,omitempty"` // a forwarded write was not executed, because the broker is not the leader
+	Moved  bool   `json:"moved,omitempty"` // the request was not executed, because the broker is not the leader or has no memory for it
 }
 
 // A RegistryProgress is what the metadata log records about _schemas. Each of its fields only grows.

@@ -42,7 +42,7 @@ type Budget struct {
 func NewBudget(a Account, steps int) *Budget { return &Budget{Account: a, left: steps} }
 
 // PayloadSteps returns the limit for checking or encoding a payload of that size.
-func PayloadSteps(size int) int { return 100_000 + 64*size }
+func PayloadSteps(size int) int { return min(1_000_000+512*size, RequestStepsMax) }
 
 // Reset begins the next operation, which has so many steps.
 func (b *Budget) Reset(steps int) { b.left, b.depth, b.err = steps, 0, nil }

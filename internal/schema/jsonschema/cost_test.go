@@ -177,7 +177,8 @@ func expensive() map[string][2]string {
 
 func TestExpensiveChecksEnd(t *testing.T) {
 	for name, c := range expensive() {
-		if err := check(mustCompile(t, c[0]), c[1], nil); !errors.Is(err, schema.ErrLimit) {
+		budget := schema.NewBudget(nil, 100_000+64*len(c[1])) // less than a payload has, so that small cases suffice
+		if err := mustCompile(t, c[0]).Check(nil, []byte(c[1]), budget); !errors.Is(err, schema.ErrLimit) {
 			t.Errorf("%s: got %v, want the limit", name, err)
 		}
 	}
