@@ -20,8 +20,11 @@ type RecordTest func(r schema.Reading, denies bool) bool
 
 // UnknownRecord is the RecordTest for a subject whose schema is not available. An Allow needs a name with a namespace.
 func UnknownRecord(r schema.Reading, denies bool) bool {
-	return denies || !r.NeedsTitle() && strings.Contains(r.Part, ".")
+	return denies || hasNamespace(r)
 }
+
+// hasNamespace reports whether a reading ends in a full record name. That is enough for a Deny, whatever schema someone has registered.
+func hasNamespace(r schema.Reading) bool { return !r.NeedsTitle() && strings.Contains(r.Part, ".") }
 
 // On returns the caller's standing for an operation on a subject, and the topic whose ACLs decide it. A Deny on any of the
 // subject's readings wins. An Allow counts unless a longer reading is an existing topic, because the subject is then that topic's.
@@ -32,7 +35,7 @@ func (p Permissions) On(subject string, op acl.Operation, hasRecord RecordTest) 
 		certain := r.Part == "" || r.IsKeyOrValue()
 		switch {
 		case standing == acl.Denied:
-			if certain || hasRecord(r, true) {
+			if certain || hasNamespace(r) || hasRecord(r, true) {
 				return acl.Denied, r.Topic
 			}
 		case result == acl.Granted: // only a Deny can change that
