@@ -6,8 +6,8 @@
 //
 // # Rules
 //
-//   - A hot path only adds to an atomic counter. All other values are read from the broker's components during a
-//     scrape.
+//   - A hot path only adds to an atomic counter, which is sharded if all partitions would share it. All other values are
+//     read from the broker's components during a scrape.
 //   - The samples of a family are written consecutively, after its HELP and TYPE lines.
 //   - A label value may be any string, including one that a client chose.
 //

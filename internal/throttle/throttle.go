@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,6 +16,9 @@ import (
 // A caller is charged for its bytes and then waits until the rate has paid for them, in first-come, first-served order.
 // Idle time earns no credit, so there are no bursts.
 type Throttler struct {
+	// owing is whether paid < used at the last charge. It lets the fetches of followers skip mu while nothing is throttled.
+	owing atomic.Bool
+
 	mu struct {
 		sync.Mutex
 		rate    float64
@@ -69,10 +73,17 @@ func (t *Throttler) Use(ctx context.Context, bytes int) error {
 }
 
 // Charge charges bytes without blocking. The caller should defer further throttled work while Debt is positive.
-func (t *Throttler) Charge(bytes int) { t.charge(bytes) }
+func (t *Throttler) Charge(bytes int) {
+	if bytes != 0 {
+		t.charge(bytes)
+	}
+}
 
 // Debt returns the time until all charged bytes are paid for.
 func (t *Throttler) Debt() time.Duration {
+	if !t.owing.Load() {
+		return 0
+	}
 	wait, _ := t.until(t.charge(0))
 	return wait
 }
@@ -83,6 +94,7 @@ func (t *Throttler) charge(bytes int) (goal float64) {
 	defer t.mu.Unlock()
 	t.settleLocked()
 	t.mu.used += float64(bytes)
+	t.owing.Store(t.mu.paid < t.mu.used)
 	return t.mu.used
 }
 
