@@ -277,7 +277,7 @@ func (p *produceWork) partition(i int32, set []byte, w *wire.Response) {
 	mark := w.Mark()
 	info, to, err := p.appendOnce(i, set)
 	if p.topic.hosted != nil {
-		countProduced(&p.topic.hosted.Stats, len(set), info, err)
+		countProduced(p.topic.hosted.StatsOf(i), len(set), info, err)
 	}
 	if err != nil {
 		p.failed = err

@@ -43,7 +43,7 @@ func (s *Server) envelope(ctx context.Context, r *Request, req *kmsg.EnvelopeReq
 // serveEnveloped serves the request inside an envelope and returns the encoded response, including its header.
 func (s *Server) serveEnveloped(ctx context.Context, a *api, r *Request) ([]byte, error) {
 	w := wire.Response{Buf: wire.AppendResponseHeader(nil, r)}
-	a.stats.versions[r.Version].Add(1)
+	a.stats.versions.Local()[r.Version].Add(1)
 	r.Account = s.Quotas.Begin(nil, r.Caller.Principal, r.ClientID, r.Received)
 	err := s.dispatch(ctx, a, r, &w)
 	return w.Buf, err

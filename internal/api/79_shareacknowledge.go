@@ -74,9 +74,9 @@ func (q *shareWork) acknowledge(ctx context.Context, session *share.Session) err
 	for i := range q.acknowledged {
 		a := &q.acknowledged[i]
 		if t := q.s.Replicas.TopicByID(a.TopicID); t != nil && len(a.Acks) > 0 {
-			t.Stats.Add(replica.ShareAcknowledgeRequests, 1)
+			t.StatsOf(a.Partition).Add(replica.ShareAcknowledgeRequests, 1)
 			if a.Err != nil {
-				t.Stats.Add(replica.FailedShareAcknowledgeRequests, 1)
+				t.StatsOf(a.Partition).Add(replica.FailedShareAcknowledgeRequests, 1)
 			}
 		}
 	}

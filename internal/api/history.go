@@ -18,4 +18,7 @@ func (s *Server) serveHistory(context.Context, *Request, []byte) ([]byte, error)
 }
 
 // ProduceTimes returns the histogram of the time from the last byte of a Produce request to its response.
-func (s *Server) ProduceTimes() *metrics.Histogram { return s.apis[kmsg.Produce].stats.times.total() }
+func (s *Server) ProduceTimes() *metrics.Histogram {
+	total, _, _ := s.apis[kmsg.Produce].stats.times.sum()
+	return total
+}

@@ -241,7 +241,7 @@ func newServer(d Deps, forControllers bool) *Server {
 			panic(fmt.Sprintf("BUG: two rows for %s on one listener", row.key.Name()))
 		}
 		s.apis[row.key] = &api{
-			spec: row, stats: &requestStats{versions: make([]atomic.Int64, row.max+1)}, schemas: make([]atomic.Pointer[wire.Schema], row.max+1),
+			spec: row, stats: new(requestStats), schemas: make([]atomic.Pointer[wire.Schema], row.max+1),
 		}
 	}
 	return s
@@ -269,7 +269,7 @@ func (s *Server) Handle(ctx context.Context, r *Request, w *wire.Response) error
 		s.logUnserved(r)
 		return fmt.Errorf("%w %d of %s", errUnsupportedVersion, r.Version, kmsg.NameForKey(r.Key))
 	}
-	a.stats.versions[r.Version].Add(1)
+	a.stats.versions.Local()[r.Version].Add(1)
 	r.Worked, r.Cost = 0, 0
 	if !s.forControllers { // controller listeners apply quotas only to requests in envelopes
 		r.Account = s.Quotas.Begin(r.Account, r.Caller.Principal, r.ClientID, r.Received)

@@ -11,9 +11,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metrics"
 )
 
+// versionsMax is above the highest version of every API.
+const versionsMax = 32
+
 // requestStats counts the requests of one API key.
 type requestStats struct {
-	versions []atomic.Int64 // by version
+	versions metrics.Sharded[[versionsMax]atomic.Int64]
 	times    requestTimes
 	errors   [maxErrorCode + 2]atomic.Int64
 }
@@ -21,27 +24,35 @@ type requestStats struct {
 // requestTimes measures the time from the last byte of a request to its response. A request that did not wait is
 // recorded in one histogram only, because all of its time is local.
 type requestTimes struct {
+	shards metrics.Sharded[timeHistograms]
+}
+
+type timeHistograms struct {
 	unwaiting metrics.Histogram
 	waiting   struct{ total, local, remote metrics.Histogram }
 }
 
 // observe records a request. worked is the time that it spent before it began to wait, or 0 if it did not wait.
 func (t *requestTimes) observe(total, worked time.Duration) {
+	h := t.shards.Local()
 	if worked == 0 {
-		t.unwaiting.Observe(total)
+		h.unwaiting.Observe(total)
 		return
 	}
-	t.waiting.total.Observe(total)
-	t.waiting.local.Observe(worked)
-	t.waiting.remote.Observe(total - worked)
+	h.waiting.total.Observe(total)
+	h.waiting.local.Observe(worked)
+	h.waiting.remote.Observe(total - worked)
 }
 
-func (t *requestTimes) total() *metrics.Histogram {
-	return metrics.Sum(&t.unwaiting, &t.waiting.total)
-}
-
-func (t *requestTimes) local() *metrics.Histogram {
-	return metrics.Sum(&t.unwaiting, &t.waiting.local)
+// sum adds up the shards.
+func (t *requestTimes) sum() (total, local, remote *metrics.Histogram) {
+	var totals, locals, remotes []*metrics.Histogram
+	for h := range t.shards.All {
+		totals = append(totals, &h.unwaiting, &h.waiting.total)
+		locals = append(locals, &h.unwaiting, &h.waiting.local)
+		remotes = append(remotes, &h.waiting.remote)
+	}
+	return metrics.Sum(totals...), metrics.Sum(locals...), metrics.Sum(remotes...)
 }
 
 // maxErrorCode is the highest error code that has its own counter. Higher codes are counted as UNKNOWN_SERVER_ERROR
@@ -79,14 +90,13 @@ func (s *Server) RequestStats() (list []RequestStats) {
 		if a == nil {
 			continue
 		}
-		times := &a.stats.times
-		r := RequestStats{
-			API: a.key.Name(), Versions: map[int16]int64{}, Errors: map[string]int64{},
-			Total: times.total(), Local: times.local(), Remote: &times.waiting.remote,
-		}
-		for v := range a.stats.versions {
-			if n := a.stats.versions[v].Load(); n > 0 {
-				r.Versions[int16(v)] = n
+		r := RequestStats{API: a.key.Name(), Versions: map[int16]int64{}, Errors: map[string]int64{}}
+		r.Total, r.Local, r.Remote = a.stats.times.sum()
+		for counts := range a.stats.versions.All {
+			for v := range a.max + 1 {
+				if n := counts[v].Load(); n > 0 {
+					r.Versions[v] += n
+				}
 			}
 		}
 		for i := range a.stats.errors {

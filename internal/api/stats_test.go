@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"reflect"
 	"strconv"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -93,9 +92,10 @@ func TestLocalAndRemoteTimes(t *testing.T) {
 			t.Errorf("%s times are not %v", name, list)
 		}
 	}
-	f("total", times.total(), time.Millisecond, time.Hour)
-	f("local", times.local(), time.Millisecond, time.Second)
-	f("remote", &times.waiting.remote, time.Hour-time.Second)
+	total, local, remote := times.sum()
+	f("total", total, time.Millisecond, time.Hour)
+	f("local", local, time.Millisecond, time.Second)
+	f("remote", remote, time.Hour-time.Second)
 }
 
 func TestTopicStats(t *testing.T) {
@@ -162,7 +162,7 @@ func TestErrorNames(t *testing.T) {
 func TestCountCodes(t *testing.T) {
 	count := func(response any) map[int16]int64 {
 		v := reflect.ValueOf(response)
-		stats := &requestStats{versions: make([]atomic.Int64, 1)}
+		stats := new(requestStats)
 		findCodes(v.Type()).count(v, stats)
 		counted := map[int16]int64{}
 		for i := range stats.errors {
@@ -188,5 +188,13 @@ func TestCountCodes(t *testing.T) {
 	f(kmsg.SASLAuthenticateResponse{ErrorCode: 58}, map[int16]int64{58: 1})
 	if found := findCodes(reflect.TypeFor[kmsg.DescribeLogDirsResponseDirTopic]()); found != nil {
 		t.Errorf("found error codes %+v where there are none", found)
+	}
+}
+
+func TestEveryVersionHasACounter(t *testing.T) {
+	for _, row := range specs() {
+		if row.max >= versionsMax {
+			t.Errorf("%s has version %d; raise versionsMax", row.key.Name(), row.max)
+		}
 	}
 }

@@ -308,7 +308,7 @@ func (m *Manager) deleteTopics(deleted []*metadata.Topic) (gone []*Partition) {
 			continue
 		}
 		m.topics.remove(t)
-		m.deletedStats.addAll(&t.Stats)
+		m.deletedStats.addTopic(t)
 		for _, p := range *t.partitions.Swap(&[]*Partition{}) {
 			if p != nil {
 				m.remove(p)

@@ -110,7 +110,7 @@ func (p *Partition) logStart() int64 {
 func (p *Partition) TopicID() uuid.UUID { return p.topic.ID }
 
 // Stats returns the counters of the partition's topic.
-func (p *Partition) Stats() *TopicStats { return &p.topic.Stats }
+func (p *Partition) Stats() *TopicStats { return p.topic.StatsOf(p.index) }
 
 // State returns the current state.
 func (p *Partition) State() *PartitionState { return p.state.Load() }

@@ -48,8 +48,27 @@ func (s *TopicStats) Add(stat TopicStat, n int) { s[stat].Add(int64(n)) }
 // addAll adds all counters of o to s.
 func (s *TopicStats) addAll(o *TopicStats) {
 	for i := range s {
-		s[i].Add(o[i].Load())
+		if n := o[i].Load(); n != 0 {
+			s[i].Add(n)
+		}
 	}
+}
+
+func (s *TopicStats) addTopic(t *Topic) {
+	for shard := range t.stats.All {
+		s.addAll(shard)
+	}
+}
+
+// StatsOf returns the counters to which the traffic of a partition is added. The partition does not have to exist.
+func (t *Topic) StatsOf(partition int32) *TopicStats { return t.stats.Of(uint32(partition)) }
+
+// Total returns a counter of the whole topic.
+func (t *Topic) Total(stat TopicStat) (n int64) {
+	for shard := range t.stats.All {
+		n += shard[stat].Load()
+	}
+	return n
 }
 
 // Topics yields the topics that this broker hosts, in no particular order.
@@ -60,7 +79,7 @@ func (m *Manager) Stats() *TopicStats {
 	sum := &TopicStats{}
 	sum.addAll(&m.deletedStats)
 	for t := range m.topics.all {
-		sum.addAll(&t.Stats)
+		sum.addTopic(t)
 	}
 	return sum
 }

@@ -32,7 +32,7 @@ func TestStatsOutliveTopics(t *testing.T) {
 		}
 	}
 	f(6)
-	if got := b.Topic([]byte("b")).Stats[MessagesIn].Load(); got != 4 {
+	if got := b.Topic([]byte("b")).Total(MessagesIn); got != 4 {
 		t.Errorf("%d messages in for topic b, want 4", got)
 	}
 	r := metadata.NewRemoveTopicRecord()
@@ -107,4 +107,19 @@ func TestLagsAndElections(t *testing.T) {
 			t.Errorf("got %d elections, of which %d were unclean, and a follower's lags %v", all, unclean, m.Lags())
 		}
 	})
+}
+
+func TestPartitionsCountSeparately(t *testing.T) {
+	var topic Topic
+	if topic.StatsOf(0) == topic.StatsOf(1) {
+		t.Error("partitions 0 and 1 share their counters")
+	}
+	for i := range int32(300) {
+		topic.StatsOf(i-1).Add(BytesIn, 2)
+	}
+	var sum TopicStats
+	sum.addTopic(&topic)
+	if got, summed := topic.Total(BytesIn), sum[BytesIn].Load(); got != 600 || summed != 600 {
+		t.Errorf("got %d bytes for the topic and %d for the broker, want 600", got, summed)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
@@ -15,10 +16,10 @@ import (
 // A Topic holds the partitions of one topic that this broker hosts. A topic that is recreated under the same name gets
 // a new Topic.
 type Topic struct {
-	Name  string
-	ID    uuid.UUID
-	Stats TopicStats
+	Name string
+	ID   uuid.UUID
 
+	stats      metrics.Shards[TopicStats] // by partition
 	manager    *Manager
 	partitions atomic.Pointer[[]*Partition] // by number; nil for partitions not hosted here
 

@@ -54,7 +54,7 @@ func writeTopics(w *metrics.Writer, sum *replica.TopicStats, topics []*replica.T
 		w.Begin(f)
 		w.Int(sum[stat].Load())
 		for _, t := range topics {
-			w.Int(t.Stats[stat].Load(), t.Name)
+			w.Int(t.Total(replica.TopicStat(stat)), t.Name)
 		}
 	}
 }
