@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gregor-kafka/gregor/internal/socket"
 )
 
 const (
@@ -58,7 +60,7 @@ type polledSocket interface {
 
 // withDirectReads returns a directConn that owns nc, or nc itself if it is not a plain TCP connection.
 func withDirectReads(nc net.Conn) net.Conn {
-	tcp, ok := nc.(*net.TCPConn)
+	tcp, ok := socket.Wrap(nc).(*socket.Conn)
 	if !ok {
 		return nc
 	}

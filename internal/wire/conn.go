@@ -43,8 +43,7 @@ type Conn struct {
 	failed      bool    // an authentication failure has been counted
 	in          input
 	rd          reader
-	wr          writer      // owned by the responder while responses are queued
-	short       shortWriter // owned like wr
+	wr          writer // owned by the responder while responses are queued
 	out         Response
 	req         Request
 	reserved    reservation

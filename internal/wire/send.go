@@ -24,7 +24,8 @@ func (c *Conn) write(w *Response, n int) error {
 		files++
 	}
 	if files == 0 {
-		return c.short.writeAll(c, w.Buf[:n])
+		_, err := c.stream.Write(w.Buf[:n])
+		return err
 	}
 	c.cork(true)
 	defer c.cork(false)

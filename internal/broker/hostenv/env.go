@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
+	"github.com/gregor-kafka/gregor/internal/socket"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -145,7 +146,8 @@ func (hostNetwork) Listen(ctx context.Context, network, address string) (net.Lis
 
 // Dial implements Network.
 func (hostNetwork) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, network, address)
+	nc, err := new(net.Dialer).DialContext(ctx, network, address)
+	return socket.Wrap(nc), err
 }
 
 // LookupNetIP implements Network.
