@@ -13,21 +13,18 @@ type clientSession struct {
 	// that it closes, or 0.
 	id, epoch int32
 	known     map[PartitionID]RequestedPartition // the leader's copy, provided that every request has arrived
+	dropped   []PartitionID                      // in known, but no longer followed
 }
 
-// next makes requested the session's full set of partitions, and fills q with the differences from the leader's copy.
-func (s *clientSession) next(requested []RequestedPartition, q *LeaderFetch) {
-	s.amend(requested, q)
-	if len(s.known) > len(requested) {
-		s.forget(requested, q)
-	}
-	slices.SortFunc(q.Forgotten, PartitionID.compare)
-}
-
-// amend is like next, but leaves the partitions that are not in requested unchanged.
-func (s *clientSession) amend(requested []RequestedPartition, q *LeaderFetch) {
+// next adds or updates the requested partitions, removes the forgotten ones, and fills q with the differences from the leader's
+// copy. forgotten must include dropped.
+func (s *clientSession) next(requested []RequestedPartition, forgotten []PartitionID, q *LeaderFetch) {
 	q.SessionID, q.SessionEpoch = s.id, s.epoch
-	q.Partitions, q.Forgotten = q.Partitions[:0], q.Forgotten[:0]
+	q.Partitions, q.Forgotten = q.Partitions[:0], append(q.Forgotten[:0], forgotten...)
+	for _, id := range forgotten {
+		delete(s.known, id)
+	}
+	s.dropped = nil
 	if s.epoch == InitialEpoch {
 		s.known = make(map[PartitionID]RequestedPartition, len(requested))
 	}
@@ -38,30 +35,6 @@ func (s *clientSession) amend(requested []RequestedPartition, q *LeaderFetch) {
 		}
 	}
 	slices.SortFunc(q.Partitions, func(a, b RequestedPartition) int { return a.compare(b.PartitionID) })
-}
-
-// forget removes the partitions that are not in requested from the session, and lists them in q.
-func (s *clientSession) forget(requested []RequestedPartition, q *LeaderFetch) {
-	sent := make(map[PartitionID]struct{}, len(requested))
-	for _, a := range requested {
-		sent[a.PartitionID] = struct{}{}
-	}
-	for id := range s.known {
-		if _, ok := sent[id]; !ok {
-			q.Forgotten = append(q.Forgotten, id)
-			delete(s.known, id)
-		}
-	}
-}
-
-// remove removes partitions from the session after amend, and lists those that it had in q.
-func (s *clientSession) remove(ids []PartitionID, q *LeaderFetch) {
-	for _, id := range ids {
-		if _, ok := s.known[id]; ok {
-			q.Forgotten = append(q.Forgotten, id)
-			delete(s.known, id)
-		}
-	}
 	slices.SortFunc(q.Forgotten, PartitionID.compare)
 }
 

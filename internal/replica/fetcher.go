@@ -53,6 +53,7 @@ type fetcher struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wake    chan struct{} // capacity 1; signals pending changes
+	woken   atomic.Bool   // wakeUp has been called since the last round
 
 	contact atomic.Pointer[sourceContact] // only with a source
 
@@ -74,11 +75,10 @@ type fetcher struct {
 	size      fetchSize
 	requested []RequestedPartition
 	forgotten []PartitionID
-	touched   []*followedPartition // have had a step since the last fetch
+	agenda    agenda
 	steps     stepRunner
-	// steady means that the session contains all partitions that are not busy, and that only those in touched have changed
-	// since the last fetch. The next request is then built without visiting the others.
-	steady       bool
+	inDebt    bool // the quota was exceeded at the last request
+
 	loggedAt     time.Time // when a connection or session error was last logged
 	failingSince time.Time // when fetches began to fail
 }
@@ -138,8 +138,9 @@ func (f *fetcher) change(c followChange) {
 	f.wakeUp()
 }
 
-// wakeUp ends the fetcher's sleep.
+// wakeUp ends the fetcher's sleep, and makes it visit the partitions that wait.
 func (f *fetcher) wakeUp() {
+	f.woken.Store(true)
 	select {
 	case f.wake <- struct{}{}:
 	default:
@@ -157,9 +158,7 @@ func (f *fetcher) loop() {
 	for f.ctx.Err() == nil {
 		f.takeChanges()
 		f.steps.takeEnded()
-		if !f.steady {
-			f.queueStarts()
-		}
+		f.queueStarts()
 		if !f.steps.runQueued() {
 			return
 		}
@@ -184,32 +183,25 @@ func (f *fetcher) takeChanges() {
 	}
 	f.mu.Unlock()
 	for _, c := range changes {
-		f.steady = false
 		id := c.p.PartitionID()
-		if _, ok := f.session.known[id]; ok { // the last response may have been dropped, and this session would not repeat it
+		w := f.followed[id]
+		switch _, known := f.session.known[id]; {
+		case known && c.remove && w != nil:
+			f.session.dropped = append(f.session.dropped, id)
+		case known: // the last response may have been dropped, and this session would not repeat it
 			f.session.failed()
 		}
-		if w := f.followed[id]; w != nil && !w.pace.busy {
-			w.cancelLoad()
+		if w != nil {
+			w.pace.dropped = true
+			if !w.pace.busy {
+				w.cancelLoad()
+			}
 		}
 		if c.remove {
 			delete(f.followed, id)
 		} else {
 			f.followed[id] = &followedPartition{fetchState: fetchState{LeaderEpoch: c.epoch, assignment: c.assignment}, p: c.p}
-		}
-	}
-}
-
-// queueStarts queues a step for each partition that is new, was reset, or has loaded its remote state.
-func (f *fetcher) queueStarts() {
-	now := f.m.nowMs()
-	for _, w := range f.followed {
-		switch {
-		case w.pace.busy:
-		case w.phase == phaseLoading:
-			f.checkLoad(w)
-		case w.phase <= phaseTruncating && now >= w.WaitUntilMs:
-			f.steps.queue(step{w: w, kind: stepStart})
+			f.agenda.touch(f.followed[id])
 		}
 	}
 }
@@ -278,83 +270,9 @@ func (f *fetcher) fetch(round context.Context) {
 	}
 }
 
-// collect returns the partitions to fetch now, the number of busy ones, and the time at which another one becomes ready.
-func (f *fetcher) collect(nowMs int64) (requested []RequestedPartition, busy int, nextMs int64) {
-	requested, nextMs = f.requested[:0], nowMs+time.Hour.Milliseconds()
-	debt := min(f.quota.Debt(), throttleRecheck).Milliseconds()
-	for _, w := range f.followed {
-		switch {
-		case w.pace.busy:
-			busy++
-		case debt > 0 && f.throttles(w):
-			nextMs = min(nextMs, nowMs+debt)
-		case w.isReady(nowMs):
-			requested = append(requested, w.toRequest())
-		case w.phase != phaseFailed:
-			nextMs = min(nextMs, w.WaitUntilMs)
-		}
-	}
-	f.requested = requested
-	return requested, busy, nextMs
-}
-
-func (w *followedPartition) toRequest() RequestedPartition {
-	return RequestedPartition{
-		PartitionID: w.p.PartitionID(), Offset: w.Offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: w.LastEpoch,
-		DiskFull: w.diskFull && w.fullAt == w.Offset,
-	}
-}
-
-// prepare builds the next request. If no partition is ready, it waits and returns false.
-func (f *fetcher) prepare() bool {
-	o, q := f.o, &f.request
-	q.Follower = f.self()
-	q.MaxWait, q.MinBytes, q.MaxBytes, q.PartitionMax = o.MaxWait, o.MinBytes, f.size.response, f.size.partition
-	if f.steps.busy > 0 {
-		q.MaxWait, q.AfterSync = min(q.MaxWait, f.steps.pollInterval()), true
-	} else {
-		f.leader.Close()
-	}
-	amended := f.steady && f.session.epoch != InitialEpoch && f.quota.Debt() <= 0 && f.amendSession()
-	clear(f.touched)
-	f.touched = f.touched[:0]
-	if amended {
-		return true
-	}
-	now := f.m.nowMs()
-	requested, busy, next := f.collect(now)
-	f.steady = len(requested)+busy == len(f.followed) && len(requested) > 0
-	if len(requested) == 0 {
-		f.sleep(next - now)
-		return false
-	}
-	q.MaxWait = min(q.MaxWait, time.Duration(max(next-now, 1))*time.Millisecond)
-	f.session.next(requested, q)
-	return true
-}
-
-// amendSession builds the request from the touched partitions. A busy one leaves the session, because the leader would
-// send its records again. amendSession changes nothing and returns false if the session might become empty.
-func (f *fetcher) amendSession() bool {
-	f.requested, f.forgotten = f.requested[:0], f.forgotten[:0]
-	for _, w := range f.touched {
-		if w.pace.busy {
-			f.forgotten = append(f.forgotten, w.p.PartitionID())
-		} else {
-			f.requested = append(f.requested, w.toRequest())
-		}
-	}
-	if len(f.requested) == 0 && len(f.forgotten) >= len(f.session.known) {
-		return false
-	}
-	f.session.amend(f.requested, &f.request)
-	f.session.remove(f.forgotten, &f.request)
-	return true
-}
-
-// sleep waits for ms milliseconds, a change, the end of a step, or shutdown.
-func (f *fetcher) sleep(ms int64) {
-	timer := time.NewTimer(time.Duration(max(ms, 1)) * time.Millisecond)
+// sleep waits for d, a change, the end of a step, or shutdown.
+func (f *fetcher) sleep(d time.Duration) {
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-f.wake:

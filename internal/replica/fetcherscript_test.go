@@ -67,7 +67,13 @@ func (s *fetcherScript) request() string {
 			requested = append(requested, RequestedPartition{PartitionID: PartitionID{topicID(1), p}, Offset: f.Offset, LeaderEpoch: f.LeaderEpoch, LastEpoch: f.LastEpoch})
 		}
 	}
-	s.session.next(requested, &s.last)
+	var forgotten []PartitionID
+	for id := range s.session.known {
+		if f := s.parts[id.Index]; f == nil || !f.isReady(s.num("now", 0)) {
+			forgotten = append(forgotten, id)
+		}
+	}
+	s.session.next(requested, forgotten, &s.last)
 	var b strings.Builder
 	fmt.Fprintf(&b, "session %d epoch %d\n", s.last.SessionID, s.last.SessionEpoch)
 	for _, a := range s.last.Partitions {

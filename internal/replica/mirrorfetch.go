@@ -102,7 +102,6 @@ func (f *fetcher) lostSource(err error, canceled bool) {
 		f.contact.Store(&sourceContact{sent: last.sent, complete: last.complete, err: err})
 		f.source.Changed()
 	}
-	f.steady = false
 	for _, w := range f.followed {
 		w.pace.outdated = true
 		if !w.pace.busy {

@@ -44,6 +44,8 @@ type step struct {
 // A pace is what the loop knows about the steps of a partition. Only the loop uses it.
 type pace struct {
 	busy                 bool
+	dropped              bool          // a change has removed or replaced this entry of fetcher.followed
+	touched, waiting     bool          // the partition is in these lists of the agenda
 	outdated             bool          // see fetcher.lostSource
 	slowAppend, slowSync bool          // the last such step was slow
 	activeUntil          time.Duration // on stepRunner.clock
@@ -111,7 +113,7 @@ func (r *stepRunner) queue(s step) {
 	s.w.pace.busy = true
 	r.busy++
 	r.received += len(s.response.Records)
-	r.f.touched = append(r.f.touched, s.w)
+	r.f.agenda.touch(s.w)
 	r.cautious = r.cautious && r.clock() < r.cautionEnd
 	if s.wasSlow() || s.writesMetadata() || r.cautious || r.overdue >= overdueMax {
 		r.delegate(s)
@@ -236,7 +238,7 @@ func (r *stepRunner) takeEnded() {
 			r.awaited--
 		}
 		r.progressAt = r.clock()
-		r.f.touched = append(r.f.touched, s.w)
+		r.f.agenda.touch(s.w)
 		r.settle(s, r.progressAt, false)
 	}
 }
@@ -268,7 +270,6 @@ func (r *stepRunner) settle(s *step, now time.Duration, last bool) {
 	f.resetOutdated(w)
 	w.pace.busy = false
 	r.busy--
-	f.steady = f.steady && w.phase == phaseFetching
 }
 
 // pollInterval returns how long a fetch may wait at the leader while partitions are busy. They can rejoin the session only

@@ -1,0 +1,145 @@
+package replica
+
+import (
+	"slices"
+	"time"
+)
+
+// An agenda lists the partitions that a fetcher must visit for its next request, so that a round costs only what has changed.
+// Every other partition is in the session with its current position, is busy with a step, or has failed.
+type agenda struct {
+	touched []*followedPartition // changed since the last request
+	waiting []*followedPartition // left out for a backoff, a load or the quota
+	dueMs   int64                // when the first of waiting may become ready
+}
+
+func (a *agenda) touch(w *followedPartition) {
+	if !w.pace.touched {
+		w.pace.touched = true
+		a.touched = append(a.touched, w)
+	}
+}
+
+// postpone has a partition visited again, at the latest at atMs.
+func (a *agenda) postpone(w *followedPartition, atMs int64) {
+	if len(a.waiting) == 0 || atMs < a.dueMs {
+		a.dueMs = atMs
+	}
+	if !w.pace.waiting {
+		w.pace.waiting = true
+		a.waiting = append(a.waiting, w)
+	}
+}
+
+func (a *agenda) touchWaiting() {
+	for _, w := range a.waiting {
+		w.pace.waiting = false
+		a.touch(w)
+	}
+	a.waiting = nil
+}
+
+func (a *agenda) clearTouched() {
+	for _, w := range a.touched {
+		w.pace.touched = false
+	}
+	clear(a.touched)
+	a.touched = a.touched[:0]
+}
+
+// untilDue returns how long the fetcher may wait.
+func (a *agenda) untilDue(nowMs int64) time.Duration {
+	if len(a.waiting) == 0 {
+		return time.Hour
+	}
+	return time.Duration(max(a.dueMs-nowMs, 1)) * time.Millisecond
+}
+
+func (f *fetcher) touchAll() {
+	for _, w := range f.followed {
+		f.agenda.touch(w)
+	}
+}
+
+// queueStarts queues a step for each partition that is new, was reset, or has loaded its remote state.
+func (f *fetcher) queueStarts() {
+	now := f.m.nowMs()
+	woken := f.woken.Swap(false)
+	if woken || now >= f.agenda.dueMs {
+		f.agenda.touchWaiting()
+	}
+	if f.session.epoch == InitialEpoch {
+		f.touchAll()
+	}
+	for _, w := range f.agenda.touched {
+		switch {
+		case w.pace.busy, w.pace.dropped:
+		case w.phase == phaseLoading:
+			f.checkLoad(w)
+		case w.phase <= phaseTruncating && now >= w.WaitUntilMs:
+			f.steps.queue(step{w: w, kind: stepStart})
+		}
+	}
+}
+
+// prepare builds the next request. If no partition is ready, it waits and returns false.
+func (f *fetcher) prepare() bool {
+	o, q := f.o, &f.request
+	q.Follower = f.self()
+	q.MaxWait, q.MinBytes, q.MaxBytes, q.PartitionMax = o.MaxWait, o.MinBytes, f.size.response, f.size.partition
+	if f.steps.busy > 0 {
+		q.MaxWait, q.AfterSync = min(q.MaxWait, f.steps.pollInterval()), true
+	} else {
+		f.leader.Close()
+	}
+	now, debt := f.m.nowMs(), min(f.quota.Debt(), throttleRecheck).Truncate(time.Millisecond)
+	if debt > 0 && f.source != nil { // the quota applies to all partitions
+		f.sleep(debt)
+		return false
+	}
+	if inDebt := debt > 0; inDebt != f.inDebt { // the throttled partitions leave the session, or rejoin it
+		f.inDebt = inDebt
+		f.touchAll()
+	}
+	f.collect(now, debt)
+	if len(f.requested) == 0 && len(f.forgotten) >= len(f.session.known) {
+		f.agenda.touched = slices.DeleteFunc(f.agenda.touched, func(w *followedPartition) bool { return w.pace.dropped })
+		f.sleep(f.agenda.untilDue(now))
+		return false
+	}
+	q.MaxWait = min(q.MaxWait, f.agenda.untilDue(now))
+	f.session.next(f.requested, f.forgotten, q)
+	f.agenda.clearTouched()
+	return true
+}
+
+// collect sorts the touched partitions into those to request and those that leave the session. A busy one leaves it, because
+// the leader would send its records again.
+func (f *fetcher) collect(nowMs int64, debt time.Duration) {
+	f.requested, f.forgotten = f.requested[:0], append(f.forgotten[:0], f.session.dropped...)
+	for _, w := range f.agenda.touched {
+		id := w.p.PartitionID()
+		switch {
+		case w.pace.dropped:
+			continue
+		case w.pace.busy, w.phase == phaseFailed:
+		case debt > 0 && f.throttles(w):
+			f.agenda.postpone(w, nowMs+debt.Milliseconds())
+		case w.isReady(nowMs):
+			f.requested = append(f.requested, w.toRequest())
+			continue
+		default:
+			f.agenda.postpone(w, w.WaitUntilMs)
+		}
+		if _, ok := f.session.known[id]; ok {
+			f.forgotten = append(f.forgotten, id)
+		}
+	}
+}
+
+func (w *followedPartition) toRequest() RequestedPartition {
+	return RequestedPartition{
+		PartitionID: w.p.PartitionID(), Offset: w.Offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: w.LastEpoch,
+		DiskFull: w.diskFull && w.fullAt == w.Offset,
+	}
+}
