@@ -45,6 +45,8 @@ type cluster struct {
 	processes [4]*exec.Cmd
 	clients   [4]*peer.Client
 	cleanups  []func() error // run after the processes have ended
+
+	commonSteps *int // shared by the servers: how many steps of searchRate all of them have sustained so far
 }
 
 const properties = `node.id=%d
@@ -120,13 +122,17 @@ func (c *cluster) stop() {
 	c.processes[1].Wait()
 }
 
-func (c *cluster) remove() {
+func (c *cluster) kill() {
 	for _, p := range c.processes {
 		if p != nil {
 			p.Process.Kill()
 			p.Wait()
 		}
 	}
+}
+
+func (c *cluster) remove() {
+	c.kill()
 	for _, cleanup := range c.cleanups {
 		if err := cleanup(); err != nil {
 			log.Print(err)

@@ -59,28 +59,6 @@ func (c *cluster) commit(client *peer.Client, group string, partitions int32) {
 		func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 }
 
-func commits(c *cluster) {
-	const connections, each = 16, 3000
-	c.prepare(connections)
-	cost := func(one func(int, *peer.Client)) time.Duration {
-		before := c.processorTime(1)
-		together(connections, func(i int, client *peer.Client) {
-			for range each {
-				one(i, client)
-			}
-		})
-		return (c.processorTime(1) - before) / connections / each
-	}
-	var commit, produce []time.Duration
-	for batch := batchOf(100); len(commit) < 5; {
-		commit = append(commit, cost(func(i int, client *peer.Client) { c.commit(client, fmt.Sprint("g", i), 1) }))
-		produce = append(produce, cost(func(i int, client *peer.Client) { c.produce(client, "t", []int32{int32(i)}, batch, -1) }))
-	}
-	a, b := quantile(commit, 0.5), quantile(produce, 0.5)
-	c.reportTime("CPU time per OffsetCommit", a)
-	c.reportTime("CPU time per small Produce, for comparison", b)
-}
-
 // A member is a member of a consumer group.
 type member struct {
 	next  kmsg.ConsumerGroupHeartbeatRequest

@@ -17,6 +17,7 @@ import (
 	"iter"
 	"log"
 	"maps"
+	"math"
 	"os"
 	"regexp"
 	"slices"
@@ -97,8 +98,8 @@ func main() {
 	if len(servers) == 0 {
 		servers = []server{{name: "gregor", command: []string{"gregor", "serve", "--config"}}}
 	}
-	if *rounds < 1 || *fill < 1 || *copied < 1 || *stored*1e6 < 4**copied || *sampled < 4000 {
-		log.Fatal("-rounds, -catchup.mb and -copy.bytes must be positive, -copy.mb must hold 4 batches, and -latency.records must be at least 4000")
+	if *rounds < 1 || *shapeRounds < 1 || *fill < 1 || *copied < 1 || *stored*1e6 < 4**copied || *sampled < 4000 {
+		log.Fatal("-rounds, -shapes.rounds, -catchup.mb and -copy.bytes must be positive, -copy.mb must hold 4 batches, and -latency.records must be at least 4000")
 	}
 	if *shareTime <= 0 || !slices.ContainsFunc(acknowledgementStyles, acknowledgementStyle.selected) {
 		log.Fatal(`-share.time must be positive, and -share.acks must match a style, as "request", "type" and "ranges" do`)
@@ -106,10 +107,12 @@ func main() {
 	if *tierMB < 300 || *tierRounds < 1 || *tierTime <= 0 || *s3Parallel < 1 {
 		log.Fatal("-tier.mb must be at least 300, and -tier.rounds, -tier.time and -s3.parallel must be positive")
 	}
-	if *productionRate < 2 || *productionTime < time.Second || *outageRate < outagePartitions {
-		log.Fatalf("-production.rate must be at least 2, -production.time at least 1s, and -outage.rate at least %d", outagePartitions)
+	if *productionRate < 2 || *productionRate%2 != 0 || *productionTime < time.Second || *outageRate < outagePartitions {
+		log.Fatalf("-production.rate must be positive and even, -production.time at least 1s, and -outage.rate at least %d", outagePartitions)
 	}
-	if err := checkAgedFlags(); err != nil {
+	_, roundTripsErr := parseRoundTrips()
+	_, shapesErr := selectedShapes()
+	if err := cmp.Or(roundTripsErr, shapesErr, checkAgedFlags()); err != nil {
 		log.Fatal(err)
 	}
 	var names []string
@@ -153,13 +156,14 @@ var turn int
 // until it calls cluster.endTurn.
 func compare(name string, servers []server, all *results) {
 	resume := map[int]func() (struct{}, bool){}
+	commonSteps := math.MaxInt
 	for i, s := range servers {
 		kafka := strings.HasSuffix(s.command[0], "kafka.sh")
 		if s.floor && !slices.Contains(ofFloor, name) || kafka && slices.Contains(notOfKafka, name) {
 			continue
 		}
 		resume[i], _ = iter.Pull(func(yield func(struct{}) bool) {
-			measure(name, &cluster{command: s.command, kafka: kafka, endTurn: func() { yield(struct{}{}) }, report: func(figure, unit string, value float64) {
+			measure(name, &cluster{command: s.command, kafka: kafka, commonSteps: &commonSteps, endTurn: func() { yield(struct{}{}) }, report: func(figure, unit string, value float64) {
 				log.Printf("%s: %s: %s %s", s.name, figure, formatValue(value), unit)
 				all.add(name, figure, unit, i, value)
 			}})
@@ -190,7 +194,7 @@ func measure(name string, c *cluster) {
 		c.more, c.wiring = outageProperties, wiring{tls: *outageTLS}
 	case name == "production", name == "distant":
 		c.more, c.wiring = replicatedProperties, wiring{tls: name == "production", link: true}
-	case strings.HasPrefix(name, "share"):
+	case strings.HasPrefix(name, "share"), name == "shapes":
 		c.more = shareProperties
 	}
 	c.start(tiers[name])

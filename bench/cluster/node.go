@@ -15,7 +15,7 @@ import (
 // ofOneNode lists the measurements that run on a single node.
 var ofOneNode = map[string]func(*cluster){
 	"node":   singleNode,
-	"commit": commits, "groups": manyGroups, "rebalance": rebalance, "offsets": manyOffsets, "transactions": transactions,
+	"shapes": measureShapes, "groups": manyGroups, "rebalance": rebalance, "offsets": manyOffsets, "transactions": transactions,
 	"tls": bytesOfTLS, "guarded": guardedProduce, "logins": logins, "crowd": crowd, "hostile": hostile,
 	"changes": smallChanges, "basics": basics, "compressed": compressed,
 	"share": shareThroughput, "sharelatency": shareLatency, "shareidle": shareIdle,

@@ -33,13 +33,18 @@ type shareGroup struct {
 	topicID [16]byte
 }
 
-// newShareGroup configures a group, and returns when the state of all its partitions is initialized.
-func (c *cluster) newShareGroup(name string, partitions int) *shareGroup {
+// shareFromStart makes a share group read its topics from their beginning.
+func (c *cluster) shareFromStart(name string) {
 	retry(c, c.clients[1], &kmsg.FindCoordinatorRequest{CoordinatorKey: name}, 3, func(r *kmsg.FindCoordinatorResponse) int16 { return r.ErrorCode })
 	retry(c, c.clients[1], &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
 	}}}, 1, func(r *kmsg.IncrementalAlterConfigsResponse) int16 { return r.Resources[0].ErrorCode })
+}
+
+// newShareGroup configures a group, and returns when the state of all its partitions is initialized.
+func (c *cluster) newShareGroup(name string, partitions int) *shareGroup {
+	c.shareFromStart(name)
 	g := &shareGroup{c: c, name: name}
 	join := g.joinRequest(0)
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
