@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -96,6 +97,9 @@ func spaceOf(st *unix.Statfs_t) (total, free int64) {
 type osFile struct {
 	name string
 	fd   int
+
+	// The bytes written since the last Sync, and the end of the last write. They only pace a Sync, so they need not be exact.
+	unsynced, end atomic.Int64
 }
 
 func (f *osFile) Name() string        { return f.name }
@@ -130,6 +134,8 @@ func (f *osFile) WriteAt(p []byte, off int64) (n int, err error) {
 			n += m
 		}
 	}
+	f.unsynced.Add(int64(n))
+	f.end.Store(off + int64(n))
 	return n, nil
 }
 
@@ -153,7 +159,12 @@ func (f *osFile) Truncate(size int64) error {
 // Sync drops the cached pages of the file when it fails. The kernel may have marked them clean without
 // writing them, and recovery after a restart of the process must read what the disk really holds.
 func (f *osFile) Sync() error {
-	if err := ignoringEINTR(func() error { return syncData(f.fd) }); err != nil {
+	size, end := f.unsynced.Swap(0), f.end.Load()
+	err := paceSync(f.fd, max(end-size, 0), end)
+	if err == nil {
+		err = ignoringEINTR(func() error { return syncData(f.fd) })
+	}
+	if err != nil {
 		dropCache(f.fd)
 		return f.fail("sync", err)
 	}

@@ -9,3 +9,6 @@ func blockUnit(st *unix.Statfs_t) int64 { return int64(st.Bsize) }
 
 // dropCache does nothing, because these systems have no common call for it.
 func dropCache(int) {}
+
+// paceSync needs sync_file_range, which only Linux has.
+func paceSync(fd int, start, end int64) error { return nil }
