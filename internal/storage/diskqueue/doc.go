@@ -2,7 +2,7 @@
 // starts the write-back of files while they grow.
 //
 // A goroutine that waits in a system call occupies a thread, and one that waits here does not. The caller's own goroutine
-// makes the call, so an operation that need not wait costs only two short critical sections.
+// makes the call. It first tries the slots that its file hashes to, which takes no lock, and uses a lane only if those are in use.
 //
 // Each directory has one lane for each kind of operation. A lane has a few reserved threads, of which a file can use only
 // one. Further operations borrow from a pool that all lanes share, with limits for each file, lane and directory.

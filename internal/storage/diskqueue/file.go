@@ -2,6 +2,7 @@ package diskqueue
 
 import (
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/vfs"
@@ -16,10 +17,7 @@ type file struct {
 	hasFd bool
 	tail  tail
 
-	// Queue.mu guards the remaining fields.
-	dirtyStart, dirtyEnd int64 // the range that waits for write-back; not empty while the file is in directory.dirty
-	writingBack          bool
-	closed               bool
+	closed bool // guarded by backlog.mu
 }
 
 func (f *file) acquire(k kind) Permit { return f.dir.lanes[k].acquire(f.key) }
@@ -59,14 +57,13 @@ func (f *file) ModTime() (time.Time, error) {
 
 // Close does not wait for a write-back that uses the descriptor. That write-back then closes the file.
 func (f *file) Close() error {
-	q := f.dir.queue
-	q.mu.Lock()
-	again, inUse := f.closed, f.writingBack
+	f.dir.queue.descriptors.CompareAndDelete(f.fd, f)
+	b := &f.dir.backlog
+	b.mu.Lock()
+	again, inUse := f.closed, b.writing == f
 	f.closed = true
-	if f.hasFd && !again {
-		delete(q.descriptors, f.fd)
-	}
-	q.mu.Unlock()
+	b.steps = slices.DeleteFunc(b.steps, func(s step) bool { return s.file == f })
+	b.mu.Unlock()
 	switch {
 	case again:
 		return &fs.PathError{Op: "close", Path: f.Name(), Err: fs.ErrClosed}

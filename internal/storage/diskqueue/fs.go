@@ -33,9 +33,7 @@ func (s queuedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, e
 	f := &file{File: inner, dir: d, key: key}
 	f.fd, f.hasFd = inner.Fd()
 	if f.hasFd {
-		s.q.mu.Lock()
-		s.q.descriptors[f.fd] = f
-		s.q.mu.Unlock()
+		s.q.descriptors.Store(f.fd, f)
 	}
 	return f, nil
 }

@@ -46,13 +46,18 @@ type waitingFile struct {
 
 // A Permit allows one blocking operation. The zero Permit is that of a file without limits.
 type Permit struct {
+	slot     *slot // if not nil, the other fields are unused
 	lane     *lane
 	key      fileKey
 	borrowed bool
 }
 
-// try returns a permit if one is free. It cannot overtake a waiter, because Release leaves none that could run.
+// try returns a permit if one is free. It takes none from a waiter, because Release leaves no waiter that could run.
 func (l *lane) try(key fileKey) (Permit, bool) {
+	s := l.takeSlot(key)
+	if s != nil {
+		return Permit{slot: s}, true
+	}
 	q := l.dir.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -61,6 +66,10 @@ func (l *lane) try(key fileKey) (Permit, bool) {
 
 // acquire waits for a permit.
 func (l *lane) acquire(key fileKey) Permit {
+	s := l.takeSlot(key)
+	if s != nil {
+		return Permit{slot: s}
+	}
 	q := l.dir.queue
 	q.mu.Lock()
 	p, ok := l.grantLocked(key)
@@ -94,7 +103,7 @@ func (l *lane) grantLocked(key fileKey) (Permit, bool) {
 	q := l.dir.queue
 	if l.hasReserveLocked() && !slices.Contains(l.reserved, key) {
 		l.reserved = append(l.reserved, key)
-		return Permit{l, key, false}, true
+		return Permit{lane: l, key: key}, true
 	}
 	if !l.mayBorrowLocked() || count(l.borrowed, key) >= q.limits.perFile {
 		return Permit{}, false
@@ -102,7 +111,7 @@ func (l *lane) grantLocked(key fileKey) (Permit, bool) {
 	l.borrowed = append(l.borrowed, key)
 	l.dir.borrowed++
 	q.borrowed++
-	return Permit{l, key, true}, true
+	return Permit{lane: l, key: key, borrowed: true}, true
 }
 
 // wakeLocked gives a permit to the first waiting file that can have one, and reports whether there was such a file. It
@@ -134,6 +143,9 @@ func (l *lane) wakeLocked() bool {
 
 // Release passes the thread on. It must be called once for each permit.
 func (p Permit) Release() {
+	if p.slot != nil {
+		p.slot.user.Store(nil)
+	}
 	l := p.lane
 	if l == nil {
 		return

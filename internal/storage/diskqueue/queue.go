@@ -22,16 +22,18 @@ type Queue struct {
 	seed    maphash.Seed
 	created time.Time
 
+	slots       []slot
+	descriptors sync.Map // of *file, by uintptr
+
 	// The functions of package pagecache, which tests replace.
 	resident  func(f pagecache.File, position, size int64) bool
 	writeBack func(f pagecache.File, position, size int64)
 
-	// mu guards the remaining fields, the lanes and the directories. It is a leaf lock, and is never held during I/O.
-	mu          sync.Mutex
-	borrowed    int
-	waiting     int
-	lastServed  int // an index of lanes
-	descriptors map[uintptr]*file
+	// mu guards the remaining fields, the lanes and directory.borrowed. It is a leaf lock, and is never held during I/O.
+	mu         sync.Mutex
+	borrowed   int
+	waiting    int
+	lastServed int // an index of lanes
 }
 
 type directory struct {
@@ -39,20 +41,18 @@ type directory struct {
 	path     string
 	lanes    [kinds]lane
 	borrowed int
-
-	dirty       []*file       // wait for write-back
-	writer      chan struct{} // closed when the goroutine that writes back ends; nil if there is none
-	writtenBack int64
+	backlog  backlog
 }
 
 // New returns a Queue for distinct directories of fsys.
 func New(fsys vfs.FS, dirs []string, r Resources) *Queue {
 	q := &Queue{
 		fs: fsys, limits: limitsFor(r, len(dirs)), seed: maphash.MakeSeed(), created: time.Now(),
-		resident: pagecache.Resident, writeBack: pagecache.WriteBack, descriptors: map[uintptr]*file{},
+		resident: pagecache.Resident, writeBack: pagecache.WriteBack,
 	}
+	q.slots = make([]slot, q.limits.slots)
 	q.dirs = dirmap.New(dirs, func(path string) *directory {
-		d := &directory{queue: q, path: path}
+		d := &directory{queue: q, path: path, backlog: backlog{changed: make(chan struct{}, 1), bursts: map[string]burst{}}}
 		for k := range kinds {
 			d.lanes[k] = lane{dir: d, borrowMax: q.limits.perDir, files: map[fileKey]*waitingFile{}}
 			q.lanes = append(q.lanes, &d.lanes[k])
@@ -89,13 +89,11 @@ func (q *Queue) AcquireRead(fd uintptr, position, size int64) Permit {
 	if q == nil {
 		return Permit{}
 	}
-	q.mu.Lock()
-	f := q.descriptors[fd]
-	q.mu.Unlock()
-	if f == nil {
+	f, ok := q.descriptors.Load(fd)
+	if !ok {
 		return Permit{}
 	}
-	return f.acquireRead(position, size, nil)
+	return f.(*file).acquireRead(position, size, nil)
 }
 
 // Stats describes a Queue at one moment.
@@ -114,15 +112,22 @@ type LaneStats struct {
 
 // Stats returns the current state.
 func (q *Queue) Stats() Stats {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	s := Stats{ThreadsMax: q.limits.shared + q.limits.reserved*len(q.lanes)}
+	s := Stats{ThreadsMax: q.limits.slots + q.limits.shared + q.limits.reserved*len(q.lanes)}
+	inSlots := map[*lane]int{}
+	for i := range q.slots {
+		inSlots[q.slots[i].user.Load()]++
+	}
 	for _, d := range q.dirs.Values() {
-		s.WrittenBack += d.writtenBack
+		d.backlog.mu.Lock()
+		s.WrittenBack += d.backlog.written
+		d.backlog.mu.Unlock()
+		q.mu.Lock()
 		for k := range kinds {
 			l := &d.lanes[k]
-			s.Lanes = append(s.Lanes, LaneStats{d.path, kindNames[k], len(l.reserved) + len(l.borrowed), l.waiting, l.delayed})
+			running := inSlots[l] + len(l.reserved) + len(l.borrowed)
+			s.Lanes = append(s.Lanes, LaneStats{d.path, kindNames[k], running, l.waiting, l.delayed})
 		}
+		q.mu.Unlock()
 	}
 	return s
 }

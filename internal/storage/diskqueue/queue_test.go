@@ -135,12 +135,12 @@ func TestColdReaders(t *testing.T) {
 			done.Store(true)
 		}()
 		time.Sleep(2 * time.Hour)
-		turns := 0
+		turns := -len(x.slots) // a read in a slot has no turn in the lane
 		for ; !done.Load(); synctest.Wait() {
 			x.release <- struct{}{}
 			turns++
 		}
-		if turns == 0 || turns > 201 {
+		if turns <= 0 || turns > 201 {
 			t.Errorf("the read waited for %d others, want 1 to 201", turns)
 		}
 	})
@@ -150,7 +150,7 @@ func TestLimits(t *testing.T) {
 	f := func(r Resources, dirs, want int) {
 		t.Helper()
 		l := limitsFor(r, dirs)
-		got := l.shared + l.reserved*dirs*int(kinds)
+		got := l.slots + l.shared + l.reserved*dirs*int(kinds)
 		if got != want {
 			t.Errorf("%+v, %d directories: got %d threads (%+v), want %d", r, dirs, got, l, want)
 		}
