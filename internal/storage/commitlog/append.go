@@ -84,10 +84,11 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 	if err := l.prepare(); err != nil {
 		return AppendInfo{}, err
 	}
-	if err := l.takeSpace(leaderUse(l.partition.Topic, o.Origin), len(set)); err != nil {
+	taken, err := l.takeSpace(leaderUse(l.partition.Topic, o.Origin), len(set))
+	if err != nil {
 		return AppendInfo{}, err
 	}
-	defer l.spaceDone(len(set))
+	defer l.spaceDone(taken)
 	c := l.config.Load()
 	vo := record.ValidateOptions{
 		Magic:           c.MessageFormat,
@@ -263,10 +264,11 @@ func (l *Log) appendUnchanged(set []byte, maxEpoch int32, use diskspace.Use, mir
 	if err := l.prepare(); err != nil {
 		return AppendInfo{}, err
 	}
-	if err := l.takeSpace(use, len(set)); err != nil {
+	taken, err := l.takeSpace(use, len(set))
+	if err != nil {
 		return AppendInfo{}, err
 	}
-	defer l.spaceDone(len(set))
+	defer l.spaceDone(taken)
 	s, err := verifyBatches(set, maxEpoch)
 	if err != nil {
 		return AppendInfo{}, fmt.Errorf("%v: %w", l.partition, err)

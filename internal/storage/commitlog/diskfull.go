@@ -51,9 +51,9 @@ func (d *Disk) shareConfig(c Config) *Config {
 
 // A Space decides which appends a disk has room for. *diskspace.Dir implements it.
 type Space interface {
-	// Take reports whether size bytes may be written. If so, the caller must call Done afterwards.
-	Take(u diskspace.Use, size int64) bool
-	Done(size int64)
+	// Take reports whether size bytes may be written. If so, the caller must pass taken to Done afterwards.
+	Take(u diskspace.Use, size int64) (taken int64, ok bool)
+	Done(taken int64)
 }
 
 // A DiskFullError reports that the disk is full. It matches ErrStorage, but the log is unchanged and accepts appends
@@ -78,21 +78,28 @@ func (e *DiskFullError) Unwrap() error { return e.Err }
 func (e *DiskFullError) Is(target error) bool { return target == ErrStorage }
 
 // takeSpace returns a *DiskFullError unless the disk has room for an append. Otherwise the caller must call spaceDone.
-func (l *Log) takeSpace(u diskspace.Use, size int) error {
-	if l.disk.Space != nil && !l.disk.Space.Take(u, int64(size)) {
-		return &DiskFullError{Partition: l.partition, Op: "append"}
+func (l *Log) takeSpace(u diskspace.Use, size int) (taken int64, err error) {
+	if l.disk.Space == nil {
+		return 0, nil
 	}
-	return nil
+	taken, ok := l.disk.Space.Take(u, int64(size))
+	if !ok {
+		return 0, &DiskFullError{Partition: l.partition, Op: "append"}
+	}
+	return taken, nil
 }
 
-func (l *Log) spaceDone(size int) {
+func (l *Log) spaceDone(taken int64) {
 	if l.disk.Space != nil {
-		l.disk.Space.Done(int64(size))
+		l.disk.Space.Done(taken)
 	}
 }
 
 // checkDiskSpace returns a *DiskFullError while the disk is full.
-func (l *Log) checkDiskSpace() error { return l.takeSpace(diskspace.NewRecords, 0) }
+func (l *Log) checkDiskSpace() error {
+	_, err := l.takeSpace(diskspace.NewRecords, 0)
+	return err
+}
 
 // leaderUse returns the purpose of a leader's append to a topic.
 func leaderUse(name string, origin record.Origin) diskspace.Use {

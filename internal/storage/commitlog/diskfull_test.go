@@ -16,8 +16,8 @@ import (
 // noSpace rejects every append.
 type noSpace struct{}
 
-func (noSpace) Take(diskspace.Use, int64) bool { return false }
-func (noSpace) Done(int64)                     {}
+func (noSpace) Take(diskspace.Use, int64) (int64, bool) { return 0, false }
+func (noSpace) Done(int64)                              {}
 
 // needsRoom reports whether the operation fails on a full disk.
 func needsRoom(op vfs.Op) bool {

@@ -144,10 +144,11 @@ func (l *Log) ContinueAt(offset int64, leaderEpoch int32) error {
 	if err := l.prepare(); err != nil {
 		return err
 	}
-	if err := l.takeSpace(diskspace.Completion, record.HeaderSize); err != nil {
+	taken, err := l.takeSpace(diskspace.Completion, record.HeaderSize)
+	if err != nil {
 		return err
 	}
-	defer l.spaceDone(record.HeaderSize)
+	defer l.spaceDone(taken)
 	l.mu.Lock()
 	defer l.unlockRolled()
 	if err := l.usableLocked(); err != nil {

@@ -21,12 +21,12 @@ type watchedFS struct {
 func (w watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	d := w.m.diskOf(name)
 	segment := isServedSegment(name)
-	op := d.beginEither(segment || flag&os.O_CREATE == 0, name)
+	op := d.beginEither(segment || flag&os.O_CREATE == 0, 0, name)
 	f, err := w.FS.OpenFile(name, flag, perm)
 	if op.end(err) != nil || d == nil {
 		return f, err
 	}
-	return &watchedFile{f, d, segment}, nil
+	return &watchedFile{f, d, d.opened.Add(1), segment}, nil
 }
 
 // isServedSegment reports whether a file is a segment that clients write to, unlike the output of compaction or of a move.
@@ -63,11 +63,12 @@ func (w watchedFS) Space(name string) (total, free int64, err error) {
 type watchedFile struct {
 	vfs.File
 	disk    *disk
+	stripe  uint32
 	segment bool // see isServedSegment
 }
 
 func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
-	op := f.disk.beginEither(f.segment, f.Name())
+	op := f.disk.beginEither(f.segment, f.stripe, f.Name())
 	n, err := f.File.WriteAt(p, off)
 	if err != nil {
 		f.disk.failedBytes.Store(int64(len(p)))

@@ -57,7 +57,8 @@ type disk struct {
 	path string
 
 	generation atomic.Uint32
-	inFlight   [2]atomic.Int32
+	inFlight   [stripes]stripe
+	opened     atomic.Uint32 // counts files, to spread them over the stripes
 	background backgroundCalls
 
 	symptoms    atomic.Int64 // counts overdue operations and those that found no space
@@ -71,6 +72,22 @@ type disk struct {
 	stalled    bool
 	waited     time.Duration // for the previous generation to become empty
 	sinceProbe time.Duration
+}
+
+const stripes = 32
+
+// A stripe counts the running operations on some of a disk's files, so that appends to different files rarely share a counter.
+type stripe struct {
+	_            [120]byte // keeps the preceding fields out of this cache line
+	byGeneration [2]atomic.Int32
+}
+
+// running returns the number of operations of a generation.
+func (d *disk) running(generation uint32) (n int32) {
+	for i := range d.inFlight {
+		n += d.inFlight[i].byGeneration[generation].Load()
+	}
+	return n
 }
 
 // New returns a Monitor for directories of fsys. A timeout of 0 disables the detection of stalls.
@@ -121,7 +138,7 @@ func (m *Monitor) Check(dir string) State {
 // overdue reports whether an operation has been running for the timeout or longer.
 func (d *disk) overdue(timeout time.Duration) bool {
 	current := d.generation.Load()
-	if d.inFlight[1-current].Load() == 0 {
+	if d.running(1-current) == 0 {
 		d.generation.Store(1 - current)
 		d.waited = 0
 		return false
@@ -153,18 +170,20 @@ func (m *Monitor) Wait() { m.probes.Wait() }
 // An operation is a file system call in progress. Its disk is nil outside the watched directories.
 type operation struct {
 	disk       *disk
-	generation uint32
-	background int // the index in disk.background, or -1
+	inFlight   *atomic.Int32 // nil for a background operation
+	background int           // the index in disk.background
 }
 
 // begin starts an operation that clients wait for.
-func (d *disk) begin() operation {
+func (d *disk) begin() operation { return d.beginIn(0) }
+
+func (d *disk) beginIn(stripe uint32) operation {
 	if d == nil {
 		return operation{}
 	}
-	generation := d.generation.Load()
-	d.inFlight[generation].Add(1)
-	return operation{d, generation, -1}
+	inFlight := &d.inFlight[stripe%stripes].byGeneration[d.generation.Load()]
+	inFlight.Add(1)
+	return operation{disk: d, inFlight: inFlight}
 }
 
 // beginBackground starts an operation for which Monitor.Awaited decides whether clients wait.
@@ -175,9 +194,9 @@ func (d *disk) beginBackground(path string) operation {
 	return operation{disk: d, background: d.background.add(path)}
 }
 
-func (d *disk) beginEither(awaited bool, path string) operation {
+func (d *disk) beginEither(awaited bool, stripe uint32, path string) operation {
 	if awaited {
-		return d.begin()
+		return d.beginIn(stripe)
 	}
 	return d.beginBackground(path)
 }
@@ -187,8 +206,8 @@ func (o operation) end(err error) error {
 	if o.disk == nil {
 		return err
 	}
-	if o.background < 0 {
-		o.disk.inFlight[o.generation].Add(-1)
+	if o.inFlight != nil {
+		o.inFlight.Add(-1)
 	} else {
 		o.disk.background.remove(o.background)
 	}

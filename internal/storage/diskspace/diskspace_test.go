@@ -76,9 +76,13 @@ func TestWritersOfOneFileSystemStopAtTheReserve(t *testing.T) {
 		d := x.dirs.Values()[i%2]
 		f := x.create(fmt.Sprintf("%s/t-%d/0.log", d.path, i))
 		writers.Go(func() {
-			for size := int64(0); d.Take(NewRecords, batch); size += batch {
+			for size := int64(0); ; size += batch {
+				taken, ok := d.Take(NewRecords, batch)
+				if !ok {
+					return
+				}
 				_, err := f.WriteAt(make([]byte, batch), size)
-				d.Done(batch)
+				d.Done(taken)
 				if err != nil {
 					t.Error(err)
 					return
@@ -125,7 +129,8 @@ func TestReserveFileIsSpentInOrderAndRefilled(t *testing.T) {
 	must(t, vfs.RemoveAll(x.mem, "/a/old-0"))
 	d := x.dirs.Values()[0]
 	hold(t, d)
-	if size := d.file.size.Load(); size != held || !d.Take(NewRecords, 1) {
+	_, ok := d.Take(NewRecords, 1)
+	if size := d.file.size.Load(); size != held || !ok {
 		t.Errorf("the reserve file has %d bytes, want %d and appends to resume", size, held)
 	}
 }
@@ -142,4 +147,31 @@ func TestReserveFileOnHost(t *testing.T) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without a reserve: got %v, want no file", err)
 	}
+}
+
+func TestSmallAppendsRarelyChangeTheLedgerOfARoomyDisk(t *testing.T) {
+	const total = 2 * coarseGrain
+	f := func(diskSize int64, want int) {
+		t.Helper()
+		x := newFixture(t)
+		x.disk.Size = diskSize
+		d, file := x.dirs.Values()[0], x.create("/a/t-0/0.log")
+		hold(t, d)
+		start, changes := x.written.Load(), 0
+		for size := int64(0); size < total; size += blockSize {
+			before := x.written.Load()
+			taken, _ := d.Take(NewRecords, blockSize)
+			_, err := file.WriteAt(make([]byte, blockSize), size)
+			must(t, err)
+			if x.pending.Load() > 0 || x.written.Load() != before {
+				changes++
+			}
+			d.Done(taken)
+		}
+		if counted := x.written.Load() - start; changes != want || counted != total {
+			t.Errorf("disk of %d bytes: got %d bytes in %d changes, want %d in %d", diskSize, counted, changes, total, want)
+		}
+	}
+	f(2*ampleRoom, 2)
+	f(ampleRoom, total/blockSize)
 }

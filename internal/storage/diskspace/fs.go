@@ -107,10 +107,14 @@ func (f *countingFile) WriteAt(p []byte, off int64) (n int, err error) {
 	case f.isLog && u == Completion && !f.dir.Full():
 		u = NewRecords // the append may be a producer's, admitted just before another program filled the disk
 	case !f.isLog && size > 0 && (u < Checkpoints || f.dir.exhausted.Load()):
-		if !f.dir.Take(u, size) {
+		taken, ok := f.dir.Take(u, size)
+		if !ok {
 			return 0, &fs.PathError{Op: "write", Path: f.Name(), Err: errReserved}
 		}
-		defer f.dir.Done(size)
+		defer f.dir.Done(taken)
+	}
+	if f.isLog && f.dir.grain() == coarseGrain {
+		size = ((off+int64(len(p)))/coarseGrain - off/coarseGrain) * coarseGrain
 	}
 	err = f.dir.run(u, size, func() error {
 		n, err = f.File.WriteAt(p, off)

@@ -7,6 +7,11 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
+const (
+	coarseGrain = 256 << 10
+	ampleRoom   = coarseGrain << 16 // one unit for each file that a broker keeps open
+)
+
 // A Ledger counts what a node writes to its directories. It is safe for concurrent use.
 //
 // Each write counts against all directories, because device numbers do not show which of them share a pool or a quota.
@@ -16,7 +21,7 @@ type Ledger struct {
 	reserve int64
 	dirs    dirmap.Map[*Dir]
 
-	written atomic.Int64 // bytes of all completed writes, in whole blocks
+	written atomic.Int64 // bytes of all completed writes, in the units of Dir.grain
 	pending atomic.Int64 // bytes between Take and Done
 }
 
@@ -94,21 +99,41 @@ func (d *Dir) Conserve() (end func()) {
 	return func() { d.conserving.Store(false) }
 }
 
-// Take reports whether size bytes may be written. If so, they count as used until the caller calls Done.
-func (d *Dir) Take(u Use, size int64) bool {
-	others := d.ledger.pending.Add(size) - size
+// grain returns the unit in which the growth of segments is counted. It is larger than a block while the disk has so much room
+// that each open segment could exceed its count by one unit. Most appends then change no counter of the Ledger.
+func (d *Dir) grain() int64 {
+	m := d.last.Load()
+	if m != nil && m.free-d.ledger.reserve >= ampleRoom {
+		return coarseGrain
+	}
+	return blockSize
+}
+
+// Take reports whether size bytes may be written. If so, the caller must pass taken to Done after the write. Until then the
+// bytes count as used, unless they are too few to matter; see grain.
+func (d *Dir) Take(u Use, size int64) (taken int64, ok bool) {
+	var others int64
+	if size < coarseGrain && d.grain() == coarseGrain {
+		others = d.ledger.pending.Load()
+	} else {
+		taken, others = size, d.ledger.pending.Add(size)-size
+	}
 	if u > Completion {
 		others = 0 // the earlier uses stop before the space of this one
 	}
 	if d.admits(u, size, others) {
-		return true
+		return taken, true
 	}
-	d.Done(size)
-	return false
+	d.Done(taken)
+	return 0, false
 }
 
 // Done ends a write that Take has admitted, whether or not it succeeded.
-func (d *Dir) Done(size int64) { d.ledger.pending.Add(-size) }
+func (d *Dir) Done(taken int64) {
+	if taken > 0 {
+		d.ledger.pending.Add(-taken)
+	}
+}
 
 // admits decides by the estimate if that is recent and leaves room, and otherwise by a new measurement. An estimate is recent
 // for an eighth of the reserve, so that several nodes can share a file system.
