@@ -14,7 +14,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sys/unix"
 )
 
 var durableTime = flag.Duration("durable.time", 20*time.Second, "length of each load of -what durable; the first half is a warm-up")
@@ -22,11 +21,7 @@ var durableTime = flag.Duration("durable.time", 20*time.Second, "length of each 
 // durable measures three replicas with flush.messages=1. Each of 64 connections sends single records of 100 bytes with
 // acks=all, either one request at a time or with five in flight, which is the default of Kafka's producer.
 func durable(c *cluster) {
-	var disk unix.Statfs_t
-	c.must(unix.Statfs(c.dir, &disk))
-	if disk.Type == unix.TMPFS_MAGIC {
-		c.must(fmt.Errorf("-what durable needs a disk, but -dir %s is in memory", *dir))
-	}
+	c.requireDisk("durable")
 	for _, partitions := range []int32{1, 12, 64} {
 		name := fmt.Sprint("t", partitions)
 		c.createDurable(name, partitions)
