@@ -3,11 +3,9 @@ package api
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
@@ -38,11 +35,14 @@ type fetchWork struct {
 	sessionID, epoch int32
 	req              replica.FetchRequest
 	output           fetchOutput
-	parts            []replica.FetchPartition  // the partitions listed in the request
+	topics           wire.Decoder              // the rest of the body, starting at the topics
+	size             int                       // the number of partitions in those
+	current          replica.FetchPartition    // see eachPartition
+	parts            []replica.FetchPartition  // the partitions of a full fetch, unless the connection's session has them
 	forgotten        wire.Decoder              // the rest of the body, starting at the forgotten topics
-	session          *replica.Session          // nil for a fetch without a session
+	session          *replica.Session          // the client's or the connection's, or nil
 	incremental      bool                      // the response contains only partitions that changed
-	refs             []*replica.FetchPartition // the partitions to read, in order
+	refs             []*replica.FetchPartition // the partitions that are read, in order
 	returned         []*replica.FetchPartition // the partitions in the response, in order
 	duplicates       duplicateDetector         // detects duplicates in a request without a session
 	leaders          []int32                   // the leaders that the response refers to
@@ -114,15 +114,15 @@ func (f *fetchWork) fetch(ctx context.Context) (err error) {
 	if f.version < 4 {
 		return f.fetchOld(ctx)
 	}
-	if f.incremental && f.req.Follower != nil {
-		f.refs, err = f.s.Replicas.FetchIncremental(ctx, &f.req, f.session, f.refs)
+	if f.session != nil {
+		f.refs, err = f.s.Replicas.FetchSession(ctx, &f.req, f.session, f.refs)
 		return err
 	}
 	return f.s.Replicas.Fetch(ctx, &f.req, f.refs)
 }
 
 func (f *fetchWork) release() {
-	if cap(f.parts) > fetchPooledMax || cap(f.refs) > fetchPooledMax {
+	if max(cap(f.parts), cap(f.refs), cap(f.returned)/8) > fetchPooledMax { // returned has only pointers
 		return
 	}
 	clear(f.parts)
@@ -135,133 +135,6 @@ func (f *fetchWork) release() {
 	fetchPool.Put(f)
 }
 
-// read parses the whole request and reserves memory for its partitions.
-func (f *fetchWork) read(body []byte) error {
-	d := wire.NewDecoder(body)
-	f.follower = replica.Follower{ID: -1, BrokerEpoch: replica.NoBrokerEpoch}
-	if f.version <= 14 {
-		f.follower.ID = d.Int32()
-	}
-	f.req.MaxWait = time.Duration(d.Int32()) * time.Millisecond
-	f.req.MinBytes = int(d.Int32())
-	f.req.MaxBytes = math.MaxInt32
-	if f.version >= 3 {
-		f.req.MaxBytes = int(d.Int32())
-	}
-	if f.version >= 4 {
-		f.req.Isolation = commitlog.Isolation(d.Int8())
-	}
-	f.epoch = replica.FinalEpoch
-	if f.version >= 7 {
-		f.sessionID, f.epoch = d.Int32(), d.Int32()
-	}
-	if err := f.readTopics(&d); err != nil {
-		return err
-	}
-	f.forgotten = d
-	if f.version >= 7 {
-		f.eachForgotten(&d, func([]byte, uuid.UUID, int32) {})
-	}
-	if f.version >= 11 {
-		f.req.Rack = d.String(f.flexible)
-	}
-	if f.flexible {
-		f.readTags(&d)
-	}
-	f.req.AnyReplica = f.version >= 11 && f.follower.ID < 0
-	isolated := f.req.Isolation == commitlog.ReadUncommitted || f.req.Isolation == commitlog.ReadCommitted
-	if d.Bad() || d.Len() > 0 || !isolated {
-		return errMalformed
-	}
-	return nil
-}
-
-func (f *fetchWork) readTopics(d *wire.Decoder) error {
-	for range d.ArrayLen(f.flexible, 2) {
-		name, id := f.readTopic(d)
-		partitions := d.ArrayLen(f.flexible, 16)
-		if err := f.reserve(topicCost(len(name), partitions)); err != nil {
-			return err
-		}
-		f.parts = slices.Grow(f.parts, partitions)
-		for range partitions {
-			f.parts = append(f.parts, replica.FetchPartition{})
-			p := &f.parts[len(f.parts)-1]
-			p.Name, p.TopicID = name, id
-			f.readPartition(d, p)
-		}
-		if f.flexible {
-			d.SkipTags()
-		}
-		if d.Bad() {
-			return errMalformed
-		}
-	}
-	return nil
-}
-
-func (f *fetchWork) readTopic(d *wire.Decoder) (name []byte, id uuid.UUID) {
-	if f.version < 13 {
-		return d.String(f.flexible), id
-	}
-	copy(id[:], d.Take(len(id)))
-	return nil, id
-}
-
-func (f *fetchWork) readPartition(d *wire.Decoder, p *replica.FetchPartition) {
-	p.Index = d.Int32()
-	p.LeaderEpoch, p.LastFetchedEpoch = replica.NoEpoch, -1
-	if f.version >= 9 {
-		p.LeaderEpoch = d.Int32()
-	}
-	p.Offset = d.Int64()
-	if f.version >= 12 {
-		p.LastFetchedEpoch = d.Int32()
-	}
-	if f.version >= 5 {
-		p.LogStart = d.Int64()
-	}
-	p.MaxBytes = int(d.Int32())
-	if !f.flexible {
-		return
-	}
-	for n := d.Uvarint(); n > 0 && !d.Bad(); n-- {
-		tag, _ := d.Tag()
-		p.DiskFull = p.DiskFull || tag == extension.FollowerFullTag
-	}
-}
-
-// eachForgotten calls do for each partition that the client removes from its session.
-func (f *fetchWork) eachForgotten(d *wire.Decoder, do func(name []byte, id uuid.UUID, index int32)) {
-	for range d.ArrayLen(f.flexible, 2) {
-		name, id := f.readTopic(d)
-		for range d.ArrayLen(f.flexible, 4) {
-			do(name, id, d.Int32())
-		}
-		if f.flexible {
-			d.SkipTags()
-		}
-		if d.Bad() {
-			return
-		}
-	}
-}
-
-// replicaStateTag is the tagged field that holds the replica ID in version 15 and later.
-const replicaStateTag = 1
-
-func (f *fetchWork) readTags(d *wire.Decoder) {
-	for n := d.Uvarint(); n > 0 && !d.Bad(); n-- {
-		tag, value := d.Tag()
-		f.brokerRead = f.brokerRead || tag == extension.BrokerReadTag
-		f.req.Copies = f.req.Copies || tag == extension.KeepsCopyTag
-		if tag == replicaStateTag && f.version >= 15 {
-			state := wire.NewDecoder(value)
-			f.follower.ID, f.follower.BrokerEpoch = state.Int32(), state.Int64()
-		}
-	}
-}
-
 // open determines the partitions to read. They are those of the request or, for an incremental fetch, those of the
 // session after the request's changes have been applied (KIP-227).
 func (f *fetchWork) open() error {
@@ -272,26 +145,48 @@ func (f *fetchWork) open() error {
 			return err
 		}
 		f.session, f.incremental = session, true
-		for i := range f.parts {
-			session.Update(&f.parts[i])
-		}
+		f.eachPartition(func(p *replica.FetchPartition) { session.Update(p) })
 		d := f.forgotten
 		f.eachForgotten(&d, session.Forget)
-		f.refs = session.Append(f.refs)
 		return nil
 	}
 	if f.sessionID != 0 {
 		sessions.Close(f.sessionID)
 	}
 	if f.epoch == replica.InitialEpoch {
+		f.copyParts()
 		f.session = sessions.Open(f.parts, f.version >= 13, f.follower.ID >= 0)
 	}
-	if f.session != nil {
-		f.refs = f.session.Append(f.refs)
-		return nil
+	if f.session == nil {
+		f.continueConnection()
 	}
-	f.listParts()
+	if f.session == nil {
+		f.copyParts()
+		f.listParts()
+	}
 	return nil
+}
+
+// continueConnection serves a consumer's full fetch from the session of its connection, so that it reads only the partitions
+// that have changed since the previous request. The response still has all of them.
+func (f *fetchWork) continueConnection() {
+	conn := f.output.r.Conn
+	if conn == nil || f.version < 4 || f.follower.ID >= 0 || f.size < 2 {
+		return
+	}
+	f.session = f.s.Sessions.OfConnection(conn.Context(), f.size, f.version >= 13)
+	if f.session != nil {
+		f.eachPartition(func(p *replica.FetchPartition) { f.returned = append(f.returned, f.session.Update(p)) })
+		f.returned = f.session.Retain(f.returned)
+	}
+}
+
+// copyParts fills in parts, unless that has been done.
+func (f *fetchWork) copyParts() {
+	if len(f.parts) == 0 {
+		f.parts = slices.Grow(f.parts, f.size)
+		f.eachPartition(func(p *replica.FetchPartition) { f.parts = append(f.parts, *p) })
+	}
 }
 
 // listParts lists the partitions of a request without a session. As in a session, a duplicate partition keeps the
@@ -378,6 +273,9 @@ func (f *fetchWork) authorize(r *Request) {
 	}
 	if f.follower.ID < 0 || !f.s.authorize(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		f.req.Gate, f.impostor, f.follower.ID = f, f.follower.ID >= 0, -1
+	}
+	if f.req.Gate != nil && !f.impostor { // an impostor loses what its session was allowed before
+		f.req.Access = f.s.Authorizer.Basis(&r.Caller)
 	}
 }
 

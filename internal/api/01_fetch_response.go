@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
@@ -58,15 +59,16 @@ func (f *fetchWork) write(w *wire.Response) {
 
 // selectPartitions selects the partitions for the response. An incremental fetch omits those that have not changed.
 func (f *fetchWork) selectPartitions() {
+	listed := len(f.returned) > 0 // by continueConnection
 	for _, p := range f.refs {
 		if partition := p.Partition(); partition != nil {
 			partition.Stats().Add(replica.FetchRequests, 1)
 		}
 		if f.incremental && !p.Changed() {
 			p.Result.Read.Slice.Release()
-			continue
+		} else if !listed {
+			f.returned = append(f.returned, p)
 		}
-		f.returned = append(f.returned, p)
 	}
 }
 
@@ -96,11 +98,23 @@ func (f *fetchWork) writeTopic(w *wire.Response, list []*replica.FetchPartition)
 	}
 	w.Buf = wire.AppendArrayLen(w.Buf, len(list), f.flexible)
 	for _, p := range list {
+		if p.Idle() {
+			f.writeIdle(w, p)
+			continue
+		}
 		f.writePartition(w, p)
 		if f.session != nil {
 			f.session.Sent(p)
 		}
 	}
+	if f.flexible {
+		w.Buf = append(w.Buf, 0)
+	}
+}
+
+// writeIdle writes a partition that was not read because it has not changed.
+func (f *fetchWork) writeIdle(w *wire.Response, p *replica.FetchPartition) {
+	f.writeFields(w, p, nil, -1, 0)
 	if f.flexible {
 		w.Buf = append(w.Buf, 0)
 	}
@@ -159,24 +173,26 @@ func (f *fetchWork) countBytesOut(p *replica.FetchPartition, size int) {
 
 // writeFound writes the fields of a partition that precede its records, which have size bytes.
 func (f *fetchWork) writeFound(w *wire.Response, p *replica.FetchPartition, size int) {
-	r := &p.Result
-	o := r.Read.Offsets
-	w.Buf = binary.BigEndian.AppendUint32(w.Buf, uint32(p.Index))
-	w.Buf = append(w.Buf, 0, 0)
-	w.Buf = binary.BigEndian.AppendUint64(w.Buf, uint64(o.HighWatermark))
+	f.writeFields(w, p, p.Result.Read.Aborted, preferred(&p.Result), size)
+}
+
+func (f *fetchWork) writeFields(w *wire.Response, p *replica.FetchPartition, aborted []segment.AbortedTxn, preferred int32, size int) {
+	o := p.Watermarks()
+	b := append(binary.BigEndian.AppendUint32(w.Buf, uint32(p.Index)), 0, 0)
+	b = binary.BigEndian.AppendUint64(b, uint64(o.HighWatermark))
 	if f.version >= 4 {
-		w.Buf = binary.BigEndian.AppendUint64(w.Buf, uint64(o.LastStable))
+		b = binary.BigEndian.AppendUint64(b, uint64(o.LastStable))
 	}
 	if f.version >= 5 {
-		w.Buf = binary.BigEndian.AppendUint64(w.Buf, uint64(o.LogStart))
+		b = binary.BigEndian.AppendUint64(b, uint64(o.LogStart))
 	}
 	if f.version >= 4 {
-		f.writeAborted(w, r)
+		b = f.appendAborted(b, aborted)
 	}
 	if f.version >= 11 {
-		w.Buf = binary.BigEndian.AppendUint32(w.Buf, uint32(preferred(r)))
+		b = binary.BigEndian.AppendUint32(b, uint32(preferred))
 	}
-	w.Buf = wire.AppendArrayLen(w.Buf, size, f.flexible)
+	w.Buf = wire.AppendArrayLen(b, size, f.flexible)
 }
 
 // preferred returns the preferred read replica (KIP-392), or -1 if the client should keep reading from this broker.
@@ -187,19 +203,19 @@ func preferred(r *replica.FetchResult) int32 {
 	return -1
 }
 
-func (f *fetchWork) writeAborted(w *wire.Response, r *replica.FetchResult) {
+func (f *fetchWork) appendAborted(b []byte, aborted []segment.AbortedTxn) []byte {
 	if f.req.Isolation != commitlog.ReadCommitted {
-		w.Buf = wire.AppendNullArray(w.Buf, f.flexible)
-		return
+		return wire.AppendNullArray(b, f.flexible)
 	}
-	w.Buf = wire.AppendArrayLen(w.Buf, len(r.Read.Aborted), f.flexible)
-	for i := range r.Read.Aborted {
-		w.Buf = binary.BigEndian.AppendUint64(w.Buf, uint64(r.Read.Aborted[i].ProducerID))
-		w.Buf = binary.BigEndian.AppendUint64(w.Buf, uint64(r.Read.Aborted[i].FirstOffset))
+	b = wire.AppendArrayLen(b, len(aborted), f.flexible)
+	for i := range aborted {
+		b = binary.BigEndian.AppendUint64(b, uint64(aborted[i].ProducerID))
+		b = binary.BigEndian.AppendUint64(b, uint64(aborted[i].FirstOffset))
 		if f.flexible {
-			w.Buf = append(w.Buf, 0)
+			b = append(b, 0)
 		}
 	}
+	return b
 }
 
 // writeFailed writes a partition with an error. All offsets are -1. The records are empty instead of null, because old

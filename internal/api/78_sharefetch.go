@@ -53,7 +53,7 @@ func (s *Server) shareFetch(ctx context.Context, r *Request, w *wire.Response) e
 		if r.Account != nil {
 			f.MaxBytes = min(f.MaxBytes, max(1, r.Account.FetchMax()))
 		}
-		f.MinBytes, f.Caller = min(f.MinBytes, f.MaxBytes), q
+		f.MinBytes, f.Caller, f.Access = min(f.MinBytes, f.MaxBytes), q, s.Authorizer.Basis(&r.Caller)
 		if len(q.acks) > 0 {
 			f.MaxWait -= r.Received.Elapsed()
 		}

@@ -88,7 +88,7 @@ func (f *fetchWork) throttle(r *Request) (withheld bool) {
 	if r.Account == nil || f.follower.ID >= 0 {
 		return false
 	}
-	records, others := 0, fetchHeadSize
+	records, others := 0, fetchHeadSize+fetchPartitionSize*max(len(f.returned)-len(f.refs), 0) // a full response includes idle partitions
 	for _, p := range f.refs {
 		if !f.incremental || p.Changed() {
 			records, others = records+p.Result.Read.Slice.Size(), others+fetchPartitionSize
@@ -116,5 +116,6 @@ func (f *fetchWork) withhold() {
 		f.session = nil
 	}
 	clear(f.refs)
-	f.refs = f.refs[:0]
+	clear(f.returned)
+	f.refs, f.returned = f.refs[:0], f.returned[:0]
 }

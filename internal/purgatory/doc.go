@@ -14,9 +14,12 @@
 //	read again ...
 //	o.Stop
 //
+// A fetch session keeps one Operation for all its requests. It uses Track instead of Watch, and learns from Changed which of
+// its partitions it must read. The others cost it nothing.
+//
 // # Rules
 //
-//   - Call Watch before checking the condition, so that a change in between leaves a signal.
+//   - Call Watch or Track before checking the condition, so that a change in between leaves a signal.
 //   - A signal means only that the condition may have changed. The waiter must check it again.
 //   - Only its own goroutine completes an operation, so it completes exactly once. Stop removes it from all its Lists
 //     however it ended, so an idle List retains nothing.

@@ -2,74 +2,27 @@ package purgatory
 
 import (
 	"context"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 )
-
-// A List holds the operations that watch one key. The zero value is an empty list. All methods are safe for concurrent
-// use.
-type List struct {
-	count atomic.Int32 // number of watches; lets Wake skip the lock when there are none
-
-	// mu guards the links of all watches in the list.
-	//
-	// Invariant: count is the length of the list whenever mu is free.
-	mu struct {
-		sync.Mutex
-		head *watch
-	}
-}
-
-// A watch ties an operation to a list.
-type watch struct {
-	prev, next *watch
-	list       *List
-	op         *Operation
-}
-
-// Len returns how many operations watch l.
-func (l *List) Len() int { return int(l.count.Load()) }
-
-// Wake reports that n bytes have arrived. It signals the operations whose expected byte count is now reached.
-func (l *List) Wake(n int64) {
-	if l.count.Load() == 0 {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for w := l.mu.head; w != nil; w = w.next {
-		w.op.arrived(n)
-	}
-}
-
-// WakeAll signals every operation. Use it for events other than new bytes.
-func (l *List) WakeAll() { l.Wake(math.MaxInt64 >> 1) }
-
-// Reach reports that a watermark has reached offset. It signals every operation but those that expect a higher offset.
-func (l *List) Reach(offset int64) {
-	if l.count.Load() == 0 {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for w := l.mu.head; w != nil; w = w.next {
-		if w.op.offset <= offset {
-			w.op.Signal()
-		}
-	}
-}
 
 // An Operation waits for a signal from any of its Lists. Only one goroutine may call its methods; the Lists signal it
 // from other goroutines.
 type Operation struct {
 	signal  chan struct{} // holds one signal
 	missing atomic.Int64  // bytes until the next signal; if not positive, every Wake signals
+	takes   atomic.Int64  // see Queue
 	offset  int64         // Reach signals from this offset on; constant while a List is watched
-	watches []watch
+	watches []Watch
 	timer   *time.Timer
 	call    func() // if not nil, is called instead of signalling
+
+	// changed holds the tracking watches whose List has changed. It is locked after List.mu.
+	changed struct {
+		sync.Mutex
+		watches []*Watch
+	}
 }
 
 // New returns an Operation that watches no List. It can be reused after Stop.
@@ -82,19 +35,15 @@ func New() *Operation {
 // NewCallback returns an Operation that can watch one List, and calls f instead of being waited for. f runs on the waking
 // goroutine while the List is locked, so it must be quick and must not use the List.
 func NewCallback(f func()) *Operation {
-	return &Operation{call: f, watches: make([]watch, 0, 1)}
+	return &Operation{call: f, watches: make([]Watch, 0, 1)}
 }
 
 // Start prepares o to watch at most n Lists. Until Expect is called, every Wake signals o.
 func (o *Operation) Start(n int) {
-	o.missing.Store(0)
+	o.clearSignal()
 	o.offset = 0
-	select {
-	case <-o.signal: // discard a signal left from the previous use
-	default:
-	}
 	if cap(o.watches) < n {
-		o.watches = make([]watch, 0, n)
+		o.watches = make([]Watch, 0, n)
 	}
 }
 
@@ -103,31 +52,49 @@ func (o *Operation) Watch(l *List) {
 	if len(o.watches) == cap(o.watches) {
 		panic("BUG: an operation watches more lists than it announced")
 	}
-	o.watches = append(o.watches, watch{list: l, op: o})
-	w := &o.watches[len(o.watches)-1] // the address is stable, because Start reserved the capacity
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	w.next = l.mu.head
-	if w.next != nil {
-		w.next.prev = w
+	o.watches = append(o.watches, Watch{})
+	l.add(&o.watches[len(o.watches)-1], o, nil) // the address is stable, because Start reserved the capacity
+}
+
+// Track makes the next change of l add item to those that Changed yields, whether or not o is waiting then. The caller owns w,
+// and must stop it in the end. It must call Track again for an item that has changed, before it looks at that item.
+func (o *Operation) Track(l *List, w *Watch, item any) {
+	if w.list != l {
+		w.Stop()
 	}
-	l.mu.head = w
-	l.count.Add(1)
+	l.add(w, o, item)
+}
+
+// Changed calls visit for each tracked item that has changed since the last call. Every later change signals o, until Expect is
+// called. visit must not use a List or a Watch.
+func (o *Operation) Changed(visit func(item any)) {
+	o.clearSignal()
+	o.changed.Lock()
+	defer o.changed.Unlock()
+	for _, w := range o.changed.watches {
+		w.changed = false
+		visit(w.item)
+	}
+	clear(o.changed.watches)
+	o.changed.watches = o.changed.watches[:0]
+}
+
+func (o *Operation) clearSignal() {
+	o.missing.Store(0)
+	select {
+	case <-o.signal:
+	default:
+	}
 }
 
 // Expect sets the number of bytes, summed over all Lists, after which o is signalled.
 func (o *Operation) Expect(n int64) { o.missing.Store(n) }
 
+// Queue tells List.WakeFirst that o takes the bytes if there are at least n. With 0, o is only told of the change.
+func (o *Operation) Queue(n int64) { o.takes.Store(n) }
+
 // ExpectOffset makes List.Reach skip o below offset. Call it between Start and the first Watch.
 func (o *Operation) ExpectOffset(offset int64) { o.offset = offset }
-
-func (o *Operation) arrived(n int64) {
-	if o.missing.Add(-n) > 0 {
-		return
-	}
-	o.missing.Store(0) // prevents underflow
-	o.Signal()
-}
 
 // Signal ends the current or the next Wait. Any goroutine may call it.
 func (o *Operation) Signal() {
@@ -174,25 +141,11 @@ func (o *Operation) Wait(ctx context.Context, deadline time.Time) Reason {
 	}
 }
 
-// Stop removes o from all its Lists.
+// Stop removes o from the Lists that were passed to Watch.
 func (o *Operation) Stop() {
 	for i := range o.watches {
-		o.watches[i].unlink()
-		o.watches[i] = watch{}
+		o.watches[i].Stop()
+		o.watches[i] = Watch{}
 	}
 	o.watches = o.watches[:0]
-}
-
-func (w *watch) unlink() {
-	w.list.mu.Lock()
-	defer w.list.mu.Unlock()
-	if w.prev != nil {
-		w.prev.next = w.next
-	} else {
-		w.list.mu.head = w.next
-	}
-	if w.next != nil {
-		w.next.prev = w.prev
-	}
-	w.list.count.Add(-1)
 }

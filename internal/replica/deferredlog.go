@@ -32,6 +32,7 @@ func (p *Partition) createDeferred(now time.Time) *commitlog.Log {
 		return p.log.Load()
 	}
 	p.enterEpoch(log, p.state.Load())
+	log.Observe((*logObserver)(p))
 	if p.log.CompareAndSwap(nil, log) {
 		p.enterEpoch(log, p.state.Load()) // the state may have changed while the log was nil
 		if notify := p.topic.manager.o.OnLateLog; notify != nil {

@@ -91,7 +91,7 @@ func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leader
 
 // truncate removes records from the follower's log. The caller must hold p.follows.
 func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
-	defer p.fetches.WakeAll() // consumers may be waiting on this follower at a removed offset
+	defer p.wakeFetches() // the leader epochs can change without the offsets
 	if log.Size() == 0 && !t.Lost {
 		t.Reason = discard.Derived
 	}

@@ -17,9 +17,11 @@
 //
 // # Fetch
 //
-//	Manager.Fetch -> read every partition, each from one snapshot of its log
+//	Manager.Fetch -> watch and read each partition, from one snapshot of its log
 //	              -> for a follower: record its log end offset, update the ISR and the high watermark
-//	              -> below MinBytes: watch the partitions, read again, wait, and repeat
+//	              -> below MinBytes: wait, read again, and repeat
+//
+// Manager.FetchSession does the same for only those partitions of a session that have changed (idle.go).
 //
 // # Replication
 //

@@ -20,7 +20,7 @@ const replicaWait = 30 * time.Second
 var ErrAwaitsOldest = errors.New("the oldest segments are missing, and another replica may still supply them")
 
 // EarliestOffset returns the first offset for consumers. That is the log start offset, or the end of the missing oldest segments.
-// While a repair may restore those, it returns their end together with ErrAwaitsOldest. It takes no lock and does no I/O.
+// While a repair may restore those, it returns their end together with ErrAwaitsOldest. It never waits for the disk.
 func (p *Partition) EarliestOffset(log *commitlog.Log) (int64, error) {
 	o := log.Offsets()
 	end, repairable := o.LogStart, false
@@ -38,11 +38,18 @@ func (p *Partition) EarliestOffset(log *commitlog.Log) (int64, error) {
 	case repairable:
 		return end, ErrAwaitsOldest
 	case end == o.LogStart:
-		p.skipsBelow.Store(0)
+		p.skipBelow(0)
 	default:
-		p.skipsBelow.Store(end)
+		p.skipBelow(end)
 	}
 	return min(end, o.HighWatermark), nil
+}
+
+func (p *Partition) skipBelow(offset int64) {
+	if p.skipsBelow.Load() != offset {
+		p.skipsBelow.Store(offset)
+		p.markChanged()
+	}
 }
 
 // mayBeRepaired reports whether it is worth waiting for another replica to supply a missing segment.
@@ -70,7 +77,7 @@ func (p *Partition) requestEarliest(log *commitlog.Log) (int64, error) {
 func (p *Partition) reviewEarliest() {
 	if log, _, err := p.hosted(); err == nil {
 		if _, err := p.EarliestOffset(log); err == nil {
-			p.fetches.WakeAll()
+			p.wakeFetches()
 		}
 	}
 }

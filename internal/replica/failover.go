@@ -199,7 +199,7 @@ func (m *Manager) brokersChanged(d *metadata.Delta) {
 func (p *Partition) recheckWatermarks() {
 	p.mu.RLock()
 	if log, s, err := p.leading(NoEpoch); err == nil {
-		if o := log.Offsets(); o.HighWatermark < o.End { // advance would wake the follower fetches of an idle partition
+		if o := log.Offsets(); o.HighWatermark < o.End {
 			p.advance(log, s)
 		}
 	}

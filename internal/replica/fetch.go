@@ -1,12 +1,11 @@
 package replica
 
 import (
-	"context"
 	"errors"
-	"math"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/purgatory"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
@@ -37,11 +36,11 @@ type FetchRequest struct {
 
 	// Gate, if not nil, can reject a partition with an error, whether or not the partition is hosted here.
 	Gate interface{ Admit(*FetchPartition) error }
+	// Access is what the decisions of Gate depend on. A session does not ask Gate about its idle partitions while it is unchanged.
+	Access acl.Basis
 
-	wakeups     *wakeups // of a follower's session; a wakeup of an idle partition ends the wait
-	waited      bool     // the request has waited, and is read again because of such a wakeup
-	sessionSize int      // the partitions in a follower's session, including idle ones
-	last        *Topic   // the topic found last, which the next partition or fetch probably needs too
+	session *Session // nil for a fetch without one
+	last    *Topic   // the topic found last, which the next partition or fetch probably needs too
 
 	awaitsRemote bool // in the last read, a partition had to wait for tiered storage
 	awaitsScan   bool // in the last read, a partition had to wait for a scan
@@ -53,9 +52,6 @@ type FetchRequest struct {
 func (r *FetchRequest) Reset() { *r = FetchRequest{last: r.last} }
 
 func (r *FetchRequest) isInterrupted() bool { return r.Interrupt != nil && r.Interrupt.Due() }
-
-// WakeFetches makes all waiting fetches read their partitions and check their Interrupt.
-func (m *Manager) WakeFetches() { m.Partitions(func(p *Partition) { p.fetches.WakeAll() }) }
 
 // A Follower is a broker that fetches.
 type Follower struct {
@@ -69,18 +65,20 @@ type FetchPartition struct {
 	TopicID uuid.UUID // zero if Name is set
 	Index   int32
 
+	DiskFull         bool // see FollowerFetch.DiskFull
 	Offset           int64
 	LogStart         int64 // of a follower
 	LeaderEpoch      int32 // the client's current leader epoch, or NoEpoch
 	LastFetchedEpoch int32 // of the record before Offset, or -1
 	MaxBytes         int
-	DiskFull         bool // see FollowerFetch.DiskFull
+
+	session sessionEntry
 
 	Result FetchResult
 
 	partition  *Partition // if nil, unresolved is the error
 	unresolved error
-	session    sessionLinks
+	watch      purgatory.Watch
 }
 
 // Partition returns the partition that was read, or nil if it was not found.
@@ -119,85 +117,6 @@ func (r *FetchResult) CorruptEnd() int64 {
 	return corrupt.End
 }
 
-// Fetch reads the partitions in order. If they have less than MinBytes, it waits until they have enough, one of them
-// returns an error, MaxWait passes or ctx is done. It stores the results in the elements of parts. The caller owns
-// their slices.
-func (m *Manager) Fetch(ctx context.Context, req *FetchRequest, parts []*FetchPartition) error {
-	if req.Follower == nil {
-		err := m.fetch(ctx, req, parts)
-		if req.awaitsScan && !req.longPolls() {
-			failAwaitedScans(parts)
-		}
-		return err
-	}
-	m.followerFetchMs.Store(m.nowMs())
-	req.prefetches.enabled = req.MinBytes > 0 && (len(parts) > 1 || req.sessionSize > 1)
-	if debt := m.leaderQuota.Debt(); debt > 0 {
-		req.MaxWait = min(req.MaxWait, debt, throttleRecheck) // throttled partitions may be readable by then
-	}
-	err := m.fetch(ctx, req, parts)
-	m.chargeLeaderQuota(req.Follower.ID, parts)
-	return err
-}
-
-func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPartition) error {
-	for _, f := range parts {
-		m.resolve(req, f)
-		if req.Gate == nil {
-			continue
-		}
-		if err := req.Gate.Admit(f); err != nil {
-			f.partition, f.unresolved = nil, err
-		}
-	}
-	if req.Follower == nil {
-		awaitElections(ctx, parts)
-	}
-	unfencings := m.unfencings.Load()
-	bytes, respond := read(req, parts, true)
-	wait := m.waitOf(req, bytes)
-	if respond || req.hasEnough(bytes) || req.isInterrupted() || wait <= 0 || len(parts) == 0 && req.wakeups == nil {
-		return nil
-	}
-	if req.Output != nil {
-		if err := req.Output.Flush(); err != nil {
-			Release(parts)
-			return err
-		}
-	}
-	m.delayedFetches.Add(1)
-	defer m.delayedFetches.Add(-1)
-	deadline := time.Now().Add(wait)
-	op := m.operations.Get().(*purgatory.Operation)
-	op.Start(len(parts) + 1)
-	if req.Follower != nil {
-		op.ExpectOffset(math.MaxInt64) // see wakeWatermarks
-	}
-	if req.wakeups != nil {
-		op.Watch(&req.wakeups.alarm)
-	}
-	for _, p := range parts {
-		op.Watch(&p.partition.fetches)
-	}
-	defer m.operations.Put(op)
-	defer op.Stop()
-	for reason := purgatory.Signalled; ; {
-		Release(parts)
-		bytes, respond = read(req, parts, false)
-		if req.awaitsRemote && reason == purgatory.Expired {
-			m.o.RemoteReader.Stats.ExpiredFetches.Add(1)
-		}
-		if respond || req.hasEnough(bytes) || req.isInterrupted() || reason != purgatory.Signalled || req.wakeups.any() {
-			return nil
-		}
-		if req.Follower != nil && m.unfencings.Load() != unfencings {
-			return nil // the follower's next fetch may add it to the ISR
-		}
-		op.Expect(int64(req.MinBytes - bytes))
-		reason = op.Wait(ctx, deadline)
-	}
-}
-
 // resolve looks up f's partition, unless it is already resolved and still hosted.
 func (m *Manager) resolve(req *FetchRequest, f *FetchPartition) {
 	if f.partition != nil && !f.partition.State().Removed {
@@ -210,7 +129,7 @@ func (m *Manager) resolve(req *FetchRequest, f *FetchPartition) {
 	}
 	f.partition, f.unresolved = nil, nil
 	if t != nil {
-		f.session.known = t.Name
+		f.session.resolvedAs(t)
 		f.partition = t.Partition(f.Index)
 	}
 	if f.partition == nil {
@@ -238,11 +157,12 @@ func (m *Manager) unresolved(f *FetchPartition) error {
 		return m.Missing(f.Name, f.Index)
 	}
 	err := m.MissingID(f.TopicID, f.Index)
-	if err != ErrUnknownTopicID || f.session.known == "" {
+	known := f.session.knownName()
+	if err != ErrUnknownTopicID || known == "" {
 		return err
 	}
 	// The session saw the topic, so it was deleted.
-	if m.Image().Topic(f.session.known) != nil {
+	if m.Image().Topic(known) != nil {
 		return ErrInconsistentTopicID
 	}
 	return ErrUnknownTopicOrPartition
@@ -273,11 +193,11 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, re
 		} else {
 			p.partition.fetch(p, req, min(max(p.MaxBytes, 0), max(left, 0)), segment.FirstBatch(bytes == 0))
 			if first && req.Follower != nil {
-				p.recordPosition(*req.Follower, req.waited)
+				p.recordPosition(*req.Follower)
 			}
 		}
 		r := &p.Result
-		respond = respond || r.Err != nil || r.Diverging || r.Redirected || req.wakeups != nil && p.startMoved()
+		respond = respond || r.Err != nil || r.Diverging || r.Redirected || req.Follower != nil && req.session != nil && p.startMoved()
 		n := r.Read.Slice.Size()
 		respond = respond || segment.SliceInMemory(r.Read.Slice) // waiting would add nothing to a remote segment
 		bytes += n
@@ -296,7 +216,7 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, re
 }
 
 // recordPosition records the follower's position with the partition, unless the read failed or found a divergence.
-func (f *FetchPartition) recordPosition(from Follower, waited bool) {
+func (f *FetchPartition) recordPosition(from Follower) {
 	r := &f.Result
 	var end int64
 	switch {
@@ -307,7 +227,7 @@ func (f *FetchPartition) recordPosition(from Follower, waited bool) {
 	default:
 		return
 	}
-	fetch := FollowerFetch{Follower: from, Offset: f.Offset, LogStart: f.LogStart, Waited: waited, DiskFull: f.DiskFull}
+	fetch := FollowerFetch{Follower: from, Offset: f.Offset, LogStart: f.LogStart, DiskFull: f.DiskFull, idle: f.session.follower}
 	if err := f.partition.onFollowerFetch(fetch, f.LeaderEpoch, end); err != nil {
 		r.Read.Slice.Release()
 		*r = FetchResult{Err: err}

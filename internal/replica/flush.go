@@ -107,7 +107,7 @@ func (p *Partition) commitFlushed() {
 	moved := err == nil && p.advance(log, s)
 	p.mu.RUnlock()
 	if moved {
-		p.wakeWatermarks()
+		p.wakeProduces()
 	}
 }
 

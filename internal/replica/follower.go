@@ -134,18 +134,14 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 		}
 		o := log.Offsets()
 		w := p.fullView(log, o)
-		moved := log.IncrementHighWatermark(FollowerHighWatermark(a.HighWatermark, &w))
+		log.IncrementHighWatermark(FollowerHighWatermark(a.HighWatermark, &w))
 		w.HW = log.Offsets().HighWatermark
 		start := FollowerLogStart(a.LogStart, &w)
 		_, full := errors.AsType[*commitlog.DiskFullError](err) // the deletion is the remedy
 		if (err == nil || full) && start > w.LogStart && !p.keepsFront(f, a.LogStart) {
 			err = errors.Join(err, log.IncrementLogStart(start))
-			moved = true
 		}
 		f.setPosition(o.End, log.LatestEpoch())
-		if moved {
-			p.fetches.WakeAll()
-		}
 		return err
 	})
 }

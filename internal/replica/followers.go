@@ -23,7 +23,8 @@ type ReplicaState struct {
 	LogEnd   int64 // -1 if unknown
 
 	// CaughtUpMs is the latest time up to which the follower is known to have all of the leader's records. It is 0 if
-	// there is no such time, or if the follower is stuck on a full disk.
+	// there is no such time, or if the follower is stuck on a full disk. It lacks the fetches that have skipped the
+	// partition; see lastCaughtUpMs.
 	CaughtUpMs int64
 	// The leader's log end offset at the follower's last fetch, and the time of that fetch.
 	fetchEnd int64
@@ -33,8 +34,8 @@ type ReplicaState struct {
 
 	BrokerEpoch int64 // from the follower's last fetch
 
-	idle     *FetchPartition // its fetch session's entry while the partition is idle, or nil; see idle.go
-	prefetch *prefetch       // the latest one for this follower, or nil; see prefetch.go
+	idle     *idleFollower // of the last fetch, if that was in a session and at the log end
+	prefetch *prefetch     // the latest one for this follower, or nil; see prefetch.go
 }
 
 // Special broker epochs.
@@ -54,10 +55,10 @@ type FollowerFetch struct {
 	Offset   int64 // the fetch offset, which is the follower's log end offset
 	LogStart int64
 
-	// Waited means that the request has been waiting at the leader. The follower may have abandoned it and sent a later one.
-	Waited bool
 	// DiskFull means that the follower has failed to append the records at Offset for lack of space.
 	DiskFull bool
+
+	idle *idleFollower // nil for a fetch without a session
 }
 
 // stuck reports whether the follower cannot append, and has no record left that it could help to commit. Waiting
@@ -100,11 +101,12 @@ func (s *PartitionState) Fetched(f FollowerFetch, v *View) (changed bool, err er
 	if b := v.Brokers.Broker(f.ID); f.BrokerEpoch != NoBrokerEpoch && b != nil && !b.Fenced && f.BrokerEpoch < b.Epoch {
 		return false, ErrNotLeaderOrFollower
 	}
+	r.CaughtUpMs, r.idle = r.lastCaughtUpMs(), nil
 	switch {
 	case f.stuck(v):
 		r.CaughtUpMs = 0
 	case f.Offset >= v.End:
-		r.CaughtUpMs = max(r.CaughtUpMs, v.NowMs)
+		r.CaughtUpMs, r.idle = max(r.CaughtUpMs, v.NowMs), f.idle
 	case f.Offset >= r.fetchEnd: // it has caught up to the leader's log end as of its previous fetch
 		r.CaughtUpMs = max(r.CaughtUpMs, r.fetchMs)
 	}
@@ -117,10 +119,13 @@ func (s *PartitionState) Fetched(f FollowerFetch, v *View) (changed bool, err er
 	return changed, nil
 }
 
+// lastCaughtUpMs is CaughtUpMs, including the fetches that have skipped the partition because it was idle.
+func (r *ReplicaState) lastCaughtUpMs() int64 { return max(r.CaughtUpMs, r.idle.lastFetchMs()) }
+
 // caughtUp reports whether a follower is close enough to the leader to be in sync. A follower that has all records is
 // in sync, however long ago it fetched (KAFKA-7152).
 func (r *ReplicaState) caughtUp(v *View) bool {
-	return r.LogEnd == v.End || v.NowMs-r.CaughtUpMs <= v.LagTimeMaxMs
+	return r.LogEnd == v.End || v.NowMs-r.lastCaughtUpMs() <= v.LagTimeMaxMs
 }
 
 // eligible reports whether a follower may join the ISR. Its broker must be unfenced, not shutting down (KIP-841) and
@@ -137,7 +142,7 @@ func (s *PartitionState) minLogEnd(v *View) int64 {
 	l, isr, end := s.leadership, s.MaximalISR(), v.End
 	for i := range l.followers {
 		r := &l.followers[i]
-		if slices.Contains(isr, r.ID) || r.caughtUp(v) && r.CaughtUpMs >= r.interruptedMs && s.eligible(r, v.Brokers) {
+		if slices.Contains(isr, r.ID) || r.caughtUp(v) && r.lastCaughtUpMs() >= r.interruptedMs && s.eligible(r, v.Brokers) {
 			end = min(end, r.LogEnd)
 		}
 	}
@@ -209,7 +214,7 @@ func (s *PartitionState) lead(next *PartitionState, local int32, v *View) *leade
 // enterEpoch resets a follower's timers for a new leader epoch. An in-sync follower gets replica.lag.time.max.ms to
 // fetch. Any other follower does not hold back the high watermark, and can join the ISR only after a fetch.
 func (r *ReplicaState) enterEpoch(led, inSync bool, v *View) {
-	r.CaughtUpMs, r.fetchMs, r.fetchEnd = 0, 0, -1
+	r.CaughtUpMs, r.fetchMs, r.fetchEnd, r.idle = 0, 0, -1, nil
 	if led {
 		r.fetchEnd = v.End
 	}
@@ -222,11 +227,14 @@ func (r *ReplicaState) enterEpoch(led, inSync bool, v *View) {
 }
 
 // Followers returns what the leader has learned about its followers from their fetches. It is empty on other brokers.
-func (p *Partition) Followers() []ReplicaState {
+func (p *Partition) Followers() (list []ReplicaState) {
 	p.followers.Lock()
 	defer p.followers.Unlock()
 	if s := p.State(); s.leadership != nil {
-		return slices.Clone(s.leadership.followers)
+		for _, r := range s.leadership.followers {
+			r.CaughtUpMs = r.lastCaughtUpMs()
+			list = append(list, r)
+		}
 	}
-	return nil
+	return list
 }

@@ -36,7 +36,7 @@ func (p *Partition) giveUp(ctx context.Context, first, end int64) error {
 	for _, d := range slices.Backward(remaining()) { // a repair keeps the base offset of only the first part of a segment
 		from, to := max(d.First, first), min(d.End, end)
 		if o := log.Offsets(); from <= o.LogStart && to <= o.HighWatermark {
-			err = p.raiseLogStart(log, to)
+			err = log.IncrementLogStart(to)
 		} else if err = checkNoMarkerIn(ctx, log, from, to); err == nil {
 			err = m.o.Logs.Repair(p.ID(), d.Segment, emptyBatches(log, from, to))
 		}

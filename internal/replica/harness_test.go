@@ -429,10 +429,10 @@ func (l *callLeader) Fetch(ctx context.Context, q *LeaderFetch) (*LeaderResponse
 	if err != nil {
 		return &LeaderResponse{Err: err}, nil
 	}
-	refs := s.Append(nil)
 	follower := q.Follower
 	req := &FetchRequest{MaxWait: q.MaxWait, MinBytes: q.MinBytes, MaxBytes: q.MaxBytes, Isolation: commitlog.ReadLogEnd, Follower: &follower}
-	if err := to.Manager.Fetch(ctx, req, refs); err != nil {
+	refs, err := to.Manager.FetchSession(ctx, req, s, nil)
+	if err != nil {
 		return nil, err
 	}
 	a := &LeaderResponse{}

@@ -79,7 +79,7 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 		if p.superseded = m.mayBeSuperseded(log, mp); p.superseded {
 			return p, fmt.Errorf("%v: %w", id, errSuperseded)
 		}
-		p.log.Store(log)
+		p.setLog(log)
 		p.stopIfAhead(log, mp)
 		return p, nil
 	}
@@ -92,7 +92,7 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 	log, err := create()
 	switch fault := vfs.FaultOf(err); {
 	case err == nil:
-		p.log.Store(log)
+		p.setLog(log)
 	case fault == vfs.ProcessFault || fault == vfs.SpaceFault:
 		p.deferred = &deferredLog{create: create}
 	case m.isOnlyReplicaWithoutDisk(mp):
@@ -124,7 +124,7 @@ func (m *Manager) hostOnNewDisk(p *Partition, mp *metadata.Partition) error {
 	}
 	log, err := m.o.Logs.Create(p.ID(), p.TopicID(), m.o.LogConfig(p.topic.Name), dir, false)
 	if err == nil {
-		p.log.Store(log)
+		p.setLog(log)
 	}
 	return err
 }

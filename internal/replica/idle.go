@@ -1,133 +1,136 @@
 package replica
 
 import (
-	"context"
+	"math"
 	"slices"
-	"sync"
-	"time"
+	"sync/atomic"
 
-	"github.com/gregor-kafka/gregor/internal/purgatory"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 )
 
-// A follower's session can have thousands of partitions, of which only a few change between fetches. Once a follower
-// has all records and watermarks of a partition, the leader marks the partition idle and unlinks it from the session's
-// list. Any change to the partition wakes it. The cost of a fetch therefore depends only on the active partitions.
+// A session can have thousands of partitions, of which only a few change between fetches. A partition is idle while the client has
+// all of its records and watermarks, and fetches skip it. It becomes active when it wakes the session (wakeups.go), when the
+// client changes its position, and when the terms of the fetch change.
 
-// idleMax limits how long a partition stays idle. The periodic read notices changes that wake no partition, such as
-// retention and disk failures, and records that the follower is still fetching.
-const idleMax = 5 * time.Second
+// idleCountIntervalMs is how often a session adds the fetches that have skipped partitions to FetchRequests.
+const idleCountIntervalMs = 5000
 
-// wakeups queues the idle partitions of a session that must be read again. It is safe for concurrent use.
-type wakeups struct {
-	alarm purgatory.List
-	mu    sync.Mutex
-	list  []*FetchPartition
+// fetchTerms are the parameters of a request on which the result of an idle partition depends.
+type fetchTerms struct {
+	isolation                    commitlog.Isolation
+	follower                     Follower
+	access                       acl.Basis
+	gated, anyReplica, keepsCopy bool
 }
 
-func (r *wakeups) add(f *FetchPartition) {
-	r.mu.Lock()
-	r.list = append(r.list, f)
-	r.mu.Unlock()
-	r.alarm.WakeAll()
-}
-
-// any reports whether a partition is queued. It returns false if r is nil.
-func (r *wakeups) any() bool {
-	if r == nil {
-		return false
+// begin selects the partitions that a request must read first. nowMs must be from before the call.
+func (s *Session) begin(req *FetchRequest, nowMs int64) {
+	terms := fetchTerms{isolation: req.Isolation, access: req.Access, gated: req.Gate != nil, anyReplica: req.AnyReplica, keepsCopy: req.Copies}
+	if req.Follower != nil {
+		terms.follower = *req.Follower
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.list) > 0
+	if terms != s.terms || string(req.Rack) != s.rack {
+		s.terms, s.rack = terms, string(req.Rack)
+		s.activateAll()
+	}
+	s.collect()
+	s.lastFetchMs.Store(nowMs)
+	if nowMs-s.countedMs >= idleCountIntervalMs {
+		s.countedMs = nowMs
+		for t := range s.topics {
+			t.addIdle(0)
+		}
+	}
 }
 
-// markActive puts an idle partition back into the session's list.
-func (s *Session) markActive(f *FetchPartition) {
+func (s *Session) activateAll() {
+	for f := range s.partitions {
+		s.activate(f)
+	}
+	s.collect()
+}
+
+func (set *fetchSet) activate(f *FetchPartition) {
 	if f.session.idle {
-		f.session.idle = false
-		s.push(f)
+		f.session.setIdle(false)
+		set.active, set.unsorted = append(set.active, f), true
 	}
 }
 
-func (s *Session) activateWoken() {
-	s.wakeups.mu.Lock()
-	defer s.wakeups.mu.Unlock()
-	for _, f := range s.wakeups.list {
-		s.markActive(f)
-	}
-	s.wakeups.list = s.wakeups.list[:0]
+// end drops the results of a request, and makes the partitions idle for which the next request would find nothing new.
+func (s *Session) end() {
+	s.fetches++
+	s.active = slices.DeleteFunc(s.active, func(f *FetchPartition) bool {
+		if s.mayIdle(f) {
+			f.session.setIdle(true)
+		}
+		f.Result = FetchResult{}
+		return f.session.idle || f.session.topic == nil
+	})
 }
 
-// FetchIncremental is Fetch for a follower's incremental fetch. It appends the partitions that it has read to list[:0].
-func (m *Manager) FetchIncremental(ctx context.Context, req *FetchRequest, s *Session, list []*FetchPartition) ([]*FetchPartition, error) {
-	now := time.Now()
-	if now.Sub(s.lastFullRead) > min(idleMax, time.Duration(m.o.LagTimeMaxMs)*time.Millisecond/6) {
-		s.lastFullRead = now
-		for _, t := range s.byID {
-			for _, f := range t.parts {
-				s.markActive(f)
-			}
-		}
-	}
-	req.wakeups, req.waited, req.sessionSize = &s.wakeups, false, s.Len()
-	for deadline := now.Add(req.MaxWait); ; req.MaxWait = time.Until(deadline) {
-		s.activateWoken()
-		list = s.Append(list[:0])
-		if err := m.Fetch(ctx, req, list); err != nil {
-			return list, err
-		}
-		if req.MaxWait <= 0 || !s.wakeups.any() || slices.ContainsFunc(list, func(f *FetchPartition) bool { return f.isUrgent() || f.startMoved() }) {
-			break
-		}
-		Release(list)
-		req.waited = true
-	}
-	for _, f := range list {
-		if s.useIDs && !f.Changed() && f.partition.markIdle(f, req.Follower.ID) {
-			f.session.idle = true
-			s.unlink(f)
-		}
-	}
-	return list, nil
-}
-
-// markIdle reports whether the follower is in sync and has all records and watermarks. If so, it arranges for f to be
-// woken when the partition changes.
-func (p *Partition) markIdle(f *FetchPartition, follower int32) bool {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	p.followers.Lock()
-	defer p.followers.Unlock()
-	s, o := p.State(), p.log.Load().Offsets()
-	r := s.follower(follower)
-	if r == nil || s.LeaderEpoch != f.LeaderEpoch || !slices.Contains(s.ISR, follower) || o.LogStart != f.session.logStart ||
-		o.End != f.Offset || o.End != r.LogEnd || o.End != f.session.highWatermark {
+func (s *Session) mayIdle(f *FetchPartition) bool {
+	o := f.Result.Read.Offsets
+	if o == nil || f.Changed() || f.Offset < o.Limit(s.terms.isolation) {
 		return false
 	}
-	if r.idle != f {
-		r.wakeIdle() // the entry of an earlier session
+	if s.terms.isolation != commitlog.ReadLogEnd {
+		return true
 	}
-	r.idle = f
-	return true
+	return o.HighWatermark == o.End && f.partition.knowsPosition(s.terms.follower.ID, f)
 }
 
-func (r *ReplicaState) wakeIdle() {
-	if f := r.idle; f != nil {
-		r.idle = nil
-		f.session.topic.wakeups.add(f)
+// knowsPosition reports whether a follower is in sync, and its recorded position is from f.
+func (p *Partition) knowsPosition(follower int32, f *FetchPartition) bool {
+	p.progress.Lock()
+	defer p.progress.Unlock()
+	s := p.State()
+	r := s.follower(follower)
+	return r != nil && r.idle != nil && r.idle == f.session.follower && r.LogEnd == f.Offset && slices.Contains(s.ISR, follower)
+}
+
+func (e *sessionEntry) setIdle(idle bool) {
+	e.idle = idle
+	e.follower.setIdle(idle)
+	if idle {
+		e.topic.addIdle(1)
+	} else {
+		e.topic.addIdle(-1)
 	}
 }
 
-func (p *Partition) wakeIdle() {
-	p.followers.Lock()
-	defer p.followers.Unlock()
-	p.wakeIdleLocked()
+// addIdle changes the number of idle partitions, after counting the fetches that have skipped them so far.
+func (t *sessionTopic) addIdle(n int) {
+	if skipped := t.idle * int(t.session.fetches-t.counted); skipped > 0 {
+		t.hosted.StatsOf(t.session.ID).Add(FetchRequests, skipped) // the ID only spreads the sessions over the counters
+	}
+	t.idle, t.counted = t.idle+n, t.session.fetches
 }
 
-func (p *Partition) wakeIdleLocked() {
-	if s := p.State(); s != nil && s.leadership != nil {
-		for i := range s.leadership.followers {
-			s.leadership.followers[i].wakeIdle()
-		}
+// An idleFollower tells a partition's leader about the fetches that have skipped the partition. The follower was caught up at each
+// of them. Without that knowledge, the first record after a long pause would make it look as if it had lagged all the time.
+type idleFollower struct {
+	sessionMs *atomic.Int64 // Session.lastFetchMs
+	endedMs   atomic.Int64  // its value when the partition became active, or stillIdle
+}
+
+const stillIdle = math.MaxInt64
+
+func (f *idleFollower) setIdle(idle bool) {
+	switch {
+	case f == nil:
+	case idle:
+		f.endedMs.Store(stillIdle)
+	default:
+		f.endedMs.Store(f.sessionMs.Load())
 	}
+}
+
+// lastFetchMs returns the time of the last fetch for which the partition was idle, or 0. f may be nil.
+func (f *idleFollower) lastFetchMs() int64 {
+	if f == nil {
+		return 0
+	}
+	return min(f.sessionMs.Load(), f.endedMs.Load())
 }

@@ -17,7 +17,7 @@ func (p *Partition) onFollowerFetch(f FollowerFetch, epoch int32, end int64) err
 	moved := (changed || f.Offset > log.Offsets().HighWatermark) && p.advance(log, s)
 	p.mu.RUnlock()
 	if low || moved {
-		p.wakeWatermarks()
+		p.wakeProduces()
 	}
 	p.alter(c)
 	return err
@@ -28,8 +28,8 @@ func (p *Partition) onFollowerFetch(f FollowerFetch, epoch int32, end int64) err
 func (p *Partition) recordFetch(log *commitlog.Log, s *PartitionState, f FollowerFetch, end int64) (low, changed bool, c *ISRChange, err error) {
 	p.followers.Lock()
 	defer p.followers.Unlock()
-	if r := s.follower(f.ID); f.Waited && r != nil && r.LogEnd > f.Offset {
-		return false, false, nil, nil // the old position would hold back the high watermark until the next fetch
+	if r := s.follower(f.ID); r != nil && (r.idle != nil && r.idle != f.idle || r.LogEnd != f.Offset && p.topic.manager.o.RackAware) {
+		defer p.markChanged() // another session must record its position again, or the preferred replica may change
 	}
 	v := p.view(s, log, log.Offsets())
 	before := s.LowWatermark(&v)
@@ -83,7 +83,7 @@ func (m *Manager) ShrinkISRs() {
 	m.Partitions(func(p *Partition) {
 		c, moved := p.shrink()
 		if moved {
-			p.wakeAll()
+			p.wakeProduces()
 		}
 		p.alter(c)
 	})
@@ -98,7 +98,7 @@ func (p *Partition) shrink() (c *ISRChange, moved bool) {
 	if err != nil || s.leadership == nil {
 		return nil, false
 	}
-	if o := log.Offsets(); o.HighWatermark < o.End { // advance would wake the follower fetches of an idle partition
+	if o := log.Offsets(); o.HighWatermark < o.End {
 		moved = p.advance(log, s)
 	}
 	p.followers.Lock()

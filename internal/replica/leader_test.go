@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"runtime"
@@ -400,13 +401,12 @@ func TestFetchOfADeletedTopicID(t *testing.T) {
 	b := newTestManager(t, nil)
 	one := []int32{testNode}
 	b.create("t", 1, testNode, one, one)
-	f := &FetchPartition{TopicID: topicID(1), LeaderEpoch: NoEpoch, LastFetchedEpoch: -1}
+	s := NewSessions(SessionOptions{Slots: 1}).Open([]FetchPartition{{TopicID: topicID(1), LeaderEpoch: NoEpoch, LastFetchedEpoch: -1}}, true, false)
 	fetch := func(want error) {
 		t.Helper()
-		if err := b.Fetch(t.Context(), &FetchRequest{MaxBytes: 1000}, []*FetchPartition{f}); err != nil {
-			t.Fatal(err)
-		}
-		wantError(t, f.Result.Err, want)
+		list, err := b.FetchSession(t.Context(), &FetchRequest{MaxBytes: 1000}, s, nil)
+		wantError(t, err, nil)
+		wantError(t, list[0].Result.Err, want)
 	}
 	fetch(nil)
 	gone := metadata.NewRemoveTopicRecord()
@@ -420,9 +420,21 @@ func TestFetchOfADeletedTopicID(t *testing.T) {
 // A follower abandons a waiting fetch when it gets another partition. The abandoned request can be read again after the next one.
 func TestAbandonedFetchKeepsTheLaterPosition(t *testing.T) {
 	b, p, _ := led(t, testNode, 2, 3)
+	abandoned, end := context.WithCancel(t.Context())
+	done := make(chan error)
+	go func() {
+		parts := []*FetchPartition{&fetchOf("t")[0]}
+		defer Release(parts)
+		req := &FetchRequest{MaxWait: time.Hour, MinBytes: 1 << 20, Isolation: commitlog.ReadLogEnd, Follower: &Follower{2, NoBrokerEpoch}}
+		done <- b.Fetch(abandoned, req, parts)
+	}()
+	for p.Waiting() == 0 {
+		runtime.Gosched()
+	}
 	mustAppend(t, p, "a", "b")
 	b.follow(2, 2, nil)
-	b.follow(2, 0, func(r *FetchRequest, _ *FetchPartition) { r.waited = true })
+	end()
+	wantError(t, <-done, nil)
 	b.follow(3, 2, nil)
 	wantHighWatermark(t, p, 2)
 

@@ -133,22 +133,10 @@ func (p *Partition) BeginDeleteRecords(offset int64) (int64, error) {
 	if offset < 0 || offset > hw {
 		return -1, fmt.Errorf("%w: offset %d is not between 0 and the high watermark %d", commitlog.ErrOffsetOutOfRange, offset, hw)
 	}
-	if err := p.raiseLogStart(log, offset); err != nil {
+	if err := log.IncrementLogStart(offset); err != nil {
 		return -1, err
 	}
 	return offset, nil
-}
-
-// raiseLogStart raises the leader's log start offset, and wakes the followers' fetches.
-func (p *Partition) raiseLogStart(log *commitlog.Log, offset int64) error {
-	if err := log.IncrementLogStart(offset); err != nil {
-		return err
-	}
-	p.mu.RLock()
-	p.wakeIdle()
-	p.mu.RUnlock()
-	p.fetches.WakeAll()
-	return nil
 }
 
 // AwaitDeleted waits until all live replicas start at offset or later, and returns the low watermark: the smallest of their log

@@ -122,7 +122,6 @@ func (p *Partition) followersBeyond(s *PartitionState, end int64, forget bool) (
 	}
 	p.followers.Lock()
 	defer p.followers.Unlock()
-	p.wakeIdleLocked()
 	for i := range s.leadership.followers {
 		r := &s.leadership.followers[i]
 		if forget {

@@ -330,7 +330,7 @@ func (p *Partition) publishMirrored(log *commitlog.Log, s *PartitionState, offse
 	p.mu.RLock()
 	p.advance(log, s)
 	p.mu.RUnlock()
-	p.wakeAll()
+	p.wakeProduces()
 }
 
 // restartMirrored handles a source that does not have the fetch offset. cause is the error of the fetch. Corruption is skipped

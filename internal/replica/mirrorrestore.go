@@ -38,7 +38,7 @@ func (p *Partition) AppendRestored(ctx context.Context, b *mirroring.Batches) (e
 	return end, p.asIdleMirror(NoEpoch, func(log *commitlog.Log, _ *PartitionState) error {
 		o := log.Offsets()
 		if o.LogStart < b.LogStart && b.LogStart <= o.HighWatermark { // it lies inside the first batch
-			return p.raiseLogStart(log, b.LogStart)
+			return log.IncrementLogStart(b.LogStart)
 		}
 		return nil
 	})

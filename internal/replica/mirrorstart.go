@@ -105,5 +105,5 @@ func (p *Partition) FollowSourceStart(limit int64) error {
 	if !status.Verified || start <= o.LogStart || !p.topic.manager.MayExpire(p.ID().Topic) {
 		return nil
 	}
-	return p.raiseLogStart(log, start)
+	return log.IncrementLogStart(start)
 }

@@ -5,12 +5,11 @@ import (
 	"time"
 )
 
-// commitDelayMax is how long an in-sync follower may hold back the high watermark before that counts as a fault. It
-// exceeds idleMax, because the leader records the progress of an idle follower only that often.
-const commitDelayMax = idleMax + 2*time.Second
+// commitDelayMax is how long an in-sync follower may hold back the high watermark before that counts as a fault.
+const commitDelayMax = 7 * time.Second
 
-// firstFetchDelayMax replaces commitDelayMax until a follower has fetched from a new leader. Such a follower cannot be idle,
-// and writes may already have failed for some time before the election.
+// firstFetchDelayMax replaces commitDelayMax until a follower has fetched from a new leader. Writes may already have failed
+// for some time before the election.
 const firstFetchDelayMax = 2 * time.Second
 
 // CommitObstacle says why this leader does not commit new records now, or returns "". It is also "" if the partition has
@@ -37,7 +36,7 @@ func (p *Partition) CommitObstacle() string {
 		case r == nil:
 		case !r.caughtUp(&v):
 			return fmt.Sprintf("the in-sync replica on broker %d lags by more than %v", id, commitDelayMax)
-		case r.LogEnd < 0 && v.NowMs-r.CaughtUpMs > firstFetchDelayMax.Milliseconds():
+		case r.LogEnd < 0 && v.NowMs-r.lastCaughtUpMs() > firstFetchDelayMax.Milliseconds():
 			return fmt.Sprintf("the in-sync replica on broker %d has not fetched from the new leader within %v", id, firstFetchDelayMax)
 		}
 	}

@@ -88,8 +88,8 @@ type Partition struct {
 	// read them. Unlike followers, it is never held during a wait for the disk. It is locked last.
 	progress sync.Mutex
 
-	fetches  purgatory.List // woken when readers can see more records
-	produces purgatory.List // woken when the high or low watermark advances
+	fetches  [commitlog.ReadLogEnd + 1]purgatory.List // by isolation; see wakeups.go
+	produces purgatory.List                           // woken when the high or low watermark advances
 }
 
 // ID returns the partition's topic and number.
@@ -133,9 +133,6 @@ func (p *Partition) Log() (*commitlog.Log, error) {
 	}
 	return log, nil
 }
-
-// Waiting returns the number of fetches that are waiting on the partition.
-func (p *Partition) Waiting() int { return p.fetches.Len() }
 
 // hosted is like online, but also fails while the leader waits for the end of the tier.
 func (p *Partition) hosted() (*commitlog.Log, *PartitionState, error) {
@@ -200,18 +197,11 @@ type AppendOptions struct {
 
 // Append appends a record set as the leader. It modifies set in place and does not keep it.
 func (p *Partition) Append(set []byte, o AppendOptions) (commitlog.AppendInfo, error) {
-	info, more, moved, err := p.append(set, o)
+	info, moved, err := p.append(set, o)
 	if err == nil && !info.Duplicate {
 		stats := p.Stats()
 		stats.Add(MessagesIn, info.Count)
 		stats.Add(BytesIn, len(set))
-	}
-	switch {
-	case err != nil || !more:
-	case o.Origin == record.Client:
-		p.fetches.Wake(int64(len(set)))
-	default: // a transaction marker can make more bytes readable than its own size
-		p.fetches.WakeAll()
 	}
 	if moved {
 		p.wakeProduces()
@@ -219,32 +209,31 @@ func (p *Partition) Append(set []byte, o AppendOptions) (commitlog.AppendInfo, e
 	return info, err
 }
 
-// append is Append without counters and wakeups. more reports whether readers can see new records, and moved whether
-// the high watermark has advanced.
-func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendInfo, more, moved bool, err error) {
+// append is Append without counters and wakeups. moved reports whether the high watermark has advanced.
+func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendInfo, moved bool, err error) {
 	if p.resigned(p.state.Load()) { // before the lock, which is not released while the disk hangs
-		return info, false, false, ErrNotLeaderOrFollower
+		return info, false, ErrNotLeaderOrFollower
 	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	log, s, err := p.hosted()
 	if err != nil {
-		return info, false, false, err
+		return info, false, err
 	}
 	minISR := log.MinInsyncReplicas()
 	if err := p.checkAppend(s, o, minISR); err != nil {
-		return info, false, false, err
+		return info, false, err
 	}
 	if err := p.checkConfirmed(set, &o); err != nil {
-		return info, false, false, err
+		return info, false, err
 	}
 	if err := p.forgetCopiedProducers(log, s.LeaderEpoch); err != nil {
-		return info, false, false, err
+		return info, false, err
 	}
 	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil, At: o.At, Checker: o.Checker}
 	ao.NewProducersFrom = p.firstNewProducer()
 	if info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao); err != nil {
-		return info, false, false, err
+		return info, false, err
 	}
 	if info.FlushTo > 0 && !o.AllInSync {
 		p.flushWanted.Store(true)
@@ -254,7 +243,7 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 	} else {
 		moved = ao.Commits && !info.Duplicate
 	}
-	return info, moved || s.leadership != nil, moved, nil // followers can read up to the log end
+	return info, moved, nil
 }
 
 // checkAppend decides who may write. A client that must not is told so even while too few replicas are in sync.
@@ -311,27 +300,11 @@ func (p *Partition) advance(log *commitlog.Log, s *PartitionState) bool {
 		p.followers.Lock()
 		defer p.followers.Unlock()
 		s = p.state.Load() // an ISR expansion may have been proposed meanwhile
-		p.wakeIdleLocked()
 	}
 	v := p.view(s, log, log.Offsets())
 	hw, _ := s.HighWatermark(&v)
 	hw = p.committable(log, hw, v.End)
 	return hw > v.HW && log.IncrementHighWatermark(hw)
-}
-
-func (p *Partition) wakeAll() {
-	p.fetches.WakeAll()
-	p.produces.WakeAll()
-}
-
-// wakeProduces wakes the requests whose records the high watermark has passed, and those that wait for something else.
-func (p *Partition) wakeProduces() { p.produces.Reach(p.log.Load().Offsets().HighWatermark) }
-
-// wakeWatermarks is wakeAll for a change of only the high or the low watermark. It skips the fetches of followers,
-// which wait for records and get the high watermark with their next response.
-func (p *Partition) wakeWatermarks() {
-	p.fetches.Reach(0)
-	p.wakeProduces()
 }
 
 // A Tenure identifies a period in which this broker leads a partition without interruption. In a later tenure, the
@@ -427,7 +400,6 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	p.follows.Lock()
 	defer p.follows.Unlock()
 	p.mu.Lock()
-	p.wakeIdle()
 	old := p.state.Load()
 	s := next(old)
 	if s == old {
@@ -490,10 +462,15 @@ func (p *Partition) enterEpoch(log *commitlog.Log, s *PartitionState) {
 func (p *Partition) ReplaceLog(open func() (*commitlog.Log, error)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	defer p.wakeFetches()
+	if old := p.log.Load(); old != nil {
+		old.Observe(nil) // open closes it, which must not fail the waiting fetches
+		defer func() { p.setLog(p.log.Load()) }()
+	}
 	log, err := open()
 	if log != nil {
 		p.enterEpoch(log, p.state.Load())
-		p.log.Store(log)
+		p.setLog(log)
 	}
 	return err
 }
@@ -503,7 +480,3 @@ func (p *Partition) LeaderLog() (*commitlog.Log, int32, error) {
 	log, s, err := p.leading(NoEpoch)
 	return log, s.LeaderEpoch, err
 }
-
-// WatchReads signals op whenever a waiting fetch would be woken: when readers can see more records, and when the
-// partition's state changes.
-func (p *Partition) WatchReads(op *purgatory.Operation) { op.Watch(&p.fetches) }

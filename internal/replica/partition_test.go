@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -39,7 +40,11 @@ func producerSet(t *testing.T, transactional bool, sequence int32, value string)
 func TestAppendWakesReaders(t *testing.T) {
 	f := func(name string, p *Partition, b []byte, want bool) {
 		t.Helper()
-		_, more, _, err := p.append(b, client)
+		more := false
+		op := purgatory.NewCallback(func() { more = true })
+		op.Watch(&p.fetches[commitlog.ReadLogEnd])
+		defer op.Stop()
+		_, err := p.Append(b, client)
 		if err != nil || more != want {
 			t.Errorf("%s: got more=%v, %v, want %v", name, more, err, want)
 		}

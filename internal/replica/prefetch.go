@@ -115,7 +115,7 @@ func runPrefetches(list []*prefetch, maxBytes int) {
 		f.state.Store(prefetchDone)
 	})
 	for _, f := range list {
-		f.p.fetches.WakeAll()
+		f.p.wakeFetches()
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 
 func (p *Partition) remoteSource(log *commitlog.Log) reader.Source {
 	id := remote.Partition{Topic: p.topic.Name, TopicID: p.topic.ID, Index: p.index}
-	return reader.Source{Partition: id, Log: log, Wake: p.fetches.WakeAll}
+	return reader.Source{Partition: id, Log: log, Wake: p.wakeFetches}
 }
 
 // Read reads the partition's log for a consumer, from whichever tier has the offset. It never waits. After

@@ -19,10 +19,7 @@ func (p *Partition) AdvanceLogStart(epoch int32, offset int64) (replicated int64
 		return -1, err
 	}
 	if replicated = log.Offsets().LogStart; replicated > before.LogStart {
-		p.mu.RLock()
-		p.wakeIdle()
-		p.mu.RUnlock()
-		p.wakeAll()
+		p.wakeProduces()
 	}
 	p.followers.Lock()
 	defer p.followers.Unlock()

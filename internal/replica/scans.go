@@ -125,7 +125,7 @@ func (sq *scanQueue) work() {
 	for s := sq.next(); s != nil; s = sq.next() {
 		ready, err := s.run()
 		sq.finish(s, ready, err)
-		s.p.fetches.WakeAll()
+		s.p.wakeFetches()
 	}
 }
 

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -15,9 +16,14 @@ func fetchOf(names ...string) (list []FetchPartition) {
 	return list
 }
 
+func activeOf(s *Session) []*FetchPartition {
+	s.collect()
+	return slices.Clone(s.active)
+}
+
 func order(s *Session) string {
 	var names []string
-	for _, f := range s.Append(nil) {
+	for _, f := range activeOf(s) {
 		names = append(names, string(f.Name))
 	}
 	return fmt.Sprint(names)
@@ -112,7 +118,7 @@ func TestSessionEviction(t *testing.T) {
 func TestSessionChanged(t *testing.T) {
 	c := NewSessions(SessionOptions{Slots: 1})
 	s := c.Open(fetchOf("a", "b"), false, false)
-	f := s.Append(nil)[0]
+	f := activeOf(s)[0]
 	at := func(hw, start int64) {
 		f.Result = FetchResult{Read: commitlog.ReadResult{Offsets: &commitlog.Offsets{HighWatermark: hw, LogStart: start}}}
 	}
@@ -152,7 +158,7 @@ func TestSessionTurns(t *testing.T) {
 	s := NewSessions(SessionOptions{Slots: 1}).Open(fetchOf("a", "b", "c"), false, false)
 	f := func(name string, maxBytes int, want string) {
 		t.Helper()
-		for _, p := range s.Append(nil) {
+		for _, p := range activeOf(s) {
 			p.MaxBytes, p.LeaderEpoch, p.LastFetchedEpoch = maxBytes, NoEpoch, -1
 			if string(p.Name) != name {
 				continue
@@ -192,6 +198,7 @@ func TestSessionSizes(t *testing.T) {
 		if s == nil {
 			return
 		}
+		defer c.Close(s.ID)
 		if s.ID <= 0 || c.Done(s) != s.ID {
 			t.Errorf("%d partitions: session %d", n, s.ID)
 		}
@@ -239,7 +246,7 @@ func TestSessionEvictionAge(t *testing.T) {
 // A partition without records keeps its place in the read order.
 func TestSessionKeepsTurns(t *testing.T) {
 	s := NewSessions(SessionOptions{Slots: 1}).Open(fetchOf("a", "b"), false, false)
-	f := s.Append(nil)[0]
+	f := activeOf(s)[0]
 	f.Result = FetchResult{Read: commitlog.ReadResult{Offsets: &commitlog.Offsets{HighWatermark: 5}}}
 	s.Sent(f)
 	if got := order(s); got != "[a b]" {
@@ -253,7 +260,7 @@ func TestSessionForgetsOneOfTwo(t *testing.T) {
 	s.Forget([]byte("t"), topicID(0), 0)
 	f := FetchPartition{Name: []byte("t"), Index: 1, Offset: 5}
 	s.Update(&f)
-	if list := s.Append(nil); len(list) != 1 || list[0].Offset != 5 || len(s.byName) != 1 {
+	if list := activeOf(s); len(list) != 1 || list[0].Offset != 5 || len(s.byName) != 1 {
 		t.Errorf("got %d partitions, %d topics", len(list), len(s.byName))
 	}
 	s.Forget([]byte("t"), topicID(0), 1)

@@ -1,13 +1,22 @@
 package replica
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // The number of slots does not limit the memory of fetch sessions, because each can have 100,000 partitions, and those
 // need not even exist. A session that does not fit is not kept, and its client continues with full fetch requests.
 
 const (
 	// sessionPartitionBytes is the memory of a partition in a session, and sessionTopicBytes that of a topic without its name.
-	sessionPartitionBytes, sessionTopicBytes = 320, 320
+	sessionPartitionBytes, sessionTopicBytes = 400, 400
+
+	// sessionBytes is the memory of an empty session.
+	sessionBytes = 1024
+
+	// connectionSessionsBytesMax is the memory of consumers' sessions above which connections get none, if there is no other limit.
+	connectionSessionsBytesMax = 64 << 20
 
 	// sessionMissingBytesMax limits what the sessions of one kind hold for partitions that are not on this broker.
 	sessionMissingBytesMax = 64 << 20
@@ -21,9 +30,9 @@ type sessionMemory struct {
 
 // memory estimates what a session holds. The caller owns the session.
 func (s *Session) memory() sessionMemory {
-	m := sessionMemory{all: int64(s.count*sessionPartitionBytes + (len(s.byName)+len(s.byID))*sessionTopicBytes)}
+	m := sessionMemory{all: int64(sessionBytes + len(s.rack) + s.count*sessionPartitionBytes + (len(s.byName)+len(s.byID))*sessionTopicBytes)}
 	var counted *sessionTopic
-	for f := s.first; f != nil; f = f.session.next { // a partition that is missing is never idle
+	for _, f := range s.active { // a partition that is missing is never idle
 		if f.partition != nil {
 			continue
 		}
@@ -59,26 +68,23 @@ func (c *Sessions) chargeLocked(s *Session, m sessionMemory) {
 
 // fitsLocked reports whether a session may hold m. If necessary it first evicts the sessions that are no longer used.
 func (c *Sessions) fitsLocked(s *Session, m sessionMemory, now time.Time) bool {
+	limit := c.o.BytesMax
+	if s.ofConnection { // it saves less than a session with an ID, and must leave room for those
+		limit = cmp.Or(limit/2, connectionSessionsBytesMax)
+	}
 	fits := func() bool {
 		total := c.totalLocked(s)
-		return (c.o.BytesMax == 0 || total.all+m.all-s.charged.all <= c.o.BytesMax) &&
+		return (limit == 0 || total.all+m.all-s.charged.all <= limit) &&
 			total.missing+m.missing-s.charged.missing <= sessionMissingBytesMax
 	}
-	if fits() {
-		return true
+	if fits() || s.ofConnection {
+		return fits()
 	}
-	for _, other := range c.mu.byID {
-		if other != s && !other.busy && now.Sub(other.lastUsed) > c.o.EvictionAge {
-			c.removeLocked(other.ID)
+	for other, usage := range c.all {
+		if other != s && !usage.busy && now.Sub(usage.lastUsed) > c.o.EvictionAge {
+			c.removeLocked(other)
 			c.mu.evictions++
 		}
 	}
 	return fits()
-}
-
-func (c *Sessions) removeLocked(id int32) {
-	if s := c.mu.byID[id]; s != nil {
-		c.chargeLocked(s, sessionMemory{})
-		delete(c.mu.byID, id)
-	}
 }

@@ -152,7 +152,7 @@ func (m *Manager) Lags() map[int32]Lag {
 			}
 			if has < v.End {
 				lag.Records += v.End - has
-				lag.Time = max(lag.Time, time.Duration(v.NowMs-max(r.CaughtUpMs, s.leadership.sinceMs))*time.Millisecond)
+				lag.Time = max(lag.Time, time.Duration(v.NowMs-max(r.lastCaughtUpMs(), s.leadership.sinceMs))*time.Millisecond)
 			}
 			lags[r.ID] = lag
 		}

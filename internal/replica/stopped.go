@@ -41,6 +41,7 @@ func (p *Partition) stop(log *commitlog.Log, mp *metadata.Partition) error {
 	m, err := p.topic.manager, &aheadError{log.LastRecordEpoch()}
 	if p.ahead.Swap(err) == nil {
 		m.stopped.count(p.topic.Name, 1)
+		p.wakeFetches()
 	}
 	m.o.Logger.Error("replica is ahead of the cluster metadata", "partition", p.ID(), "leader epoch in the metadata", mp.LeaderEpoch, "err", err)
 	return err

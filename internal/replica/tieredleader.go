@@ -155,5 +155,6 @@ func (p *Partition) rejectRequests(epoch int32, end int64) (*commitlog.Log, erro
 	}
 	p.tierCheck.CompareAndSwap(checkNothing, checkCatalog)
 	p.tenure.Add(1)
+	p.wakeFetches()
 	return log, nil
 }

@@ -50,7 +50,7 @@ func (p *partition) explain(s *Settings, origin time.Time) (e PartitionExplanati
 	w := &p.window
 	e = PartitionExplanation{
 		Topic: p.source.ID().Topic, Partition: p.key.Partition, StartOffset: w.start, EndOffset: w.end,
-		HighWatermark: log.Offsets().Limit(isolation(s)), Full: w.room(s) <= 0, Waiting: int(p.waiters.len.Load()), InFlight: []RecordRange{},
+		HighWatermark: log.Offsets().Limit(isolation(s)), Full: w.room(s) <= 0, Waiting: p.waiters.Waiting(), InFlight: []RecordRange{},
 	}
 	var repeated []*span
 	for i := range w.spans {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/purgatory"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
@@ -41,8 +42,10 @@ type Fetch struct {
 		Admit(ID) error
 		Flush() error
 	}
+	// Access is what the decisions of Caller depend on. It is not asked about idle partitions while that is unchanged.
+	Access acl.Basis
 
-	Parts []Part // the results for all partitions of the session
+	Parts []Part // the results for the partitions that were not idle
 
 	acquired       []Range // holds Part.Acquired of all parts
 	records, bytes int
@@ -67,7 +70,6 @@ type Part struct {
 
 	entry     *entry
 	partition *partition
-	waiter    waiter
 }
 
 // Source returns the replica that was read, or nil if none was found.
@@ -90,13 +92,24 @@ func (p *Part) Report() bool {
 	return p.Err != nil || previous != reportedOK || len(p.Acquired) > 0
 }
 
-// Fetch acquires records from the session's partitions, starting with another one each time. If there are too few, it
+// Fetch acquires records from the session's partitions, which take turns. If there are too few, it
 // waits until there are enough, a partition fails, MaxWait passes or ctx is done. It fails only if Caller.Flush does.
 func (s *Session) Fetch(ctx context.Context, f *Fetch) error {
 	if f.MaxRecords <= 0 || f.MaxBytes <= 0 {
 		return nil
 	}
+	r := &s.reader
+	locked := r.lock(ctx, f.MaxWait)
+	if !locked {
+		return nil
+	}
+	defer func() {
+		r.end(f)
+		<-r.busy
+		s.detachIfClosed()
+	}()
 	s.resolve(ctx, f)
+	r.track(f)
 	if f.attempt(s, f.MaxWait <= 0) {
 		return nil
 	}
@@ -111,43 +124,39 @@ func (s *Session) Fetch(ctx context.Context, f *Fetch) error {
 	if m.waiting.Add(1) > crowd && f.MaxWait >= 10*deadlineStep {
 		deadline = (deadline + deadlineStep - 1).Truncate(deadlineStep)
 	}
-	op := m.operations.Get().(*purgatory.Operation)
-	op.Start(0)
-	for i := range f.Parts {
-		if p := &f.Parts[i]; p.Err == nil {
-			p.waiter = waiter{op: op, minBytes: min(f.MinBytes, 1<<30)}
-			p.partition.waiters.add(&p.waiter)
-		}
+	r.op.Queue(int64(max(f.MinBytes, 1)))
+	for complete := s.closed.Load(); !complete; {
+		reason := r.op.Wait(ctx, m.began.Add(deadline))
+		r.track(f)
+		complete = reason == purgatory.Cancelled || s.closed.Load() || f.attempt(s, reason == purgatory.Expired || m.now() >= deadline)
 	}
-	for reason := purgatory.Signalled; reason != purgatory.Cancelled && !s.closed.Load() && !f.attempt(s, reason == purgatory.Expired); {
-		if reason = op.Wait(ctx, m.began.Add(deadline)); reason == purgatory.Signalled && m.now() >= deadline {
-			reason = purgatory.Expired
-		}
-	}
+	r.op.Queue(0)
+	r.track(f) // further partitions may have chosen this fetch meanwhile
 	for i := range f.Parts {
 		f.Parts[i].stopWaiting()
 	}
-	m.operations.Put(op)
+	r.track(f) // behind the other sessions
 	m.waiting.Add(-1)
 	return nil
 }
 
 // stopWaiting leaves the partition's queue, and passes on a signal that this fetch has not used up.
 func (p *Part) stopWaiting() {
-	if p.waiter.op != nil {
-		p.partition.waiters.remove(&p.waiter)
+	p.entry.watch.Stop()
+	if p.partition != nil {
 		p.partition.wakeNext()
 	}
 }
 
-// resolve lists the session's partitions in f.Parts, and starts to load those that are not loaded.
+// resolve lists the active partitions in f.Parts, and starts to load those that are not loaded.
 func (s *Session) resolve(ctx context.Context, f *Fetch) {
-	entries, settings := *s.entries.Load(), s.group.settings()
-	turn := int(s.fetches.Add(1)-1) & (1<<31 - 1)
+	settings := s.group.settings()
+	s.reader.begin(readTerms{s.entries.Load(), settings, f.Access})
+	entries := s.reader.active
 	f.Parts = slices.Grow(f.Parts, len(entries))[:len(entries)]
 	var verifyUntil time.Time
-	for i := range entries {
-		e, p := entries[(turn%len(entries)+i)%len(entries)], &f.Parts[i]
+	for i, e := range entries {
+		p := &f.Parts[i]
 		p.ID, p.entry = e.id, e
 		if f.Caller != nil {
 			p.Err = f.Caller.Admit(e.id)
@@ -174,7 +183,7 @@ func (s *Session) resolve(ctx context.Context, f *Fetch) {
 // attempt acquires records if there are MinBytes, or in any case if it is the last attempt. It reports whether the fetch
 // is complete. An error that the client already knows does not complete it while other partitions work.
 func (f *Fetch) attempt(s *Session, last bool) (complete bool) {
-	enough, working := last || f.MinBytes <= 1 || f.hasMinBytes(), false
+	enough, working := last || f.MinBytes <= 1 || f.hasMinBytes(), s.reader.hasIdle()
 	for i := range f.Parts {
 		p := &f.Parts[i]
 		if p.Err == nil {
@@ -183,12 +192,15 @@ func (f *Fetch) attempt(s *Session, last bool) (complete bool) {
 			for n := 0; n < readsMax && enough && p.Err == nil && p.Acquired == nil && f.wantsMore() && p.partition.hasRecords(log); n++ {
 				p.Err = p.partition.acquire(log, f, p, s.member)
 			}
+			if p.Err != nil {
+				p.stopWaiting()
+			}
 		}
 		if p.Err == nil {
 			working = true
 			continue
 		}
-		p.stopWaiting()
+		p.entry.watch.Stop()
 		complete = complete || p.entry.reported.Load() != reportedError
 	}
 	return complete || last || !working || f.records > 0

@@ -282,6 +282,9 @@ func (c *consumer) try(f Fetch) ([]Range, error) {
 	if err := c.Fetch(c.h.t.Context(), &f); err != nil {
 		return nil, err
 	}
+	if len(f.Parts) == 0 {
+		return nil, nil
+	}
 	p := &f.Parts[0]
 	defer p.Records.Release()
 	var batches []segment.BatchHeader

@@ -73,7 +73,6 @@ func isolation(s *Settings) commitlog.Isolation {
 type Manager struct {
 	o           Options
 	began       time.Time // the origin of the clock for locks
-	operations  sync.Pool // of *purgatory.Operation
 	stats       Stats
 	waiting     atomic.Int32 // fetches
 	nextWarning atomic.Int64 // see logFailure
@@ -108,9 +107,7 @@ func NewManager(o Options) *Manager {
 	if o.Repairs == nil {
 		o.Repairs = new(sharestate.RepairLog)
 	}
-	m := &Manager{o: o, began: time.Now(), groups: map[string]*group{}, partitions: map[sharestate.Key]*partition{}}
-	m.operations.New = func() any { return purgatory.New() }
-	return m
+	return &Manager{o: o, began: time.Now(), groups: map[string]*group{}, partitions: map[sharestate.Key]*partition{}}
 }
 
 // Close ends all sessions and waits until the share partitions have stopped. It does not store the release of the locks,

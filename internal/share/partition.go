@@ -38,7 +38,7 @@ type partition struct {
 	settings  atomic.Pointer[Settings] // written under mu
 	next      atomic.Int64             // records can be acquired once the log has this offset; written under mu
 	retired   atomic.Bool              // the group has no session any more, so the partition closes after its writes
-	waiters   waitQueue
+	waiters   purgatory.List           // the sessions that have not been told of the latest records
 
 	// fetching is held from the window's offer until the records are acquired, so that they stay available while the
 	// log is read. It also guards the two buffers.
@@ -229,7 +229,7 @@ func (p *partition) logFailure(what string, err error) {
 // close ends the partition, and fails its waiting and later requests with err. It does not block.
 func (p *partition) close(err error) {
 	p.cancel(err)
-	p.waiters.wakeAll()
+	p.waiters.WakeAll()
 }
 
 // err returns why the partition was closed, or nil.
@@ -292,14 +292,14 @@ func (p *partition) hasRecords(log *commitlog.Log) bool {
 
 // logChanged is called by the appends and leader changes of the replica. It takes no lock that is held for long.
 func (p *partition) logChanged() {
-	if log, err := p.log(); err == nil && p.waiters.len.Load() > 0 && p.hasRecords(log) {
-		p.waiters.wakeFirst()
+	if log, err := p.log(); err == nil && p.waiters.Len() > 0 && p.hasRecords(log) {
+		p.waiters.WakeFirst()
 	}
 }
 
 // wakeNext wakes a waiting fetch if there are records for it.
 func (p *partition) wakeNext() {
-	if p.waiters.len.Load() > 0 {
+	if p.waiters.Len() > 0 {
 		p.logChanged()
 	}
 }

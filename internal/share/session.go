@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/purgatory"
 )
 
 // The session epochs that open and close a session.
@@ -18,7 +20,7 @@ const (
 )
 
 const (
-	// sessionPartitionsMax limits the partitions of all sessions together. Each takes about 100 bytes.
+	// sessionPartitionsMax limits the partitions of all sessions together. Each takes about 200 bytes.
 	sessionPartitionsMax = 1 << 20
 	// unknownPartitionsMax is how many more partitions a session may have than the cluster.
 	unknownPartitionsMax = 1000
@@ -31,7 +33,7 @@ type Session struct {
 	member *Member
 
 	entries atomic.Pointer[[]*entry] // replaced under mu
-	fetches atomic.Uint32
+	reader  sessionReader
 	closed  atomic.Bool // set under Manager.mu
 
 	// Guarded by Manager.mu.
@@ -48,6 +50,11 @@ type entry struct {
 	id        ID
 	partition atomic.Pointer[partition] // the one that the last fetch used
 	reported  atomic.Int32              // what the client last heard about it; 0 for nothing
+
+	// The fetch that holds sessionReader.busy owns these.
+	watch purgatory.Watch
+	idle  bool
+	turn  int64 // partitions are read in this order
 }
 
 const (
@@ -59,6 +66,7 @@ const (
 // whose locks stay valid.
 func (m *Manager) Open(conn context.Context, groupID string, member Member, partitions []ID) (*Session, error) {
 	s := &Session{member: &member, epoch: 1, index: map[ID]*entry{}}
+	s.reader.init()
 	added, err := s.additions(m, partitions)
 	if err != nil {
 		return nil, err
@@ -111,6 +119,7 @@ func (m *Manager) checkRoom(partitions int) error {
 func (m *Manager) remove(s *Session) {
 	s.closed.Store(true)
 	s.unfollow()
+	s.detachIfClosed()
 	delete(s.group.sessions, s.member.ID)
 	m.sessions--
 	m.sessionPartitions -= s.size

@@ -149,6 +149,20 @@ func (z *Authorizer) Operations(c *security.Caller, t ResourceType, name string)
 	return bits
 }
 
+// A Basis is all that the permissions of a caller depend on. What was allowed stays allowed while the Basis is equal.
+type Basis struct {
+	caller     security.Caller
+	generation uint64 // of the Index
+}
+
+// Basis returns the caller's current Basis. It is zero for a nil Authorizer.
+func (z *Authorizer) Basis(c *security.Caller) Basis {
+	if z == nil {
+		return Basis{}
+	}
+	return Basis{*c, z.index.Load().generation}
+}
+
 // A Memo caches the actions that were most recently allowed for one caller. It is not safe for concurrent use.
 type Memo struct {
 	generation uint64 // of the Index; a pointer would let every idle connection keep an old Index alive

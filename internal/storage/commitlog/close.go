@@ -42,7 +42,7 @@ func (l *Log) close(flush func() error, closeSegment func(*segment.Segment) erro
 		return nil
 	}
 	l.mu.closed = true
-	l.failure.CompareAndSwap(nil, &StorageError{l.partition, "use", ErrClosed})
+	l.setFailure(&StorageError{l.partition, "use", ErrClosed})
 	for _, s := range l.offsets.Load().segments {
 		err = errors.Join(err, closeSegment(s))
 	}
@@ -73,7 +73,7 @@ func (l *Log) snapshotAtEnd() error {
 // Abandon closes the files without writing or syncing, for a log whose disk has failed. Later changes fail with
 // ErrClosed, unless the log had already failed.
 func (l *Log) Abandon() {
-	l.failure.CompareAndSwap(nil, &StorageError{l.partition, "use", ErrClosed})
+	l.setFailure(&StorageError{l.partition, "use", ErrClosed})
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.closed = true
@@ -84,7 +84,7 @@ func (l *Log) Abandon() {
 
 // Delete closes the log without flushing it and removes its directory.
 func (l *Log) Delete() error {
-	l.failure.CompareAndSwap(nil, &StorageError{l.partition, "use", ErrClosed})
+	l.setFailure(&StorageError{l.partition, "use", ErrClosed})
 	l.background.Wait()
 	l.flush.await() // a running sync has the files open
 	l.mu.Lock()

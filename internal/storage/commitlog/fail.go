@@ -18,7 +18,8 @@ func (l *Log) fail(op string, err error) error {
 		return err
 	}
 	e := &StorageError{l.partition, op, err}
-	if l.failure.CompareAndSwap(nil, e) {
+	first := l.setFailure(e)
+	if first {
 		l.logger.Error("log failed and rejects writes until it is reopened", "partition", l.partition, "op", op, "err", err)
 		if l.onFailure != nil {
 			l.onFailure(e)

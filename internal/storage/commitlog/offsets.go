@@ -80,6 +80,7 @@ type offsets struct {
 	recoveryPoint atomic.Int64
 
 	onStable func() // see Log.NotifyUploads
+	observer atomic.Pointer[Observer]
 
 	data   int64 // offset after the last batch; below the log end after some truncations
 	block  offsetsBlock
@@ -130,7 +131,11 @@ func (w *offsets) publish(o *Offsets, producers *producer.State) {
 	if invariant.Enabled() {
 		invariant.Assert(o.checkOrder())
 	}
-	if old := w.Swap(o); w.onStable != nil && o.stableBase() > old.stableBase() {
+	old := w.Swap(o)
+	if observer := w.observer.Load(); observer != nil {
+		(*observer).OffsetsChanged(old, o)
+	}
+	if w.onStable != nil && o.stableBase() > old.stableBase() {
 		w.onStable()
 	}
 }

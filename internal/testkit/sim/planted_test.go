@@ -10,7 +10,7 @@ import (
 // plants are bugs that Kafka-compatible brokers have really had, and mistakes that failover, self-repair, share
 // groups and streams groups could make.
 var plants = []planted.Fault{
-	{Name: "ISR kept too long", Changes: [][3]string{{"../../replica/followers.go", "r.CaughtUpMs <= v.LagTimeMaxMs", "r.CaughtUpMs <= 3*v.LagTimeMaxMs"}}},
+	{Name: "ISR kept too long", Changes: [][3]string{{"../../replica/followers.go", "r.lastCaughtUpMs() <= v.LagTimeMaxMs", "r.lastCaughtUpMs() <= 3*v.LagTimeMaxMs"}}},
 	{Name: "truncation by high watermark", Changes: [][3]string{{"../../replica/fetchstate.go", "if latestEpoch < 0 && v.End > v.HW {", "if v.End > v.HW {"}}},
 	{Name: "epoch not bumped", Changes: [][3]string{{"../../metadata/epochs.go", "p.LeaderEpoch++", ""}}},
 	{Name: "high watermark from a fenced follower", Changes: [][3]string{
@@ -56,8 +56,8 @@ var tierPlants = []planted.Fault{
 	{Name: "retention by size too early", Changes: [][3]string{{"../../tier/retention.go", "out.bytes + p.pendingBytes - p.retentionBytes", "2*out.bytes + p.pendingBytes - p.retentionBytes"}}},
 	{Name: "abandoned uploads not swept", Changes: [][3]string{{"../../tier/reason.go", "seg.EventTimestamp >= p.abandonedBefore || seg.ID == p.uploading", "true"}}},
 	{Name: "failed deletion taken for finished", Changes: [][3]string{{"../../tier/delete.go", "err = m.o.Storage.Delete(limited, seg)", "_ = m.o.Storage.Delete(limited, seg)"}}},
-	{Name: "producers wait for uploads", Changes: [][3]string{{"../../replica/partition.go", "\tinfo, more, moved, err := p.append(set, o)",
-		"\tif log, err := p.Log(); err == nil && log.Tiered() && log.UploadLag().Segments > 1 {\n\t\treturn commitlog.AppendInfo{}, ErrFencedLeaderEpoch\n\t}\n\tinfo, more, moved, err := p.append(set, o)"}}},
+	{Name: "producers wait for uploads", Changes: [][3]string{{"../../replica/partition.go", "\tinfo, moved, err := p.append(set, o)",
+		"\tif log, err := p.Log(); err == nil && log.Tiered() && log.UploadLag().Segments > 1 {\n\t\treturn commitlog.AppendInfo{}, ErrFencedLeaderEpoch\n\t}\n\tinfo, moved, err := p.append(set, o)"}}},
 }
 
 // operatorPlants each remove one safeguard against an operator's mistakes.

@@ -1,0 +1,312 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/random"
+)
+
+// Errors that reject an incremental fetch (KIP-227). The client then sends a full fetch.
+var (
+	ErrSessionNotFound = errors.New("fetch session not found")
+	ErrSessionEpoch    = errors.New("wrong fetch session epoch, or another request is using the session")
+	ErrSessionTopicID  = errors.New("the request and its fetch session disagree on whether topics are identified by name or by id")
+)
+
+// Epochs of a full fetch.
+const (
+	InitialEpoch int32 = 0  // opens a session
+	FinalEpoch   int32 = -1 // uses no session
+)
+
+// sessionPartitionsMax limits the memory that one session may hold.
+const sessionPartitionsMax = 100_000
+
+// SessionOptions configure a fetch session cache.
+type SessionOptions struct {
+	Slots       int              // max.incremental.fetch.session.cache.slots; 0: no sessions
+	EvictionAge time.Duration    // min.incremental.fetch.session.eviction.ms; 0: Kafka's 2 minutes
+	BytesMax    int64            // memory limit for all consumer sessions, and separately for all follower sessions; 0: no limit
+	Now         func() time.Time // nil: time.Now
+	Random      io.Reader        // source of session IDs, which must not fail; nil: the host's
+}
+
+// Sessions is the fetch session cache. It remembers what each client fetches, so that the client sends only changes.
+// (Kafka class FetchSessionCache.)
+type Sessions struct {
+	o SessionOptions
+
+	// byKey finds a *Session by its ID, or by the context of its connection. It changes under mu.
+	byKey sync.Map
+
+	// mu guards the fields below. A fetch takes it only to add, resize or remove a session.
+	//
+	// Invariant: slots counts the sessions that have an ID, and is at most Slots. ofConsumers and ofFollowers are the sums of
+	// charged over the sessions of each kind. A session can be removed while it is busy, and is then no longer charged.
+	mu struct {
+		sync.Mutex
+		slots     int
+		evictions int64
+
+		ofConsumers, ofFollowers sessionMemory
+	}
+}
+
+// SessionStats describes a cache of fetch sessions.
+type SessionStats struct {
+	Sessions   int
+	Partitions int   // in all sessions, as of their last use
+	Evictions  int64 // sessions evicted to make room
+}
+
+// NewSessions returns an empty cache.
+func NewSessions(o SessionOptions) *Sessions {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Random == nil {
+		o.Random = random.Host("fetch sessions")
+	}
+	if o.EvictionAge == 0 {
+		o.EvictionAge = 2 * time.Minute
+	}
+	return &Sessions{o: o}
+}
+
+// Stats counts the sessions that have an ID.
+func (c *Sessions) Stats() SessionStats {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	stats := SessionStats{Sessions: c.mu.slots, Evictions: c.mu.evictions}
+	for s, usage := range c.all {
+		if !s.ofConnection {
+			stats.Partitions += usage.size
+		}
+	}
+	return stats
+}
+
+// A sessionUse is what the cache knows of a session.
+type sessionUse struct {
+	key        any  // in Sessions.byKey
+	privileged bool // the client is a follower
+	created    time.Time
+	unfollow   func() bool   // stops watching the connection
+	charged    sessionMemory // guarded by Sessions.mu
+	measured   sessionMemory // at the last Done; the request owns it
+
+	// mu guards the fields below. It is locked after Sessions.mu, and removed changes only under both.
+	//
+	// Invariant: epoch > 0. Each Acquire that succeeds raises it by one, and it wraps around to 1.
+	mu      sync.Mutex
+	epoch   int32 // expected in the next request
+	removed bool
+	usage   sessionUsage
+}
+
+type sessionUsage struct {
+	busy     bool // a request owns the session
+	size     int  // Len at the last Done
+	lastUsed time.Time
+}
+
+// all yields the sessions, including those of connections.
+func (c *Sessions) all(yield func(*Session, sessionUsage) bool) {
+	for _, value := range c.byKey.Range {
+		s := value.(*Session)
+		s.mu.Lock()
+		usage := s.usage
+		s.mu.Unlock()
+		if !yield(s, usage) {
+			return
+		}
+	}
+}
+
+func (c *Sessions) find(key any) *Session {
+	value, _ := c.byKey.Load(key)
+	s, _ := value.(*Session)
+	return s
+}
+
+// Open starts a session with copies of the partitions of a full fetch. It returns nil if the cache has no room. The
+// first incremental request must have epoch 1.
+func (c *Sessions) Open(parts []FetchPartition, useIDs, privileged bool) *Session {
+	s := c.add(nil, len(parts), useIDs, privileged)
+	for i := 0; s != nil && i < len(parts); i++ {
+		s.Update(&parts[i])
+	}
+	return s
+}
+
+// OfConnection returns the session that serves a consumer's fetches without a session ID, for a request that has size partitions.
+// The client does not know of it, and it ends with conn. The result is nil if the cache has no room.
+func (c *Sessions) OfConnection(conn context.Context, size int, useIDs bool) *Session {
+	s := c.find(conn)
+	if s == nil {
+		return c.add(conn, size, useIDs, false)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.removed || s.usage.busy || s.useIDs != useIDs {
+		return nil
+	}
+	s.usage.busy = true
+	return s
+}
+
+// add returns a new and busy session, or nil. It gets an ID and a slot unless it belongs to conn.
+func (c *Sessions) add(conn context.Context, size int, useIDs, privileged bool) *Session {
+	if size == 0 || size > sessionPartitionsMax || c.o.Slots == 0 {
+		return nil
+	}
+	s := &Session{useIDs: useIDs, ofConnection: conn != nil}
+	s.privileged, s.created, s.epoch = privileged, c.o.Now(), 1
+	s.usage = sessionUsage{busy: true, size: size, lastUsed: s.created}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m := sessionMemory{all: int64(size) * sessionPartitionBytes}
+	if !c.fitsLocked(s, m, s.created) || conn == nil && c.mu.slots >= c.o.Slots && !c.evictLocked(s) {
+		return nil
+	}
+	s.init()
+	if conn != nil {
+		s.key, s.unfollow = conn, context.AfterFunc(conn, func() { c.remove(s) })
+	} else {
+		for s.ID == 0 || c.find(s.ID) != nil {
+			s.ID = int32(random.Uint64(c.o.Random) >> 33)
+		}
+		s.key = s.ID
+		c.mu.slots++
+	}
+	c.chargeLocked(s, m)
+	c.byKey.Store(s.key, s)
+	return s
+}
+
+// evictLocked frees a slot for s and reports whether it could. It evicts a session that has been unused for
+// EvictionAge. Otherwise it evicts a session of lower priority that is older than EvictionAge, or a consumer's session
+// of any age if s is a follower's.
+func (c *Sessions) evictLocked(s *Session) bool {
+	var stale, least *Session
+	var staleSince time.Time
+	var leastPriority int
+	for o, usage := range c.all {
+		if o.ofConnection {
+			continue
+		}
+		if stale == nil || usage.lastUsed.Before(staleSince) {
+			stale, staleSince = o, usage.lastUsed
+		}
+		if least == nil || o.priority(usage) < leastPriority {
+			least, leastPriority = o, o.priority(usage)
+		}
+	}
+	switch {
+	case s.created.Sub(staleSince) > c.o.EvictionAge:
+		c.removeLocked(stale)
+	case leastPriority < s.priority(s.usage) && (s.privileged && !least.privileged || s.created.Sub(least.created) > c.o.EvictionAge):
+		c.removeLocked(least)
+	default:
+		return false
+	}
+	c.mu.evictions++
+	return true
+}
+
+// priority ranks followers above consumers, and then large sessions above small ones.
+func (s *Session) priority(usage sessionUsage) int {
+	if s.privileged {
+		return sessionPartitionsMax + usage.size
+	}
+	return usage.size
+}
+
+// Acquire returns a session for the next incremental fetch.
+func (c *Sessions) Acquire(id, epoch int32, useIDs bool) (*Session, error) {
+	s := c.find(id)
+	if s == nil {
+		return nil, ErrSessionNotFound
+	}
+	if s.useIDs != useIDs {
+		c.remove(s)
+		return nil, ErrSessionTopicID
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.removed:
+		return nil, ErrSessionNotFound
+	case s.usage.busy || s.epoch != epoch:
+		return nil, ErrSessionEpoch
+	}
+	s.usage.busy, s.epoch = true, s.epoch%math.MaxInt32+1
+	return s, nil
+}
+
+// Done ends a request's use of a session. It returns the session ID, or 0 if the session was removed because it is
+// empty, too large, evicted or closed.
+func (c *Sessions) Done(s *Session) int32 {
+	s.end()
+	now := c.o.Now()
+	if m := s.memory(); m != s.measured {
+		s.measured = m
+		c.resize(s, m, now)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.usage = sessionUsage{size: s.count, lastUsed: now}
+	if s.removed {
+		s.release()
+		return 0
+	}
+	return s.ID
+}
+
+// resize charges a busy session for m, or removes it.
+func (c *Sessions) resize(s *Session, m sessionMemory, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.removed || s.count == 0 || s.count > sessionPartitionsMax || !c.fitsLocked(s, m, now) {
+		c.removeLocked(s)
+		return
+	}
+	c.chargeLocked(s, m)
+}
+
+// Close removes a session if it exists.
+func (c *Sessions) Close(id int32) {
+	if s := c.find(id); s != nil {
+		c.remove(s)
+	}
+}
+
+func (c *Sessions) remove(s *Session) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.removeLocked(s)
+}
+
+func (c *Sessions) removeLocked(s *Session) {
+	if s.removed {
+		return
+	}
+	c.chargeLocked(s, sessionMemory{})
+	c.byKey.Delete(s.key)
+	if s.ofConnection {
+		s.unfollow()
+	} else {
+		c.mu.slots--
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.removed = true
+	if !s.usage.busy { // otherwise Done does it
+		s.release()
+	}
+}

@@ -1,0 +1,72 @@
+package replica
+
+import (
+	"github.com/gregor-kafka/gregor/internal/purgatory"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+)
+
+// A fetch session reads only the partitions that have woken it. The log reports every change of its offsets, and its failure. Other
+// code must call wakeFetches if it changes the result of a fetch without changing those.
+
+// A logObserver is a Partition as the commitlog.Observer of its log.
+type logObserver Partition
+
+// setLog makes log the partition's log.
+func (p *Partition) setLog(log *commitlog.Log) {
+	log.Observe((*logObserver)(p))
+	p.log.Store(log)
+}
+
+func (o *logObserver) LogFailed() { (*Partition)(o).wakeFetches() }
+
+// OffsetsChanged ends the wait of the fetches that can read enough now. The others only get the watermarks with their response.
+func (o *logObserver) OffsetsChanged(before, after *commitlog.Offsets) {
+	removed := after.LogStart != before.LogStart || after.End < before.End
+	watermarks := after.HighWatermark != before.HighWatermark || after.LastStable != before.LastStable
+	for i := range o.fetches {
+		switch bytes, known := after.BytesSince(before, commitlog.Isolation(i)); {
+		case removed || !known:
+			o.fetches[i].WakeAll()
+		case bytes > 0 || watermarks:
+			o.fetches[i].Wake(bytes)
+		}
+	}
+}
+
+// wakeFetches makes all fetches read the partition again now.
+func (p *Partition) wakeFetches() {
+	for i := range p.fetches {
+		p.fetches[i].WakeAll()
+	}
+}
+
+// markChanged makes all fetches read the partition again before they respond.
+func (p *Partition) markChanged() {
+	for i := range p.fetches {
+		p.fetches[i].Wake(0)
+	}
+}
+
+func (p *Partition) wakeAll() {
+	p.wakeFetches()
+	p.produces.WakeAll()
+}
+
+// wakeProduces wakes the requests whose records the high watermark has passed, and those that wait for something else.
+func (p *Partition) wakeProduces() { p.produces.Reach(p.log.Load().Offsets().HighWatermark) }
+
+// WakeFetches makes all waiting fetches read their partitions and check their Interrupt.
+func (m *Manager) WakeFetches() { m.Partitions((*Partition).wakeFetches) }
+
+// WatchReads signals op whenever the result of a consumer's fetch may have changed. A callback may run under the log's append lock.
+func (p *Partition) WatchReads(op *purgatory.Operation) {
+	op.Watch(&p.fetches[commitlog.ReadUncommitted])
+}
+
+// Waiting returns the number of fetches that are waiting on the partition.
+func (p *Partition) Waiting() (n int) {
+	for i := range p.fetches {
+		n += p.fetches[i].Waiting()
+	}
+	return n
+}
