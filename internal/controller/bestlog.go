@@ -114,7 +114,7 @@ func (c *Controller) electBestLogs() {
 		v := propose(context.Background(), c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *bestLogElections, error) {
 			e := c.newBestLogElections(img, g)
 			e.survey.refresh(img, g.now)
-			for t, n := range leaderless(img) {
+			for t, n := range img.Leaderless() {
 				if len(e.records) == recordsMax {
 					break
 				}
@@ -140,7 +140,7 @@ func (c *Controller) awaitLogReports(ctx context.Context, partitions []topic.Par
 		pending, err := decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, bool, error) {
 			list, survey := partitions, c.surveyAt(img, g)
 			if list == nil {
-				list = everyPartition(img)
+				list = ElectUnclean.candidates(img)
 			}
 			return nil, slices.ContainsFunc(list, func(at topic.Partition) bool {
 				d, waited := survey.uncleanDecision(img, at, g.now)

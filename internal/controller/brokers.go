@@ -74,7 +74,7 @@ func (s *sessions) register(img *metadata.Image, r Registration, g decisionConte
 	registered := registrationRecord(r, g.nextOffset, old)
 	changes := newPartitionChanges(img, &g.Rules, brokerOf(registered))
 	unclean := old == nil || old.Epoch != r.PreviousEpoch
-	return append([]metadata.Record{registered}, changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+	return append([]metadata.Record{registered}, changes.each(img.PartitionsOf(r.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		return changes.afterRestart(t, p, r, unclean)
 	})...), g.nextOffset, nil
 }
@@ -142,7 +142,7 @@ func registerBroker(img *metadata.Image, r Registration, epoch int64, rules *Rul
 	after.Fenced = false
 	records := []metadata.Record{registered, &metadata.BrokerRegistrationChangeRecord{BrokerID: r.ID, BrokerEpoch: epoch, Fenced: -1}}
 	changes := newPartitionChanges(img, rules, after)
-	return append(records, changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+	return append(records, changes.each(img.PartitionsOf(r.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		return changes.afterStandaloneRestart(t, p, r, clean)
 	})...), epoch, nil
 }
@@ -229,7 +229,7 @@ func unregisterBroker(img *metadata.Image, id int32, rules *Rules) ([]metadata.R
 		return nil, reject(BrokerIDNotRegistered, "broker %d is not registered", id)
 	}
 	changes := newPartitionChanges(img, rules, &metadata.Broker{ID: id, Fenced: true})
-	records := changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+	records := changes.each(img.PartitionsOf(id), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		return changes.afterRestart(t, p, Registration{ID: id}, true) // a later broker with this ID has none of its data
 	})
 	return append(records, &metadata.UnregisterBrokerRecord{BrokerID: id, BrokerEpoch: b.Epoch}), nil

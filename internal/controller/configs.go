@@ -101,9 +101,13 @@ func configuredPartitions(img *metadata.Image, configs []metadata.Record, rules 
 	if err != nil {
 		return nil, err
 	}
+	names := slices.Sorted(maps.Keys(topics))
+	if all {
+		names = after.TopicNames()
+	}
 	changes := newPartitionChanges(after, rules, nil)
-	return changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-		if !all && !topics[t.Name] || len(p.ELR) == 0 && p.Leader != metadata.NoLeader {
+	return changes.each(after.PartitionsIn(names...), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+		if len(p.ELR) == 0 && p.Leader != metadata.NoLeader {
 			return nil
 		}
 		return changes.of(t, p)

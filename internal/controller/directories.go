@@ -109,7 +109,7 @@ func directoriesOffline(img *metadata.Image, broker int32, brokerEpoch int64, di
 	gone := *b
 	gone.Fenced = true // only for the partitions in those directories
 	changes := newPartitionChanges(img, rules, &gone)
-	records := changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+	records := changes.each(img.PartitionsOf(broker), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		if dir, ok := p.Directory(broker); !ok || !slices.Contains(dirs, dir) || !isInSync(p, broker) {
 			return nil
 		}

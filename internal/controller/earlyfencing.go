@@ -22,7 +22,7 @@ type removal struct {
 // the broker stays in every ISR of two, because nothing else would record that it has all committed records.
 func fenceEarly(img *metadata.Image, b *metadata.Broker, rules *Rules) []metadata.Record {
 	changes, fencing := fencingOf(img, b, rules)
-	return append(changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+	return append(changes.each(img.PartitionsOf(b.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		if !isInSync(p, b.ID) {
 			return nil
 		}
@@ -37,7 +37,7 @@ func fenceEarly(img *metadata.Image, b *metadata.Broker, rules *Rules) []metadat
 // leave is like retire. But a broker that leaves only fenced members in an ISR has all records and may be the first to
 // return, so it stays eligible for the leadership.
 func (s *partitionChanges) leave(broker int32) []metadata.Record {
-	return s.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+	return s.each(s.img.PartitionsOf(broker), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		if !isInSync(p, broker) {
 			return nil
 		}
@@ -61,11 +61,10 @@ func hasOtherActive(img *metadata.Image, p *metadata.Partition, broker int32) bo
 // allowsUncleanElection reports whether fencing a broker could give one of its partitions a leader that lacks records.
 func allowsUncleanElection(img *metadata.Image, id int32, rules *Rules) bool {
 	rulesOf := rules.Topics(img)
-	for t := range img.Topics() {
-		for _, p := range t.Partitions {
-			if p.Leader == id && len(p.Replicas) > len(p.ISR) && !hasOtherActive(img, p, id) && rulesOf(t.Name).Unclean {
-				return true
-			}
+	for t, n := range img.PartitionsOf(id) {
+		p := t.Partitions[n]
+		if p.Leader == id && len(p.Replicas) > len(p.ISR) && !hasOtherActive(img, p, id) && rulesOf(t.Name).Unclean {
+			return true
 		}
 	}
 	return false

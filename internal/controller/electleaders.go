@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -31,6 +32,34 @@ func (c *Controller) ElectLeaders(ctx context.Context, kind ElectionType, partit
 			return nil, err
 		}
 	}
+	if partitions == nil {
+		return c.electAll(ctx, kind)
+	}
+	return c.elect(ctx, kind, partitions)
+}
+
+// electAll runs the elections of all partitions that need one. A client cannot split such a request, so it may take several
+// commits, between which other requests are served. After an error, some of the elections may have been committed.
+func (c *Controller) electAll(ctx context.Context, kind ElectionType) (elected []ElectedLeader, err error) {
+	candidates, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []topic.Partition, error) {
+		return nil, kind.candidates(img), kind.check()
+	})
+	if err != nil {
+		return nil, err
+	}
+	for some := range slices.Chunk(candidates, recordsMax) {
+		results, err := c.elect(ctx, kind, some)
+		if err != nil {
+			return nil, err
+		}
+		elected = append(elected, results...)
+	}
+	return slices.DeleteFunc(elected, func(e ElectedLeader) bool { // these have changed meanwhile
+		return KindOf(e.Err) == ElectionNotNeeded || KindOf(e.Err) == UnknownTopicOrPartition
+	}), nil
+}
+
+func (c *Controller) elect(ctx context.Context, kind ElectionType, partitions []topic.Partition) ([]ElectedLeader, error) {
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ElectedLeader, error) {
 		survey := c.surveyAt(img, g)
 		return electLeaders(img, kind, partitions, &g.Rules, func(at topic.Partition) bestlog.Decision {
@@ -44,12 +73,8 @@ func (c *Controller) ElectLeaders(ctx context.Context, kind ElectionType, partit
 type bestLogFunc func(topic.Partition) bestlog.Decision
 
 func electLeaders(img *metadata.Image, kind ElectionType, partitions []topic.Partition, rules *Rules, best bestLogFunc) (records []metadata.Record, elected []ElectedLeader, err error) {
-	if kind != ElectPreferred && kind != ElectUnclean {
-		return nil, nil, reject(InvalidRequest, "election type %d: want 0 (preferred) or 1 (unclean)", kind)
-	}
-	all := partitions == nil
-	if all {
-		partitions = everyPartition(img)
+	if err := kind.check(); err != nil {
+		return nil, nil, err
 	}
 	changes := newPartitionChanges(img, rules, nil)
 	done := map[topic.Partition]bool{}
@@ -61,21 +86,28 @@ func electLeaders(img *metadata.Image, kind ElectionType, partitions []topic.Par
 			}
 			done[at] = true
 		}
-		if !all || KindOf(err) != ElectionNotNeeded {
-			elected = append(elected, ElectedLeader{at, err})
-		}
+		elected = append(elected, ElectedLeader{at, err})
 	}
 	return records, elected, nil
 }
 
-func everyPartition(img *metadata.Image) []topic.Partition {
-	all := make([]topic.Partition, 0, img.NumPartitions())
-	for _, name := range img.TopicNames() {
-		for n := range img.Topic(name).Partitions {
-			all = append(all, topic.Partition{Topic: name, Partition: int32(n)})
-		}
+func (kind ElectionType) check() error {
+	if kind != ElectPreferred && kind != ElectUnclean {
+		return reject(InvalidRequest, "election type %d: want 0 (preferred) or 1 (unclean)", kind)
 	}
-	return all
+	return nil
+}
+
+// candidates returns the partitions that need an election of this type.
+func (kind ElectionType) candidates(img *metadata.Image) (list []topic.Partition) {
+	selected := img.Imbalanced()
+	if kind == ElectUnclean {
+		selected = img.Leaderless()
+	}
+	for t, n := range selected {
+		list = append(list, topic.Partition{Topic: t.Name, Partition: n})
+	}
+	return list
 }
 
 // electLeader elects the leader of one partition. done means that the same request has already elected it.
@@ -112,10 +144,7 @@ const electionsMax = 1000
 // KRaft mode, it ignores leader.imbalance.per.broker.percentage.
 func balanceLeaders(img *metadata.Image, rules *Rules) []metadata.Record {
 	changes := newPartitionChanges(img, rules, nil)
-	return changes.upTo(electionsMax, func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-		if p.Leader == p.Replicas[0] {
-			return nil
-		}
+	return changes.upTo(electionsMax, img.Imbalanced(), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		c := changes.of(t, p)
 		c.election = electPreferred
 		return c
@@ -125,8 +154,8 @@ func balanceLeaders(img *metadata.Image, rules *Rules) []metadata.Record {
 // electUncleanly elects leaders for the leaderless partitions that allow unclean elections.
 func electUncleanly(img *metadata.Image, rules *Rules) []metadata.Record {
 	changes := newPartitionChanges(img, rules, nil)
-	return changes.upTo(electionsMax, func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-		if p.Leader != metadata.NoLeader || !changes.rules(t.Name).Unclean {
+	return changes.upTo(electionsMax, img.Leaderless(), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+		if !changes.rules(t.Name).Unclean {
 			return nil
 		}
 		return changes.of(t, p)

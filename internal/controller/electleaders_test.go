@@ -20,6 +20,9 @@ func (f *fleet) elect(kind ElectionType, names ...string) []Kind {
 	for _, name := range names {
 		list = append(list, topic.Partition{Topic: name})
 	}
+	if list == nil {
+		list = kind.candidates(f.img)
+	}
 	rules := testRules()
 	records, elected, err := electLeaders(f.img, kind, list, &rules, noBestLog)
 	if err := f.apply(records, err); err != nil {

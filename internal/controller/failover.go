@@ -116,12 +116,10 @@ func (c *Controller) completeFailovers(img *metadata.Image, now time.Time) {
 // active. Such a broker is unfenced even if it flaps.
 func needed(img *metadata.Image, id int32, rules *Rules) bool {
 	rulesOf := rules.Topics(img)
-	for t := range img.Topics() {
-		minISR := max(rulesOf(t.Name).MinISR, 1)
-		for _, p := range t.Partitions {
-			if (p.Leader == metadata.NoLeader || len(p.ISR) < minISR) && slices.Contains(p.Replicas, id) {
-				return true
-			}
+	for t, n := range img.PartitionsOf(id) {
+		p := t.Partitions[n]
+		if (p.Leader == metadata.NoLeader || len(p.ISR) < max(rulesOf(t.Name).MinISR, 1)) && slices.Contains(p.Replicas, id) {
+			return true
 		}
 	}
 	return !slices.ContainsFunc(img.Brokers(), (*metadata.Broker).Active)

@@ -57,14 +57,15 @@ func (r *FrozenRoles) missedElections(img *metadata.Image, broker int32) map[*me
 		return nil
 	}
 	missed := map[*metadata.Partition]bool{}
-	for t := range img.Topics() {
-		for _, p := range t.Partitions {
-			if p.Leader == broker {
-				missed[p] = true
-			}
+	for t, n := range img.PartitionsOf(broker) {
+		if p := t.Partitions[n]; p.Leader == broker {
+			missed[p] = true
 		}
-		for _, n := range r.Led[t.ID] {
-			if int(n) < len(t.Partitions) {
+	}
+	for id, numbers := range r.Led {
+		t := img.TopicByID(id)
+		for _, n := range numbers {
+			if t != nil && int(n) < len(t.Partitions) {
 				delete(missed, t.Partitions[n])
 			}
 		}

@@ -160,7 +160,7 @@ func unfence(img *metadata.Image, b *metadata.Broker, rules *Rules) []metadata.R
 		return []metadata.Record{change}
 	}
 	changes := newPartitionChanges(img, rules, &after)
-	return append([]metadata.Record{change}, changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+	return append([]metadata.Record{change}, changes.each(img.PartitionsOf(b.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		if p.Leader != metadata.NoLeader || !slices.Contains(p.Replicas, b.ID) {
 			return nil
 		}

@@ -86,7 +86,7 @@ func growInternalTopics(img *metadata.Image, rules *Rules) (records []metadata.R
 		place := newPlacer(img, rand.New(rand.NewPCG(0, 0))) // extend uses no randomness
 		place.count(t)
 		changes := newPartitionChanges(img, rules, nil)
-		records = append(records, changes.eachOf(t, func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+		records = append(records, changes.each(img.PartitionsIn(t.Name), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 			if !lacks(p) {
 				return nil
 			}

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"iter"
 	"slices"
 	"time"
 
@@ -83,29 +82,12 @@ func (s *logSurvey) isInherited(b *metadata.Broker) bool {
 // removes the broker from their ELRs.
 func (s *logSurvey) refresh(img *metadata.Image, now time.Time) {
 	current := map[partitionKey]*outage{}
-	for t, n := range leaderless(img) {
+	for t, n := range img.Leaderless() {
 		current[partitionKey{t.ID, n}] = s.outageOf(t, n, now)
 	}
 	s.outages = current
 	if len(current) == 0 && now.Sub(s.began) > bestlog.LongWait {
 		s.inherited = nil
-	}
-}
-
-// leaderless yields the partitions that have no leader, in topic name order. It is cheap if there are none.
-func leaderless(img *metadata.Image) iter.Seq2[*metadata.Topic, int32] {
-	return func(yield func(*metadata.Topic, int32) bool) {
-		if !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return img.ReplicaCounts(b.ID).Leaderless > 0 }) {
-			return
-		}
-		for _, name := range img.TopicNames() {
-			t := img.Topic(name)
-			for n, p := range t.Partitions {
-				if p.Leader == metadata.NoLeader && !yield(t, int32(n)) {
-					return
-				}
-			}
-		}
 	}
 }
 

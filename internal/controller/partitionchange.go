@@ -326,31 +326,25 @@ func exclude(list, of []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(of, id) })
 }
 
-// each calls change for every partition, in topic name order, and returns the resulting records. change returns nil to
-// skip a partition.
-func (s *partitionChanges) each(change func(*metadata.Topic, *metadata.Partition) *partitionChange) []metadata.Record {
-	return s.upTo(math.MaxInt, change)
+// each calls change for the selected partitions, and returns the resulting records. change returns nil to skip one.
+func (s *partitionChanges) each(selected metadata.Selection, change func(*metadata.Topic, *metadata.Partition) *partitionChange) []metadata.Record {
+	return s.upTo(math.MaxInt, selected, change)
 }
 
 // upTo is like each, but stops after the topic at which the number of records reaches limit.
-func (s *partitionChanges) upTo(limit int, change func(*metadata.Topic, *metadata.Partition) *partitionChange) (records []metadata.Record) {
-	for _, name := range s.img.TopicNames() {
-		if len(records) >= limit {
+func (s *partitionChanges) upTo(limit int, selected metadata.Selection, change func(*metadata.Topic, *metadata.Partition) *partitionChange) (records []metadata.Record) {
+	var last *metadata.Topic
+	for t, n := range selected {
+		if len(records) >= limit && t != last {
 			break
 		}
-		records = append(records, s.eachOf(s.img.Topic(name), change)...)
-	}
-	return records
-}
-
-func (s *partitionChanges) eachOf(t *metadata.Topic, change func(*metadata.Topic, *metadata.Partition) *partitionChange) (records []metadata.Record) {
-	for n, p := range t.Partitions {
-		c := change(t, p)
+		last = t
+		c := change(t, t.Partitions[n])
 		if c == nil {
 			continue
 		}
 		if r, _ := c.record(); r != nil {
-			r.TopicID, r.PartitionID = t.ID, int32(n)
+			r.TopicID, r.PartitionID = t.ID, n
 			records = append(records, r)
 		}
 	}
@@ -359,7 +353,7 @@ func (s *partitionChanges) eachOf(t *metadata.Topic, change func(*metadata.Topic
 
 // retire removes a broker from every ISR, and so from every leadership.
 func (s *partitionChanges) retire(broker int32) []metadata.Record {
-	return s.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+	return s.each(s.img.PartitionsOf(broker), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		if !isInSync(p, broker) {
 			return nil
 		}

@@ -131,7 +131,7 @@ func (s *sessions) withdrawAll(img *metadata.Image, h *Heartbeat, g decisionCont
 		cause = MetadataStalled
 	}
 	missed := h.FrozenRoles.missedElections(img, h.Broker)
-	return w.changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+	return w.changes.each(img.PartitionsOf(h.Broker), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		if missed[p] && w.successor(p, DiskUnwritable) == metadata.NoLeader {
 			return w.electEligible(t, p)
 		}

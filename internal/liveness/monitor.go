@@ -124,6 +124,7 @@ func (m *Monitor) check(ctx context.Context) (next time.Duration, active bool) {
 	d.attend(now)
 	maps.DeleteFunc(d.brokers, func(id int32, e *evidence) bool { return img.Broker(id) == nil && e.epoch <= img.Offset })
 	next = tick
+	alarmed := false
 	for _, b := range img.Brokers() {
 		t := m.targetOf(b)
 		if t == nil || b.Fenced || !d.knows(b) {
@@ -133,11 +134,16 @@ func (m *Monitor) check(ctx context.Context) (next time.Duration, active bool) {
 			m.startProbe(b, t)
 		}
 		t.falseAlarm = m.opts.FalseAlarm != nil && m.opts.FalseAlarm(b.ID)
-		if _, failed := d.judge(img, b, now); failed || t.falseAlarm {
-			signal(m.alarms)
-		} else if due, ok := d.due(b, now); ok && due.After(now) {
+		if !alarmed { // the controller then judges all brokers
+			_, failed := d.judge(img, b, now)
+			alarmed = failed || t.falseAlarm
+		}
+		if due, ok := d.due(b, now); ok && due.After(now) {
 			next = min(next, due.Sub(now))
 		}
+	}
+	if alarmed {
+		signal(m.alarms)
 	}
 	return next, true
 }

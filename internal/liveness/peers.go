@@ -19,15 +19,14 @@ type peers map[int32]bool
 
 func findPeers(img *metadata.Image, id int32) peers {
 	found := peers{}
-	for t := range img.Topics() {
-		for _, p := range t.Partitions {
-			if p.Leader == id {
-				for _, follower := range p.ISR {
-					found[follower] = true
-				}
-			} else if slices.Contains(p.ISR, id) && !found[p.Leader] {
-				found[p.Leader] = false
+	for t, n := range img.PartitionsOf(id) {
+		p := t.Partitions[n]
+		if p.Leader == id {
+			for _, follower := range p.ISR {
+				found[follower] = true
 			}
+		} else if slices.Contains(p.ISR, id) && !found[p.Leader] {
+			found[p.Leader] = false
 		}
 	}
 	for peer := range found {
@@ -38,7 +37,7 @@ func findPeers(img *metadata.Image, id int32) peers {
 	return found
 }
 
-// peersOf returns the unfenced peers of a broker. It scans the partitions once for each image.
+// peersOf returns the unfenced peers of a broker. It scans its partitions once for each image.
 func (d *detector) peersOf(img *metadata.Image, b *metadata.Broker) peers {
 	e := d.of(b)
 	if e.peers == nil || e.peersOffset != img.Offset {

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -9,11 +10,12 @@ import (
 // ReplicaCounts summarizes the replicas that are assigned to one broker. An image updates them with each change, so
 // that a caller need not visit all partitions to learn that none concerns it.
 type ReplicaCounts struct {
-	Replicas   int
-	Leaders    int
-	OutOfSync  int // see Partition.OutOfSync
-	Leaderless int // their partition has no leader
-	Lost       int // assigned to the directory uuid.Lost
+	Replicas    int
+	Leaders     int
+	OutOfSync   int // see Partition.OutOfSync
+	Leaderless  int // their partition has no leader
+	Reassigning int // it leads them, and they are being reassigned
+	Lost        int // assigned to the directory uuid.Lost
 }
 
 // ReplicaCounts returns the counts of a broker, which need not be registered.
@@ -24,29 +26,55 @@ func (p *Partition) OutOfSync(broker int32) bool {
 	return !slices.Contains(p.ISR, broker) && slices.Contains(p.Replicas, broker) && !slices.Contains(p.AddingReplicas, broker)
 }
 
-// recount updates the counts for a topic that has changed from old to now. Either may be nil.
+// LeaderCounts counts the partitions that need an election.
+type LeaderCounts struct {
+	Leaderless int
+	Imbalanced int // their preferred replica does not lead; includes the leaderless ones
+}
+
+// LeaderCounts returns the counts over all topics.
+func (i *Image) LeaderCounts() LeaderCounts { return i.leaders }
+
+func (c LeaderCounts) plus(p *Partition, sign int) LeaderCounts {
+	if p.Leader == NoLeader {
+		c.Leaderless += sign
+	}
+	if len(p.Replicas) > 0 && p.Leader != p.Replicas[0] {
+		c.Imbalanced += sign
+	}
+	return c
+}
+
+// recount updates the counts for a topic that has changed from old to now, and sets the summary of now. Either may be nil.
 func (e *edit) recount(old, now *Topic) {
-	var before, after []*Partition
-	if old != nil {
-		before = old.Partitions
-	}
-	if now != nil {
-		after = now.Partitions
-	}
-	for n, p := range before {
-		if n >= len(after) || after[n] != p {
+	var none, gone Topic
+	old, now = cmp.Or(old, &none), cmp.Or(now, &gone)
+	now.leaders, now.masks = old.leaders, old.masks
+	moved := len(old.Partitions) != len(now.Partitions)
+	for n, p := range old.Partitions {
+		if n >= len(now.Partitions) || now.Partitions[n] != p {
 			e.count(p, -1)
+			now.leaders = now.leaders.plus(p, -1)
 		}
 	}
-	for n, p := range after {
-		if n >= len(before) || before[n] != p {
+	for n, p := range now.Partitions {
+		if n >= len(old.Partitions) || old.Partitions[n] != p {
 			e.count(p, 1)
+			now.leaders = now.leaders.plus(p, 1)
+			moved = moved || old.masks[n] != p.mask()
+		}
+	}
+	if moved {
+		now.masks = make([]brokerMask, len(now.Partitions))
+		for n, p := range now.Partitions {
+			now.masks[n] = p.mask()
 		}
 	}
 }
 
-// count adds a partition to the counts of its brokers if sign is 1, and subtracts it if sign is -1.
+// count adds a partition to the counts of the image if sign is 1, and subtracts it if sign is -1.
 func (e *edit) count(p *Partition, sign int) {
+	e.img.leaders = e.img.leaders.plus(p, sign)
 	counts := writable(&e.img.counts, &e.owned.counts)
 	for n, id := range p.Replicas {
 		c := counts[id]
@@ -54,6 +82,9 @@ func (e *edit) count(p *Partition, sign int) {
 		switch p.Leader {
 		case id:
 			c.Leaders += sign
+			if len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
+				c.Reassigning += sign
+			}
 		case NoLeader:
 			c.Leaderless += sign
 		}

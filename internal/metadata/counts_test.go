@@ -24,6 +24,7 @@ func countReplicas(img *Image, broker int32) (c ReplicaCounts) {
 				count(&c.Leaders, p.Leader == broker)
 				count(&c.Leaderless, p.Leader == NoLeader)
 				count(&c.OutOfSync, !slices.Contains(p.ISR, broker) && !slices.Contains(p.AddingReplicas, broker))
+				count(&c.Reassigning, p.Leader == broker && len(p.AddingReplicas) > 0)
 				count(&c.Lost, dir == uuid.Lost)
 			}
 		}
@@ -38,7 +39,7 @@ func randomChange(t *rapid.T, topic *Topic) Record {
 	r := NewPartitionChangeRecord()
 	r.TopicID, r.PartitionID = topic.ID, int32(rapid.IntRange(0, len(topic.Partitions)-1).Draw(t, "partition"))
 	r.Replicas, r.ISR, r.AddingReplicas = brokers("replicas"), brokers("isr"), brokers("adding")[1:]
-	r.Leader = rapid.SampledFrom([]int32{NoLeader, r.Replicas[0]}).Draw(t, "leader")
+	r.Leader = rapid.SampledFrom([]int32{NoLeader, r.Replicas[0], r.ISR[0]}).Draw(t, "leader")
 	for range r.Replicas {
 		r.Directories = append(r.Directories, rapid.SampledFrom([]uuid.UUID{uuid.Lost, id(1)}).Draw(t, "directory"))
 	}
@@ -63,6 +64,7 @@ func TestDerivedStateMatchesTopics(t *testing.T) {
 			default:
 				records = []Record{randomChange(rt, old), randomChange(rt, old)}
 			}
+			before := img
 			img, _ = mustApply(t, img, records...)
 			for broker := range int32(4) {
 				if got, want := img.ReplicaCounts(broker), countReplicas(img, broker); got != want {
@@ -74,9 +76,43 @@ func TestDerivedStateMatchesTopics(t *testing.T) {
 				want = append(want, topic.Name)
 			}
 			slices.Sort(want)
-			if rapid.IntRange(0, 2).Draw(rt, "list") == 0 && !slices.Equal(img.TopicNames(), want) {
+			if rapid.IntRange(0, 2).Draw(rt, "list") != 0 {
+				continue
+			}
+			if !slices.Equal(img.TopicNames(), want) {
 				rt.Fatalf("names %v, want %v", img.TopicNames(), want)
 			}
+			checkSelections(rt, img)
+			checkSelections(rt, before)
 		}
 	})
+}
+
+// checkSelections compares the selections of an image with a scan of all its partitions.
+func checkSelections(t *rapid.T, img *Image) {
+	f := func(what string, s Selection, applies func(*Partition) bool) int {
+		var got, want []*Partition
+		for topic, n := range s {
+			got = append(got, topic.Partitions[n])
+		}
+		for _, name := range img.TopicNames() {
+			want = append(want, img.Topic(name).Partitions...)
+		}
+		want = slices.DeleteFunc(want, func(p *Partition) bool { return !applies(p) })
+		if !slices.Equal(got, want) {
+			t.Fatalf("%s: got %v, want %v", what, got, want)
+		}
+		return len(want)
+	}
+	f("all", img.PartitionsIn(append(img.TopicNames(), "unknown")...), func(*Partition) bool { return true })
+	for _, id := range []int32{1, 2, 3, 62} { // 1 and 62 have the same mask
+		f(fmt.Sprint("broker ", id), img.PartitionsOf(id), func(p *Partition) bool { return slices.Contains(slices.Concat(p.Replicas, p.ISR), id) })
+	}
+	want := LeaderCounts{
+		Leaderless: f("leaderless", img.Leaderless(), func(p *Partition) bool { return p.Leader == NoLeader }),
+		Imbalanced: f("imbalanced", img.Imbalanced(), func(p *Partition) bool { return p.Leader != p.Replicas[0] }),
+	}
+	if got := img.LeaderCounts(); got != want {
+		t.Fatalf("got %+v, want %+v", got, want)
+	}
 }

@@ -39,6 +39,7 @@ type Image struct {
 	partitions   int                     // total over all topics
 	order        *topicOrder             // nil before the first topic
 	counts       map[int32]ReplicaCounts // by broker
+	leaders      LeaderCounts
 	configs      cowMap[ConfigResource, map[string]string]
 	clientQuotas cowMap[QuotaKey, *ClientQuota]
 	acls         cowMap[uuid.UUID, *AccessControlEntryRecord]
@@ -55,6 +56,9 @@ type Topic struct {
 	Name       string
 	ID         uuid.UUID
 	Partitions []*Partition
+
+	masks   []brokerMask // of each partition; versions of a topic share them until its replicas change
+	leaders LeaderCounts
 }
 
 // A Partition is the state of one partition as set by the controller. LeaderEpoch increases with each new leader, and

@@ -55,23 +55,16 @@ func Cluster(nodeID int32, q *quorum.Quorum, current MetadataCurrent) Collector 
 }
 
 func writeClusterCounts(w *metrics.Writer, img *metadata.Image, nodeID int32) {
-	var offline, imbalanced, moving, active, fenced int64
-	for t := range img.Topics() {
-		for _, p := range t.Partitions {
-			offline += number(p.Leader < 0)
-			imbalanced += number(len(p.Replicas) > 0 && p.Leader != p.Replicas[0])
-			moving += number(p.Leader == nodeID && len(p.AddingReplicas)+len(p.RemovingReplicas) > 0)
-		}
-	}
+	var active, fenced int64
 	for _, b := range img.Brokers() {
 		active += number(b.Active())
 		fenced += number(b.Fenced)
 	}
 	w.Single(topicCount, int64(img.NumTopics()))
 	w.Single(globalPartitions, int64(img.NumPartitions()))
-	w.Single(offlinePartitions, offline)
-	w.Single(imbalance, imbalanced)
-	w.Single(reassigning, moving)
+	w.Single(offlinePartitions, int64(img.LeaderCounts().Leaderless))
+	w.Single(imbalance, int64(img.LeaderCounts().Imbalanced))
+	w.Single(reassigning, int64(img.ReplicaCounts(nodeID).Reassigning))
 	w.Single(activeBrokers, active)
 	w.Single(fencedBrokers, fenced)
 }

@@ -225,6 +225,9 @@ func (r *DirectoryReports) nextAssigned() (partitions []topic.Partition, list []
 func (r *DirectoryReports) Compare(d *metadata.Delta, logs *logdir.Manager, replicas *replica.Manager) {
 	for _, c := range d.ChangedTopics {
 		for n, change := range c.Partitions() {
+			if !slices.Contains(change.New.Replicas, r.opts.Broker) {
+				continue
+			}
 			id := topic.Partition{Topic: c.New.Name, Partition: n}
 			if p, err := replicas.Partition(id); err != nil || !p.Withheld() {
 				r.CompareReplica(id, c.New.ID, change.New, logs)

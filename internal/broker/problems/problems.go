@@ -106,11 +106,9 @@ func setAside(code problem.Code, list []*discard.Entry, summary, remedy string) 
 
 // FirstOutOfSync returns the lowest partition that counts toward a broker's metadata.ReplicaCounts.OutOfSync.
 func FirstOutOfSync(img *metadata.Image, id int32) topic.Partition {
-	for _, name := range img.TopicNames() {
-		for i, p := range img.Topic(name).Partitions {
-			if p.OutOfSync(id) {
-				return topic.Partition{Topic: name, Partition: int32(i)}
-			}
+	for t, n := range img.PartitionsOf(id) {
+		if t.Partitions[n].OutOfSync(id) {
+			return topic.Partition{Topic: t.Name, Partition: n}
 		}
 	}
 	return topic.Partition{}
@@ -122,11 +120,10 @@ func CatchingUp(img *metadata.Image, id int32) (n int) {
 	if counts := img.ReplicaCounts(id); counts.OutOfSync == 0 || counts.Leaderless == 0 {
 		return counts.OutOfSync
 	}
-	for t := range img.Topics() {
-		for _, p := range t.Partitions {
-			if p.Leader >= 0 && p.OutOfSync(id) {
-				n++
-			}
+	for t, i := range img.PartitionsOf(id) {
+		p := t.Partitions[i]
+		if p.Leader >= 0 && p.OutOfSync(id) {
+			n++
 		}
 	}
 	return n
