@@ -21,6 +21,12 @@ import (
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	invariant.Enable()
+	Measure(t, f)
+}
+
+// Measure is like Test, but does not switch on the assertions, whose cost would distort a measurement.
+func Measure(t *testing.T, f func(*testing.T)) {
+	t.Helper()
 	if race.Enabled {
 		running.enter()
 		defer running.leave()
