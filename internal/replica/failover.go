@@ -161,6 +161,9 @@ func (p *Partition) AwaitOffsets(ctx context.Context) {
 	if l == nil || !m.o.FastFailover {
 		return
 	}
+	if log := p.log.Load(); log != nil && log.Offsets().HighWatermark >= l.epochStart { // the usual case, which needs no clock
+		return
+	}
 	if left := offsetsWait - time.Duration(m.nowMs()-l.sinceMs)*time.Millisecond; left > 0 {
 		_ = p.await(ctx, time.Now().Add(left), func() (bool, error) { // Lookup reports the outcome
 			log, s, err := p.leading(NoEpoch)

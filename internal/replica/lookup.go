@@ -38,6 +38,9 @@ func (p *Partition) LookupContext(ctx context.Context, q Lookup) (segment.Timest
 	if unavailable != nil && q.Timestamp == commitlog.Latest {
 		return noOffset, unavailable
 	}
+	if q.Timestamp == commitlog.Latest && s.Leading { // with the current epoch, even if that has no records yet
+		return segment.TimestampOffset{Timestamp: -1, Offset: log.Offsets().Limit(q.Isolation), LeaderEpoch: p.currentEpochOfRecords(log, s)}, nil
+	}
 	earliest, err := p.earliestFor(log, q)
 	if err != nil {
 		return noOffset, err
@@ -52,13 +55,18 @@ func (p *Partition) LookupContext(ctx context.Context, q Lookup) (segment.Timest
 	case err != nil || !ok:
 		return noOffset, err
 	}
-	if q.Timestamp == commitlog.Latest && s.Leading {
-		t.LeaderEpoch = s.LeaderEpoch // even if the epoch has no records yet
-	}
-	if t.LeaderEpoch == s.LeaderEpoch && p.topic.mirror.Load().ReadOnly() {
-		t.LeaderEpoch = log.LastRecordEpoch() // the next records have the source's epoch, which is lower
+	if t.LeaderEpoch == s.LeaderEpoch {
+		t.LeaderEpoch = p.currentEpochOfRecords(log, s)
 	}
 	return t, nil
+}
+
+// currentEpochOfRecords returns the epoch that a lookup reports for an offset in the current leader epoch.
+func (p *Partition) currentEpochOfRecords(log *commitlog.Log, s *PartitionState) int32 {
+	if p.topic.mirror.Load().ReadOnly() {
+		return log.LastRecordEpoch() // the next records have the source's epoch, which is lower
+	}
+	return s.LeaderEpoch
 }
 
 // earliestFor returns the lowest offset that q may find, or 0 if missing oldest segments do not affect it. Brokers see the log's
@@ -86,8 +94,7 @@ func (p *Partition) checkOffsets(log *commitlog.Log, s *PartitionState, q Lookup
 	if s.leadership == nil || q.Isolation == commitlog.ReadLogEnd {
 		return nil
 	}
-	v := p.view(s, log, log.Offsets())
-	return s.CheckOffsets(&v)
+	return s.CheckOffsets(&View{HW: log.Offsets().HighWatermark}) // a full view would read the clock
 }
 
 // SegmentOffsets serves ListOffsets version 0. See commitlog.Log.SegmentOffsets.
