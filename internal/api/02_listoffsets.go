@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,8 +13,12 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // The replica IDs that clients send. With debugReplica, any replica responds, and its whole log is visible.
@@ -22,64 +27,237 @@ const (
 	debugReplica    = -2
 )
 
-func (s *Server) listOffsets(ctx context.Context, r *Request, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+// listOffsets looks up offsets by timestamp. Topics that the caller may not describe are listed last, as in Kafka.
+func (s *Server) listOffsets(ctx context.Context, r *Request, w *wire.Response) error {
+	req := new(kmsg.ListOffsetsRequest)
+	if err := s.decodeInPlace(r, w, req); err != nil {
+		return err
+	}
 	isolation, err := offsetsIsolation(req)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if r.Version == 0 {
 		s.countOldClient(r, 0)
 	}
-	var once merged[*kmsg.ListOffsetsRequestTopicPartition]
+	if err := s.reserveEncoded(r, w, listedOffsetsSize(req)); err != nil {
+		return err
+	}
+	l := &offsetLister{s: s, r: r, req: req, flexible: req.IsFlexible(), isolation: isolation, service: s.requestedService(req)}
+	denied := l.removeDenied()
+	l.mergeRepeats()
+	start := len(w.Buf)
+	w.Buf = l.appendResponse(ctx, w.Buf, denied)
+	if len(l.remote) > 0 {
+		l.lookUpRemotely(ctx, w.Buf)
+	}
+	if l.timedOut.Load() && errors.Is(ctx.Err(), context.Canceled) {
+		return errInterrupted
+	}
+	throttleEncoded(r, w.Buf[start:], 2)
+	return nil
+}
+
+// listedOffsetsSize returns an upper limit on the size of a response that has one offset for each partition and no tagged fields.
+func listedOffsetsSize(req *kmsg.ListOffsetsRequest) int {
+	const responseFields, topicFields, partitionFields = 10, 11, 27
+	size := responseFields
 	for _, t := range req.Topics {
+		size += topicFields + len(t.Topic) + partitionFields*len(t.Partitions)
+	}
+	return size
+}
+
+// An offsetLister serves one ListOffsets request.
+type offsetLister struct {
+	s         *Server
+	r         *Request
+	req       *kmsg.ListOffsetsRequest
+	flexible  bool
+	isolation commitlog.Isolation
+	service   Service
+	repeated  map[topic.Partition]bool // the partitions that the request listed more than once
+	remote    []remoteLookup
+	timedOut  atomic.Bool // the response has REQUEST_TIMED_OUT
+}
+
+// A remoteLookup is a lookup that may wait for tiered storage.
+type remoteLookup struct {
+	partition *replica.Partition
+	lookup    replica.Lookup
+	position  int // of the space for its result in the response buffer
+}
+
+// removeDenied removes the topics that the caller may not describe from the request, and returns them. A replica with ClusterAction
+// may fetch the records, so it needs no permission for their offsets.
+func (l *offsetLister) removeDenied() (denied []kmsg.ListOffsetsRequestTopic) {
+	if l.req.ReplicaID >= 0 && l.s.authorizeSilently(l.r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+		return nil
+	}
+	allowed := l.req.Topics[:0]
+	for _, t := range l.req.Topics {
+		if l.s.authorize(l.r, acl.Describe, acl.Topic, t.Topic) {
+			allowed = append(allowed, t)
+		} else {
+			denied = append(denied, t)
+		}
+	}
+	l.req.Topics = allowed
+	return denied
+}
+
+// mergeRepeats leaves each topic and each partition in the request once, and removes topics without partitions.
+func (l *offsetLister) mergeRepeats() {
+	type (
+		topicEntry     = kmsg.ListOffsetsRequestTopic
+		partitionEntry = kmsg.ListOffsetsRequestTopicPartition
+	)
+	req := l.req
+	req.Topics = slices.DeleteFunc(req.Topics, func(t topicEntry) bool { return len(t.Partitions) == 0 })
+	number := func(p *partitionEntry) int32 { return p.Partition }
+	if !mayRepeat(req.Topics, func(t *topicEntry) (string, uuid.UUID, []partitionEntry) { return t.Topic, uuid.Zero, t.Partitions }, number) {
+		return
+	}
+	l.repeated = map[topic.Partition]bool{}
+	req.Topics = mergeBy(req.Topics, func(t *topicEntry) string { return t.Topic }, func(first, again *topicEntry) {
+		first.Partitions = append(first.Partitions, again.Partitions...)
+	})
+	for i, t := range req.Topics {
+		req.Topics[i].Partitions = mergeBy(t.Partitions, number, func(p, _ *partitionEntry) {
+			l.repeated[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = true
+		})
+	}
+}
+
+func (l *offsetLister) appendResponse(ctx context.Context, b []byte, denied []kmsg.ListOffsetsRequestTopic) []byte {
+	if l.r.Version >= 2 {
+		b = appendInt32(b, 0) // the throttle time
+	}
+	b = wire.AppendArrayLen(b, len(l.req.Topics)+len(denied), l.flexible)
+	for _, t := range l.req.Topics {
+		b = wire.AppendArrayLen(wire.AppendString(b, t.Topic, l.flexible), len(t.Partitions), l.flexible)
+		hosted := l.s.Replicas.Topic([]byte(t.Topic))
 		for i := range t.Partitions {
-			once.add(t.Topic, t.Partitions[i].Partition, &t.Partitions[i])
+			b = l.appendPartition(ctx, b, t.Topic, hosted, &t.Partitions[i])
 		}
+		b = endStruct(b, l.flexible)
 	}
-	resp := kmsg.NewPtrListOffsetsResponse()
-	var remote []func(context.Context) // the lookups that may wait for tiered storage
-	for _, t := range once.topics {
-		result := kmsg.NewListOffsetsResponseTopic()
-		result.Topic = t.name
-		result.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(t.partitions))
-		for i, q := range t.partitions {
-			a := &result.Partitions[i]
-			a.Default()
-			a.Partition, a.Timestamp, a.Offset, a.LeaderEpoch = q.index, -1, -1, -1
-			if q.count > 1 {
-				a.ErrorCode = kerr.InvalidRequest.Code
-			} else if rest := s.listOffset(ctx, r.Version, req.ReplicaID, topic.Partition{Topic: t.name, Partition: q.index}, q.value, isolation, a); rest != nil {
-				remote = append(remote, rest)
-			}
+	for _, t := range denied {
+		b = wire.AppendArrayLen(wire.AppendString(b, t.Topic, l.flexible), len(t.Partitions), l.flexible)
+		for _, q := range t.Partitions {
+			b = endStruct(l.appendFailure(appendInt32(b, q.Partition), kerr.TopicAuthorizationFailed.Code), l.flexible)
 		}
-		resp.Topics = append(resp.Topics, result)
+		b = endStruct(b, l.flexible)
 	}
-	if len(remote) > 0 {
-		s.lookUpRemotely(ctx, r, req, remote)
+	return endWithService(b, l.service.Doubt, l.flexible)
+}
+
+// appendPartition appends the entry of one partition. hosted is nil if this broker has no replica of the topic.
+func (l *offsetLister) appendPartition(ctx context.Context, b []byte, name string, hosted *replica.Topic, q *kmsg.ListOffsetsRequestTopicPartition) []byte {
+	id := topic.Partition{Topic: name, Partition: q.Partition}
+	var p *replica.Partition
+	var err error
+	if hosted != nil {
+		p = hosted.Partition(q.Partition)
 	}
-	s.addService(req, resp)
-	return resp, nil
+	if p == nil {
+		p, err = l.s.Replicas.Partition(id)
+	}
+	b = appendInt32(b, q.Partition)
+	switch {
+	case l.repeated != nil && l.repeated[id]:
+		b = l.appendFailure(b, kerr.InvalidRequest.Code)
+	case q.Timestamp < oldestSpecial(l.r.Version):
+		b = l.appendFailure(b, kerr.UnsupportedVersion.Code)
+	case err != nil:
+		b = l.appendFailure(b, errcode.Of(err))
+	default:
+		b = l.appendHosted(ctx, b, p, q)
+	}
+	if l.service.Obstacle != nil && p != nil {
+		return endWithService(b, l.service.Obstacle(p), l.flexible)
+	}
+	return endStruct(b, l.flexible)
+}
+
+// appendHosted appends the result for a partition of this broker, or space for it if the lookup may wait for tiered storage.
+func (l *offsetLister) appendHosted(ctx context.Context, b []byte, p *replica.Partition, q *kmsg.ListOffsetsRequestTopicPartition) []byte {
+	if l.req.ReplicaID == consumerReplica {
+		p.AwaitOffsets(ctx)
+	}
+	lookup := replica.Lookup{
+		Timestamp: q.Timestamp, Isolation: l.isolation, LeaderEpoch: q.CurrentLeaderEpoch, AnyReplica: l.req.ReplicaID == debugReplica,
+	}
+	switch {
+	case l.r.Version == 0:
+		offsets, err := p.SegmentOffsets(lookup, int(q.MaxNumOffsets))
+		if err != nil {
+			return l.appendFailure(b, errcode.Of(err))
+		}
+		b = wire.AppendArrayLen(appendInt16(b, 0), len(offsets), false)
+		for _, offset := range offsets {
+			b = appendInt64(b, offset)
+		}
+		return b
+	case p.LookupWaits(lookup):
+		l.remote = append(l.remote, remoteLookup{p, lookup, len(b)})
+		return l.appendResult(b, 0, segment.TimestampOffset{})
+	}
+	return l.appendLookup(ctx, b, p, lookup)
+}
+
+func (l *offsetLister) appendLookup(ctx context.Context, b []byte, p *replica.Partition, lookup replica.Lookup) []byte {
+	switch found, err := p.LookupContext(ctx, lookup); {
+	case err == nil:
+		return l.appendResult(b, 0, found)
+	case errors.Is(err, replica.ErrOffsetNotAvailable) && l.r.Version < 5:
+		return l.appendFailure(b, kerr.LeaderNotAvailable.Code)
+	default:
+		return l.appendFailure(b, errcode.Of(err))
+	}
+}
+
+func (l *offsetLister) appendFailure(b []byte, code int16) []byte {
+	l.s.apis[l.r.Key].stats.countError(code)
+	if code == kerr.RequestTimedOut.Code {
+		l.timedOut.Store(true)
+	}
+	if l.r.Version == 0 {
+		return wire.AppendArrayLen(appendInt16(b, code), 0, false)
+	}
+	return l.appendResult(b, code, segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1})
+}
+
+// appendResult appends a result of version 1 or later. Its size depends only on the version.
+func (l *offsetLister) appendResult(b []byte, code int16, found segment.TimestampOffset) []byte {
+	b = appendInt64(appendInt64(appendInt16(b, code), found.Timestamp), found.Offset)
+	if l.r.Version >= 4 {
+		b = appendInt32(b, found.LeaderEpoch)
+	}
+	return b
 }
 
 // remoteLookupsMax is how many partitions of one request are looked up in tiered storage at a time.
 const remoteLookupsMax = 16
 
-// lookUpRemotely runs lookups concurrently. They share the request's timeout, or else the broker's (KIP-1075).
-func (s *Server) lookUpRemotely(ctx context.Context, r *Request, req *kmsg.ListOffsetsRequest, lookups []func(context.Context)) {
-	timeout := s.Replicas.RemoteLookupTimeout()
-	if r.Version >= 10 && req.TimeoutMillis > 0 {
-		timeout = time.Duration(req.TimeoutMillis) * time.Millisecond
+// lookUpRemotely runs the remote lookups concurrently, and writes their results into the response b. They share the request's
+// timeout, or else the broker's (KIP-1075).
+func (l *offsetLister) lookUpRemotely(ctx context.Context, b []byte) {
+	timeout := l.s.Replicas.RemoteLookupTimeout()
+	if l.r.Version >= 10 && l.req.TimeoutMillis > 0 {
+		timeout = time.Duration(l.req.TimeoutMillis) * time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	r.BeginWait()
-	r.Account.Waiting(true)
+	l.r.BeginWait()
+	l.r.Account.Waiting(true)
 	var workers sync.WaitGroup
 	var next atomic.Int64
-	for range min(len(lookups), remoteLookupsMax) {
+	for range min(len(l.remote), remoteLookupsMax) {
 		workers.Go(func() {
-			for i := next.Add(1); i <= int64(len(lookups)); i = next.Add(1) {
-				lookups[i-1](ctx)
+			for i := next.Add(1); i <= int64(len(l.remote)); i = next.Add(1) {
+				q := l.remote[i-1]
+				l.appendLookup(ctx, b[:q.position], q.partition, q.lookup)
 			}
 		})
 	}
@@ -96,49 +274,6 @@ func offsetsIsolation(req *kmsg.ListOffsetsRequest) (commitlog.Isolation, error)
 		return commitlog.ReadCommitted, nil
 	}
 	return 0, errMalformed
-}
-
-// listOffset fills in a. If that may wait for tiered storage, it returns a function that does it instead.
-func (s *Server) listOffset(ctx context.Context, version int16, replicaID int32, p topic.Partition, q *kmsg.ListOffsetsRequestTopicPartition,
-	isolation commitlog.Isolation, a *kmsg.ListOffsetsResponseTopicPartition) func(context.Context) {
-	if q.Timestamp < oldestSpecial(version) {
-		a.ErrorCode = kerr.UnsupportedVersion.Code
-		return nil
-	}
-	partition, err := s.Replicas.Partition(p)
-	if err != nil {
-		a.ErrorCode = errcode.Of(err)
-		return nil
-	}
-	if replicaID == consumerReplica {
-		partition.AwaitOffsets(ctx)
-	}
-	lookup := replica.Lookup{
-		Timestamp: q.Timestamp, Isolation: isolation, LeaderEpoch: q.CurrentLeaderEpoch, AnyReplica: replicaID == debugReplica,
-	}
-	if version == 0 {
-		a.OldStyleOffsets, err = partition.SegmentOffsets(lookup, int(q.MaxNumOffsets))
-		a.ErrorCode = errcode.Of(err)
-		return nil
-	}
-	if partition.LookupWaits(lookup) {
-		return func(ctx context.Context) { lookUp(ctx, version, partition, lookup, a) }
-	}
-	lookUp(ctx, version, partition, lookup, a)
-	return nil
-}
-
-func lookUp(ctx context.Context, version int16, p *replica.Partition, lookup replica.Lookup, a *kmsg.ListOffsetsResponseTopicPartition) {
-	found, err := p.LookupContext(ctx, lookup)
-	switch {
-	case errors.Is(err, replica.ErrOffsetNotAvailable) && version < 5:
-		a.ErrorCode = kerr.LeaderNotAvailable.Code
-		return
-	case err != nil:
-		a.ErrorCode = errcode.Of(err)
-		return
-	}
-	a.Timestamp, a.Offset, a.LeaderEpoch = found.Timestamp, found.Offset, found.LeaderEpoch
 }
 
 // oldestSpecial returns the lowest of the special negative timestamps that a version of ListOffsets supports.

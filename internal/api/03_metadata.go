@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/binary"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,14 +18,8 @@ import (
 // the connection's listener. A missing topic that is requested by name is created if both the broker and the client
 // allow auto-creation.
 func (s *Server) metadata(ctx context.Context, r *Request, w *wire.Response) error {
-	req := &kmsg.MetadataRequest{Version: r.Version}
-	if err := s.reserveBody(s.apis[r.Key], r); err != nil {
-		return err
-	}
-	if err := s.decode(req, r.Body); err != nil {
-		return err
-	}
-	if err := w.Flush(); err != nil { // send earlier responses, because the request may wait
+	req := new(kmsg.MetadataRequest)
+	if err := s.decodeInPlace(r, w, req); err != nil {
 		return err
 	}
 	valid := metadataRequestValid(r.Version, req)
@@ -85,11 +78,7 @@ func (m *metadataBuilder) respond(w *wire.Response, resp *kmsg.MetadataResponse,
 	w.Buf = m.appendTail(b, resp)
 	a.stats.countError(resp.ErrorCode)
 	failed.countIn(a.stats)
-	resp.SetVersion(m.version)
-	s.throttle(m.r, resp)
-	if m.version >= 3 {
-		binary.BigEndian.PutUint32(w.Buf[start:], uint32(resp.ThrottleMillis))
-	}
+	throttleEncoded(m.r, w.Buf[start:], 3)
 	return nil
 }
 
@@ -182,6 +171,7 @@ type metadataBuilder struct {
 	withOperations bool
 	r              *Request
 	uncreated      map[string]bool // missing topics that the caller may not create
+	seen           [64]seenBroker  // by the low bits of the ID
 }
 
 // brokers lists the unfenced brokers that have an endpoint on the listener.
@@ -201,17 +191,19 @@ func (m *metadataBuilder) brokers() []kmsg.MetadataResponseBroker {
 
 // namedTopics describes the topics that a request names, after auto-creating the missing ones.
 func (m *metadataBuilder) namedTopics(ctx context.Context, req *kmsg.MetadataRequest) ([]describedTopic, error) {
-	partitions := 0
+	partitions, missing := 0, false
 	for _, requested := range req.Topics {
 		if t := m.find(requested); t != nil {
 			partitions += len(t.Partitions)
+		} else {
+			missing = true
 		}
 	}
 	if err := m.r.Reserve(existingBytes * int64(min(partitions, m.img.NumPartitions()))); err != nil {
 		return nil, err
 	}
-	m.img = m.server.Metadata()
-	if m.version < 4 || req.AllowAutoTopicCreation { // Reserve may have waited
+	m.img = m.server.Metadata() // Reserve may have waited
+	if missing && (m.version < 4 || req.AllowAutoTopicCreation) {
 		m.createMissing(ctx, req.Topics)
 	}
 	return m.topicsOf(req.Topics), nil
@@ -220,16 +212,13 @@ func (m *metadataBuilder) namedTopics(ctx context.Context, req *kmsg.MetadataReq
 // topicsOf describes each requested topic once.
 func (m *metadataBuilder) topicsOf(requested []kmsg.MetadataRequestTopic) []describedTopic {
 	topics := make([]describedTopic, 0, len(requested))
-	seen := make(map[requestedTopic]bool, len(requested))
+	contents := func(a *kmsg.MetadataRequestTopic) (string, uuid.UUID, []int32) {
+		return identify(a).name, a.TopicID, nil
+	}
+	if mayRepeat(requested, contents, nil) {
+		requested = mergeBy(requested, identify, func(_, _ *kmsg.MetadataRequestTopic) {})
+	}
 	for _, a := range requested {
-		key := requestedTopic{id: a.TopicID}
-		if a.Topic != nil && a.TopicID == uuid.Zero { // the name is ignored if there is an ID
-			key.name = *a.Topic
-		}
-		if seen[key] {
-			continue
-		}
-		seen[key] = true
 		topics = append(topics, m.describeRequested(a))
 	}
 	return topics
@@ -253,10 +242,17 @@ func (m *metadataBuilder) describeRequested(a kmsg.MetadataRequestTopic) describ
 	return result
 }
 
-// An requestedTopic is the name or ID by which a request identifies a topic.
+// A requestedTopic is the name or ID by which a request identifies a topic.
 type requestedTopic struct {
 	name string
 	id   uuid.UUID
+}
+
+func identify(a *kmsg.MetadataRequestTopic) requestedTopic {
+	if a.TopicID != uuid.Zero { // the name is ignored
+		return requestedTopic{id: a.TopicID}
+	}
+	return requestedTopic{name: textOf(a.Topic)}
 }
 
 func (m *metadataBuilder) find(a kmsg.MetadataRequestTopic) *metadata.Topic {
@@ -292,43 +288,59 @@ func (m *metadataBuilder) operations(name string) int32 {
 	return m.server.authorizedOperations(m.r, m.withOperations, acl.Topic, name)
 }
 
-func (m *metadataBuilder) partition(number int32, p *metadata.Partition) kmsg.MetadataResponseTopicPartition {
-	result := kmsg.NewMetadataResponseTopicPartition()
-	result.Partition = number
-	result.Leader, result.LeaderEpoch = p.Leader, p.LeaderEpoch
-	result.Replicas, result.ISR = p.Replicas, p.ISR
-	result.OfflineReplicas = offline(m.img, p)
-	result.ErrorCode = m.leaderError(p)
-	if result.ErrorCode != 0 {
-		result.Leader = metadata.NoLeader
+// A seenBroker holds what the description of a partition needs from one of its brokers.
+type seenBroker struct {
+	img         *metadata.Image
+	id          int32
+	leaderError int16
+	unfenced    *metadata.Broker // nil if the broker is fenced or not registered
+}
+
+// broker looks up a broker in m.img. The result is valid until the next call.
+func (m *metadataBuilder) broker(id int32) *seenBroker {
+	b := &m.seen[uint32(id)%uint32(len(m.seen))]
+	if b.id != id || b.img != m.img {
+		*b = m.lookUpBroker(id)
 	}
-	if m.version == 0 { // version 0 clients fail on replicas that are missing from the broker list
-		result.Replicas, result.ISR = m.alive(p.Replicas), m.alive(p.ISR)
-		if result.ErrorCode == 0 && (len(result.Replicas) < len(p.Replicas) || len(result.ISR) < len(p.ISR)) {
-			result.ErrorCode = kerr.ReplicaNotAvailable.Code
-		}
+	return b
+}
+
+func (m *metadataBuilder) lookUpBroker(id int32) seenBroker {
+	b := seenBroker{img: m.img, id: id, leaderError: kerr.LeaderNotAvailable.Code}
+	registered := m.img.Broker(id)
+	if registered == nil || registered.Fenced {
+		return b
 	}
-	return result
+	b.unfenced = registered
+	if _, _, ok := endpoint(registered, m.listener); ok {
+		b.leaderError = 0
+	} else if m.version >= 6 {
+		b.leaderError = kerr.ListenerNotFound.Code
+	}
+	return b
 }
 
 // leaderError returns the error code for a partition whose leader cannot be reached through the listener, or 0.
 func (m *metadataBuilder) leaderError(p *metadata.Partition) int16 {
-	leader := m.img.Broker(p.Leader)
-	if leader == nil || leader.Fenced {
-		return kerr.LeaderNotAvailable.Code
-	}
-	if _, _, ok := endpoint(leader, m.listener); ok {
-		return 0
-	}
-	if m.version < 6 {
-		return kerr.LeaderNotAvailable.Code
-	}
-	return kerr.ListenerNotFound.Code
+	return m.broker(p.Leader).leaderError
 }
 
-func (m *metadataBuilder) alive(replicas []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool {
-		b := m.img.Broker(id)
-		return b == nil || b.Fenced
-	})
+// appendUnfenced appends the brokers that are registered and not fenced.
+func (m *metadataBuilder) appendUnfenced(list, brokers []int32) []int32 {
+	for _, id := range brokers {
+		if m.broker(id).unfenced != nil {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+// appendOffline appends the replicas whose broker is fenced or unregistered, or whose log directory is offline.
+func (m *metadataBuilder) appendOffline(list []int32, p *metadata.Partition) []int32 {
+	for i, id := range p.Replicas {
+		if b := m.broker(id).unfenced; b == nil || i < len(p.Directories) && !b.Serves(p.Directories[i]) {
+			list = append(list, id)
+		}
+	}
+	return list
 }

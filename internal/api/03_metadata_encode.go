@@ -18,15 +18,6 @@ const metadataFlexibleSince = 9
 
 func (m *metadataBuilder) flexible() bool { return m.version >= metadataFlexibleSince }
 
-func appendInt32(b []byte, v int32) []byte { return binary.BigEndian.AppendUint32(b, uint32(v)) }
-
-func (m *metadataBuilder) appendTags(b []byte) []byte {
-	if m.flexible() {
-		return append(b, 0)
-	}
-	return b
-}
-
 // appendHead appends the fields before the first topic. The throttle time is left at zero.
 func (m *metadataBuilder) appendHead(b []byte, resp *kmsg.MetadataResponse, topics int) []byte {
 	if m.version >= 3 {
@@ -39,7 +30,7 @@ func (m *metadataBuilder) appendHead(b []byte, resp *kmsg.MetadataResponse, topi
 		if m.version >= 1 {
 			b = wire.AppendNullableString(b, broker.Rack, m.flexible())
 		}
-		b = m.appendTags(b)
+		b = endStruct(b, m.flexible())
 	}
 	if m.version >= 2 {
 		b = wire.AppendNullableString(b, resp.ClusterID, m.flexible())
@@ -104,14 +95,12 @@ func (m *metadataBuilder) appendTopic(b []byte, t *describedTopic, failed *parti
 	}
 	b = wire.AppendArrayLen(b, len(t.partitions), m.flexible())
 	for i, p := range t.partitions {
-		described := m.partition(int32(i), p)
-		failed.add(described.ErrorCode)
-		b = m.appendPartition(b, &described)
+		b = m.appendPartition(b, int32(i), p, failed)
 	}
 	if m.version >= 8 {
 		b = appendInt32(b, t.operations)
 	}
-	return m.appendTags(b)
+	return endStruct(b, m.flexible())
 }
 
 // setOperations replaces the authorized operations of the topic with which b ends. The version must have that field.
@@ -123,17 +112,30 @@ func (m *metadataBuilder) setOperations(b []byte, operations int32) {
 	binary.BigEndian.PutUint32(b[at:], uint32(operations))
 }
 
-func (m *metadataBuilder) appendPartition(b []byte, p *kmsg.MetadataResponseTopicPartition) []byte {
-	b = binary.BigEndian.AppendUint16(b, uint16(p.ErrorCode))
-	b = appendInt32(appendInt32(b, p.Partition), p.Leader)
+func (m *metadataBuilder) appendPartition(b []byte, number int32, p *metadata.Partition, failed *partitionErrors) []byte {
+	const usual = 4 // replicas; lists of up to this length stay on the stack
+	code, leader, replicas, isr := m.leaderError(p), p.Leader, p.Replicas, p.ISR
+	if code != 0 {
+		leader = metadata.NoLeader
+	}
+	if m.version == 0 { // version 0 clients fail on replicas that are missing from the broker list
+		replicas, isr = m.appendUnfenced(make([]int32, 0, usual), replicas), m.appendUnfenced(make([]int32, 0, usual), isr)
+		if code == 0 && (len(replicas) < len(p.Replicas) || len(isr) < len(p.ISR)) {
+			code = kerr.ReplicaNotAvailable.Code
+		}
+	}
+	if code != 0 {
+		failed.add(code)
+	}
+	b = appendInt32(appendInt32(appendInt16(b, code), number), leader)
 	if m.version >= 7 {
 		b = appendInt32(b, p.LeaderEpoch)
 	}
-	b = m.appendBrokerIDs(m.appendBrokerIDs(b, p.Replicas), p.ISR)
+	b = m.appendBrokerIDs(m.appendBrokerIDs(b, replicas), isr)
 	if m.version >= 5 {
-		b = m.appendBrokerIDs(b, p.OfflineReplicas)
+		b = m.appendBrokerIDs(b, m.appendOffline(make([]int32, 0, usual), p))
 	}
-	return m.appendTags(b)
+	return endStruct(b, m.flexible())
 }
 
 func (m *metadataBuilder) appendBrokerIDs(b []byte, ids []int32) []byte {
@@ -144,7 +146,7 @@ func (m *metadataBuilder) appendBrokerIDs(b []byte, ids []int32) []byte {
 	return b
 }
 
-// partitionErrors counts the error codes that metadataBuilder.partition returns, for the request statistics.
+// partitionErrors counts the error codes of partitions, for the request statistics.
 type partitionErrors struct{ leaderNotAvailable, listenerNotFound, replicaNotAvailable int32 }
 
 func (e *partitionErrors) add(code int16) {

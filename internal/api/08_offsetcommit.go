@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/scratch"
 )
 
 // offsetCommit stores offsets for partitions that exist. Version 0 has no generation, so its client is not treated as a
@@ -19,34 +20,51 @@ func (s *Server) offsetCommit(ctx context.Context, r *Request, req *kmsg.OffsetC
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
 		RetentionMs: req.RetentionTimeMillis, KnowsEpochs: r.Version >= 9,
 	}
-	open := prepareCommit(s.Metadata(), req, c, resp)
+	prepareCommit(s.Metadata(), req, c, resp)
 	if len(c.Offsets) == 0 {
 		return resp, nil
 	}
 	errs, err := s.Groups.Commit(ctx, c)
-	setCommitCodes(open, errs, err)
+	finishCommit(c, resp, errs, err)
 	return resp, nil
 }
 
-// setCommitCodes sets each partition's error code from errs or, if err is not nil, sets all of them from err.
-func setCommitCodes(open []*kmsg.OffsetCommitResponseTopicPartition, errs []error, err error) {
-	for i, p := range open {
-		if err != nil {
-			p.ErrorCode = errcode.OfGroup(err)
-		} else {
-			p.ErrorCode = errcode.OfGroup(errs[i])
+var commitOffsets scratch.Pool[group.CommitOffset]
+
+// finishCommit sets the error codes of the offsets in c from errs or, if err is not nil, all of them from err. c must not be used
+// afterwards.
+func finishCommit(c *group.CommitRequest, resp *kmsg.OffsetCommitResponse, errs []error, err error) {
+	code := errcode.OfGroup(err)
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			switch p := &t.Partitions[i]; {
+			case p.ErrorCode != 0: // prepareCommit has rejected it
+			case err != nil:
+				p.ErrorCode = code
+			default:
+				p.ErrorCode, errs = errcode.OfGroup(errs[0]), errs[1:]
+			}
 		}
+	}
+	if err == nil { // otherwise the request may still be in the coordinator's queue
+		commitOffsets.Put(c.Offsets)
 	}
 }
 
-// prepareCommit fills resp with errors for unknown topics and partitions, and adds the other offsets to c. It returns
-// the response entries of those offsets, whose error codes are still to be set.
-func prepareCommit(img *metadata.Image, req *kmsg.OffsetCommitRequest, c *group.CommitRequest, resp *kmsg.OffsetCommitResponse) (open []*kmsg.OffsetCommitResponseTopicPartition) {
+// prepareCommit fills resp with errors for unknown topics and partitions, and adds the other offsets to c.
+func prepareCommit(img *metadata.Image, req *kmsg.OffsetCommitRequest, c *group.CommitRequest, resp *kmsg.OffsetCommitResponse) {
+	count := 0
+	for i := range req.Topics {
+		count += len(req.Topics[i].Partitions)
+	}
+	c.Offsets = commitOffsets.Get(count)[:0]
+	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, 0, len(req.Topics))
+	entries := make([]kmsg.OffsetCommitResponseTopicPartition, count)
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		result := kmsg.NewOffsetCommitResponseTopic()
 		result.Topic, result.TopicID = t.Topic, t.TopicID
-		result.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
+		result.Partitions, entries = entries[:len(t.Partitions)], entries[len(t.Partitions):]
 		known, missing := findTopic(img, req.Version >= 10, t.Topic, t.TopicID)
 		for j := range t.Partitions {
 			p, a := &t.Partitions[j], &result.Partitions[j]
@@ -57,7 +75,6 @@ func prepareCommit(img *metadata.Image, req *kmsg.OffsetCommitRequest, c *group.
 			case !hasPartition(known, p.Partition):
 				a.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			default:
-				open = append(open, a)
 				c.Offsets = append(c.Offsets, group.CommitOffset{
 					Topic: known.Name, TopicID: known.ID, Partition: p.Partition,
 					Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: textOf(p.Metadata),
@@ -66,5 +83,4 @@ func prepareCommit(img *metadata.Image, req *kmsg.OffsetCommitRequest, c *group.
 		}
 		resp.Topics = append(resp.Topics, result)
 	}
-	return open
 }

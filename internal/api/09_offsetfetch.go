@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,138 +10,106 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // offsetFetch returns committed offsets. Version 8 and later can query several groups; an older request is handled as a
 // query for one group.
-func (s *Server) offsetFetch(ctx context.Context, r *Request, req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
-	resp := kmsg.NewPtrOffsetFetchResponse()
-	if r.Version >= 8 {
-		for i := range req.Groups {
-			resp.Groups = append(resp.Groups, s.fetchGroup(ctx, r, &req.Groups[i], req.RequireStable))
-		}
-		return resp, nil
+func (s *Server) offsetFetch(ctx context.Context, r *Request, w *wire.Response) error {
+	req := new(kmsg.OffsetFetchRequest)
+	if err := s.decodeInPlace(r, w, req); err != nil {
+		return err
 	}
-	one := kmsg.NewOffsetFetchRequestGroup()
-	one.Group = req.Group
-	for _, t := range req.Topics {
-		one.Topics = append(one.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
+	if r.Version < 8 {
+		req.Groups = []kmsg.OffsetFetchRequestGroup{onlyGroup(req)}
 	}
-	if req.Topics != nil && one.Topics == nil {
-		one.Topics = []kmsg.OffsetFetchRequestGroupTopic{}
+	req.Groups = mergeFetchedGroups(req.Groups)
+	r.Account.Waiting(true)
+	groups := make([]fetchedGroup, len(req.Groups))
+	for i := range groups {
+		groups[i] = s.fetchGroup(ctx, r, &req.Groups[i], req.RequireStable)
 	}
-	result := s.fetchGroup(ctx, r, &one, req.RequireStable)
-	if r.Version < 2 {
-		repeatError(&one, &result)
+	if err := s.reserveEncoded(r, w, fetchedGroupsSize(groups)); err != nil {
+		return err
 	}
-	resp.ErrorCode = result.ErrorCode
-	for _, t := range result.Topics {
-		resp.Topics = append(resp.Topics, oldFetchTopic(t, r.Version))
+	start, e := len(w.Buf), offsetFetchEncoder{r.Version, req.IsFlexible(), s.apis[r.Key].stats}
+	w.Buf = e.appendResponse(w.Buf, groups)
+	for i := range groups {
+		groups[i].Release()
 	}
-	return resp, nil
+	throttleEncoded(r, w.Buf[start:], 3)
+	return nil
 }
 
-// repeatError copies a group's error into every requested partition, because versions 0 and 1 have no group-level error
-// code.
-func repeatError(req *kmsg.OffsetFetchRequestGroup, result *kmsg.OffsetFetchResponseGroup) {
-	if result.ErrorCode == 0 {
-		return
-	}
-	for _, t := range req.Topics {
-		failed := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
-		for _, p := range t.Partitions {
-			failed.Partitions = append(failed.Partitions, fetchFailure(p, result.ErrorCode))
-		}
-		result.Topics = append(result.Topics, failed)
-	}
+// onlyGroup converts a request of versions 0 to 7.
+func onlyGroup(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
+	g := kmsg.NewOffsetFetchRequestGroup()
+	g.Group = req.Group
+	g.Topics = mapList(req.Topics, func(t kmsg.OffsetFetchRequestTopic) kmsg.OffsetFetchRequestGroupTopic {
+		return kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions}
+	})
+	return g
 }
 
-// oldFetchTopic converts a topic's result to the format of versions 0 to 7. Version 0, which read from ZooKeeper in
-// Kafka, returns UNKNOWN_TOPIC_OR_PARTITION for a partition without a committed offset.
-func oldFetchTopic(t kmsg.OffsetFetchResponseGroupTopic, version int16) kmsg.OffsetFetchResponseTopic {
-	old := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
-	for _, p := range t.Partitions {
-		o := kmsg.OffsetFetchResponseTopicPartition{
-			Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata, ErrorCode: p.ErrorCode,
-		}
-		if version == 0 && o.ErrorCode == 0 && o.Offset < 0 {
-			o.ErrorCode = kerr.UnknownTopicOrPartition.Code
-		}
-		old.Partitions = append(old.Partitions, o)
-	}
-	return old
+// A fetchedGroup is one group of an OffsetFetch response.
+type fetchedGroup struct {
+	group.Fetched
+	id        string
+	errorCode int16
+	failed    []unfetchedTopic // listed last, as in Kafka
 }
 
-func fetchFailure(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopicPartition {
-	return kmsg.OffsetFetchResponseGroupTopicPartition{
-		Partition: partition, Offset: -1, LeaderEpoch: -1, Metadata: new(string), ErrorCode: code,
-	}
+// An unfetchedTopic is a requested topic whose partitions all have the same error.
+type unfetchedTopic struct {
+	*kmsg.OffsetFetchRequestGroupTopic
+	errorCode int16
 }
 
 // fetchGroup returns the committed offsets of one group.
-func (s *Server) fetchGroup(ctx context.Context, r *Request, req *kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup {
-	img, byID := s.Metadata(), r.Version >= 10
-	result := kmsg.OffsetFetchResponseGroup{Group: req.Group}
-	if result.ErrorCode = errcode.Of(s.require(r, acl.Describe, acl.Group, req.Group)); result.ErrorCode != 0 {
-		return result
+func (s *Server) fetchGroup(ctx context.Context, r *Request, req *kmsg.OffsetFetchRequestGroup, requireStable bool) fetchedGroup {
+	if err := s.require(r, acl.Describe, acl.Group, req.Group); err != nil {
+		return unfetchedGroup(r.Version, req, errcode.Of(err))
 	}
 	f := &group.FetchRequest{Group: req.Group, RequireStable: requireStable, MemberID: req.MemberID, Epoch: req.MemberEpoch}
 	if req.Topics != nil {
-		f.Topics = []group.TopicPartitions{}
+		f.Topics = make([]group.TopicPartitions, 0, len(req.Topics))
 	}
-	var failed []kmsg.OffsetFetchResponseGroupTopic // listed last, as in Kafka
+	img := s.Metadata()
+	var failed []unfetchedTopic
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		name := t.Topic
-		if byID {
-			known, missing := findTopic(img, byID, "", t.TopicID)
+		if r.Version >= 10 {
+			known, missing := findTopic(img, true, "", t.TopicID)
 			if known == nil {
-				failed = append(failed, failedFetchTopic(t, missing))
+				failed = append(failed, unfetchedTopic{t, missing})
 				continue
 			}
 			name = known.Name
 		}
-		if err := s.require(r, acl.Describe, acl.Topic, name); err != nil {
-			failed = append(failed, failedFetchTopic(t, errcode.Of(err)))
+		if !s.authorize(r, acl.Describe, acl.Topic, name) {
+			failed = append(failed, unfetchedTopic{t, kerr.TopicAuthorizationFailed.Code})
 			continue
 		}
 		f.Topics = append(f.Topics, group.TopicPartitions{Topic: name, ID: t.TopicID, Partitions: t.Partitions})
 	}
-	topics, err := gather(r, func() ([]group.TopicOffsets, error) { return s.Groups.Fetch(ctx, f) }, countOffsets)
+	fetched, err := gather(r, func() (group.Fetched, error) { return s.Groups.Fetch(ctx, f) }, group.Fetched.Count)
 	if err != nil {
-		return kmsg.OffsetFetchResponseGroup{Group: req.Group, ErrorCode: errcode.OfGroup(err)}
+		return unfetchedGroup(r.Version, req, errcode.OfGroup(err))
 	}
-	for _, t := range topics {
-		if req.Topics != nil || s.canSeeTopic(r, t.Topic) {
-			result.Topics = append(result.Topics, fetchedTopic(t))
+	if req.Topics == nil {
+		fetched.Topics = slices.DeleteFunc(fetched.Topics, func(t group.TopicOffsets) bool { return !s.canSeeTopic(r, t.Topic) })
+	}
+	return fetchedGroup{Fetched: fetched, id: req.Group, failed: failed}
+}
+
+// unfetchedGroup returns a group with an error. Versions 0 and 1 have no field for it, so they repeat it in every partition.
+func unfetchedGroup(version int16, req *kmsg.OffsetFetchRequestGroup, code int16) fetchedGroup {
+	g := fetchedGroup{id: req.Group, errorCode: code}
+	if version < 2 {
+		for i := range req.Topics {
+			g.failed = append(g.failed, unfetchedTopic{&req.Topics[i], code})
 		}
 	}
-	result.Topics = append(result.Topics, failed...)
-	return result
-}
-
-func countOffsets(topics []group.TopicOffsets) (n int) {
-	for _, t := range topics {
-		n += len(t.Offsets)
-	}
-	return n
-}
-
-func failedFetchTopic(t *kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {
-	a := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
-	for _, p := range t.Partitions {
-		a.Partitions = append(a.Partitions, fetchFailure(p, code))
-	}
-	return a
-}
-
-// fetchedTopic converts a topic's offsets to the response format.
-func fetchedTopic(t group.TopicOffsets) kmsg.OffsetFetchResponseGroupTopic {
-	a := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.ID}
-	for _, o := range t.Offsets {
-		a.Partitions = append(a.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
-			Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: &o.Metadata, ErrorCode: errcode.OfGroup(o.Err),
-		})
-	}
-	return a
+	return g
 }

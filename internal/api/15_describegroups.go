@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,6 +16,7 @@ import (
 // get GROUP_ID_NOT_FOUND.
 func (s *Server) describeGroups(ctx context.Context, r *Request, req *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
+	resp.Groups = slices.Grow(resp.Groups, len(req.Groups))
 	for _, id := range req.Groups {
 		d, err := gather(r, func() (group.Description, error) { return s.Groups.Describe(ctx, id), nil },
 			func(d group.Description) int { return len(d.Members) })
@@ -28,9 +30,7 @@ func (s *Server) describeGroups(ctx context.Context, r *Request, req *kmsg.Descr
 		if d.Err != nil && (r.Version >= 6 || !errors.Is(d.Err, group.ErrGroupIDNotFound)) {
 			a.ErrorCode, a.ErrorMessage, a.AuthorizedOperations = errcode.OfGroup(d.Err), errcode.Message(d.Err), operationsUnknown
 		}
-		for _, m := range d.Members {
-			a.Members = append(a.Members, describeMember(m))
-		}
+		a.Members = mapList(d.Members, describeMember)
 		resp.Groups = append(resp.Groups, a)
 	}
 	return resp, nil

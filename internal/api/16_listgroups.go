@@ -20,6 +20,7 @@ func (s *Server) listGroups(ctx context.Context, r *Request, req *kmsg.ListGroup
 		return resp, nil
 	}
 	states, types := filterMatcher(req.StatesFilter), filterMatcher(req.TypesFilter)
+	resp.Groups = slices.Grow(resp.Groups, len(list))
 	for _, g := range list {
 		// Kafka's filter spells NotReady with an underscore.
 		if (states(g.State) || g.State == group.NotReady.String() && states("not_ready")) && types(g.Type) {

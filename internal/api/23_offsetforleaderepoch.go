@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,9 +14,10 @@ import (
 // truncation (KIP-320).
 func (s *Server) offsetForLeaderEpoch(_ context.Context, _ *Request, req *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	resp.Topics = slices.Grow(resp.Topics, len(req.Topics))
 	for _, t := range req.Topics {
 		result := kmsg.NewOffsetForLeaderEpochResponseTopic()
-		result.Topic = t.Topic
+		result.Topic, result.Partitions = t.Topic, slices.Grow(result.Partitions, len(t.Partitions))
 		for i := range t.Partitions {
 			q := &t.Partitions[i]
 			a := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,13 +19,15 @@ func (s *Server) txnOffsetCommit(ctx context.Context, r *Request, req *kmsg.TxnO
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation, RetentionMs: -1, KnowsEpochs: r.Version >= 6,
 	}
 	var plain kmsg.OffsetCommitResponse
-	if open := prepareCommit(s.Metadata(), asOffsetCommit(req), c, &plain); len(open) > 0 {
+	prepareCommit(s.Metadata(), asOffsetCommit(req), c, &plain)
+	if len(c.Offsets) > 0 {
 		errs, err := s.commitInTransaction(ctx, req, c)
-		setCommitCodes(open, errs, err)
+		finishCommit(c, &plain, errs, err)
 	}
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	for _, t := range plain.Topics {
 		result := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		result.Partitions = slices.Grow(result.Partitions, len(t.Partitions))
 		for _, p := range t.Partitions {
 			if r.Version < 2 && p.ErrorCode == kerr.CoordinatorLoadInProgress.Code { // those clients treat it as fatal (KAFKA-7296)
 				p.ErrorCode = kerr.CoordinatorNotAvailable.Code
@@ -45,6 +48,7 @@ func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest 
 	}
 	for _, t := range req.Topics {
 		to := kmsg.OffsetCommitRequestTopic{Topic: t.Topic, TopicID: t.TopicID}
+		to.Partitions = slices.Grow(to.Partitions, len(t.Partitions))
 		for _, p := range t.Partitions {
 			to.Partitions = append(to.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata})
 		}

@@ -16,26 +16,34 @@ import (
 // replicas of ongoing moves are included. A null topic list requests all partitions.
 func (s *Server) describeLogDirs(_ context.Context, _ *Request, req *kmsg.DescribeLogDirsRequest) (*kmsg.DescribeLogDirsResponse, error) {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	wanted := func(topic.Partition) bool { return true }
-	if req.Topics != nil {
-		requested := make(map[topic.Partition]bool)
-		for _, t := range req.Topics {
-			for _, number := range t.Partitions {
-				requested[topic.Partition{Topic: t.Topic, Partition: number}] = true
-			}
+	for _, d := range s.requestedDirs(req) {
+		resp.Dirs = append(resp.Dirs, describedDir(&d))
+	}
+	if len(req.Topics) == 0 { // finding problems visits every partition, and health checks name no topics
+		if err := s.addProblems(&resp.UnknownTags); err != nil {
+			return nil, err
 		}
-		wanted = func(p topic.Partition) bool { return requested[p] }
-	}
-	for _, d := range s.Logs.Dirs() {
-		resp.Dirs = append(resp.Dirs, describedDir(&d, wanted))
-	}
-	if err := s.addProblems(&resp.UnknownTags); err != nil {
-		return nil, err
 	}
 	return resp, s.listSetAside(&req.UnknownTags, &resp.UnknownTags)
 }
 
-func describedDir(d *logdir.Dir, wanted func(topic.Partition) bool) kmsg.DescribeLogDirsResponseDir {
+// requestedDirs returns the log directories with the logs that req names.
+func (s *Server) requestedDirs(req *kmsg.DescribeLogDirsRequest) []logdir.Dir {
+	if req.Topics == nil {
+		return s.Logs.Dirs()
+	}
+	var partitions []topic.Partition
+	for _, t := range req.Topics {
+		partitions = slices.Grow(partitions, len(t.Partitions))
+		for _, number := range t.Partitions {
+			partitions = append(partitions, topic.Partition{Topic: t.Topic, Partition: number})
+		}
+	}
+	slices.SortFunc(partitions, topic.Partition.Compare)
+	return s.Logs.DirsWith(slices.Compact(partitions))
+}
+
+func describedDir(d *logdir.Dir) kmsg.DescribeLogDirsResponseDir {
 	result := kmsg.NewDescribeLogDirsResponseDir()
 	result.Dir = d.Absolute
 	result.TotalBytes, result.UsableBytes, result.IsCordoned = -1, -1, d.Cordoned
@@ -52,13 +60,13 @@ func describedDir(d *logdir.Dir, wanted func(topic.Partition) bool) kmsg.Describ
 		lag[f.Log] = f.Lag
 		logs = append(logs, f.Log)
 	}
-	logs = slices.DeleteFunc(logs, func(l *commitlog.Log) bool { return !wanted(l.Partition()) })
 	slices.SortFunc(logs, func(a, b *commitlog.Log) int { return a.Partition().Compare(b.Partition()) })
-	for _, l := range logs {
+	entries := make([]kmsg.DescribeLogDirsResponseDirTopicPartition, len(logs))
+	for i, l := range logs {
 		id := l.Partition()
 		if n := len(result.Topics); n == 0 || result.Topics[n-1].Topic != id.Topic {
 			t := kmsg.NewDescribeLogDirsResponseDirTopic()
-			t.Topic = id.Topic
+			t.Topic, t.Partitions = id.Topic, entries[i:i]
 			result.Topics = append(result.Topics, t)
 		}
 		p := kmsg.NewDescribeLogDirsResponseDirTopicPartition()

@@ -23,6 +23,7 @@ func (s *Server) describeTopicPartitions(_ context.Context, r *Request, req *kms
 		}
 		return resp, nil
 	}
+	m := metadataBuilder{server: s, r: r, img: img, version: 13, listener: r.Listener, withOperations: true}
 	limit := max(1, min(s.Config().Int("max.request.partition.size.limit"), int(req.ResponsePartitionLimit)))
 	for _, name := range topicsToDescribe(img, req) {
 		if len(req.Topics) == 0 && !s.canSeeTopic(r, name) {
@@ -47,7 +48,7 @@ func (s *Server) describeTopicPartitions(_ context.Context, r *Request, req *kms
 			resp.Topics = append(resp.Topics, missing)
 			continue
 		}
-		result, next := s.describePartitions(img, r, t, first, limit)
+		result, next := m.describePartitions(t, first, limit)
 		resp.Topics = append(resp.Topics, result)
 		limit -= len(result.Partitions)
 		if int(next) < len(t.Partitions) {
@@ -68,15 +69,12 @@ func cursorValid(req *kmsg.DescribeTopicPartitionsRequest) bool {
 // topicsToDescribe returns the requested topic names, or all names if none were requested. They are sorted, distinct,
 // and start at the cursor.
 func topicsToDescribe(img *metadata.Image, req *kmsg.DescribeTopicPartitionsRequest) []string {
-	var names []string
-	if len(req.Topics) == 0 {
-		names = img.TopicNames()
-	}
-	for _, t := range req.Topics {
-		names = append(names, t.Topic)
-	}
+	names := mapList(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) string { return t.Topic })
 	slices.Sort(names)
 	names = slices.Compact(names)
+	if len(names) == 0 {
+		names = img.TopicNames()
+	}
 	if req.Cursor != nil {
 		i, _ := slices.BinarySearch(names, req.Cursor.Topic)
 		names = names[i:]
@@ -108,12 +106,12 @@ func whyMissing(name string) *kerr.Error {
 
 // describePartitions describes at most limit partitions, starting at first. next is the first partition that was not
 // included.
-func (s *Server) describePartitions(img *metadata.Image, r *Request, t *metadata.Topic, first int32, limit int) (result kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
+func (m *metadataBuilder) describePartitions(t *metadata.Topic, first int32, limit int) (result kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
 	result = kmsg.NewDescribeTopicPartitionsResponseTopic()
 	result.Topic, result.TopicID = &t.Name, t.ID
 	result.IsInternal = topic.IsInternal(t.Name)
-	result.AuthorizedOperations = s.authorizedOperations(r, true, acl.Topic, t.Name)
-	m := metadataBuilder{server: s, img: img, version: 13, listener: r.Listener}
+	result.AuthorizedOperations = m.operations(t.Name)
+	result.Partitions = slices.Grow(result.Partitions, max(0, min(limit, len(t.Partitions)-int(first))))
 	for next = max(first, 0); int(next) < len(t.Partitions) && len(result.Partitions) < limit; next++ {
 		p := t.Partitions[next]
 		described := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
@@ -124,7 +122,7 @@ func (s *Server) describePartitions(img *metadata.Image, r *Request, t *metadata
 			described.LeaderID = metadata.NoLeader
 		}
 		described.Replicas, described.ISR = p.Replicas, p.ISR
-		described.OfflineReplicas = offline(img, p)
+		described.OfflineReplicas = m.appendOffline(nil, p)
 		described.EligibleLeaderReplicas = append([]int32{}, p.ELR...)
 		described.LastKnownELR = append([]int32{}, p.LastKnownELR...)
 		result.Partitions = append(result.Partitions, described)

@@ -22,8 +22,8 @@ func table() []spec {
 			acl: aclRule{inHandler: "Read on each topic; ClusterAction on the cluster for a follower", items: "Topics", echo: true},
 		},
 		{
-			key: kmsg.ListOffsets, min: 0, max: 11, handler: decoded((*Server).listOffsets), kafka4Min: 1,
-			acl: aclRule{each: permission{acl.Describe, acl.Topic}, items: "Topics"},
+			key: kmsg.ListOffsets, min: 0, max: 11, handler: streaming((*Server).listOffsets), kafka4Min: 1,
+			acl: aclRule{inHandler: "Describe on each topic, or ClusterAction on the cluster for a replica"},
 		},
 		{
 			key: kmsg.Metadata, min: 0, max: 13, handler: streaming((*Server).metadata),
@@ -34,7 +34,7 @@ func table() []spec {
 			acl: aclRule{request: onGroup(acl.Read), each: permission{acl.Read, acl.Topic}, items: "Topics"},
 		},
 		{
-			key: kmsg.OffsetFetch, min: 0, max: 10, handler: decoded((*Server).offsetFetch), waits: true,
+			key: kmsg.OffsetFetch, min: 0, max: 10, handler: streaming((*Server).offsetFetch),
 			acl: aclRule{inHandler: "Describe on each group and topic"},
 		},
 		{

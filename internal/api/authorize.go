@@ -103,18 +103,11 @@ func (s *Server) authorizedOperations(r *Request, requested bool, on acl.Resourc
 	return s.Authorizer.Operations(&r.Caller, on, name)
 }
 
-// isBrokerLookup reports whether req is a replica's ListOffsets request from a caller with ClusterAction. Such a caller
-// may fetch the records, so it needs no Describe on the topic for their offsets.
-func (s *Server) isBrokerLookup(r *Request, req kmsg.Request) bool {
-	lookup, ok := req.(*kmsg.ListOffsetsRequest)
-	return ok && lookup.ReplicaID >= 0 && s.authorizeSilently(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
-}
-
 // callAuthorized calls the API's handler with the part of the request that its ACL rule allows, and adds errors for the
 // denied part to the response. TestNobodyMayDoAnything exercises every row of the table.
 func (s *Server) callAuthorized(ctx context.Context, a *api, r *Request, req kmsg.Request) (kmsg.Response, error) {
 	c := a.checkFor(r.Version)
-	if s.Authorizer == nil || c.bypass != 0 && s.authorizeSilently(r, c.bypass, acl.Cluster, acl.ClusterName) || s.isBrokerLookup(r, req) {
+	if s.Authorizer == nil || c.bypass != 0 && s.authorizeSilently(r, c.bypass, acl.Cluster, acl.ClusterName) {
 		return a.handler.call(s, ctx, r, req)
 	}
 	for i := range c.request {

@@ -30,14 +30,3 @@ func (s *Server) controllerID(img *metadata.Image) int32 {
 	}
 	return -1
 }
-
-// offline returns the replicas whose broker is fenced or unregistered, or whose log directory is offline.
-func offline(img *metadata.Image, p *metadata.Partition) []int32 {
-	var dead []int32
-	for _, id := range p.Replicas {
-		if !img.Online(p, id) {
-			dead = append(dead, id)
-		}
-	}
-	return dead
-}

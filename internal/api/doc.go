@@ -7,8 +7,9 @@
 //   - One row of the table in apis.go describes an API: its versions, handler, listeners, forwarding and ACL rule.
 //     ApiVersions advertises that table, except for the APIs that Kafka also serves without advertising them.
 //   - This package opens no connections; requests to other nodes are sent by package rpc. No lower layer calls it.
-//   - Produce and Fetch are parsed and encoded by hand, without an allocation per partition. All other handlers use
-//     kmsg's structs, and Server.serveDecoded does their decoding, authorization, throttling and encoding.
+//   - Produce and Fetch are parsed and encoded by hand, without an allocation per partition. ListOffsets, Metadata and
+//     OffsetFetch encode only their responses by hand (streaming.go). All other handlers use kmsg's structs, and
+//     Server.serveDecoded does their decoding, authorization, throttling and encoding.
 //   - A handler may block. As in Kafka, the connection reads no further request until it returns. Its context is canceled
 //     when the connection is closed.
 //   - A handler reports a failed operation in the response, with a code from package errcode. It returns an error only if

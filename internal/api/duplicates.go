@@ -2,8 +2,9 @@ package api
 
 import (
 	"hash/maphash"
-	"slices"
+	"math/bits"
 
+	"github.com/gregor-kafka/gregor/internal/scratch"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -20,6 +21,9 @@ type duplicateDetector struct {
 
 var duplicateSeed = maphash.MakeSeed()
 
+// goldenRatio is 2^64 divided by the golden ratio. Its multiples are spread evenly.
+const goldenRatio = 0x9e3779b97f4a7c15
+
 // inTopic sets the topic of the partitions that are added next. It uses the ID if name is nil.
 func (f *duplicateDetector) inTopic(name []byte, id uuid.UUID) {
 	if name == nil {
@@ -29,21 +33,62 @@ func (f *duplicateDetector) inTopic(name []byte, id uuid.UUID) {
 }
 
 func (f *duplicateDetector) add(partition int32) {
-	f.keys = append(f.keys, f.topic+uint64(uint32(partition))*0x9e3779b97f4a7c15)
+	f.keys = append(f.keys, f.topic+uint64(uint32(partition))*goldenRatio)
 }
 
-// found reports whether a partition may have been added twice. It reorders the keys.
+var duplicateKeys scratch.Pool[uint64]
+
+// found reports whether a partition may have been added twice.
 func (f *duplicateDetector) found() bool {
 	if len(f.keys) < 2 {
 		return false
 	}
-	slices.Sort(f.keys)
-	for i, key := range f.keys[1:] {
-		if key == f.keys[i] {
-			return true
+	var small [256]uint64
+	size := 1 << bits.Len(uint(2*len(f.keys)-1))
+	if size <= len(small) {
+		return hasEqualKeys(f.keys, small[:size])
+	}
+	table := duplicateKeys.Get(size)
+	defer duplicateKeys.Put(table)
+	return hasEqualKeys(f.keys, table)
+}
+
+// hasEqualKeys inserts keys into an empty hash table, whose size is a larger power of two, until it finds one there already.
+func hasEqualKeys(keys, table []uint64) bool {
+	mask := uint64(len(table) - 1)
+	for _, key := range keys {
+		key |= 1 // zero marks a free slot
+		high, low := bits.Mul64(key, key^goldenRatio)
+		slot := (high ^ low) & mask
+		for ; table[slot] != 0; slot = (slot + 1) & mask {
+			if table[slot] == key {
+				return true
+			}
 		}
+		table[slot] = key
 	}
 	return false
+}
+
+// mayRepeat reports whether a decoded request may list a topic twice, or a partition twice in a topic. Clients hardly ever do, so
+// this check saves building maps.
+func mayRepeat[T, P any](topics []T, contents func(*T) (string, uuid.UUID, []P), number func(*P) int32) bool {
+	count := len(topics)
+	for i := range topics {
+		_, _, partitions := contents(&topics[i])
+		count += len(partitions)
+	}
+	f := duplicateDetector{keys: duplicateKeys.Get(count)[:0]}
+	for i := range topics {
+		name, id, partitions := contents(&topics[i])
+		f.topic = maphash.String(duplicateSeed, name) + maphash.Bytes(duplicateSeed, id[:])
+		f.add(-1) // stands for the topic itself
+		for j := range partitions {
+			f.add(number(&partitions[j]))
+		}
+	}
+	defer duplicateKeys.Put(f.keys)
+	return f.found()
 }
 
 // duplicatePooledMax limits the number of keys for which a pooled duplicateDetector keeps memory.

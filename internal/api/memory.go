@@ -104,7 +104,11 @@ func (s *Server) reserveDecoded(r *Request, req kmsg.Request) error {
 		own = patternCost(textOf(req.SubscribedTopicRegex))
 	case *kmsg.ListTransactionsRequest:
 		own = patternCost(textOf(req.TransactionalIDPattern)) + compiledPatternCost(textOf(req.TransactionalIDPattern))
-	case *kmsg.DescribeLogDirsRequest, *kmsg.ElectLeadersRequest:
+	case *kmsg.DescribeLogDirsRequest:
+		if len(req.Topics) == 0 {
+			existing = existingBytes * int64(s.Metadata().NumPartitions())
+		}
+	case *kmsg.ElectLeadersRequest:
 		existing = existingBytes * int64(s.Metadata().NumPartitions())
 	case *kmsg.ListConfigResourcesRequest, *kmsg.ListPartitionReassignmentsRequest:
 		existing = existingBytes * int64(s.Metadata().NumTopics())

@@ -23,7 +23,12 @@ import (
 // nodeWithOffsets starts a broker with the topic "t" and the group "g", which has an offset for each of its partitions.
 func nodeWithOffsets(t *testing.T, partitions int32, settings ...string) (*node, oversized.Target) {
 	t.Helper()
-	b := StartBroker(t, vfs.NewMem(), append(settings, "log.dirs=data", "auto.create.topics.enable=false",
+	return nodeWithOffsetsIn(t, vfs.NewMem(), "data", partitions, settings...)
+}
+
+func nodeWithOffsetsIn(t testing.TB, fsys vfs.FS, dir string, partitions int32, settings ...string) (*node, oversized.Target) {
+	t.Helper()
+	b := StartBroker(t, fsys, append(settings, "log.dirs="+dir, "auto.create.topics.enable=false",
 		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")...)
 	n := &node{b.API, b, t}
 	c := n.client()

@@ -14,12 +14,6 @@ import (
 // nothing.
 func dropRepeats(req kmsg.Request) {
 	switch req := req.(type) {
-	case *kmsg.OffsetFetchRequest:
-		req.Groups = mergeFetchedGroups(req.Groups)
-		seen := map[topic.Partition]bool{}
-		for i := range req.Topics {
-			req.Topics[i].Partitions = unseen(seen, req.Topics[i].Topic, req.Topics[i].Partitions)
-		}
 	case *kmsg.DescribeProducersRequest:
 		seen := map[topic.Partition]bool{}
 		for i := range req.Topics {
@@ -53,7 +47,13 @@ func mergeFetchedGroups(groups []kmsg.OffsetFetchRequestGroup) []kmsg.OffsetFetc
 			first.Topics = append(first.Topics, again.Topics...)
 		}
 	})
+	contents := func(t *kmsg.OffsetFetchRequestGroupTopic) (string, uuid.UUID, []int32) {
+		return t.Topic, t.TopicID, t.Partitions
+	}
 	for _, g := range groups {
+		if !mayRepeat(g.Topics, contents, func(p *int32) int32 { return *p }) {
+			continue
+		}
 		seen := map[topic.Partition]bool{}
 		for i := range g.Topics {
 			t := &g.Topics[i]

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"strings"
 
@@ -9,7 +10,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A Service says how a broker serves the partitions that it leads. The texts are for any user who may describe a topic.
@@ -35,25 +35,19 @@ func (s *Server) addProblems(tags *kmsg.Tags) error {
 	return err
 }
 
-// addService adds extension.ServiceTag to a ListOffsets response if the request has it.
-func (s *Server) addService(req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
-	_, wanted := extension.Find(&req.UnknownTags, extension.ServiceTag)
-	if !wanted || s.Service == nil {
-		return
+// requestedService returns how this broker serves its partitions if req has extension.ServiceTag, and otherwise the zero value.
+func (s *Server) requestedService(req *kmsg.ListOffsetsRequest) Service {
+	if _, wanted := extension.Find(&req.UnknownTags, extension.ServiceTag); !wanted || s.Service == nil {
+		return Service{}
 	}
-	service := s.Service()
-	if service.Doubt != "" {
-		resp.UnknownTags.Set(extension.ServiceTag, []byte(service.Doubt))
+	return s.Service()
+}
+
+// endWithService ends a struct of a ListOffsets response, with text in extension.ServiceTag unless it is empty.
+func endWithService(b []byte, text string, flexible bool) []byte {
+	if text == "" {
+		return endStruct(b, flexible)
 	}
-	for _, t := range resp.Topics {
-		for i := range t.Partitions {
-			p, err := s.Replicas.Partition(topic.Partition{Topic: t.Topic, Partition: t.Partitions[i].Partition})
-			if err != nil {
-				continue
-			}
-			if obstacle := service.Obstacle(p); obstacle != "" {
-				t.Partitions[i].UnknownTags.Set(extension.ServiceTag, []byte(obstacle))
-			}
-		}
-	}
+	b = binary.AppendUvarint(append(b, 1), uint64(extension.ServiceTag))
+	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/scratch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
@@ -37,8 +38,10 @@ func countThatFits(writes []Write, maxBatch int) int {
 	return len(writes)
 }
 
-// encode builds one batch from the records of writes. The batch is nil if there are no records.
-func encode(writes []Write, codec record.Codec, nowMs int64) (batch []byte, o AppendOptions, err error) {
+var batchBuffers scratch.Pool[byte]
+
+// encode builds one batch from the records of writes, and may use buffer for it. The batch is nil if there are no records.
+func encode(buffer []byte, writes []Write, codec record.Codec, nowMs int64) (batch []byte, o AppendOptions, err error) {
 	if m := writes[0].Marker; m != nil {
 		return m.Batch(nowMs), AppendOptions{TransactionVersion: m.TransactionVersion, IfUnconfirmed: m.IfUnconfirmed}, nil
 	}
@@ -46,7 +49,7 @@ func encode(writes []Write, codec record.Codec, nowMs int64) (batch []byte, o Ap
 	if x := writes[0].Transaction; x != nil {
 		header.Producer, header.Transactional, o.Guard = &x.Producer, true, x.Guard
 	}
-	b := record.NewBuilder(header)
+	b := record.NewBuilderIn(buffer, header)
 	for _, w := range writes {
 		for _, r := range w.Records {
 			if err := b.Append(record.Record{Offset: int64(b.Count()), Timestamp: nowMs, Key: r.Key, Value: r.Value}); err != nil {
@@ -66,7 +69,7 @@ func Fits(records []Record, codec record.Codec, maxBatch int) bool {
 	if maxEncodedSize(writes) <= maxBatch {
 		return true
 	}
-	batch, _, err := encode(writes, codec, 0)
+	batch, _, err := encode(nil, writes, codec, 0)
 	return err == nil && len(batch) <= maxBatch
 }
 

@@ -14,7 +14,7 @@ import (
 type Log interface {
 	// Append writes one batch as the leader of p in the given leader epoch, validated as a coordinator write
 	// (record.Coordinator). It does not wait for the followers, so that several batches can be committed together.
-	// Append takes ownership of batch.
+	// Append may modify batch, but must not retain it.
 	//
 	// An error that matches ErrUncertain means that the batch may be in the log, now or later. Any other error means
 	// that it is not and never will be.

@@ -48,7 +48,7 @@ func (l *memLog) Append(ctx context.Context, p topic.Partition, epoch int32, bat
 	if fail != nil && fail != errSlow {
 		return Appended{}, fail
 	}
-	b := record.Batch(batch)
+	b := record.Batch(slices.Clone(batch))
 	b.SetBaseOffset(l.end[p.Partition])
 	b.SetLeaderEpoch(epoch)
 	if err := b.Verify(); err != nil {

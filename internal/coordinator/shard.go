@@ -302,7 +302,9 @@ func (s *shard[M]) append(writes []Write, maxBatch int, nowMs int64) (Appended, 
 	if s.uncertain != nil {
 		return Appended{}, s.uncertain
 	}
-	batch, o, err := encode(writes, s.rt.o.Codec, nowMs)
+	buffer := batchBuffers.Get(maxEncodedSize(writes))
+	defer batchBuffers.Put(buffer)
+	batch, o, err := encode(buffer, writes, s.rt.o.Codec, nowMs)
 	if err != nil || batch == nil {
 		return Appended{First: -1}, err
 	}

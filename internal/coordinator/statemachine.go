@@ -58,6 +58,7 @@ func (step *Step) RequireExclusive() bool {
 
 // A Write is a list of records to append in one batch, with a completion callback. Done receives the offset of the
 // first record, or the error that failed the append. It also receives a new Step, in which it may request more writes.
+// Done may reuse the memory of the records.
 type Write struct {
 	Records []Record
 	Done    func(step *Step, first int64, err error)

@@ -188,6 +188,9 @@ func Of(err error) int16 {
 
 // OfGroup returns the error code for an error of the group coordinator.
 func OfGroup(err error) int16 {
+	if err == nil { // errors.As would allocate
+		return 0
+	}
 	if failed := (*group.AppendError)(nil); !errors.As(err, &failed) {
 		return Of(err)
 	}

@@ -18,7 +18,7 @@ type Listing struct {
 
 // List returns the groups of the shard, sorted by ID.
 func (s *Shard) List() []Listing {
-	var list []Listing
+	list := make([]Listing, 0, len(s.groups))
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		list = append(list, s.groups[id].listing())
 	}

@@ -45,17 +45,17 @@ func (s *Shard) backup() (groups backup.Groups) {
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[id]
 		saved, topics := backup.Group{ID: id}, g.sharePartitions(img)
-		if saved.Share = topics != nil; !saved.Share {
-			topics = g.committed(img)
-		}
+		saved.Share = topics != nil
 		for _, t := range topics {
 			for _, p := range t.Partitions {
-				o := backup.Offset{TopicID: backup.ID(t.ID), Partition: p}
-				if !saved.Share {
-					committed := g.offsets.get(t.Topic, p)
-					o.Offset, o.Metadata = committed.offset, []byte(committed.metadata)
+				saved.Offsets = append(saved.Offsets, backup.Offset{TopicID: backup.ID(t.ID), Partition: p})
+			}
+		}
+		if !saved.Share {
+			for _, t := range g.offsets.fetchAll(img).Topics {
+				for _, o := range t.Offsets {
+					saved.Offsets = append(saved.Offsets, backup.Offset{TopicID: backup.ID(t.ID), Partition: o.Partition, Offset: o.Offset, Metadata: []byte(o.Metadata)})
 				}
-				saved.Offsets = append(saved.Offsets, o)
 			}
 		}
 		if saved.Offsets != nil {

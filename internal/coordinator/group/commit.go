@@ -49,29 +49,57 @@ func (s *Shard) Commit(step *coordinator.Step, r *CommitRequest, reply func(errs
 		return
 	}
 	errs := make([]error, len(r.Offsets))
-	values := make([]*offset, len(r.Offsets)) // nil for rejected offsets
-	var records []coordinator.Record
-	for i, c := range r.Offsets {
-		if len(c.Metadata) > s.cfg.OffsetMetadataMax {
-			errs[i] = ErrOffsetMetadataTooLarge
-			continue
-		}
-		values[i] = c.value(step.NowMs(), r.RetentionMs)
-		g.keepCommitOrder(c.Topic, c.Partition, values[i])
-		records = append(records, offsetRecord(r.Group, c.Topic, c.Partition, values[i]))
-	}
-	if len(records) == 0 {
+	c := s.encodeCommit(g, r, step.NowMs(), errs)
+	if len(c.records) == 0 {
 		reply(errs, nil)
 		return
 	}
-	step.Writes = append(step.Writes, coordinator.Write{Records: records, Transaction: r.Transaction, Done: func(_ *coordinator.Step, first int64, err error) {
+	step.Writes = append(step.Writes, coordinator.Write{Records: c.records, Transaction: r.Transaction, Done: func(_ *coordinator.Step, first int64, err error) {
+		defer c.release()
 		if err != nil {
 			reply(nil, &AppendError{r.Group, err})
 			return
 		}
-		s.store(r, values, first)
+		s.store(r, c.values, errs, first)
 		reply(errs, nil)
 	}})
+}
+
+// An encodedCommit is the memory that a CommitRequest needs until it is written.
+type encodedCommit struct {
+	values  []offset             // one for each offset of the request
+	records []coordinator.Record // only of the accepted offsets
+	bytes   []byte               // their keys and values
+}
+
+func (c encodedCommit) release() {
+	pools.values.Put(c.values)
+	pools.records.Put(c.records)
+	pools.bytes.Put(c.bytes)
+}
+
+// encodeCommit encodes the offsets of r, and sets errs for those that it rejects. g may be nil.
+func (s *Shard) encodeCommit(g *group, r *CommitRequest, nowMs int64, errs []error) encodedCommit {
+	size := 0
+	for i := range r.Offsets {
+		size += offsetKeyOverhead + len(r.Group) + len(r.Offsets[i].Topic) + offsetValueOverhead + len(r.Offsets[i].Metadata)
+	}
+	values, records, b := pools.values.Get(len(r.Offsets)), pools.records.Get(len(r.Offsets))[:0], pools.bytes.Get(size)[:0]
+	for i := range r.Offsets {
+		c := &r.Offsets[i]
+		if len(c.Metadata) > s.cfg.OffsetMetadataMax {
+			errs[i] = ErrOffsetMetadataTooLarge
+			continue
+		}
+		values[i] = *c.value(nowMs, r.RetentionMs)
+		g.keepCommitOrder(c.Topic, c.Partition, &values[i])
+		key := len(b)
+		b = appendOffsetKey(b, r.Group, c.Topic, c.Partition)
+		value := len(b)
+		b = values[i].appendTo(b)
+		records = append(records, coordinator.Record{Key: b[key:value], Value: b[value:]})
+	}
+	return encodedCommit{values, records, b}
 }
 
 // WriteMarker writes the marker that ends a transaction, and then applies it.
@@ -95,20 +123,20 @@ func (c *CommitOffset) value(nowMs int64, retentionMs int64) *offset {
 	return v
 }
 
-// store applies offsets that have been written, as committed offsets or as pending offsets of a transaction. first is
+// store applies the offsets without an error, as committed offsets or as pending offsets of a transaction. first is
 // the log offset of their first record.
-func (s *Shard) store(r *CommitRequest, values []*offset, first int64) {
+func (s *Shard) store(r *CommitRequest, values []offset, errs []error, first int64) {
 	g := s.groupFor(r.Group)
-	for i, v := range values {
-		if v == nil {
+	for i := range values {
+		if errs[i] != nil {
 			continue
 		}
+		c, v := &r.Offsets[i], &values[i]
 		v.position = first
 		first++
-		c := &r.Offsets[i]
 		if r.Transaction != nil {
 			v.producerEpoch = r.Transaction.Producer.Epoch
-			s.putPending(r.Transaction.Producer.ID, g, c.Topic, c.Partition, v)
+			s.putPending(r.Transaction.Producer.ID, g, c.Topic, c.Partition, new(*v))
 		} else {
 			s.putOffset(g, c.Topic, c.Partition, v)
 		}

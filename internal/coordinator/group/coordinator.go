@@ -270,16 +270,16 @@ func (c *Coordinator) WriteMarker(ctx context.Context, partition int32, m coordi
 
 // Fetch handles OffsetFetch for one group. It runs exclusively, because the new owner of a partition must see the last
 // commit of the previous owner.
-func (c *Coordinator) Fetch(ctx context.Context, r *FetchRequest) ([]TopicOffsets, error) {
-	var list []TopicOffsets
+func (c *Coordinator) Fetch(ctx context.Context, r *FetchRequest) (Fetched, error) {
+	var fetched Fetched
 	rejection, err := callGroup(ctx, c, r.Group, coordinator.Exclusive, func(s *Shard, _ *coordinator.Step, reply func(error)) {
-		list = s.Fetch(r)
+		fetched = s.Fetch(r)
 		reply(s.checkFetch(r))
 	})
 	if err := cmp.Or(err, rejection); err != nil {
-		return nil, err
+		return Fetched{}, err
 	}
-	return list, nil
+	return fetched, nil
 }
 
 // DescribeConsumer handles ConsumerGroupDescribe for one group.

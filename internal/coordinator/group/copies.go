@@ -76,7 +76,7 @@ func (s *Shard) copies(g *group, topics []string, mirrored mirrorLookup) Copies 
 		t.Offsets, t.Committed = make([]PartitionOffset, 0, len(offsets)), make([]int64, 0, len(offsets))
 		for _, o := range offsets {
 			if valid(o) {
-				t.Offsets = append(t.Offsets, PartitionOffset{o.partition, o.offset, o.leaderEpoch, o.metadata, nil})
+				t.Offsets = append(t.Offsets, o.fetched())
 				t.Committed = append(t.Committed, o.committedMs)
 			}
 		}

@@ -25,14 +25,19 @@ type filter func(*offset) bool
 // ofTopic selects the offsets of the topic with the given ID. If the ID is zero, it selects those of the topic that has
 // the name in img.
 func ofTopic(img *metadata.Image, name string, id uuid.UUID) filter {
-	if id.IsZero() && img.Offset >= 0 { // an empty image does not mean that the topic was deleted
-		t := img.Topic(name)
-		if t == nil {
-			return func(*offset) bool { return false }
-		}
-		id = t.ID
+	id, exists := currentID(img, name, id)
+	return func(o *offset) bool { return exists && o.isOf(id) }
+}
+
+// currentID returns id or, if that is zero, the ID of the topic that has the name in img. It returns false if there is no such topic.
+func currentID(img *metadata.Image, name string, id uuid.UUID) (uuid.UUID, bool) {
+	if !id.IsZero() {
+		return id, true
 	}
-	return func(o *offset) bool { return o.isOf(id) }
+	if t := img.Topic(name); t != nil {
+		return t.ID, true
+	}
+	return id, img.Offset < 0 // an empty image does not mean that the topic was deleted
 }
 
 // DropTopics deletes the offsets of deleted topics, but not those of a topic with the same name and another ID. It must

@@ -40,13 +40,13 @@ func (h *harness) wantOffset(t *testing.T, want int64) {
 		ids = append(ids, known.ID)
 	}
 	for _, id := range ids {
-		got := h.shard.Fetch(&FetchRequest{Group: "g", RequireStable: true, Topics: []TopicPartitions{{Topic: "t", ID: id, Partitions: []int32{0}}}})[0].Offsets[0]
+		got := h.shard.Fetch(&FetchRequest{Group: "g", RequireStable: true, Topics: []TopicPartitions{{Topic: "t", ID: id, Partitions: []int32{0}}}}).Topics[0].Offsets[0]
 		if got.Offset != want || got.Err != nil {
 			t.Errorf("wrong offset for topic ID %v: %+v, want %d", id, got, want)
 		}
 	}
 	all, inMetrics := int64(-1), int64(-1)
-	for _, topic := range h.shard.Fetch(&FetchRequest{Group: "g"}) {
+	for _, topic := range h.shard.Fetch(&FetchRequest{Group: "g"}).Topics {
 		all = topic.Offsets[0].Offset
 	}
 	for _, d := range h.shard.stats(new(detailBudget)).Details {

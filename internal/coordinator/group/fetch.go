@@ -1,6 +1,7 @@
 package group
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -36,8 +37,8 @@ type TopicOffsets struct {
 // A PartitionOffset is the committed offset of a partition. Offset is -1 if there is none.
 type PartitionOffset struct {
 	Partition   int32
-	Offset      int64
 	LeaderEpoch int32 // -1 if not known
+	Offset      int64
 	Metadata    string
 	Err         error
 }
@@ -60,57 +61,106 @@ func (c *consumerGroup) checkFetch(r *FetchRequest) error {
 	return err
 }
 
+// Fetched is the result of a FetchRequest.
+type Fetched struct {
+	Topics  []TopicOffsets
+	offsets []PartitionOffset // of all Topics
+}
+
+// Count returns the number of offsets in all topics.
+func (f Fetched) Count() int { return len(f.offsets) }
+
+// Release recycles the offsets, which must not be used afterwards. Calling it is optional.
+func (f Fetched) Release() { pools.fetched.Put(f.offsets) }
+
 // Fetch looks up committed offsets. The result has an entry for every requested partition. A group that does not exist
 // has no offsets, and offsets of deleted topics are treated as absent.
-func (s *Shard) Fetch(r *FetchRequest) []TopicOffsets {
+func (s *Shard) Fetch(r *FetchRequest) (f Fetched) {
 	g, img := s.groups[r.Group], s.o.Metadata()
-	topics := r.Topics
-	if topics == nil {
-		topics = g.committed(img)
+	var committed offsets
+	if g != nil {
+		committed = g.offsets
 	}
-	list := make([]TopicOffsets, len(topics))
-	for i, t := range topics {
-		list[i].Topic, list[i].ID = t.Topic, t.ID
+	if r.Topics == nil {
+		f = committed.fetchAll(img)
+	} else {
+		f = committed.fetchListed(img, r.Topics)
+	}
+	if r.RequireStable && g != nil && g.pending > 0 {
+		s.markUnstable(g, img, f.Topics)
+	}
+	return f
+}
+
+// fetchAll returns the offsets of all existing topics, sorted by topic and partition.
+func (o offsets) fetchAll(img *metadata.Image) Fetched {
+	names := slices.AppendSeq(make([]string, 0, len(o)), maps.Keys(o))
+	slices.Sort(names)
+	topics, all := make([]TopicOffsets, 0, len(o)), pools.fetched.Get(o.count())[:0]
+	for _, name := range names {
+		id, exists := currentID(img, name, uuid.Zero)
+		start := len(all)
+		for _, v := range o[name] {
+			if exists && v.isOf(id) {
+				all = append(all, v.fetched())
+			}
+		}
+		if len(all) > start {
+			topics = append(topics, TopicOffsets{name, id, all[start:]})
+		}
+	}
+	return Fetched{topics, all}
+}
+
+// fetchListed returns an entry for each requested partition, in the same order.
+func (o offsets) fetchListed(img *metadata.Image, requested []TopicPartitions) Fetched {
+	count := 0
+	for _, t := range requested {
+		count += len(t.Partitions)
+	}
+	topics, all := make([]TopicOffsets, 0, len(requested)), pools.fetched.Get(count)[:0]
+	for _, t := range requested {
+		id, exists := currentID(img, t.Topic, t.ID)
+		list, start := o[t.Topic], len(all)
+		for _, p := range t.Partitions {
+			if i, found := search(list, p); found && exists && list[i].isOf(id) {
+				all = append(all, list[i].fetched())
+			} else {
+				all = append(all, NoOffset(p))
+			}
+		}
+		topics = append(topics, TopicOffsets{t.Topic, t.ID, all[start:]})
+	}
+	return Fetched{topics, all}
+}
+
+func (o *offset) fetched() PartitionOffset {
+	return PartitionOffset{Partition: o.partition, LeaderEpoch: o.leaderEpoch, Offset: o.offset, Metadata: o.metadata}
+}
+
+// NoOffset returns the entry of a partition without a committed offset.
+func NoOffset(partition int32) PartitionOffset {
+	return PartitionOffset{Partition: partition, LeaderEpoch: noEpoch, Offset: -1}
+}
+
+// markUnstable replaces the entries of the partitions for which an open transaction has an offset.
+func (s *Shard) markUnstable(g *group, img *metadata.Image, topics []TopicOffsets) {
+	pending := make(map[partition][]*offset, g.pending)
+	for _, t := range s.transactions {
+		for name, list := range t[g.id] {
+			for _, v := range list {
+				p := partition{name, v.partition}
+				pending[p] = append(pending[p], v)
+			}
+		}
+	}
+	for _, t := range topics {
 		valid := ofTopic(img, t.Topic, t.ID)
-		list[i].Offsets = make([]PartitionOffset, len(t.Partitions))
-		for j, p := range t.Partitions {
-			list[i].Offsets[j] = s.lookup(g, t.Topic, p, valid, r.RequireStable)
+		for i, o := range t.Offsets {
+			if slices.ContainsFunc(pending[partition{t.Topic, o.Partition}], valid) {
+				t.Offsets[i] = NoOffset(o.Partition)
+				t.Offsets[i].Err = ErrUnstableOffsetCommit
+			}
 		}
 	}
-	return list
-}
-
-func (s *Shard) lookup(g *group, topic string, partition int32, valid filter, requireStable bool) PartitionOffset {
-	none := PartitionOffset{Partition: partition, Offset: -1, LeaderEpoch: noEpoch}
-	if g == nil {
-		return none
-	}
-	if requireStable && s.hasPending(g, topic, partition, valid) {
-		none.Err = ErrUnstableOffsetCommit
-		return none
-	}
-	v := g.offsets.get(topic, partition)
-	if v == nil || !valid(v) {
-		return none
-	}
-	return PartitionOffset{partition, v.offset, v.leaderEpoch, v.metadata, nil}
-}
-
-// committed lists the partitions of existing topics for which a group has offsets.
-func (g *group) committed(img *metadata.Image) []TopicPartitions {
-	if g == nil {
-		return nil
-	}
-	var list []TopicPartitions
-	for topic, partitions := range g.offsets.sortedTopics() {
-		t, valid := TopicPartitions{Topic: topic}, ofTopic(img, topic, uuid.Zero)
-		if known := img.Topic(topic); known != nil {
-			t.ID = known.ID
-		}
-		t.Partitions = slices.DeleteFunc(partitions, func(p int32) bool { return !valid(g.offsets.get(topic, p)) })
-		if len(t.Partitions) > 0 {
-			list = append(list, t)
-		}
-	}
-	return list
 }

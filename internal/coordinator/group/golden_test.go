@@ -98,12 +98,12 @@ func TestGoldenOffsets(t *testing.T) {
 }
 
 func fetchGolden(t *testing.T, c *Coordinator, group string) []goldenOffset {
-	topics, err := c.Fetch(t.Context(), &FetchRequest{Group: group, Epoch: -1})
+	fetched, err := c.Fetch(t.Context(), &FetchRequest{Group: group, Epoch: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	list := []goldenOffset{}
-	for _, topic := range topics {
+	for _, topic := range fetched.Topics {
 		for _, o := range topic.Offsets {
 			v := goldenOffset{topic.Topic, o.Partition, o.Offset, &o.LeaderEpoch, o.Metadata}
 			if o.LeaderEpoch < 0 {
@@ -147,14 +147,14 @@ func TestGoldenGroups(t *testing.T) {
 // An open transaction's offset is neither committed nor stable.
 func TestGoldenOpenTransaction(t *testing.T) {
 	c := loadGolden(t, "kafka-4.4.0-kraft")
-	topics, err := c.Fetch(t.Context(), &FetchRequest{
+	fetched, err := c.Fetch(t.Context(), &FetchRequest{
 		Group: "g-txn-open", RequireStable: true,
 		Topics: []TopicPartitions{{Topic: "txn-open", Partitions: []int32{0}}},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := topics[0].Offsets[0]
+	got := fetched.Topics[0].Offsets[0]
 	if want := (PartitionOffset{Offset: -1, LeaderEpoch: -1, Err: ErrUnstableOffsetCommit}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

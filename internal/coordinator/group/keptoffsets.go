@@ -104,8 +104,14 @@ func (s *Shard) awaitMoves() error {
 // moveIfOvertaken calls moveSoon if a topic was deleted while the given offsets were being written.
 func (s *Shard) moveIfOvertaken(list []CommitOffset) {
 	img := s.o.Metadata()
-	if state.Used(img) && slices.ContainsFunc(list, func(c CommitOffset) bool { return homeOf(img, c.Topic, c.TopicID) != c.Topic }) {
-		s.moveSoon()
+	if !state.Used(img) {
+		return
+	}
+	for i := range list {
+		if c := &list[i]; (i == 0 || c.TopicID != list[i-1].TopicID) && homeOf(img, c.Topic, c.TopicID) != c.Topic {
+			s.moveSoon()
+			return
+		}
 	}
 }
 
@@ -152,7 +158,10 @@ func (s *Shard) checkMovedIn(g *group) error {
 // checkMovedOut returns an error if a commit would overwrite an offset that must move. It does not wait for a transaction,
 // because the commit may be a part of that.
 func (s *Shard) checkMovedOut(g *group, list []CommitOffset) error {
-	for i := 0; g != nil && i < len(list); i++ {
+	if g == nil || !state.Used(s.o.Metadata()) {
+		return nil
+	}
+	for i := range list {
 		c := &list[i]
 		old := g.offsets.get(c.Topic, c.Partition)
 		if old != nil && old.topicID != c.TopicID && homeOf(s.o.Metadata(), c.Topic, old.topicID) != c.Topic && !s.isPending(g, c.Topic, c.Partition) {

@@ -4,7 +4,16 @@ import (
 	"context"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/scratch"
 )
+
+// pools recycle the memory that commits and fetches need for each offset.
+var pools struct {
+	values  scratch.Pool[offset]
+	records scratch.Pool[coordinator.Record]
+	bytes   scratch.Pool[byte]
+	fetched scratch.Pool[PartitionOffset]
+}
 
 // protocolBytes is the memory of a Protocol without its name and metadata.
 const protocolBytes = 64

@@ -44,14 +44,23 @@ func parseKeyType(key []byte) (keyType, error) {
 const offsetKeyOverhead, offsetValueOverhead = 10, 48
 
 func offsetKey(group, topic string, partition int32) []byte {
+	return appendOffsetKey(make([]byte, 0, offsetKeyOverhead+len(group)+len(topic)), group, topic, partition)
+}
+
+func appendOffsetKey(b []byte, group, topic string, partition int32) []byte {
 	k := kmsg.OffsetCommitKey{Version: int16(keyOffset), Group: group, Topic: topic, Partition: partition}
 	if strings.HasPrefix(topic, hiddenPrefix) {
 		k.Version = int16(keyParkedOffset)
 	}
-	return k.AppendTo(make([]byte, 0, offsetKeyOverhead+len(group)+len(topic)))
+	return k.AppendTo(b)
 }
 
 func offsetRecord(group, topic string, partition int32, o *offset) coordinator.Record {
+	return coordinator.Record{Key: offsetKey(group, topic, partition), Value: o.appendTo(make([]byte, 0, offsetValueOverhead+len(o.metadata)))}
+}
+
+// appendTo appends the value of an offset commit record.
+func (o *offset) appendTo(b []byte) []byte {
 	v := kmsg.OffsetCommitValue{
 		Version: offsetVersion, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
 		CommitTimestamp: o.committedMs, TopicID: o.topicID,
@@ -62,7 +71,7 @@ func offsetRecord(group, topic string, partition int32, o *offset) coordinator.R
 	if o.expiresMs != noExpiry {
 		v.Version, v.ExpireTimestamp = offsetVersionExpiry, o.expiresMs
 	}
-	return coordinator.Record{Key: offsetKey(group, topic, partition), Value: v.AppendTo(make([]byte, 0, offsetValueOverhead+len(o.metadata)))}
+	return v.AppendTo(b)
 }
 
 func offsetTombstone(group, topic string, partition int32) coordinator.Record {

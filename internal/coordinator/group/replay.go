@@ -78,10 +78,8 @@ func (s *Shard) replayOffset(r coordinator.Replayed) error {
 	g.hasCopies = g.hasCopies || o.mark != unmarked
 	if r.ProducerID >= 0 {
 		s.putPending(r.ProducerID, g, topic, partition, new(o))
-	} else if old := g.offsets.get(topic, partition); old != nil {
-		*old = o
 	} else {
-		s.putOffset(g, topic, partition, new(o))
+		s.putOffset(g, topic, partition, &o)
 	}
 	return nil
 }

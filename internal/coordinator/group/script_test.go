@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -110,6 +111,7 @@ func (h *harness) commit() {
 func (h *harness) append(records []coordinator.Record, producerID int64) int64 {
 	first := int64(len(h.log))
 	for i, r := range records {
+		r = coordinator.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
 		h.log = append(h.log, coordinator.Replayed{Record: r, Offset: first + int64(i), ProducerID: producerID})
 		h.printf("log %s", describeRecord(r))
 	}
@@ -404,7 +406,7 @@ func (h *harness) fetch(a args) {
 	if a.has("offsets") {
 		r.Topics = parseTopics(a.str("offsets", ""))
 	}
-	for _, topic := range h.shard.Fetch(r) {
+	for _, topic := range h.shard.Fetch(r).Topics {
 		for _, o := range topic.Offsets {
 			h.printf("%s-%d offset=%d epoch=%d metadata=%q %s", topic.Topic, o.Partition, o.Offset, o.LeaderEpoch, o.Metadata, errName(o.Err))
 		}

@@ -18,10 +18,15 @@ func (x topicIndex) remove(topic string, g *group) {
 	}
 }
 
-// putOffset stores a committed offset.
+// putOffset stores a copy of a committed offset.
 func (s *Shard) putOffset(g *group, topic string, partition int32, v *offset) {
+	if old := g.offsets.get(topic, partition); old != nil {
+		*old = *v
+		old.partition = partition
+		return
+	}
 	topics := len(g.offsets)
-	g.offsets.put(topic, partition, v)
+	g.offsets.put(topic, partition, new(*v))
 	if len(g.offsets) > topics {
 		s.byTopic.add(topic, g)
 	}

@@ -105,7 +105,7 @@ func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	b := record.Batch(batch)
+	b := record.Batch(slices.Clone(batch))
 	b.SetBaseOffset(h.end)
 	h.end = b.NextOffset()
 	if !h.discard {

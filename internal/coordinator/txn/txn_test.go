@@ -89,7 +89,7 @@ func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []
 		fault = h.faults.IntN(12)
 	}
 	if fault != 0 && fault != 1 {
-		h.batches = append(h.batches, batch)
+		h.batches = append(h.batches, slices.Clone(batch))
 	}
 	return coordinator.Appended{}, map[int]error{0: errors.New("rejected"), 1: coordinator.ErrUncertain, 2: coordinator.ErrUncertain}[fault]
 }

@@ -195,13 +195,30 @@ type Future struct {
 func (d *Dir) Space() (total, free int64, err error) { return d.fs.Space(d.Path) }
 
 // Dirs describes the log directories, in the order of the configuration.
-func (m *Manager) Dirs() []Dir {
+func (m *Manager) Dirs() []Dir { return m.dirsWith(m.registry.entries(), m.registry.allFutures(nil)) }
+
+// DirsWith is like Dirs, but lists only the logs of the given partitions, which must be distinct.
+func (m *Manager) DirsWith(partitions []topic.Partition) []Dir {
+	current := make([]entry, 0, len(partitions))
+	var future []entry
+	for _, p := range partitions {
+		if e, ok := m.registry.entry(p); ok {
+			current = append(current, e)
+		}
+		if e, ok := m.registry.future(p); ok {
+			future = append(future, e)
+		}
+	}
+	return m.dirsWith(current, future)
+}
+
+func (m *Manager) dirsWith(current, future []entry) []Dir {
 	logs := make(map[*dir][]*commitlog.Log)
-	for _, e := range m.registry.entries() {
+	for _, e := range current {
 		logs[e.dir] = append(logs[e.dir], e.log)
 	}
 	futures := make(map[*dir][]Future)
-	for _, e := range m.registry.allFutures(nil) {
+	for _, e := range future {
 		if live := m.Log(e.log.Partition()); live != nil {
 			futures[e.dir] = append(futures[e.dir], Future{e.log, max(0, live.Offsets().End-e.log.Offsets().End)})
 		}

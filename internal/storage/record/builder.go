@@ -66,6 +66,13 @@ func NewBuilder(o BuilderOptions) *Builder {
 	return b
 }
 
+// NewBuilderIn is NewBuilder with memory for the first batch. Build returns a part of buffer if the batch is uncompressed and fits.
+func NewBuilderIn(buffer []byte, o BuilderOptions) *Builder {
+	b := &Builder{plain: buffer}
+	b.Reset(o)
+	return b
+}
+
 // Reset starts a new batch. Batches that Build returned earlier stay valid.
 func (b *Builder) Reset(o BuilderOptions) {
 	*b = Builder{opts: o, plain: b.plain[:0], sizeHint: b.sizeHint, lastOffset: o.BaseOffset - 1, baseTimestamp: -1, maxTimestamp: -1}
