@@ -101,7 +101,7 @@ func TestIdleFollowerCorrectsItsPosition(t *testing.T) {
 
 func TestSessionOfAConnection(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := NewSessions(SessionOptions{Slots: 1, BytesMax: 250 * sessionPartitionBytes})
+		c := NewSessions(SessionOptions{Slots: 1, BytesMax: 500 * sessionPartitionBytes})
 		conn, disconnect := context.WithCancel(t.Context())
 		defer disconnect()
 		s := c.OfConnection(conn, 100, false)

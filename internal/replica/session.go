@@ -26,7 +26,9 @@ type Session struct {
 	byID   map[uuid.UUID]*sessionTopic
 	recent *sessionTopic // the last one that was looked up, or nil
 	count  int
-	turns  int64 // the highest sessionEntry.turn
+	// Maps and lists do not shrink. capacity is the sum of sessionTopic.capacity, and peak its highest value so far.
+	capacity, peak int
+	turns          int64 // the highest sessionEntry.turn
 
 	// See idle.go.
 	terms       fetchTerms
@@ -37,13 +39,14 @@ type Session struct {
 }
 
 type sessionTopic struct {
-	name    []byte
-	id      uuid.UUID
-	parts   map[int32]*FetchPartition
-	session *Session
-	hosted  *Topic // as last resolved, or nil
-	idle    int    // the number of idle partitions
-	counted int64  // Session.fetches when they were last added to FetchRequests
+	name     []byte
+	id       uuid.UUID
+	parts    map[int32]*FetchPartition
+	capacity int // the highest length of parts so far
+	session  *Session
+	hosted   *Topic // as last resolved, or nil
+	idle     int    // the number of idle partitions
+	counted  int64  // Session.fetches when they were last added to FetchRequests
 }
 
 // A sessionEntry is what a session remembers of a partition. It is zero without a session.
@@ -164,6 +167,9 @@ func (s *Session) addPartition(t *sessionTopic, index int32) *FetchPartition {
 	}
 	t.parts[index], s.active = f, append(s.active, f)
 	s.count++
+	if len(t.parts) > t.capacity {
+		t.capacity, s.capacity, s.peak = t.capacity+1, s.capacity+1, max(s.peak, s.capacity+1)
+	}
 	s.moveToEnd(f)
 	return f
 }
@@ -214,7 +220,7 @@ func (s *Session) forget(f *FetchPartition) {
 	if len(t.parts) == 0 {
 		delete(s.byID, t.id)
 		delete(s.byName, string(t.name))
-		s.recent = nil
+		s.recent, s.capacity = nil, s.capacity-t.capacity
 	}
 }
 

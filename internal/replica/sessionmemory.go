@@ -12,11 +12,11 @@ const (
 	// sessionPartitionBytes is the memory of a partition in a session, and sessionTopicBytes that of a topic without its name.
 	sessionPartitionBytes, sessionTopicBytes = 400, 400
 
-	// sessionBytes is the memory of an empty session.
-	sessionBytes = 1024
+	// sessionBytes is the memory of an empty session, and sessionVacancyBytes what a forgotten partition leaves behind.
+	sessionBytes, sessionVacancyBytes = 1024, 64
 
 	// connectionSessionsBytesMax is the memory of consumers' sessions above which connections get none, if there is no other limit.
-	connectionSessionsBytesMax = 64 << 20
+	connectionSessionsBytesMax = 256 << 20
 
 	// sessionMissingBytesMax limits what the sessions of one kind hold for partitions that are not on this broker.
 	sessionMissingBytesMax = 64 << 20
@@ -31,6 +31,7 @@ type sessionMemory struct {
 // memory estimates what a session holds. The caller owns the session.
 func (s *Session) memory() sessionMemory {
 	m := sessionMemory{all: int64(sessionBytes + len(s.rack) + s.count*sessionPartitionBytes + (len(s.byName)+len(s.byID))*sessionTopicBytes)}
+	m.all += int64(s.peak-s.count) * sessionVacancyBytes
 	var counted *sessionTopic
 	for _, f := range s.active { // a partition that is missing is never idle
 		if f.partition != nil {

@@ -65,3 +65,13 @@ func TestSessionMayGrowUpToTheLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestSessionIsChargedForForgottenPartitions(t *testing.T) {
+	c := NewSessions(SessionOptions{Slots: 1})
+	s := c.Open(sessionParts(1001), false, false)
+	s.Retain(activeOf(s)[:1])
+	c.Done(s)
+	if bytes, _ := c.Memory(); bytes < 1000*sessionVacancyBytes || bytes > 2000*sessionVacancyBytes {
+		t.Errorf("%d bytes are charged", bytes)
+	}
+}

@@ -171,6 +171,9 @@ func (c *Sessions) add(conn context.Context, size int, useIDs, privileged bool) 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m := sessionMemory{all: int64(size) * sessionPartitionBytes}
+	if conn != nil { // the most that Done can charge, so that not every request builds a session in vain
+		m.all += sessionBytes + int64(size)*sessionTopicBytes
+	}
 	if !c.fitsLocked(s, m, s.created) || conn == nil && c.mu.slots >= c.o.Slots && !c.evictLocked(s) {
 		return nil
 	}
