@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/broker/links"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -20,8 +21,9 @@ func (b *Broker) makeLinks(_ context.Context, c *config.Broker) error {
 
 // followOptions returns the options of the replica fetchers. A standalone node has no fetchers.
 func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
+	realTime := b.env.Network == hostenv.DefaultNetwork() // virtual time would stop at a real socket
 	if !b.mode.Clustered() {
-		return replica.FollowOptions{}
+		return replica.FollowOptions{RealTime: realTime}
 	}
 	return replica.FollowOptions{
 		Leader:            b.links.Leader,
@@ -29,6 +31,7 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 		Leased:            func() bool { return b.lifecycle.Leased() },
 		RetentionOutdated: b.rewind.RetentionOutdated,
 		Tier:              b.tier.FollowOptions(),
+		RealTime:          realTime,
 		FetchersPerLeader: c.Int("num.replica.fetchers"),
 		MaxWait:           c.Milliseconds("replica.fetch.wait.max.ms"),
 		MinBytes:          c.Int("replica.fetch.min.bytes"),

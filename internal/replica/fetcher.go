@@ -26,6 +26,8 @@ type FollowOptions struct {
 	RetentionOutdated func(topic string) bool
 	// Tier is nil on a broker without tiered storage.
 	Tier *FollowTier
+	// RealTime means that the broker cannot be running on the virtual time of a test. It also applies to the fetchers of mirrors.
+	RealTime bool
 
 	FetchersPerLeader int           // num.replica.fetchers
 	MaxWait           time.Duration // replica.fetch.wait.max.ms

@@ -102,7 +102,7 @@ type stepRunner struct {
 
 func (r *stepRunner) init(f *fetcher) {
 	r.f, r.batch, r.ended = f, 1, make(chan struct{}, 1)
-	r.watchdog.takeOver = r.takeOver
+	r.watchdog.takeOver, r.watchdog.realTime = r.takeOver, f.m.o.Follow.RealTime
 	r.pools = map[poolKey]*stepPool{}
 }
 
@@ -162,7 +162,7 @@ func (r *stepRunner) runInline() bool {
 		}
 		r.settle(s, now, r.next == len(r.inline))
 	}
-	r.watchdog.endBatch()
+	r.watchdog.endBatch(began)
 	clear(r.inline)
 	r.inline, r.next = r.inline[:0], 0
 	return true

@@ -3,6 +3,8 @@ package replica
 import (
 	"sync"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/alarm"
 )
 
 const (
@@ -12,16 +14,20 @@ const (
 	// records. Steps that do not wait for a disk are more than ten times as fast.
 	workMin   = 20
 	workBytes = 32 << 10
+	// sparseGap is the time between batches above which clearing the alarm after each costs less than letting it expire.
+	sparseGap = 500 * time.Microsecond
 )
 
 // A watchdog notices when the steps on a fetcher's loop wait for the disk. It measures progress instead of the duration of
-// a batch, because a batch can have 100,000 quick steps. Its timer is set at most once per interval, not for each batch.
+// a batch, because a batch can have 100,000 quick steps.
 type watchdog struct {
 	takeOver func() // called on a new goroutine
+	realTime bool   // see alarm.New
 
 	mu struct {
 		sync.Mutex
-		timer   *time.Timer
+		alarm   alarm.Alarm   // nil until the first step
+		endedAt time.Duration // of the last batch
 		armed   bool
 		current *step // nil between steps
 		checked bool  // the previous check saw the same batch
@@ -34,11 +40,11 @@ func (d *watchdog) enter(s *step) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.current = s
-	switch {
-	case d.mu.timer == nil:
-		d.mu.timer = time.AfterFunc(watchInterval, d.check)
-	case !d.mu.armed:
-		d.mu.timer.Reset(watchInterval)
+	if d.mu.alarm == nil {
+		d.mu.alarm = alarm.New(d.realTime, d.check)
+	}
+	if !d.mu.armed {
+		d.mu.alarm.Set(watchInterval)
 	}
 	d.mu.armed = true
 }
@@ -56,10 +62,14 @@ func (d *watchdog) leave(s *step) bool {
 }
 
 // endBatch records that the loop has run all its steps.
-func (d *watchdog) endBatch() {
+func (d *watchdog) endBatch(now time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.mu.checked = false
+	if d.mu.armed && now-d.mu.endedAt > sparseGap {
+		d.mu.alarm.Clear()
+		d.mu.armed = false
+	}
+	d.mu.checked, d.mu.endedAt = false, now
 }
 
 func (d *watchdog) check() {
@@ -71,7 +81,7 @@ func (d *watchdog) check() {
 	watching := d.mu.current != nil
 	d.mu.armed, d.mu.checked, d.mu.work = watching, watching, 0
 	if watching {
-		d.mu.timer.Reset(watchInterval)
+		d.mu.alarm.Set(watchInterval)
 	}
 	d.mu.Unlock()
 	if overdue {
@@ -82,7 +92,7 @@ func (d *watchdog) check() {
 func (d *watchdog) stop() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.mu.timer != nil {
-		d.mu.timer.Stop()
+	if d.mu.alarm != nil {
+		d.mu.alarm.Close()
 	}
 }
