@@ -425,7 +425,7 @@ func TestOldClients(t *testing.T) {
 			t.Fatalf("client %d: got new %v", i, isNew)
 		}
 	}
-	if got := many.seen[OldClient{ClientID: "(others)"}]; len(many.seen) != oldClientsMax+1 || got.Requests != 4*oldClientsMax {
+	if got := many.seen[OldClient{ClientID: "(others)"}]; len(many.seen) != oldClientsMax+1 || got.requests.Load() != 4*oldClientsMax {
 		t.Errorf("got %d rows, the last has %+v", len(many.seen), got)
 	}
 }

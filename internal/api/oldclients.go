@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -31,9 +32,23 @@ type OldClientCount struct {
 
 // oldClients counts requests of old clients.
 type oldClients struct {
+	known sync.Map // from oldRequest to its entry of seen, so that further requests of a client take no lock
+
 	mu   sync.Mutex
-	seen map[OldClient]*OldClientCount
+	seen map[OldClient]*oldClientCounters
 	ids  map[string]bool // the client IDs that have been logged
+}
+
+type oldRequest struct {
+	OldClient
+	isOld bool
+}
+
+type oldClientCounters struct{ requests, conversions atomic.Int64 }
+
+func (n *oldClientCounters) add(conversions int) {
+	n.requests.Add(1)
+	n.conversions.Add(int64(conversions))
 }
 
 // OldClients returns the counts since startup, in a stable order. These clients would break if conversion were
@@ -43,8 +58,8 @@ func (s *Server) OldClients() []OldClientCount {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	list := make([]OldClientCount, 0, len(c.seen))
-	for _, n := range c.seen {
-		list = append(list, *n)
+	for k, n := range c.seen {
+		list = append(list, OldClientCount{k, n.requests.Load(), n.conversions.Load()})
 	}
 	slices.SortFunc(list, func(a, b OldClientCount) int {
 		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.API, b.API), cmp.Compare(a.Version, b.Version),
@@ -70,26 +85,30 @@ func (s *Server) countOldClient(r *Request, conversions int) {
 
 // add counts a request and reports whether it is the first one with an old version from this client ID.
 func (c *oldClients) add(k OldClient, conversions int, isOld bool) (isNew bool) {
+	if n, ok := c.known.Load(oldRequest{k, isOld}); ok {
+		n.(*oldClientCounters).add(conversions)
+		return false
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.seen == nil {
-		c.seen, c.ids = map[OldClient]*OldClientCount{}, map[string]bool{}
+		c.seen, c.ids = map[OldClient]*oldClientCounters{}, map[string]bool{}
 	}
 	n := c.seen[k]
 	if n == nil && len(c.seen) >= oldClientsMax {
 		k = OldClient{ClientID: "(others)"}
 		n = c.seen[k]
 	}
+	k.ClientID = strings.Clone(k.ClientID) // do not keep the request buffer alive
 	if n == nil {
-		k.ClientID = strings.Clone(k.ClientID) // do not keep the request buffer alive
-		n = &OldClientCount{OldClient: k}
+		n = new(oldClientCounters)
 		c.seen[k] = n
 	}
-	n.Requests++
-	n.Conversions += int64(conversions)
+	c.known.LoadOrStore(oldRequest{k, isOld}, n)
+	n.add(conversions)
 	if !isOld || c.ids[k.ClientID] {
 		return false
 	}
-	c.ids[n.ClientID] = true
+	c.ids[k.ClientID] = true
 	return true
 }

@@ -198,3 +198,15 @@ func TestEveryVersionHasACounter(t *testing.T) {
 		}
 	}
 }
+
+func TestKnownOldClientIsCountedWithoutTheLock(t *testing.T) {
+	var s Server
+	k := OldClient{ClientID: "old"}
+	s.oldClients.add(k, 2, true)
+	s.oldClients.mu.Lock() // a call that takes it never returns
+	allocations := testing.AllocsPerRun(3, func() { s.oldClients.add(k, 2, true) })
+	s.oldClients.mu.Unlock()
+	if got, want := s.OldClients()[0], (OldClientCount{k, 5, 10}); got != want || allocations > 0 {
+		t.Errorf("got %v with %v allocations, want %v with none", got, allocations, want)
+	}
+}

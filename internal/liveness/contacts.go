@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,16 +30,29 @@ type Contact struct {
 // Contacts records when this broker last heard from other brokers. The zero value is empty, and a nil *Contacts records
 // nothing. Its methods may be called concurrently.
 type Contacts struct {
+	last    sync.Map // from broker ID to *event; changed under mu
+	watched sync.Map // the contexts of the open connections of HeardOn
+
 	mu      sync.Mutex
-	last    map[int32]event
-	watched map[context.Context]bool // the open connections of HeardOn
+	count   int // of last
 	changed chan<- struct{}
 }
 
 // An event is the last sign of another broker: a message from it, or the loss of a connection.
 type event struct {
-	at   time.Time
-	lost bool
+	first time.Time
+	lost  bool
+	later atomic.Int64 // the time from first to the latest message; every replica fetch stores it, without the lock
+}
+
+func (e *event) age(now time.Time) time.Duration {
+	return max(now.Sub(e.first)-time.Duration(e.later.Load()), 0)
+}
+
+func (c *Contacts) find(broker int32) *event {
+	found, _ := c.last.Load(broker)
+	e, _ := found.(*event)
+	return e
 }
 
 // Notify has a channel of capacity 1 signaled whenever a contact is lost or regained.
@@ -60,17 +74,13 @@ func (c *Contacts) HeardOn(connection context.Context, broker int32) {
 		return
 	}
 	c.Heard(broker)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.watched[connection] {
+	_, known := c.watched.LoadOrStore(connection, nil)
+	if known {
 		return
 	}
-	c.watched[connection] = true
 	context.AfterFunc(connection, func() {
 		c.Lose(broker)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		delete(c.watched, connection)
+		c.watched.Delete(connection)
 	})
 }
 
@@ -79,17 +89,21 @@ func (c *Contacts) record(broker int32, lost bool) {
 		return
 	}
 	now := time.Now()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.last == nil {
-		c.last, c.watched = map[int32]event{}, map[context.Context]bool{}
-	}
-	before, known := c.last[broker]
-	if !known && len(c.last) >= contactsMax {
+	if e := c.find(broker); e != nil && !lost && !e.lost && e.age(now) < SilenceLimit/2 { // Recent may be removing an older one
+		e.later.Store(int64(now.Sub(e.first)))
 		return
 	}
-	c.last[broker] = event{now, lost}
-	if before.lost != lost {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := c.find(broker)
+	if before == nil {
+		if c.count >= contactsMax {
+			return
+		}
+		c.count++
+	}
+	c.last.Store(broker, &event{first: now, lost: lost})
+	if wasLost := before != nil && before.lost; wasLost != lost {
 		signal(c.changed)
 	}
 }
@@ -108,14 +122,16 @@ func (c *Contacts) Recent() (list []Contact) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	for broker, e := range c.last {
-		switch age := now.Sub(e.at); {
+	for key, value := range c.last.Range {
+		broker, e := key.(int32), value.(*event)
+		switch age := e.age(now); {
 		case e.lost && age < lostMemory:
 			list = append(list, Contact{broker, Lost})
 		case age < SilenceLimit:
 			list = append(list, Contact{broker, age})
 		default:
-			delete(c.last, broker)
+			c.last.Delete(broker)
+			c.count--
 		}
 	}
 	slices.SortFunc(list, func(a, b Contact) int { return cmp.Compare(a.Broker, b.Broker) })

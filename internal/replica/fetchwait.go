@@ -36,7 +36,9 @@ func (m *Manager) FetchSession(ctx context.Context, req *FetchRequest, s *Sessio
 // fetch serves a request for size partitions, of which it reads the active ones.
 func (m *Manager) fetch(ctx context.Context, req *FetchRequest, set *fetchSet, size int) error {
 	if req.Follower != nil {
-		m.followerFetchMs.Store(m.nowMs())
+		if now := m.nowMs(); now != m.followerFetchMs.Load() { // all followers share it
+			m.followerFetchMs.Store(now)
+		}
 	}
 	if size == 0 && (req.Follower == nil || req.session == nil) {
 		return nil
@@ -85,8 +87,7 @@ func (m *Manager) awaitBytes(ctx context.Context, req *FetchRequest, set *fetchS
 			return err
 		}
 	}
-	m.delayedFetches.Add(1)
-	defer m.delayedFetches.Add(-1)
+	defer m.delayedFetches.Enter().Leave()
 	for deadline := time.Now().Add(wait); !complete; {
 		set.op.Expect(int64(max(req.MinBytes-bytes, 1)))
 		reason := set.op.Wait(ctx, deadline)

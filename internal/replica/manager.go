@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
@@ -144,7 +145,7 @@ type Manager struct {
 	formerProducers formerProducers // only Apply changes it
 
 	deletedStats   TopicStats // totals of deleted topics
-	delayedFetches atomic.Int32
+	delayedFetches metrics.Gauge
 	delayedDeletes atomic.Int32
 }
 

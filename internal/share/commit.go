@@ -33,7 +33,7 @@ func (s *Session) Acknowledge(ctx context.Context, list []Acknowledgement) {
 		if a.Err != nil || len(a.Acks) == 0 {
 			continue
 		}
-		if a.partition, a.Err = s.group.loaded(a.ID); a.Err == nil {
+		if a.partition, a.Err = s.loaded(a.ID); a.Err == nil {
 			a.Err = a.partition.acknowledge(a, s.member.ID)
 		}
 		if a.commit != nil {

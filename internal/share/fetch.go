@@ -23,7 +23,7 @@ const (
 	// verifyTimeout limits how long a fetch checks whether the offsets of its new partitions have been reset.
 	verifyTimeout = 250 * time.Millisecond
 
-	// While more than crowd fetches are waiting, their deadlines are rounded up to a multiple of deadlineStep, if that
+	// While more than crowd sessions are open, their deadlines are rounded up to a multiple of deadlineStep, if that
 	// adds at most a tenth to the wait. Idle consumers then share the cost of waking the process.
 	crowd        = 64
 	deadlineStep = 25 * time.Millisecond
@@ -121,7 +121,8 @@ func (s *Session) Fetch(ctx context.Context, f *Fetch) error {
 	m := s.group.m
 	f.waited = true
 	deadline := m.now() + f.MaxWait
-	if m.waiting.Add(1) > crowd && f.MaxWait >= 10*deadlineStep {
+	defer m.waiting.Enter().Leave()
+	if m.sessions.Load() > crowd && f.MaxWait >= 10*deadlineStep {
 		deadline = (deadline + deadlineStep - 1).Truncate(deadlineStep)
 	}
 	r.op.Queue(int64(max(f.MinBytes, 1)))
@@ -136,7 +137,6 @@ func (s *Session) Fetch(ctx context.Context, f *Fetch) error {
 		f.Parts[i].stopWaiting()
 	}
 	r.track(f) // behind the other sessions
-	m.waiting.Add(-1)
 	return nil
 }
 

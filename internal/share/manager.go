@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -74,17 +75,22 @@ type Manager struct {
 	o           Options
 	began       time.Time // the origin of the clock for locks
 	stats       Stats
-	waiting     atomic.Int32 // fetches
-	nextWarning atomic.Int64 // see logFailure
+	waiting     metrics.Gauge // fetches
+	nextWarning atomic.Int64  // see logFailure
 	running     sync.WaitGroup
+
+	// These change under mu, and requests read them without it.
+	byMember sync.Map // from memberKey to *Session
+	sessions atomic.Int32
 
 	mu                sync.Mutex
 	closed            bool
 	groups            map[string]*group             // those that have sessions
 	partitions        map[sharestate.Key]*partition // the latest instance of each, until it has ended
-	sessions          int
 	sessionPartitions int
 }
+
+type memberKey struct{ group, member string }
 
 // A group holds the sessions of one share group on this broker, and the partitions that they have loaded.
 type group struct {
@@ -180,7 +186,16 @@ func (s *Session) load(id ID) (*partition, error) {
 }
 
 // loaded returns the group's share partition for an acknowledgement, which never loads one.
-func (g *group) loaded(id ID) (*partition, error) {
+func (s *Session) loaded(id ID) (*partition, error) {
+	s.mu.Lock()
+	e := s.index[id]
+	s.mu.Unlock()
+	if e != nil {
+		if p := e.partition.Load(); p != nil && p.isUsable() {
+			return p, nil
+		}
+	}
+	g := s.group
 	g.m.mu.Lock()
 	p := g.partitions[id]
 	g.m.mu.Unlock()

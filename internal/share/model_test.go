@@ -122,7 +122,7 @@ func (m *model) release(r *modelRecord) {
 
 // window returns a copy of the share partition's window.
 func (m *model) window() window {
-	p, err := m.consumers[0].group.loaded(testID)
+	p, err := m.consumers[0].loaded(testID)
 	m.must(err)
 	p.mu.Lock()
 	defer p.mu.Unlock()

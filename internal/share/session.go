@@ -86,8 +86,8 @@ func (m *Manager) Open(conn context.Context, groupID string, member Member, part
 		return nil, ErrSessionNotFound
 	case old != nil:
 		freed = old.size
-	case m.sessions >= m.o.MaxSessions:
-		return nil, fmt.Errorf("%w: the broker has %d (group.share.max.share.sessions)", ErrSessionLimit, m.sessions)
+	case int(m.sessions.Load()) >= m.o.MaxSessions:
+		return nil, fmt.Errorf("%w: the broker has %d (group.share.max.share.sessions)", ErrSessionLimit, m.sessions.Load())
 	}
 	if err := m.checkRoom(len(added) - freed); err != nil {
 		return nil, err
@@ -97,13 +97,14 @@ func (m *Manager) Open(conn context.Context, groupID string, member Member, part
 	}
 	s.group, s.size = g, len(added)
 	m.groups[groupID], g.sessions[member.ID] = g, s
-	m.sessions++
+	m.sessions.Add(1)
 	m.sessionPartitions += s.size
 	s.unfollow = context.AfterFunc(conn, func() {
 		if s.Close() {
 			m.stats.Disconnects.Add(1)
 		}
 	})
+	m.byMember.Store(memberKey{groupID, member.ID}, s)
 	return s, nil
 }
 
@@ -121,7 +122,8 @@ func (m *Manager) remove(s *Session) {
 	s.unfollow()
 	s.detachIfClosed()
 	delete(s.group.sessions, s.member.ID)
-	m.sessions--
+	m.byMember.Delete(memberKey{s.group.id, s.member.ID})
+	m.sessions.Add(-1)
 	m.sessionPartitions -= s.size
 }
 
@@ -131,12 +133,8 @@ func (m *Manager) Resume(groupID, member []byte, epoch int32, add, forget []ID) 
 	if epoch == InitialEpoch {
 		return nil, fmt.Errorf("%w: only ShareFetch can open a session", ErrSessionEpoch)
 	}
-	var s *Session
-	m.mu.Lock()
-	if g := m.groups[string(groupID)]; g != nil {
-		s = g.sessions[string(member)]
-	}
-	m.mu.Unlock()
+	found, _ := m.byMember.Load(memberKey{string(groupID), string(member)})
+	s, _ := found.(*Session)
 	switch {
 	case s == nil:
 		return nil, ErrSessionNotFound

@@ -11,20 +11,43 @@ import (
 
 // Stats holds the counters of a Manager since startup. (Kafka classes ShareGroupMetrics and SharePartitionMetrics.)
 type Stats struct {
-	Acquired     atomic.Int64           // records, including redeliveries
-	Redelivered  atomic.Int64           // records acquired with a delivery count above 1
-	Acknowledged [numTypes]atomic.Int64 // records, by acknowledgement type
-	ExpiredLocks atomic.Int64           // records
-	Exhausted    atomic.Int64           // records that reached the delivery count limit
+	ExpiredLocks atomic.Int64 // records
+	Exhausted    atomic.Int64 // records that reached the delivery count limit
 	FailedWrites atomic.Int64
 	Disconnects  atomic.Int64 // sessions that ended with their connection
 	LoadTimes    metrics.Histogram
+
+	records metrics.Sharded[recordCounters]
+}
+
+type recordCounters struct {
+	acquired, redelivered atomic.Int64
+	acknowledged          [numTypes]atomic.Int64
+}
+
+// RecordCounts are the numbers of records that all share groups have handled.
+type RecordCounts struct {
+	Acquired     int64           // including redeliveries
+	Redelivered  int64           // acquired with a delivery count above 1
+	Acknowledged [numTypes]int64 // by acknowledgement type
+}
+
+// Records returns the current counts.
+func (s *Stats) Records() (sum RecordCounts) {
+	for shard := range s.records.All {
+		sum.Acquired += shard.acquired.Load()
+		sum.Redelivered += shard.redelivered.Load()
+		for kind := range sum.Acknowledged {
+			sum.Acknowledged[kind] += shard.acknowledged[kind].Load()
+		}
+	}
+	return sum
 }
 
 func (s *Stats) count(t *ackTally) {
 	for kind, n := range t.byType {
 		if n > 0 {
-			s.Acknowledged[kind].Add(n)
+			s.records.Local().acknowledged[kind].Add(n)
 		}
 	}
 	if t.exhausted > 0 {
@@ -33,10 +56,11 @@ func (s *Stats) count(t *ackTally) {
 }
 
 func (s *Stats) countAcquired(ranges []Range) {
+	counters := s.records.Local()
 	for _, r := range ranges {
-		s.Acquired.Add(r.len())
+		counters.acquired.Add(r.len())
 		if r.DeliveryCount > 1 {
-			s.Redelivered.Add(r.len())
+			counters.redelivered.Add(r.len())
 		}
 	}
 }
@@ -62,7 +86,7 @@ type PartitionUsage struct {
 // Usage returns the current usage. The partitions are in no particular order.
 func (m *Manager) Usage() Usage {
 	m.mu.Lock()
-	u := Usage{Sessions: m.sessions, SessionPartitions: m.sessionPartitions, Waiting: int(m.waiting.Load())}
+	u := Usage{Sessions: int(m.sessions.Load()), SessionPartitions: m.sessionPartitions, Waiting: int(m.waiting.Load())}
 	partitions := slices.Collect(maps.Values(m.partitions))
 	m.mu.Unlock()
 	for _, p := range partitions {

@@ -38,19 +38,20 @@ var (
 func Shares(m *share.Manager, limits SeriesLimits, current MetadataCurrent) Collector {
 	return func(w *metrics.Writer) {
 		s, u := m.Stats(), m.Usage()
+		records := s.Records()
 		w.Single(shareSessions, int64(u.Sessions))
 		w.Single(shareSessionPartitions, int64(u.SessionPartitions))
 		w.Single(shareDisconnects, s.Disconnects.Load())
 		w.Begin(shareAcknowledged)
 		for kind, name := range [...]string{share.Gap: "Gap", share.Accept: "Accept", share.Release: "Release", share.Reject: "Reject", share.Renew: "Renew"} {
-			w.Int(s.Acknowledged[kind].Load(), name)
+			w.Int(records.Acknowledged[kind], name)
 		}
 		w.Single(shareWaiting, int64(u.Waiting))
 		w.Single(shareLoaded, int64(len(u.Partitions)))
 		w.Begin(shareLoadTimes)
 		w.Histogram(&s.LoadTimes)
-		w.Single(shareAcquired, s.Acquired.Load())
-		w.Single(shareRedelivered, s.Redelivered.Load())
+		w.Single(shareAcquired, records.Acquired)
+		w.Single(shareRedelivered, records.Redelivered)
 		w.Single(shareExpired, s.ExpiredLocks.Load())
 		w.Single(shareExhausted, s.Exhausted.Load())
 		w.Single(shareFailedWrites, s.FailedWrites.Load())
