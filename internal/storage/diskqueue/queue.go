@@ -27,6 +27,7 @@ type Queue struct {
 
 	// The functions of package pagecache, which tests replace.
 	resident  func(f pagecache.File, position, size int64) bool
+	writing   func(f pagecache.File, position, size int64) bool
 	writeBack func(f pagecache.File, position, size int64)
 
 	// mu guards the remaining fields, the lanes and directory.borrowed. It is a leaf lock, and is never held during I/O.
@@ -48,7 +49,7 @@ type directory struct {
 func New(fsys vfs.FS, dirs []string, r Resources) *Queue {
 	q := &Queue{
 		fs: fsys, limits: limitsFor(r, len(dirs)), seed: maphash.MakeSeed(), created: time.Now(),
-		resident: pagecache.Resident, writeBack: pagecache.WriteBack,
+		resident: pagecache.Resident, writing: pagecache.Writing, writeBack: pagecache.WriteBack,
 	}
 	q.slots = make([]slot, q.limits.slots)
 	q.dirs = dirmap.New(dirs, func(path string) *directory {

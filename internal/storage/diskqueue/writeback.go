@@ -16,6 +16,8 @@ const (
 	writeBackStep = 8 << 20
 	// burstTime is how long a burst of writes stays only in the page cache, so that it does not compete with its own write-back.
 	burstTime = 2 * time.Second
+
+	stepPollInterval, stepPollsMax = 2 * time.Millisecond, 500
 )
 
 // A step is a range of a file that waits for write-back.
@@ -95,9 +97,18 @@ func (b *backlog) writeBack(q *Queue) {
 		case s.file == nil:
 			return
 		default:
-			q.writeBack(s.file, s.position, writeBackStep)
+			q.writeStep(s)
 			b.finish(s.file)
 		}
+	}
+}
+
+// writeStep starts a step and waits for its first half, so that the disk stays busy but syncs find a short queue. It polls,
+// because waiting in the kernel would consume a write error that the next sync must report.
+func (q *Queue) writeStep(s step) {
+	q.writeBack(s.file, s.position, writeBackStep)
+	for polls := 0; polls < stepPollsMax && q.writing(s.file, s.position, writeBackStep/2); polls++ {
+		time.Sleep(stepPollInterval)
 	}
 }
 

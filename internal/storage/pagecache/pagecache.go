@@ -20,6 +20,13 @@ func WriteBack(f File, position, size int64) {
 	}
 }
 
+// Writing reports whether pages in size bytes at position are on their way to the disk. It returns false if the system cannot
+// tell, as Linux before 6.5.
+func Writing(f File, position, size int64) bool {
+	fd, ok := f.Fd()
+	return ok && writing(fd, position, size)
+}
+
 // Evict removes the clean pages that lie completely within size bytes at position from the page cache. A size of 0
 // means up to the end of the file.
 func Evict(f File, position, size int64) {

@@ -11,3 +11,9 @@ func writeBack(fd uintptr, position, size int64) {
 func evict(fd uintptr, position, size int64) {
 	_ = unix.Fadvise(int(fd), position, size, unix.FADV_DONTNEED)
 }
+
+func writing(fd uintptr, position, size int64) bool {
+	var pages unix.Cachestat_t
+	err := unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(position), Len: uint64(size)}, &pages, 0)
+	return err == nil && pages.Writeback > 0
+}
