@@ -136,11 +136,7 @@ func (l *offsetLister) appendResponse(ctx context.Context, b []byte, denied []km
 	b = wire.AppendArrayLen(b, len(l.req.Topics)+len(denied), l.flexible)
 	for _, t := range l.req.Topics {
 		b = wire.AppendArrayLen(wire.AppendString(b, t.Topic, l.flexible), len(t.Partitions), l.flexible)
-		hosted := l.s.Replicas.Topic([]byte(t.Topic))
-		for i := range t.Partitions {
-			b = l.appendPartition(ctx, b, t.Topic, hosted, &t.Partitions[i])
-		}
-		b = endStruct(b, l.flexible)
+		b = endStruct(l.appendPartitions(ctx, b, &t), l.flexible)
 	}
 	for _, t := range denied {
 		b = wire.AppendArrayLen(wire.AppendString(b, t.Topic, l.flexible), len(t.Partitions), l.flexible)
@@ -152,14 +148,27 @@ func (l *offsetLister) appendResponse(ctx context.Context, b []byte, denied []km
 	return endWithService(b, l.service.Doubt, l.flexible)
 }
 
-// appendPartition appends the entry of one partition. hosted is nil if this broker has no replica of the topic.
-func (l *offsetLister) appendPartition(ctx context.Context, b []byte, name string, hosted *replica.Topic, q *kmsg.ListOffsetsRequestTopicPartition) []byte {
-	id := topic.Partition{Topic: name, Partition: q.Partition}
-	var p *replica.Partition
-	var err error
-	if hosted != nil {
-		p = hosted.Partition(q.Partition)
+func (l *offsetLister) appendPartitions(ctx context.Context, b []byte, t *kmsg.ListOffsetsRequestTopic) []byte {
+	hosted := l.s.Replicas.Topic([]byte(t.Topic))
+	var partitions [64]*replica.Partition
+	for chunk := range slices.Chunk(t.Partitions, len(partitions)) {
+		if hosted != nil {
+			for i := range chunk {
+				partitions[i] = hosted.Partition(chunk[i].Partition)
+			}
+			replica.TouchForLookups(partitions[:len(chunk)])
+		}
+		for i := range chunk {
+			b = l.appendPartition(ctx, b, t.Topic, partitions[i], &chunk[i])
+		}
 	}
+	return b
+}
+
+// appendPartition appends the entry of one partition. p is nil if this broker had no replica of it.
+func (l *offsetLister) appendPartition(ctx context.Context, b []byte, name string, p *replica.Partition, q *kmsg.ListOffsetsRequestTopicPartition) []byte {
+	id := topic.Partition{Topic: name, Partition: q.Partition}
+	var err error
 	if p == nil {
 		p, err = l.s.Replicas.Partition(id)
 	}

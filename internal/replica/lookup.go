@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 	"time"
 
@@ -26,6 +27,29 @@ var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -
 // stands for. The offset is -1 if there is none.
 func (p *Partition) Lookup(q Lookup) (segment.TimestampOffset, error) {
 	return p.LookupContext(context.Background(), q)
+}
+
+// TouchForLookups reads the memory that lookups in the partitions will read, and skips nil entries. One lookup waits for several
+// cache misses in turn, whereas those of these short loops overlap.
+func TouchForLookups(partitions []*Partition) {
+	var sum int64
+	for _, p := range partitions {
+		if p != nil {
+			sum += int64(p.State().LeaderEpoch) + int64(p.leadsFrom.Load()) + int64(p.tierCheck.Load())
+		}
+	}
+	for _, p := range partitions {
+		if p == nil || p.ahead.Load() != nil {
+			continue
+		}
+		if log := p.log.Load(); log != nil && log.Failed() == nil {
+			sum += log.Offsets().HighWatermark
+		}
+		if l := p.State().leadership; l != nil {
+			sum += l.epochStart
+		}
+	}
+	runtime.KeepAlive(sum)
 }
 
 // LookupContext is like Lookup, but stops waiting for tiered storage when ctx is done.
