@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor"
-	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/machine"
 	"github.com/gregor-kafka/gregor/internal/testkit/memnet"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -41,7 +40,6 @@ func NewCluster(tb testing.TB, n int, options ...Option) *Cluster {
 	if n < 1 {
 		tb.Fatalf("gregortest.NewCluster: %d brokers: want at least one", n)
 	}
-	tb.Cleanup(record.ForgetZstd) // runs after all nodes have stopped
 	tier := vfs.NewMem()
 	options = slices.Concat([]Option{func(o *gregor.Options) { o.TierFS = tier }}, options)
 	c := &Cluster{options: options}

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -58,7 +57,7 @@ func produceTo(t testing.TB, c *gregortest.Cluster, topic string, values ...stri
 // contentOf consumes a topic of one partition up to its high watermark. The topic must not be empty.
 func contentOf(t testing.TB, c *gregortest.Cluster, topic string) (values []string) {
 	t.Helper()
-	client := connectTo(t, c, kgo.ConsumeTopics(topic), kgo.WithDecompressor(bubbleDecompressor{}))
+	client := connectTo(t, c, kgo.ConsumeTopics(topic))
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -74,22 +73,6 @@ func contentOf(t testing.TB, c *gregortest.Cluster, topic string) (values []stri
 		})
 	}
 	return values
-}
-
-// A bubbleDecompressor closes its zstd decoder inside the bubble. franz-go's own is closed by a finalizer, which runs
-// outside the bubble and crashes the process.
-type bubbleDecompressor struct{}
-
-func (bubbleDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if codec != kgo.CodecZstd {
-		return kgo.DefaultDecompressor().Decompress(src, codec)
-	}
-	d, err := zstd.NewReader(nil)
-	if err != nil {
-		return nil, err
-	}
-	defer d.Close()
-	return d.DecodeAll(src, nil)
 }
 
 func wantContent(t testing.TB, c *gregortest.Cluster, topic string, want ...string) {
@@ -296,7 +279,7 @@ func TestClusterSeed(t *testing.T) {
 	}
 }
 
-// Brokers can use zstd in consecutive bubbles and outside of bubbles.
+// Brokers and clients can use zstd in consecutive bubbles and outside of bubbles.
 func TestZstdInBubbles(t *testing.T) {
 	there := func(t *testing.T) {
 		c := gregortest.NewCluster(t, 1)
@@ -309,5 +292,6 @@ func TestZstdInBubbles(t *testing.T) {
 	for range 3 {
 		bubble.Test(t, there)
 		t.Run("outside", there)
+		runtime.GC() // franz-go closes its decoders in finalizers, outside the bubble
 	}
 }

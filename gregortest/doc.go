@@ -24,13 +24,10 @@
 // # Virtual time
 //
 // A [Cluster] that is created inside [testing/synctest.Test] runs on virtual time, so session timeouts, elections and
-// retention take no real time. Create the clients inside the same bubble. There are three limitations:
+// retention take no real time. Create the clients inside the same bubble. There are two limitations:
 //
 //   - Run tests that use franz-go with go test -tags synctests. Without that tag, a group consumer can wait for a mutex
 //     when its broker fails. Virtual time then stops, and the test hangs.
-//   - The brokers of a process share their zstd encoders and decoders. Tests that use zstd in a bubble must not call
-//     t.Parallel. franz-go also closes its own zstd decoder in a finalizer, outside the bubble, which is a fatal error.
-//     To consume zstd batches in a bubble, give it another decoder with kgo.WithDecompressor.
 //   - The race detector of Go 1.26 can crash with "ThreadSanitizer: CHECK failed" in any bubble that runs on several
 //     processors (Go issue 78156). Run such tests with go test -race -cpu 1.
 package gregortest

@@ -97,7 +97,7 @@ func TestValidationOfCompressedBatches(t *testing.T) {
 		large := string(binary.AppendVarint(nil, 300_000)) + strings.Repeat("x", 300_000)
 		for _, name := range []string{"kept", "recompressed"} {
 			n.WantID(name+"-value", schema(`"string"`), 1)
-			for _, codec := range []record.Codec{record.None, record.Gzip, record.Snappy, record.LZ4} { // zstd's state is shared among bubbles
+			for _, codec := range []record.Codec{record.None, record.Gzip, record.Snappy, record.LZ4, record.Zstd} {
 				n.check(n.produce(name, codec, valued(1, "\x02a"), valued(1, large), withGUID(`"string"`, "", large)))
 				err := n.produce(name, codec, valued(1, large), valued(9, large), valued(1, "\x02a"), valued(1, large[:200_000]))
 				n.wantText(err, "[1] the value names the schema with the ID 9", "[3] the value does not match")
@@ -105,8 +105,8 @@ func TestValidationOfCompressedBatches(t *testing.T) {
 					n.Errorf("%v: a valid record is named: %v", codec, err)
 				}
 			}
-			if got := len(n.stored(name)); got != 12 {
-				n.Errorf("%s has %d records, want the 12 accepted ones", name, got)
+			if got := len(n.stored(name)); got != 15 {
+				n.Errorf("%s has %d records, want the 15 accepted ones", name, got)
 			}
 		}
 	})

@@ -18,7 +18,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
 // A probe shows what a dynamic key does. It runs a scenario on brokers that were started without the value. The scenario must have
@@ -50,8 +49,6 @@ type probeRun struct {
 }
 
 func (p *probe) run(t *testing.T, test func(*probeRun)) {
-	record.ForgetZstd()
-	defer record.ForgetZstd()
 	runSecured(t, func(f *securedCluster) {
 		f.probing, f.withRegistry, f.LogLevel = true, p.registry, slog.LevelWarn
 		l, count := &probeRun{securedCluster: f, probe: p}, 1

@@ -11,14 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/gregortest"
-	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
 // A subscription makes franz-go's metrics appear in /metrics, until the client has terminated.
 func TestFranzGo(t *testing.T) {
-	record.ForgetZstd() // other tests use decoders outside a bubble
-	defer record.ForgetZstd()
 	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 1, gregortest.Set("gregor.http.listener=broker1:9644"))
 		connect := func(id string) *kgo.Client {

@@ -16,11 +16,8 @@ import (
 
 // gregor takes over the directories of a three-node Apache Kafka cluster. Node 1 then restarts with the log that it had
 // when it crashed, which has records that no other node received.
-//
-// The test is not parallel, because bubbles must not share the zstd decoders.
 func TestGoldenCluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		t.Cleanup(record.ForgetZstd)
 		c := harness.New(t)
 		const file = harness.ThreeVoters + " log.dirs=/data{id}"
 		const set = "kafka-4.4.0-three-nodes"

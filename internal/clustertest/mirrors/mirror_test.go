@@ -26,8 +26,7 @@ func TestMirrorCopiesExactly(t *testing.T) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			harness.WithSites(t, nodes, nodes, func(source, target *harness.Site) {
 				source.Create("t", 3)
-				// zstd's pooled decoders have channels, which cannot be shared between bubbles.
-				for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression()} {
+				for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
 					r := &kgo.Record{Topic: "t", Partition: int32(i % 3), Value: make([]byte, 1000)}
 					source.Must(source.Kafka(kgo.ProducerBatchCompression(codec)).ProduceSync(source.Context(), r, new(*r), new(*r)).FirstErr())
 				}
@@ -35,7 +34,7 @@ func TestMirrorCopiesExactly(t *testing.T) {
 				source.Transact("b", "t", new(kgo.TryAbort), "aborted")
 				source.Must(source.DeleteBefore("t", 1)) // inside a batch
 				plan := target.MirrorFrom(source, nil)
-				target.Want("plan", []any{len(plan.Topics), *plan.Topics[0].Records, plan.Problems, plan.Warnings}, "[1 15 [] []]")
+				target.Want("plan", []any{len(plan.Topics), *plan.Topics[0].Records, plan.Problems, plan.Warnings}, "[1 18 [] []]")
 				target.AwaitCaughtUp()
 				target.WantCopyOf(source, "t")
 

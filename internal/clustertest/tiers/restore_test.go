@@ -195,10 +195,7 @@ func TestRestoreAfterLosingAllDisks(t *testing.T) {
 func TestRestoreBucketOfKafka(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := harness.New(t)
-		golden.UnpackIf(t, c.TierFS, "/", golden.AivenSet, func(name string) bool {
-			// The client's zstd decoder has a finalizer, which must not run outside the bubble.
-			return strings.HasPrefix(name, "plain/") && !strings.HasPrefix(name, "plain/zstd-")
-		})
+		golden.UnpackIf(t, c.TierFS, "/", golden.AivenSet, func(name string) bool { return strings.HasPrefix(name, "plain/") })
 		// One segment in the middle of plain-0 is lost.
 		logs := slices.DeleteFunc(filesUnder(t, c.TierFS, "/plain"), func(name string) bool {
 			return !strings.HasPrefix(name, "/plain/plain-") || !strings.Contains(name, "/0/") || !strings.HasSuffix(name, ".log")

@@ -11,7 +11,8 @@ const (
 	DefaultDecompressionMemory = 64 << 20
 
 	// leaseFreeBytes is the memory that each operation may use without the budget. It is enough for a batch that
-	// expands to 1 MiB, so ordinary producers never wait.
+	// expands to 1 MiB, so ordinary producers never wait. In a zstd frame that does not state its content size, each
+	// compressed block counts as 128 KiB.
 	leaseFreeBytes = 1<<20 + 256<<10
 )
 

@@ -281,8 +281,8 @@ type gunzipper struct {
 
 var gunzippers = sync.Pool{New: func() any { return new(gunzipper) }}
 
-// gzipWindow is the most that one Read of a gzip reader returns.
-const gzipWindow = 32 << 10
+// gzipPiece is how much a stream reads from a gzip reader at a time.
+const gzipPiece = 32 << 10
 
 func (s *stream) decodeGzip() error {
 	if !s.started {
@@ -292,7 +292,7 @@ func (s *stream) decodeGzip() error {
 			return unexpectedEOF(err)
 		}
 	}
-	n, err := s.gzip.Read(s.room(gzipWindow))
+	n, err := s.gzip.Read(s.room(gzipPiece))
 	s.extend(n)
 	if err == gzip.ErrHeader { // Members may follow each other. Other trailing bytes are ignored, as in Java.
 		return io.EOF

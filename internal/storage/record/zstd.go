@@ -6,14 +6,13 @@ import (
 	"io"
 	"math/bits"
 	"sync"
-	"sync/atomic"
 
 	"github.com/klauspost/compress/zstd"
 )
 
 // zstdCoders caches zstd encoders and decoders for reuse.
-type zstdCoders struct {
-	// encoders has one encoder for each speed of the library, created on first use. They are safe for concurrent use
+var zstdCoders struct {
+	// encoders has one encoder for each result of zstdSpeed, created on first use. They are safe for concurrent use
 	// and keep no state between calls.
 	encoders [zstd.SpeedBestCompression + 1]struct {
 		once sync.Once
@@ -25,14 +24,6 @@ type zstdCoders struct {
 	decoders, smallWindows, mediumWindows sync.Pool
 }
 
-var zstdNow atomic.Pointer[zstdCoders]
-
-func init() { ForgetZstd() }
-
-// ForgetZstd drops the cached encoders and decoders. They contain channels, and a channel that was created in a
-// testing/synctest bubble cannot be used outside it. A test calls ForgetZstd when its bubble ends.
-func ForgetZstd() { zstdNow.Store(new(zstdCoders)) }
-
 const (
 	zstdBlockMax     = 128 << 10
 	zstdSmallWindow  = 2 << 20 // what Java's producer declares at the default level
@@ -41,16 +32,18 @@ const (
 	zstdCopySlack    = 64 // the decoder is faster if it may write past the end of its output
 )
 
+// zstdSpeed returns the library's speed for a level. It never returns SpeedUltraCompression, which would make a produce
+// request many times slower.
 func zstdSpeed(level int) zstd.EncoderLevel {
 	if level == 0 {
 		level = zstdDefaultLevel
 	}
-	return zstd.EncoderLevelFromZstd(level)
+	return min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression)
 }
 
 func appendZstd(dst, src []byte, level int) []byte {
 	speed := zstdSpeed(level)
-	e := &zstdNow.Load().encoders[speed]
+	e := &zstdCoders.encoders[speed]
 	e.once.Do(func() {
 		e.Encoder, _ = zstd.NewWriter(nil, zstd.WithEncoderLevel(speed), zstd.WithLowerEncoderMem(true))
 	})
@@ -63,7 +56,7 @@ var zstdEncoderBytes = [...]int{zstd.SpeedFastest: 4 << 20, zstd.SpeedDefault: 5
 // newZstdWriter returns an encoder that writes one frame to w, and the pool to return it to.
 func newZstdWriter(w io.Writer, level int) (*zstd.Encoder, *sync.Pool) {
 	speed := zstdSpeed(level)
-	pool := &zstdNow.Load().streamEncoders[speed]
+	pool := &zstdCoders.streamEncoders[speed]
 	e, ok := pool.Get().(*zstd.Encoder)
 	if !ok {
 		e, _ = zstd.NewWriter(nil, zstd.WithEncoderLevel(speed), zstd.WithLowerEncoderMem(true), // fails for invalid options only
@@ -175,7 +168,7 @@ func (s *stream) decodeZstdFrame() error {
 		return s.zstd.open(zstdMediumWindow)
 	}
 	room := s.room(int(f.maxSize) + zstdCopySlack)
-	pool := &zstdNow.Load().decoders
+	pool := &zstdCoders.decoders
 	d := getZstdDecoder(pool)
 	content, err := d.DecodeAll(f.data, room[:0])
 	pool.Put(d)
@@ -221,11 +214,11 @@ func (z *zstdStream) open(window int) error {
 	if z.isReduced() {
 		src = io.MultiReader(bytes.NewReader(z.frame.headerWithWindow(window)), bytes.NewReader(z.frame.data[z.frame.HeaderSize:]))
 	}
-	switch coders := zstdNow.Load(); {
+	switch {
 	case z.window <= zstdSmallWindow:
-		z.pool, z.reserved = &coders.smallWindows, zstdSmallWindow+zstdDecoderBytes
+		z.pool, z.reserved = &zstdCoders.smallWindows, zstdSmallWindow+zstdDecoderBytes
 	case z.window <= zstdMediumWindow:
-		z.pool, z.reserved = &coders.mediumWindows, zstdMediumWindow+zstdDecoderBytes
+		z.pool, z.reserved = &zstdCoders.mediumWindows, zstdMediumWindow+zstdDecoderBytes
 	default:
 		z.pool, z.reserved = nil, z.window+zstdDecoderBytes
 	}

@@ -17,8 +17,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// zstdCoders pools encoders and decoders. They belong to one Storage because they contain channels, which cannot
-// leave the testing/synctest bubble that created them.
+// zstdCoders pools encoders and decoders.
 type zstdCoders struct{ encoders, decoders sync.Pool }
 
 // compress appends one frame. The frame states its content size, which the plugin requires.

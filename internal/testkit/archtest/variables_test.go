@@ -33,7 +33,7 @@ var shared = map[string]string{
 	"internal/storage/record.gzipWriters":    bufferPool,
 	"internal/storage/record.lz4Compressors": bufferPool,
 	"internal/storage/record.scratches":      bufferPool,
-	"internal/storage/record.zstdNow":        "stateless codecs whose concurrency is limited to the number of processors; see record.ForgetZstd for bubbles",
+	"internal/storage/record.zstdCoders":     "stateless codecs whose concurrency is limited to the number of processors",
 	"internal/storage/segment.blocks":        bufferPool,
 	"internal/storage/segment.chunks":        bufferPool,
 	"internal/storage/segment.scanBytes":     "counts the chunks in use for a metric of the process; no decision depends on it",

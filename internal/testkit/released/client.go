@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -185,7 +184,7 @@ func (c *Client) read(topic string, partition int32, isolation int8) (records []
 				return nil
 			}
 			o := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: offset, IsolationLevel: level, Topic: topic, Partition: partition}
-			fetched, next := kgo.ProcessFetchPartition(o, resp, decompressor{}, nil)
+			fetched, next := kgo.ProcessFetchPartition(o, resp, kgo.DefaultDecompressor(), nil)
 			c.must(fetched.Err)
 			if next <= offset {
 				return errors.New("the response has no batch")
@@ -195,19 +194,4 @@ func (c *Client) read(topic string, partition int32, isolation int8) (records []
 		})
 	}
 	return records, corrupt
-}
-
-// A decompressor avoids the zstd decoder of franz-go, whose finalizer must not run outside a testing/synctest bubble.
-type decompressor struct{}
-
-func (decompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if codec != kgo.CodecZstd {
-		return kgo.DefaultDecompressor().Decompress(src, codec)
-	}
-	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
-	if err != nil {
-		return nil, err
-	}
-	defer d.Close()
-	return d.DecodeAll(src, nil)
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
 	"github.com/gregor-kafka/gregor/internal/random"
-	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
@@ -39,14 +38,13 @@ type fixture struct {
 	restored bool
 }
 
-// runSet runs a subtest in virtual time. It is not parallel, because bubbles must not share the zstd decoders.
+// runSet runs a subtest in virtual time.
 func runSet(t *testing.T, name string, set golden.ReleasedSet, test func(*fixture)) {
 	t.Run(name, func(t *testing.T) {
 		if testing.Short() && set.Nodes > 1 {
 			t.Skip("the sets of clusters are slow")
 		}
 		bubble.Test(t, func(t *testing.T) {
-			t.Cleanup(record.ForgetZstd)
 			f := &fixture{Cluster: cluster.New(t, launch), set: set, files: vfs.NewMem(), settings: map[int]map[string]string{}}
 			golden.Unpack(t, f.files, "/", set.Name())
 			written, err := time.Parse(time.RFC3339, f.read(f.files, "/written.txt"))

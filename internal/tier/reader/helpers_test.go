@@ -48,8 +48,6 @@ func inLayouts(t *testing.T, test func(*fixture)) {
 }
 
 func run(t *testing.T, o remote.Options, test func(*fixture)) {
-	record.ForgetZstd()
-	defer record.ForgetZstd()
 	bubble.Test(t, func(t *testing.T) {
 		f := &fixture{T: t, store: storetest.New(), woken: make(chan struct{}, 1), seqs: map[int64]int32{}}
 		storage, err := remote.New(f.store, o)
