@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/gregor-kafka/gregor/internal/metrics"
 )
 
 // Only requests and responses of up to ordinaryMax may use the last quarter of a pool, and only those of up to smallMax
@@ -29,16 +31,23 @@ type pool struct {
 	size         int64
 	graceSeconds int64 // seconds that a share may wait for its client before it counts as slow
 
-	// Invariant: holders has exactly the shares with held > 0, and used is the sum of their held without the overdraft.
-	// Whenever mu is free, there is an overdraft if there is a waiter. Only resize can raise used above size.
+	// Invariant: holders has exactly the shares with held > 0, and used is the sum of their held without the overdraft, except
+	// while a share changes. Only resize can raise used above size.
+	used      atomic.Int64
+	holders   metrics.Shards[holderList] // by connection
+	overdraft atomic.Pointer[share]      // changes under mu, while the share's owner waits or holds mu
+
+	// mu is needed only while memory is short. Whenever it is free, there is an overdraft if there is a waiter.
 	mu struct {
 		sync.Mutex
-		used      int64 // by all shares except the overdraft
-		overdraft *share
-		holders   []*share
-		waiters   []*waiter // by increasing size
-		waits     int64     // total so far; numbers the waiters
+		waiters []*waiter // by increasing size
+		waits   int64     // total so far; numbers the waiters
 	}
+}
+
+type holderList struct {
+	mu     sync.Mutex // also guards held and index of the shares; it is locked after pool.mu
+	shares []*share
 }
 
 // A share is the part of a pool that one request or response holds. It has one owner at a time, which may read held
@@ -48,7 +57,7 @@ type share struct {
 	conn *Conn
 
 	held  int64
-	index int // in pool.mu.holders, while held > 0
+	index int // in its holderList, while held > 0
 
 	// idleSince is one more than the tick since which the memory has been held only because of the client, which is
 	// still sending, has not read the response, or requested a wait. It is 0 while the broker causes the delay.
@@ -80,13 +89,11 @@ func (p *pool) spareLimit() int64 { return p.size / 4 }
 // tryGrow grows the share to want bytes if the pool's use then stays within limit, and reports whether it did.
 func (s *share) tryGrow(want, limit int64) bool {
 	p := s.pool
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.fitsLocked(s, want, limit) {
-		return false
+	fits := p.overdraft.Load() == s || p.tryCharge(want-s.held, limit)
+	if fits {
+		s.set(want)
 	}
-	p.setLocked(s, want)
-	return true
+	return fits
 }
 
 // grow waits until the share holds want bytes. final is its expected eventual size. After an error, the share may or
@@ -122,12 +129,21 @@ func (s *share) grow(ctx context.Context, want, final int64) error {
 // to account for memory that is already allocated.
 func (s *share) resize(n int64) {
 	p := s.pool
+	overdrawn := p.overdraft.Load() == s
+	if !overdrawn {
+		p.used.Add(n - s.held)
+	}
+	s.set(n)
+	if p.overdraft.Load() == nil {
+		return // grantLocked tries all waiters again after it has set the overdraft
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.setLocked(s, n)
-	if p.mu.overdraft == s && (n == 0 || p.mu.used+n <= p.limitFor(n)) {
-		p.mu.overdraft = nil
-		p.mu.used += n
+	if overdrawn {
+		repaid := n == 0 || p.tryCharge(n, p.limitFor(n))
+		if repaid {
+			p.overdraft.Store(nil)
+		}
 	}
 	p.grantLocked()
 }
@@ -150,41 +166,59 @@ func (s *share) beginIdle() {
 	}
 }
 
-func (p *pool) fitsLocked(s *share, want, limit int64) bool {
-	return p.mu.overdraft == s || p.mu.used+want-s.held <= limit
+// tryCharge adds n to used if that then stays within limit, and reports whether it did.
+func (p *pool) tryCharge(n, limit int64) (charged bool) {
+	for used := p.used.Load(); !charged && used+n <= limit; used = p.used.Load() {
+		charged = p.used.CompareAndSwap(used, used+n)
+	}
+	return charged
 }
 
-func (p *pool) setLocked(s *share, n int64) {
-	if p.mu.overdraft != s {
-		p.mu.used += n - s.held
-	}
-	switch last := len(p.mu.holders) - 1; {
+func (s *share) list() *holderList { return s.pool.holders.Of(uint32(s.conn.number)) }
+
+// set changes held. The caller accounts for the difference in pool.used.
+func (s *share) set(n int64) {
+	l := s.list()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch last := len(l.shares) - 1; {
 	case s.held == 0 && n > 0:
-		s.index, p.mu.holders = last+1, append(p.mu.holders, s)
+		s.index, l.shares = last+1, append(l.shares, s)
 	case s.held > 0 && n == 0:
-		p.mu.holders[s.index], p.mu.holders[last].index = p.mu.holders[last], s.index
-		p.mu.holders[last], p.mu.holders = nil, p.mu.holders[:last]
+		l.shares[s.index], l.shares[last].index = l.shares[last], s.index
+		l.shares[last], l.shares = nil, l.shares[:last]
 	}
 	s.held = n
+}
+
+// allHolders yields each share that holds memory, while its list is locked.
+func (p *pool) allHolders(yield func(*share) bool) {
+	for l := range p.holders.All {
+		l.mu.Lock()
+		stopped := slices.ContainsFunc(l.shares, func(s *share) bool { return !yield(s) })
+		l.mu.Unlock()
+		if stopped {
+			return
+		}
+	}
 }
 
 // grantLocked serves the waiters that fit, and gives the overdraft to the oldest of the others if it is free.
 func (p *pool) grantLocked() {
 	for len(p.mu.waiters) > 0 {
 		p.mu.waiters = slices.DeleteFunc(p.mu.waiters, func(w *waiter) bool {
-			fits := p.fitsLocked(w.share, w.want, w.limit)
+			fits := w.share.tryGrow(w.want, w.limit)
 			if fits {
-				p.setLocked(w.share, w.want)
 				close(w.granted)
 			}
 			return fits
 		})
-		if p.mu.overdraft != nil || len(p.mu.waiters) == 0 {
+		if p.overdraft.Load() != nil || len(p.mu.waiters) == 0 {
 			return
 		}
 		oldest := slices.MinFunc(p.mu.waiters, func(a, b *waiter) int { return cmp.Compare(a.arrival, b.arrival) })
-		p.mu.overdraft = oldest.share
-		p.mu.used -= oldest.share.held
+		p.overdraft.Store(oldest.share)
+		p.used.Add(-oldest.share.held)
 	}
 }
 
@@ -195,7 +229,7 @@ func (p *pool) exhausted() bool {
 	return p.exhaustedLocked()
 }
 
-func (p *pool) exhaustedLocked() bool { return len(p.mu.waiters) > 0 || p.mu.used > p.size }
+func (p *pool) exhaustedLocked() bool { return len(p.mu.waiters) > 0 || p.used.Load() > p.size }
 
 // A victim is a connection that must be closed to free its memory.
 type victim struct {
@@ -213,10 +247,10 @@ func (p *pool) victims(now int64) (list []victim) {
 	}
 	var slow []victim
 	var total int64
-	for _, s := range p.mu.holders {
+	for s := range p.allHolders {
 		switch since := s.idleSince.Load(); {
 		case since == 0 || now-since < p.graceSeconds+s.held/slowBytesPerSecond:
-		case s == p.mu.overdraft:
+		case s == p.overdraft.Load():
 			list = append(list, victim{s.conn, s.held})
 		default:
 			slow, total = append(slow, victim{s.conn, s.held}), total+s.held
@@ -238,9 +272,12 @@ type PoolStats struct {
 func (p *pool) stats() PoolStats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	stats := PoolStats{Bytes: p.mu.used, BytesMax: p.size, Waiting: len(p.mu.waiters)}
-	if p.mu.overdraft != nil {
-		stats.Bytes += p.mu.overdraft.held
+	stats := PoolStats{Bytes: p.used.Load(), BytesMax: p.size, Waiting: len(p.mu.waiters)}
+	if s := p.overdraft.Load(); s != nil {
+		l := s.list()
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		stats.Bytes += s.held
 	}
 	return stats
 }
