@@ -3,8 +3,9 @@ package purgatory
 import (
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
 // Each writer waits until the reader has seen its last change, so one lost change ends the wait at the deadline.
@@ -16,7 +17,7 @@ func TestTrackLosesNoChange(t *testing.T) {
 		seen    chan struct{}
 	}
 	const writers, changes = 8, 5000
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var active []*item
 		for range writers {
 			it := &item{seen: make(chan struct{}, 1)}

@@ -8,7 +8,9 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -129,5 +131,26 @@ func TestSessionPartitionBytes(t *testing.T) {
 	const mapAndLists = 48
 	if size := unsafe.Sizeof(FetchPartition{}) + mapAndLists; size > sessionPartitionBytes {
 		t.Errorf("a partition takes %d bytes", size)
+	}
+}
+
+// A consumer that reads from a follower must not see a transaction while the follower truncates its marker.
+func TestTruncationKeepsATransactionUnstable(t *testing.T) {
+	b, p, _ := led(t, testNode, 2)
+	coordinator := AppendOptions{Origin: record.Coordinator, LeaderEpoch: NoEpoch}
+	coordinator.Guard, _ = p.Guard(record.Producer{ID: 7}, false)
+	for _, batch := range [][]byte{producerSet(t, true, 0, "a"), record.EndTxnMarker(record.EndTxn{ProducerID: 7})} {
+		_, err := p.Append(batch, coordinator)
+		wantError(t, err, nil)
+	}
+	b.follow(2, 1, nil)
+	wantHighWatermark(t, p, 1)
+	log, highest := p.log.Load(), int64(-1)
+	op := purgatory.NewCallback(func() { highest = max(highest, log.Offsets().LastStable) })
+	p.WatchReads(op)
+	defer op.Stop()
+	wantError(t, log.TruncateTo(1), nil)
+	if highest != 0 {
+		t.Errorf("readers saw the last stable offset %d, want 0", highest)
 	}
 }

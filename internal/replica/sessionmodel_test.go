@@ -208,7 +208,8 @@ func (m *sessionModel) receive(list []*FetchPartition, withheld bool) (response 
 		if f.Result.Err == nil {
 			m.heard[string(f.Name)] = f.Watermarks()
 		}
-		if at := m.find(string(f.Name)); f.Result.Read.Slice.Size() > 0 {
+		if f.Result.Read.Slice.Size() > 0 {
+			at := m.find(string(f.Name))
 			m.wanted = slices.Delete(append(m.wanted, m.wanted[at]), at, at+1)
 		}
 		f.Result.Read.Slice.Release()

@@ -41,6 +41,7 @@ func (l *Log) resetProducersLocked(next *Offsets, ongoing []segment.OpenTxn) err
 	}
 	if empty {
 		l.mu.producers = producer.NewState(next.End)
+		l.offsets.publish(l.offsets.next(), l.mu.producers)
 		return nil
 	}
 	return l.rebuildProducersLocked(next, ongoing)

@@ -3,7 +3,6 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -121,7 +120,6 @@ func (l *Log) shrinkLocked(kept []*segment.Segment, end segment.Place) *Offsets 
 	next.segments = slices.Clone(kept)
 	next.end = end
 	next.LogStart = min(next.LogStart, end.Offset)
-	l.mu.producers.Release(math.MaxInt64) // completed transactions may be above the new end
 	l.offsets.publish(next, l.mu.producers)
 	return next
 }
