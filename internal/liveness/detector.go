@@ -62,9 +62,6 @@ type evidence struct {
 	fenced    bool      // the broker was fenced as failed, and has not been heard since
 	report    report
 	history
-
-	peers       peers // see peersOf
-	peersOffset int64
 }
 
 func newDetector(local int32, silence bool, now time.Time) *detector {

@@ -17,33 +17,16 @@ const transit = 100 * time.Millisecond
 // peers maps the ID of each peer of a broker to whether it follows that broker.
 type peers map[int32]bool
 
+// findPeers returns the unfenced peers of a broker.
 func findPeers(img *metadata.Image, id int32) peers {
 	found := peers{}
-	for t, n := range img.PartitionsOf(id) {
-		p := t.Partitions[n]
-		if p.Leader == id {
-			for _, follower := range p.ISR {
-				found[follower] = true
-			}
-		} else if slices.Contains(p.ISR, id) && !found[p.Leader] {
-			found[p.Leader] = false
-		}
-	}
-	for peer := range found {
-		if b := img.Broker(peer); b == nil || b.Fenced || peer == id {
-			delete(found, peer)
+	for _, b := range img.Brokers() {
+		follows := img.Follows(b.ID, id)
+		if !b.Fenced && (follows || img.Follows(id, b.ID)) {
+			found[b.ID] = follows
 		}
 	}
 	return found
-}
-
-// peersOf returns the unfenced peers of a broker. It scans its partitions once for each image.
-func (d *detector) peersOf(img *metadata.Image, b *metadata.Broker) peers {
-	e := d.of(b)
-	if e.peers == nil || e.peersOffset != img.Offset {
-		e.peers, e.peersOffset = findPeers(img, b.ID), img.Offset
-	}
-	return e.peers
 }
 
 // A report holds the contacts in a broker's last heartbeat.
@@ -67,7 +50,7 @@ func (d *detector) reportOf(b *metadata.Broker, now time.Time) (r report, ok boo
 //
 // The controller's own broker confirms only together with another node's failed check (see suspects).
 func (d *detector) peersConfirmStop(img *metadata.Image, b *metadata.Broker, now time.Time) bool {
-	all, stopped := d.peersOf(img, b), d.of(b).stopped
+	all, stopped := findPeers(img, b.ID), d.of(b).stopped
 	confirmed := len(all) == 0
 	for id, follows := range all {
 		r, ok := d.reportOf(img.Broker(id), now)
@@ -95,7 +78,7 @@ func (d *detector) isSecondView(peer int32, b *metadata.Broker) bool {
 
 // peersConfirmSilence reports whether a peer has had the chance to report a later contact with a silent broker.
 func (d *detector) peersConfirmSilence(img *metadata.Image, b *metadata.Broker, now time.Time) bool {
-	all := d.peersOf(img, b)
+	all := findPeers(img, b.ID)
 	for id := range all {
 		if r, ok := d.reportOf(img.Broker(id), now); ok && r.arrived.After(d.of(b).alive.Add(outlast)) && d.isSecondView(id, b) {
 			return true

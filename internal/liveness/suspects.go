@@ -33,7 +33,7 @@ func (d *detector) suspects(img *metadata.Image, sender int32, now time.Time) (l
 }
 
 func (d *detector) onlyLocalPeerReports(img *metadata.Image, b *metadata.Broker, now time.Time) (local bool) {
-	for id := range d.peersOf(img, b) {
+	for id := range findPeers(img, b.ID) {
 		_, reports := d.reportOf(img.Broker(id), now)
 		if reports && id != d.local {
 			return false

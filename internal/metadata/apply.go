@@ -41,12 +41,13 @@ type edit struct {
 	scram      keyedEdit[ScramKey, UserScramCredentialRecord]
 	tokens     keyedEdit[string, DelegationTokenRecord]
 
-	ownedTopics  map[*Topic]bool                 // topics that only the next image references
-	pending      map[*Topic]map[int32]*Partition // partitions that arrived before a lower-numbered one
-	ownedConfigs map[ConfigResource]bool
-	changed      map[string]bool // names of the topics that the records touch
-	owned        struct{ features, brokers, controllers, counts bool }
-	brokers      map[int32]bool
+	ownedTopics    map[*Topic]bool                 // topics that only the next image references
+	pending        map[*Topic]map[int32]*Partition // partitions that arrived before a lower-numbered one
+	ownedConfigs   map[ConfigResource]bool
+	changed        map[string]bool // names of the topics that the records touch
+	owned          struct{ features, brokers, controllers, counts, followers bool }
+	ownedFollowers map[int32]bool // by leader
+	brokers        map[int32]bool
 }
 
 func newEdit(before *Image) *edit {
@@ -56,7 +57,7 @@ func newEdit(before *Image) *edit {
 		topics: editOf(before.topics), topicIDs: editOf(before.topicIDs), collisions: editOf(before.collisions), configs: editOf(before.configs),
 		quotas: editKeys(before.clientQuotas), acls: editKeys(before.acls), scram: editKeys(before.scram), tokens: editKeys(before.tokens),
 		ownedTopics: map[*Topic]bool{}, pending: map[*Topic]map[int32]*Partition{},
-		ownedConfigs: map[ConfigResource]bool{}, changed: map[string]bool{}, brokers: map[int32]bool{},
+		ownedConfigs: map[ConfigResource]bool{}, changed: map[string]bool{}, brokers: map[int32]bool{}, ownedFollowers: map[int32]bool{},
 	}
 }
 

@@ -75,6 +75,7 @@ func (e *edit) recount(old, now *Topic) {
 // count adds a partition to the counts of the image if sign is 1, and subtracts it if sign is -1.
 func (e *edit) count(p *Partition, sign int) {
 	e.img.leaders = e.img.leaders.plus(p, sign)
+	e.countFollowers(p, sign)
 	counts := writable(&e.img.counts, &e.owned.counts)
 	for n, id := range p.Replicas {
 		c := counts[id]
@@ -97,6 +98,22 @@ func (e *edit) count(p *Partition, sign int) {
 		counts[id] = c
 		if c.Replicas == 0 {
 			delete(counts, id)
+		}
+	}
+}
+
+// Follows reports whether a broker is in the ISR of any partition that another broker leads.
+func (i *Image) Follows(follower, leader int32) bool { return i.followers[leader][follower] > 0 }
+
+func (e *edit) countFollowers(p *Partition, sign int) {
+	all := writable(&e.img.followers, &e.owned.followers)
+	counts := all[p.Leader]
+	if !e.ownedFollowers[p.Leader] {
+		all[p.Leader], e.ownedFollowers[p.Leader] = writable(&counts, new(false)), true
+	}
+	for _, id := range p.ISR {
+		if id != p.Leader {
+			counts[id] += int32(sign)
 		}
 	}
 }

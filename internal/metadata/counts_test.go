@@ -84,6 +84,8 @@ func TestDerivedStateMatchesTopics(t *testing.T) {
 			}
 			checkSelections(rt, img)
 			checkSelections(rt, before)
+			checkFollowers(rt, img)
+			checkFollowers(rt, before)
 		}
 	})
 }
@@ -114,5 +116,19 @@ func checkSelections(t *rapid.T, img *Image) {
 	}
 	if got := img.LeaderCounts(); got != want {
 		t.Fatalf("got %+v, want %+v", got, want)
+	}
+}
+
+func checkFollowers(t *rapid.T, img *Image) {
+	for pair := range int32(16) {
+		follower, leader, want := pair/4, pair%4, false
+		for topic := range img.Topics() {
+			for _, p := range topic.Partitions {
+				want = want || p.Leader == leader && follower != leader && slices.Contains(p.ISR, follower)
+			}
+		}
+		if got := img.Follows(follower, leader); got != want {
+			t.Fatalf("Follows(%d, %d) = %v, want %v", follower, leader, got, want)
+		}
 	}
 }

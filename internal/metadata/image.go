@@ -40,6 +40,7 @@ type Image struct {
 	order        *topicOrder             // nil before the first topic
 	counts       map[int32]ReplicaCounts // by broker
 	leaders      LeaderCounts
+	followers    map[int32]map[int32]int32 // counts the partitions by leader, and then by in-sync follower
 	configs      cowMap[ConfigResource, map[string]string]
 	clientQuotas cowMap[QuotaKey, *ClientQuota]
 	acls         cowMap[uuid.UUID, *AccessControlEntryRecord]
