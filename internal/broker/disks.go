@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/broker/disks"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -41,7 +41,7 @@ func (b *Broker) watchDisks(_ context.Context, c *config.Broker) error {
 	if !c.IsBroker() {
 		b.started.Background("free space check", b.logs.WatchSpace)
 	}
-	node := disks.Node{Logs: b.logs, MetadataStalled: b.metadataStalled, Applying: b.applier.Running, BusyAfter: b.applier.BusyAfter}
+	node := disks.Node{Logs: b.logs, MetadataStalled: b.metadataStalled, Standalone: !b.mode.Clustered(), Applying: b.applier.Running, BusyAfter: b.applier.BusyAfter}
 	b.started.Background("disk monitor", func(ctx context.Context) { b.disks.Run(ctx, node) })
 	return nil
 }
@@ -79,7 +79,7 @@ func (b *Broker) watchSetAside(context.Context, *config.Broker) error {
 	b.started.Background("set-aside watch", func(ctx context.Context) {
 		for ctx.Err() == nil {
 			b.logs.ForgetMissingSetAside()
-			backoff.Sleep(ctx, setAsideInterval)
+			periodic.Wait(ctx, setAsideInterval)
 		}
 	})
 	return nil

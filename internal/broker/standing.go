@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/web"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -65,7 +65,7 @@ func (b *Broker) watchQuorum() {
 	}
 	check()
 	b.started.Background("quorum watch", func(ctx context.Context) {
-		for backoff.Sleep(ctx, lifecycle.LeaderCheckInterval) == nil {
+		for periodic.Wait(ctx, lifecycle.LeaderCheckInterval) {
 			check()
 		}
 	})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -129,12 +130,10 @@ func (s *Supervisor) run(ctx context.Context, watchdog time.Duration) {
 	if watchdog > 0 {
 		interval = min(interval, max(watchdog/4, time.Millisecond))
 	}
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
 	var delivered serviceState
 	for interrupt, warned := ctx.Done(), false; ; {
 		select {
-		case <-ticker.C:
+		case <-time.After(periodic.Delay(interval)):
 		case <-s.wake:
 		case <-interrupt:
 			interrupt = nil

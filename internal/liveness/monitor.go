@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 )
 
@@ -123,7 +124,7 @@ func (m *Monitor) check(ctx context.Context) (next time.Duration, active bool) {
 	}
 	d.attend(now)
 	maps.DeleteFunc(d.brokers, func(id int32, e *evidence) bool { return img.Broker(id) == nil && e.epoch <= img.Offset })
-	next = tick
+	next = periodic.Delay(tick)
 	alarmed := false
 	for _, b := range img.Brokers() {
 		t := m.targetOf(b)

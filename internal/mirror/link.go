@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/groups"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -200,11 +201,9 @@ func (l *link) close() {
 // every runs a task at each interval and each signal, until the link is closed.
 func (l *link) every(interval time.Duration, wake signal, task func()) {
 	l.m.tasks.Go(func() {
-		ticker := time.NewTicker(interval)
-		defer ticker.Stop()
 		for {
 			select {
-			case <-ticker.C:
+			case <-time.After(periodic.Delay(interval)):
 			case <-wake:
 			case <-l.ctx.Done():
 				return

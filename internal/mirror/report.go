@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -22,7 +23,7 @@ func reportInterval(partitions int) time.Duration {
 func (l *link) reportLoop() {
 	for {
 		select {
-		case <-time.After(reportInterval(len(l.view.Load().led))):
+		case <-time.After(periodic.Delay(reportInterval(len(l.view.Load().led)))):
 		case <-l.reports:
 		case <-l.ctx.Done():
 			return

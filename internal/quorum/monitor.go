@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 )
 
 // publisherTimeouts is the number of fetch timeouts that a leader's subscribers may spend on one batch before it
@@ -27,12 +28,22 @@ type monitor struct {
 func (m *monitor) run() {
 	q := m.q
 	m.postponeElection()
-	for q.sleep(jittered(q.opts.peers.pace() / 2)) {
+	for q.sleep(m.delay()) {
 		m.checkDisk()
 		m.checkLeadership()
 		m.checkResignation()
 		m.checkElection()
 	}
+}
+
+// delay returns the time until the next check. It is random if that check may start an election, so that the voters do not
+// start theirs at the same moment.
+func (m *monitor) delay() time.Duration {
+	q, p := m.q, m.q.opts.peers
+	if q.raft.State() == raft.Leader || time.Since(q.raft.LastContact()) < p.FetchTimeout/2 {
+		return periodic.Delay(p.pace())
+	}
+	return jittered(p.pace() / 2)
 }
 
 // checkDisk suspends the voter while its disk is stalled: it sends no heartbeats, does not call itself the leader, and

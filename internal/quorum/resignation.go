@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 )
@@ -101,7 +101,7 @@ const greetingsMissed = 4
 func (q *Quorum) WatchReachability(ctx context.Context) {
 	p := q.opts.peers
 	interval, missed := max(p.FetchTimeout, p.RequestTimeout), 0
-	for greeted := q.greetings.next(); backoff.Sleep(ctx, interval) == nil; greeted = q.greetings.next() {
+	for greeted := q.greetings.next(); periodic.Wait(ctx, interval); greeted = q.greetings.next() {
 		select {
 		case <-greeted:
 			missed = 0

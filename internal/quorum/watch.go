@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/gregor-kafka/gregor/internal/neterr"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 )
 
@@ -131,7 +132,7 @@ func (w *leaderWatch) run() {
 			continue
 		case <-timer.C:
 		}
-		wait := pace
+		wait := periodic.Delay(pace)
 		if last := w.trusted(); last != nil && !w.busy.Load() {
 			heard := slices.MaxFunc([]time.Time{last.at, *w.busyUntil.Load()}, time.Time.Compare)
 			switch left := w.silenceMax() - clock.read(heard, due, time.Now()); {
@@ -140,7 +141,7 @@ func (w *leaderWatch) run() {
 			case w.falseAlarm(last.ID):
 				w.confirm(loss{last, causeFalseAlarm})
 			default:
-				wait = min(pace, left)
+				wait = min(wait, left)
 			}
 		}
 		due = time.Now().Add(wait)

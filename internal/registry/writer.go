@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/registry/model"
@@ -227,7 +228,7 @@ func (s *Service) keepUp() {
 			s.others.Store(nil)
 		}
 		s.unwritten.Store(s.unwritten.Load().followedBy(err))
-		pause(s.ctx, nil, upkeepInterval)
+		periodic.Wait(s.ctx, upkeepInterval)
 	}
 }
 

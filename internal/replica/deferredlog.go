@@ -35,6 +35,7 @@ func (p *Partition) createDeferred(now time.Time) *commitlog.Log {
 	log.Observe((*logObserver)(p))
 	if p.log.CompareAndSwap(nil, log) {
 		p.enterEpoch(log, p.state.Load()) // the state may have changed while the log was nil
+		p.revisit()
 		if notify := p.topic.manager.o.OnLateLog; notify != nil {
 			notify(p)
 		}

@@ -1,6 +1,10 @@
 package replica
 
-import "github.com/gregor-kafka/gregor/internal/storage/commitlog"
+import (
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+)
 
 // onFollowerFetch records a follower's position, then updates the high watermark and the ISR. end is the leader's log
 // end offset at the time of the read, so that later appends do not count as lag.
@@ -39,6 +43,9 @@ func (p *Partition) recordFetch(log *commitlog.Log, s *PartitionState, f Followe
 	p.progress.Unlock()
 	if err != nil {
 		return false, false, nil, err
+	}
+	if changed {
+		log.MarkChanged() // for ShrinkISRs
 	}
 	var next *PartitionState
 	if f.stuck(&v) {
@@ -80,13 +87,24 @@ func (p *Partition) ApplyISRResponse(c *ISRChange, a *ISRResponse) (again bool) 
 
 // ShrinkISRs requests the removal of lagging followers from all ISRs. It runs twice per replica.lag.time.max.ms.
 func (m *Manager) ShrinkISRs() {
-	m.Partitions(func(p *Partition) {
+	m.visitChanged(&m.shrunk, func(p *Partition, log *commitlog.Log) (again bool) {
 		c, moved := p.shrink()
 		if moved {
 			p.wakeProduces()
 		}
 		p.alter(c)
+		return p.awaitsFollowers(log)
 	})
+}
+
+// awaitsFollowers reports whether a leader has records that are uncommitted or that a follower lacks. Otherwise the passing
+// of time changes neither its ISR nor its high watermark.
+func (p *Partition) awaitsFollowers(log *commitlog.Log) bool {
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	s, o := p.State(), log.Offsets()
+	return s.leadership != nil && (s.Pending != nil || o.HighWatermark < o.End ||
+		slices.ContainsFunc(s.leadership.followers, func(r ReplicaState) bool { return r.LogEnd != o.End }))
 }
 
 // shrink returns the ISR change that removes lagging followers, if any. It also advances the high watermark, because a

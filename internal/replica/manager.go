@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
@@ -26,6 +27,8 @@ import (
 type Logs interface {
 	// Log returns the log of a partition, or nil.
 	Log(p topic.Partition) *commitlog.Log
+	// Changed returns the logs that have changed after cursor, and advances it.
+	Changed(cursor *commitlog.Cursor) []*commitlog.Log
 	// Create creates the log of a partition, or returns the existing one. isNew means that the partition was just
 	// created, so it cannot have a log in an offline directory.
 	Create(p topic.Partition, id uuid.UUID, c commitlog.Config, dir uuid.UUID, isNew bool) (*commitlog.Log, error)
@@ -106,7 +109,7 @@ type Options struct {
 }
 
 // A Manager holds the partitions of this broker. All methods may be called concurrently,
-// except Apply.
+// except Apply and ShrinkISRs.
 type Manager struct {
 	// Only Apply changes topics, image and applied. It stores image after it has removed the deleted topics and before
 	// it updates the other partitions, so the state of a partition can be older than image.
@@ -125,6 +128,8 @@ type Manager struct {
 	unrepaired     atomic.Pointer[repairFailures] // result of the repairer's last round
 	repairRequests chan struct{}                  // holds at most one request for an early round
 	offline        atomic.Pointer[map[topic.Partition]error]
+	shrunk         commitlog.Cursor                      // belongs to ShrinkISRs
+	unusableLog    atomic.Bool                           // a log has failed or was missing since the last check for offline replicas
 	comparedCopies atomic.Pointer[map[string]comparison] // sweeper.tried after its last round; nil without a sweeper
 
 	stopped          stoppedTopics
@@ -182,15 +187,20 @@ func NewManager(o Options) *Manager {
 // replica.lag.time.max.ms), repair corrupt segments, write leader epoch checkpoints and remove redundant copies.
 func (m *Manager) Start() {
 	stopped := m.storeStopped(m.stoppedAtStartup())
-	m.findOffline(m.isrs.ctx)
-	m.every(offlineInterval, m.findOffline)
+	m.findOffline()
+	var synced commitlog.Cursor
+	m.every(offlineInterval, func(context.Context) {
+		if m.mayHaveOffline() {
+			m.findOffline()
+		}
+	})
 	if m.alter != nil {
 		m.every(time.Duration(m.o.LagTimeMaxMs)*time.Millisecond/2, func(context.Context) { m.ShrinkISRs() })
 	}
 	if m.o.Follow.Leader != nil {
 		m.tasks.Go(func() { (&repairer{m: m}).run(m.isrs.ctx) })
 		m.every(withdrawnStartInterval, m.adoptLogStarts)
-		m.every(epochSyncInterval, m.syncEpochs)
+		m.every(epochSyncInterval, func(ctx context.Context) { syncEpochs(ctx, m.o.Logs.Changed(&synced)) })
 		m.every(offlineInterval, func(context.Context) { stopped = m.storeStopped(stopped) })
 	}
 	if m.o.Holds != nil {
@@ -201,26 +211,40 @@ func (m *Manager) Start() {
 // epochSyncInterval is how often unwritten leader epochs are written to their checkpoint files.
 const epochSyncInterval = 10 * time.Second
 
-func (m *Manager) syncEpochs(ctx context.Context) {
-	m.Partitions(func(p *Partition) {
-		if log := p.log.Load(); log != nil && ctx.Err() == nil {
+func syncEpochs(ctx context.Context, logs []*commitlog.Log) {
+	for _, log := range logs {
+		if ctx.Err() == nil {
 			log.SyncEpochs()
 		}
-	})
+	}
+}
+
+// revisit makes the periodic tasks visit a published partition, whose state has changed or which has got another log.
+func (p *Partition) revisit() {
+	log := p.log.Load()
+	if log != nil && log.Failed() == nil {
+		log.MarkChanged()
+	} else {
+		p.topic.manager.unusableLog.Store(true)
+	}
+}
+
+// visitChanged calls visit for each hosted partition that has changed after cursor. If that returns true, the partition
+// counts as changed again.
+func (m *Manager) visitChanged(cursor *commitlog.Cursor, visit func(*Partition, *commitlog.Log) (again bool)) {
+	for _, log := range m.o.Logs.Changed(cursor) {
+		p, err := m.Partition(log.Partition())
+		if err == nil && visit(p, log) {
+			log.MarkChanged()
+		}
+	}
 }
 
 // every calls do at each interval until Close.
 func (m *Manager) every(interval time.Duration, do func(context.Context)) {
 	m.tasks.Go(func() {
-		ticker := time.NewTicker(interval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ticker.C:
-				do(m.isrs.ctx)
-			case <-m.isrs.ctx.Done():
-				return
-			}
+		for periodic.Wait(m.isrs.ctx, interval) {
+			do(m.isrs.ctx)
 		}
 	})
 }
@@ -342,6 +366,7 @@ func (m *Manager) changeTopic(c topicChange) (changed []*Partition, err error) {
 		m.remove(p)
 	}
 	for _, p := range changed {
+		p.revisit()
 		m.announce(p)
 	}
 	return changed, errors.Join(append(errs, m.removeReassigned(c.New, gone))...)
@@ -394,6 +419,7 @@ func (m *Manager) ReplaceLog(id topic.Partition, open func() (*commitlog.Log, er
 	}
 	p.follows.Lock()
 	defer p.follows.Unlock()
+	defer p.revisit()
 	return p.ReplaceLog(open)
 }
 

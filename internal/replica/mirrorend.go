@@ -128,6 +128,7 @@ func (p *Partition) followersBeyond(s *PartitionState, end int64, forget bool) (
 			p.progress.Lock()
 			r.LogEnd = -1
 			p.progress.Unlock()
+			p.revisit()
 		}
 		if r.LogEnd < 0 || r.LogEnd > end {
 			list = append(list, r.ID)

@@ -26,8 +26,9 @@ const repairerIndex = -1
 // in-sync replicas. It fetches them as a consumer (KIP-392), so those replicas may be on Kafka brokers. Only one
 // goroutine uses it.
 type repairer struct {
-	m      *Manager
-	failed repairFailures
+	m       *Manager
+	failed  repairFailures
+	visited commitlog.Cursor
 }
 
 // repairFailures lists the segments that could not be repaired. The map is read-only once its round has ended.
@@ -85,18 +86,20 @@ func (h *repairer) round(ctx context.Context) {
 	before := h.failed
 	h.failed = repairFailures{}
 	var affected []*Partition
-	h.m.Partitions(func(p *Partition) {
+	h.m.visitChanged(&h.visited, func(p *Partition, changed *commitlog.Log) (again bool) {
+		if p.skipsBelow.Load() == 0 && len(changed.Quarantine()) == 0 {
+			return false
+		}
 		log, s, err := p.hosted()
 		if err != nil || len(s.Replicas()) < 2 {
-			return
+			return true
 		}
-		if p.skipsBelow.Load() > 0 || len(log.Quarantine()) > 0 {
-			affected = append(affected, p)
-		}
+		affected = append(affected, p)
 		if h.attemptAll(ctx, p, log, s, before) {
 			p.reviewEarliest()
 			h.attemptAll(ctx, p, log, s, nil) // followers wait for the status of what a partial repair has left
 		}
+		return true
 	})
 	h.m.unrepaired.Store(new(h.failed))
 	for _, p := range affected {

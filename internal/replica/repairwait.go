@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 )
 
-// repairSpacing is the minimum time between two rounds of the repairer, because each round visits all partitions.
+// repairSpacing is the minimum time between two rounds of the repairer, because each round visits all corrupt logs.
 const repairSpacing = 200 * time.Millisecond
 
 // RequestRepair reports whether the log has a committed corrupt range that another replica may still supply. If so, the
@@ -35,12 +36,11 @@ func (p *Partition) RequestRepair() bool {
 
 // run starts a round every repairInterval and after RequestRepair, until ctx is done.
 func (h *repairer) run(ctx context.Context) {
-	ticker := time.NewTicker(repairInterval)
-	defer ticker.Stop()
-	for backoff.Sleep(ctx, repairSpacing) == nil {
+	for last := time.Now(); ; last = time.Now() {
 		select {
-		case <-ticker.C:
+		case <-time.After(periodic.Delay(repairInterval)):
 		case <-h.m.repairRequests:
+			_ = backoff.Sleep(ctx, repairSpacing-time.Since(last)) // round checks ctx
 		case <-ctx.Done():
 			return
 		}

@@ -266,7 +266,7 @@ func TestPlantedLostWakeups(t *testing.T) {
 		lose("records", "wakeups.go", "Wake(bytes)", "Wake(0)"),
 		lose("watermarks", "wakeups.go", "bytes > 0 || watermarks", "bytes > 0 || watermarks && false"),
 		lose("log start", "wakeups.go", "after.LogStart != before.LogStart || ", ""),
-		lose("failure", "wakeups.go", "{ (*Partition)(o).wakeFetches() }", "{}"),
+		lose("failure", "wakeups.go", "(*Partition)(o).wakeFetches()", ""),
 		lose("leader", "partition.go", "p.wakeAll()", "p.produces.WakeAll()"),
 	}, regexp.MustCompile(`the session differs from a full fetch.*`), "-run=TestSessionEqualsFullFetch")
 }

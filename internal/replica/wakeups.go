@@ -17,7 +17,12 @@ func (p *Partition) setLog(log *commitlog.Log) {
 	p.log.Store(log)
 }
 
-func (o *logObserver) LogFailed() { (*Partition)(o).wakeFetches() }
+func (o *logObserver) LogFailed() {
+	if s := o.state.Load(); s != nil && !s.Removed {
+		o.topic.manager.unusableLog.Store(true)
+	}
+	(*Partition)(o).wakeFetches()
+}
 
 // OffsetsChanged ends the wait of the fetches that can read enough now. The others only get the watermarks with their response.
 func (o *logObserver) OffsetsChanged(before, after *commitlog.Offsets) {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,10 +14,15 @@ import (
 // offlineInterval is how often the Manager checks for replicas without a usable log.
 const offlineInterval = time.Second
 
+// mayHaveOffline reports whether findOffline has anything to find or to clear. If so, the caller must call it.
+func (m *Manager) mayHaveOffline() bool {
+	return m.unusableLog.Swap(false) || m.HasStopped() || len(m.Offline()) > 0
+}
+
 // findOffline records the replicas whose log is missing or has failed. It also retries the creation of logs that failed
 // for lack of disk space or file descriptors, which no fetcher does for a withdrawn replica. It skips closed logs,
 // which are being moved or deleted or are in an offline directory.
-func (m *Manager) findOffline(context.Context) {
+func (m *Manager) findOffline() {
 	var offline map[topic.Partition]error
 	m.Partitions(func(p *Partition) {
 		if _, err := p.Log(); err != nil && !errors.Is(err, commitlog.ErrClosed) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -39,7 +39,7 @@ func (k *Keeper) Run(ctx context.Context) {
 			k.o.Logger.Warn("cannot end the grace period of deleted topics, so their data stays; retrying", "err", err)
 		}
 		failing = err != nil
-		_ = backoff.Sleep(ctx, checkInterval) // the loop checks ctx
+		periodic.Wait(ctx, checkInterval)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/socket"
 	"github.com/gregor-kafka/gregor/internal/storage/diskqueue"
@@ -283,7 +284,7 @@ const (
 // clients that have disconnected.
 func (s *Server) reap() {
 	requests, responses := shortage{limit: LimitRequestBytes}, shortage{limit: LimitResponseBytes}
-	for s.sleep(time.Second) {
+	for periodic.Wait(s.ctx, time.Second) {
 		now, stalled := s.tick.Add(1), int64(stalledAfter)
 		if s.requests.exhausted() {
 			stalled = stalledAfterContended

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -317,7 +317,7 @@ func (ch *Channel) warnOfExpiry() {
 
 // watch periodically reloads the stores, to notice files that were replaced in place.
 func (cs *Set) watch(ctx context.Context) {
-	for backoff.Sleep(ctx, StoresInterval) == nil {
+	for periodic.Wait(ctx, StoresInterval) {
 		cs.Reconfigure(nil)
 	}
 }

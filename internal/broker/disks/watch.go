@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/diskhealth"
@@ -125,6 +126,8 @@ func NewWatch(fsys vfs.FS, c *config.Broker, env hostenv.Env, logger *slog.Logge
 type Node struct {
 	Logs            *logdir.Manager
 	MetadataStalled func() bool
+	// Standalone means that MetadataStalled is never true, so only a file operation can change the result of a check.
+	Standalone bool
 	// Applying returns how many metadata changes have been applied, and whether one is being applied.
 	Applying func() (applied int64, busy bool)
 	// BusyAfter returns the image that the running change starts from, or nil.
@@ -135,14 +138,15 @@ type Node struct {
 func (w *Watch) Run(ctx context.Context, n Node) {
 	w.monitor.Awaited = n.awaited
 	defer w.monitor.Wait()
-	ticker := time.NewTicker(diskhealth.Interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			w.check(n.Logs.Statuses(), n.MetadataStalled(), n.BusyAfter())
+	for periodic.Wait(ctx, diskhealth.Interval) {
+		idle := w.monitor.Idle() // first, so that the check sees the results of all operations
+		busyAfter := n.BusyAfter()
+		w.check(n.Logs.Statuses(), n.MetadataStalled(), busyAfter)
+		if idle && n.Standalone && busyAfter == nil {
+			select {
+			case <-w.monitor.Used():
+			case <-ctx.Done():
+			}
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/diskhealth"
@@ -27,6 +28,9 @@ const withdrawalTimeout = 5 * time.Second
 // broker whose metadata has stalled learns only from the response that it is no longer the leader, and heartbeats do not
 // withdraw the replicas in healthy directories.
 const withdrawalRetry = time.Second
+
+// standaloneInterval is the time between two passes on a node that has no other broker to give its roles to.
+const standaloneInterval = time.Second
 
 // withdrawals removes the replicas that cannot write from leadership and from the ISR. It restores them when they can
 // write again or when their partition needs them (see controller.MayWithdraw). It compares the metadata with
@@ -84,14 +88,16 @@ func StartWithdrawals(o WithdrawalOptions, started *component.Stack) {
 }
 
 func (w *withdrawals) run(ctx context.Context) {
-	ticker := time.NewTicker(diskhealth.Interval)
-	defer ticker.Stop()
+	interval := diskhealth.Interval
+	if w.opts.Lifecycle == nil {
+		interval = standaloneInterval
+	}
 	for {
 		w.pass(ctx)
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(periodic.Delay(interval)):
 		case <-w.opts.Watch.changed:
 			if l := w.opts.Lifecycle; l != nil {
 				l.Wake()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/rpc"
@@ -122,7 +123,7 @@ func (m *Member) AwaitKafkaStopped(ctx context.Context, q *quorum.Quorum) error 
 func (m *Member) WatchForKafkaVoters() {
 	configured := slices.Concat(m.otherVoters(m.voters), m.bootstrap)
 	m.opts.Started.Background("search for Kafka's voters", func(ctx context.Context) {
-		for backoff.Sleep(ctx, kafkaWatchInterval) == nil {
+		for periodic.Wait(ctx, kafkaWatchInterval) {
 			addresses := configured
 			select {
 			case <-m.joined:

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -79,7 +80,7 @@ func (k *controllerRegistrar) run(ctx context.Context) {
 		}
 		switch {
 		case err == nil, k.kafka.running(): // Kafka's quorum may be working, so a takeover is no remedy
-			delay, since = registrarInterval, time.Now()
+			delay, since = periodic.Delay(registrarInterval), time.Now()
 		case time.Since(since) > unregisteredWarnInterval && ctx.Err() == nil:
 			since = time.Now()
 			k.logger.Warn("this controller cannot join a working quorum; if a majority of the voters is permanently lost, run gregor cluster recover, or see --take-over-as-only-voter",

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 )
@@ -55,7 +55,7 @@ func (r *diskReporter) reportDisks(ctx context.Context) {
 				to, sent, unsupported = leader, time.Now(), err != nil
 			}
 		}
-		if backoff.Sleep(ctx, reportCheckInterval) != nil {
+		if !periodic.Wait(ctx, reportCheckInterval) {
 			return
 		}
 	}

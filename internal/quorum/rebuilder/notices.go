@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
@@ -115,7 +115,7 @@ func (a *Agent) Announce(ctx context.Context, self Peer, controllers []string, p
 			learned = a.sendNotice(ctx, &n, slices.Concat(controllers, a.host.Controllers(), learned))
 		}
 		announced = len(n.Problems) > 0
-		backoff.Sleep(ctx, noticeInterval)
+		periodic.Wait(ctx, noticeInterval)
 	}
 }
 

@@ -49,7 +49,7 @@ type choice struct {
 // choose assesses all compacted logs and picks the one with the highest dirty ratio among those that are due.
 func (m *Manager) choose(now time.Time) choice {
 	found := choice{at: now, skipped: make(map[Skip]int), corrected: make(map[string]map[topic.Partition]int64)}
-	for l, dir := range m.logs.Placed() {
+	for l, dir := range m.logs.Compacted() {
 		if !l.Config().Compact || l.Size() == 0 || m.holds.Stops(hold.Compact, l.Partition().Topic) {
 			continue
 		}

@@ -21,6 +21,8 @@ import (
 type Logs interface {
 	// Placed yields the open logs, each with its log directory.
 	Placed() iter.Seq2[*commitlog.Log, string]
+	// Compacted is like Placed, but may omit the logs that are not compacted.
+	Compacted() iter.Seq2[*commitlog.Log, string]
 	// Place returns the log of a partition and its directory, or nil and "" if there is no such log.
 	Place(p topic.Partition) (*commitlog.Log, string)
 	// FailSoon takes a log directory offline asynchronously.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 )
 
@@ -21,12 +22,12 @@ func (m *Manager) runRetention(ctx context.Context, interval time.Duration) {
 		case <-timer.C:
 		}
 		m.retainAll(ctx, m.now())
-		timer.Reset(interval)
+		timer.Reset(periodic.Delay(interval))
 	}
 }
 
 func (m *Manager) retainAll(ctx context.Context, now time.Time) {
-	for l, dir := range m.logs.Placed() {
+	for l, dir := range m.logs.Compacted() {
 		if ctx.Err() != nil {
 			return
 		}

@@ -220,3 +220,5 @@ func (s *testLogs) start(c Config) *Manager {
 	s.t.Cleanup(m.Close)
 	return m
 }
+
+func (s *testLogs) Compacted() iter.Seq2[*commitlog.Log, string] { return s.Placed() }

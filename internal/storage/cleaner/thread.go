@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/compaction"
 )
@@ -80,7 +81,7 @@ func (m *Manager) run(ctx context.Context, t *thread, c Config) {
 				wait = 0
 			}
 		}
-		timer.Reset(wait)
+		timer.Reset(periodic.Delay(wait))
 	}
 }
 

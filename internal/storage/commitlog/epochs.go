@@ -55,6 +55,7 @@ func (l *Log) replaceEpochs(o *Offsets, entries []checkpoint.EpochEntry) {
 		entries = withEarlierEpochs(old, entries, o.LocalStart())
 	}
 	if now.End >= o.End && l.epochs.Rebuild(entries, now.LogStart, o.End) {
+		l.MarkChanged()
 		l.logger.Warn("leader epoch cache did not match the batches and was rebuilt", "partition", l.partition, "old", old, "new", l.epochs.Entries())
 	}
 }
@@ -81,6 +82,7 @@ func (l *Log) EnterEpoch(epoch int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.epochs.Enter(epoch, l.offsets.Load().End)
+	l.MarkChanged()
 }
 
 // NextAppendSyncs reports whether an append in the given leader epoch must also write and sync a metadata file.
@@ -104,6 +106,7 @@ func (l *Log) SyncEpochs() {
 
 func (l *Log) syncEpochs() error {
 	if err := l.epochs.Sync(); err != nil {
+		l.MarkChanged()
 		return l.stepError("write leader epochs", err)
 	}
 	return nil

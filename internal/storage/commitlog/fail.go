@@ -20,6 +20,7 @@ func (l *Log) fail(op string, err error) error {
 	e := &StorageError{l.partition, op, err}
 	first := l.setFailure(e)
 	if first {
+		l.MarkChanged()
 		l.logger.Error("log failed and rejects writes until it is reopened", "partition", l.partition, "op", op, "err", err)
 		if l.onFailure != nil {
 			l.onFailure(e)

@@ -204,6 +204,7 @@ func (l *Log) SetConfig(c Config) {
 		l.endTieringLocked()
 	}
 	l.offsets.Load().active().SetIndexLimits(c.indexInterval(), c.SegmentIndexBytes)
+	l.MarkChanged()
 }
 
 // Failed returns the *StorageError for which the log rejects writes, or nil.

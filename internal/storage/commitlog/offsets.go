@@ -81,6 +81,7 @@ type offsets struct {
 
 	onStable func() // see Log.NotifyUploads
 	observer atomic.Pointer[Observer]
+	change   changeEntry
 
 	data   int64 // offset after the last batch; below the log end after some truncations
 	block  offsetsBlock
@@ -138,6 +139,7 @@ func (w *offsets) publish(o *Offsets, producers *producer.State) {
 	if w.onStable != nil && o.stableBase() > old.stableBase() {
 		w.onStable()
 	}
+	w.change.mark()
 }
 
 // locate returns the place of an offset, with its file position if that is known without reading.
@@ -158,12 +160,16 @@ func (w *offsets) moveHighWatermark(offset int64, producers *producer.State) {
 }
 
 // synced raises the recovery point.
-func (w *offsets) synced(end int64) { w.recoveryPoint.Store(max(w.recoveryPoint.Load(), end)) }
+func (w *offsets) synced(end int64) {
+	w.recoveryPoint.Store(max(w.recoveryPoint.Load(), end))
+	w.change.mark()
+}
 
 // truncated lowers the recovery point and forgets the cached file positions.
 func (w *offsets) truncated(offset int64) {
 	w.recoveryPoint.Store(min(w.recoveryPoint.Load(), offset))
 	w.clearRecent()
+	w.change.mark()
 }
 
 // An offsetsBlock allocates Offsets in blocks, so that an append rarely allocates. The first few are allocated

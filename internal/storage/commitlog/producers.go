@@ -107,7 +107,11 @@ func (l *Log) ExpireProducers(now time.Time) int {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.producers.Expire(l.expiryCutoff(now))
+	n := l.mu.producers.Expire(l.expiryCutoff(now))
+	if n > 0 {
+		l.MarkChanged()
+	}
+	return n
 }
 
 // HasWrittenSince reports whether the log has or had a batch of the given leader epoch or a later one.

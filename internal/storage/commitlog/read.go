@@ -144,7 +144,11 @@ var errUndecided = errors.New("transaction is undecided: its marker is corrupt o
 // were corrupt.
 func (l *Log) addTransactions(i int, start int64, r *ReadResult, scan txnindex.ScanPolicy) error {
 	o := r.Offsets
-	if aborted, ok := l.txns.LookAhead(o.segments, i, r.Slice); ok {
+	aborted, ok := l.txns.LookAhead(o.segments, i, r.Slice)
+	if l.txns.WantsVerification() {
+		l.MarkChanged()
+	}
+	if ok {
 		r.Aborted = aborted
 		return nil
 	}

@@ -186,6 +186,7 @@ func (l *Log) changesProducers(b record.Batch) bool {
 // base: later producer snapshots, and the resolved transactions from that segment on.
 func (l *Log) invalidateFromLocked(base int64) error {
 	l.txns.Invalidate(l.offsets.Load().segments, base)
+	l.MarkChanged()
 	if err := l.removeTxnSummariesLocked(); err != nil {
 		return err
 	}

@@ -76,6 +76,7 @@ func (l *Log) AddRemoteEpochs(entries []checkpoint.EpochEntry) error {
 	o := l.offsets.Load()
 	epochs.Replace(withEarlierEpochs(entries, epochs.Entries(), o.LocalStart()))
 	epochs.TruncateFromStart(o.LogStart)
+	l.MarkChanged()
 	l.mu.Unlock()
 	return l.syncOnce(l.syncEpochs)
 }

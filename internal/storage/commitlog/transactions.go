@@ -22,8 +22,13 @@ var ErrNotUndecided = errors.New("the producer has no undecided transaction that
 type txnLog Log
 
 func (t *txnLog) Lock()               { t.mu.Lock() }
-func (t *txnLog) Unlock()             { t.mu.Unlock() }
 func (t *txnLog) View() txnindex.View { return (*Log)(t).txnViewLocked() }
+
+// Unlock counts as a change, because readers take the lock to publish the results of their scans.
+func (t *txnLog) Unlock() {
+	t.mu.Unlock()
+	(*Log)(t).MarkChanged()
+}
 
 func (l *Log) txnViewLocked() txnindex.View {
 	o := l.offsets.Load()
@@ -84,6 +89,7 @@ func (l *Log) DecideTxn(producerID, firstOffset int64, commit bool) error {
 	if err := l.usableLocked(); err != nil {
 		return err
 	}
+	defer l.MarkChanged()
 	return l.txns.Decide(l.txnViewLocked(), list[i], commit)
 }
 

@@ -57,6 +57,7 @@ func (l *Log) StoreTxnSummaries() error {
 	if current {
 		return nil
 	}
+	l.MarkChanged() // until a call finds the file up to date
 	dir := l.Dir()
 	file, err := l.sealedSummaries(state.end)
 	if err != nil {

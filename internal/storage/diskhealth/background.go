@@ -48,6 +48,12 @@ func (b *backgroundCalls) remove(index int) {
 	b.free = append(b.free, index)
 }
 
+func (b *backgroundCalls) running() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.free) < len(b.calls)
+}
+
 // check advances time by one Interval. It returns the path of an operation that has exceeded the timeout, if there is
 // one, and whether any operation counts as a stall.
 func (b *backgroundCalls) check(timeout time.Duration, awaited Awaited) (slow string, stalled bool) {

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// Interval is how often Monitor.Check must be called.
+// Interval is how often Monitor.Check must be called, unless the Monitor is idle.
 const Interval = 250 * time.Millisecond
 
 // ProbeFile is written to an unhealthy directory, synced and removed, to find out whether the disk has recovered.
@@ -45,7 +46,9 @@ type Monitor struct {
 	fs      vfs.FS
 	timeout time.Duration
 	disks   dirmap.Map[*disk]
+	all     []*disk
 	probes  sync.WaitGroup
+	used    chan struct{} // capacity 1; see Used
 }
 
 // A disk is one watched directory.
@@ -55,6 +58,7 @@ type Monitor struct {
 // A generation that does not become empty contains a hung operation.
 type disk struct {
 	path string
+	used chan<- struct{} // Monitor.used
 
 	generation atomic.Uint32
 	inFlight   [stripes]stripe
@@ -92,8 +96,12 @@ func (d *disk) running(generation uint32) (n int32) {
 
 // New returns a Monitor for directories of fsys. A timeout of 0 disables the detection of stalls.
 func New(fsys vfs.FS, dirs []string, timeout time.Duration) *Monitor {
-	m := &Monitor{fs: fsys, timeout: timeout, Awaited: func(string) (int64, bool) { return 0, true }}
-	m.disks = dirmap.New(dirs, func(path string) *disk { return &disk{path: path} })
+	m := &Monitor{fs: fsys, timeout: timeout, used: make(chan struct{}, 1), Awaited: func(string) (int64, bool) { return 0, true }}
+	m.disks = dirmap.New(dirs, func(path string) *disk {
+		d := &disk{path: path, used: m.used}
+		m.all = append(m.all, d)
+		return d
+	})
 	return m
 }
 
@@ -133,6 +141,29 @@ func (m *Monitor) Check(dir string) State {
 		return State{Stalled: true, NoSpace: d.noSpace.Load()}
 	}
 	return State{NoSpace: true, Slow: slow}
+}
+
+// Idle reports whether no operation is running in the directories and none has left a symptom. Check then need not be
+// called until Used receives. It belongs to the goroutine that calls Check.
+func (m *Monitor) Idle() bool {
+	select {
+	case <-m.used:
+	default:
+	}
+	return !slices.ContainsFunc(m.all, func(d *disk) bool {
+		return d.running(0)+d.running(1) > 0 || d.background.running() || d.probedOK.Load() != d.symptoms.Load()
+	})
+}
+
+// Used returns a channel that receives if an operation has begun since the last call of Idle.
+func (m *Monitor) Used() <-chan struct{} { return m.used }
+
+// signalUse takes no lock if the signal is already pending.
+func (d *disk) signalUse() {
+	select {
+	case d.used <- struct{}{}:
+	default:
+	}
 }
 
 // overdue reports whether an operation has been running for the timeout or longer.
@@ -183,6 +214,7 @@ func (d *disk) beginIn(stripe uint32) operation {
 	}
 	inFlight := &d.inFlight[stripe%stripes].byGeneration[d.generation.Load()]
 	inFlight.Add(1)
+	d.signalUse()
 	return operation{disk: d, inFlight: inFlight}
 }
 
@@ -191,6 +223,7 @@ func (d *disk) beginBackground(path string) operation {
 	if d == nil {
 		return operation{}
 	}
+	defer d.signalUse()
 	return operation{disk: d, background: d.background.add(path)}
 }
 
@@ -206,14 +239,14 @@ func (o operation) end(err error) error {
 	if o.disk == nil {
 		return err
 	}
+	if err != nil && vfs.IsFull(err) { // first, so that the disk is never idle in between
+		o.disk.noSpace.Store(true)
+		o.disk.symptoms.Add(1)
+	}
 	if o.inFlight != nil {
 		o.inFlight.Add(-1)
 	} else {
 		o.disk.background.remove(o.background)
-	}
-	if err != nil && vfs.IsFull(err) {
-		o.disk.noSpace.Store(true)
-		o.disk.symptoms.Add(1)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package logdir
 
 import (
 	"iter"
+	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -48,14 +49,47 @@ func (m *Manager) FailSoon(path string, cause error) {
 }
 
 // Placed yields the open logs with their directories, in no particular order.
-func (m *Manager) Placed() iter.Seq2[*commitlog.Log, string] {
+func (m *Manager) Placed() iter.Seq2[*commitlog.Log, string] { return placed(m.registry.entries()) }
+
+func placed(list []entry) iter.Seq2[*commitlog.Log, string] {
 	return func(yield func(*commitlog.Log, string) bool) {
-		for _, e := range m.registry.entries() {
+		for _, e := range list {
 			if !yield(e.log, e.dir.path) {
 				return
 			}
 		}
 	}
+}
+
+// compactedLogs remembers which logs are compacted, so that the cleaner does not visit the others.
+type compactedLogs struct {
+	mu         sync.Mutex // taken before registry.mu
+	cursor     commitlog.Cursor
+	partitions map[topic.Partition]bool
+}
+
+// Compacted is like Placed, but yields only the logs whose cleanup.policy includes compact.
+func (m *Manager) Compacted() iter.Seq2[*commitlog.Log, string] {
+	c := &m.compacted
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.partitions == nil {
+		c.partitions = map[topic.Partition]bool{}
+	}
+	for _, l := range m.Changed(&c.cursor) {
+		if l.Config().Compact {
+			c.partitions[l.Partition()] = true
+		}
+	}
+	list := make([]entry, 0, len(c.partitions))
+	for p := range c.partitions {
+		if e, ok := m.registry.entry(p); ok && e.log.Config().Compact {
+			list = append(list, e)
+		} else {
+			delete(c.partitions, p)
+		}
+	}
+	return placed(list)
 }
 
 // Place returns the log of a partition and its directory, or nil and "" if there is no such log.

@@ -78,9 +78,10 @@ type dir struct {
 	// is write-locked to close the directory or take it offline. See enter.
 	changing sync.RWMutex
 
-	// writing is held while checkpoint files are written. It guards written and truncations.
+	// writing is held while checkpoint files are written. It guards written, refreshed and truncations.
 	writing     sync.Mutex
-	written     offsets // the contents of the checkpoint files; nil where they are unknown
+	written     offsets                           // the contents of the checkpoint files; nil where they are unknown
+	refreshed   [checkpointKinds]commitlog.Cursor // the changes that written is known to include
 	truncations truncations
 
 	// nextDrop is when the removal of deleted partitions may next rewrite the checkpoints. mu guards it.

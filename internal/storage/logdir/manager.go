@@ -5,6 +5,7 @@ import (
 	"iter"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -33,6 +34,7 @@ type Manager struct {
 	progress      progress
 	deletions     deletions
 	setAside      inventory
+	compacted     compactedLogs
 	kept          keptLogs
 	logTasks      taskQueue
 	callbacks     logCallbacks
@@ -118,6 +120,12 @@ func (m *Manager) Logs() iter.Seq2[topic.Partition, *commitlog.Log] {
 			}
 		}
 	}
+}
+
+// Changed returns the open logs that have changed after cursor, and advances it. See commitlog.Changes.
+func (m *Manager) Changed(cursor *commitlog.Cursor) []*commitlog.Log {
+	changed, _ := m.registry.changes.Since(cursor)
+	return slices.DeleteFunc(changed, func(l *commitlog.Log) bool { return m.Log(l.Partition()) != l })
 }
 
 // CordonedIDs returns the IDs of the online directories that accept no new logs.

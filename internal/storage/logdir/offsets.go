@@ -121,6 +121,10 @@ func (m *Manager) writeCheckpointLocked(d *dir, k checkpointKind) error {
 	if d.written[k] != nil && maps.Equal(d.written[k], entries) {
 		return nil
 	}
+	return m.storeCheckpointLocked(d, k, entries)
+}
+
+func (m *Manager) storeCheckpointLocked(d *dir, k checkpointKind, entries map[topic.Partition]int64) error {
 	d.written[k] = nil // an error may come after the rename
 	if err := checkpoint.WriteOffsets(m.cfg.FS, d.file(checkpointNames[k]), entries); err != nil {
 		return err
@@ -129,8 +133,7 @@ func (m *Manager) writeCheckpointLocked(d *dir, k checkpointKind) error {
 	return nil
 }
 
-// isCurrentLocked reports whether a checkpoint is known to list exactly the open logs with their offsets. It builds no
-// map, because it runs every few seconds for all logs of an idle broker.
+// isCurrentLocked reports whether a checkpoint is known to list exactly the open logs with their offsets.
 func (m *Manager) isCurrentLocked(d *dir, k checkpointKind) bool {
 	written := d.written[k]
 	if k == logStarts || written == nil || len(d.carriedOver(k)) > 0 || len(m.registry.allFutures(d)) > 0 {
@@ -164,10 +167,36 @@ func (m *Manager) checkpointCopy(e entry) error {
 // checkpointAll writes one kind of checkpoint in every online directory. A disk error takes the directory offline.
 func (m *Manager) checkpointAll(k checkpointKind) {
 	for _, d := range m.dirs.online() {
-		if err := errors.Join(m.foldTruncations(d), m.writeCheckpoint(d, k), m.writeSkippedIfDue(d)); err != nil {
+		if err := errors.Join(m.foldTruncations(d), m.refreshCheckpoint(d, k), m.writeSkippedIfDue(d)); err != nil {
 			m.failSoon(d, err)
 		}
 	}
+}
+
+// refreshCheckpoint is writeCheckpoint for the periodic tasks. It usually visits only the logs that have changed.
+func (m *Manager) refreshCheckpoint(d *dir, k checkpointKind) error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	changed, removed := m.registry.changes.Since(&d.refreshed[k])
+	entries, outdated := d.written[k], false
+	if entries == nil || removed || k == logStarts && len(changed) > 0 || d.failure() != nil {
+		err := m.writeCheckpointLocked(d, k)
+		if err != nil {
+			d.refreshed[k] = 0
+		}
+		return err
+	}
+	for _, l := range changed {
+		if m.registry.holds(d, l) {
+			old, listed := entries[l.Partition()]
+			offset := k.offsetOf(l)
+			entries[l.Partition()], outdated = offset, outdated || !listed || offset != old
+		}
+	}
+	if !outdated {
+		return nil
+	}
+	return m.storeCheckpointLocked(d, k, entries)
 }
 
 // readCheckpoint reads a checkpoint file at startup. Lines that cannot be parsed are ignored, because recovery

@@ -212,7 +212,7 @@ func TestReservedCountsOnce(t *testing.T) {
 		}
 	}
 	counts("reserved", 2)
-	if err := l.put(created, entry{dir: d}); err != nil {
+	if err := l.put(created, entry{log: new(commitlog.Log), dir: d}); err != nil {
 		t.Fatal(err)
 	}
 	counts("one is put", 2)

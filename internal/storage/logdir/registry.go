@@ -23,6 +23,8 @@ type registry struct {
 	futures   map[topic.Partition]entry // future logs of moves in progress
 	preferred map[topic.Partition]*dir  // where to create logs that do not exist yet
 	reserved  map[topic.Partition]*dir  // logs being created; already included in dir.logCount
+
+	changes commitlog.Changes // has the logs of logs and futures
 }
 
 // An entry is an open log and its directory.
@@ -100,6 +102,7 @@ func (l *registry) putIn(m map[topic.Partition]entry, p topic.Partition, e entry
 	}
 	l.unreserveLocked(p)
 	m[p] = e
+	l.changes.Add(e.log)
 	e.dir.logCount++
 	return nil
 }
@@ -114,6 +117,7 @@ func (l *registry) takeFrom(m map[topic.Partition]entry, p topic.Partition) (ent
 	e, ok := m[p]
 	if ok {
 		delete(m, p)
+		l.changes.Remove(e.log)
 		e.dir.logCount--
 	}
 	return e, ok
@@ -123,7 +127,11 @@ func (l *registry) takeFrom(m map[topic.Partition]entry, p topic.Partition) (ent
 func (l *registry) replace(p topic.Partition, log *commitlog.Log, d *dir) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if old, ok := l.logs[p]; ok {
+		l.changes.Remove(old.log)
+	}
 	l.logs[p] = entry{log, d, -1}
+	l.changes.Add(log)
 }
 
 // allFutures returns a snapshot of the future logs in d, or in all directories if d is nil.
@@ -147,6 +155,8 @@ func (l *registry) promote(p topic.Partition) {
 	delete(l.futures, p)
 	l.logs[p] = entry{future.log, future.dir, -1}
 	live.dir.logCount--
+	l.changes.Remove(live.log)
+	future.log.MarkChanged()
 }
 
 // preferredMax limits the preferences for partitions that do not exist yet, because a client can name any number of them.

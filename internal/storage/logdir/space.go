@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -76,15 +77,9 @@ func (m *Manager) loadSpace() {
 
 // watch checks the free space periodically until ctx ends.
 func (s *diskSpace) watch(ctx context.Context) {
-	ticker := time.NewTicker(spaceInterval)
-	defer ticker.Stop()
-	for {
+	s.check()
+	for periodic.Wait(ctx, spaceInterval) {
 		s.check()
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
 	}
 }
 

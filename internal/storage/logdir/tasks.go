@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -35,7 +36,7 @@ func (m *Manager) Start(ctx context.Context) {
 	m.nextRetention.Store(m.cfg.Now().Add(delay).UnixMilli())
 	m.everyAfter(ctx, delay, m.cfg.RetentionInterval, func(now time.Time) {
 		m.retain(now)
-		m.nextRetention.Store(m.cfg.Now().Add(m.cfg.RetentionInterval).UnixMilli())
+		m.nextRetention.Store(m.cfg.Now().Add(periodic.Delay(m.cfg.RetentionInterval)).UnixMilli())
 	})
 	m.everyAfter(ctx, delay, m.cfg.RetentionInterval, func(time.Time) { m.loadTimestamps(ctx) })
 	m.everyAfter(ctx, delay, m.cfg.FlushInterval, m.flushOverdue)
@@ -44,9 +45,10 @@ func (m *Manager) Start(ctx context.Context) {
 
 	m.every(ctx, m.cfg.HighWatermarkInterval, func(time.Time) { m.checkpointAll(highWatermarks) })
 	m.every(ctx, m.cfg.ProducerExpiryInterval, m.expireProducers)
-	m.every(ctx, producerCountInterval, func(time.Time) { m.countProducers() })
-	m.every(ctx, txnSummaryInterval, func(time.Time) { m.verifyTxnIndexes(ctx) })
-	m.every(ctx, txnSummaryInterval, func(time.Time) { m.storeTxnSummaries(ctx) })
+	var counted, verified, summarized commitlog.Cursor
+	m.every(ctx, producerCountInterval, func(time.Time) { m.countProducers(&counted) })
+	m.every(ctx, txnSummaryInterval, func(time.Time) { m.verifyTxnIndexes(ctx, m.Changed(&verified)) })
+	m.every(ctx, txnSummaryInterval, func(time.Time) { m.storeTxnSummaries(ctx, m.Changed(&summarized)) })
 	m.every(ctx, idleInterval, func(time.Time) { m.cfg.Caches.CloseIdle() })
 }
 
@@ -94,7 +96,7 @@ func (m *Manager) everyAfter(ctx context.Context, delay, interval time.Duration,
 			case <-timer.C:
 			}
 			step(m.cfg.Now())
-			timer.Reset(interval)
+			timer.Reset(periodic.Delay(interval))
 		}
 	})
 }
@@ -169,7 +171,11 @@ func (m *Manager) expireProducers(now time.Time) {
 	}
 }
 
-func (m *Manager) countProducers() {
+func (m *Manager) countProducers(cursor *commitlog.Cursor) {
+	changed, removed := m.registry.changes.Since(cursor)
+	if len(changed) == 0 && !removed {
+		return
+	}
 	count := 0
 	for _, l := range m.Logs() {
 		count += l.NumProducers()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/throttle"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -17,30 +18,30 @@ const (
 )
 
 // verifyTxnIndexes scans the segments that read_committed consumers have read without a verified transaction index.
-func (m *Manager) verifyTxnIndexes(ctx context.Context) {
+func (m *Manager) verifyTxnIndexes(ctx context.Context, logs []*commitlog.Log) {
 	limit := throttle.New(txnVerifyBytesPerSecond)
 	pace := func(bytes int) error { return limit.Use(ctx, bytes) }
-	for p, l := range m.Logs() {
+	for _, l := range logs {
 		if m.halted.Load() || ctx.Err() != nil {
 			return
 		}
 		err := l.VerifyTxnIndexes(pace)
 		if err != nil && ctx.Err() == nil && l.Failed() == nil {
-			m.logger.Warn("cannot verify a transaction index; the next read_committed fetch causes another attempt", "partition", p, "err", err)
+			m.logger.Warn("cannot verify a transaction index; the next read_committed fetch causes another attempt", "partition", l.Partition(), "err", err)
 		}
 	}
 }
 
 // storeTxnSummaries stores what is known about the transactions of sealed segments, so that it survives a crash.
-func (m *Manager) storeTxnSummaries(ctx context.Context) {
+func (m *Manager) storeTxnSummaries(ctx context.Context, logs []*commitlog.Log) {
 	warned := false
-	for p, l := range m.Logs() {
+	for _, l := range logs {
 		if m.halted.Load() || ctx.Err() != nil {
 			return
 		}
 		err := l.StoreTxnSummaries()
 		if err != nil && !warned && !vfs.IsFull(err) && l.Failed() == nil {
-			m.logger.Warn("cannot store transaction summaries; after a crash the transaction indexes will be verified again", "partition", p, "err", err)
+			m.logger.Warn("cannot store transaction summaries; after a crash the transaction indexes will be verified again", "partition", l.Partition(), "err", err)
 			warned = true
 		}
 	}

@@ -149,6 +149,9 @@ func (x *Index) wantVerified(base int64) {
 	}
 }
 
+// WantsVerification reports whether VerifyWanted has work.
+func (x *Index) WantsVerification() bool { return x.wanted.Load() != 0 }
+
 // VerifyWanted scans the segments that readers have avoided with LookAhead, newest first. If a reader has met a
 // transaction, that is the whole log. pace is called with a number of bytes that were read; it may wait, or stop the scan
 // with an error. No reader waits for these scans: one that needs a segment meanwhile scans it at full speed, and its

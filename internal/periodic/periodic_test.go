@@ -1,0 +1,27 @@
+package periodic
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := func(intervalMs, wantMs time.Duration) {
+			t.Helper()
+			if got := Delay(intervalMs * time.Millisecond); got != wantMs*time.Millisecond {
+				t.Errorf("interval of %d ms: got %v, want %d ms", intervalMs, got, wantMs)
+			}
+		}
+		f(250, 250)
+		f(5000, 5000)
+		time.Sleep(1300 * time.Millisecond)
+		f(250, 200)
+		f(1000, 700)
+		f(5000, 4700)
+		f(1125, 1125)
+		f(700, 700)
+		f(0, 0)
+	})
+}
