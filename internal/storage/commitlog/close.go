@@ -59,7 +59,10 @@ func (l *Log) snapshotAtEnd() error {
 		l.offsets.publish(next, l.mu.producers)
 		l.epochs.TruncateFromEnd(end)
 	}
-	err := l.mu.snapshots.Write(l.mu.producers)
+	var err error
+	if end > 0 { // no producer has written below offset 0
+		err = l.mu.snapshots.Write(l.mu.producers)
+	}
 	if vfs.IsFull(err) {
 		_ = l.mu.snapshots.Discard(end) // the incomplete file would look corrupt; if it remains, recovery removes it
 	}

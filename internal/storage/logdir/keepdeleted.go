@@ -205,6 +205,15 @@ func (d *dir) parkWithOffsets(p topic.Partition, path string, n *checkpoint.Dele
 // keepIn makes the logs of one directory and their notes durable, and then renames them.
 func (m *Manager) keepIn(d *dir, logs []*closingLog) error {
 	shareSync := d.fileSystem != nil && len(logs) >= sharedSyncLogs
+	if len(logs) > 1 && !shareSync { // otherwise each log that was never flushed would sync its own name
+		if err := m.cfg.FS.SyncDir(d.path); err != nil {
+			m.failSoon(d, err)
+		} else {
+			for _, c := range logs {
+				c.log.DirIsDurable()
+			}
+		}
+	}
 	forEachLog(len(logs), func(i int) {
 		c := logs[i]
 		c.unsynced = shareSync && d.fileSystem.holds(c.log.Dir())
@@ -249,7 +258,7 @@ func (m *Manager) closeWithNote(c *closingLog) error {
 	l, n := c.log, &c.note
 	n.End, n.LastEpoch, n.OpenProducers = l.DataEnd(), l.LastRecordEpoch(), openProducers(l)
 	closeFiles := l.Close
-	if c.unsynced {
+	if c.unsynced || hasOnlyEmptyFiles(l) { // the sync of the directory below stores their names
 		closeFiles = l.CloseUnsynced
 	}
 	intact := l.Failed() == nil && !l.Recreated() && !l.RestartIncomplete()
@@ -268,6 +277,11 @@ func (m *Manager) closeWithNote(c *closingLog) error {
 		return err
 	}
 	return cmp.Or(checkpoint.Sync(m.cfg.FS, path), m.cfg.FS.SyncDir(l.Dir()))
+}
+
+// hasOnlyEmptyFiles reports whether closing a log leaves no contents to sync.
+func hasOnlyEmptyFiles(l *commitlog.Log) bool {
+	return l.Offsets().End == 0 && l.Size() == 0 && !l.Recovered() && !l.Config().Preallocate
 }
 
 func openProducers(l *commitlog.Log) (ids []int64) {
