@@ -3,12 +3,13 @@ package liveness
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
 func TestRepeatedContactTakesNoLock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var c Contacts
 		c.HeardOn(t.Context(), 1000)
 		c.mu.Lock() // a call that takes it never returns
