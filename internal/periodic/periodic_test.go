@@ -2,12 +2,13 @@ package periodic
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
 func TestDelay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := func(intervalMs, wantMs time.Duration) {
 			t.Helper()
 			if got := Delay(intervalMs * time.Millisecond); got != wantMs*time.Millisecond {
