@@ -93,8 +93,6 @@ type openFile struct {
 	refs  atomic.Int32
 	slot  slot
 
-	checked atomic.Int64 // the start and end position of a batch, in 32 bits each; see Segment.checkedNewest
-
 	onReadError *func(error) // see WithReadErrors
 }
 

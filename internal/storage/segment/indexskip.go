@@ -130,8 +130,7 @@ func (s *Segment) ceilingSkipping(idx *indexes, position int64) (offsetEntry, bo
 // NeedsRebuild reports whether a lookup of offset would probably wait for a rebuild of the indexes of a large segment,
 // because they are missing or have too many bad entries there. It leaves other errors to that lookup.
 func (s *Segment) NeedsRebuild(offset int64) bool {
-	_, newest := s.newestAt(offset)
-	if newest || !s.defersRebuilds() {
+	if !s.defersRebuilds() {
 		return false
 	}
 	idx, _, err := s.loadIndexes()

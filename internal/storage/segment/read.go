@@ -110,31 +110,6 @@ func (s *Segment) Read(start int64, maxBytes int, maxPosition int64, first First
 	if err != nil {
 		return Slice{}, err
 	}
-	batch, err := s.firstOfRead(f, start, maxBytes)
-	if err != nil {
-		f.release()
-		return Slice{}, err
-	}
-	maxPosition = s.health.before(batch.Position, maxPosition)
-	size := maxBytes
-	if first == WholeFirst {
-		size = max(size, batch.Size)
-	}
-	size = int(max(0, min(int64(size), maxPosition-batch.Position)))
-	sl := Slice{file: f, size: size, first: batch}
-	if s.log.cache.crowded() {
-		f.release()
-		sl.file, sl.scarce = nil, &s.log
-	}
-	return sl, nil
-}
-
-// firstOfRead returns the batch with which a Read begins.
-func (s *Segment) firstOfRead(f *openFile, start int64, maxBytes int) (batch BatchPosition, err error) {
-	batch, ok := s.checkedNewest(f, start)
-	if ok {
-		return batch, nil
-	}
 	var fr frame
 	if s.health.progress.Load() == nil {
 		fr, err = s.locate(f, start, 0)
@@ -147,7 +122,22 @@ func (s *Segment) firstOfRead(f *openFile, start int64, maxBytes int) (batch Bat
 	if err == nil && fr.corrupt {
 		err = s.health.errorAt(&s.files, fr.position)
 	}
-	return fr.location(), err
+	if err != nil {
+		f.release()
+		return Slice{}, err
+	}
+	maxPosition = s.health.before(fr.position, maxPosition)
+	size := maxBytes
+	if first == WholeFirst {
+		size = max(size, fr.size)
+	}
+	size = int(max(0, min(int64(size), maxPosition-fr.position)))
+	sl := Slice{file: f, size: size, first: fr.location()}
+	if s.log.cache.crowded() {
+		f.release()
+		sl.file, sl.scarce = nil, &s.log
+	}
+	return sl, nil
 }
 
 func (f frame) location() BatchPosition {
@@ -192,7 +182,9 @@ func (s *Segment) locate(f *openFile, offset, from int64) (frame, error) {
 // search scans for offset from the nearest index entry. If the entry turns out to be wrong, it tries again from an
 // earlier entry or with rebuilt indexes. It returns errTorn if it reaches an incomplete batch.
 func (s *Segment) search(f *openFile, offset, from int64) (frame, error) {
-	fr, ok := s.newestFrame(f, offset, from)
+	sc := s.scanner(f)
+	defer sc.release()
+	fr, ok := s.newestFrame(&sc, offset, from)
 	if ok {
 		return fr, nil
 	}
@@ -242,6 +234,19 @@ func (s *Segment) searchFrom(f *openFile, idx *indexes, e offsetEntry, offset, f
 		return s.scan(&sc, int64(e.position), offset)
 	}
 	return frame{}, errBadIndex
+}
+
+// newestFrame returns the last appended batch if it begins at offset, and not before position from. Followers and
+// consumers that have caught up request this batch, and finding it takes neither the index nor a scan.
+func (s *Segment) newestFrame(sc *scanner, offset, from int64) (frame, bool) {
+	newest := s.newest.Load()
+	position := int64(uint32(newest))
+	if newest == 0 || s.base+int64(newest>>32) != offset || position < from || sc.quarantine != nil {
+		return frame{}, false
+	}
+	sc.large = true // reads only the header
+	fr, err := sc.at(position)
+	return fr, err == nil && fr.base == offset
 }
 
 // entryFrame returns the batch that an index entry points to. It returns a frameError if that batch does not start

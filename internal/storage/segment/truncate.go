@@ -47,7 +47,6 @@ func (s *Segment) truncateFiles(f *openFile, fr frame, offset int64) error {
 		return err
 	}
 	s.newest.Store(0)
-	f.checked.Store(0)
 	s.size.Store(fr.position)
 	s.health.truncate(&s.files, fr.position, offset)
 	err := f.Truncate(fr.position)
