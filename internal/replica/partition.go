@@ -462,11 +462,8 @@ func (p *Partition) enterEpoch(log *commitlog.Log, s *PartitionState) {
 func (p *Partition) ReplaceLog(open func() (*commitlog.Log, error)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	defer p.wakeFetches()
-	if old := p.log.Load(); old != nil {
-		old.Observe(nil) // open closes it, which must not fail the waiting fetches
-		defer func() { p.setLog(p.log.Load()) }()
-	}
+	p.pauseWakeups() // open closes the old log
+	defer p.resumeWakeups()
 	log, err := open()
 	if log != nil {
 		p.enterEpoch(log, p.state.Load())

@@ -67,7 +67,8 @@ func (c *Sessions) chargeLocked(s *Session, m sessionMemory) {
 	s.charged = m
 }
 
-// fitsLocked reports whether a session may hold m. If necessary it first evicts the sessions that are no longer used.
+// fitsLocked reports whether a session may hold m. If necessary it first evicts the sessions that are no longer used,
+// and then those of connections.
 func (c *Sessions) fitsLocked(s *Session, m sessionMemory, now time.Time) bool {
 	limit := c.o.BytesMax
 	if s.ofConnection { // it saves less than a session with an ID, and must leave room for those
@@ -86,6 +87,12 @@ func (c *Sessions) fitsLocked(s *Session, m sessionMemory, now time.Time) bool {
 			c.removeLocked(other)
 			c.mu.evictions++
 		}
+	}
+	for _, other := range c.byConnection.Range {
+		if s.privileged || m.all > limit || fits() {
+			break
+		}
+		c.removeLocked(other.(*Session))
 	}
 	return fits()
 }

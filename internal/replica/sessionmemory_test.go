@@ -75,3 +75,11 @@ func TestSessionIsChargedForForgottenPartitions(t *testing.T) {
 		t.Errorf("%d bytes are charged", bytes)
 	}
 }
+
+func TestConnectionsMakeRoomForSessionsWithAnID(t *testing.T) {
+	c := NewSessions(SessionOptions{Slots: 1, BytesMax: 500 * sessionPartitionBytes})
+	s := c.OfConnection(t.Context(), 100, false)
+	if c.Open(sessionParts(450), false, false) == nil || !s.removed {
+		t.Error("the session of a connection keeps another one out")
+	}
+}

@@ -41,8 +41,8 @@ type SessionOptions struct {
 type Sessions struct {
 	o SessionOptions
 
-	// byKey finds a *Session by its ID, or by the context of its connection. It changes under mu.
-	byKey sync.Map
+	// These find a *Session by its ID, or by the context of its connection. They change under mu.
+	byID, byConnection sync.Map
 
 	// mu guards the fields below. A fetch takes it only to add, resize or remove a session.
 	//
@@ -83,17 +83,15 @@ func (c *Sessions) Stats() SessionStats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	stats := SessionStats{Sessions: c.mu.slots, Evictions: c.mu.evictions}
-	for s, usage := range c.all {
-		if !s.ofConnection {
-			stats.Partitions += usage.size
-		}
+	for _, usage := range c.all {
+		stats.Partitions += usage.size
 	}
 	return stats
 }
 
 // A sessionUse is what the cache knows of a session.
 type sessionUse struct {
-	key        any  // in Sessions.byKey
+	key        any  // in Sessions.byID or Sessions.byConnection
 	privileged bool // the client is a follower
 	created    time.Time
 	unfollow   func() bool   // stops watching the connection
@@ -115,9 +113,9 @@ type sessionUsage struct {
 	lastUsed time.Time
 }
 
-// all yields the sessions, including those of connections.
+// all yields the sessions that have an ID.
 func (c *Sessions) all(yield func(*Session, sessionUsage) bool) {
-	for _, value := range c.byKey.Range {
+	for _, value := range c.byID.Range {
 		s := value.(*Session)
 		s.mu.Lock()
 		usage := s.usage
@@ -128,8 +126,8 @@ func (c *Sessions) all(yield func(*Session, sessionUsage) bool) {
 	}
 }
 
-func (c *Sessions) find(key any) *Session {
-	value, _ := c.byKey.Load(key)
+func findSession(in *sync.Map, key any) *Session {
+	value, _ := in.Load(key)
 	s, _ := value.(*Session)
 	return s
 }
@@ -147,7 +145,7 @@ func (c *Sessions) Open(parts []FetchPartition, useIDs, privileged bool) *Sessio
 // OfConnection returns the session that serves a consumer's fetches without a session ID, for a request that has size partitions.
 // The client does not know of it, and it ends with conn. The result is nil if the cache has no room.
 func (c *Sessions) OfConnection(conn context.Context, size int, useIDs bool) *Session {
-	s := c.find(conn)
+	s := findSession(&c.byConnection, conn)
 	if s == nil {
 		return c.add(conn, size, useIDs, false)
 	}
@@ -180,15 +178,16 @@ func (c *Sessions) add(conn context.Context, size int, useIDs, privileged bool) 
 	s.init()
 	if conn != nil {
 		s.key, s.unfollow = conn, context.AfterFunc(conn, func() { c.remove(s) })
+		c.byConnection.Store(s.key, s)
 	} else {
-		for s.ID == 0 || c.find(s.ID) != nil {
+		for s.ID == 0 || findSession(&c.byID, s.ID) != nil {
 			s.ID = int32(random.Uint64(c.o.Random) >> 33)
 		}
 		s.key = s.ID
+		c.byID.Store(s.key, s)
 		c.mu.slots++
 	}
 	c.chargeLocked(s, m)
-	c.byKey.Store(s.key, s)
 	return s
 }
 
@@ -200,9 +199,6 @@ func (c *Sessions) evictLocked(s *Session) bool {
 	var staleSince time.Time
 	var leastPriority int
 	for o, usage := range c.all {
-		if o.ofConnection {
-			continue
-		}
 		if stale == nil || usage.lastUsed.Before(staleSince) {
 			stale, staleSince = o, usage.lastUsed
 		}
@@ -232,7 +228,7 @@ func (s *Session) priority(usage sessionUsage) int {
 
 // Acquire returns a session for the next incremental fetch.
 func (c *Sessions) Acquire(id, epoch int32, useIDs bool) (*Session, error) {
-	s := c.find(id)
+	s := findSession(&c.byID, id)
 	if s == nil {
 		return nil, ErrSessionNotFound
 	}
@@ -284,7 +280,7 @@ func (c *Sessions) resize(s *Session, m sessionMemory, now time.Time) {
 
 // Close removes a session if it exists.
 func (c *Sessions) Close(id int32) {
-	if s := c.find(id); s != nil {
+	if s := findSession(&c.byID, id); s != nil {
 		c.remove(s)
 	}
 }
@@ -300,10 +296,11 @@ func (c *Sessions) removeLocked(s *Session) {
 		return
 	}
 	c.chargeLocked(s, sessionMemory{})
-	c.byKey.Delete(s.key)
 	if s.ofConnection {
+		c.byConnection.Delete(s.key)
 		s.unfollow()
 	} else {
+		c.byID.Delete(s.key)
 		c.mu.slots--
 	}
 	s.mu.Lock()

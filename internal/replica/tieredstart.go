@@ -182,6 +182,8 @@ func (f *fetcher) checkLineage(w *followedPartition, r *commitlog.RemoteState) e
 // offset if retention or DeleteRecords has raised it past the one that the leader had before the download.
 func (p *Partition) restartAfter(f *fetchState, r commitlog.RemoteState) error {
 	return p.asFollower(f, func(log *commitlog.Log, v *View) error {
+		p.pauseWakeups() // the log lacks its leader epochs and producers for a moment
+		defer p.resumeWakeups()
 		m := p.topic.manager
 		if v.LogStart < r.End {
 			r.LogStart = max(r.LogStart, v.LogStart)

@@ -15,6 +15,9 @@ type logObserver Partition
 func (p *Partition) setLog(log *commitlog.Log) {
 	log.Observe((*logObserver)(p))
 	p.log.Store(log)
+	if log.Failed() != nil { // while it had no observer
+		(*logObserver)(p).LogFailed()
+	}
 }
 
 func (o *logObserver) LogFailed() {
@@ -36,6 +39,20 @@ func (o *logObserver) OffsetsChanged(before, after *commitlog.Offsets) {
 			o.fetches[i].Wake(bytes)
 		}
 	}
+}
+
+// pauseWakeups keeps the waiting fetches from seeing the intermediate states of a change, until resumeWakeups.
+func (p *Partition) pauseWakeups() {
+	if log := p.log.Load(); log != nil {
+		log.Observe(nil)
+	}
+}
+
+func (p *Partition) resumeWakeups() {
+	if log := p.log.Load(); log != nil {
+		p.setLog(log)
+	}
+	p.wakeFetches()
 }
 
 // wakeFetches makes all fetches read the partition again now.

@@ -98,7 +98,8 @@ func (s *Session) Fetch(ctx context.Context, f *Fetch) error {
 	if f.MaxRecords <= 0 || f.MaxBytes <= 0 {
 		return nil
 	}
-	r := &s.reader
+	m, r := s.group.m, &s.reader
+	deadline := m.now() + f.MaxWait
 	locked := r.lock(ctx, f.MaxWait)
 	if !locked {
 		return nil
@@ -118,9 +119,7 @@ func (s *Session) Fetch(ctx context.Context, f *Fetch) error {
 			return err
 		}
 	}
-	m := s.group.m
 	f.waited = true
-	deadline := m.now() + f.MaxWait
 	defer m.waiting.Enter().Leave()
 	if m.sessions.Load() > crowd && f.MaxWait >= 10*deadlineStep {
 		deadline = (deadline + deadlineStep - 1).Truncate(deadlineStep)
