@@ -201,9 +201,12 @@ func (l *link) close() {
 // every runs a task at each interval and each signal, until the link is closed.
 func (l *link) every(interval time.Duration, wake signal, task func()) {
 	l.m.tasks.Go(func() {
+		timer := time.NewTimer(periodic.Delay(interval))
+		defer timer.Stop()
 		for {
 			select {
-			case <-time.After(periodic.Delay(interval)):
+			case <-timer.C:
+				timer.Reset(periodic.Delay(interval)) // before the task, whose duration must not add to the interval
 			case <-wake:
 			case <-l.ctx.Done():
 				return

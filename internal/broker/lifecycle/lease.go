@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/liveness"
-	"github.com/gregor-kafka/gregor/internal/periodic"
 )
 
 // A lease is the time until which the controller cannot have replaced this broker for silence. While the broker holds it, its
@@ -124,7 +123,14 @@ func (m *Manager) regainLease(ctx context.Context) {
 
 // tickLease calls lease.tick until ctx ends.
 func (m *Manager) tickLease(ctx context.Context) {
-	for periodic.Wait(ctx, m.lease.interval()) {
+	ticker := time.NewTicker(m.lease.interval())
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
 		if m.o.Paused == nil || !m.o.Paused() {
 			now := time.Now()
 			m.lease.tick(now, now.Add(-m.o.FollowerSilence()))

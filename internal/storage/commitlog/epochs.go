@@ -99,8 +99,12 @@ func (l *Log) NextAppendSyncs(epoch int32) bool {
 // write the file, and recovery finds a missing epoch in the batches. A permanent failure shows in Failed; a temporary
 // one is ignored.
 func (l *Log) SyncEpochs() {
-	if l.epochs.Dirty() {
-		_ = l.syncOnce(l.syncEpochsSoon)
+	if !l.epochs.Dirty() {
+		return
+	}
+	err := l.syncOnce(l.syncEpochsSoon)
+	if err != nil && l.Failed() == nil {
+		l.MarkChanged()
 	}
 }
 
