@@ -40,7 +40,8 @@ func (s *Server) listOffsets(ctx context.Context, r *Request, w *wire.Response) 
 	if r.Version == 0 {
 		s.countOldClient(r, 0)
 	}
-	if err := s.reserveEncoded(r, w, listedOffsetsSize(req)); err != nil {
+	size := listedOffsetsSize(req)
+	if err := s.reserveEncoded(r, w, size); err != nil {
 		return err
 	}
 	l := &offsetLister{s: s, r: r, req: req, flexible: req.IsFlexible(), isolation: isolation, service: s.requestedService(req)}
@@ -48,6 +49,9 @@ func (s *Server) listOffsets(ctx context.Context, r *Request, w *wire.Response) 
 	l.mergeRepeats()
 	start := len(w.Buf)
 	w.Buf = l.appendResponse(ctx, w.Buf, denied)
+	if err := r.Reserve(int64(max(len(w.Buf)-start-size, 0))); err != nil { // tags, or the offsets of all segments in version 0
+		return err
+	}
 	if len(l.remote) > 0 {
 		l.lookUpRemotely(ctx, w.Buf)
 	}

@@ -20,12 +20,12 @@ var _ = declare(
 	Entry{
 		Kind: TaggedField, In: "DescribeLogDirs", Number: StorageProblemsTag, Permission: describeCluster,
 		Codec:   "response: text, with one line per problem",
-		Purpose: "a broker's problems, for `gregor cluster health` of earlier releases",
+		Purpose: "a broker's problems, unless the request names topics, for `gregor cluster health` of earlier releases",
 	},
 	Entry{
 		Kind: TaggedField, In: "DescribeLogDirs", Number: ProblemsTag, Permission: describeCluster,
 		Codec:   "response: JSON (a list of `problem.Problem`)",
-		Purpose: "a broker's problems, for `gregor cluster health` and the console",
+		Purpose: "a broker's problems, unless the request names topics, for `gregor cluster health` and the console",
 	},
 	Entry{
 		Kind: TaggedField, In: "ListOffsets", Number: ServiceTag, Permission: "Describe on the topic",

@@ -145,12 +145,19 @@ func NoOffset(partition int32) PartitionOffset {
 
 // markUnstable replaces the entries of the partitions for which an open transaction has an offset.
 func (s *Shard) markUnstable(g *group, img *metadata.Image, topics []TopicOffsets) {
-	pending := make(map[partition][]*offset, g.pending)
+	pending := map[partition][]*offset{} // only of the partitions in the response, whose memory is reserved
+	for _, t := range topics {
+		for _, o := range t.Offsets {
+			pending[partition{t.Topic, o.Partition}] = nil
+		}
+	}
 	for _, t := range s.transactions {
 		for name, list := range t[g.id] {
 			for _, v := range list {
 				p := partition{name, v.partition}
-				pending[p] = append(pending[p], v)
+				if others, requested := pending[p]; requested {
+					pending[p] = append(others, v)
+				}
 			}
 		}
 	}
