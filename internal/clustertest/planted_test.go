@@ -69,6 +69,6 @@ func TestPlantedPlacementFaults(t *testing.T) {
 
 func TestPlantedThrottleFaults(t *testing.T) {
 	planted.Find(t, []planted.Fault{
-		{Name: "a follower waits out its whole debt", Changes: [][3]string{{"../replica/fetcher.go", "min(f.quota.Debt(), throttleRecheck)", "f.quota.Debt()"}}},
+		{Name: "a follower waits out its whole debt", Changes: [][3]string{{"../replica/fetcherrequest.go", "min(f.quota.Debt(), throttleRecheck)", "f.quota.Debt()"}}},
 	}, regexp.MustCompile(`--- FAIL: \w+`), "./replication", "-run=^TestThrottleLifted")
 }

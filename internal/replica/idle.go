@@ -13,7 +13,7 @@ import (
 // all of its records and watermarks, and fetches skip it. It becomes active when it wakes the session (wakeups.go), when the
 // client changes its position, and when the terms of the fetch change.
 
-// idleCountIntervalMs is how often a session adds the fetches that have skipped partitions to FetchRequests.
+// idleCountIntervalMs is how often a consumer's session adds the fetches that have skipped partitions to FetchRequests.
 const idleCountIntervalMs = 5000
 
 // fetchTerms are the parameters of a request on which the result of an idle partition depends.
@@ -102,7 +102,7 @@ func (e *sessionEntry) setIdle(idle bool) {
 
 // addIdle changes the number of idle partitions, after counting the fetches that have skipped them so far.
 func (t *sessionTopic) addIdle(n int) {
-	if skipped := t.idle * int(t.session.fetches-t.counted); skipped > 0 {
+	if skipped := t.idle * int(t.session.fetches-t.counted); skipped > 0 && !t.session.privileged {
 		t.hosted.StatsOf(t.session.ID).Add(FetchRequests, skipped) // the ID only spreads the sessions over the counters
 	}
 	t.idle, t.counted = t.idle+n, t.session.fetches

@@ -164,6 +164,7 @@ func TestLastNodeAcknowledgesAfterSession(t *testing.T) {
 		c.CreateTopic("t", 1, 2, 3)
 		c.CreateTopic("single", 1)
 		c.Kill(2, 3)
+		time.Sleep(time.Microsecond) // no write must be at the very instant at which the isolated node disconnects its clients
 		wantWritesFor(c, 9500*time.Millisecond, 1, "single")
 		wantWritesFor(c, 5*time.Second, 1, "t")
 	})
