@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/gregor-kafka/gregor/internal/socket"
 )
 
 const (
@@ -60,7 +58,7 @@ type polledSocket interface {
 
 // withDirectReads returns a directConn that owns nc, or nc itself if it is not a plain TCP connection.
 func withDirectReads(nc net.Conn) net.Conn {
-	tcp, ok := socket.Wrap(nc).(*socket.Conn)
+	tcp, ok := nc.(*net.TCPConn)
 	if !ok {
 		return nc
 	}

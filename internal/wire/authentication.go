@@ -77,7 +77,7 @@ func (c *Conn) admit() bool {
 		return true
 	}
 	c.req.Protocol, c.req.Listener, c.req.Conn = c.security.Protocol, c.listener, c
-	t, plain := &transport{Conn: c.nc, pending: c.pending}, c.stream
+	t := &transport{Conn: c.nc, pending: c.pending}
 	err := c.authenticate(t)
 	if evicted := t.pending.leave(); evicted != nil {
 		err = evicted
@@ -87,7 +87,6 @@ func (c *Conn) admit() bool {
 		return false
 	}
 	c.pending, t.pending, t.reader = nil, nil, c
-	t.Conn = plain // only now, so that the runtime keeps monitoring the long computations of handshakes
 	c.security.Auths.Successful.Add(1)
 	return true
 }

@@ -43,7 +43,8 @@ type Conn struct {
 	failed      bool    // an authentication failure has been counted
 	in          input
 	rd          reader
-	wr          writer // owned by the responder while responses are queued
+	wr          writer      // owned by the responder while responses are queued
+	short       shortWriter // owned like wr
 	out         Response
 	req         Request
 	reserved    reservation

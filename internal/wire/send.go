@@ -24,8 +24,7 @@ func (c *Conn) write(w *Response, n int) error {
 		files++
 	}
 	if files == 0 {
-		_, err := c.stream.Write(w.Buf[:n])
-		return err
+		return c.short.writeAll(c, w.Buf[:n])
 	}
 	c.cork(true)
 	defer c.cork(false)

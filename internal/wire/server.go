@@ -16,7 +16,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quota"
-	"github.com/gregor-kafka/gregor/internal/socket"
 	"github.com/gregor-kafka/gregor/internal/storage/diskqueue"
 )
 
@@ -197,7 +196,7 @@ func (s *Server) open(name string, nc net.Conn) {
 }
 
 func (s *Server) newConn(name string, nc net.Conn) *Conn {
-	c := &Conn{server: s, listener: name, nc: nc, stream: socket.Wrap(nc), addr: addrOf(nc), security: s.cfg.Security[name]}
+	c := &Conn{server: s, listener: name, nc: nc, stream: nc, addr: addrOf(nc), security: s.cfg.Security[name]}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.in.share.pool, c.in.share.conn = &s.requests, c
 	c.out.flush, c.out.share = c.flushHead, &share{pool: &s.responses, conn: c}

@@ -6,8 +6,6 @@ import (
 	"io"
 	"net"
 	"syscall"
-
-	"github.com/gregor-kafka/gregor/internal/socket"
 )
 
 // rawConn returns the descriptor of a connection, or nil if it has none.
@@ -19,7 +17,7 @@ func rawConn(tcp *net.TCPConn) syscall.RawConn {
 // readNow reads the available bytes without blocking. It fails with EAGAIN if there are none.
 func readNow(fd uintptr, p []byte) (int, error) {
 	for {
-		n, err := socket.Read(fd, p)
+		n, err := readSocket(fd, p)
 		if err == nil && n == 0 {
 			return 0, io.EOF
 		}

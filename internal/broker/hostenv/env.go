@@ -14,7 +14,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
-	"github.com/gregor-kafka/gregor/internal/socket"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -146,8 +145,7 @@ func (hostNetwork) Listen(ctx context.Context, network, address string) (net.Lis
 
 // Dial implements Network.
 func (hostNetwork) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	nc, err := new(net.Dialer).DialContext(ctx, network, address)
-	return socket.Wrap(nc), err
+	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
 // LookupNetIP implements Network.
