@@ -9,10 +9,10 @@ import (
 
 func TestDelay(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		f := func(intervalMs, wantMs time.Duration) {
+		f := func(interval, want time.Duration) {
 			t.Helper()
-			if got := Delay(intervalMs * time.Millisecond); got != wantMs*time.Millisecond {
-				t.Errorf("interval of %d ms: got %v, want %d ms", intervalMs, got, wantMs)
+			if got := Delay(interval * time.Millisecond); got != want*time.Millisecond {
+				t.Errorf("interval of %d ms: got %v, want %d ms", interval, got, want)
 			}
 		}
 		f(250, 250)

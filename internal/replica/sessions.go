@@ -135,7 +135,7 @@ func findSession(in *sync.Map, key any) *Session {
 // Open starts a session with copies of the partitions of a full fetch. It returns nil if the cache has no room. The
 // first incremental request must have epoch 1.
 func (c *Sessions) Open(parts []FetchPartition, useIDs, privileged bool) *Session {
-	s := c.add(nil, len(parts), useIDs, privileged)
+	s := c.add(&Session{useIDs: useIDs, sessionUse: sessionUse{privileged: privileged}}, len(parts))
 	for i := 0; s != nil && i < len(parts); i++ {
 		s.Update(&parts[i])
 	}
@@ -147,7 +147,7 @@ func (c *Sessions) Open(parts []FetchPartition, useIDs, privileged bool) *Sessio
 func (c *Sessions) OfConnection(conn context.Context, size int, useIDs bool) *Session {
 	s := findSession(&c.byConnection, conn)
 	if s == nil {
-		return c.add(conn, size, useIDs, false)
+		return c.add(&Session{useIDs: useIDs, ofConnection: true, sessionUse: sessionUse{key: conn}}, size)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -158,26 +158,25 @@ func (c *Sessions) OfConnection(conn context.Context, size int, useIDs bool) *Se
 	return s
 }
 
-// add returns a new and busy session, or nil. It gets an ID and a slot unless it belongs to conn.
-func (c *Sessions) add(conn context.Context, size int, useIDs, privileged bool) *Session {
+// add returns a new session as busy, or nil if there is no room. It gets an ID and a slot unless it belongs to a connection.
+func (c *Sessions) add(s *Session, size int) *Session {
 	if size == 0 || size > sessionPartitionsMax || c.o.Slots == 0 {
 		return nil
 	}
-	s := &Session{useIDs: useIDs, ofConnection: conn != nil}
-	s.privileged, s.created, s.epoch = privileged, c.o.Now(), 1
+	s.created, s.epoch = c.o.Now(), 1
 	s.usage = sessionUsage{busy: true, size: size, lastUsed: s.created}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m := sessionMemory{all: int64(size) * sessionPartitionBytes}
-	if conn != nil { // the most that Done can charge, so that not every request builds a session in vain
+	if s.ofConnection { // the most that Done can charge, so that not every request builds a session in vain
 		m.all += sessionBytes + int64(size)*sessionTopicBytes
 	}
-	if !c.fitsLocked(s, m, s.created) || conn == nil && c.mu.slots >= c.o.Slots && !c.evictLocked(s) {
+	if !c.fitsLocked(s, m, s.created) || !s.ofConnection && c.mu.slots >= c.o.Slots && !c.evictLocked(s) {
 		return nil
 	}
 	s.init()
-	if conn != nil {
-		s.key, s.unfollow = conn, context.AfterFunc(conn, func() { c.remove(s) })
+	if conn, ok := s.key.(context.Context); ok {
+		s.unfollow = context.AfterFunc(conn, func() { c.remove(s) })
 		c.byConnection.Store(s.key, s)
 	} else {
 		for s.ID == 0 || findSession(&c.byID, s.ID) != nil {
