@@ -58,8 +58,8 @@ func (m *meter) scrape(id int, series *regexp.Regexp) map[string]int64 {
 	return sums
 }
 
-// measure adds the cost of work, in which an event occurs count times. witness is a complete broker that keeps running.
-func (m *meter) measure(event string, count, witness int, work func()) {
+// measure adds the cost of work, in which an event occurs count times. sampleNode is a complete broker that keeps running.
+func (m *meter) measure(event string, count, sampleNode int, work func()) {
 	if m.costs[event] == nil {
 		m.events, m.costs[event] = append(m.events, event), &cost{requests: map[string]int64{}}
 	}
@@ -67,13 +67,13 @@ func (m *meter) measure(event string, count, witness int, work func()) {
 	for _, id := range controllerIDs {
 		requests[id] = m.scrape(id, requestsSeries)
 	}
-	bytes, offset, began := m.scrape(witness, fetchedSeries)["byte"], m.image().Offset, time.Now()
+	bytes, offset, began := m.scrape(sampleNode, fetchedSeries)["byte"], m.image().Offset, time.Now()
 	cpu := m.cpuOf(fmt.Sprint(event, " ", k.count), work)
 	active := m.activeController()
 	k.count += count
 	k.took += time.Since(began)
 	k.records += m.image().Offset - offset
-	k.bytes += m.scrape(witness, fetchedSeries)["byte"] - bytes
+	k.bytes += m.scrape(sampleNode, fetchedSeries)["byte"] - bytes
 	for api, n := range m.scrape(active, requestsSeries) {
 		k.requests[api] += n - requests[active][api]
 	}
