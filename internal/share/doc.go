@@ -9,6 +9,6 @@
 // Fetches that find no records wait in a queue on each of their partitions. A change wakes only the first of them, which
 // wakes the next one if it leaves records behind.
 //
-// The lock order is Session.mu, Manager.mu; and partition.fetching, partition.mu, waitQueue.mu. Only
+// The lock order is Session.mu, Manager.mu; and partition.fetching, partition.mu, partition.waiters. Only
 // partition.fetching is held while the log is read, and no lock is held during a call to the coordinator.
 package share
