@@ -44,13 +44,14 @@ const (
 	kindRPM     kind = "rpm"
 	kindImage   kind = "image"
 	kindSBOM    kind = "sbom"
+	kindWheel   kind = "wheel"
 
 	kindChart      kind = "chart"
 	kindMonitoring kind = "monitoring" // the alert rules and the dashboard
 )
 
 func allKinds() []kind {
-	return []kind{kindArchive, kindDeb, kindRPM, kindImage, kindSBOM, kindChart, kindMonitoring}
+	return []kind{kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindSBOM, kindChart, kindMonitoring}
 }
 
 func (k kind) existsFor(t target) bool {

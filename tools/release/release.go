@@ -62,7 +62,7 @@ func (r *release) wants(kinds ...kind) bool { return len(inOrderOf(kinds, r.opti
 
 // prepare compiles the binaries, and collects the other inputs that the chosen kinds of artifact need.
 func (r *release) prepare(ctx context.Context, log io.Writer) error {
-	if !r.wants(kindArchive, kindDeb, kindRPM, kindImage, kindSBOM) {
+	if !r.wants(kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindSBOM) {
 		return nil
 	}
 	tc, err := newToolchain(ctx, r.source.dir)
@@ -104,8 +104,7 @@ func (r *release) prepare(ctx context.Context, log io.Writer) error {
 func (r *release) writeArtifacts(ctx context.Context, dir string) error {
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
-	add := func(k kind, suffix string, write func(path string) error) {
-		name := "gregor_" + r.source.version.bare() + suffix
+	addNamed := func(k kind, name string, write func(path string) error) {
 		group.Go(func() error {
 			if groupCtx.Err() != nil || !r.wants(k) {
 				return nil
@@ -116,9 +115,13 @@ func (r *release) writeArtifacts(ctx context.Context, dir string) error {
 			return nil
 		})
 	}
+	add := func(k kind, suffix string, write func(path string) error) {
+		addNamed(k, "gregor_"+r.source.version.bare()+suffix, write)
+	}
 	for _, b := range r.binaries {
 		platform := "_" + b.target.os() + "_" + b.target.arch()
 		add(kindArchive, platform+archiveSuffix(b.target), func(path string) error { return r.writeArchive(path, b) })
+		addNamed(kindWheel, r.wheelName(b.target), func(path string) error { return r.writeWheel(path, b) })
 		if b.target.os() == "linux" {
 			add(kindDeb, platform+".deb", func(path string) error { return r.writePackage(path, b, kindDeb) })
 			add(kindRPM, platform+".rpm", func(path string) error { return r.writePackage(path, b, kindRPM) })
