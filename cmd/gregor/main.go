@@ -41,12 +41,16 @@ func rootCommandFor(args []string) *cobra.Command {
 	if len(args) > 0 && args[0] == "serve" {
 		return newRoot(serveCommand())
 	}
+	if len(args) > 0 && args[0] == "launch" {
+		return newRoot(launchCommand())
+	}
 	return rootCommand()
 }
 
 func rootCommand() *cobra.Command {
 	return newRoot(
 		serveCommand(),
+		launchCommand(),
 		topicsCommand(),
 		applyCommand(),
 		exportCommand(),

@@ -163,7 +163,7 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 		out, announcements = io.Discard, cmd.ErrOrStderr()
 	}
 	var consoles brokerConsoles
-	o.Process = &broker.Process{Console: consoles.add, KeepDeletedTopics: !s.process.ephemeral}
+	o.Process = &broker.Process{Console: consoles.add, KeepDeletedTopics: !s.process.temporary(), SkipSyncs: s.process.temporary()}
 	if err := s.apply.prepare(o.Process, o.Logger); err != nil {
 		return notStarted(err)
 	}

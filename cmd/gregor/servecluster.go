@@ -16,9 +16,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/launch"
 )
 
-// clusterMax limits the number of nodes for --cluster.
-const clusterMax = 9
-
 // defaultListen is the default address of a broker, for listening and for connecting.
 const defaultListen = "127.0.0.1:9092"
 
@@ -27,8 +24,8 @@ const defaultListen = "127.0.0.1:9092"
 // If the configured port is 0, all nodes get free ports.
 func clusterOptions(o gregor.Options, n int) ([]gregor.Options, error) {
 	switch {
-	case n < 1 || n > clusterMax:
-		return nil, fmt.Errorf("--cluster %d: want 1 to %d", n, clusterMax)
+	case n < 1 || n > launch.ClusterMax:
+		return nil, fmt.Errorf("--cluster %d: want 1 to %d", n, launch.ClusterMax)
 	case o.Advertise != "" || n > 1 && launch.WrittenSettings(o)["advertised.listeners"] != "":
 		return nil, errors.New("--advertise or advertised.listeners cannot be combined with --cluster, because each node needs its own address")
 	case strings.Contains(o.DataDir, ","):
@@ -44,17 +41,14 @@ func clusterOptions(o gregor.Options, n int) ([]gregor.Options, error) {
 	}
 	o.Network = network
 	var voters []string
-	for i, port := range controllers {
-		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", i+1, port))
+	for _, port := range controllers {
+		voters = append(voters, fmt.Sprintf("127.0.0.1:%d", port))
 	}
 	list := make([]gregor.Options, n)
 	for i := range list {
 		list[i] = o
 		list[i].Listen, list[i].DataDir = "", filepath.Join(dataDir(o), strconv.Itoa(i+1))
-		list[i].Set = append(clusterSettings(n),
-			fmt.Sprintf("node.id=%d", i+1), "controller.quorum.voters="+strings.Join(voters, ","),
-			fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://127.0.0.1:%d", net.JoinHostPort(host, strconv.Itoa(clients[i])), controllers[i]))
-		list[i].Set = append(list[i].Set, o.Set...)
+		list[i].Set = append(launch.MemberSettings(i+1, net.JoinHostPort(host, strconv.Itoa(clients[i])), voters), o.Set...)
 		if list[i].HTTP, err = offsetPort(o.HTTP, i); err != nil {
 			return nil, err
 		}
@@ -80,12 +74,6 @@ func perNodeKeys(o gregor.Options) (keys []string) {
 		}
 	}
 	return keys
-}
-
-// clusterSettings returns the settings that all nodes share. Topics get one replica per node, up to three. The replication
-// factors of the internal topics stay unset, so that they grow when more brokers join.
-func clusterSettings(n int) []string {
-	return []string{"process.roles=broker,controller", "controller.listener.names=CONTROLLER", "default.replication.factor=" + strconv.Itoa(min(n, 3))}
 }
 
 func dataDir(o gregor.Options) string {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -21,14 +20,20 @@ import (
 // processFlags are the flags of gregor serve for a program that starts it, such as a test.
 type processFlags struct {
 	ephemeral, exitOnStdinClose bool
+	launched                    bool // by gregor launch, which deletes the data directory
 	readyFile                   string
 }
 
+// temporary reports whether the data is deleted after the test.
+func (p *processFlags) temporary() bool { return p.ephemeral || p.launched }
+
 func (p *processFlags) register(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.BoolVar(&p.ephemeral, "ephemeral", false, "for tests: keep the data in a temporary directory that is deleted at exit, and listen on a free port unless one is given")
+	f.BoolVar(&p.ephemeral, "ephemeral", false, "for tests: keep the data in a temporary directory that is never synced and is deleted at exit, and listen on a free port unless one is given")
 	f.StringVar(&p.readyFile, "ready-file", "", "once clients are served, write the addresses as JSON to this `file`, FIFO or /dev/fd/N, or with - to standard output; a file is removed at exit")
 	f.BoolVar(&p.exitOnStdinClose, "exit-on-stdin-close", false, "shut down when standard input ends, so that a broker with a pipe from its parent process never outlives it")
+	f.BoolVar(&p.launched, "launched", false, "reserved for gregor launch")
+	f.Lookup("launched").Hidden = true
 	for _, other := range []string{"data", "take-over-as-only-voter", "accept-metadata-loss", "rename-strays", "put-aside-strays"} {
 		cmd.MarkFlagsMutuallyExclusive("ephemeral", other)
 	}
@@ -70,6 +75,9 @@ func (p *servingProcess) begin(cmd *cobra.Command, flags processFlags, o *gregor
 			return nil, err
 		}
 	}
+	if flags.temporary() {
+		addTestDefaults(o, flags.launched)
+	}
 	if flags.exitOnStdinClose {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the log may go to the parent too, and writing it must not kill the process
 		go func() {
@@ -89,11 +97,8 @@ func sameFile(a, b string) bool {
 	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
 }
 
-// makeEphemeral moves all data of a node or a cluster into dir, and adds the defaults for tests.
+// makeEphemeral moves all data of a node or a cluster into dir, and lets it listen on a free port.
 func makeEphemeral(o *gregor.Options, dir string, cluster bool) error {
-	if strings.Contains(dir, ",") {
-		return fmt.Errorf("--ephemeral: log.dirs cannot contain the comma in %s; set TMPDIR to another directory", filepath.Dir(dir))
-	}
 	if info, err := os.Stat(o.ConfigFile); err == nil && !info.Mode().IsRegular() && !info.IsDir() { // a pipe can be read only once
 		if o.ConfigFile, err = copyPipe(o.ConfigFile, dir); err != nil {
 			return err
@@ -118,11 +123,24 @@ func makeEphemeral(o *gregor.Options, dir string, cluster bool) error {
 		}
 		o.Listen = "127.0.0.1:0"
 	}
-	const delay = "group.initial.rebalance.delay.ms"
-	if _, ok := written[delay]; !ok {
-		o.Set = append(o.Set, delay+"=0")
-	}
 	return nil
+}
+
+// addTestDefaults makes the first group or transaction start at once. A node that joins other processes' cluster keeps the
+// usual sizes of the internal topics, because those outlast it.
+func addTestDefaults(o *gregor.Options, launched bool) {
+	written := launch.WrittenSettings(*o)
+	byDefault := func(key, value string) {
+		if _, ok := written[key]; !ok {
+			o.Set = append(o.Set, key+"="+value)
+		}
+	}
+	byDefault("group.initial.rebalance.delay.ms", "0")
+	if launched || written["controller.quorum.voters"] == "" && written["controller.quorum.bootstrap.servers"] == "" {
+		byDefault("offsets.topic.num.partitions", "1")
+		byDefault("transaction.state.log.num.partitions", "1")
+		byDefault("share.coordinator.state.topic.num.partitions", "1")
+	}
 }
 
 // pipedConfigMax limits the size of a configuration file that is not a regular file.

@@ -23,6 +23,9 @@ func (b *Broker) logStartup(c *config.Broker, took time.Duration) {
 	if b.http != nil {
 		args = append(args, "http", b.HTTPURL())
 	}
+	if url := b.RegistryURL(); url != "" {
+		args = append(args, "registry", url)
+	}
 	if c.IsBroker() {
 		n := b.quorum.Image().ReplicaCounts(b.NodeID())
 		args = append(args, "replicas", n.Replicas, "leaders", n.Leaders)

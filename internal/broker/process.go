@@ -41,6 +41,9 @@ type Process struct {
 	// KeepDeletedTopics gives deleted topics a grace period even if gregor.undelete.grace.ms is not set.
 	KeepDeletedTopics bool
 
+	// SkipSyncs is for log directories that are deleted after a test, and so need not survive a power loss.
+	SkipSyncs bool
+
 	// LimitShutdown makes Close limit the shutdown by the number of the broker's replicas, to at most StopTimeoutMax.
 	LimitShutdown bool
 

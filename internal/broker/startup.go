@@ -36,10 +36,14 @@ func (b *Broker) setUpSecurity(ctx context.Context, c *config.Broker) error {
 
 // divideResources divides the memory and the file descriptors, and opens the file system within those limits.
 func (b *Broker) divideResources(_ context.Context, c *config.Broker) (err error) {
-	if b.pools, err = budget.New(c, b.env, b.logger); err == nil {
-		b.fs = b.env.FileSystem(b.pools.Caches.Files.CloseUnused)
+	if b.pools, err = budget.New(c, b.env, b.logger); err != nil {
+		return err
 	}
-	return err
+	b.fs = b.env.FileSystem(b.pools.Caches.Files.CloseUnused)
+	if b.process.SkipSyncs {
+		b.fs = hostenv.WithoutSyncs(b.fs)
+	}
+	return nil
 }
 
 // checkDirs runs the checks that must precede the creation of any log directory.

@@ -8,7 +8,7 @@ import (
 )
 
 // removeAfterExit does nothing on this platform. The next NewTempDir deletes the directory of a killed process.
-func removeAfterExit(string) (stop func()) { return func() {} }
+func removeAfterExit(string) (input *os.File, stop func()) { return nil, func() {} }
 
 func inheritedFile(int, string) (*os.File, error) {
 	return nil, errors.New("this platform has no numbered file descriptors; use a file, or - for standard output")

@@ -14,14 +14,20 @@ import (
 // removeAfterExit starts a shell that deletes dir when its standard input ends, which the kernel causes however this
 // process exits. The shell has its own session, so that it survives a signal to the process group. stop ends the input
 // and waits for the shell. A system without /bin/sh gets no such child.
-func removeAfterExit(dir string) (stop func()) {
+func removeAfterExit(dir string) (input *os.File, stop func()) {
 	cmd := exec.Command("/bin/sh", "-c", `trap '' HUP INT TERM; read -r _; [ ! -e "$1" ] || command -p rm -rf -- "$1"`, "gregor-cleanup", dir)
 	cmd.Dir, cmd.Env, cmd.SysProcAttr = "/", []string{}, &syscall.SysProcAttr{Setsid: true}
-	input, err := cmd.StdinPipe()
-	if err != nil || cmd.Start() != nil {
-		return func() {}
+	readEnd, input, err := os.Pipe()
+	if err != nil {
+		return nil, func() {}
 	}
-	return func() {
+	defer readEnd.Close()
+	cmd.Stdin = readEnd
+	if err := cmd.Start(); err != nil {
+		input.Close()
+		return nil, func() {}
+	}
+	return input, func() {
 		input.Close()
 		_ = cmd.Wait() // the caller has reported whether the directory could be deleted
 	}

@@ -25,6 +25,8 @@ type Readiness struct {
 	ClusterID        string      `json:"clusterId"`
 	PID              int         `json:"pid"`
 	HTTPAddress      string      `json:"httpAddress,omitempty"` // of the first node
+	RegistryURL      string      `json:"registryUrl,omitempty"` // of the first node
+	LogFile          string      `json:"logFile,omitempty"`     // only from gregor launch
 	Nodes            []ReadyNode `json:"nodes"`
 }
 
@@ -35,15 +37,20 @@ type ReadyNode struct {
 	SecurityProtocol  string   `json:"securityProtocol"`
 	ControllerAddress string   `json:"controllerAddress,omitempty"`
 	HTTPAddress       string   `json:"httpAddress,omitempty"`
+	RegistryURL       string   `json:"registryUrl,omitempty"`
 	DataDirs          []string `json:"dataDirs"`
+	PID               int      `json:"pid,omitempty"` // only from gregor launch, while the node runs
 }
 
 // ReadinessOf describes the running nodes of this process.
 func ReadinessOf(nodes ...*gregor.Broker) Readiness {
-	r := Readiness{ClusterID: nodes[0].ClusterID(), PID: os.Getpid(), HTTPAddress: nodes[0].HTTPAddr()}
+	r := Readiness{ClusterID: nodes[0].ClusterID(), PID: os.Getpid(), HTTPAddress: nodes[0].HTTPAddr(), RegistryURL: nodes[0].RegistryURL()}
 	var servers []string
 	for _, b := range nodes {
-		r.Nodes = append(r.Nodes, ReadyNode{b.NodeID(), b.AdvertisedAddr(), b.SecurityProtocol(), b.ControllerAddr(), b.HTTPAddr(), b.DataDirs()})
+		r.Nodes = append(r.Nodes, ReadyNode{
+			NodeID: b.NodeID(), Address: b.AdvertisedAddr(), SecurityProtocol: b.SecurityProtocol(), ControllerAddress: b.ControllerAddr(),
+			HTTPAddress: b.HTTPAddr(), RegistryURL: b.RegistryURL(), DataDirs: b.DataDirs(),
+		})
 		if b.ServesClients() {
 			servers = append(servers, b.AdvertisedAddr())
 		}

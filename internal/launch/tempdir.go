@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ const (
 type TempDir struct {
 	Path        string
 	lock        io.Closer
+	inUse       *os.File // the child deletes the directory when no process has this pipe open; nil without a child
 	stopRemover func()
 }
 
@@ -33,6 +35,9 @@ func NewTempDir(parent string) (*TempDir, error) {
 	parent, err := filepath.Abs(parent)
 	if err != nil {
 		return nil, err
+	}
+	if strings.Contains(parent, ",") {
+		return nil, fmt.Errorf("log.dirs cannot contain the comma in %s; set TMPDIR to another directory", parent)
 	}
 	removeAbandoned(parent)
 	path, err := os.MkdirTemp(parent, tempPrefix)
@@ -43,7 +48,16 @@ func NewTempDir(parent string) (*TempDir, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(path))
 	}
-	return &TempDir{Path: path, lock: lock, stopRemover: removeAfterExit(path)}, nil
+	inUse, stop := removeAfterExit(path)
+	return &TempDir{Path: path, lock: lock, inUse: inUse, stopRemover: stop}, nil
+}
+
+// ShareWith prepares a command that will write to the directory. If this process is killed, the directory is deleted
+// after that command has ended too. The command must have ended before Remove is called.
+func (d *TempDir) ShareWith(cmd *exec.Cmd) {
+	if d.inUse != nil {
+		cmd.ExtraFiles = append(cmd.ExtraFiles, d.inUse)
+	}
 }
 
 // Remove deletes the directory and its contents.

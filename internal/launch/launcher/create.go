@@ -1,0 +1,110 @@
+package launcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/launch"
+)
+
+// create starts the nodes of a new cluster, and creates its topics.
+func (c *cluster) create(ctx context.Context, r request) (err error) {
+	count := 1
+	if r.Nodes != nil {
+		count = *r.Nodes
+	}
+	if count < 1 || count > launch.ClusterMax {
+		return fmt.Errorf("nodes is %d: want 1 to %d", count, launch.ClusterMax)
+	}
+	shared, err := sharedArguments(r.Settings)
+	if err != nil {
+		return err
+	}
+	if c.dir, err = launch.NewTempDir(os.TempDir()); err != nil {
+		return err
+	}
+	if c.logFile, err = os.Create(filepath.Join(c.dir.Path, "gregor.log")); err != nil {
+		return err
+	}
+	var addresses []string
+	if addresses, c.releasePorts, err = reserveAddresses(4 * count); err != nil {
+		return fmt.Errorf("cannot find free ports: %w", err)
+	}
+	kinds := slices.Collect(slices.Chunk(addresses, count))
+	clients, controllers, https, registries := kinds[0], kinds[1], kinds[2], kinds[3]
+	for i := range count {
+		id := strconv.Itoa(i + 1)
+		args := []string{"serve", "--launched", "--exit-on-stdin-close", "--ready-file=-", "--data", filepath.Join(c.dir.Path, id), "--http", https[i]}
+		if r.Registry {
+			args = append(args, "--registry", registries[i])
+		}
+		if count == 1 {
+			args = append(args, "--listen", clients[i])
+		} else {
+			for _, setting := range launch.MemberSettings(i+1, clients[i], controllers) {
+				args = append(args, "--set", setting)
+			}
+		}
+		c.nodes = append(c.nodes, &node{id: i + 1, args: append(args, shared...), log: log.New(c.logFile, "node "+id+": ", 0)})
+	}
+	if err := c.start(ctx, c.nodes); err != nil {
+		return err
+	}
+	return c.createTopics(ctx, r.Topics)
+}
+
+// sharedArguments returns the arguments of gregor serve that apply the user's settings.
+func sharedArguments(given settings) ([]string, error) {
+	reserved := []string{
+		"node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "metadata.log.dir", "listeners", "advertised.listeners",
+		"controller.listener.names", "controller.quorum.voters", "controller.quorum.bootstrap.servers", "gregor.http.listener", config.RegistryListenerKey,
+	}
+	args := []string{"--set", "gregor.console.enable=false"} // nobody would see its link
+	for _, key := range slices.Sorted(maps.Keys(given)) {
+		if slices.Contains(reserved, strings.TrimSpace(key)) {
+			return nil, fmt.Errorf("%s cannot be set, because the launcher chooses the IDs, roles, directories and addresses of the nodes", key)
+		}
+		if strings.Contains(key, "=") {
+			return nil, fmt.Errorf("the key %q must not contain =", key)
+		}
+		args = append(args, "--set", key+"="+given[key])
+	}
+	return args, nil
+}
+
+// createTopics returns when all running nodes know the topics.
+func (c *cluster) createTopics(ctx context.Context, list topics) error {
+	if len(list) == 0 {
+		return nil
+	}
+	if !c.hasQuorum() {
+		return errors.New("topics can be created only while more than half of the nodes are running")
+	}
+	var brokers admin.Brokers
+	for _, n := range c.running() {
+		brokers.Addresses = append(brokers.Addresses, n.ready.Nodes[0].Address)
+	}
+	client, err := admin.Connect(ctx, brokers)
+	if err != nil {
+		return fmt.Errorf("cannot create topics: %w", err)
+	}
+	defer client.Close()
+	for _, name := range slices.Sorted(maps.Keys(list)) {
+		t := list[name]
+		_, err := client.CreateTopics(ctx, admin.CreateOptions{Partitions: t.Partitions, ReplicationFactor: t.Replicas, Configs: t.Configs}, name)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

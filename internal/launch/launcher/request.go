@@ -1,0 +1,144 @@
+package launcher
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+const (
+	actionCreate       = "create"
+	actionCreateTopics = "createTopics"
+	actionStart        = "start"
+	actionStop         = "stop"
+	actionKill         = "kill"
+	actionRestart      = "restart"
+	actionExit         = "exit"
+)
+
+// A request is one line of the input.
+type request struct {
+	Action   string   `json:"action"`
+	Nodes    *int     `json:"nodes"`
+	Registry bool     `json:"registry"`
+	Settings settings `json:"settings"`
+	Topics   topics   `json:"topics"`
+	Node     *int     `json:"node"` // nil for all nodes
+
+	err error // why the line is invalid
+}
+
+// fieldsOf returns the fields that a request may have besides its action.
+func fieldsOf(action string) ([]string, error) {
+	switch action {
+	case actionCreate:
+		return []string{"nodes", "registry", "settings", "topics"}, nil
+	case actionCreateTopics:
+		return []string{"topics"}, nil
+	case actionStart, actionStop, actionKill, actionRestart:
+		return []string{"node"}, nil
+	case actionExit:
+		return nil, nil
+	}
+	return nil, fmt.Errorf("action %q: want create, createTopics, start, stop, kill, restart or exit", action)
+}
+
+func parseRequest(line []byte) request {
+	var r request
+	given, err := decodeObject(line, &r)
+	if err != nil {
+		return request{err: err}
+	}
+	allowed, err := fieldsOf(r.Action)
+	if err == nil {
+		err = checkFields(given, append(allowed, "action"))
+	}
+	if err != nil {
+		return request{err: err}
+	}
+	return r
+}
+
+// decodeObject decodes a JSON object, and returns the names of its fields.
+func decodeObject(text []byte, into any) ([]string, error) {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(text, &fields) != nil {
+		return nil, fmt.Errorf("want a JSON object, not %.60q", text)
+	}
+	err := json.Unmarshal(text, into)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		err = fmt.Errorf("%s cannot be %.60s", wrong.Field, fields[wrong.Field])
+	}
+	return slices.Sorted(maps.Keys(fields)), err
+}
+
+func checkFields(given, allowed []string) error {
+	for _, name := range given {
+		if !slices.Contains(allowed, name) {
+			return fmt.Errorf("unknown field %q: want %s", name, strings.Join(allowed, ", "))
+		}
+	}
+	return nil
+}
+
+// settings are broker configs or topic configs.
+type settings map[string]string
+
+// UnmarshalJSON also accepts numbers and booleans, and keeps them as they are written.
+func (s *settings) UnmarshalJSON(text []byte) error {
+	var values map[string]any
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	if err := decoder.Decode(&values); err != nil {
+		return err
+	}
+	*s = settings{}
+	for key, value := range values {
+		switch value.(type) {
+		case string, json.Number, bool:
+			(*s)[key] = fmt.Sprint(value)
+		default:
+			return fmt.Errorf("the value of %q must be a string, a number or a boolean", key)
+		}
+	}
+	return nil
+}
+
+// A newTopic has -1 where the broker's default applies.
+type newTopic struct {
+	Partitions int32    `json:"partitions"`
+	Replicas   int16    `json:"replicas"`
+	Configs    settings `json:"configs"`
+}
+
+// topics are the topics to create, by name.
+type topics map[string]newTopic
+
+// UnmarshalJSON also accepts a list of names.
+func (t *topics) UnmarshalJSON(text []byte) error {
+	objects := map[string]json.RawMessage{}
+	var names []string
+	if json.Unmarshal(text, &names) != nil && json.Unmarshal(text, &objects) != nil {
+		return errors.New("topics must be a list of names, or an object with the options of each topic")
+	}
+	for _, name := range names {
+		objects[name] = json.RawMessage("{}")
+	}
+	*t = topics{}
+	for name, object := range objects {
+		options := newTopic{Partitions: -1, Replicas: -1}
+		given, err := decodeObject(object, &options)
+		if err == nil {
+			err = checkFields(given, []string{"partitions", "replicas", "configs"})
+		}
+		if err != nil {
+			return fmt.Errorf("topic %q: %w", name, err)
+		}
+		(*t)[name] = options
+	}
+	return nil
+}
