@@ -45,13 +45,14 @@ const (
 	kindImage   kind = "image"
 	kindSBOM    kind = "sbom"
 	kindWheel   kind = "wheel"
+	kindNPM     kind = "npm"
 
 	kindChart      kind = "chart"
 	kindMonitoring kind = "monitoring" // the alert rules and the dashboard
 )
 
 func allKinds() []kind {
-	return []kind{kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindSBOM, kindChart, kindMonitoring}
+	return []kind{kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindNPM, kindSBOM, kindChart, kindMonitoring}
 }
 
 func (k kind) existsFor(t target) bool {

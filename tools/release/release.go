@@ -62,7 +62,7 @@ func (r *release) wants(kinds ...kind) bool { return len(inOrderOf(kinds, r.opti
 
 // prepare compiles the binaries, and collects the other inputs that the chosen kinds of artifact need.
 func (r *release) prepare(ctx context.Context, log io.Writer) error {
-	if !r.wants(kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindSBOM) {
+	if !r.wants(kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindNPM, kindSBOM) {
 		return nil
 	}
 	tc, err := newToolchain(ctx, r.source.dir)
@@ -122,6 +122,7 @@ func (r *release) writeArtifacts(ctx context.Context, dir string) error {
 		platform := "_" + b.target.os() + "_" + b.target.arch()
 		add(kindArchive, platform+archiveSuffix(b.target), func(path string) error { return r.writeArchive(path, b) })
 		addNamed(kindWheel, r.wheelName(b.target), func(path string) error { return r.writeWheel(path, b) })
+		add(kindNPM, platform+npmSuffix, func(path string) error { return r.writeNPM(path, b) })
 		if b.target.os() == "linux" {
 			add(kindDeb, platform+".deb", func(path string) error { return r.writePackage(path, b, kindDeb) })
 			add(kindRPM, platform+".rpm", func(path string) error { return r.writePackage(path, b, kindRPM) })
