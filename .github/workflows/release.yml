@@ -39,6 +39,8 @@ jobs:
           name=gregor_${GITHUB_REF_NAME#v}_linux_amd64
           tar -xzf "dist/$name.tar.gz" -C "$RUNNER_TEMP"
           "$RUNNER_TEMP/$name/gregor" version | grep -F "gregor $GITHUB_REF_NAME go"
+      - name: Check that the runner has built the jars
+        run: ls dist/*.jar
       - uses: actions/upload-artifact@v4
         with:
           name: dist

@@ -46,13 +46,14 @@ const (
 	kindSBOM    kind = "sbom"
 	kindWheel   kind = "wheel"
 	kindNPM     kind = "npm"
+	kindJar     kind = "jar"
 
 	kindChart      kind = "chart"
 	kindMonitoring kind = "monitoring" // the alert rules and the dashboard
 )
 
 func allKinds() []kind {
-	return []kind{kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindNPM, kindSBOM, kindChart, kindMonitoring}
+	return []kind{kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindNPM, kindJar, kindSBOM, kindChart, kindMonitoring}
 }
 
 func (k kind) existsFor(t target) bool {
@@ -69,6 +70,8 @@ type options struct {
 	targets    []target // each has at least one of the kinds
 	kinds      []kind   // each exists for at least one of the targets
 	prebuilt   map[target]binary
+
+	defaultKinds bool // -only is not given
 }
 
 const usage = `Usage: make release [RELEASE_FLAGS='FLAG...']
@@ -161,6 +164,7 @@ func (o *options) matchKindsAndTargets() error {
 		o.targets = slices.DeleteFunc(allTargets(), func(t target) bool { return o.kinds != nil && !o.hasKindFor(t) })
 	}
 	if o.kinds == nil {
+		o.defaultKinds = true
 		o.kinds = slices.DeleteFunc(allKinds(), func(k kind) bool { return !slices.ContainsFunc(o.targets, k.existsFor) })
 	}
 	for _, k := range o.kinds {

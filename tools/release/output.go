@@ -53,7 +53,7 @@ func clearOutput(o options) (output, error) {
 
 func isArtifact(name string) bool {
 	return name == checksumsName || name == stagingName || strings.HasPrefix(name, "gregor_") &&
-		slices.ContainsFunc([]string{".tar.gz", ".zip", ".deb", ".rpm", wheelSuffix, npmSuffix, imageSuffix, sbomSuffix, chartSuffix, alertsSuffix, dashboardSuffix},
+		slices.ContainsFunc([]string{".tar.gz", ".zip", ".deb", ".rpm", wheelSuffix, npmSuffix, jarSuffix, imageSuffix, sbomSuffix, chartSuffix, alertsSuffix, dashboardSuffix},
 			func(s string) bool { return strings.HasSuffix(name, s) })
 }
 

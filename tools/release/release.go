@@ -19,6 +19,7 @@ type release struct {
 	work     string   // a temporary directory
 	binaries []binary // in the order of options.targets
 	extras   extras   // only for archives and packages
+	classes  []file   // only for jars
 	modules  []linkedModule
 }
 
@@ -29,6 +30,10 @@ func run(ctx context.Context, o options, log io.Writer) error {
 		return err
 	}
 	defer out.close()
+	warning, err := o.skipJarsWithoutJava(ctx)
+	if err != nil {
+		return err
+	}
 	r := &release{options: o}
 	if r.work, err = os.MkdirTemp("", "gregor-release-"); err != nil {
 		return err
@@ -55,6 +60,7 @@ func run(ctx context.Context, o options, log io.Writer) error {
 	for _, name := range names {
 		fmt.Fprintln(log, " ", name)
 	}
+	fmt.Fprint(log, warning)
 	return nil
 }
 
@@ -62,12 +68,19 @@ func (r *release) wants(kinds ...kind) bool { return len(inOrderOf(kinds, r.opti
 
 // prepare compiles the binaries, and collects the other inputs that the chosen kinds of artifact need.
 func (r *release) prepare(ctx context.Context, log io.Writer) error {
-	if !r.wants(kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindNPM, kindSBOM) {
+	if !r.wants(kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindNPM, kindJar, kindSBOM) {
 		return nil
 	}
 	tc, err := newToolchain(ctx, r.source.dir)
 	if err != nil {
 		return err
+	}
+	if r.wants(kindJar) {
+		fmt.Fprintln(log, "compiling", javaSource)
+		r.classes, err = r.compileJava(ctx)
+		if err != nil {
+			return err
+		}
 	}
 	binaryFor := func(t target) (binary, error) {
 		if b, ok := r.options.prebuilt[t]; ok {
@@ -123,6 +136,7 @@ func (r *release) writeArtifacts(ctx context.Context, dir string) error {
 		add(kindArchive, platform+archiveSuffix(b.target), func(path string) error { return r.writeArchive(path, b) })
 		addNamed(kindWheel, r.wheelName(b.target), func(path string) error { return r.writeWheel(path, b) })
 		add(kindNPM, platform+npmSuffix, func(path string) error { return r.writeNPM(path, b) })
+		add(kindJar, platform+jarSuffix, func(path string) error { return r.writeJar(path, b) })
 		if b.target.os() == "linux" {
 			add(kindDeb, platform+".deb", func(path string) error { return r.writePackage(path, b, kindDeb) })
 			add(kindRPM, platform+".rpm", func(path string) error { return r.writePackage(path, b, kindRPM) })
