@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ import (
 type consumeFlags struct {
 	from, to, format                    string
 	fromBeginning, toEnd, regex, follow bool
+	topics                              *[]string
+	offset                              records.OffsetRange
 	share                               shareFlags
 	decoding                            decodingFlags
 	output                              *output
@@ -61,27 +64,28 @@ says so. A group stops instead, so that it never commits past a record that may 
 With --read-committed it also skips transactions whose marker is lost; see "gregor topics decide".
 
 ` + decodingHelp + "\n\n" + shareHelp,
-		Args: cobra.MinimumNArgs(1),
 		Example: `  gregor consume orders --to-end
   gregor consume orders --tail 10 --format '%p %o %k=%v\n'
   gregor consume orders --from 2d --to 1d --grep alice -o json
   gregor consume orders --to-end --filter 'value.total > 100 and headers.source == "shop"'
   gregor consume orders --tail 5 --decode --schema-registry http://localhost:8081
   gregor consume --regex 'orders.*' --from-beginning
+  gregor consume -t orders -o beginning -e
   gregor consume orders --group billing
   gregor consume jobs --share workers --from-beginning`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := flags.share.check(cmd); err != nil {
+			if err := errors.Join(flags.share.check(cmd), checkOffset(cmd, flags.offset)); err != nil {
 				return usageError{err}
 			}
 			if err := flags.decoding.open(cmd, &o); err != nil {
 				return usageError{err}
 			}
 			encode, err := flags.encoder(cmd)
-			if err = errors.Join(err, flags.selectTopics(&o, args), flags.selectRecords(cmd, &o)); err != nil {
+			if err = errors.Join(err, flags.selectTopics(&o, slices.Concat(args, *flags.topics)), flags.selectRecords(cmd, &o)); err != nil {
 				return usageError{err}
 			}
 			if flags.share.group != "" {
+				flags.share.hasStart = cmd.Flags().Changed("from") || flags.fromBeginning || flags.offset.From != nil
 				return flags.decoding.finish(cmd, flags.share.consume(cmd, o, encode, &flags.decoding))
 			}
 			return flags.decoding.finish(cmd, consume(cmd, o, encode, &flags.decoding))
@@ -91,6 +95,8 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 	addBrokerFlags(cmd, &o.Brokers)
 	flags.output, flags.timeout = addOutputFlags(cmd), addTimeoutFlag(cmd, defaultTimeout)
 	cmd.Flag("json").Usage = "print one JSON object per line, with keys, values and header values in base64"
+	flags.topics = addTopicFlag(cmd, "read this `topic`, like the argument TOPIC; can be repeated")
+	addOffsetFlag(cmd, &flags.offset)
 	f := cmd.Flags()
 	f.BoolVarP(&flags.regex, "regex", "r", false, "treat each TOPIC as a regular expression that must match a whole topic name")
 	f.StringVar(&flags.from, "from", "", "start `position`: "+positionHelp)
@@ -117,6 +123,15 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 	completeWords(cmd, "from", "beginning", "end")
 	completeWords(cmd, "to", "end")
 	return cmd
+}
+
+// addTopicFlag makes a command require a topic, either as an argument or, as in kcat, with -t.
+func addTopicFlag(cmd *cobra.Command, usage string) *[]string {
+	topics := cmd.Flags().StringArrayP("topic", "t", nil, usage)
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		return cobra.MinimumNArgs(1)(cmd, slices.Concat(*topics, args))
+	}
+	return topics
 }
 
 // A partitionList is the value of --partition. It is nil for all partitions.
@@ -184,7 +199,7 @@ func (f *consumeFlags) selectRecords(cmd *cobra.Command, o *records.ConsumeOptio
 		return fmt.Errorf("--count %d: want a positive number; --tail prints the last records", o.Count)
 	case changed("tail") && o.Tail < 1:
 		return fmt.Errorf("--tail %d: want a positive number", o.Tail)
-	case o.AssumeOrdered && !changed("to"):
+	case o.AssumeOrdered && !changed("to") && f.offset.To == nil:
 		return errors.New("--assume-ordered needs --to")
 	case changed("group") && o.Group == "":
 		return errors.New("--group is empty: give a name, or leave the flag out")
@@ -199,8 +214,12 @@ func (f *consumeFlags) selectRecords(cmd *cobra.Command, o *records.ConsumeOptio
 	if f.toEnd || o.Tail > 0 && !f.follow || changed("to") {
 		o.To = new(admin.End())
 	}
+	o.To = cmp.Or(f.offset.To, o.To)
 	if o.To == nil && o.Tail == 0 && !f.fromBeginning {
 		o.From = admin.End()
+	}
+	if f.offset.From != nil {
+		o.From = *f.offset.From
 	}
 	if changed("from") {
 		if o.From, err = admin.ParsePosition(f.from, now); err != nil {
@@ -211,11 +230,14 @@ func (f *consumeFlags) selectRecords(cmd *cobra.Command, o *records.ConsumeOptio
 		if *o.To, err = admin.ParsePosition(f.to, now); err != nil {
 			return fmt.Errorf("--to: %w", err)
 		}
-		if o.To.Before(o.From) {
-			return fmt.Errorf("--to %s is before --from %s", f.to, f.from)
-		}
 	}
-	return nil
+	switch {
+	case o.To == nil || !o.To.Before(o.From):
+		return nil
+	case changed("from") && changed("to"):
+		return fmt.Errorf("--to %s is before --from %s", f.to, f.from)
+	}
+	return errors.New("--offset: the range ends before it starts")
 }
 
 // encoder returns the text form of records. --format takes precedence over GREGOR_OUTPUT.
@@ -231,15 +253,15 @@ func (f *consumeFlags) encoder(cmd *cobra.Command) (records.Encoder, error) {
 		if err != nil {
 			return nil, err
 		}
-		if pattern.HasDeliveryCount() && f.share.group == "" {
+		if pattern.Has("D") && f.share.group == "" {
 			return nil, errors.New("--format has %D, the delivery count, which needs --share")
 		}
 		pattern.Escape = isTerminal(cmd.OutOrStdout())
-		return f.decoding.text(pattern.Append), nil
+		return f.decoding.text(pattern), nil
 	case f.output.jsonFlag && f.decoding.decode:
 		return nil, errors.New("--json prints base64, and cannot show decoded records; use -o json")
 	case f.output.jsonFlag:
-		return records.AppendBase64JSON, nil
+		return f.decoding.suggest("-o json --decode", records.AppendBase64JSON), nil
 	case format == render.YAML:
 		return yamlEncoder(f.decoding.json()), nil
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/filter"
@@ -28,7 +27,10 @@ or compared is reported. --grep searches both the bytes and the decoded form.
 --decode prints Avro, Protobuf, numbers and Kafka's internal topics as JSON. Schemas come from the cluster's
 built-in registry, from --schema-registry or from files. The flags for formats and schemas
 imply --decode; with --decode=false they apply only to --filter and --grep. On a terminal, or with --readable, dates,
-times and Debezium's decimals appear as such. -o json has that form in keyReadable and valueReadable.`
+times and Debezium's decimals appear as such. -o json has that form in keyReadable and valueReadable.
+
+On a terminal, text output decodes the keys and values that have a schema ID even without --decode.
+--decode=false prints their bytes, as a pipe or a file receives them.`
 
 // decodingFlags are the flags of gregor consume that decode and filter records.
 type decodingFlags struct {
@@ -40,8 +42,10 @@ type decodingFlags struct {
 	// An interrupt does not cancel ctx, because a record that failed for that reason would still be committed.
 	ctx                   context.Context
 	decoder               *decode.Decoder
+	builtIn               *schemas.Client // connects on first use
+	automatic             bool            // the output is a terminal, and no flag says whether to decode
 	keyTree, valueTree    typed.Builder
-	release               func() // closes the connection to the built-in registry; may be nil
+	release               func() // closes the connection to the built-in registry
 	notify                func(string)
 	unfiltered, undecoded int64  // records that failed
 	warned                bool   // the decoder's warning has been printed
@@ -53,7 +57,7 @@ func (f *decodingFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.expression, "filter", "", "print only records that satisfy this `expression`, such as 'value.total > 100'")
 	flags.StringVar(&f.pattern, "grep", "", "print only records whose key, value or header (as name=value) matches this regular `expression`")
 	flags.BoolVar(&f.readable, "readable", false, "decode, and print dates, times, decimals and union branches for people; the default with --decode on a terminal")
-	flags.BoolVar(&f.decode, "decode", false, "print keys and values in their decoded form")
+	flags.BoolVar(&f.decode, "decode", false, "print keys and values in their decoded form; on a terminal, the default for those with a schema ID")
 	flags.StringVar(&f.keyFormat, "key-format", "auto", "`format` of the keys; see --value-format")
 	flags.StringVar(&f.valueFormat, "value-format", "auto", "`format` of the values: json, text, bytes, a number such as int64, uuid, avro:NAME or protobuf:NAME")
 	flags.StringArrayVar(&f.schemas.Files, "schema", nil, "Avro or Protobuf schema `file`, descriptor set, or folder of them; can be repeated")
@@ -73,6 +77,7 @@ func (f *decodingFlags) open(cmd *cobra.Command, o *records.ConsumeOptions) erro
 	hasFormat := slices.ContainsFunc([]string{"key-format", "value-format", "schema", "schema-registry", "schema-context"}, changed)
 	if !changed("decode") {
 		f.decode = hasFormat || f.readable
+		f.automatic = !f.decode && isTerminal(cmd.OutOrStdout())
 	}
 	if !changed("readable") {
 		f.readable = isTerminal(cmd.OutOrStdout())
@@ -81,22 +86,21 @@ func (f *decodingFlags) open(cmd *cobra.Command, o *records.ConsumeOptions) erro
 	if err := checkRegistryFlags(cmd, f.schemas.RegistryURL); err != nil {
 		return err
 	}
+	f.builtIn, f.release = o.Brokers.Registry()
 	if f.decode || f.expression != "" || hasFormat && changed("grep") {
-		if err := f.openDecoder(changed, o.Brokers); err != nil {
+		if err := f.openDecoder(changed); err != nil {
 			return err
 		}
 	}
 	return f.openFilter(changed, o)
 }
 
-func (f *decodingFlags) openDecoder(changed func(string) bool, brokers admin.Brokers) error {
+func (f *decodingFlags) openDecoder(changed func(string) bool) error {
 	catalog, err := decode.Open(f.schemas)
 	if err != nil {
 		return err
 	}
-	var builtIn *schemas.Client
-	builtIn, f.release = brokers.Registry()
-	catalog = catalog.WithBuiltIn(builtIn)
+	catalog = catalog.WithBuiltIn(f.builtIn)
 	if len(f.schemas.Files) > 0 && !changed("key-format") && !changed("value-format") {
 		names := slices.DeleteFunc(catalog.Formats(), func(name string) bool { return !strings.Contains(name, ":") })
 		if len(names) != 1 {
@@ -163,16 +167,19 @@ func (f *decodingFlags) decodeRecord(r *kgo.Record) (key, value decode.Result) {
 	return key, value
 }
 
-// text returns an encoder that applies --decode before encode.
-func (f *decodingFlags) text(encode records.Encoder) records.Encoder {
+// text returns an encoder that applies --decode before the pattern.
+func (f *decodingFlags) text(pattern *records.Format) records.Encoder {
+	if f.automatic {
+		return f.terminalText(pattern)
+	}
 	if !f.decode {
-		return encode
+		return pattern.Append
 	}
 	return func(dst []byte, r *kgo.Record) []byte {
 		key, value := f.decodeRecord(r)
 		decoded := *r
 		decoded.Key, decoded.Value = f.printed(key, r.Key), f.printed(value, r.Value)
-		return encode(dst, &decoded)
+		return pattern.Append(dst, &decoded)
 	}
 }
 
@@ -190,7 +197,7 @@ func (f *decodingFlags) printed(r decode.Result, data []byte) []byte {
 // json returns the encoder for -o json.
 func (f *decodingFlags) json() records.Encoder {
 	if !f.decode {
-		return records.AppendJSON
+		return f.suggest("--decode", records.AppendJSON)
 	}
 	return func(dst []byte, r *kgo.Record) []byte {
 		key, value := f.decodeRecord(r)
@@ -200,9 +207,7 @@ func (f *decodingFlags) json() records.Encoder {
 
 // finish reports the numbers of failures, and adds those of the filter to the command's error.
 func (f *decodingFlags) finish(cmd *cobra.Command, err error) error {
-	if f.release != nil {
-		f.release()
-	}
+	f.release()
 	if f.undecoded > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "printed %s without decoding\n", human.Count(f.undecoded, "record"))
 	}

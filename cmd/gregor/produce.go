@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -43,15 +44,15 @@ With --json or --input-format json, each line describes a record, as "gregor con
 -o json or --json, or as the console downloads it in JSON lines. The field "value" is required, and "key",
 "headers" and "timestamp" are optional.
 The two flags differ only for data without "keyEncoding" or "valueEncoding": it is base64 with --json,
-and text or JSON with --input-format json.
+and text or JSON with --input-format json. --json warns about such data unless gregor printed the record.
 
 With --value-schema or --key-schema, each value or key is JSON and is sent as Avro, Protobuf or checked JSON,
 with its schema ID, as Confluent's serializers write it. The schema comes from the cluster's built-in registry
-or from --schema-registry.
+or from --schema-registry. Without these flags the data is sent unchanged, with a warning if it has no
+schema ID although the registry has the subject TOPIC-value or TOPIC-key.
 
 --timeout limits the wait for a broker and for each acknowledgement, not the whole run. Only the broker
 limits the size of a record, up to 128 MiB. -o prints how many records were sent; as text it prints nothing.`,
-		Args: cobra.MinimumNArgs(1),
 		Example: `  echo hello | gregor produce orders
   gregor produce orders --key-separator : --header source=cli --rate 100 <orders.txt
   gregor produce orders --key alice --tombstone
@@ -62,7 +63,12 @@ limits the size of a record, up to 128 MiB. -o prints how many records were sent
 	setExitPolicy(cmd, oneIfFailed, "0 if all records were acknowledged, 1 if a record was malformed, rejected or not acknowledged in time, 2 for misuse.")
 	addBrokerFlags(cmd, &o.Brokers)
 	limit := addTimeoutFlag(cmd, deliveryTimeout)
+	topics := addTopicFlag(cmd, "write to this `topic`; all arguments are then files")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(*topics) > 1 {
+			return usagef("--topic is given %d times, but the command writes to one topic", len(*topics))
+		}
+		args = slices.Concat(*topics, args)
 		o.Topic, o.KeepPartition, flags.files = args[0], flags.parser.KeepPartition, append(flags.files, args[1:]...)
 		o.Timeout = limit.limit
 		if limit.given {
@@ -170,6 +176,11 @@ func (f *produceFlags) prepare(cmd *cobra.Command) (err error) {
 
 func (f *produceFlags) readsNothing() bool { return f.parser.Tombstones && f.parser.Key != nil }
 
+// typesPlainValues reports whether the lines that a user types become values without a schema ID.
+func (f *produceFlags) typesPlainValues() bool {
+	return f.parser.Input == records.Lines && !f.parser.Tombstones && f.encoding.value.schema == ""
+}
+
 func produce(cmd *cobra.Command, o records.ProduceOptions, f *produceFlags) (*records.Produced, error) {
 	if len(f.files) == 0 && !f.readsNothing() {
 		f.files = []string{"-"}
@@ -181,7 +192,16 @@ func produce(cmd *cobra.Command, o records.ProduceOptions, f *produceFlags) (*re
 	status := startStreamStatus(cmd, "produced", typed)
 	defer status.Stop()
 	o.OnAck, o.Notify, f.parser.Notify = status.count, status.notice, status.notice
-	input := func(yield func(*kgo.Record, error) bool) {
+	subjects := newSubjectCheck(cmd.Context(), o.Topic, status.notice)
+	defer subjects.finish()
+	o.OnConnect = func(opts []kgo.Opt) { subjects.useRegistry(f.encoding.remote, opts) }
+	input := func(send func(*kgo.Record, error) bool) {
+		yield := func(r *kgo.Record, err error) bool {
+			if err == nil {
+				subjects.observe(r)
+			}
+			return send(r, err)
+		}
 		if f.readsNothing() {
 			r := &kgo.Record{Key: f.parser.Key, Headers: f.parser.Headers}
 			yield(r, f.encoding.key.encode(&r.Key))
@@ -189,6 +209,9 @@ func produce(cmd *cobra.Command, o records.ProduceOptions, f *produceFlags) (*re
 		}
 		if isTerminal(typed) {
 			status.notice("reading records from the terminal; Ctrl-D ends the input")
+			if f.typesPlainValues() {
+				subjects.start(decode.Value) // so that the warning comes before the first record
+			}
 		}
 		f.parser.Files(f.files, cmd.InOrStdin())(yield)
 	}

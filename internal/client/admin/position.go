@@ -12,11 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A Position identifies an offset in any partition: the beginning, the end, a fixed offset, a distance from the end, a
-// time, or the first offset on the leader's disk. The zero value is the beginning.
+// A Position identifies an offset in any partition: the beginning, the end, a fixed offset, a distance from either
+// end, a time, or the first offset on the leader's disk. The zero value is the beginning.
 type Position struct {
 	kind   positionKind
-	offset int64 // for atOffset the offset, for beforeEnd the distance
+	offset int64 // for atOffset the offset, for atBeginning and beforeEnd the distance
 	time   time.Time
 }
 
@@ -32,6 +32,9 @@ const (
 
 // End returns the position after the last record.
 func End() Position { return Position{kind: beforeEnd} }
+
+// AfterStart returns the position n offsets after the log start offset.
+func AfterStart(n int64) Position { return Position{kind: atBeginning, offset: n} }
 
 // ParsePosition reads "beginning" or "earliest", "end" or "latest", an offset ("42"), records before the end ("-10"),
 // a duration before now ("90m", "1d12h", "-2h"), or a time ("2026-11-30", "2026-11-30T08:00:00Z", "@1700000000000" in
@@ -108,7 +111,7 @@ func (p Position) IsLocalStart() bool { return p.kind == atLocalStart }
 func (p Position) NeedsEnd(earliest, at int64) bool {
 	switch p.kind {
 	case atBeginning:
-		return false
+		return p.offset > 0
 	case beforeEnd:
 		return true
 	case atOffset:
@@ -145,7 +148,7 @@ func (p Position) millis() int64 {
 func (p Position) Resolve(earliest, latest, at int64) int64 {
 	switch p.kind {
 	case atBeginning:
-		return earliest
+		return max(earliest, min(earliest+p.offset, latest))
 	case beforeEnd:
 		return max(earliest, latest-p.offset)
 	case atOffset:
@@ -172,7 +175,7 @@ func (p Position) unclamped(earliest, latest, at int64) int64 {
 func (p Position) ResetOffset() kgo.Offset {
 	switch p.kind {
 	case atBeginning:
-		return kgo.NewOffset().AtStart()
+		return kgo.NewOffset().AtStart().Relative(p.offset)
 	case beforeEnd:
 		return kgo.NewOffset().AtEnd().Relative(-p.offset)
 	case atOffset:

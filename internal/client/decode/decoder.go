@@ -154,7 +154,7 @@ func (d *Decoder) Decode(ctx context.Context, b *typed.Builder, r *kgo.Record, p
 	if result, ok := decodeInternalTopic(b, r, part); ok {
 		return result
 	}
-	if d.hasSchemaID(in) {
+	if d.usesRegistry(r, part) {
 		if result, exists := d.registry.tryDecode(ctx, b, in); exists {
 			return result
 		}
@@ -176,18 +176,13 @@ func (d *Decoder) Warning() string {
 	return *d.warning.Load()
 }
 
-func (d *Decoder) hasSchemaID(in input) bool {
-	if d == nil || d.registry == nil {
-		return false
-	}
-	_, _, framed := in.cutSchemaID()
-	return framed
+func (d *Decoder) usesRegistry(r *kgo.Record, part Part) bool {
+	return d != nil && d.registry != nil && HasSchemaID(r, part)
 }
 
 // Converts reports whether Decode may do more with a part than recognize it as JSON, text or bytes. It parses nothing, so
 // that a search for text can skip most records without decoding them.
 func (d *Decoder) Converts(r *kgo.Record, part Part) bool {
-	in := inputOf(r, part)
-	return d != nil && d.formats[part] != nil || d.hasSchemaID(in) || mayBeConnectEnvelope(in.data) ||
+	return d != nil && d.formats[part] != nil || d.usesRegistry(r, part) || mayBeConnectEnvelope(part.Of(r)) ||
 		strings.HasPrefix(r.Topic, "__") // as all internal topics do
 }

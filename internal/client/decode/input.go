@@ -42,3 +42,11 @@ func (in input) cutSchemaID() (id schema.Identifier, payload []byte, ok bool) {
 	id.ID, payload, ok = schema.CutID(in.data)
 	return id, payload, ok
 }
+
+// HasSchemaID reports whether a part is not null and names a schema, in its first bytes or in a header of the record.
+func HasSchemaID(r *kgo.Record, part Part) bool {
+	in := inputOf(r, part)
+	_, _, inHeader := schema.CutHeader(in.header)
+	_, _, inData := schema.CutID(in.data)
+	return in.data != nil && (inHeader || inData)
+}

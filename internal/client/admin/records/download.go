@@ -50,7 +50,7 @@ var decodedFields = []string{
 }
 
 // original returns the bytes of the key or the value, which may be shown in a decoded form.
-func (f fields) original(name string, form InputForm) ([]byte, error) {
+func (f fields) original(name string, form *unlabeled) ([]byte, error) {
 	encoding := string(bytes.Trim(f[name+"Encoding"], `"`))
 	if isNull(f[name+"Bytes"]) {
 		if encoding == encodingDecoded || encoding == encodingJSON && f[name+"Schema"] != nil {

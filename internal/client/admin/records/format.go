@@ -61,8 +61,10 @@ func ParseFormat(pattern string) (*Format, error) {
 	return f, nil
 }
 
-// HasDeliveryCount reports whether the pattern has %D.
-func (f *Format) HasDeliveryCount() bool { return slices.Contains(f.parts, formatPart{c: 'D'}) }
+// Has reports whether the pattern has a placeholder with one of the letters.
+func (f *Format) Has(letters string) bool {
+	return slices.ContainsFunc(f.parts, func(p formatPart) bool { return !p.literal && strings.IndexByte(letters, p.c) >= 0 })
+}
 
 // unescape returns the byte that a backslash followed by c stands for.
 func unescape(c byte) (byte, error) {

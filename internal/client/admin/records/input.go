@@ -43,7 +43,8 @@ type Parser struct {
 	// Encode, if set, replaces the key and the value of each record with their encoded form.
 	Encode func(*kgo.Record) error
 
-	order sourceOrder
+	order      sourceOrder
+	toldBase64 bool // Notify has received the warning about unlabeled base64
 }
 
 // ParseHeaders parses headers of the form name=value.

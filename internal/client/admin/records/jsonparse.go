@@ -99,20 +99,20 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 		return nil, fmt.Errorf("%w\n%s", err, recordShape)
 	case f["control"] != nil:
 		return nil, nil
-	case p.Input == JSON && f.fromBase64Form():
+	case p.Input == JSON && f.fromBase64Form() && (f.isString("key") || f.isString("value")):
 		return nil, errors.New(`the record has no "valueEncoding", like the base64 output of gregor consume --json: read it with --json`)
 	}
 	if p.Notify != nil && p.order.reversed(f) {
 		p.Notify("the offsets in the input decrease, so records are written in another order than they had; in the console, download them oldest first")
 	}
-	r := &kgo.Record{}
-	if r.Key, err = f.original("key", p.Input); err != nil {
+	r, form := &kgo.Record{}, &unlabeled{base64: p.Input == Base64JSON}
+	if r.Key, err = f.original("key", form); err != nil {
 		return nil, err
 	}
-	if r.Value, err = f.original("value", p.Input); err != nil {
+	if r.Value, err = f.original("value", form); err != nil {
 		return nil, err
 	}
-	if r.Headers, err = parseJSONHeaders(f["headers"], p.Input); err != nil {
+	if r.Headers, err = parseJSONHeaders(f["headers"], form); err != nil {
 		return nil, fmt.Errorf(`field "headers": %w`, err)
 	}
 	if r.Timestamp, err = parseTimestamp(f["timestamp"]); err != nil {
@@ -128,21 +128,34 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 		}
 		r.Partition = int32(n)
 	}
+	if form.example != nil && !f.fromBase64Form() && p.Notify != nil && !p.toldBase64 {
+		p.toldBase64 = true
+		p.Notify(fmt.Sprintf("warning: --json reads %s as base64, so the record gets the decoded bytes and not that text\n"+
+			`For text, use --input-format json. If base64 is intended, add "keyEncoding":"base64" or "valueEncoding":"base64"`, excerpt(form.example)))
+	}
 	return r, nil
+}
+
+// unlabeled says how to read a record's data that has no encoding field. Many words are valid base64, so the data
+// itself cannot show which is meant.
+type unlabeled struct {
+	base64  bool
+	example json.RawMessage // the last such string that was decoded from base64 and was not empty
 }
 
 func (f fields) hasEncoding() bool { return f["keyEncoding"] != nil || f["valueEncoding"] != nil }
 
-// fromBase64Form reports whether AppendBase64JSON wrote the record and reading it as text would change its data.
+func (f fields) isString(name string) bool { return bytes.HasPrefix(f[name], []byte(`"`)) }
+
+// fromBase64Form reports whether the record has the fields that AppendBase64JSON writes.
 func (f fields) fromBase64Form() bool {
-	isString := func(name string) bool { return bytes.HasPrefix(f[name], []byte(`"`)) }
-	return f["timestampType"] != nil && f["leaderEpoch"] != nil && !f.hasEncoding() && (isString("key") || isString("value"))
+	return f["timestampType"] != nil && f["leaderEpoch"] != nil && !f.hasEncoding()
 }
 
-// data decodes the key or the value. The input form decides what a missing encoding field means.
-func (f fields) data(name string, form InputForm) ([]byte, error) {
+// data decodes the key or the value.
+func (f fields) data(name string, form *unlabeled) ([]byte, error) {
 	value, encoding := f[name], encodingText
-	if form == Base64JSON {
+	if form.base64 {
 		encoding = encodingBase64
 	}
 	given := f[name+"Encoding"]
@@ -155,6 +168,8 @@ func (f fields) data(name string, form InputForm) ([]byte, error) {
 		return nil, fmt.Errorf("field %q: %w\nWith --json, keys and values are base64, even if they look like words. For text and JSON, use --input-format json", name, err)
 	case err != nil:
 		return nil, fmt.Errorf("field %q: %w", name, err)
+	case form.base64 && isNull(given) && len(data) > 0:
+		form.example = value
 	}
 	return data, nil
 }
@@ -209,7 +224,7 @@ func hasLoneSurrogate(s []byte) bool {
 }
 
 // parseJSONHeaders reads an array of headers, or an object that maps names to values.
-func parseJSONHeaders(value json.RawMessage, form InputForm) (headers []kgo.RecordHeader, _ error) {
+func parseJSONHeaders(value json.RawMessage, form *unlabeled) (headers []kgo.RecordHeader, _ error) {
 	if isNull(value) {
 		return nil, nil
 	}
@@ -238,13 +253,13 @@ func parseJSONHeaders(value json.RawMessage, form InputForm) (headers []kgo.Reco
 }
 
 // parseJSONHeader reads {"key":name,"value":value} or, in the base64 form, [name,value].
-func parseJSONHeader(item json.RawMessage, form InputForm) (h kgo.RecordHeader, err error) {
+func parseJSONHeader(item json.RawMessage, form *unlabeled) (h kgo.RecordHeader, err error) {
 	var f fields
 	var pair []json.RawMessage
 	switch {
 	case item[0] == '{':
 		f, err = parseFields(item, "key", "keyEncoding", "value", "valueEncoding")
-	case form == Base64JSON && json.Unmarshal(item, &pair) == nil && len(pair) == 2:
+	case form.base64 && json.Unmarshal(item, &pair) == nil && len(pair) == 2:
 		f = fields{"key": pair[0], "value": pair[1]}
 	default:
 		err = fmt.Errorf(`want {"key":NAME,"value":VALUE} or, with --json, [NAME,BASE64]; found %s`, excerpt(item))
@@ -252,10 +267,10 @@ func parseJSONHeader(item json.RawMessage, form InputForm) (h kgo.RecordHeader, 
 	if err != nil {
 		return h, err
 	}
-	if !bytes.HasPrefix(f["key"], []byte(`"`)) {
+	if !f.isString("key") {
 		return h, fmt.Errorf("the name of the header %s is not a string", excerpt(item))
 	}
-	name, err := f.data("key", JSON)
+	name, err := f.data("key", new(unlabeled))
 	if err != nil {
 		return h, err
 	}

@@ -39,6 +39,7 @@ type ProduceOptions struct {
 	BatchSize     int // 0 to follow the topic's max.message.bytes; a larger record is sent in a batch of its own
 	Rate          Rate
 	Timeout       time.Duration     // limits connecting, and the wait for each acknowledgement; 0 for no limit
+	OnConnect     func([]kgo.Opt)   // optional; called before the first record is read, with the options for another client of the cluster
 	OnAck         func(*kgo.Record) // optional; called on another goroutine for each acknowledged record, which it must not keep
 	Notify        func(string)      // optional; called on any goroutine with a line about a wait or a side effect
 }
@@ -71,6 +72,9 @@ func Produce(ctx context.Context, o ProduceOptions, records iter.Seq2[*kgo.Recor
 	batchLimit := kgo.ProducerBatchMaxBytesFn(func(string) int32 { return int32(max(s.batchSize, batchSizeMin)) })
 	if s.client, err = s.open(ctx, append(opts, batchLimit, kgo.MaxBufferedBytes(max(bufferedBytesMax, 2*o.BatchSize)))...); err != nil {
 		return nil, err
+	}
+	if o.OnConnect != nil {
+		o.OnConnect(s.client.Opts())
 	}
 	sending, stop := context.WithCancel(ctx)
 	defer stop()
