@@ -137,8 +137,8 @@ func (l *learnerStream) sendEntries(committed uint64) (err error) {
 	switch err := q.appendInParts(send, req, &resp); {
 	case err != nil:
 		return err
-	case resp.Term > req.Term: // the learner began an election while it was a voter, and ignores leaders of earlier terms
-		return errors.Join(ErrUnknownEpoch, q.transferLeadership())
+	case resp.Term > req.Term: // the learner reached that term while it was a voter, and ignores leaders of earlier terms
+		return errors.Join(ErrUnknownEpoch, q.advanceEpoch())
 	case resp.Success:
 		last, _ = lastEntryOf(req)
 		l.next = last + 1
@@ -150,6 +150,15 @@ func (l *learnerStream) sendEntries(committed uint64) (err error) {
 	default:
 		l.next = min(l.next-1, resp.LastLog+1)
 	}
+	return nil
+}
+
+// advanceEpoch has a leader elected in the next epoch. The only voter succeeds itself.
+func (q *Quorum) advanceEpoch() error {
+	if !q.log.IsOnlyVoter() {
+		return q.transferLeadership()
+	}
+	q.network.betweenRequests(func() { q.network.call(&raft.TimeoutNowRequest{RPCHeader: q.header()}) })
 	return nil
 }
 
