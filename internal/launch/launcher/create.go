@@ -64,22 +64,42 @@ func (c *cluster) create(ctx context.Context, r request) (err error) {
 }
 
 // sharedArguments returns the arguments of gregor serve that apply the user's settings.
-func sharedArguments(given settings) ([]string, error) {
-	reserved := []string{
-		"node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "metadata.log.dir", "listeners", "advertised.listeners",
-		"controller.listener.names", "controller.quorum.voters", "controller.quorum.bootstrap.servers", "gregor.http.listener", config.RegistryListenerKey,
+func sharedArguments(given settings) (args []string, _ error) {
+	all := settings{
+		"gregor.console.enable":                 "false", // nobody would see its link
+		"controller.quorum.election.timeout.ms": "100",   // the first election waits this long
 	}
-	args := []string{"--set", "gregor.console.enable=false"} // nobody would see its link
-	for _, key := range slices.Sorted(maps.Keys(given)) {
-		if slices.Contains(reserved, strings.TrimSpace(key)) {
-			return nil, fmt.Errorf("%s cannot be set, because the launcher chooses the IDs, roles, directories and addresses of the nodes", key)
+	maps.Copy(all, given)
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		if err := checkKey(strings.TrimSpace(key)); err != nil {
+			return nil, err
 		}
-		if strings.Contains(key, "=") {
-			return nil, fmt.Errorf("the key %q must not contain =", key)
-		}
-		args = append(args, "--set", key+"="+given[key])
+		args = append(args, "--set", key+"="+all[key])
 	}
 	return args, nil
+}
+
+// checkKey rejects the keys that the launcher sets itself, and probable mistakes. A node only warns of those, in a log that
+// nobody reads while the test passes.
+func checkKey(key string) error {
+	switch key {
+	case "node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "metadata.log.dir", "listeners", "advertised.listeners",
+		"controller.listener.names", "controller.quorum.voters", "controller.quorum.bootstrap.servers", "gregor.http.listener", config.RegistryListenerKey:
+		return fmt.Errorf("%s cannot be set, because the launcher chooses the IDs, roles, directories and addresses of the nodes", key)
+	}
+	if key == "" || strings.Contains(key, "=") {
+		return fmt.Errorf("%q is not a valid key", key)
+	}
+	if _, known := config.Lookup(config.ScopeBroker, key); known {
+		return nil
+	}
+	if k, ok := config.Lookup(config.ScopeTopic, key); ok && k.BrokerKey != "" {
+		return fmt.Errorf("%s is a topic config; put it in the configs of a topic, or set %s", key, k.BrokerKey)
+	}
+	if near, ok := config.Nearest(config.ScopeBroker, key); ok {
+		return fmt.Errorf("unknown setting %q; did you mean %s?", key, near)
+	}
+	return nil
 }
 
 // createTopics returns when all running nodes know the topics.
