@@ -110,6 +110,7 @@ func TestEphemeralDefaultsYieldToTheConfiguration(t *testing.T) {
 		t.Helper()
 		o := gregor.Options{ConfigFile: file, Logger: slog.New(slog.DiscardHandler)}
 		err := makeEphemeral(&o, "tmp", false)
+		addTestDefaults(&o, false)
 		got := launch.WrittenSettings(o)
 		if err != nil || o.Listen != listen || o.DataDir != filepath.Join("tmp", "data") || got["metadata.log.dir"] != "" || got["group.initial.rebalance.delay.ms"] != delay {
 			t.Errorf("got %+v, %v", o, err)
