@@ -95,7 +95,7 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 	addBrokerFlags(cmd, &o.Brokers)
 	flags.output, flags.timeout = addOutputFlags(cmd), addTimeoutFlag(cmd, defaultTimeout)
 	cmd.Flag("json").Usage = "print one JSON object per line, with keys, values and header values in base64"
-	flags.topics = addTopicFlag(cmd, "read this `topic`, like the argument TOPIC; can be repeated")
+	flags.topics = requireTopic(cmd, "read this `topic`, like the argument TOPIC; can be repeated")
 	addOffsetFlag(cmd, &flags.offset)
 	f := cmd.Flags()
 	f.BoolVarP(&flags.regex, "regex", "r", false, "treat each TOPIC as a regular expression that must match a whole topic name")
@@ -125,8 +125,8 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 	return cmd
 }
 
-// addTopicFlag makes a command require a topic, either as an argument or, as in kcat, with -t.
-func addTopicFlag(cmd *cobra.Command, usage string) *[]string {
+// requireTopic makes a command require a topic, either as an argument or, as in kcat, with -t.
+func requireTopic(cmd *cobra.Command, usage string) *[]string {
 	topics := cmd.Flags().StringArrayP("topic", "t", nil, usage)
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		return cobra.MinimumNArgs(1)(cmd, slices.Concat(*topics, args))

@@ -63,7 +63,7 @@ limits the size of a record, up to 128 MiB. -o prints how many records were sent
 	setExitPolicy(cmd, oneIfFailed, "0 if all records were acknowledged, 1 if a record was malformed, rejected or not acknowledged in time, 2 for misuse.")
 	addBrokerFlags(cmd, &o.Brokers)
 	limit := addTimeoutFlag(cmd, deliveryTimeout)
-	topics := addTopicFlag(cmd, "write to this `topic`; all arguments are then files")
+	topics := requireTopic(cmd, "write to this `topic`; all arguments are then files")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(*topics) > 1 {
 			return usagef("--topic is given %d times, but the command writes to one topic", len(*topics))
