@@ -71,6 +71,7 @@ func (r *release) writeWheel(wheel string, b binary) error {
 		r.sourceFile(info+"licenses/LICENSE", "LICENSE"),
 		generatedFile(info+"licenses/"+thirdPartyName, thirdPartyLicenses(r.modules, b)),
 		generatedFile(info+"METADATA", fmt.Appendf(nil, wheelMetadata, r.source.version.forPython())),
+		generatedFile(info+"entry_points.txt", []byte("[pytest11]\ngregor = gregor.pytest_plugin\n")),
 		generatedFile(info+"WHEEL", format))
 	record, err := wheelRecord(info+"RECORD", files)
 	if err != nil {

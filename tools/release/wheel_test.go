@@ -57,7 +57,8 @@ func TestWheel(t *testing.T) {
 			}
 		}
 		wantText("gregor/py.typed", "")
-		wantText("gregor/__init__.py", "gregor")
+		wantText("gregor/pytest_plugin.py", "def gregor(")
+		wantText(prefix+".dist-info/entry_points.txt", "gregor.pytest_plugin")
 		wantText(prefix+".dist-info/METADATA", "\nVersion: 1.0.0rc1\n")
 		wantText(prefix+".dist-info/licenses/LICENSE", "Apache License")
 		wantText(prefix+".dist-info/licenses/"+thirdPartyName, "Go standard library")
