@@ -61,7 +61,7 @@ func newClone(t *testing.T) string {
 	} {
 		write(t, filepath.Join(root, name), text)
 	}
-	for _, dir := range []string{"deploy/systemd", "deploy/helm", "deploy/monitoring"} {
+	for _, dir := range []string{"deploy/systemd", "deploy/helm", "deploy/monitoring", pythonModule} {
 		if err := os.CopyFS(filepath.Join(root, dir), os.DirFS("../../"+dir)); err != nil {
 			t.Fatal(err)
 		}

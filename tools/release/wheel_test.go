@@ -75,3 +75,17 @@ func TestWheel(t *testing.T) {
 		}
 	}
 }
+
+func TestWheelIsReproducible(t *testing.T) {
+	root := newClone(t)
+	var sums [2]string
+	for i := range sums {
+		if err := build(t, root, "-only", "wheel"); err != nil {
+			t.Fatal(err)
+		}
+		sums[i] = readTree(t, filepath.Join(root, "dist"))[checksumsName]
+	}
+	if sums[0] != sums[1] || !strings.HasSuffix(sums[0], wheelSuffix+"\n") {
+		t.Errorf("two builds have the checksums %q", sums)
+	}
+}
