@@ -42,6 +42,18 @@ func (s *shop) record(topic string, at time.Time) *kgo.Record {
 	return r
 }
 
+// deadLetter returns a record with headers like those of Spring Kafka, and a stack trace in its value.
+func deadLetter(topic string) *kgo.Record {
+	trace := "shop.ListenerException: Listener failed\n" + strings.Repeat("\tat shop.billing.listener.PaymentListener.onMessage(PaymentListener.java:42)\n", 50) +
+		"Caused by: java.lang.IllegalStateException: card declined\n\t... 50 more\n"
+	return &kgo.Record{Topic: topic, Value: fmt.Appendf(nil, `{"error":%q}`, trace), Headers: []kgo.RecordHeader{
+		{Key: "kafka_dlt-exception-stacktrace", Value: []byte(trace)},
+		{Key: "kafka_dlt-original-topic", Value: []byte("payments")},
+		{Key: "kafka_dlt-original-partition", Value: []byte{3: 1}},
+		{Key: "kafka_dlt-original-offset", Value: []byte{7: 79}},
+	}}
+}
+
 // hostileRecords returns records that a careless page would run, round or choke on.
 func hostileRecords(topic string) (records []*kgo.Record) {
 	for _, value := range []string{

@@ -45,7 +45,7 @@ func seedTopics(ctx context.Context, kafka *kgo.Client) error {
 	if err != nil {
 		return err
 	}
-	records := hostileRecords("hostile")
+	records := append(hostileRecords("hostile"), deadLetter("payments-dlt"))
 	for _, t := range []struct {
 		name       string
 		partitions int32
@@ -57,6 +57,7 @@ func seedTopics(ctx context.Context, kafka *kgo.Client) error {
 		{"customers", 2, 3000, map[string]string{"cleanup.policy": "compact"}},
 		{"page-views", 12, 20_000, map[string]string{"retention.ms": "2592000000"}},
 		{"orders.dead-letters", 1, 0, nil},
+		{"payments-dlt", 1, 0, nil},
 		{"hostile", 1, 0, map[string]string{"max.message.bytes": "16777216"}},
 	} {
 		o := admin.CreateOptions{Partitions: t.partitions, ReplicationFactor: int16(min(len(cluster.Nodes), 3)), Configs: t.configs}

@@ -33,7 +33,7 @@ const clickLabel = `(label) => {
 	control.click();
 }`
 
-// audit runs all rules of WCAG 2.2 A and AA and axe's best practices. Only tables and drawings may scroll sideways.
+// audit runs all rules of WCAG 2.2 A and AA and axe's best practices. No page may scroll sideways, nor a table on a phone.
 const audit = `async () => {
 	const tags = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
 	const { violations, passes } = await axe.run({ runOnly: tags, resultTypes: ["violations"], preload: false });
@@ -41,6 +41,9 @@ const audit = `async () => {
 	if (!passes.some((p) => p.id === "color-contrast")) found.push("axe has not checked the contrast");
 	const root = document.documentElement;
 	if (root.scrollWidth > root.clientWidth) found.push("the page is " + root.scrollWidth + " px wide");
+	for (const table of root.clientWidth < 400 ? document.querySelectorAll(".table") : []) {
+		if (table.scrollWidth > table.clientWidth) found.push("a table is " + table.scrollWidth + " px wide");
+	}
 	return found;
 }`
 

@@ -66,7 +66,7 @@ func (t *TopicSummary) Healthy() bool { return t.Unhealthy == 0 }
 // its requests does not depend on the number of topics. A broker that does not report its sizes, for example because the user
 // lacks Describe on the cluster, leaves them Unknown, and sizesErr says why.
 func (c *Client) SummarizeTopics(ctx context.Context, withInternal bool) (list []TopicSummary, sizesErr, err error) {
-	measured, sizesErr, _, err := c.MeasureTopics(ctx)
+	measured, sizesErr, _, err := c.measureTopics(ctx, false)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -85,11 +85,20 @@ type TopicMeasurement struct {
 	ID               string `json:"id"`
 	LargestPartition int64  `json:"largestPartition"` // in bytes; Unknown if Size is
 	EndOffsets       int64  `json:"endOffsets"`       // the sum of the high watermarks; Unknown if one of them is
+
+	// Offsets counts the offsets from the log start offsets to the high watermarks, or is Unknown. It is an upper bound of the
+	// number of records, because of compaction and transaction markers.
+	Offsets int64 `json:"offsets"`
 }
 
 // MeasureTopics is SummarizeTopics for all topics, with further figures. offsetsErr says why a leader did not report its
 // offsets.
 func (c *Client) MeasureTopics(ctx context.Context) (list []TopicMeasurement, sizesErr, offsetsErr, err error) {
+	return c.measureTopics(ctx, true)
+}
+
+// measureTopics leaves Offsets Unknown unless withStarts is set, which costs a further request to each leader.
+func (c *Client) measureTopics(ctx context.Context, withStarts bool) (list []TopicMeasurement, sizesErr, offsetsErr, err error) {
 	c, release, err := c.reachable(ctx)
 	if err != nil {
 		return nil, nil, nil, err
@@ -104,6 +113,12 @@ func (c *Client) MeasureTopics(ctx context.Context) (list []TopicMeasurement, si
 	var l dirListing
 	var sizing sync.WaitGroup
 	sizing.Go(func() { l, sizesErr = c.listDirs(limited, slices.Sorted(maps.Keys(brokersOf(m))), nil) })
+	var starts offsetTable
+	if withStarts {
+		sizing.Go(func() {
+			starts, offsetsErr = c.offsetsFromLeaders(limited, leaderTableOf(m.Topics), EarliestTimestamp, false)
+		})
+	}
 	reports := c.askLeaders(limited, m.Topics)
 	sizing.Wait()
 	replicas := make(map[string][]*Replica, len(m.Topics))
@@ -117,8 +132,22 @@ func (c *Client) MeasureTopics(ctx context.Context) (list []TopicMeasurement, si
 		list[i].TopicSummary, list[i].LargestPartition = summarize(t, replicas[*t.Topic])
 		list[i].ID = uuid.UUID(t.TopicID).String()
 		list[i].addReports(t, reports)
+		list[i].Offsets = countOffsets(t, starts, reports)
 	}
-	return list, sizesErr, reports.failures(), ctx.Err()
+	return list, sizesErr, cmp.Or(reports.failures(), offsetsErr), ctx.Err()
+}
+
+// countOffsets returns TopicMeasurement.Offsets. A leader that may have been replaced cannot give an upper bound.
+func countOffsets(t *kmsg.MetadataResponseTopic, starts offsetTable, reports serviceReports) (count int64) {
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		start, end := starts.at(*t.Topic, p.Partition), reports.end(*t.Topic, p)
+		if start < 0 || end < 0 || reports[p.Leader].doubt != "" {
+			return Unknown
+		}
+		count += max(end-start, 0)
+	}
+	return count
 }
 
 // addReports sets the counts of unhealthy partitions, and the sum of the high watermarks.

@@ -16,7 +16,7 @@ const hiddenConfig = "(hidden)"
 
 // configRows adds the fields configs and reset. The second lists the configs that are set on the resource itself.
 func (f *changeForm) configRows(kind admin.ConfigKind, configs []admin.Config) *changeForm {
-	f.row(&changeField{Name: "configs", Label: "Configs to set", Lines: 4, Hint: "One key=value per line. Other configs keep their values."})
+	f.row(&changeField{Name: "configs", Label: "Configs to set", Lines: 4, Hint: "One key=value per line. Times and sizes may have units, as in 7d or 10GiB. Other configs keep their values."})
 	reset := &changeField{Name: "reset", Label: "Configs to reset to their defaults", Multiple: true}
 	for _, c := range configs {
 		if c.Origin == admin.ConfigOrigin(kind) && c.From == "" {

@@ -26,7 +26,7 @@ func targetTopic(r *request, parameter string) (admin.TopicOutline, error) {
 }
 
 func topicResult(message, name string) changeResult {
-	return changeResult{fmt.Sprintf(message, name), urlOf("topic", "name", name), "Open the topic"}
+	return changeResult{fmt.Sprintf(message, name), topicURL(name), "Open the topic"}
 }
 
 func createTopicForm(*request, changeInput) (*changeForm, error) {
@@ -34,7 +34,7 @@ func createTopicForm(*request, changeInput) (*changeForm, error) {
 		row(&changeField{Name: "name", Label: "Name", Required: true, Hint: "Letters, digits, periods, underscores and hyphens."}).
 		row(&changeField{Name: "partitions", Label: "Partitions", Numeric: true, Placeholder: "Broker's default"},
 			&changeField{Name: "replicas", Label: "Replication factor", Numeric: true, Placeholder: "Broker's default"}).
-		row(&changeField{Name: "configs", Label: "Configs", Lines: 4, Hint: "One key=value per line, such as retention.ms=86400000."}), nil
+		row(&changeField{Name: "configs", Label: "Configs", Lines: 4, Hint: "One key=value per line, such as retention.ms=7d or retention.bytes=10GiB."}), nil
 }
 
 func planCreateTopic(r *request, in changeInput, _ any) (*changePlan, error) {

@@ -84,7 +84,7 @@ func planUndeleteTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 		apply: func(ctx context.Context) (changeResult, error) {
 			_, err := r.client.UndeleteTopic(ctx, t, name, false)
 			r.session.client.ForgetTopic(name)
-			return changeResult{"Undeleted topic " + name + ".", urlOf("topic", "name", name), "Open the topic"}, err
+			return changeResult{"Undeleted topic " + name + ".", topicURL(name), "Open the topic"}, err
 		},
 	}, nil
 }

@@ -133,6 +133,11 @@ func (f *messageForm) choice(name, value, standard, other string) bool {
 // Filtered reports whether the form has a substring or an expression.
 func (f *messageForm) Filtered() bool { return f.Substring != "" || f.Filter != "" }
 
+// HasOptions reports whether an input other than the substring and the expression is set.
+func (f *messageForm) HasOptions() bool {
+	return f.Partition+f.From+f.To+f.Columns != "" || f.query.Oldest || f.query.ReadCommitted || f.formatPairs() != nil
+}
+
 // url returns the URL of a page for the same records, with further pairs of name and value.
 func (f *messageForm) url(path string, more ...any) string {
 	pairs := []any{"topic", f.Topic}

@@ -4,24 +4,27 @@ import (
 	"bytes"
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/client/filter"
 	"github.com/gregor-kafka/gregor/internal/client/search"
 )
 
+const recordTimeLayout = "2006-01-02 15:04:05.000"
+
 // recordLimits say how much of a record a page shows. They keep a page small, whatever the records hold.
 type recordLimits struct {
-	key, value  valueLimits
-	headers     int
-	headerBytes int // of each name and each value
+	key, value valueLimits
+	headers    int
+	headerLine int // bytes of a name, or of a value that is shown on one line
+	shared     int // bytes for the value and the longer headers together; with 0, each header has one line
 }
 
 var (
-	rowLimits       = recordLimits{valueLimits{60, 400, 40, 64}, valueLimits{200, 2000, 240, 192}, 8, 100}
-	permalinkLimits = recordLimits{valueLimits{0, 16 << 10, 1000, 4 << 10}, valueLimits{0, 128 << 10, 12000, 16 << 10}, 200, 1000}
+	rowLimits       = recordLimits{valueLimits{60, 400, 40, 64}, valueLimits{200, 2000, 240, 192}, 20, 100, 0}
+	permalinkLimits = recordLimits{valueLimits{0, 16 << 10, 1000, 4 << 10}, valueLimits{0, 128 << 10, 12000, 16 << 10}, 200, 200, 144 << 10}
 )
 
 // A shownRecord is a record, prepared for a template. It does not refer to the record's memory.
@@ -35,30 +38,33 @@ type shownRecord struct {
 	Cells       []shownCell
 	Headers     []shownHeader
 	MoreHeaders int
-}
-
-type shownHeader struct {
-	Name, Value string
-	Kind        string // "null", "empty" or "bytes"; "" for text
+	Cause       string // see failureCause
 }
 
 func (f *messageForm) show(ctx context.Context, r *kgo.Record, limits recordLimits) *shownRecord {
 	key, value := f.decoder.Record(ctx, r)
 	s := &shownRecord{
 		Partition: r.Partition, Offset: r.Offset, Time: unknown, URL: f.recordURL(r.Partition, r.Offset), Size: len(r.Key) + len(r.Value),
-		Key: showValue(key, r.Key, limits.key), Value: showValue(value, r.Value, limits.value),
+		Key: showValue(key, r.Key, limits.key), Cause: previewText(failureCause(r.Headers), 4*limits.headerLine),
 		Cells: f.showCells(r, key, value), MoreHeaders: max(0, len(r.Headers)-limits.headers),
 	}
 	if r.Timestamp.UnixMilli() != -1 { // Kafka's value for no timestamp
-		s.Time = r.Timestamp.UTC().Format("2006-01-02 15:04:05.000")
+		s.Time = r.Timestamp.UTC().Format(recordTimeLayout)
 	}
-	for i, h := range r.Headers {
+	for _, h := range r.Headers {
 		s.Size += len(h.Key) + len(h.Value)
-		if i < limits.headers {
-			s.Headers = append(s.Headers, showHeader(h, limits.headerBytes))
-		}
 	}
+	used := s.addHeaders(r, limits)
+	if used > 0 {
+		limits.value.text = min(limits.value.text, limits.shared-used)
+	}
+	s.Value = showValue(value, r.Value, limits.value)
 	return s
+}
+
+// Cut reports whether a part of the record is left out.
+func (s *shownRecord) Cut() bool {
+	return s.Key.Cut || s.Value.Cut || s.MoreHeaders > 0 || slices.ContainsFunc(s.Headers, func(h shownHeader) bool { return h.Cut })
 }
 
 func (f *messageForm) showRows(ctx context.Context, list []*kgo.Record) (rows []*shownRecord) {
@@ -66,21 +72,6 @@ func (f *messageForm) showRows(ctx context.Context, list []*kgo.Record) (rows []
 		rows = append(rows, f.show(ctx, r, rowLimits))
 	}
 	return rows
-}
-
-func showHeader(h kgo.RecordHeader, limit int) shownHeader {
-	s := shownHeader{Name: previewText([]byte(h.Key), limit)}
-	switch {
-	case h.Value == nil:
-		s.Kind = "null"
-	case len(h.Value) == 0:
-		s.Kind = "empty"
-	case filter.HeaderIsBinary(h.Value):
-		s.Kind, s.Value = "bytes", previewHex(h.Value, limit)
-	default:
-		s.Value = previewText(h.Value, limit)
-	}
-	return s
 }
 
 // appendJSON appends a record as the line that `gregor consume --decode -o json` prints.

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"time"
@@ -22,7 +23,7 @@ var searchBudget = search.Budget{Bytes: 4 << 30, Time: 30 * time.Second}
 
 func messageRoutes() []route {
 	return []route{
-		{path: "messages", section: "topics", get: messagesPage, long: true},
+		{path: "messages", section: "topics", get: messagesOrPartitionsPage, long: true},
 		{path: "tail", section: "topics", get: tailPage, long: true},
 		{path: "download", section: "topics", get: downloadMessages, long: true},
 		{path: "record", section: "topics", get: recordPage},
@@ -40,6 +41,25 @@ type messagesView struct {
 	Start      string // the URL of the first page, on later ones
 	Events     string // the URL of the stream that continues the search
 	JSONL, CSV string
+}
+
+// messagesOrPartitionsPage shows the partitions to a user who may not read the records, because links to a
+// topic lead here. The response keeps the status of the rejection.
+func messagesOrPartitionsPage(r *request) (*page, error) {
+	p, rejection := messagesPage(r)
+	if r.format != "" || statusOf(rejection) != http.StatusForbidden {
+		return p, rejection
+	}
+	var cancel context.CancelFunc
+	r.ctx, cancel = context.WithTimeout(r.ctx, pageTimeout)
+	defer cancel()
+	p, err := r.partitionsPage(r.param("topic"))
+	if err != nil {
+		return nil, rejection
+	}
+	p.status = http.StatusForbidden
+	p.note("The records need the permission Read on the topic", rejection)
+	return p, nil
 }
 
 // messagesPage lists the records that a search finds. Without a filter, that is every record.
@@ -67,6 +87,7 @@ func messagesPage(r *request) (*page, error) {
 	if r.format == formatEvents {
 		return nil, r.streamSearch(f, limit)
 	}
+	f.query.SkipOffline = r.format == "" && !f.Filtered() && r.param("cursor") == "" // Continue waits for them
 	if v.State, err = r.newSearch(f, r.param("cursor")); err != nil {
 		return nil, err
 	}

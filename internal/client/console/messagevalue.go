@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/typed"
@@ -17,7 +18,7 @@ const maxIndentedDepth = 12
 type valueLimits struct {
 	preview int // bytes
 	text    int // bytes of text, or of JSON with its indentation
-	pieces  int // of JSON, because each one costs markup
+	pieces  int // of JSON that are colored, because each one costs markup
 	hex     int // bytes of binary data
 }
 
@@ -29,7 +30,7 @@ type shownValue struct {
 	Size           int    // before decoding
 	Pieces         []valuePiece
 	Hex            bool // the pieces are a hex dump
-	Cut            bool // the pieces are only the beginning
+	Cut            bool // the pieces leave out a part
 }
 
 // A valuePiece is text of one color.
@@ -49,9 +50,21 @@ func showValue(r decode.Result, raw []byte, limits valueLimits) shownValue {
 		s.Pieces = []valuePiece{{Text: hexDump(data[:min(len(data), limits.hex)])}}
 	default:
 		s.Preview, s.Cut = previewText(data, limits.preview), len(data) > limits.text
-		s.Pieces = []valuePiece{{Text: human.PrintableLines(shorten(limits.text, string(data)))}} // html/template would replace NUL
+		s.Pieces = []valuePiece{{Text: human.PrintableLines(shortenMiddle(limits.text, data))}} // html/template would replace NUL
 	}
 	return s
+}
+
+// shortenMiddle keeps about limit bytes of the beginning and the end of text, because a stack trace ends with its cause.
+func shortenMiddle(limit int, text []byte) string {
+	if len(text) <= limit {
+		return string(text)
+	}
+	end := text[len(text)-limit/2:]
+	for len(end) > 0 && !utf8.RuneStart(end[0]) {
+		end = end[1:]
+	}
+	return shorten(limit/2, string(text[:limit/2+1])) + string(end)
 }
 
 // previewText returns the beginning of text as one line.
@@ -102,8 +115,8 @@ func indentJSON(data []byte, limits valueLimits) (pieces []valuePiece, cut bool)
 		}
 	}
 	token, rest := nextJSONToken(data)
-	for previous := byte(0); len(token) > 0 && !cut; {
-		if size >= limits.text || len(pieces) >= limits.pieces {
+	for previous := byte(0); len(token) > 0; {
+		if size >= limits.text {
 			write("…")
 			cut = true
 			break
@@ -127,15 +140,36 @@ func indentJSON(data []byte, limits valueLimits) (pieces []valuePiece, cut bool)
 		case ':':
 			write(": ")
 		default:
-			room := max(limits.text-size, 32) // a 64-bit number is never cut
-			flush()
-			pieces = append(pieces, valuePiece{jsonTokenClass(token, next), shorten(room, string(token[:min(len(token), room+1)]))})
-			size, cut = size+len(token), len(token) > room
+			room := limits.text - size
+			room = max(room-min(room/8, len(rest))*4, 32) // the later fields keep up to half, and a 64-bit number is never cut
+			text, class := shortenMiddle(room, token), jsonTokenClass(token, next)
+			for text != "" && len(pieces) < limits.pieces {
+				flush()
+				piece := firstJSONLine(text, class)
+				pieces, size, text = append(pieces, piece), size+len(piece.Text), text[len(piece.Text):]
+			}
+			write(text)
+			cut = cut || len(token) > room
 		}
 		previous, token, rest = c, next, after
 	}
 	flush()
 	return pieces, cut
+}
+
+// firstJSONLine returns a token up to its first escaped line feed. The style sheet breaks the line there, so that a stack
+// trace is readable and a copy of the text is still JSON.
+func firstJSONLine(token, class string) valuePiece {
+	for i := 0; i+3 < len(token); i++ {
+		if token[i] != '\\' {
+			continue
+		}
+		i++
+		if token[i] == 'n' {
+			return valuePiece{class + " j-break", token[:i+1]}
+		}
+	}
+	return valuePiece{class, token}
 }
 
 // jsonTokenClass returns the CSS class of a string, a number, true, false or null.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,11 +25,13 @@ type recordView struct {
 	Record           *shownRecord
 	Raw              *kgo.Record
 	KeyURL, ValueURL string // of the downloads
+	Original         *link  // of a dead letter
 	Missing          string // why there is no Record
 }
 
 // recordPage shows the record at an offset. With go=previous or go=next it redirects to the nearest other record,
-// because compaction and transaction markers leave offsets without one. With raw=key or raw=value it sends those bytes.
+// because compaction and transaction markers leave offsets without one. With raw=key, raw=value or raw=header-N it
+// sends those bytes.
 func recordPage(r *request) (*page, error) {
 	id, err := r.partition()
 	if err != nil {
@@ -50,7 +53,7 @@ func recordPage(r *request) (*page, error) {
 	v := &recordView{Form: f, Partition: id.Partition, Offset: offset,
 		Previous: f.recordURL(id.Partition, offset, "go", "previous"), Next: f.recordURL(id.Partition, offset, "go", "next")}
 	p := &page{template: "record", Title: fmt.Sprintf("%s@%d", id, offset), View: v,
-		Parents: append(topicParents(id.Topic), link{Label: "Messages", URL: urlOf("messages", append([]any{"topic", id.Topic}, f.formatPairs()...)...)})}
+		Parents: append(topicParents(id.Topic)[:1], link{Label: id.Topic, URL: urlOf("messages", append([]any{"topic", id.Topic}, f.formatPairs()...)...)})}
 	if direction := r.param("go"); direction != "" {
 		switch other, found, err := r.adjacentRecord(id, offset, direction); {
 		case err != nil:
@@ -76,6 +79,7 @@ func recordPage(r *request) (*page, error) {
 		return nil, nil
 	}
 	v.Record, v.Raw, p.Data = f.show(r.ctx, record, permalinkLimits), record, record
+	v.Original = originalRecord(record.Headers)
 	v.KeyURL, v.ValueURL = f.recordURL(id.Partition, offset, "raw", "key"), f.recordURL(id.Partition, offset, "raw", "value")
 	return p, nil
 }
@@ -104,12 +108,16 @@ func (r *request) adjacentRecord(id topic.Partition, offset int64, direction str
 	return 0, false, nil
 }
 
-// sendRaw sends the key or the value unchanged, as a file that a browser does not interpret.
+// sendRaw sends the key, the value or a header unchanged, as a file that a browser does not interpret.
 func (r *request) sendRaw(record *kgo.Record, part string) error {
 	data, ok := map[string][]byte{"key": record.Key, "value": record.Value}[part]
+	number, isHeader := strings.CutPrefix(part, "header-")
+	if i, err := strconv.ParseUint(number, 10, 31); isHeader && err == nil && int(i) < len(record.Headers) {
+		data, ok = record.Headers[i].Value, true
+	}
 	switch {
 	case !ok:
-		return errorf(http.StatusBadRequest, "invalid raw %q: want key or value", part)
+		return errorf(http.StatusBadRequest, "invalid raw %q: want key or value, or header-N with N below %d", part, len(record.Headers))
 	case data == nil:
 		return errorf(http.StatusNotFound, "the %s of this record is null", part)
 	}

@@ -63,11 +63,14 @@ func navigation(section string) [][]link {
 	return groups
 }
 
+// topicURL returns the page on which a topic opens.
+func topicURL(topic string) string { return urlOf("messages", "topic", topic) }
+
 // topicTabs returns the tabs of a topic's pages. current is the path of one of them.
 func topicTabs(topic, current string) []link {
 	return markCurrent([]link{
+		{Label: "Messages", URL: topicURL(topic)},
 		{Label: "Partitions", URL: urlOf("topic", "name", topic)},
-		{Label: "Messages", URL: urlOf("messages", "topic", topic)},
 		{Label: "Live tail", URL: urlOf("tail", "topic", topic)},
 		{Label: "Configs", URL: urlOf("topic-configs", "name", topic)},
 		{Label: "Schemas", URL: urlOf("topic-schemas", "name", topic)},
@@ -76,7 +79,7 @@ func topicTabs(topic, current string) []link {
 
 // topicParents returns the trail of a page below a topic.
 func topicParents(topic string) []link {
-	return []link{{Label: "Topics", URL: "topics"}, {Label: topic, URL: urlOf("topic", "name", topic)}}
+	return []link{{Label: "Topics", URL: "topics"}, {Label: topic, URL: topicURL(topic)}}
 }
 
 func markCurrent(links []link, current string) []link {

@@ -122,7 +122,7 @@ func TestViewsWithoutPermissions(t *testing.T) {
 		f.page("transactions").shows("holds the last stable offset coordinator unknown", "Hanging unknown", "cannot tell whether transactions hang").hides("hidden-id", "abort")
 
 		f.viewsAddACL(acl.Allow, "ANONYMOUS", "ClusterAction", "cluster")
-		f.page("topics").shows("Some sizes are unknown", "listed 1 1 – –").hides("secret")
+		f.page("topics").shows("Some sizes are unknown", "listed ≤ 10 1 1 – –").hides("secret")
 		f.get("acls").hasStatus(http.StatusForbidden)
 	})
 }

@@ -66,6 +66,11 @@ func topicPage(r *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
+	return r.partitionsPage(name)
+}
+
+// partitionsPage shows the partitions of a topic, and the groups that read it.
+func (r *request) partitionsPage(name string) (*page, error) {
 	topics, err := r.client.DescribeTopicsWith(r.ctx, admin.DescribeOptions{Mirrors: true}, name)
 	if len(topics) == 0 {
 		return nil, cmp.Or(err, errorf(http.StatusNotFound, "topic %q does not exist", name))

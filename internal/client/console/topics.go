@@ -96,7 +96,7 @@ func topicsPage(r *request) (*page, error) {
 	}
 	s.announce(r)
 	p.note("Some sizes are unknown", s.value.sizesErr)
-	p.note("Some rates are unknown", s.value.offsetsErr)
+	p.note("Some record counts and rates are unknown", s.value.offsetsErr)
 	l, err := topicListing().apply(r, s.value.rows)
 	if err != nil {
 		return nil, err
@@ -135,6 +135,7 @@ func topicListing() listing[topicRow] {
 	return listing[row]{noun: "topics", text: name,
 		columns: []column[row]{
 			textColumn("name", "Topic", name),
+			numberColumn("records", "Records", func(t *row) int64 { return t.Offsets }),
 			numberColumn("partitions", "Partitions", func(t *row) int { return t.Partitions }),
 			numberColumn("replicas", "Replicas", func(t *row) int { return t.ReplicationFactor }),
 			numberColumn("size", "Size", func(t *row) int64 { return t.Size }),

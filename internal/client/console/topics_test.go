@@ -65,7 +65,7 @@ func TestTopicsPage(t *testing.T) {
 		f.json("topics", &twin)
 		f.viewsEqual(twin, summaries)
 		size := human.Bytes(summaries[1].Size)
-		f.page("topics").shows("Topics 3 Partitions 7", "audit 1 1 0 B 0 B – – ok", fmt.Sprintf("orders 4 1 %s %[1]s – 4.0× ok", size), "1.0×",
+		f.page("topics").shows("Topics 3 Partitions 7", "audit 0 1 1 0 B 0 B – – ok", fmt.Sprintf("orders ≤ 500 4 1 %s %[1]s – 4.0× ok", size), "1.0×",
 			"Loaded 0s ago", "needs a second measurement").hides("__consumer_offsets")
 		f.page("topics?show=all").shows("__consumer_offsets internal")
 		f.page("topics?show=unhealthy").shows("No topics.")
@@ -161,7 +161,7 @@ func TestViewsWithABrokerDown(t *testing.T) {
 				"a classic Empty single 0 ≥ 12 not counted: 1 partition whose end offset is unavailable ≥ 1h")
 			f.page("group?id="+survivor.Group).shows("Lag ≥ 12", "4 – – – unavailable", "does not count 1 partition whose end offset is unavailable")
 			f.page("topic?name=single").shows("Some offsets are unknown", "Size – Offsets –", "0 10 10")
-			f.page("topics").shows("single 3 1 – – – –")
+			f.page("topics").shows("single – 3 1 – – – –")
 			f.page("transactions")
 		}
 		check()

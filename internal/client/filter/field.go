@@ -92,6 +92,8 @@ func (f Field) Text(r *kgo.Record, key, value decode.Result) (text []byte, found
 		return nil, false, e.err
 	case v.isField():
 		return v.field.AppendText(nil), true, nil
+	case v.binary:
+		return strconv.AppendInt(nil, v.integer, 10), true, nil
 	case v.kind == null:
 		return []byte("null"), true, nil
 	default:

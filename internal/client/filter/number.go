@@ -35,6 +35,9 @@ func (e *evaluation) exactValue(r *big.Rat) value {
 
 // parsed returns a number whose integer or exact field is set. v must be a value that numeric accepts.
 func (e *evaluation) parsed(v value) value {
+	if v.binary {
+		return integerValue(v.integer)
+	}
 	if v.data == nil {
 		return v
 	}
@@ -63,7 +66,7 @@ func (e *evaluation) parsed(v value) value {
 // numeric reports whether v is a number, or a string that holds one. Headers are always strings, and many producers
 // write 64-bit integers as strings.
 func (e *evaluation) numeric(v value) bool {
-	return v.kind == number || v.kind == text && e.work(len(v.data)) && typed.IsNumber(bytes.TrimSpace(v.data))
+	return v.kind == number || v.binary || v.kind == text && e.work(len(v.data)) && typed.IsNumber(bytes.TrimSpace(v.data))
 }
 
 // numberOf returns v as a parsed number, or fails.

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -77,8 +78,12 @@ func (s *search) in(e *evaluation) (found bool, failure error) {
 	return false, failure
 }
 
-// inHeader searches "name=value". A substring is also found in the forms of the value, which may be JSON.
+// inHeader searches "name=value". A substring is also found in the forms of the value, which may be JSON or a number.
 func (s *search) inHeader(e *evaluation, h kgo.RecordHeader) bool {
+	n, isNumber := HeaderNumber(h)
+	if isNumber && s.escapes && s.match(strconv.AppendInt([]byte(h.Key+"="), n, 10), false) {
+		return true
+	}
 	e.buffer = append(append(append(e.buffer[:0], h.Key...), '='), h.Value...)
 	switch {
 	case s.match(e.buffer, false):
@@ -89,9 +94,6 @@ func (s *search) inHeader(e *evaluation, h kgo.RecordHeader) bool {
 	result := (*decode.Decoder)(nil).Decode(e.ctx, &e.trees[len(e.parts)], &kgo.Record{Value: h.Value}, decode.Value)
 	return s.inEscaped(e.buffer) || s.inHex(e, h.Value) && HeaderIsBinary(h.Value) || result.Structured() && s.inForms(e, &result)
 }
-
-// HeaderIsBinary reports whether the console shows the value of a header in hexadecimal.
-func HeaderIsBinary(data []byte) bool { return !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0 }
 
 func (s *search) inForms(e *evaluation, r *decode.Result) bool {
 	switch {

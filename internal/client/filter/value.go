@@ -28,6 +28,7 @@ const (
 type value struct {
 	kind    kind
 	isJSON  bool          // a string is the text of an array or an object
+	binary  bool          // a string is the binary form of integer; see HeaderNumber
 	time    typed.Kind    // which time a number is, if unit is set
 	unit    time.Duration // that a time counts
 	data    []byte        // a string's content, or the digits of a number that is not parsed yet
@@ -139,19 +140,12 @@ func (e *evaluation) eachMember(v value, visit func(name []byte, member value)) 
 	case headers:
 		for _, h := range e.record.Headers {
 			if e.work(stepCost) && e.allocate(len(h.Key)) {
-				visit([]byte(h.Key), headerValue(h.Value))
+				visit([]byte(h.Key), headerValue(h))
 			}
 		}
 	default:
 		e.failf("want an object, not %v", v)
 	}
-}
-
-func headerValue(data []byte) value {
-	if data == nil {
-		return value{kind: null}
-	}
-	return textValue(data)
 }
 
 // member returns a member of an object or an element of an array, or a missing value. The last of several members with
@@ -171,7 +165,7 @@ func (e *evaluation) member(v, property value) value {
 	case v.kind == headers && e.work(len(e.record.Headers)*(1+len(name))):
 		for _, h := range slices.Backward(e.record.Headers) {
 			if h.Key == string(name) {
-				return headerValue(h.Value)
+				return headerValue(h)
 			}
 		}
 	case v.field.Stored().Kind() == typed.Object && e.work(v.field.Count()*(2+len(name)/8)):

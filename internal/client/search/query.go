@@ -47,6 +47,10 @@ type Query struct {
 	// AssumeOrdered ends each partition at its first record whose timestamp is not before To.
 	AssumeOrdered bool
 
+	// SkipOffline makes a partition unavailable as soon as it has no reachable leader, instead of waiting for an election.
+	// It may differ between the calls of a search.
+	SkipOffline bool
+
 	Oldest        bool // oldest first instead of newest first
 	ReadCommitted bool
 	Filter        *filter.Filter

@@ -226,7 +226,7 @@ func (r *reader) request(ctx context.Context, p *partition, request kmsg.Request
 	stale := r.stale || !slow || r.follow // a search does not return to an unavailable partition
 	for _, other := range r.parts {
 		if other.leader == p.leader && !other.finished() {
-			if slow {
+			if slow || r.q.SkipOffline && other.attempts > 0 { // the second attempt had new metadata
 				other.attempts = attemptsMax
 			}
 			r.retry(other, err)

@@ -1,4 +1,4 @@
-// The console's pages are complete without this module. It adds live updates and the theme switch.
+// The console's pages are complete without this module. It adds live updates, the theme switch and tables for phones.
 
 /** @typedef {{ageMs?: number, stale?: string}} Freshness */
 /** @typedef {{target: string, mode?: "prepend" | "append", keep?: number, html: string, freshness?: Freshness}} Patch */
@@ -23,7 +23,25 @@ function apply(patch) {
     }
     return;
   }
+  labelCells(parsed.content);
   update(target, parsed.content);
+}
+
+/**
+ * Gives each cell the name of its column, which the style sheet shows on a narrow screen.
+ * @param {ParentNode} root
+ */
+function labelCells(root) {
+  for (const table of root.querySelectorAll("table")) {
+    const names = [...table.querySelectorAll("thead th")].map((th) => th.textContent ?? "");
+    for (const row of table.tBodies[0].rows) {
+      let column = 0;
+      for (const cell of row.cells) {
+        if (cell.colSpan === 1 && !cell.textContent?.startsWith(`${names[column]} `)) cell.dataset.label = names[column];
+        column += cell.colSpan;
+      }
+    }
+  }
 }
 
 /** Reports whether the reader has selected text that an update would replace. */
@@ -288,5 +306,6 @@ function switchTheme(button) {
  */
 const all = (selector) => document.querySelectorAll(selector);
 
+labelCells(document);
 all("[data-events]").forEach((button) => new Stream(button).start());
 all("[data-theme-switch]").forEach(switchTheme);
