@@ -60,6 +60,9 @@ func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
 	if b.listeners, err = hostenv.Listen(ctx, b.env.Network, c, false); err != nil {
 		return err
 	}
+	for _, l := range b.listeners {
+		hostenv.WarnOfSharedPort(b.logger, l.Socket)
+	}
 	b.started.OnStop("listeners", func(context.Context) error {
 		hostenv.CloseAll(b.listeners) // already closed if the server was started
 		return nil

@@ -11,11 +11,15 @@ import (
 // Winsock's error numbers. Package syscall defines only some of them, and only for Windows.
 const (
 	netnameDeleted  syscall.Errno = 64 // a reset, as reported for overlapped I/O
+	wsaeaddrinuse   syscall.Errno = 10048
 	wsaeconnaborted syscall.Errno = 10053
 	wsaeconnreset   syscall.Errno = 10054
 	wsaeshutdown    syscall.Errno = 10058
 	wsaeconnrefused syscall.Errno = 10061
 )
+
+// InUse reports whether an address could not be bound because another socket has it.
+func InUse(err error) bool { return is(err, syscall.EADDRINUSE, wsaeaddrinuse) }
 
 // Refused reports whether a connection attempt failed because nothing listens at the address.
 func Refused(err error) bool { return is(err, syscall.ECONNREFUSED, wsaeconnrefused) }

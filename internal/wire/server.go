@@ -200,7 +200,7 @@ func (s *Server) newConn(name string, nc net.Conn) *Conn {
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.in.share.pool, c.in.share.conn = &s.requests, c
 	c.out.flush, c.out.share = c.flushHead, &share{pool: &s.responses, conn: c}
-	if tcp, ok := nc.(*net.TCPConn); ok {
+	if tcp := socketOf(nc); tcp != nil {
 		c.raw = rawConn(tcp)
 		if s.cfg.SendBufferBytes > 0 {
 			tcp.SetWriteBuffer(s.cfg.SendBufferBytes)
@@ -213,6 +213,28 @@ func (s *Server) newConn(name string, nc net.Conn) *Conn {
 	c.initWriter()
 	c.touch()
 	return c
+}
+
+// An AliasedConn is a TCP connection that reports other addresses than its own. Unlike other wrappers, it keeps the
+// server's direct use of the socket.
+type AliasedConn struct {
+	*net.TCPConn
+	Local, Remote net.Addr
+}
+
+// LocalAddr implements net.Conn.
+func (c *AliasedConn) LocalAddr() net.Addr { return c.Local }
+
+// RemoteAddr implements net.Conn.
+func (c *AliasedConn) RemoteAddr() net.Addr { return c.Remote }
+
+// socketOf returns the socket of a connection, or nil if the server must use the methods of net.Conn.
+func socketOf(nc net.Conn) *net.TCPConn {
+	if aliased, ok := nc.(*AliasedConn); ok {
+		return aliased.TCPConn
+	}
+	tcp, _ := nc.(*net.TCPConn)
+	return tcp
 }
 
 func addrOf(nc net.Conn) netip.Addr {

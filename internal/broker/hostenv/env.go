@@ -132,7 +132,7 @@ func hostFile(path string) ([]byte, error) {
 
 func hostJava() *jaas.Runtime { return jaas.NewRuntime(os.Getenv(jaas.OptionsVariable)) }
 
-// DefaultNetwork returns the Network that an Env has by default.
+// DefaultNetwork returns the Network that an Env has by default. Its listeners on 127.0.0.1 also serve ::1.
 func DefaultNetwork() Network { return hostNetwork{} }
 
 // hostNetwork is the network of the host.
@@ -140,7 +140,9 @@ type hostNetwork struct{}
 
 // Listen implements Network.
 func (hostNetwork) Listen(ctx context.Context, network, address string) (net.Listener, error) {
-	return new(net.ListenConfig).Listen(ctx, network, address)
+	return listenOnLocalhost(network, address, func(network, address string) (net.Listener, error) {
+		return new(net.ListenConfig).Listen(ctx, network, address)
+	})
 }
 
 // Dial implements Network.

@@ -22,6 +22,9 @@ func (m *Member) Bind(ctx context.Context, c *config.Broker, pools *budget.Pools
 	if m.Sockets, err = hostenv.Listen(ctx, m.opts.Env.Network, c, true); err != nil {
 		return err
 	}
+	for _, l := range m.Sockets {
+		hostenv.WarnOfSharedPort(m.opts.Logger, l.Socket)
+	}
 	names := c.ControllerListeners()
 	slices.SortFunc(m.Sockets, func(x, y hostenv.Listener) int { return slices.Index(names, x.Name) - slices.Index(names, y.Name) })
 	m.address = m.Addr()

@@ -101,6 +101,7 @@ func Bind(ctx context.Context, c *config.Broker, maker host.Maker, network hoste
 	if n.listener, err = network.Listen(ctx, "tcp", address); err != nil {
 		return nil, fmt.Errorf("%s: %w", config.RegistryListenerKey, err)
 	}
+	hostenv.WarnOfSharedPort(logger, n.listener)
 	n.listener = newEarlyListener(n.listener)
 	started.OnStop("listener of the schema registry", func(context.Context) error {
 		n.listener.Close() // already closed if the server was started
