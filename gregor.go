@@ -35,6 +35,7 @@ type Options struct {
 	DataDir string
 	// Listen is the host:port of a PLAINTEXT listener for clients. Port 0 picks a free port, which Broker.Addr returns.
 	// If it is not empty, it replaces the listeners key, so leave it empty to configure TLS, SASL or a controller listener.
+	// On the operating system's network, a listener on 127.0.0.1 or localhost also serves ::1.
 	Listen string
 	// Advertise is the host:port that clients are told to connect to, if that differs from Listen, as it does in a
 	// container. If it is not empty, it replaces advertised.listeners.
@@ -73,7 +74,8 @@ type Options struct {
 	// PutAsideStrays renames every partition directory that is not in the metadata, adding the suffix -stray.
 	PutAsideStrays bool
 
-	// Logger receives the broker's log. If it is nil, nothing is logged.
+	// Logger receives the broker's log. If it is nil, nothing is logged. Its handler is called while requests are
+	// served, so it must not block.
 	Logger *slog.Logger
 
 	// FS is the file system that holds the data directories. If it is nil, the operating system's is used. On any other,
@@ -147,7 +149,11 @@ func (o Options) config() (*envconfig.Result, error) {
 	if err := config.CheckClusterID(o.ClusterID); err != nil {
 		return nil, fmt.Errorf("cluster ID %w", err)
 	}
-	c, err := envconfig.Load(config.Input{Source: o.ConfigFile, Overrides: o.overrides(), Defaults: config.NodeDefaults(), FS: o.FS}, o.Environment, o.ClusterID)
+	defaults := config.NodeDefaults()
+	if o.Process != nil {
+		defaults = append(defaults, o.Process.Defaults...)
+	}
+	c, err := envconfig.Load(config.Input{Source: o.ConfigFile, Overrides: o.overrides(), Defaults: defaults, FS: o.FS}, o.Environment, o.ClusterID)
 	if err != nil {
 		return nil, err
 	}

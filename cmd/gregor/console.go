@@ -8,15 +8,16 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/console"
 	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/launch"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -118,25 +119,25 @@ func (c *consoleFlags) run(cmd *cobra.Command, _ []string) (err error) {
 }
 
 func (c *consoleFlags) bind(ctx context.Context) (net.Listener, error) {
-	var config net.ListenConfig
+	network := hostenv.DefaultNetwork()
 	if c.listen != "" {
-		return config.Listen(ctx, "tcp", c.listen)
+		return network.Listen(ctx, "tcp", c.listen)
 	}
-	if l, err := config.Listen(ctx, "tcp", defaultConsoleListen); err == nil {
+	if l, err := network.Listen(ctx, "tcp", defaultConsoleListen); err == nil {
 		return l, nil
 	}
-	return config.Listen(ctx, "tcp", "127.0.0.1:0")
+	return network.Listen(ctx, "tcp", "127.0.0.1:0")
 }
 
 // serve runs the console on l, which it closes, until the command's context ends.
 func (c *consoleFlags) serve(cmd *cobra.Command, l net.Listener) error {
 	o, ctx := c.options, cmd.Context()
-	o.Logger = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+	log, flush := unblockOutput(cmd, launch.TextLog)
+	defer flush()
+	o.Logger = slog.New(slog.NewTextHandler(log, nil))
+	hostenv.WarnOfSharedPort(o.Logger, l)
 	var pages *console.Console
-	var printing sync.Mutex
 	o.PrintLink = func() {
-		printing.Lock()
-		defer printing.Unlock()
 		fmt.Fprintln(cmd.OutOrStdout(), pages.NewLink(web.LocalURL("http", l.Addr().String())).URL)
 	}
 	pages = console.New(o)

@@ -135,7 +135,10 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 }
 
 func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
-	began, out := time.Now(), cmd.OutOrStdout()
+	began, stdout := time.Now(), cmd.OutOrStdout()
+	log, flush := unblockOutput(cmd, s.format)
+	defer flush()
+	out := cmd.OutOrStdout()
 	o, err := s.options(cmd, args)
 	if err != nil {
 		return usageError{err}
@@ -156,14 +159,14 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 		return notStarted(err)
 	}
 	if s.env.printConfig {
-		return printConfig(cmd, o)
+		return printConfig(stdout, o)
 	}
 	announcements := cmd.OutOrStdout()
 	if launch.IsStdout(s.process.readyFile) {
 		out, announcements = io.Discard, cmd.ErrOrStderr()
 	}
 	var consoles brokerConsoles
-	o.Process = &broker.Process{Console: consoles.add, KeepDeletedTopics: !s.process.temporary(), SkipSyncs: s.process.temporary()}
+	o.Process = &broker.Process{Console: consoles.add, DroppedLogLines: log.Dropped, KeepDeletedTopics: !s.process.temporary(), SkipSyncs: s.process.temporary()}
 	if err := s.apply.prepare(o.Process, o.Logger); err != nil {
 		return notStarted(err)
 	}

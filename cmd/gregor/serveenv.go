@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 
@@ -48,7 +49,7 @@ func (e envFlags) logLevel(cmd *cobra.Command, level string) string {
 }
 
 // printConfig writes the configuration with which a node would start. It leaves the warnings to that startup.
-func printConfig(cmd *cobra.Command, o gregor.Options) error {
+func printConfig(out io.Writer, o gregor.Options) error {
 	c, err := envconfig.Load(config.Input{Source: o.ConfigFile, Overrides: o.Set, Defaults: config.NodeDefaults()}, o.Environment, o.ClusterID)
 	if err != nil {
 		return err
@@ -64,6 +65,6 @@ func printConfig(cmd *cobra.Command, o gregor.Options) error {
 			fmt.Fprintf(&text, "%s=%s\n", s.Key, properties.Escape(s.Value))
 		}
 	}
-	_, err = fmt.Fprint(cmd.OutOrStdout(), text.String())
+	_, err = fmt.Fprint(out, text.String())
 	return err
 }

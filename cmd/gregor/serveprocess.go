@@ -7,9 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -79,7 +77,6 @@ func (p *servingProcess) begin(cmd *cobra.Command, flags processFlags, o *gregor
 		addTestDefaults(o, flags.launched)
 	}
 	if flags.exitOnStdinClose {
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the log may go to the parent too, and writing it must not kill the process
 		go func() {
 			_, _ = io.Copy(io.Discard, cmd.InOrStdin()) // an error also ends the input
 			if ctx.Err() == nil {

@@ -35,6 +35,12 @@ type Process struct {
 	// Pending returns the work of the program without which a broker is not ready, or nil.
 	Pending func() *problem.Problem
 
+	// Defaults lists settings as key=value, which apply to the keys that the configuration does not set.
+	Defaults []string
+
+	// DroppedLogLines returns the number of lines that the program's logger has dropped.
+	DroppedLogLines func() int64
+
 	// Profile adds profiles of the process to `gregor support-bundle`.
 	Profile web.Profiler
 

@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
+	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/inspect"
 	"github.com/gregor-kafka/gregor/internal/rpc"
@@ -28,6 +29,7 @@ func (b *Broker) bindWeb(ctx context.Context, c *config.Broker) error {
 	if err != nil {
 		return fmt.Errorf("gregor.http.listener: %w", err)
 	}
+	hostenv.WarnOfSharedPort(b.logger, l)
 	b.http = l
 	b.started.OnStop("HTTP listener", func(context.Context) error {
 		l.Close() // already closed if the server was started
@@ -46,7 +48,7 @@ func (b *Broker) serveWeb(_ context.Context, c *config.Broker) error {
 	if b.process.Observe != nil {
 		b.process.Observe(b.status)
 	}
-	b.web.Collect(web.QuorumAvailable(b.quorumAvailable), processMetrics())
+	b.web.Collect(web.QuorumAvailable(b.quorumAvailable), processMetrics(), web.DroppedLogLines(b.process.DroppedLogLines))
 	if err := b.mountConsole(c); err != nil {
 		return err
 	}

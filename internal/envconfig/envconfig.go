@@ -63,6 +63,9 @@ type problem struct {
 // imageMarker exists only in the container image. Outside it, the defaults are those of gregor serve.
 const imageMarker = "/etc/kafka/docker/run"
 
+// InImage reports whether a file system is that of the container image.
+func InImage(fsys vfs.FS) bool { return (&translation{fs: fsys}).exists(imageMarker) }
+
 // Load is config.LoadFile with the settings of an environment, whose entries have the form NAME=value. If environment is
 // nil, Load adds nothing to config.LoadFile. A clusterID that is not empty overrides the variables. All files except
 // in.Source are read from in.FS. Load fails only if it cannot read the configuration file, and reports other problems in
@@ -80,7 +83,7 @@ func Load(in config.Input, environment []string, clusterID string) (*Result, err
 		key, value, _ := strings.Cut(o, "=")
 		t.overrides[strings.TrimSpace(key)] = strings.TrimSpace(value)
 	}
-	t.inImage = t.exists(imageMarker)
+	t.inImage = InImage(t.fs)
 	t.collect(environment)
 	t.readFileVariables()
 	text, err := t.readConfigFile(in)

@@ -3,6 +3,7 @@ package launch
 import (
 	"fmt"
 	"io"
+	"log/slog"
 
 	"github.com/gregor-kafka/gregor"
 )
@@ -11,10 +12,7 @@ import (
 // serves. Some of them count the lines, so each appears as often as in Kafka. The lines are in the format of the log,
 // and do not depend on its level.
 func Announce(out io.Writer, format string, b *gregor.Broker) {
-	logger, err := NewLogger(out, DefaultLogLevel, format)
-	if err != nil {
-		panic("BUG: the caller has not validated the format: " + err.Error())
-	}
+	logger := slog.New(newHandler(out, slog.LevelInfo, format))
 	id := b.NodeID()
 	if b.ServesClients() {
 		logger.Info(fmt.Sprintf("[BrokerLifecycleManager id=%d] The broker has been unfenced. Transitioning from RECOVERY to RUNNING.", id))

@@ -22,19 +22,23 @@ const (
 	LogFormatVariable = "GREGOR_LOG_FORMAT"
 )
 
-// NewLogger returns a logger that writes one line per message to out.
+// NewLogger returns a logger that writes one line per message to out. A server passes an Output.
 func NewLogger(out io.Writer, level, format string) (*slog.Logger, error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
 		return nil, fmt.Errorf("log level %q: want debug, info, warn or error", level)
 	}
-	switch strings.ToLower(format) {
-	case TextLog:
-		return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: l})), nil
-	case JSONLog:
-		return slog.New(slog.NewJSONHandler(out, &slog.HandlerOptions{Level: l, ReplaceAttr: asInText})), nil
+	if !strings.EqualFold(format, TextLog) && !strings.EqualFold(format, JSONLog) {
+		return nil, fmt.Errorf("log format %q: want text or json", format)
 	}
-	return nil, fmt.Errorf("log format %q: want text or json", format)
+	return slog.New(newHandler(out, l, format)), nil
+}
+
+func newHandler(out io.Writer, level slog.Level, format string) slog.Handler {
+	if strings.EqualFold(format, JSONLog) {
+		return slog.NewJSONHandler(out, &slog.HandlerOptions{Level: level, ReplaceAttr: asInText})
+	}
+	return slog.NewTextHandler(out, &slog.HandlerOptions{Level: level})
 }
 
 // asInText gives a field in JSON the value that it has in text, unless it is a number, a boolean, a time or a list of

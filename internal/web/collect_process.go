@@ -20,7 +20,18 @@ var (
 		"Bytes that the process has written to disks since it started. Linux only.")
 	networkIdle = gauge("kafka_network_socketserver_networkprocessoravgidle_percent", idleHelp)
 	handlerIdle = gauge("kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent", idleHelp)
+
+	droppedLogLines = counter("gregor_logger_dropped_lines_total",
+		"Log messages that the process has dropped, because its output was not read or could not be written.")
 )
+
+// DroppedLogLines collects the result of count, which is nil for a logger that drops nothing.
+func DroppedLogLines(count func() int64) Collector {
+	if count == nil {
+		count = func() int64 { return 0 }
+	}
+	return func(w *metrics.Writer) { w.Single(droppedLogLines, count()) }
+}
 
 // Process collects the disk traffic and idle time of the process from proc, which is Linux's /proc/self. It omits the
 // metrics whose file cannot be read.

@@ -34,7 +34,9 @@ func Main(ctx context.Context, env *tool.Env, args []string) int {
 		args = args[1:]
 	}
 	format := cmp.Or(env.Getenv(launch.LogFormatVariable), launch.TextLog)
-	logger, err := launch.NewLogger(env.Stdout, cmp.Or(env.Getenv(launch.LogLevelVariable), launch.DefaultLogLevel), format)
+	out := launch.NewOutput(env.Stdout, format)
+	defer out.Flush()
+	logger, err := launch.NewLogger(out, cmp.Or(env.Getenv(launch.LogLevelVariable), launch.DefaultLogLevel), format)
 	if err != nil {
 		env.Errorln(err.Error())
 		return 1
@@ -51,7 +53,7 @@ func Main(ctx context.Context, env *tool.Env, args []string) int {
 		o.Environment = os.Environ()
 	}
 	launch.Prepare(ctx, o)
-	o.Process = &broker.Process{Console: console.InBroker, KeepDeletedTopics: true}
+	o.Process = &broker.Process{Console: console.InBroker, KeepDeletedTopics: true, DroppedLogLines: out.Dropped}
 	supervisor := launch.Supervise(ctx, o.Process, env.Getenv, logger)
 	b, err := launch.Start(ctx, o)
 	defer func() { supervisor.Close(err) }()
@@ -61,7 +63,7 @@ func Main(ctx context.Context, env *tool.Env, args []string) int {
 		}
 		return 1
 	}
-	launch.Announce(env.Stdout, format, b)
+	launch.Announce(out, format, b)
 	supervisor.Ready()
 	if err = launch.Wait(ctx, b, o); err != nil {
 		return 1
