@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/launch"
+	"github.com/gregor-kafka/gregor/internal/neterr"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
 	"github.com/gregor-kafka/gregor/internal/textfile"
 )
@@ -30,6 +31,7 @@ type serveFlags struct {
 	readOnly            readOnlyFlags
 	level, format, join string
 	jaasFile, registry  string
+	dev                 bool
 	nodes               int
 	nodeID              int32
 }
@@ -42,6 +44,10 @@ func serveCommand() *cobra.Command {
 		Long: `Run a broker. Without arguments it keeps its data in ./gregor-data, which it creates if needed, and serves
 clients on 127.0.0.1:9092. FILE is a server.properties, as for --config. SIGINT or SIGTERM starts a clean
 shutdown. The log goes to standard error.
+
+--dev adds a schema registry on 127.0.0.1:8081 and a web console that allows changes on 127.0.0.1:9080, and
+prints a link that signs in one browser. It changes only defaults, so --registry, --http and all configs take
+precedence. With --ephemeral, all ports are free ones. For the container image, see docs/container.md.
 
 gregor opens a data directory that Apache Kafka wrote in place. Stop Kafka first.
 
@@ -87,6 +93,7 @@ For tests in any language, --ephemeral runs a broker that leaves nothing behind,
 its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/systemd.md).`,
 		Args: cobra.MaximumNArgs(1),
 		Example: `  gregor serve
+  gregor serve --dev
   gregor serve --data /var/lib/gregor --listen 0.0.0.0:9092 --advertise broker.example:9092
   gregor serve server.properties --override num.partitions=4 --log-format json
   gregor serve --registry 127.0.0.1:8081
@@ -105,6 +112,7 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	f.VarP(dataFlag{&o.DataDir, &s.readOnly.dirs}, "data", "d", "data `directory`; sets log.dirs, and can be repeated with --read-only (default: ./gregor-data)")
 	f.StringVarP(&o.Listen, "listen", "l", "", "`host:port` to listen on, where port 0 picks a free port; sets listeners (default: 127.0.0.1:9092)")
 	f.StringVarP(&o.Advertise, "advertise", "a", "", "`host:port` that clients connect to; sets advertised.listeners")
+	f.BoolVar(&s.dev, "dev", false, "for development: also serve a schema registry and a web console that allows changes, and start consumer groups without delay")
 	f.Int32Var(&s.nodeID, "node-id", 0, "`ID` of this node; sets node.id")
 	f.StringVar(&o.ClusterID, "cluster-id", "", "`ID` of a new cluster; startup is rejected if the data directory or a controller has another (default: a random ID)")
 	f.IntVar(&s.nodes, "cluster", 0, "run a test cluster of `N` nodes in this process; each node uses two ports")
@@ -128,6 +136,7 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	s.process.register(cmd)
 	s.env.register(cmd)
 	s.readOnly.register(cmd)
+	cmd.MarkFlagsMutuallyExclusive("dev", "read-only")
 	bindEnvironment(cmd, "log-level", launch.LogLevelVariable)
 	bindEnvironment(cmd, "log-format", launch.LogFormatVariable)
 	setExitPolicy(cmd, oneIfFailed, "0 after a clean shutdown, 1 if the startup or the node failed, 2 for misuse.")
@@ -138,16 +147,16 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	began, stdout := time.Now(), cmd.OutOrStdout()
 	log, flush := unblockOutput(cmd, s.format)
 	defer flush()
-	out := cmd.OutOrStdout()
+	out, defaults := cmd.OutOrStdout(), s.applyDev(cmd)
 	o, err := s.options(cmd, args)
 	if err != nil {
 		return usageError{err}
 	}
-	notStarted := func(err error) error { return err }
+	notStarted := withPortRemedy
 	if strings.EqualFold(s.format, launch.JSONLog) { // log collectors merge both streams, so neither may have other text
 		out, notStarted = io.Discard, func(err error) error {
 			if !errors.Is(err, context.Canceled) {
-				o.Logger.Error("startup failed", "err", err)
+				o.Logger.Error("startup failed", "err", withPortRemedy(err))
 			}
 			return reportedError{err}
 		}
@@ -159,14 +168,17 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 		return notStarted(err)
 	}
 	if s.env.printConfig {
-		return printConfig(stdout, o)
+		return printConfig(stdout, o, defaults)
 	}
 	announcements := cmd.OutOrStdout()
 	if launch.IsStdout(s.process.readyFile) {
 		out, announcements = io.Discard, cmd.ErrOrStderr()
 	}
 	var consoles brokerConsoles
-	o.Process = &broker.Process{Console: consoles.add, DroppedLogLines: log.Dropped, KeepDeletedTopics: !s.process.temporary(), SkipSyncs: s.process.temporary()}
+	o.Process = &broker.Process{
+		Console: consoles.add, Defaults: defaults, DroppedLogLines: log.Dropped,
+		KeepDeletedTopics: !s.process.temporary(), SkipSyncs: s.process.temporary(),
+	}
 	if err := s.apply.prepare(o.Process, o.Logger); err != nil {
 		return notStarted(err)
 	}
@@ -241,6 +253,14 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 			return notStarted(err)
 		}
 	}
+}
+
+// withPortRemedy adds the remedy to the error of a startup that has found a port in use.
+func withPortRemedy(err error) error {
+	if !neterr.InUse(err) {
+		return err
+	}
+	return fmt.Errorf("%w; stop the program that has this port, or choose another: --listen for Kafka clients, --registry for the schema registry, --http for the console and metrics", err)
 }
 
 // alreadyLogged marks the result of a shutdown, which the node has written to its log.

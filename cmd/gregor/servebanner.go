@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/web"
 )
 
 // banner tells a person where a node that has just started serves, and which commands to try.
@@ -82,7 +84,7 @@ func registryLine(b *gregor.Broker) string {
 	if b.RegistryURL() == "" {
 		return ""
 	}
-	return fmt.Sprintf("  schemas  %s   (schema registry)\n", b.RegistryURL())
+	return fmt.Sprintf("  schemas  %s   (schema registry)\n", openableURL(b.RegistryURL()))
 }
 
 // metricsLine returns the banner line with the metrics URL, or "" if there is no HTTP listener.
@@ -90,7 +92,16 @@ func metricsLine(b *gregor.Broker) string {
 	if b.HTTPAddr() == "" {
 		return ""
 	}
-	return fmt.Sprintf("  metrics  %s/metrics\n", b.HTTPURL())
+	return fmt.Sprintf("  metrics  %s/metrics\n", openableURL(b.HTTPURL()))
+}
+
+// openableURL returns the URL of a listener, with localhost in the place of "all interfaces".
+func openableURL(bound string) string {
+	u, err := url.Parse(bound)
+	if err != nil {
+		return bound
+	}
+	return web.LocalURL(u.Scheme, u.Host)
 }
 
 // invocation returns the command by which the user can run this program again.

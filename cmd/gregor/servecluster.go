@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,15 +45,15 @@ func clusterOptions(o gregor.Options, n int) ([]gregor.Options, error) {
 	for _, port := range controllers {
 		voters = append(voters, fmt.Sprintf("127.0.0.1:%d", port))
 	}
-	list := make([]gregor.Options, n)
+	list, written := make([]gregor.Options, n), launch.WrittenSettings(o)
 	for i := range list {
 		list[i] = o
 		list[i].Listen, list[i].DataDir = "", filepath.Join(dataDir(o), strconv.Itoa(i+1))
 		list[i].Set = append(launch.MemberSettings(i+1, net.JoinHostPort(host, strconv.Itoa(clients[i])), voters), o.Set...)
-		if list[i].HTTP, err = offsetPort(o.HTTP, i); err != nil {
+		if list[i].HTTP, err = offsetPort(cmp.Or(o.HTTP, written[httpListenerKey]), i); err != nil {
 			return nil, err
 		}
-		if registry := launch.WrittenSettings(o)[config.RegistryListenerKey]; registry != "" {
+		if registry := written[config.RegistryListenerKey]; registry != "" {
 			if registry, err = offsetPort(registry, i); err != nil {
 				return nil, err
 			}
@@ -121,8 +122,8 @@ func splitPort(address string) (host string, port int, err error) {
 
 // offsetPort adds i to the port of an address. It returns "" and an address with port 0 unchanged.
 func offsetPort(address string, i int) (string, error) {
-	if address == "" {
-		return "", nil
+	if address == "" || i == 0 {
+		return address, nil
 	}
 	host, port, err := splitPort(address)
 	if err != nil || port == 0 {

@@ -49,8 +49,9 @@ func (e envFlags) logLevel(cmd *cobra.Command, level string) string {
 }
 
 // printConfig writes the configuration with which a node would start. It leaves the warnings to that startup.
-func printConfig(out io.Writer, o gregor.Options) error {
-	c, err := envconfig.Load(config.Input{Source: o.ConfigFile, Overrides: o.Set, Defaults: config.NodeDefaults()}, o.Environment, o.ClusterID)
+func printConfig(out io.Writer, o gregor.Options, defaults []string) error {
+	defaults = append(config.NodeDefaults(), defaults...)
+	c, err := envconfig.Load(config.Input{Source: o.ConfigFile, Overrides: o.Set, Defaults: defaults}, o.Environment, o.ClusterID)
 	if err != nil {
 		return err
 	}

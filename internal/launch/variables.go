@@ -39,10 +39,20 @@ func unreadVariables(o gregor.Options, environment []string) (names []string) {
 	return names
 }
 
-// WrittenSettings returns the settings of the configuration file, the variables and o.Set, as they are written. It leaves
-// it to the startup to report problems, and does not read a pipe, whose contents the startup needs.
+// WrittenSettings returns the settings of the process's defaults, the configuration file, the variables and o.Set, as they
+// are written. It leaves it to the startup to report problems, and does not read a pipe, whose contents the startup
+// needs.
 func WrittenSettings(o gregor.Options) map[string]string {
 	settings := map[string]string{}
+	add := func(list []string) {
+		for _, setting := range list {
+			key, value, _ := strings.Cut(setting, "=")
+			settings[strings.TrimSpace(key)] = strings.TrimSpace(value)
+		}
+	}
+	if o.Process != nil {
+		add(o.Process.Defaults)
+	}
 	if info, err := os.Stat(o.ConfigFile); err == nil && info.Mode().IsRegular() {
 		text, _ := textfile.ReadFile(o.ConfigFile)
 		for e, err := range properties.ParseText(string(text)) {
@@ -57,9 +67,6 @@ func WrittenSettings(o gregor.Options) map[string]string {
 			settings[key] = strings.TrimSpace(value)
 		}
 	}
-	for _, setting := range o.Set {
-		key, value, _ := strings.Cut(setting, "=")
-		settings[strings.TrimSpace(key)] = strings.TrimSpace(value)
-	}
+	add(o.Set)
 	return settings
 }

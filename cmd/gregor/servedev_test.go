@@ -1,0 +1,83 @@
+package main
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/launch"
+)
+
+func TestDevServesRegistryAndConsole(t *testing.T) {
+	_, _, ready := startEphemeral(t, t.TempDir(), "--dev")
+	jar, _ := cookiejar.New(nil)
+	browser := &http.Client{Jar: jar}
+	defer browser.CloseIdleConnections()
+	f := func(url, site string, status int, want string) {
+		t.Helper()
+		r, _ := http.NewRequestWithContext(t.Context(), "GET", url, nil)
+		r.Header.Set("Sec-Fetch-Site", site)
+		resp, err := browser.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		body, _ := io.ReadAll(resp.Body)
+		if resp.StatusCode != status || !strings.Contains(string(body), want) {
+			t.Errorf("%s: got %s %.300s, want %d and %q", url, resp.Status, body, status, want)
+		}
+	}
+	base := "http://" + ready.HTTPAddress
+	f(ready.RegistryURL+"/subjects", "none", 200, "[]")
+	f(base+"/metrics", "none", 200, "\ngregor_logger_dropped_lines_total 0")
+	f(base+"/console/topics?format=json", "none", 401, "")
+	f(strings.TrimSpace(mustRun(t, "", "console --link --data "+ready.Nodes[0].DataDirs[0])), "none", 200, "")
+	f(base+"/console/create-topic", "same-origin", 200, "<form")
+	f(base+"/console/create-topic", "cross-site", 403, "")
+}
+
+func TestDevChangesOnlyDefaults(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(file, []byte("gregor.console.changes.enable=false\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := func(args string, want ...string) {
+		t.Helper()
+		got := strings.ReplaceAll(mustRun(t, "", "serve --dev --print-config "+args), `\`, "")
+		for _, line := range want {
+			if !strings.Contains(got, line+"\n") {
+				t.Errorf("%s: got %s, want %s", args, got, line)
+			}
+		}
+	}
+	f("", "registry.listener=127.0.0.1:8081", "http.listener=127.0.0.1:9080", "changes.enable=true")
+	f(file+" --registry 127.0.0.1:1", "registry.listener=127.0.0.1:1", "changes.enable=false")
+
+	defaults := (&serveFlags{dev: true}).applyDev(serveCommand())
+	nodes, err := clusterOptions(gregor.Options{Process: &broker.Process{Defaults: defaults}}, 2)
+	if err != nil || nodes[1].HTTP != "127.0.0.1:9081" || launch.WrittenSettings(nodes[1])[config.RegistryListenerKey] != "127.0.0.1:8082" {
+		t.Errorf("got %+v, %v", nodes, err)
+	}
+}
+
+func TestBusyPortIsExplained(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	for _, flag := range []string{"--listen", "--registry", "--http"} {
+		got := runCommand(t.Context(), false, "", "serve", "--dev", "--ephemeral", flag, l.Addr().String())
+		if got.code != 1 || !strings.Contains(got.stderr, l.Addr().String()) || !strings.Contains(got.stderr, flag) {
+			t.Errorf("%s: got %+v", flag, got)
+		}
+	}
+}
