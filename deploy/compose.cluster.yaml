@@ -4,6 +4,7 @@
 #   docker compose -f deploy/compose.cluster.yaml up --wait
 #
 # Compose builds the image from this clone. Set GREGOR_TAG to use an image that is already loaded.
+# On a host without IPv6, set GREGOR_LOOPBACK=127.0.0.1.
 name: gregor-cluster
 
 x-node: &node
@@ -24,12 +25,12 @@ x-environment: &environment
   KAFKA_MIN_INSYNC_REPLICAS: 2
   KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: 0
 
-# The listeners have no authentication, so the ports are published on the loopback interface only.
+# The listeners have no authentication, so the ports are published only on the two addresses of localhost.
 services:
   kafka-1:
     <<: *node
     build: .. # only here, because concurrent builds of one tag conflict
-    ports: ["127.0.0.1:9092:9092"]
+    ports: ["127.0.0.1:9092:9092", "${GREGOR_LOOPBACK:-[::1]}:9092:9092"]
     volumes: ["data-1:/var/lib/kafka/data"]
     environment:
       <<: *environment
@@ -38,7 +39,7 @@ services:
   kafka-2:
     <<: *node
     pull_policy: never
-    ports: ["127.0.0.1:9094:9092"]
+    ports: ["127.0.0.1:9094:9092", "${GREGOR_LOOPBACK:-[::1]}:9094:9092"]
     volumes: ["data-2:/var/lib/kafka/data"]
     environment:
       <<: *environment
@@ -47,7 +48,7 @@ services:
   kafka-3:
     <<: *node
     pull_policy: never
-    ports: ["127.0.0.1:9096:9092"]
+    ports: ["127.0.0.1:9096:9092", "${GREGOR_LOOPBACK:-[::1]}:9096:9092"]
     volumes: ["data-3:/var/lib/kafka/data"]
     environment:
       <<: *environment

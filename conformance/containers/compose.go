@@ -62,6 +62,7 @@ type expectations struct {
 	Topics    map[string]int    // the number of partitions of the topics that the file creates
 	Configs   map[string]string // of the first broker
 	KeepsData bool              `yaml:"keeps-data"` // records and offsets survive "down" and "up"; checked with -recreate
+	Dev       bool              // the host can use the registry and the console of gregor serve --dev
 	Warnings  []string          // the variables that warnings name; they must name no others
 	Errors    []string          // the variables that the error names, with which every container exits
 }

@@ -94,7 +94,7 @@ func (s *suite) composeCases() ([]testCase, error) {
 		Clients: []client{{Host: "localhost:9096"}, {Network: "kafka-2:19092"}}, Brokers: 3, KeepsData: true,
 	})
 	add("deploy/compose.yaml", "../deploy/compose.yaml", &expectations{
-		Clients: []client{{Host: "localhost:9092"}, {Network: "kafka:19092"}}, KeepsData: true,
+		Clients: []client{{Host: "localhost:9092"}, {Network: "kafka:19092"}}, KeepsData: true, Dev: true,
 	})
 	const testdata = "containers/testdata/"
 	files, _ := filepath.Glob(testdata + "*/*.yaml") // the pattern is valid

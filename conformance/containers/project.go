@@ -194,7 +194,8 @@ func (p *project) stop(ctx context.Context, name string) error {
 	return nil
 }
 
-// dialFromHost connects to a published port.
+// dialFromHost connects as a client on the host does, which reaches only published ports. A port of localhost must be
+// published on both of its addresses, because a client may pick either.
 func (p *project) dialFromHost(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -202,8 +203,10 @@ func (p *project) dialFromHost(ctx context.Context, network, address string) (ne
 	}
 	for name, s := range p.file.Services {
 		for _, mapping := range s.Ports {
-			published, target, _ := strings.Cut(strings.TrimPrefix(mapping, "127.0.0.1:"), ":")
-			if published == port && (host == "localhost" || host == "127.0.0.1") {
+			ports, onlyIPv4 := strings.CutPrefix(mapping, "127.0.0.1:")
+			published, target, _ := strings.Cut(ports, ":")
+			both := !onlyIPv4 || slices.Contains(s.Ports, "[::1]:"+ports)
+			if published == port && (host == "localhost" && both || host == "127.0.0.1") {
 				return p.network.Dial(ctx, network, net.JoinHostPort(name, target))
 			}
 		}

@@ -93,6 +93,11 @@ func (p *project) verifyRun(ctx context.Context, want *expectations, earlierRuns
 			return fmt.Errorf("client %+v: %w", c, err)
 		}
 	}
+	if want.Dev {
+		if err := p.verifyDev(ctx); err != nil {
+			return err
+		}
+	}
 	if err := p.verifyWarnings(want.Warnings); err != nil {
 		return err
 	}

@@ -2,7 +2,7 @@
 services:
   kafka:
     image: gregor
-    ports: ["127.0.0.1:29092:29092"]
+    ports: ["127.0.0.1:29092:29092", "[::1]:29092:29092"]
     environment:
       KAFKA_LISTENERS: PLAINTEXT://:9092,HOST://:29092
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://localhost:9092,HOST://localhost:29092
