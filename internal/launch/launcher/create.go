@@ -33,7 +33,7 @@ func (c *cluster) create(ctx context.Context, r request) (err error) {
 	if c.dir, err = launch.NewTempDir(os.TempDir()); err != nil {
 		return err
 	}
-	if c.logFile, err = os.Create(filepath.Join(c.dir.Path, "gregor.log")); err != nil {
+	if c.logFile, err = os.OpenFile(filepath.Join(c.dir.Path, "gregor.log"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
 		return err
 	}
 	var addresses []string
