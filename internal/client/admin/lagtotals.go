@@ -119,7 +119,9 @@ func (t *GroupTotals) Omissions(groupType string) (list []string) {
 	if groupType == ShareGroup {
 		offset = "start offset"
 	}
-	if t.Uncommitted > 0 {
+	if t.Uncommitted > 0 && t.UncommittedOffsets == 0 && t.Unavailable > 0 { // the number of offsets may be unknown
+		list = append(list, fmt.Sprintf("%s without a %s", human.Count(t.Uncommitted, "partition"), offset))
+	} else if t.Uncommitted > 0 {
 		list = append(list, fmt.Sprintf("%s in %s without a %s", human.Count(t.UncommittedOffsets, "offset"), human.Count(t.Uncommitted, "partition"), offset))
 	}
 	if t.PastEnd > 0 {

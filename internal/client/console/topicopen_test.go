@@ -38,11 +38,18 @@ func TestTopicOpensWithoutWaitingForOfflinePartitions(t *testing.T) {
 		f.cluster.Node(3).Kill()
 		for _, state := range []string{"dead", "fenced"} {
 			began := time.Now() // virtual time, which only timers advance
-			f.page(topicURL("single")).shows("Not complete 20 records", "Only unavailable partitions are left")
+			f.page(topicURL("single")).shows("Not complete 20 records 20 of at least 20 offsets", "Only unavailable partitions are left")
 			if waited := time.Since(began); waited > time.Second {
 				f.Errorf("the page waited %v for a %s leader", waited, state)
 			}
 			time.Sleep(time.Minute)
 		}
 	})
+}
+
+func TestLagDoesNotCountUnavailableOffsetsAsZero(t *testing.T) {
+	totals := admin.TotalsOf([]*admin.GroupPartition{{Committed: -1, Start: -1, End: -1, Lag: -1}})
+	if got, want := totals.Omissions("classic")[0], "1 partition without a committed offset"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
