@@ -1,9 +1,9 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- make release compiles with this file, and puts it into each jar with the version of the release. -->
+  <!-- make release compiles with this file, and puts it into each jar. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.gregor-kafka</groupId>
   <artifactId>gregor</artifactId>
-  <version>local-SNAPSHOT</version>
+  <version>local-SNAPSHOT</version> <!-- Maven does not look for snapshots on Central, where others may own this name -->
   <description>A Kafka broker for tests, with a JUnit extension</description>
   <licenses>
     <license><name>Apache-2.0</name></license>
@@ -25,7 +25,7 @@
 
   <build>
     <plugins>
-      <plugin><artifactId>maven-compiler-plugin</artifactId><version>3.16.0</version></plugin>
+      <plugin><artifactId>maven-compiler-plugin</artifactId><version>3.14.1</version></plugin>
     </plugins>
   </build>
 </project>

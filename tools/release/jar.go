@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -17,7 +16,7 @@ const (
 	javaSource = "packages/java"
 	jarPOM     = "META-INF/maven/io.github.gregor-kafka/gregor/pom.xml" // where Maven's install-file looks
 
-	jarManifest = "Manifest-Version: 1.0\r\nAutomatic-Module-Name: io.github.gregorkafka\r\n\r\n"
+	jarManifest = "Manifest-Version: 1.0\r\nAutomatic-Module-Name: io.github.gregorkafka\r\nImplementation-Version: %s\r\n\r\n"
 )
 
 // findJavaTools returns an error unless this machine can compile the jar's classes.
@@ -79,10 +78,6 @@ func (r *release) compileJava(ctx context.Context) (classes []file, err error) {
 
 // writeJar writes the classes, the pom and a binary, in the layout that Binary.java reads.
 func (r *release) writeJar(path string, b binary) error {
-	pom, err := os.ReadFile(filepath.Join(r.source.dir, javaSource, "pom.xml"))
-	if err != nil {
-		return err
-	}
 	info, err := os.Stat(b.path)
 	if err != nil {
 		return err
@@ -93,10 +88,10 @@ func (r *release) writeJar(path string, b binary) error {
 	}
 	dir := "io/github/gregorkafka/" + b.target.os() + "_" + b.target.arch() + "/"
 	files := append([]file{
-		generatedFile("META-INF/MANIFEST.MF", []byte(jarManifest)), // must be first
+		generatedFile("META-INF/MANIFEST.MF", fmt.Appendf(nil, jarManifest, r.source.version.bare())), // must be first
 		r.sourceFile("META-INF/LICENSE", "LICENSE"),
 		generatedFile("META-INF/"+thirdPartyName, thirdPartyLicenses(r.modules, b)),
-		generatedFile(jarPOM, bytes.Replace(pom, []byte("local-SNAPSHOT"), []byte(r.source.version.bare()), 1)),
+		r.sourceFile(jarPOM, javaSource+"/pom.xml"),
 		generatedFile(dir+"binary.properties", fmt.Appendf(nil, "name=%s\nsize=%d\nsha256=%s\n", b.target.executable(), info.Size(), sum)),
 		{name: dir + b.target.executable(), mode: 0o755, from: b.path},
 	}, r.classes...)

@@ -62,7 +62,7 @@ func TestJar(t *testing.T) {
 	dir := "io/github/gregorkafka/linux_" + runtime.GOARCH
 	packed := read(dir + "/gregor")
 	for name, want := range map[string]string{
-		jar.File[0].Name:             "Manifest-Version",
+		jar.File[0].Name:             "Implementation-Version: 1.2.3-rc.1+dirty\r\n",
 		"a/B.class":                  "code",
 		"META-INF/LICENSE":           "license",
 		"META-INF/" + thirdPartyName: "The Go Authors",
@@ -76,7 +76,7 @@ func TestJar(t *testing.T) {
 		Version string `xml:"version"`
 	}
 	err = xml.Unmarshal(read(jarPOM), &pom)
-	if err != nil || pom.Version != "1.2.3-rc.1+dirty" {
+	if err != nil || pom.Version != "local-SNAPSHOT" {
 		t.Errorf("the pom has the version %q: %v", pom.Version, err)
 	}
 
