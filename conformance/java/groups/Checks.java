@@ -1,4 +1,4 @@
-import java.util.*;
+import java.util.ArrayList;
 
 /** Checks NAME=ADDRESS... runs the checks of share groups and streams groups on each cluster, which must have no topics of earlier runs. */
 public class Checks {
