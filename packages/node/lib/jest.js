@@ -26,8 +26,8 @@ function useCluster(options) {
   }, hookTimeoutMs);
   // Jest runs hooks in the order of their declaration, but these two must follow the user's.
   const teardown = block.hooks.splice(-2);
+  void Promise.resolve().then(() => block.hooks.push(...teardown));
   beforeAll(() => {
-    block.hooks.push(...teardown.splice(0));
     if (!options?.shared && concurrentTests(block).length > 0) throw new Error(concurrencyMessage);
     return fixture.beginBlock();
   }, hookTimeoutMs);

@@ -6,6 +6,7 @@ const { readFileSync, statSync } = require("node:fs");
 const { createInterface } = require("node:readline");
 const { inspect, types } = require("node:util");
 const { binaryPath } = require("./binary.js");
+const { whenOrphaned } = require("./worker.js");
 
 /**
  * @typedef {object} Ready The fields of the ready line that stay the same for the life of a cluster.
@@ -18,7 +19,7 @@ const { binaryPath } = require("./binary.js");
 
 const stderrLengthMax = 16384;
 
-/** A `gregor launch` process. It uses no timers, because tests may fake them and the process limits each request. */
+/** A `gregor launch` process. Requests have no timeout here, because the process limits them. */
 class Launcher {
   /** @type {Ready} */
   ready = { bootstrapServers: "", clusterId: "", logFile: "", nodes: [] };
@@ -40,7 +41,11 @@ class Launcher {
   static async start(options) {
     checkOptions(options);
     const binary = binaryPath();
-    const child = spawn(binary, ["launch"], { env: process.env, windowsHide: true }); // Jest replaces process.env
+    const child = spawn(binary, ["launch"], {
+      env: process.env, // Jest and worker threads have their own
+      detached: process.platform !== "win32", // it can still clean up after the runner's process group is killed
+      windowsHide: true,
+    });
     await once(child, "spawn").catch((cause) => {
       throw new Error(`gregor: cannot run ${binary}: ${cause.code}`, { cause });
     });
@@ -61,8 +66,10 @@ class Launcher {
     child.stderr.setEncoding("utf8").on("data", (text) => (stderr = (stderr + text).slice(0, stderrLengthMax)));
     child.stdin.on("error", () => {}); // the close event reports why the pipe broke
     createInterface({ input: child.stdout }).on("line", (line) => this.#receive(line));
+    const stopWatching = whenOrphaned(() => child.stdin.destroy());
     this.#exited = new Promise((resolve) => {
       child.on("close", (status, signal) => {
+        stopWatching();
         this.#fail(`${child.spawnfile} launch ended with ${signal ?? `status ${status}`}\n${stderr}`.trim());
         resolve();
       });
@@ -178,4 +185,5 @@ function parseObject(line) {
   }
 }
 
-module.exports = { Launcher, checkOptions };
+exports.Launcher = Launcher;
+exports.checkOptions = checkOptions;
