@@ -4,6 +4,9 @@ const { inspect } = require("node:util");
 
 /** @import * as api from "../types/index.js" */
 
+/** @type {typeof Symbol.asyncDispose} Jest 29 hides this symbol, and compilers then look for the registered one. */
+const asyncDispose = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");
+
 /**
  * The public API of a cluster. types/index.d.ts documents it.
  * @implements {api.Cluster}
@@ -78,7 +81,7 @@ class Cluster {
   }
 
   /** @returns {Promise<void>} */
-  [Symbol.asyncDispose]() {
+  [asyncDispose]() {
     return this.close();
   }
 }
