@@ -7,8 +7,9 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
 // A testStream calls before ahead of each write.
@@ -28,7 +29,7 @@ func (s *testStream) Write(p []byte) (int, error) {
 func numberedLine(i int) string { return fmt.Sprintf("%999d\n", i) }
 
 func TestOutputIsSynchronousWhileRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := &testStream{before: func() error { time.Sleep(time.Millisecond); return nil }}
 		o := NewOutput(s, TextLog)
 		for i := range 3000 {
@@ -41,7 +42,7 @@ func TestOutputIsSynchronousWhileRead(t *testing.T) {
 }
 
 func TestUnreadOutputKeepsNewestLines(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		read := make(chan error)
 		s := &testStream{before: func() error { return <-read }}
 		o, began := NewOutput(s, JSONLog), time.Now()
@@ -69,7 +70,7 @@ func TestUnreadOutputKeepsNewestLines(t *testing.T) {
 }
 
 func TestSlowReaderGetsLastLines(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := &testStream{before: func() error { time.Sleep(300 * time.Millisecond); return nil }}
 		o := NewOutput(s, TextLog)
 		for i := range 11 {
@@ -84,7 +85,7 @@ func TestSlowReaderGetsLastLines(t *testing.T) {
 }
 
 func TestOutputCountsFailedWrites(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		failure := errors.New("disk full")
 		s := &testStream{before: func() error { return failure }}
 		o := NewOutput(s, TextLog)
