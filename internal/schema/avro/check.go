@@ -14,6 +14,9 @@ var errShort = errors.New("the data ends too early")
 
 // Check implements schema.Compiled.
 func (s *Schema) Check(_ []int, payload []byte, budget *schema.Budget) error {
+	if s.root.kind == bytes { // top-level bytes have no length, so each payload is valid
+		return nil
+	}
 	c := checker{payload, budget}
 	err := c.skip(s.root)
 	if err == nil && len(c.rest) > 0 {

@@ -26,6 +26,10 @@ func (s *Schema) Encode(_ string, json []byte) ([]byte, error) {
 	}
 	e := encoder{out: []byte{}, budget: schema.NewBudget(nil, schema.PayloadSteps(len(json)))}
 	err = e.value(s.root, v)
+	if s.root.kind == bytes { // Confluent's serializer writes top-level bytes without a length
+		_, prefix := binary.Varint(e.out)
+		e.out = e.out[prefix:]
+	}
 	return e.out, cmp.Or(e.budget.Err(), err)
 }
 
@@ -52,6 +56,9 @@ func (e *encoder) value(n *node, v *jsontree.Value) error {
 		return e.budget.Err()
 	}
 	defer e.budget.Leave()
+	if n.kind == record && n.fullName == qualify(VariableScaleDecimal, "") {
+		v = v.AsDecimalRecord()
+	}
 	switch {
 	case n.kind == union:
 		return e.union(n, v)
@@ -111,7 +118,7 @@ func (e *encoder) float(n *node, v *jsontree.Value) error {
 func (e *encoder) bytes(n *node, v *jsontree.Value) (err error) {
 	var data []byte
 	switch {
-	case v.Kind() == jsontree.Number && n.logicalType() == "decimal":
+	case v.Kind() == jsontree.Number:
 		data, err = n.decimal(v)
 	case v.Kind() != jsontree.String:
 		err = mismatch(n, v)

@@ -1,9 +1,10 @@
 package avro
 
 import (
+	"cmp"
+	"encoding/binary"
 	"fmt"
 	"math/big"
-	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
@@ -13,49 +14,117 @@ import (
 const decimalBytesMax = 512
 
 func (n *node) logicalType() string { return n.props.Get("logicalType").Str() }
+func (n *node) connectName() string { return n.props.Get("connect.name").Str() }
 
-// parseTime converts a date, a time of day or a timestamp to the number of its logical type. It fails if that would drop
-// digits.
-func (n *node) parseTime(text string) (_ int64, ok bool) {
-	logical, layout := n.logicalType(), ""
-	unit := map[string]time.Duration{"millis": time.Millisecond, "micros": time.Microsecond, "nanos": 1}[logical[strings.LastIndexByte(logical, '-')+1:]]
-	switch {
-	case logical == "date":
-		layout, unit = time.DateOnly, 24*time.Hour
-	case strings.HasPrefix(logical, "time-"):
-		layout, text = time.DateTime, "1970-01-01 "+text
-	case strings.HasPrefix(logical, "timestamp-"):
-		layout = time.RFC3339
-	case strings.HasPrefix(logical, "local-timestamp-"):
-		layout = "2006-01-02T15:04:05"
+// The names of Kafka Connect's and Debezium's decimals. The first is bytes with the scale in its schema, and the second
+// a record of "scale" and "value".
+const (
+	ConnectDecimal       = "org.apache.kafka.connect.data.Decimal"
+	VariableScaleDecimal = "io.debezium.data.VariableScaleDecimal"
+)
+
+// A TimeForm says how a time is written as text.
+type TimeForm uint8
+
+// The forms.
+const (
+	Date TimeForm = iota + 1
+	TimeOfDay
+	Timestamp
+	LocalTimestamp
+	Duration
+)
+
+// TimeType returns the time that an integer counts, and the Avro type that stores it. name is a logical type of Avro,
+// or the name of a schema in Kafka Connect or Debezium. For other names, the Avro type is "".
+func TimeType(name string) (_ TimeForm, unit time.Duration, avroType string) {
+	switch name {
+	case "date", "org.apache.kafka.connect.data.Date", "io.debezium.time.Date":
+		return Date, 24 * time.Hour, "int"
+	case "time-millis", "org.apache.kafka.connect.data.Time", "io.debezium.time.Time":
+		return TimeOfDay, time.Millisecond, "int"
+	case "time-micros", "io.debezium.time.MicroTime":
+		return TimeOfDay, time.Microsecond, "long"
+	case "io.debezium.time.NanoTime":
+		return TimeOfDay, time.Nanosecond, "long"
+	case "timestamp-millis", "org.apache.kafka.connect.data.Timestamp":
+		return Timestamp, time.Millisecond, "long"
+	case "timestamp-micros":
+		return Timestamp, time.Microsecond, "long"
+	case "timestamp-nanos":
+		return Timestamp, time.Nanosecond, "long"
+	case "local-timestamp-millis", "io.debezium.time.Timestamp":
+		return LocalTimestamp, time.Millisecond, "long"
+	case "local-timestamp-micros", "io.debezium.time.MicroTimestamp":
+		return LocalTimestamp, time.Microsecond, "long"
+	case "local-timestamp-nanos", "io.debezium.time.NanoTimestamp":
+		return LocalTimestamp, time.Nanosecond, "long"
+	case "io.debezium.time.MicroDuration":
+		return Duration, time.Microsecond, "long"
 	}
-	t, err := time.Parse(layout, text)
-	if err != nil || layout == "" || unit == 0 {
+	return 0, 0, ""
+}
+
+// parseTime converts the text of a time to the number of its logical type. It fails if that would drop digits.
+func (n *node) parseTime(text string) (_ int64, ok bool) {
+	form, unit, _ := TimeType(n.logicalType())
+	if form == 0 {
+		form, unit, _ = TimeType(n.connectName())
+	}
+	nanos := form.nanos(text)
+	if nanos == nil {
 		return 0, false
 	}
-	nanos := new(big.Int).Mul(big.NewInt(t.Unix()), big.NewInt(int64(time.Second)))
-	units, rest := nanos.QuoRem(nanos.Add(nanos, big.NewInt(int64(t.Nanosecond()))), big.NewInt(int64(unit)), new(big.Int))
+	units, rest := nanos.QuoRem(nanos, big.NewInt(int64(unit)), new(big.Int))
 	return units.Int64(), units.IsInt64() && rest.Sign() == 0
 }
 
-// decimal returns the unscaled value of a number in two's complement. It fails if that would drop digits.
+// nanos returns a time in nanoseconds, or nil if the text has another form.
+func (f TimeForm) nanos(text string) *big.Int {
+	switch f {
+	case Duration:
+		if d, err := time.ParseDuration(text); err == nil {
+			return big.NewInt(int64(d))
+		}
+	case TimeOfDay:
+		text = "1970-01-01 " + text
+	}
+	layout := [...]string{Date: time.DateOnly, TimeOfDay: time.DateTime, Timestamp: time.RFC3339, LocalTimestamp: "2006-01-02T15:04:05", Duration: ""}[f]
+	t, err := time.Parse(layout, text)
+	if err != nil || layout == "" {
+		return nil
+	}
+	nanos := new(big.Int).Mul(big.NewInt(t.Unix()), big.NewInt(int64(time.Second)))
+	return nanos.Add(nanos, big.NewInt(int64(t.Nanosecond())))
+}
+
+// decimal returns the bytes of a number, if n is a decimal. It fails if that would drop digits.
 func (n *node) decimal(v *jsontree.Value) ([]byte, error) {
-	scale, _ := n.props.Get("scale").Int(10)
-	precision, _ := n.props.Get("precision").Int(32)
-	x := v.Rat()
-	if x != nil {
-		x.Mul(x, new(big.Rat).SetInt(new(big.Int).Exp(big.NewInt(10), big.NewInt(scale), nil)))
+	var scale int64
+	switch {
+	case n.logicalType() == "decimal":
+		scale = integerOf(n.props.Get("scale"))
+	case n.logicalType() == "big-decimal":
+		scale = v.Scale()
+	case n.connectName() == ConnectDecimal:
+		scale = integerOf(n.props.Get("connect.parameters").Get("scale"))
+	default:
+		return nil, mismatch(n, v)
 	}
-	if x == nil || !x.IsInt() || int64(len(new(big.Int).Abs(x.Num()).String())) > precision {
+	data, digits := v.Unscaled(scale, min(n.size, decimalBytesMax))
+	switch precision := integerOf(n.props.Get("precision")); {
+	case n.logicalType() == "decimal" && (data == nil || int64(digits) > precision):
 		return nil, fmt.Errorf("%.60s does not fit into a decimal with precision %d and scale %d", v, precision, scale)
+	case data == nil:
+		return nil, fmt.Errorf("%.60s does not fit into a decimal with scale %d", v, scale)
+	case n.logicalType() == "big-decimal":
+		return binary.AppendVarint(append(binary.AppendVarint(nil, int64(len(data))), data...), scale), nil
 	}
-	unscaled, magnitude := x.Num(), x.Num()
-	if unscaled.Sign() < 0 {
-		magnitude = new(big.Int).Not(unscaled)
-	}
-	size := max(magnitude.BitLen()/8+1, min(n.size, decimalBytesMax))
-	if unscaled.Sign() < 0 {
-		unscaled.Add(unscaled, new(big.Int).Lsh(big.NewInt(1), uint(8*size)))
-	}
-	return unscaled.FillBytes(make([]byte, size)), nil
+	return data, nil
+}
+
+// integerOf returns an attribute that is an integer, with or without quotes, or 0.
+func integerOf(attribute *jsontree.Value) int64 {
+	n, _ := jsontree.NewNumber(cmp.Or(attribute.Digits(), attribute.Str())).Int(32)
+	return n
 }

@@ -152,8 +152,8 @@ func TestEncode(t *testing.T) {
 	f(avro(`{"type":"long","logicalType":"timestamp-millis"}`), "", `"1970-01-01T01:00:00.002+01:00"`, "04")
 	f(avro(`{"type":"long","logicalType":"timestamp-millis"}`), "", `"1970-01-01T00:00:00.0021Z"`, "not a value")
 	decimal := avro(`{"type":"bytes","logicalType":"decimal","precision":4,"scale":2}`)
-	f(decimal, "", `-1.28`, "0280")
-	f(decimal, "", `1.28`, "040080")
+	f(decimal, "", `-1.28`, "80")
+	f(decimal, "", `1.28`, "0080")
 	f(decimal, "", `1.281`, "does not fit")
 	f(avro(`{"type":"map","values":{"type":"array","items":"boolean"}}`), "", `{"a":[true]}`, "02026102010000")
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -143,7 +142,7 @@ func (s *Schema) Encode(message string, json []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := (protojson.UnmarshalOptions{Resolver: s.File, RecursionLimit: schema.NestingMax}).Unmarshal(json, value); err != nil {
+	if err := s.unmarshalJSON(json, value); err != nil {
 		return nil, libraryError(err)
 	}
 	var indexes []int
