@@ -64,7 +64,7 @@ func (a *changeAction) audit(r *request, plan *changePlan, outcome string, err e
 // requested returns the parameters that name a resource, for a request without a plan.
 func (a *changeAction) requested(r *request) string {
 	var words []string
-	for _, name := range []string{"name", "topic", "to-topic", "id", "principal", "resourceType", "resourceName", "user", "client-id", "ip"} {
+	for _, name := range []string{"name", "subject", "topic", "to-topic", "id", "principal", "resourceType", "resourceName", "user", "client-id", "ip"} {
 		if value := r.param(name); value != "" {
 			words = append(words, name+":"+shorten(auditBytes, value))
 		}

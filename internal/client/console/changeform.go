@@ -56,6 +56,9 @@ func (in changeInput) size() (n int) {
 	return n
 }
 
+// has reports whether the input has a field, even an empty one.
+func (in changeInput) has(name string) bool { return url.Values(in).Has(name) }
+
 // exact returns a field unchanged.
 func (in changeInput) exact(name string) string { return url.Values(in).Get(name) }
 
@@ -131,6 +134,8 @@ type changeForm struct {
 	Intro        string `json:"-"`
 	Aside        string `json:"-"` // introduces AsideCommand, which does what the form cannot
 	AsideCommand string `json:"-"`
+
+	notes []string // say which defaults are unknown
 }
 
 // A changeField is a line of text, unless it has Lines or Options.
@@ -181,8 +186,12 @@ func (f *changeForm) fill(in changeInput, rejection error) {
 		if blamed != nil && blamed.field == field.Name {
 			f.Field, field.Error = field.Name, f.Error
 		}
+		chosen := in[field.Name]
+		if chosen == nil && field.Value != "" {
+			chosen = []string{field.Value}
+		}
 		for i, o := range field.Options {
-			field.Options[i].Selected = slices.ContainsFunc(in[field.Name], func(value string) bool { return strings.EqualFold(value, o.Value) })
+			field.Options[i].Selected = slices.ContainsFunc(chosen, func(value string) bool { return strings.EqualFold(value, o.Value) })
 		}
 		if field.Secret {
 			continue

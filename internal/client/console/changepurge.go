@@ -18,7 +18,7 @@ func purgeTopicForm(r *request, _ changeInput) (*changeForm, error) {
 	if err != nil {
 		return nil, err
 	}
-	confirm, err := typedNameField(r, t.Name)
+	confirm, err := typedNameField(r, "topic", t.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func planPurgeTopic(r *request, in changeInput, earlier any) (*changePlan, error
 	if err != nil {
 		return nil, err
 	}
-	if err := checkTypedName(r, in, t.Name); err != nil {
+	if err := checkTypedName(r, in, "topic", t.Name); err != nil {
 		return nil, err
 	}
 	selection := t.Name

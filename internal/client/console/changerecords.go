@@ -32,17 +32,21 @@ func produceValueEncodings() []changeOption {
 	return append(produceEncodings(), changeOptions("null", "Null (tombstone)")...)
 }
 
-func produceForm(r *request, _ changeInput) (*changeForm, error) {
+func produceForm(r *request, in changeInput) (*changeForm, error) {
 	t, err := targetTopic(r, "topic")
 	if err != nil {
 		return nil, err
 	}
-	return new(changeForm).
+	form, subjects := new(changeForm), r.subjectsOfTopic(t.Name)
+	defer subjects.close()
+	valueSchema, keySchema := subjects.fields(in, "value", "Value"), subjects.fields(in, "key", "Key")
+	form.notes = subjects.notes()
+	return form.
 		row(&changeField{Name: "key", Label: "Key", Hint: "Empty text is a null key."},
 			&changeField{Name: "partition", Label: "Partition", Numeric: true, Placeholder: "By key", Hint: fmt.Sprintf("0 to %d", t.Partitions-1)}).
 		row(&changeField{Name: "value", Label: "Value", Lines: 7, Hint: "Text is sent as UTF-8, with LF as the line end. Use base64 for other bytes."}).
-		row(schemaFields(t.Name, "value", "Value")...).
-		row(schemaFields(t.Name, "key", "Key")...).
+		row(valueSchema...).
+		row(keySchema...).
 		row(&changeField{Name: "headers", Label: "Headers", Lines: 3, Hint: "One name=value per line. A name alone has a null value."}).
 		row(&changeField{Name: "key-encoding", Label: "Key encoding", Options: produceEncodings()},
 			&changeField{Name: "value-encoding", Label: "Value encoding", Options: produceValueEncodings()},
@@ -176,6 +180,11 @@ func planRecord(r *request, t admin.TopicOutline, record *kgo.Record, earlier an
 	}
 	if record.Value == nil {
 		plan.Warnings = []string{"In a compacted topic, a null value deletes the earlier records with this key."}
+	}
+	if earlier == nil { // a confirmation shows no warnings, so it need not wait for the registry
+		subjects := r.subjectsOfTopic(t.Name)
+		defer subjects.close()
+		plan.Warnings = append(plan.Warnings, subjects.warnings(record)...)
 	}
 	return plan, nil
 }

@@ -29,6 +29,9 @@ func changeRoutes() (routes []route) {
 		{path: "purge-topic", section: "topics", verb: "Purge topic", form: purgeTopicForm, plan: planPurgeTopic, parents: parentsOfTopic("name"), destructive: true},
 		{path: "produce", section: "topics", verb: "Produce record", form: produceForm, plan: planProduce, parents: parentsOfTopic("topic")},
 		{path: "replay", section: "topics", verb: "Replay record", form: replayForm, plan: planReplay, parents: parentsOfTopic("topic")},
+		{path: "register-schema", section: "schemas", verb: "Register schema", form: registerForm, plan: inRegistry(planRegister), parents: parentsOfSubject},
+		{path: "delete-schema", section: "schemas", verb: "Delete schema", form: deleteSchemaForm, plan: inRegistry(planDeleteSchema), parents: parentsOfSubject, destructive: true},
+		{path: "set-compatibility", section: "schemas", verb: "Set compatibility", form: levelForm, plan: inRegistry(planLevel), parents: parentsOfSubject},
 		{path: "reset-offsets", section: "groups", verb: "Reset offsets", form: resetOffsetsForm, plan: planResetOffsets, parents: parentsOfGroup},
 		{path: "delete-group", section: "groups", verb: "Delete group", form: deleteGroupForm, plan: planDeleteGroup, parents: parentsOfGroup, destructive: true},
 		{path: "alter-broker", section: "./", verb: "Alter broker configs", form: alterBrokerForm, plan: planAlterBroker, parents: parentsOfBroker},
@@ -253,6 +256,7 @@ func (a *changeAction) formPage(r *request, in changeInput, rejection error) (*p
 	}
 	form.fill(in, rejection)
 	p, _ := a.page(r, "change-form", form)
+	p.Notes = form.notes
 	if rejection != nil {
 		p.status = changeStatus(rejection)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
@@ -147,7 +148,9 @@ func (f *fixture) changeState() string {
 	f.must(err)
 	configs, err := f.admin.ListConfigs(f.Context(), admin.BrokerConfigs)
 	f.must(err)
-	state, err := json.Marshal([]any{topics, group, acls, quotas, groups, users, configs})
+	subjects, err := f.admin.Registry().Summaries(f.Context(), []string{"events-value"})
+	f.must(err)
+	state, err := json.Marshal([]any{subjects, topics, group, acls, quotas, groups, users, configs})
 	f.must(err)
 	return string(state)
 }
@@ -175,6 +178,8 @@ func (f *fixture) changeAddACL(permission acl.Permission, user, operations, reso
 
 const changeAuthorizer = "gregor.undelete.grace.ms=18000000 allow.everyone.if.no.acl.found=true authorizer.class.name=" + config.StandardAuthorizer
 
+const changeSampleSettings = changeAuthorizer + " gregor.registry.listener=127.0.0.1:8081"
+
 type changeSample struct {
 	target string
 	form   url.Values
@@ -191,7 +196,11 @@ func (f *fixture) changeSamples() []changeSample {
 	f.createTopic("deleted", 1)
 	_, err := f.admin.DeleteTopics(f.Context(), "deleted")
 	f.must(err)
+	f.register("events-value", schema.Avro, orderV1)
 	samples := []changeSample{
+		{"register-schema?name=events-value", changeFields("schema", orderV2)},
+		{"set-compatibility?name=events-value", changeFields("level", "FULL")},
+		{"delete-schema?name=events-value", nil},
 		{"undelete-topic?name=deleted", changeFields("as", "deleted")},
 		{"create-topic", changeFields("name", "new")},
 		{"alter-topic?name=orders", changeFields("configs", "retention.ms=86400000")},
@@ -213,7 +222,7 @@ func (f *fixture) changeSamples() []changeSample {
 }
 
 func TestChangeOnlyAfterConfirmation(t *testing.T) {
-	withConsole(t, 1, changeAuthorizer, func(f *fixture) {
+	withConsole(t, 1, changeSampleSettings, func(f *fixture) {
 		samples := f.changeSamples()
 		for i, s := range samples {
 			before := f.changeState()
@@ -245,7 +254,7 @@ func TestChangeOnlyAfterConfirmation(t *testing.T) {
 }
 
 func TestChangeReadOnly(t *testing.T) {
-	withConsole(t, 1, changeAuthorizer, func(f *fixture) {
+	withConsole(t, 1, changeSampleSettings, func(f *fixture) {
 		samples, before := f.changeSamples(), f.changeState()
 		for _, s := range samples {
 			f.console.options.Changes = true
@@ -260,7 +269,7 @@ func TestChangeReadOnly(t *testing.T) {
 }
 
 func TestChangeDenied(t *testing.T) {
-	withConsole(t, 1, changeAuthorizer, func(f *fixture) {
+	withConsole(t, 1, changeSampleSettings, func(f *fixture) {
 		samples := f.changeSamples()
 		for _, resource := range []string{"topic:*", "group:*", "cluster"} {
 			f.changeAddACL(acl.Allow, "*", "all", resource)
@@ -270,8 +279,12 @@ func TestChangeDenied(t *testing.T) {
 		f.changeAddACL(acl.Deny, "*", "create,delete,alterconfigs,alter", "cluster")
 		before := f.changeState()
 		for i, s := range samples {
-			f.applyChange(s.target, s.form).hasStatus(http.StatusForbidden).shows("AUTHORIZATION_FAILED")
-			f.changeAudited(i+1, "outcome=denied", "AUTHORIZATION_FAILED")
+			reason := "AUTHORIZATION_FAILED"
+			if strings.HasSuffix(s.target, "events-value") {
+				reason = "permission on the topic events"
+			}
+			f.applyChange(s.target, s.form).hasStatus(http.StatusForbidden).shows(reason)
+			f.changeAudited(i+1, "outcome=denied", reason)
 		}
 		f.changeEqual(f.changeState(), before)
 	})

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,19 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
+	"github.com/gregor-kafka/gregor/internal/schema"
 )
 
 // This file lets the produce form encode JSON with a schema from the registry.
-
-// schemaFields returns the fields that choose the schema of a part, which is "key" or "value".
-func schemaFields(topic, part, label string) []*changeField {
-	return []*changeField{
-		{Name: part + "-schema", Label: label + " schema", Placeholder: "None",
-			Hint: fmt.Sprintf("Encodes the %s from JSON. SUBJECT or SUBJECT@VERSION, such as %s-%[1]s.", part, topic)},
-		{Name: part + "-message", Label: label + " message", Placeholder: "The first", Hint: "Only for Protobuf: the name of the message."},
-	}
-}
 
 // A recordEncoding describes how the parts of a record were encoded.
 type recordEncoding struct {
@@ -34,17 +29,19 @@ type recordEncoding struct {
 
 // encodeRecord replaces the JSON in the key and the value of a record, if the form names their schemas. Null stays null.
 func encodeRecord(registry registryAccess, in changeInput, record *kgo.Record) (e recordEncoding, err error) {
-	if record.Key, err = e.encode(registry, in, "key", "Key", record.Key); err != nil {
+	if record.Key, err = e.encode(registry, in, record, decode.Key, "Key"); err != nil {
 		return e, err
 	}
-	record.Value, err = e.encode(registry, in, "value", "Value", record.Value)
+	record.Value, err = e.encode(registry, in, record, decode.Value, "Value")
 	if registry.Stale() {
-		e.warnings = []string{"A schema may not be the latest version: " + staleReason}
+		e.warnings = append(e.warnings, "A schema may not be the latest version: "+staleReason)
 	}
 	return e, err
 }
 
-func (e *recordEncoding) encode(registry registryAccess, in changeInput, part, label string, data []byte) ([]byte, error) {
+func (e *recordEncoding) encode(registry registryAccess, in changeInput, record *kgo.Record, p decode.Part, label string) ([]byte, error) {
+	part, data := p.String(), p.Of(record)
+	_, named := decode.SchemaID(record, p)
 	field, message := part+"-schema", in.text(part+"-message")
 	switch {
 	case in.text(field) == "" && message != "":
@@ -53,6 +50,8 @@ func (e *recordEncoding) encode(registry registryAccess, in changeInput, part, l
 		return data, nil
 	case strings.EqualFold(in.text(part+"-encoding"), "base64"):
 		return nil, fieldErrorf(part+"-encoding", "a schema encodes JSON text: choose Text, or clear the schema")
+	case named:
+		return nil, fieldErrorf("headers", "a header already names the schema of the %s: remove the header, or clear the schema", part)
 	}
 	encoder, err := registry.encoder(field, in.text(field), message)
 	if err != nil {
@@ -60,16 +59,35 @@ func (e *recordEncoding) encode(registry registryAccess, in changeInput, part, l
 	}
 	encoded, err := encoder.Encode(data)
 	if err != nil {
-		return nil, fieldErrorf(part, "the %s %w", part, err)
+		return nil, fieldErrorf(part, "the %s %w\n%s", part, err, encodingAdvice(encoder.Schema, p, data))
 	}
 	s := encoder.Schema
 	e.facts = append(e.facts, previewData(label+" as JSON", data, previewBytes),
 		changeFact{Name: label + " schema", Value: fmt.Sprintf("%s, version %d (%s, ID %d)", s.Subject, s.Version, s.Type, s.ID)})
+	if s.Type == schema.Protobuf {
+		e.facts = append(e.facts, changeFact{Name: label + " message", Value: cmp.Or(message, "the first of the file")})
+	}
+	if record.Value == nil && s.Version > 1 {
+		e.warnings = append(e.warnings, "The schema ID is a part of the key, so this tombstone does not delete records whose keys have another version.")
+	}
 	e.flags = append(e.flags, "--"+field, fmt.Sprint(s.Subject, "@", s.Version))
 	if message != "" {
 		e.flags = append(e.flags, "--"+part+"-message", message)
 	}
 	return encoded, nil
+}
+
+// encodingAdvice says what to do about text that does not match a schema.
+func encodingAdvice(s *schemas.Schema, part decode.Part, text []byte) string {
+	switch word := strings.TrimSpace(string(text)); {
+	case part == decode.Value && (word == "" || word == "null"):
+		return "For a tombstone, leave the value empty and choose the encoding Null."
+	case !json.Valid(text):
+		return "Enter JSON, in which a string has double quotes. To send plain text, clear the schema."
+	case s.Type == schema.Protobuf:
+		return "If it is another message of the file or has another version, name that below."
+	}
+	return "If it has another version, enter SUBJECT@VERSION as its schema."
 }
 
 // encoder returns the encoder for the SUBJECT[@VERSION] in a field.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -170,17 +171,17 @@ func planAlterTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 	return plan, nil
 }
 
-// typedNameField returns the field in which the user repeats the name of a topic whose records are to be deleted.
-func typedNameField(r *request, name string) (*changeField, error) {
+// typedNameField returns the field in which the user repeats the name of a topic or subject whose data is to be deleted.
+func typedNameField(r *request, kind, name string) (*changeField, error) {
 	if r.query.Has("confirm") {
-		return nil, errorf(http.StatusBadRequest, "the name of the topic must be typed, and cannot be given in the URL")
+		return nil, errorf(http.StatusBadRequest, "the name of the %s must be typed, and cannot be given in the URL", kind)
 	}
-	return &changeField{Name: "confirm", Label: "Name of the topic", Required: true, Hint: "Type " + name + " to continue."}, nil
+	return &changeField{Name: "confirm", Label: "Name of the " + kind, Required: true, Hint: "Type " + human.Printable(name) + " to continue."}, nil
 }
 
-func checkTypedName(r *request, in changeInput, name string) error {
-	if in.text("confirm") != name || r.query.Has("confirm") {
-		return fieldErrorf("confirm", "this is not the name of the topic")
+func checkTypedName(r *request, in changeInput, kind, name string) error {
+	if in.text("confirm") != strings.TrimSpace(human.Printable(name)) || r.query.Has("confirm") {
+		return fieldErrorf("confirm", "this is not the name of the %s", kind)
 	}
 	return nil
 }
@@ -190,7 +191,7 @@ func deleteTopicForm(r *request, _ changeInput) (*changeForm, error) {
 	if err != nil {
 		return nil, err
 	}
-	confirm, err := typedNameField(r, t.Name)
+	confirm, err := typedNameField(r, "topic", t.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +204,7 @@ func planDeleteTopic(r *request, in changeInput, earlier any) (*changePlan, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := checkTypedName(r, in, t.Name); err != nil {
+	if err := checkTypedName(r, in, "topic", t.Name); err != nil {
 		return nil, err
 	}
 	old := fmt.Sprintf("%s, replication factor %d", plural(int64(t.Partitions), "partition"), t.ReplicationFactor)

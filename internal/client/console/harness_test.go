@@ -25,6 +25,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/web"
+	"github.com/gregor-kafka/gregor/schemaregistry"
 )
 
 var saveDir = flag.String("save", "", "save each page that a test loads, and the assets, in this `folder`")
@@ -49,6 +50,9 @@ func withConsole(t *testing.T, nodes int, settings string, test func(*fixture)) 
 		var options []gregortest.Option
 		for setting := range strings.FieldsSeq("offsets.topic.num.partitions=1 transaction.state.log.num.partitions=1 " + settings) {
 			options = append(options, gregortest.Set(setting))
+			if address, ok := strings.CutPrefix(setting, "gregor.registry.listener="); ok {
+				options[len(options)-1] = schemaregistry.Listen(address)
+			}
 		}
 		f := &fixture{T: t, cluster: gregortest.NewCluster(t, nodes, options...)}
 		f.brokers = admin.Brokers{Addresses: f.cluster.Addrs(), Dial: f.cluster.Dial}

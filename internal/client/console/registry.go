@@ -34,7 +34,7 @@ func (r *request) catalog() *decode.Catalog {
 	return c.catalog
 }
 
-// A registryAccess reads the schema registry for one request. It caches nothing.
+// A registryAccess calls the schema registry for one request. It caches nothing.
 type registryAccess struct {
 	*schemas.Client
 	r        *request
@@ -77,10 +77,13 @@ func (a registryAccess) noteStale(p *page) {
 
 const staleReason = `the schema registry could not confirm that it has all changes. "gregor cluster health" shows why.`
 
+// shared reports whether the registry sees the broker's credentials instead of the user's.
+func (a registryAccess) shared() bool { return a.external && a.r.console.options.Node != nil }
+
 // permitted removes the subjects that the user must not see. In a broker, all users would otherwise share the credentials of
 // an external registry, so the broker applies the rule of the built-in one: reading a subject needs Describe on its topic.
 func (a registryAccess) permitted(subjects []string) ([]string, error) {
-	if !a.external || a.r.console.options.Node == nil || len(subjects) == 0 {
+	if !a.shared() || len(subjects) == 0 {
 		return subjects, nil
 	}
 	readable, err := a.r.client.ReadableSubjects(a.r.ctx, subjects)

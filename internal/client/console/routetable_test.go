@@ -83,6 +83,10 @@ func routeProbes() map[string][]routeProbe {
 		"set-user":       {{form: "user=carol&password=secret&repeat=secret"}},
 		"remove-user":    {{form: "user=retired"}},
 		"set-quota":      {{form: "user=bob&producer_byte_rate=1000000"}},
+
+		"register-schema":   {{form: `subject=full-key&schema="string"`}, {query: "name=private-value", markers: "schema", form: `type=json&schema={}`}},
+		"delete-schema":     {{query: "name=full-value", form: "version=1"}},
+		"set-compatibility": {{form: "level=FULL"}, {query: "name=orders-value", form: "level=NONE"}},
 	}
 }
 
@@ -151,6 +155,7 @@ func (f *brokerFixture) plantMarkers() {
 	f.setPassword("retired", "password")
 	f.register("hidden-topic-value", schema.Avro, orderV1)
 	f.register("orders-value", schema.Avro, orderV1)
+	f.register("full-value", schema.Avro, orderV1)
 	f.register(":.hidden-context:private-value", schema.Avro, orderV1)
 	f.register("private-value", schema.JSON, `{"description":"hidden-schema"}`)
 	f.produce(markedRecord("orders"), markedRecord("hidden-topic"), markedRecord("full"))
@@ -230,6 +235,9 @@ func (f *brokerFixture) clusterState() string {
 	add(adm.ListGroups(ctx))
 	add(f.admin.ListUsers(ctx))
 	add(f.admin.ListConfigs(ctx, admin.BrokerConfigs))
+	subjects, err := f.admin.Registry().Subjects(ctx, true)
+	f.must(err)
+	add(f.admin.Registry().Summaries(ctx, subjects))
 	text, err := json.Marshal(state)
 	f.must(err)
 	return string(text)

@@ -43,6 +43,8 @@ type subjectVersion struct {
 type subjectView struct {
 	Versions *list[subjectVersion]
 	Latest   int32
+	Deleted  bool // all versions are soft-deleted
+	Writable bool // see writableRegistry
 	Text     string
 	TextCut  bool
 	Diff     []valuePiece // one for each line
@@ -63,7 +65,8 @@ func subjectPage(r *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, v := new(subjectData), &subjectView{Latest: latest}
+	d, v := new(subjectData), &subjectView{Latest: latest, Writable: !registry.shared()}
+	v.Deleted = !slices.ContainsFunc(versions, func(row subjectVersion) bool { return !row.Deleted })
 	p := &page{template: "subject", Title: name, Parents: []link{{Label: "Schemas", URL: "schemas"}}, Data: d, View: v}
 	if d.Schema, err = registry.versionIn("version", name, latest); err != nil {
 		return nil, err

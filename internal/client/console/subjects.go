@@ -45,6 +45,7 @@ type subjectsView struct {
 	List     *list[subjectRow] // nil if there is no registry
 	Advice   string            // how to get one
 	External bool
+	Writable bool // there is a registry, and writableRegistry permits changes
 	Stale    bool
 	Topic    string // "" for the list of all subjects
 }
@@ -81,7 +82,7 @@ func listSubjects(r *request, p *page, topic string) (*page, error) {
 	}
 	loadDetails(r, p, v.List.Rows, registry.describe)
 	registry.noteStale(p)
-	p.Data, v.Stale = v.List.Rows, registry.Stale()
+	p.Data, v.Stale, v.Writable = v.List.Rows, registry.Stale(), !registry.shared()
 	return p, nil
 }
 

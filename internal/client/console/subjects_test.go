@@ -101,7 +101,7 @@ func TestSubjectPage(t *testing.T) {
 
 		const page = "subject?name=orders-value"
 		f.page(page).shows("Version 2 latest Schema ID 3 Type Avro Compatibility NONE", `"name": "note"`, "3 soft-deleted 4 Avro", "orders · values").
-			linksTo("topic?name=orders", page+"&version=2&compare=1", "produce?topic=orders&value-schema=orders-value%402").hides("References", "Changes from")
+			linksTo("messages?topic=orders", page+"&version=2&compare=1", "produce?topic=orders&value-schema=orders-value%402").hides("References", "Changes from")
 		f.page(page + "&version=1").shows("the latest is 2").hides("note")
 		f.page(page + "&version=3").shows("Version 3 soft-deleted").linksTo("subject?name=money&version=1").hides("Produce")
 		f.page(page+"&version=3&compare=2").shows("Changes from version 2 to version 3", "+reference Money=money@1", `- "name": "id",`, `+ "name": "total",`)

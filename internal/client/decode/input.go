@@ -50,3 +50,9 @@ func HasSchemaID(r *kgo.Record, part Part) bool {
 	_, _, inData := schema.CutID(in.data)
 	return in.data != nil && (inHeader || inData)
 }
+
+// SchemaID returns the schema that a part names, in its first bytes or in a header of the record.
+func SchemaID(r *kgo.Record, part Part) (_ schema.Identifier, ok bool) {
+	id, _, ok := inputOf(r, part).cutSchemaID()
+	return id, ok
+}

@@ -3,6 +3,7 @@ package schemas
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 )
 
@@ -23,13 +24,24 @@ func (c *Client) PlanDeletion(ctx context.Context, name string, permanent bool) 
 	if err != nil {
 		return nil, err
 	}
+	if subject == name {
+		version = AllVersions
+	}
+	return c.PlanDeletionOf(ctx, subject, version, permanent)
+}
+
+// AllVersions selects a whole subject for deletion.
+const AllVersions = 0
+
+// PlanDeletionOf is PlanDeletion for a subject of any name. version is a number, Latest or AllVersions.
+func (c *Client) PlanDeletionOf(ctx context.Context, subject string, version int32, permanent bool) (*Deletion, error) {
 	c = c.withoutAliases()
-	d := &Deletion{Subject: subject, Permanent: permanent, whole: subject == name}
+	d := &Deletion{Subject: subject, Permanent: permanent, whole: version == AllVersions}
 	history, err := c.History(ctx, subject)
 	if err != nil {
 		return nil, err
 	}
-	if !d.whole && version == Latest {
+	if version == Latest {
 		latest, err := c.Version(ctx, subject, Latest)
 		if err != nil {
 			return nil, err
@@ -49,9 +61,27 @@ func (c *Client) PlanDeletion(ctx context.Context, name string, permanent bool) 
 		}
 	}
 	if len(d.Versions) == 0 {
-		return nil, fmt.Errorf("%q is soft-deleted already", name)
+		if !d.whole {
+			subject = fmt.Sprint(subject, "@", version)
+		}
+		return nil, fmt.Errorf("%q is soft-deleted already", subject)
 	}
 	return d, nil
+}
+
+// CheckUnreferenced returns an error if a schema that stays refers to a version of the plan. It ignores a failed request,
+// because the registry checks again when it deletes.
+func (c *Client) CheckUnreferenced(ctx context.Context, d *Deletion) error {
+	for _, version := range d.Versions {
+		e := at("subjects", d.Subject, "versions", version, "referencedby").flag("deleted", d.Permanent)
+		ids, _ := call[[]int32](ctx, c.withoutAliases(), http.MethodGet, e, nil)
+		for _, id := range ids {
+			if !slices.Contains(d.IDs, id) {
+				return fmt.Errorf("the schema with the ID %d refers to version %d of subject %q; delete that schema first", id, version, d.Subject)
+			}
+		}
+	}
+	return nil
 }
 
 // Delete applies a plan.

@@ -58,6 +58,26 @@ func (c *Client) SetLevel(ctx context.Context, scope, level string) error {
 	return c.setConfig(ctx, scope, map[string]any{"compatibility": level})
 }
 
+// InheritLevel removes the compatibility level of a subject, and keeps the rest of its config.
+func (c *Client) InheritLevel(ctx context.Context, subject string) error {
+	config, err := c.config(ctx, subject)
+	if err != nil || config["compatibility"] == nil {
+		return err
+	}
+	if len(config) == 1 {
+		_, err = call[json.RawMessage](ctx, c, http.MethodDelete, at("config", subject), nil)
+		return err
+	}
+	if err := c.setConfig(ctx, subject, map[string]any{"compatibility": nil}); err != nil {
+		return err
+	}
+	config, err = c.config(ctx, subject)
+	if config["compatibility"] != nil {
+		return fmt.Errorf("this registry cannot remove the level of subject %q without its other settings", subject)
+	}
+	return err
+}
+
 // config returns the scope's own config in the form that setConfig takes, or nil.
 func (c *Client) config(ctx context.Context, scope string) (map[string]any, error) {
 	return c.setting(ctx, atSetting("config", scope))
