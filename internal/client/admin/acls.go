@@ -163,7 +163,7 @@ func (c *Client) RemoveACL(ctx context.Context, b acl.Binding) error {
 	return aclError(b, err)
 }
 
-var errNoACL = errors.New("no such ACL")
+var errNoACL error = AbsentError("no such ACL")
 
 func aclError(b acl.Binding, err error) error {
 	if err != nil {

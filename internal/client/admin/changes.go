@@ -58,7 +58,7 @@ func (c *Client) PreviewDeleteGroups(ctx context.Context, ids ...string) (list [
 			return nil, listErr
 		}
 		if i < 0 {
-			err = errors.Join(err, fmt.Errorf("group %q does not exist", id))
+			err = errors.Join(err, AbsentError(fmt.Sprintf("group %q does not exist", id)))
 			continue
 		}
 		if state := groups[i].State; state != "Empty" && state != "" { // brokers before Kafka 2.6 report no state

@@ -36,6 +36,9 @@ type Brokers struct {
 	// Without a file the protocol is PLAINTEXT.
 	ConfigFile string
 
+	// Properties override ConfigFile.
+	Properties Properties
+
 	// Credentials, if set, replace the SASL settings of ConfigFile.
 	Credentials *Credentials
 
@@ -96,29 +99,23 @@ func (c *Client) Close() { c.kafka.Close() }
 // retry an unreachable cluster forever. The client, and each one with its options, connects only to the cluster of the
 // bootstrap servers. The caller must close the client.
 func (b Brokers) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
-	protocol, auth, hints, err := b.loadConfig()
+	c, err := b.loadConfig()
 	if err != nil {
-		return nil, fmt.Errorf("--command-config: %w", err)
+		return nil, err
 	}
-	if b.Dial != nil {
-		auth = append(auth, kgo.Dialer(b.Dial))
-	}
-	if b.Credentials != nil {
-		mechanism, err := b.Credentials.mechanism()
-		if err != nil {
-			return nil, err
-		}
-		auth = append(auth, kgo.SASL(mechanism))
+	began := time.Now()
+	limit := cmp.Or(b.Timeout, connectTimeout*time.Duration(max(len(b.Addresses), 1)))
+	first, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	auth, err := c.options(first, b.Addresses)
+	if err != nil {
+		return nil, &ConnectError{b.connectError(c, err)}
 	}
 	checked, err := advertised.Checked(b.Addresses, b.Tunnel, auth)
 	if err != nil {
 		return nil, err
 	}
 	auth = append(auth, checked)
-	began := time.Now()
-	limit := cmp.Or(b.Timeout, connectTimeout*time.Duration(max(len(b.Addresses), 1)))
-	first, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
 	seeds := respondingFirst(first, b.Addresses, auth)
 	client, err := kgo.NewClient(append(slices.Concat(opts, auth), kgo.SeedBrokers(seeds...))...)
 	if err != nil {
@@ -129,7 +126,7 @@ func (b Brokers) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 		if first.Err() == nil && isControllerListener(first, client) {
 			err = errControllerListener
 		}
-		return nil, &ConnectError{b.connectError(protocol, hints, err)}
+		return nil, &ConnectError{b.connectError(c, err)}
 	}
 	if err := b.checkAdvertised(ctx, client, seeds[0], advertisedTimeout+time.Since(began)); err != nil {
 		client.Close()
@@ -167,25 +164,6 @@ func isControllerListener(ctx context.Context, client *kgo.Client) bool {
 	return err == nil && hasRequest(resp, kmsg.BrokerRegistration) && !hasRequest(resp, kmsg.Metadata)
 }
 
-// loadConfig reads ConfigFile and returns the security protocol, the client options that implement it, and the settings
-// that could make authentication fail because of their spelling.
-func (b Brokers) loadConfig() (p security.Protocol, opts []kgo.Opt, hints []string, _ error) {
-	if b.ConfigFile == "" {
-		return p, nil, nil, nil
-	}
-	file, err := os.Open(b.ConfigFile)
-	if err != nil {
-		return p, nil, nil, err
-	}
-	defer file.Close()
-	c, err := config.ParseClient(file, b.ConfigFile)
-	if err != nil {
-		return p, nil, nil, err
-	}
-	p, opts, err = ClientOptions(c)
-	return p, opts, c.Hints(), err
-}
-
 func withHints(err error, hints []string) error {
 	for _, hint := range hints {
 		err = fmt.Errorf("%w\n%s", err, hint)
@@ -193,13 +171,13 @@ func withHints(err error, hints []string) error {
 	return err
 }
 
-func securityOptions(c config.Channel, p security.Protocol) (opts []kgo.Opt, _ error) {
+func securityOptions(c config.Channel, withTLS, withSASL bool) (opts []kgo.Opt, _ error) {
 	dialer := &net.Dialer{Timeout: dialTimeout}
 	env := sasl.Env{ReadFile: textfile.ReadFileBytes, Dial: dialer.DialContext, Java: jaas.NewRuntime(os.Getenv(jaas.OptionsVariable))}
 	if id, ok := c.Get("client.id"); ok {
 		opts = append(opts, kgo.ClientID(strings.TrimSpace(id)))
 	}
-	if p.TLS() {
+	if withTLS {
 		dial, err := clientauth.TLSDialer(c, env)
 		if err != nil {
 			return nil, err
@@ -210,7 +188,7 @@ func securityOptions(c config.Channel, p security.Protocol) (opts []kgo.Opt, _ e
 			return dial(ctx, network, address)
 		}))
 	}
-	if p.SASL() {
+	if withSASL {
 		name, ok := clientauth.MechanismName(c)
 		if !ok {
 			return nil, errors.New("sasl.mechanism is not set: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI")
@@ -226,7 +204,7 @@ func securityOptions(c config.Channel, p security.Protocol) (opts []kgo.Opt, _ e
 
 // connectError explains why the first request failed, and names the keys that may be wrong. The default suspect is
 // security.protocol, because a listener that expects another protocol closes the connection without an error code.
-func (b Brokers) connectError(p security.Protocol, hints []string, err error) error {
+func (b Brokers) connectError(c clientConfig, err error) error {
 	at, keys := strings.Join(b.Addresses, ", "), "security.protocol"
 	op, _ := errors.AsType[*net.OpError](err)
 	expired, waiting := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded), ""
@@ -243,17 +221,19 @@ func (b Brokers) connectError(p security.Protocol, hints []string, err error) er
 		return fmt.Errorf("%s does not serve clients: %w\nuse the address of a broker listener", at, err)
 	case expired:
 		return fmt.Errorf("%s did not respond in time: %w\ncheck that it is the address of a Kafka listener, and that the broker is not overloaded%s", at, err, waiting)
+	case len(b.Properties) > 0:
+		return withHints(fmt.Errorf("handshake or authentication with %s failed (%v): %w\n%s", at, c.protocol, err, c.flagAdvice(err)), c.hints)
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		keys = "the credentials in sasl.jaas.config"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
 		keys = "sasl.mechanism"
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		keys = "the host name and ssl.truststore.location"
-	case p.TLS():
+	case c.protocol.TLS():
 		keys = "security.protocol and ssl.keystore.location"
 	}
 	return withHints(fmt.Errorf("handshake or authentication with %s failed (%v): %w\ncheck %s in %s",
-		at, p, err, keys, cmp.Or(b.ConfigFile, "the file for --command-config")), hints)
+		at, c.protocol, err, keys, cmp.Or(b.ConfigFile, "the file for --command-config, or give --tls or --user")), c.hints)
 }
 
 // ClientOptions returns the security protocol of a client's properties, and the options that implement it together
@@ -263,7 +243,7 @@ func ClientOptions(c config.Channel) (security.Protocol, []kgo.Opt, error) {
 	if err != nil {
 		return p, nil, err
 	}
-	opts, err := securityOptions(c, p)
+	opts, err := securityOptions(c, p.TLS(), p.SASL())
 	if err != nil {
 		return p, nil, withHints(err, c.Hints())
 	}

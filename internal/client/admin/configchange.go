@@ -21,7 +21,7 @@ type ConfigEdit struct {
 }
 
 // ParseConfigEdits parses arguments of the form KEY=VALUE, and KEY+=VALUE and KEY-=VALUE, which add to and remove from a
-// list. It appends a deletion for each key in deleted. A key may appear only once.
+// list. It appends a deletion for each key in deleted. A key may appear only once. Values may have units; see ExpandUnit.
 func ParseConfigEdits(set, deleted []string) (edits []ConfigEdit, _ error) {
 	for _, arg := range set {
 		key, value, ok := strings.Cut(arg, "=")
@@ -34,7 +34,7 @@ func ParseConfigEdits(set, deleted []string) (edits []ConfigEdit, _ error) {
 		if key = strings.TrimSpace(key); !ok || key == "" {
 			return nil, fmt.Errorf("config %q: want key=value", arg)
 		}
-		edits = append(edits, ConfigEdit{key, op, value})
+		edits = append(edits, ConfigEdit{key, op, ExpandUnit(key, value)})
 	}
 	for _, key := range deleted {
 		if key == "" || strings.Contains(key, "=") {

@@ -175,3 +175,13 @@ func (c *Client) groupConfigs(ctx context.Context, id string) (map[string]string
 	}
 	return set, err
 }
+
+// PingCoordinators returns an error unless the coordinators of the groups respond.
+func (c *Client) PingCoordinators(ctx context.Context, groups ...string) error {
+	for _, id := range groups {
+		if _, err := c.group(ctx, id); Recoverable(err) {
+			return err
+		}
+	}
+	return nil
+}

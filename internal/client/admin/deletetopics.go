@@ -35,6 +35,9 @@ func (c *Client) PlanTopicDeletion(ctx context.Context, purge bool, names ...str
 	return TopicDeletion{topics, err, purge}, nil
 }
 
+// Topics returns the topics that the plan deletes, and the error about the names that no topic had.
+func (d TopicDeletion) Topics() ([]TopicOutline, error) { return d.topics, d.missing }
+
 // DeleteTopics deletes the topics that have the names now, and returns the sorted names of those it deleted.
 func (c *Client) DeleteTopics(ctx context.Context, names ...string) ([]string, error) {
 	plan, err := c.PlanTopicDeletion(ctx, false, names...)

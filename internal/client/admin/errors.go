@@ -45,6 +45,23 @@ func NotFound(err error) bool {
 	return isAny(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.InvalidTopicException, ErrNoGroup, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound, ErrNoMirror, ErrNoDeletedTopic)
 }
 
+// An AbsentError says that the object of a deletion does not exist.
+type AbsentError string
+
+func (e AbsentError) Error() string { return string(e) }
+
+// Absent reports whether an error means that the object of a deletion does not exist. Unlike NotFound, it excludes an invalid name
+// and a topic that has been replaced.
+func Absent(err error) bool {
+	return errors.As(err, new(AbsentError)) || schemas.Absent(err) ||
+		isAny(err, kerr.UnknownTopicOrPartition, ErrNoGroup, kerr.GroupIDNotFound, kerr.ResourceNotFound, ErrNoMirror, ErrNoDeletedTopic)
+}
+
+// Recoverable reports whether an error may go away when a broker returns or a leader is elected.
+func Recoverable(err error) bool {
+	return !Denied(err) && !NotFound(err) && (isTransient(err) || kerr.IsRetriable(err))
+}
+
 // Unanswered reports whether an error says nothing about the request itself, because the cluster could not be reached, did
 // not respond in time, or does not let this user ask.
 func Unanswered(err error) bool {
@@ -58,7 +75,7 @@ func CoordinatorUnavailable(err error) bool { return errors.Is(err, kerr.Coordin
 
 // WithUnknownOutcome adds a warning to the error of a change, unless the error shows that the cluster has rejected it.
 func WithUnknownOutcome(err error) error {
-	if !Denied(err) && !NotFound(err) && (Unanswered(err) || kgo.IsRetryableBrokerErr(err) || kerr.IsRetriable(err)) {
+	if Recoverable(err) {
 		return unknownOutcomeError{err}
 	}
 	return err
@@ -91,6 +108,8 @@ func Advice(err error) string {
 		return `"gregor topics list" shows the topics that exist`
 	case isAny(err, ErrNoGroup, kerr.GroupIDNotFound):
 		return `"gregor groups list" shows the groups that exist`
+	case errors.Is(err, kerr.InvalidConfig):
+		return `"gregor config explain KEY" shows the valid values; a time or a size may have a unit, as in 7d, 90m or 10GiB`
 	case errors.Is(err, ErrNoMirror):
 		return `"gregor mirror list" shows the mirrors that exist`
 	case isAny(err, kerr.RequestTimedOut, kerr.LeaderNotAvailable, kerr.NotEnoughReplicas, kerr.CoordinatorNotAvailable, kerr.NotController):

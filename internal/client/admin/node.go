@@ -55,19 +55,20 @@ func UnreachableNode(check NodeCheck, why error) NodeHealth {
 // CheckNode checks the broker or controller at the first address, and contacts no other node. A node that does not
 // respond is a result. An error means that the check could not be made, for example because authentication failed.
 func (b Brokers) CheckNode(ctx context.Context, check NodeCheck) (NodeHealth, error) {
-	protocol, opts, hints, err := b.loadConfig()
-	if err != nil {
-		return NodeHealth{}, fmt.Errorf("--command-config: %w", err)
-	}
-	if b.Dial != nil {
-		opts = append(opts, kgo.Dialer(b.Dial))
-	}
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(b.Addresses[0]), kgo.DisableClientMetrics())...)
+	c, err := b.loadConfig()
 	if err != nil {
 		return NodeHealth{}, err
 	}
-	defer client.Close()
-	h, err := nodeProbe{client.SeedBrokers()[0], b.Addresses[0], check}.run(ctx)
+	var h NodeHealth
+	opts, err := c.options(ctx, b.Addresses[:1])
+	if err == nil {
+		client, invalid := kgo.NewClient(append(opts, kgo.SeedBrokers(b.Addresses[0]), kgo.DisableClientMetrics())...)
+		if invalid != nil {
+			return h, invalid
+		}
+		defer client.Close()
+		h, err = nodeProbe{client.SeedBrokers()[0], b.Addresses[0], check}.run(ctx)
+	}
 	if err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		err = context.DeadlineExceeded
 	}
@@ -76,11 +77,11 @@ func (b Brokers) CheckNode(ctx context.Context, check NodeCheck) (NodeHealth, er
 		return h, err
 	case isAny(err, kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState),
 		errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(tls.RecordHeaderError)):
-		return h, b.connectError(protocol, hints, err)
+		return h, b.connectError(c, err)
 	case errors.As(err, new(*kerr.Error)):
 		return h, err
 	}
-	return UnreachableNode(check, b.connectError(protocol, hints, err)), nil
+	return UnreachableNode(check, b.connectError(c, err)), nil
 }
 
 var errUnidentified = errors.New("cannot tell which broker of the cluster has this address; use the address that it advertises")

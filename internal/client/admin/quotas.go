@@ -166,7 +166,7 @@ func (c *Client) PlanQuotas(ctx context.Context, entity QuotaEntity, set []Quota
 	}
 	for _, key := range remove {
 		if old(key) == nil {
-			return nil, fmt.Errorf("%v has no quota %q", entity, key)
+			return nil, AbsentError(fmt.Sprintf("%v has no quota %q", entity, key))
 		}
 		plan.ops = append(plan.ops, kmsg.AlterClientQuotasRequestEntryOp{Key: key, Remove: true})
 		plan.Changes = append(plan.Changes, Change{entity.String() + " " + key, old(key), nil})

@@ -19,19 +19,13 @@ import (
 // Recover has the first node that responds survey the metadata of all nodes and, on request, rebuild the quorum. It
 // needs no Client, because that node may be a controller or a broker that does not serve clients.
 func (b Brokers) Recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan, error) {
-	_, opts, hints, err := b.loadConfig()
+	c, err := b.loadConfig()
 	if err != nil {
-		return nil, fmt.Errorf("--command-config: %w", err)
+		return nil, err
 	}
-	if b.Dial != nil {
-		opts = append(opts, kgo.Dialer(b.Dial))
-	}
-	if b.Credentials != nil {
-		mechanism, err := b.Credentials.mechanism()
-		if err != nil {
-			return nil, err
-		}
-		opts = append(opts, kgo.SASL(mechanism))
+	opts, err := c.options(ctx, b.Addresses)
+	if err != nil {
+		return nil, &ConnectError{b.connectError(c, err)}
 	}
 	settings, err := kgo.NewClient(append(opts, kgo.SeedBrokers(b.Addresses...), kgo.DisableClientMetrics())...)
 	if err != nil {
@@ -46,7 +40,7 @@ func (b Brokers) Recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan,
 		}
 		errs = append(errs, fmt.Errorf("cannot connect to a broker at %s: %w", address, err))
 	}
-	return nil, &ConnectError{withHints(errors.Join(errs...), hints)}
+	return nil, &ConnectError{withHints(errors.Join(errs...), c.hints)}
 }
 
 // recoverAt uses only the dialer and the SASL mechanism of a client.

@@ -88,9 +88,15 @@ func ClampWarning(changes []OffsetChange) string {
 type ResetPlan struct {
 	Group      string         `json:"group"`
 	Changes    []OffsetChange `json:"changes"` // sorted by topic and partition
+	NewGroup   bool           `json:"-"`       // the reset creates the group
 	hasMembers bool
 	share      bool
 	topicIDs   topicIDs
+}
+
+// ChangesNothing reports whether the group is already at the new offsets. The reset of a share group also forgets acknowledgements.
+func (p *ResetPlan) ChangesNothing() bool {
+	return !p.share && !slices.ContainsFunc(p.Changes, func(c OffsetChange) bool { return c.From != c.To })
 }
 
 func (p *ResetPlan) topicNames() (names []string) {
@@ -137,7 +143,7 @@ func (c *Client) PlanReset(ctx context.Context, id string, o ResetOptions) (*Res
 	if err != nil {
 		return nil, err
 	}
-	plan := &ResetPlan{Group: id, Changes: changes, hasMembers: len(g.Members) > 0, share: g.Type == ShareGroup}
+	plan := &ResetPlan{Group: id, Changes: changes, NewGroup: !exists, hasMembers: len(g.Members) > 0, share: g.Type == ShareGroup}
 	s, err := c.selectPartitions(ctx, wholeTopics(plan.topicNames()))
 	if err != nil {
 		return nil, err
@@ -184,6 +190,9 @@ func (c *Client) offsetChanges(ctx context.Context, partitions []*GroupPartition
 			}
 		}
 		change, err := o.change(p, p.offsetIn(atTime), now)
+		if errors.As(err, new(noOffsetsError)) { // waiting does not help if the partition is gone
+			err = cmp.Or(c.checkExisting(ctx, kadm.OffsetsList{{Topic: p.Topic, Partition: p.Partition}}.Offsets()), err)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s-%d: %w", p.Topic, p.Partition, err)
 		}

@@ -94,7 +94,7 @@ func SelectSetAside(list []SetAside, names []string) ([]SetAside, error) {
 	}
 	for _, name := range names {
 		if !matched[name] {
-			return nil, fmt.Errorf("no directory %q is set aside; gregor set-aside list shows the names", name)
+			return nil, AbsentError(fmt.Sprintf("no directory %q is set aside; gregor set-aside list shows the names", name))
 		}
 	}
 	return selected, nil

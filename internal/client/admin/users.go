@@ -109,7 +109,7 @@ func (c *Client) LastUserWarning(ctx context.Context, user string, mechanisms []
 }
 
 func noCredentialError(user string, mechanisms []scram.Mechanism) error {
-	return fmt.Errorf("user %q has no credential for %v", user, mechanisms)
+	return AbsentError(fmt.Sprintf("user %q has no credential for %v", user, mechanisms))
 }
 
 func firstUserError(results kadm.AlteredUserSCRAMs, err error) error {

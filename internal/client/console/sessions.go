@@ -133,7 +133,7 @@ func (all *sessions) watch(s *session, admit func(web.Browser) error) {
 // checkCredentials authenticates again, because brokers keep serving the connections of a deleted user. It returns no
 // error if the cluster is merely unavailable.
 func checkCredentials(ctx context.Context, brokers admin.Brokers) error {
-	if brokers.Credentials == nil && brokers.ConfigFile == "" {
+	if brokers.Credentials == nil && brokers.ConfigFile == "" && len(brokers.Properties) == 0 {
 		return nil
 	}
 	client, err := admin.Connect(ctx, brokers)

@@ -50,7 +50,7 @@ func (c *Client) PlanDeletionOf(ctx context.Context, subject string, version int
 	}
 	history = slices.DeleteFunc(history, func(s *Schema) bool { return !d.whole && s.Version != version })
 	if len(history) == 0 {
-		return nil, fmt.Errorf("subject %q has no version %d", subject, version)
+		return nil, absentError{fmt.Errorf("subject %q has no version %d", subject, version)}
 	}
 	for _, s := range history {
 		if permanent && !s.Deleted {
@@ -64,7 +64,7 @@ func (c *Client) PlanDeletionOf(ctx context.Context, subject string, version int
 		if !d.whole {
 			subject = fmt.Sprint(subject, "@", version)
 		}
-		return nil, fmt.Errorf("%q is soft-deleted already", subject)
+		return nil, absentError{fmt.Errorf("%q is soft-deleted already", subject)}
 	}
 	return d, nil
 }

@@ -114,6 +114,11 @@ func (t *temporaryTopic) remove(ctx context.Context) error {
 	if t.o.Brokers.ConfigFile != "" {
 		command += " --command-config " + strconv.Quote(t.o.Brokers.ConfigFile)
 	}
+	for key, value := range t.o.Brokers.Properties {
+		if !admin.IsSecretProperty(key) {
+			command += " -X " + strconv.Quote(key+"="+value)
+		}
+	}
 	if t.o.Brokers.Tunnel {
 		command += " --tunnel"
 	}

@@ -272,7 +272,7 @@ func TestMistakesThatTheClusterFinds(t *testing.T) {
     partitions: 1
   b: &wrong
     configs:
-      retention.ms: 7d
+      retention.ms: 7GiB
   c: *wrong
   d:
     partitions: 1

@@ -132,7 +132,8 @@ func (p *parser) topic(e entry) {
 				if admin.IsReplicaThrottle(config.key) {
 					p.addf(config.line, "%s is managed by reassignments; use --throttle instead", config.key)
 				}
-				t.configs[config.key], _ = p.joined(config)
+				value, _ := p.joined(config)
+				t.configs[config.key] = admin.ExpandUnit(config.key, value)
 				t.lines[config.key] = config.line
 			}
 		}

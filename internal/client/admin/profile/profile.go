@@ -1,6 +1,7 @@
 // Package profile stores the connection settings of clusters under names, for the gregor command.
 //
-// A directory holds one properties file per profile, NAME.properties, with the keys bootstrap.servers and command.config.
+// A directory holds one properties file per profile, NAME.properties, with the keys bootstrap.servers and command.config,
+// and with client properties under the prefix "property.".
 // The file "current" holds the name of the profile that applies when a command names none.
 package profile
 
@@ -8,8 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -22,6 +25,8 @@ const (
 	currentFile = "current"
 	brokersKey  = "bootstrap.servers"
 	configKey   = "command.config"
+
+	propertyPrefix = "property."
 )
 
 // A Profile says how to connect to one cluster.
@@ -30,6 +35,8 @@ type Profile struct {
 	Brokers       []string `json:"brokers"`
 	CommandConfig string   `json:"commandConfig,omitempty"` // path of a Kafka client properties file
 	Current       bool     `json:"current"`
+
+	Properties map[string]string `json:"properties,omitempty"` // override CommandConfig, and have no secrets
 }
 
 func pathOf(dir, name string) (string, error) {
@@ -56,7 +63,7 @@ func load(dir, name string) (*Profile, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	p := &Profile{Name: name}
+	p := &Profile{Name: name, Properties: map[string]string{}}
 	for property, err := range properties.ParseText(string(data)) {
 		value := strings.TrimSpace(property.Value)
 		switch {
@@ -64,6 +71,8 @@ func load(dir, name string) (*Profile, error) {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		case property.Key == brokersKey:
 			p.Brokers = strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })
+		case strings.HasPrefix(property.Key, propertyPrefix):
+			p.Properties[strings.TrimPrefix(property.Key, propertyPrefix)] = value
 		case property.Key != configKey:
 			return nil, fmt.Errorf("%s: unknown key %s: want %s, or %s with the path of a client properties file", path, property.Key, brokersKey, configKey)
 		case value == "" || filepath.IsAbs(value):
@@ -138,6 +147,9 @@ func Save(dir string, p Profile, replace bool) error {
 		}
 		text += configKey + "=" + properties.Escape(absolute) + "\n"
 	}
+	for _, key := range slices.Sorted(maps.Keys(p.Properties)) {
+		text += propertyPrefix + key + "=" + properties.Escape(p.Properties[key]) + "\n"
+	}
 	return writeFile(path, text)
 }
 
@@ -155,6 +167,9 @@ func Use(dir, name string) error {
 	return writeFile(filepath.Join(dir, currentFile), name+"\n")
 }
 
+// ErrNotExist is the error of Remove for an unknown profile.
+var ErrNotExist = errors.New("does not exist")
+
 // Remove deletes a profile, but not the client properties file that it names.
 func Remove(dir, name string) error {
 	path, err := pathOf(dir, name)
@@ -162,7 +177,7 @@ func Remove(dir, name string) error {
 		return err
 	}
 	if err := os.Remove(path); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("profile %q does not exist", name)
+		return fmt.Errorf("profile %q %w", name, ErrNotExist)
 	} else if err != nil || current(dir) != name {
 		return err
 	}
