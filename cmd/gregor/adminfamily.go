@@ -37,7 +37,9 @@ type call struct {
 	out     io.Writer
 	output
 	approval
-	progressShown bool // the terminal's last line is a progress line
+	progressShown bool     // the terminal's last line is a progress line
+	written       bool     // a result has been printed
+	skipped       []string // the errors that --if-exists has excused
 }
 
 // An action is the work of a command.
@@ -51,7 +53,7 @@ func adminCommand(cmd *cobra.Command, do action) *cobra.Command {
 // adminOrLocalCommand is like adminCommand, but runs do without a client if local returns true.
 func adminOrLocalCommand(cmd *cobra.Command, local func() bool, do action) *cobra.Command {
 	var brokers admin.Brokers
-	addBrokerFlags(cmd, &brokers)
+	addOptionalBrokerFlags(cmd, &brokers, local)
 	chosen, limit := addOutputFlags(cmd), addTimeoutFlag(cmd, defaultTimeout)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, deadline := limit.start(cmd, "a response from "+strings.Join(brokers.Addresses, ", "))
@@ -61,7 +63,7 @@ func adminOrLocalCommand(cmd *cobra.Command, local func() bool, do action) *cobr
 		c := &call{ctx: ctx, args: args, out: cmd.OutOrStdout(), output: *chosen, approval: approval{cmd, deadline}}
 		if local() {
 			deadline.waitFor("the disk")
-			return deadline.finish(do(c))
+			return deadline.finish(c.run(do))
 		}
 		brokers.Diagnosing = probes(cmd)
 		connect := admin.Connect
@@ -76,7 +78,7 @@ func adminOrLocalCommand(cmd *cobra.Command, local func() bool, do action) *cobr
 		deadline.waitFor("the cluster to complete " + strings.TrimPrefix(cmd.CommandPath(), "gregor "))
 		c.client, c.brokers = client, brokers
 		defer c.endProgress()
-		return deadline.finish(do(c))
+		return deadline.finish(c.run(do))
 	}
 	return cmd
 }
@@ -91,6 +93,9 @@ func reportsProblems(cmd *cobra.Command) bool {
 func show[T any](text func(T) string, operation func(*call) (T, error)) action {
 	return func(c *call) error {
 		result, err := operation(c)
+		if reflect.TypeFor[T]().Kind() == reflect.Slice { // an empty list is a result
+			err = c.skipAbsent(err)
+		}
 		if err != nil && reflect.ValueOf(result).IsZero() {
 			return err
 		}
@@ -102,6 +107,7 @@ func show[T any](text func(T) string, operation func(*call) (T, error)) action {
 func write[T any](c *call, text func(T) string, result T) error {
 	c.deadline.quiet()
 	c.endProgress()
+	c.written = true
 	return render.Write(c.out, c.format, result, text)
 }
 

@@ -28,7 +28,7 @@ func addTopicRestoreFlags(cmd *cobra.Command) *topicRestoreFlags {
 	f.StringSliceVar(&t.patterns, "topics", nil, "restore the topics that match these `patterns` into the running cluster; * matches any text")
 	f.StringVar(&t.Suffix, "suffix", "", "with --topics, append this `text` to the name of each topic")
 	f.Int16Var(&t.ReplicationFactor, "replication-factor", 0, "with --topics, the `number` of replicas (default: as in the backup, and at least the cluster's default)")
-	addBrokerFlags(cmd, &t.brokers)
+	addOptionalBrokerFlags(cmd, &t.brokers, func() bool { return !f.Changed("topics") })
 	return t
 }
 

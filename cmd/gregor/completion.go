@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -128,8 +130,9 @@ func completeMirrors(cmd *cobra.Command, _ []string, prefix string) ([]string, c
 
 // completeFromCluster offers the names that list returns within completionTimeout. It reports no error.
 func completeFromCluster(cmd *cobra.Command, prefix string, list func(context.Context, *admin.Client) ([]string, error)) ([]string, cobra.ShellCompDirective) {
+	invalid := applyFlagProperties(cmd)
 	brokers, err := brokersOf(cmd)
-	if err != nil {
+	if cmp.Or(invalid, err, loadPassword(cmd.Context(), brokers.Properties, os.Getenv("GREGOR_PASSWORD"))) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)

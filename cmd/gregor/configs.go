@@ -84,8 +84,8 @@ For a key that the cluster does not set, the static value is that of the broker 
 	}
 	set := f.add(&cobra.Command{
 		Use: "set RESOURCE KEY=VALUE...", Short: "Set configs, and show their old and new values",
-		Long: "Set configs, all or none. KEY+=VALUE adds to a list, and KEY-=VALUE removes from it.\n\n" + configResourceHelp,
-		Example: "  gregor configs set topic:orders retention.ms=86400000\n  gregor configs set cluster min.insync.replicas=2\n" +
+		Long: "Set configs, all or none. KEY+=VALUE adds to a list, and KEY-=VALUE removes from it.\nTimes and sizes may have a unit, as in 7d or 10GiB.\n\n" + configResourceHelp,
+		Example: "  gregor configs set topic:orders retention.ms=7d\n  gregor configs set cluster min.insync.replicas=2\n" +
 			"  gregor configs set broker:1 cordoned.log.dirs+=/disk2/gregor\n  gregor configs set loggers:1 kafka.authorizer.logger=DEBUG",
 		Args: parseEdits(false), ValidArgsFunction: completeConfigs("="),
 	}, change.run)

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -55,10 +56,19 @@ func (a approval) interactive() bool {
 	return !isSet(a.cmd, "yes") && isTerminal(a.cmd.InOrStdin()) && isTerminal(a.cmd.ErrOrStderr())
 }
 
-// confirm shows a plan on standard error and asks whether to apply it, if the session is interactive.
+// needsConfirmation reports whether the user must see the plan first. The arguments of --regex do not show what they affect.
+func (a approval) needsConfirmation() bool {
+	return a.interactive() || isSet(a.cmd, "regex") && !isSet(a.cmd, "yes")
+}
+
+// confirm shows a plan on standard error and asks whether to apply it, if that is needed.
 func (a approval) confirm(plan string) error {
-	if !a.interactive() {
+	if !a.needsConfirmation() {
 		return nil
+	}
+	if !a.interactive() {
+		fmt.Fprint(a.cmd.ErrOrStderr(), human.PrintableLines(plan))
+		return incompleteError{errors.New("nothing was changed; without a terminal, --regex needs --yes to apply this plan")}
 	}
 	if a.deadline != nil {
 		a.deadline.suspend()
@@ -91,10 +101,13 @@ func approve[P any](c *call, text func(P) string, plan func(*call) (P, error)) (
 			return false, err
 		}
 		return false, c.say(dryRunNotice)
-	case !c.interactive():
+	case !c.needsConfirmation():
 		return true, nil
 	}
 	p, err := plan(c)
+	if !reflect.ValueOf(p).IsZero() {
+		err = c.skipAbsent(err)
+	}
 	if err == nil {
 		err = c.confirm(text(p))
 	}
@@ -120,6 +133,9 @@ func approvePlan[P any](c *call, text func(P) string, plan P) (bool, error) {
 	}
 	if err := render.Write(c.out, c.format, plan, text); err != nil {
 		return false, err
+	}
+	if c.format != render.Text {
+		c.notice(notExecuted)
 	}
 	return false, c.say(notExecuted)
 }

@@ -12,8 +12,14 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/profile"
 )
 
-// addBrokerFlags gives a command --broker, --command-config, --profile and --tunnel, and sets *brokers before the command runs.
+// addBrokerFlags gives a command --broker, --command-config, --profile, --tunnel and the security flags. It sets *brokers before
+// the command runs.
 func addBrokerFlags(cmd *cobra.Command, brokers *admin.Brokers) {
+	addOptionalBrokerFlags(cmd, brokers, func() bool { return false })
+}
+
+// addOptionalBrokerFlags is addBrokerFlags for a command that does not connect to the cluster if local returns true.
+func addOptionalBrokerFlags(cmd *cobra.Command, brokers *admin.Brokers, local func() bool) {
 	cmd.Flags().StringSliceP("broker", "b", nil,
 		"bootstrap servers, as a comma-separated list of `host:port` (environment: GREGOR_BROKER)")
 	cmd.Flag("broker").DefValue = cmp.Or(os.Getenv("GREGOR_BROKER"), defaultListen) // for the help; brokersOf decides
@@ -21,10 +27,17 @@ func addBrokerFlags(cmd *cobra.Command, brokers *admin.Brokers) {
 	addCommandConfigFlag(cmd, new(string))
 	cmd.Flags().String("profile", "", "connect as this `profile` says; see \"gregor profiles\" (environment: GREGOR_PROFILE)")
 	cmd.Flags().Bool("tunnel", false, "send everything to the address of --broker, not to the advertised one; for a cluster with one broker")
+	addSecurityFlags(cmd)
 	beforeRun(cmd, func() error {
 		b, err := brokersOf(cmd)
-		brokers.Addresses, brokers.ConfigFile, brokers.Tunnel = b.Addresses, b.ConfigFile, b.Tunnel
-		return err
+		brokers.Addresses, brokers.ConfigFile, brokers.Properties, brokers.Tunnel = b.Addresses, b.ConfigFile, b.Properties, b.Tunnel
+		switch {
+		case err != nil:
+			return err
+		case local():
+			return rejectSecurityFlags(cmd)
+		}
+		return askForPassword(cmd, b.Properties)
 	})
 }
 
@@ -37,6 +50,10 @@ func addCommandConfigFlag(cmd *cobra.Command, file *string) {
 // environment, and the environment over the current profile. A profile that --profile does not name applies only if
 // nothing else names a broker, so that its credentials never go to another cluster.
 func brokersOf(cmd *cobra.Command) (b admin.Brokers, err error) {
+	b.Properties, err = propertiesOf(cmd)
+	if err != nil {
+		return b, err
+	}
 	flags := cmd.Flags()
 	b.Addresses, _ = flags.GetStringSlice("broker")
 	b.ConfigFile, _ = flags.GetString("command-config")
@@ -58,6 +75,10 @@ func brokersOf(cmd *cobra.Command) (b admin.Brokers, err error) {
 		}
 		if p != nil && !flags.Changed("command-config") && (name != "" || b.ConfigFile == "") {
 			b.ConfigFile = p.CommandConfig
+			b.Properties, err = withProfile(p, b.Properties)
+		}
+		if err != nil {
+			return b, err
 		}
 	}
 	if len(b.Addresses) == 0 {

@@ -43,7 +43,7 @@ func consoleCommand() *cobra.Command {
 		Long: `Serve the web console for a gregor or Apache Kafka cluster, until SIGINT or SIGTERM. Without arguments it shows
 the local broker, or the cluster of the current profile.
 
-The command prints a link. It signs in one browser, within 15 minutes, with the credentials of --command-config.
+The command prints a link. It signs in one browser, within 15 minutes, with the command's credentials.
 For a further link, use the button on the sign-in page. The console is read-only without --allow-changes.
 Sign-ins and changes are logged to standard error.
 
@@ -66,7 +66,7 @@ See docs/console.md.`,
 		RunE: c.run,
 	}
 	f := cmd.Flags()
-	addBrokerFlags(cmd, &c.options.Brokers)
+	addOptionalBrokerFlags(cmd, &c.options.Brokers, func() bool { return c.link })
 	f.StringVarP(&c.listen, "listen", "l", "", "`host:port` to listen on, where port 0 picks a free port (default: "+defaultConsoleListen+", or else a free port)")
 	f.BoolVar(&c.options.Changes, "allow-changes", false, "let users change topics, groups, broker configs, users, ACLs and quotas, and produce records")
 	f.StringSliceVar(&c.profiles, "profiles", nil, "comma-separated `names` of further profiles that the browser can switch to; empty for none")

@@ -14,19 +14,23 @@ import (
 	"github.com/gregor-kafka/gregor/internal/human"
 )
 
-// applyConventions gives every command under root the same handling of misuse, environment variables, exit codes and
-// completion.
+// applyConventions gives every command under root the same aliases and shorthands, and the same handling of misuse,
+// environment variables, exit codes and completion.
 func applyConventions(root *cobra.Command) {
 	root.SetFlagErrorFunc(flagError)
 	root.SetHelpCommand(helpCommand())
 	root.InitDefaultHelpCmd()
 	addExitCodesToHelp(root)
+	groupCommands(root)
 	var visit func(*cobra.Command)
 	visit = func(cmd *cobra.Command) {
+		addAliases(cmd)
 		if cmd.HasSubCommands() {
 			requireSubcommand(cmd)
 		} else {
 			wrapRun(cmd)
+			addTopicFlag(cmd)
+			addIfExistsFlag(cmd)
 			addCompletion(cmd)
 		}
 		for _, sub := range cmd.Commands() {
@@ -36,10 +40,15 @@ func applyConventions(root *cobra.Command) {
 	visit(root)
 }
 
-// wrapRun makes a command read its environment variables and attach an exit code to its error.
+// wrapRun makes a command read -X, units and its environment variables, and attach an exit code to its error.
 func wrapRun(cmd *cobra.Command) {
-	if valid := cmd.Args; valid != nil {
-		cmd.Args = func(cmd *cobra.Command, args []string) error { return argumentError(cmd, args, valid(cmd, args)) }
+	valid := cmd.Args
+	cmd.Args = func(cmd *cobra.Command, args []string) error { // cobra's first call after parsing the flags
+		expandUnits(cmd)
+		if err := applyFlagProperties(cmd); err != nil || valid == nil {
+			return err
+		}
+		return argumentError(cmd, args, valid(cmd, args))
 	}
 	beforeRun(cmd, func() error { return applyEnvironment(cmd) })
 	if run := cmd.RunE; run != nil {
@@ -85,11 +94,17 @@ func subcommandNames(cmd *cobra.Command) (names []string) {
 // synonyms returns the groups of words that other tools use for the same action.
 func synonyms() [][]string {
 	return [][]string{
-		{"list", "ls"}, {"delete", "remove", "rm", "del"}, {"create", "add", "new"}, {"describe", "get", "show", "info"}, {"alter", "set", "update"},
+		{"delete", "remove", "del"}, {"create", "add", "new"}, {"describe", "get", "show", "info"}, {"alter", "set", "update"},
 	}
 }
 
 func unknownCommand(parent *cobra.Command, word string) error {
+	for _, path := range [][]string{{parent.Name() + "s", word}, {word}} { // as in "config get" and "topic produce"
+		found, rest, _ := parent.Root().Find(path)
+		if len(rest) == 0 && (len(path) > 1 || found.Flag("topic") != nil) {
+			return usagef("unknown command %q; did you mean %q?", word, found.CommandPath())
+		}
+	}
 	names := subcommandNames(parent)
 	near, _ := human.Nearest(word, names)
 	for _, name := range names {

@@ -125,8 +125,9 @@ func TestMisuseExitsWithTwo(t *testing.T) {
 			f("text, json, jsonl, yaml", append(path, "-o", "xml")...)
 		}
 	}
-	f(`did you mean "gregor topics list"?`, "topics", "ls")
-	f(`did you mean "gregor acls remove"?`, "acls", "rm", "alice", "read", "topic:t", "--deny")
+	f(`did you mean "gregor configs get"?`, "config", "get")
+	f(`did you mean "gregor produce"?`, "topic", "produce", "orders")
+	f(`did you mean "gregor acls remove"?`, "acls", "delete", "alice", "read", "topic:t", "--deny")
 	f(`did you mean "gregor topics"?`, "help", "topcs")
 	f("missing flag: want --to or --shift or --file", "groups", "reset", "g")
 	f("--dry-run and --execute cannot be combined", "groups", "reset", "g", "--to", "1", "--dry-run", "--execute")

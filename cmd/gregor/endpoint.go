@@ -81,7 +81,7 @@ func nodeCommand(cmd *cobra.Command, overHTTP bool, do nodeAction) *adminEndpoin
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		unknown, ok := errors.AsType[*pflag.NotExistError](err)
-		if ok && slices.Contains([]string{"b", "broker", "brokers", "bootstrap-server", "profile", "http", "command-config"}, unknown.GetSpecifiedName()) {
+		if ok && slices.Contains(append(securityFlags(), "X", "b", "broker", "brokers", "bootstrap-server", "profile", "http", "command-config"), unknown.GetSpecifiedName()) {
 			return fmt.Errorf("%w; %s works on one broker and does not use the Kafka protocol, so name the broker with %s", err, cmd.CommandPath(), flags)
 		}
 		return flagError(cmd, err)

@@ -96,6 +96,7 @@ func addClusterForms(cmd *cobra.Command) {
 	addBrokerFlags(&donor, new(admin.Brokers))
 	cmd.Flags().AddFlag(donor.Flag("broker"))
 	cmd.Flags().AddFlag(donor.Flag("profile"))
+	addSecurityFlags(cmd)
 	cmd.Flags().SetNormalizeFunc(donor.Flags().GetNormalizeFunc())
 
 	onNode := cmd.RunE
@@ -107,6 +108,11 @@ func addClusterForms(cmd *cobra.Command) {
 		switch {
 		case forCluster && forNode:
 			return usagef("--broker and --profile cannot be combined with --http or --data")
+		case slices.ContainsFunc(securityFlags(), changed):
+			if forNode {
+				return rejectSecurityFlags(cmd)
+			}
+			forCluster = true
 		case forCluster || forNode:
 		case isRecord && isLocalGroup(cmd.Context(), args[0]):
 			return onNode(cmd, args)
@@ -157,6 +163,9 @@ func isLocalGroup(ctx context.Context, id string) bool {
 // overKafka connects to the cluster and runs do.
 func overKafka(cmd *cobra.Command, args []string, do action) error {
 	brokers, err := brokersOf(cmd)
+	if err == nil {
+		err = askForPassword(cmd, brokers.Properties)
+	}
 	if err != nil {
 		return usagef("%w", err)
 	}

@@ -2,9 +2,9 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"slices"
 	"strings"
@@ -13,8 +13,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -30,21 +32,56 @@ consumer, share and streams groups. To show or change the configs of a group, us
 	addGroupsReset(f)
 	deleteGroups := f.add(&cobra.Command{
 		Use: "delete GROUP...", Short: "Delete empty groups and their offsets", Args: cobra.MinimumNArgs(1),
-		Example: "  gregor groups delete old-billing",
-	}, avoidHanging(math.MaxInt, destructive(render.Changes, func(c *call) ([]admin.Change, error) { return c.client.PreviewDeleteGroups(c.ctx, c.args...) },
-		show(render.DeletedGroups, func(c *call) ([]string, error) { return c.client.DeleteGroups(c.ctx, c.args...) }))))
+		Example: "  gregor groups delete old-billing\n  gregor groups delete --regex 'test-.*'",
+	}, deleteNamedGroups)
+	addRegexFlag(deleteGroups)
 	deleteOffsets := f.add(&cobra.Command{
 		Use: "delete-offsets GROUP TOPIC[:0,1,2]...", Short: "Delete a group's offsets for topics that no member subscribes to",
 		Long: `Delete a group's offsets for topics that no member subscribes to. A share group must be empty, and its
 offsets can be deleted only for whole topics.`,
 		Args:    cobra.MatchAll(cobra.MinimumNArgs(2), selections(1, new([]admin.Selection))),
 		Example: "  gregor groups delete-offsets billing refunds orders:0,1",
-	}, avoidHanging(1, deleteGroupOffsets))
+	}, func(c *call) error { return changeGroups(c, c.args[:1], nil, deleteGroupOffsets) })
 	addChangeFlags(deleteGroups, deleteOffsets)
 	return f.Command
 }
 
+func deleteNamedGroups(c *call) error {
+	if isSet(c.cmd, "regex") {
+		ids, err := groupIDs(c.ctx, c.client)
+		if err != nil {
+			return err
+		}
+		c.args, err = matching(c, "group", ids, func(id string) string { return id })
+		if err != nil {
+			return err
+		}
+		if len(c.args) == 0 {
+			return write(c, render.DeletedGroups, nil)
+		}
+	}
+	return changeGroups(c, c.args, nil, destructive(render.Changes,
+		func(c *call) ([]admin.Change, error) { return c.client.PreviewDeleteGroups(c.ctx, c.args...) },
+		show(render.DeletedGroups, func(c *call) ([]string, error) { return c.client.DeleteGroups(c.ctx, c.args...) })))
+}
+
+func groupIDs(ctx context.Context, client *admin.Client) (ids []string, _ error) {
+	groups, err := client.ListGroups(ctx)
+	for _, g := range groups {
+		ids = append(ids, g.Group)
+	}
+	return ids, incompleteList(err)
+}
+
 func deleteGroupOffsets(c *call) error {
+	c.args = slices.Concat(c.args[:1], c.existing(c.args[1:], func(arg string) error {
+		name, _, _ := strings.Cut(arg, ":")
+		_, err := c.client.PinTopics(c.ctx, name)
+		return err
+	}))
+	if len(c.args) == 1 {
+		return write(c, render.DeletedOffsets, nil)
+	}
 	var confirmed []admin.TopicOutline
 	preview := func(c *call) (_ []admin.Change, err error) {
 		var names []string
@@ -63,16 +100,40 @@ func deleteGroupOffsets(c *call) error {
 	}))(c)
 }
 
-// avoidHanging returns an action that changes the groups in its first n arguments without waiting for brokers that hang.
-func avoidHanging(n int, change action) action {
-	return func(c *call) error {
-		client, release, err := c.client.AvoidHanging(c.ctx, c.args[:min(n, len(c.args))]...)
+// outageBackoff is the time between two attempts to plan a change to groups.
+const outageBackoff = 500 * time.Millisecond
+
+// changeGroups runs plan, unless that is nil, and then change, without waiting for unrelated brokers that hang. Until --timeout,
+// it waits for the coordinators and for the leaders that plan needs. It never repeats change, which may have taken effect.
+func changeGroups(c *call, groups []string, plan, change action) error {
+	if plan == nil {
+		plan = func(c *call) error { return c.client.PingCoordinators(c.ctx, groups...) }
+	}
+	connected := c.client
+	attempt := func() (planned bool, _ error) {
+		client, release, err := connected.AvoidHanging(c.ctx, groups...)
 		if err != nil {
-			return err
+			return false, err
 		}
 		defer release()
 		c.client = client
-		return change(c)
+		if err := plan(c); err != nil {
+			return false, err
+		}
+		return true, change(c)
+	}
+	for first := true; ; first = false {
+		planned, err := attempt()
+		if planned || !admin.Recoverable(err) || c.ctx.Err() != nil {
+			return err
+		}
+		if first {
+			c.deadline.quiet()
+			c.notice("waiting for the cluster to recover: " + human.Printable(err.Error()))
+		}
+		if err := backoff.Sleep(c.ctx, outageBackoff); err != nil {
+			return err
+		}
 	}
 }
 
@@ -180,7 +241,7 @@ must be empty. Its reset sets the start offset, and forgets all acknowledgements
 repartition topics of a streams group are reset only if they are named.`,
 		Example: "  gregor groups reset billing --to 90m\n  gregor groups reset billing orders:3 --shift 1 --execute\n" +
 			"  gregor groups reset workers jobs --share --to beginning --execute",
-	}, avoidHanging(1, func(c *call) error { return resetOffsets(c, o, file) }))
+	}, func(c *call) error { return resetOffsets(c, o, file) })
 	cmd.Flags().Func("to", "new `position`: "+positionHelp, func(text string) error {
 		to, err := admin.ParsePosition(text, time.Now())
 		o.To = &to
@@ -224,9 +285,28 @@ func resetOffsets(c *call, o admin.ResetOptions, file string) (err error) {
 			return usagef("--file %s: %w", file, err)
 		}
 	}
-	plan, err := c.client.PlanReset(c.ctx, c.args[0], o)
-	if err != nil {
+	var plan *admin.ResetPlan
+	return changeGroups(c, c.args[:1], func(c *call) (err error) {
+		plan, err = c.client.PlanReset(c.ctx, c.args[0], o)
 		return err
+	}, func(c *call) error { return applyReset(c, plan) })
+}
+
+// warnOfNewGroup questions the name of a group that a reset creates.
+func warnOfNewGroup(c *call, id string) {
+	ctx, cancel := context.WithTimeout(c.ctx, hintTimeout)
+	defer cancel()
+	ids, _ := groupIDs(ctx, c.client) // only for the suggestion
+	question := "is the name correct?"
+	if near, ok := human.Nearest(id, ids); ok {
+		question = fmt.Sprintf("did you mean %q?", near)
+	}
+	c.warn(fmt.Sprintf("group %q does not exist, so this reset creates it; %s", id, question))
+}
+
+func applyReset(c *call, plan *admin.ResetPlan) error {
+	if plan.NewGroup {
+		warnOfNewGroup(c, plan.Group)
 	}
 	c.warn(admin.ClampWarning(plan.Changes))
 	if ok, err := approvePlan(c, render.OffsetChanges, plan.Changes); !ok {
@@ -235,5 +315,9 @@ func resetOffsets(c *call, o admin.ResetOptions, file string) (err error) {
 	if err := c.client.ResetOffsets(c.ctx, plan); err != nil {
 		return err
 	}
-	return write(c, render.OffsetChanges, plan.Changes)
+	err := write(c, render.OffsetChanges, plan.Changes)
+	if plan.ChangesNothing() {
+		c.notice("nothing was changed: the group was already at these offsets")
+	}
+	return err
 }

@@ -45,7 +45,8 @@ Use one of the last two for --live, because a Kafka listener does not respond du
   gregor health --live --data /var/lib/gregor
   gregor health --in-sync --wait --timeout 10m --http broker1.example:8080`,
 	}
-	addBrokerFlags(cmd, &brokers)
+	overHTTP := func() bool { return cmd.Flags().Changed("data") || cmd.Flags().Changed("http") }
+	addOptionalBrokerFlags(cmd, &brokers, overHTTP)
 	endpoint.addDataFlag(cmd, "")
 	endpoint.addHTTPFlag(cmd)
 	chosen, limit := addOutputFlags(cmd), addTimeoutFlag(cmd, probeTimeout)
@@ -63,7 +64,7 @@ Use one of the last two for --live, because a Kafka listener does not respond du
 		} else if inSync {
 			check = admin.NodeInSync
 		}
-		if cmd.Flags().Changed("data") || cmd.Flags().Changed("http") {
+		if overHTTP() {
 			client, err := endpoint.client(cmd)
 			if err != nil {
 				return err

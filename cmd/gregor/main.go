@@ -4,6 +4,8 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -99,6 +101,7 @@ and the same configuration keys.
 Getting started:
 
   gregor serve                      run a broker on 127.0.0.1:9092, with data in ./gregor-data
+  gregor serve --dev                the same, with a schema registry and a web console that allows changes
   gregor topics create greetings
   echo hello | gregor produce greetings
   gregor consume greetings --from beginning
@@ -126,4 +129,24 @@ Troubleshooting:
 	root.AddCommand(commands...)
 	applyConventions(root)
 	return root
+}
+
+// groupCommands divides the list of commands in the help by task.
+func groupCommands(root *cobra.Command) {
+	for _, group := range []struct{ title, names string }{
+		{"Run a broker:", "serve launch config"},
+		{"Topics, records and groups:", "topics produce consume groups schemas transactions console"},
+		{"Cluster administration:", "cluster configs apply export features log-dirs tier"},
+		{"Security:", "users acls tokens quotas certs"},
+		{"Diagnosis:", "health explain check dump bench support-bundle"},
+		{"Backup and recovery:", "backup mirror repair holds set-aside"},
+		{"This program:", "profiles install-tools completion version help"},
+	} {
+		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
+		for _, cmd := range root.Commands() {
+			if slices.Contains(strings.Fields(group.names), cmd.Name()) {
+				cmd.GroupID = group.title
+			}
+		}
+	}
 }

@@ -188,6 +188,9 @@ func (d *definitionFlags) mergeSource(c *call, into *mirroring.Definition) (err 
 		if err != nil {
 			return err
 		}
+		if len(p.Properties) > 0 {
+			return fmt.Errorf("profile %s has --user, --tls or -X, but a mirror needs a client properties file: use --from and --from-config", p.Name)
+		}
 		into.Bootstrap, file = p.Brokers, p.CommandConfig
 	}
 	if changed("from") {

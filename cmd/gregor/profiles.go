@@ -1,6 +1,9 @@
 package main
 
 import (
+	"errors"
+	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 
@@ -30,8 +33,9 @@ func profilesCommand() *cobra.Command {
 or make it the current one. GREGOR_PROFILE and the current profile apply only if neither --broker nor
 GREGOR_BROKER names a cluster.
 
-A profile holds addresses and the path of a client properties file, but no secret. Profiles are stored in
-gregor/profiles in the user's configuration directory (~/.config on Linux), or in GREGOR_PROFILE_DIR.`,
+A profile holds addresses, the path of a client properties file, and the settings of --user, --password-file,
+--tls and -X, but no secret. Profiles are stored in gregor/profiles in the user's configuration directory
+(~/.config on Linux), or in GREGOR_PROFILE_DIR.`,
 	}
 	// add registers a command that prints the profiles as they are after its change.
 	add := func(cmd *cobra.Command, change func(args []string) error) *cobra.Command {
@@ -57,7 +61,8 @@ gregor/profiles in the user's configuration directory (~/.config on Linux), or i
 	var replace bool
 	create := add(&cobra.Command{
 		Use: "add NAME", Short: "Save a profile", Args: cobra.ExactArgs(1),
-		Example: "  gregor profiles add staging --broker b1.example:9092,b2.example:9092\n  gregor profiles add prod -b kafka.example:9093 --command-config admin.properties",
+		Example: "  gregor profiles add staging --broker b1.example:9092,b2.example:9092\n  gregor profiles add prod -b kafka.example:9093 --command-config admin.properties\n" +
+			"  gregor profiles add cloud -b kafka.example:9093 --tls --user alice",
 	}, func(args []string) (err error) {
 		p.Name = args[0]
 		if p.Brokers, err = admin.ParseAddresses(p.Brokers...); err != nil {
@@ -68,6 +73,11 @@ gregor/profiles in the user's configuration directory (~/.config on Linux), or i
 	create.Flags().StringSliceVarP(&p.Brokers, "broker", "b", nil, "bootstrap servers, as a comma-separated list of `host:port`")
 	addFlagAliases(create, "broker", "bootstrap-server", "bootstrap-servers", "brokers")
 	create.Flags().StringVar(&p.CommandConfig, "command-config", "", "Kafka client properties `file` with the TLS and authentication settings")
+	addSecurityFlags(create)
+	beforeRun(create, func() (err error) {
+		p.Properties, err = storableProperties(create)
+		return err
+	})
 	create.Flags().BoolVar(&replace, "replace", false, "replace an existing profile of that name")
 	create.MarkFlagsOneRequired("broker")
 
@@ -83,7 +93,45 @@ gregor/profiles in the user's configuration directory (~/.config on Linux), or i
 	})
 	use.Flags().BoolVar(&none, "none", false, "use no profile unless a command names one")
 
-	add(&cobra.Command{Use: "remove PROFILE", Short: "Remove a profile", Args: cobra.ExactArgs(1), Example: "  gregor profiles remove staging"},
-		func(args []string) error { return profile.Remove(profileDir(), args[0]) })
+	remove := &cobra.Command{Use: "remove PROFILE", Short: "Remove a profile", Args: cobra.ExactArgs(1), Example: "  gregor profiles remove staging"}
+	add(remove, func(args []string) error {
+		err := profile.Remove(profileDir(), args[0])
+		if errors.Is(err, profile.ErrNotExist) && isSet(remove, "if-exists") {
+			fmt.Fprintln(remove.ErrOrStderr(), "skipped:", err)
+			return nil
+		}
+		return err
+	})
 	return family
+}
+
+// storableProperties returns the properties of the command line with absolute paths. It rejects secrets.
+func storableProperties(cmd *cobra.Command) (admin.Properties, error) {
+	p, err := propertiesOf(cmd)
+	for key, value := range p {
+		if admin.IsSecretProperty(key) {
+			return nil, fmt.Errorf("a profile holds no secret such as %s; use --password-file or --command-config", key)
+		}
+		if admin.IsPathProperty(key) {
+			_, missing := os.Stat(value)
+			path, invalid := filepath.Abs(value)
+			p[key], err = path, errors.Join(err, missing, invalid)
+		}
+	}
+	return p, err
+}
+
+// withProfile returns the properties of a profile, overridden by the given ones. Another user does not get the profile's password.
+func withProfile(p *profile.Profile, given admin.Properties) (admin.Properties, error) {
+	all := admin.Properties{}
+	for key, value := range p.Properties {
+		if err := all.Set(key, value); err != nil {
+			return nil, fmt.Errorf("profile %s: %w", p.Name, err)
+		}
+	}
+	if user := given[admin.UserKey]; user != "" && user != all[admin.UserKey] {
+		delete(all, admin.PasswordFileKey)
+	}
+	maps.Copy(all, given)
+	return all, nil
 }

@@ -34,6 +34,13 @@ Byte rates may have a unit, such as MB or MiB.`
 		if err != nil {
 			return err
 		}
+		keys = c.existing(keys, func(key string) error {
+			_, err := c.client.PlanQuotas(c.ctx, entity, nil, []string{key})
+			return err
+		})
+		if len(keys) == 0 {
+			return write(c, render.Changes, nil)
+		}
 		return alterQuotas(c, entity, nil, keys)
 	})
 	addChangeFlags(set, remove)

@@ -45,7 +45,10 @@ SUBJECT@VERSION names one version. A subject in a context is written as :.CONTEX
 // add registers sub as a subcommand that sets f.registry and then runs do. It returns sub.
 func (f *schemasFamily) add(sub *cobra.Command, do action) *cobra.Command {
 	addRegistryFlags(sub, &f.remote.URL, &f.remote.ConfigFile)
-	f.AddCommand(adminOrLocalCommand(sub, func() bool { return f.remote.URL != "" }, func(c *call) (err error) {
+	isRemote := func() bool {
+		return f.remote.URL != "" && !sub.Flags().Changed("broker") && !sub.Flags().Changed("profile")
+	}
+	f.AddCommand(adminOrLocalCommand(sub, isRemote, func(c *call) (err error) {
 		if f.remote.URL == "" {
 			f.registry = c.client.Registry()
 		} else if f.registry, err = f.remote.Open(); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -95,7 +96,11 @@ func (o *setAsideOptions) selected(c *call) ([]admin.SetAside, error) {
 	if o.all || list == nil {
 		return list, listErr
 	}
-	list, err := admin.SelectSetAside(list, c.args)
+	names := c.existing(c.args, func(name string) error {
+		_, err := admin.SelectSetAside(list, []string{name})
+		return cmp.Or(listErr, err)
+	})
+	list, err := admin.SelectSetAside(list, names)
 	if err != nil {
 		return nil, errors.Join(err, listErr)
 	}

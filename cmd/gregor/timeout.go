@@ -20,6 +20,9 @@ const (
 	// noticeDelay is how long a command waits before it says what it is waiting for.
 	noticeDelay = 2 * time.Second
 
+	// hintTimeout limits a request whose result only adds a hint.
+	hintTimeout = 2 * time.Second
+
 	// scheduledKey annotates a command that usually runs from a scheduler, and says what it waits for only on a terminal.
 	scheduledKey = "scheduled"
 )

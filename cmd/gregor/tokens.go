@@ -15,7 +15,7 @@ func tokensCommand() *cobra.Command {
 
 A delegation token lets a program authenticate as the token's owner for a limited time, without the
 owner's password. The program uses SCRAM with the token ID as user name, the HMAC as password, and
-tokenauth="true". These commands require authentication (--command-config) by other means than a token.`
+tokenauth="true". These commands require authentication (--user or --command-config) by other means than a token.`
 	var o admin.TokenOptions
 	var period time.Duration
 	var secrets bool

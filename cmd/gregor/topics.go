@@ -99,7 +99,7 @@ func addTopicsCreate(f *adminFamily) {
 	var configs []string
 	cmd := f.add(&cobra.Command{
 		Use: "create TOPIC...", Short: "Create topics", Args: cobra.MinimumNArgs(1),
-		Example: "  gregor topics create orders --partitions 6 --config retention.ms=86400000",
+		Example: "  gregor topics create orders --partitions 6 --config retention.ms=7d --config retention.bytes=10GiB",
 		PreRunE: func(*cobra.Command, []string) (err error) {
 			if o.Partitions == 0 || o.ReplicationFactor == 0 || o.Partitions < -1 || o.ReplicationFactor < -1 {
 				return errors.New("--partitions and --replication-factor must be at least 1, or -1 for the broker's default")
@@ -133,7 +133,7 @@ before the first one is made.
 --replicas adds or removes replicas and waits until the new ones are in sync. It spreads each partition over
 as many racks as possible, and balances the replicas over the brokers. It keeps the current leaders, and removes
 out-of-sync replicas first. To spread the leaders afterwards, run "gregor cluster rebalance".`,
-		Example: "  gregor topics alter orders --partitions 12 --config retention.ms=3600000 --delete-config segment.bytes\n" +
+		Example: "  gregor topics alter orders --partitions 12 --config retention.ms=1h --delete-config segment.bytes\n" +
 			"  gregor topics alter orders refunds --replicas 3 --throttle 50MB\n  gregor topics alter --all --internal --replicas 3 --dry-run",
 		Args: o.check,
 	}, o.alter)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,8 +54,13 @@ which "gregor topics undelete" brings a topic back. --purge skips the grace peri
 period of a topic that is already deleted.
 
 A topic with the config gregor.deletion.protection=true cannot be deleted.`,
-		Example: "  gregor topics delete orders\n  gregor topics delete leaked-passwords --purge",
-		PreRunE: func(_ *cobra.Command, args []string) error {
+		Example: "  gregor topics delete orders\n  gregor topics delete leaked-passwords --purge\n  gregor topics delete --regex 'test-.*' --if-exists",
+		PreRunE: func(cmd *cobra.Command, args []string) error {
+			for _, name := range args {
+				if isSet(cmd, "if-exists") && !isSet(cmd, "regex") && isPattern(name) {
+					return fmt.Errorf("%q is not a topic name; a pattern needs --regex", name)
+				}
+			}
 			if !id.IsZero() && (!purge || len(args) > 1) {
 				return errors.New("--id needs --purge and the name of one deleted topic")
 			}
@@ -69,14 +75,40 @@ A topic with the config gregor.deletion.protection=true cannot be deleted.`,
 	cmd.Flags().BoolVar(&purge, "purge", false, "delete the data at once, so that the topic cannot be undeleted")
 	addTopicIDFlag(cmd, &id, "with --purge, the topic `ID` of a topic that is already deleted")
 	addChangeFlags(cmd)
+	addRegexFlag(cmd)
+	excludeFlags(cmd, "regex", "id")
 }
 
+func isPattern(name string) bool { return strings.ContainsAny(name, "*?+|[(^$") }
+
 func deleteTopics(c *call, purge bool) error {
+	if isSet(c.cmd, "regex") {
+		names, err := c.client.ListTopics(c.ctx, false)
+		if err == nil {
+			c.args, err = matching(c, "topic", names, func(name string) string { return name })
+		}
+		if err != nil {
+			return err
+		}
+	} else if slices.ContainsFunc(c.args, isPattern) {
+		c.notice("a pattern needs --regex, as in --regex 'test-.*'")
+	}
 	plan, err := c.client.PlanTopicDeletion(c.ctx, purge, c.args...)
 	if err != nil {
 		return err
 	}
-	preview := func(c *call) ([]admin.Change, error) { return c.client.PreviewDeleteTopics(c.ctx, c.args...) }
+	topics, missing := plan.Topics()
+	if len(topics) == 0 {
+		return show(render.DeletedTopics, func(*call) ([]string, error) { return nil, missing })(c)
+	}
+	preview := func(c *call) ([]admin.Change, error) {
+		var names []string
+		for _, t := range topics {
+			names = append(names, t.Name)
+		}
+		list, err := c.client.PreviewDeleteTopics(c.ctx, names...)
+		return list, errors.Join(missing, err)
+	}
 	if ok, err := approve(c, render.Changes, preview); !ok {
 		return err
 	}
@@ -89,19 +121,35 @@ func deleteTopics(c *call, purge bool) error {
 	case len(deleted) == 0:
 	case purge:
 		c.warn(c.client.PurgeDelay(c.ctx))
-	case c.format == render.Text && isTerminal(c.out):
-		mentionUndelete(c, deleted)
+	case c.format == render.Text:
+		mentionUndelete(c, topics)
 	}
 	return err
 }
 
-// mentionUndelete tells the user if the cluster keeps the deleted topics. That is only a hint, so it ignores errors.
-func mentionUndelete(c *call, deleted []string) {
-	ctx, cancel := context.WithTimeout(c.ctx, time.Second)
+// mentionUndelete tells the user if the cluster keeps these topics, rather than earlier ones with their names. That is only a hint,
+// so it ignores errors.
+func mentionUndelete(c *call, topics []admin.TopicOutline) {
+	ctx, cancel := context.WithTimeout(c.ctx, hintTimeout)
 	defer cancel()
 	l, err := c.client.ListDeletedTopics(ctx)
-	if err == nil && slices.ContainsFunc(l.Topics, func(t undeletion.Topic) bool { return slices.Contains(deleted, t.Name) }) {
-		c.notice("gregor topics list --deleted shows until when gregor topics undelete can undo this")
+	if err != nil || l.Disabled != "" {
+		return
+	}
+	ids := map[uuid.UUID]bool{}
+	for _, t := range topics {
+		ids[t.ID] = true
+	}
+	kept := slices.DeleteFunc(slices.Clone(l.Topics), func(t undeletion.Topic) bool { return !ids[t.ID] })
+	switch {
+	case len(kept) == 1:
+		args := kept[0].Name
+		if slices.ContainsFunc(l.Topics, func(t undeletion.Topic) bool { return t.Name == kept[0].Name && !ids[t.ID] }) {
+			args += " --id=" + kept[0].ID.String()
+		}
+		c.notice(fmt.Sprintf("%q brings it back until %s", "gregor topics undelete "+args, kept[0].Expires.Local().Format(time.DateTime)))
+	case len(kept) > 1:
+		c.notice(fmt.Sprintf(`"gregor topics undelete" can bring back %d topics; "gregor topics list --deleted" shows until when`, len(kept)))
 	}
 }
 
@@ -129,8 +177,11 @@ group offsets. "gregor topics list --deleted" lists those topics.
 
 If a partition has no complete copy on a running broker, the command fails and changes nothing. If another topic
 has the name by now, choose a new one with --as, or delete the other topic first.`,
-		Example: "  gregor topics undelete orders\n  gregor topics undelete orders --as orders-old",
+		Example: "  gregor topics undelete orders\n  gregor topics undelete orders --as orders-old\n  gregor topics undelete --regex 'orders-.*'",
 	}, func(c *call) error {
+		if isSet(c.cmd, "regex") {
+			return undeleteMatching(c)
+		}
 		t, err := c.client.FindDeletedTopic(c.ctx, c.args[0], id)
 		if err != nil {
 			return err
@@ -145,8 +196,65 @@ has the name by now, choose a new one with --as, or delete the other topic first
 		return writeUndeleted(c, render.Undeleted, u)
 	})
 	cmd.Flags().StringVar(&name, "as", "", "the `name` that the topic gets, instead of its own")
-	cmd.Flags().Bool("dry-run", false, "check that the topic can be undeleted, and change nothing")
 	addTopicIDFlag(cmd, &id, "the topic `ID`, if several deleted topics have the name")
+	addChangeFlags(cmd)
+	addRegexFlag(cmd)
+	excludeFlags(cmd, "regex", "id", "as")
+}
+
+// undeleteMatching undeletes the topics that match the argument. It reports those that cannot be undeleted, and continues with the others.
+func undeleteMatching(c *call) error {
+	l, err := c.client.ListDeletedTopics(c.ctx)
+	if err != nil {
+		return err
+	}
+	if l.Stale != "" {
+		return fmt.Errorf("the list of deleted topics is not current: %s", l.Stale)
+	}
+	topics, err := matching(c, "deleted topic", l.Topics, func(t undeletion.Topic) string { return t.Name })
+	if err != nil {
+		return err
+	}
+	copies := map[string]int{}
+	for _, t := range topics {
+		copies[t.Name]++
+	}
+	c.unlimited("the topics to be undeleted")
+	var failures error
+	undelete := func(validateOnly bool) (done []undeletedTopic) {
+		topics = slices.DeleteFunc(topics, func(t undeletion.Topic) bool {
+			if copies[t.Name] > 1 {
+				failures = errors.Join(failures, fmt.Errorf("%d deleted topics have the name %s; undelete one by its name and --id", copies[t.Name], t.Name))
+				return true
+			}
+			u, err := c.client.UndeleteTopic(c.ctx, t, "", validateOnly)
+			failures = errors.Join(failures, err)
+			if err == nil {
+				done = append(done, undeletedTopic{u, u.ID.String()})
+			}
+			return err != nil
+		})
+		return done
+	}
+	plan := undelete(true)
+	if plan == nil {
+		return failures
+	}
+	ok, err := approve(c, eachUndeleted(render.UndeletePlan), func(*call) ([]undeletedTopic, error) { return plan, nil })
+	if ok {
+		err = write(c, eachUndeleted(render.Undeleted), undelete(false))
+	}
+	return errors.Join(failures, err)
+}
+
+func eachUndeleted(text func(*undeletion.Undeleted) string) func([]undeletedTopic) string {
+	return func(list []undeletedTopic) string {
+		var b strings.Builder
+		for _, t := range list {
+			b.WriteString(text(t.Undeleted))
+		}
+		return b.String()
+	}
 }
 
 // listDeletedTopics is `topics list --deleted`.

@@ -2,20 +2,18 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
-	"github.com/gregor-kafka/gregor/internal/textfile"
 )
 
 func usersCommand() *cobra.Command {
@@ -24,25 +22,29 @@ func usersCommand() *cobra.Command {
 
 If a client fails with SASL_AUTHENTICATION_FAILED, check with "gregor users list" that its user has a
 credential for the mechanism that it uses. The first user of a cluster comes from
-"gregor serve --add-scram". gregor's own commands read their TLS and SASL settings from --command-config.`
+"gregor serve --add-scram". gregor's own commands take --user, --tls and -X, or a file in --command-config.`
 	var file string
 	var iterations int32
 	mechanisms := mechanismFlag{scram.SHA256, scram.SHA512}
-	add := f.add(&cobra.Command{
+	add := &cobra.Command{
 		Use: "add USER", Short: "Add a user, or change a user's password", Args: cobra.ExactArgs(1),
 		Example: `  gregor users add alice
   gregor users add alice --password-file alice.txt
   pass show kafka/alice | gregor users add alice`,
-	}, show(render.SetCredentials, func(c *call) ([]admin.Credential, error) {
+	}
+	add.Flags().StringVar(&file, "password-file", "", "read the new password from the first line of this `file` (default: standard input, or a prompt on a terminal)")
+	f.add(add, show(render.SetCredentials, func(c *call) ([]admin.Credential, error) {
 		c.deadline.suspend()
-		password, err := readPassword(c.ctx, file)
+		if file == "" && isTerminal(os.Stdin) {
+			c.notice("choose the new password of " + human.Printable(c.args[0]))
+		}
+		password, err := readPassword(c.ctx, file, "Password: ", "Repeat password: ")
 		c.deadline.resume()
 		if err != nil || password == "" {
 			return nil, cmp.Or(err, errors.New("the password is empty"))
 		}
 		return c.client.SetPassword(c.ctx, c.args[0], security.Hide(password), mechanisms, iterations)
 	}))
-	add.Flags().StringVar(&file, "password-file", "", "read the password from the first line of this `file` (default: standard input, or a prompt on a terminal)")
 	beforeRun(add, func() error { return admin.CheckIterations(iterations) }) // before the password is typed
 	add.Flags().Int32Var(&iterations, "iterations", scram.IterationsMin, "SCRAM iteration count, from 4096 to 16384")
 	remove := f.add(&cobra.Command{
@@ -78,57 +80,4 @@ func (f *mechanismFlag) Set(name string) error {
 	}
 	*f = mechanismFlag{m}
 	return nil
-}
-
-// readPassword reads the first line of a file, or of standard input if path is empty. On a terminal it prompts twice.
-func readPassword(ctx context.Context, path string) (password string, err error) {
-	in, read := os.Stdin, firstLine
-	if path != "" {
-		if in, err = os.Open(path); err != nil {
-			return "", err
-		}
-		defer in.Close()
-	}
-	if state, err := term.GetState(int(in.Fd())); err == nil {
-		defer term.Restore(int(in.Fd()), state) // otherwise an interrupt would leave echo turned off
-		read = promptTwice
-	}
-	var line string
-	done := make(chan error, 1)
-	go func() { // a signal does not interrupt the read, so it needs its own goroutine
-		var err error
-		line, err = read(in)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return line, err
-	case <-ctx.Done():
-		return "", ctx.Err()
-	}
-}
-
-const passwordSizeMax = 64 << 10
-
-func firstLine(in *os.File) (string, error) {
-	lines := textfile.NewScanner(in, passwordSizeMax)
-	lines.Scan()
-	return lines.Text(), lines.Err()
-}
-
-func promptTwice(in *os.File) (string, error) {
-	var typed []string
-	for _, prompt := range []string{"Password: ", "Repeat password: "} {
-		fmt.Fprint(os.Stderr, prompt)
-		line, err := term.ReadPassword(int(in.Fd()))
-		fmt.Fprintln(os.Stderr)
-		if err != nil {
-			return "", err
-		}
-		typed = append(typed, string(line))
-	}
-	if typed[0] != typed[1] {
-		return "", errors.New("the passwords differ")
-	}
-	return typed[0], nil
 }
