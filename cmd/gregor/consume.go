@@ -28,7 +28,6 @@ import (
 type consumeFlags struct {
 	from, to, format                    string
 	fromBeginning, toEnd, regex, follow bool
-	topics                              *[]string
 	offset                              records.OffsetRange
 	share                               shareFlags
 	decoding                            decodingFlags
@@ -64,6 +63,7 @@ says so. A group stops instead, so that it never commits past a record that may 
 With --read-committed it also skips transactions whose marker is lost; see "gregor topics decide".
 
 ` + decodingHelp + "\n\n" + shareHelp,
+		Args: cobra.MinimumNArgs(1),
 		Example: `  gregor consume orders --to-end
   gregor consume orders --tail 10 --format '%p %o %k=%v\n'
   gregor consume orders --from 2d --to 1d --grep alice -o json
@@ -81,7 +81,7 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 				return usageError{err}
 			}
 			encode, err := flags.encoder(cmd)
-			if err = errors.Join(err, flags.selectTopics(&o, slices.Concat(args, *flags.topics)), flags.selectRecords(cmd, &o)); err != nil {
+			if err = errors.Join(err, flags.selectTopics(&o, args), flags.selectRecords(cmd, &o)); err != nil {
 				return usageError{err}
 			}
 			if flags.share.group != "" {
@@ -95,7 +95,6 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 	addBrokerFlags(cmd, &o.Brokers)
 	flags.output, flags.timeout = addOutputFlags(cmd), addTimeoutFlag(cmd, defaultTimeout)
 	cmd.Flag("json").Usage = "print one JSON object per line, with keys, values and header values in base64"
-	flags.topics = requireTopic(cmd, "read this `topic`, like the argument TOPIC; can be repeated")
 	addOffsetFlag(cmd, &flags.offset)
 	f := cmd.Flags()
 	f.BoolVarP(&flags.regex, "regex", "r", false, "treat each TOPIC as a regular expression that must match a whole topic name")
@@ -123,15 +122,6 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 	completeWords(cmd, "from", "beginning", "end")
 	completeWords(cmd, "to", "end")
 	return cmd
-}
-
-// requireTopic makes a command require a topic, either as an argument or, as in kcat, with -t.
-func requireTopic(cmd *cobra.Command, usage string) *[]string {
-	topics := cmd.Flags().StringArrayP("topic", "t", nil, usage)
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		return cobra.MinimumNArgs(1)(cmd, slices.Concat(*topics, args))
-	}
-	return topics
 }
 
 // A partitionList is the value of --partition. It is nil for all partitions.

@@ -29,7 +29,7 @@ func TestTopicAndOffsetFlags(t *testing.T) {
 	for line, want := range map[string]string{
 		"consume t -o stored": "add --group", "consume t -o 1 --from 2": "where to start", "consume t -o :3 -g g": "where to stop",
 		"consume t -o :end --share s": "where to stop", "consume t -o 3:2": "ends before", "consume t -o first": "beginning, end",
-		"consume -o 1": "missing argument", "produce -t a -t b": "one topic", "produce a -t b": "files to read",
+		"consume -o 1": "missing argument", "produce -t a -t b": "one --topic", "produce a -t b": "files to read",
 	} {
 		if got := runCommand(t.Context(), false, "", strings.Fields(line)...); got.code != 2 || !strings.Contains(got.stderr, want) {
 			t.Errorf("%s: got %+v, want exit code 2 and %q", line, got, want)

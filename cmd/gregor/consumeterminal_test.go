@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
 func TestConsumeDecodesOnTerminal(t *testing.T) {
@@ -42,7 +43,7 @@ func TestConsumeDecodesOnTerminal(t *testing.T) {
 }
 
 func TestTerminalDoesNotWaitForSlowRegistry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		respond, notices := make(chan struct{}), ""
 		f := &decodingFlags{ctx: t.Context(), notify: func(text string) { notices += text }}
 		f.builtIn = schemas.New(func(context.Context, schemas.Request) (schemas.Response, error) {

@@ -53,6 +53,7 @@ schema ID although the registry has the subject TOPIC-value or TOPIC-key.
 
 --timeout limits the wait for a broker and for each acknowledgement, not the whole run. Only the broker
 limits the size of a record, up to 128 MiB. -o prints how many records were sent; as text it prints nothing.`,
+		Args: cobra.MinimumNArgs(1),
 		Example: `  echo hello | gregor produce orders
   gregor produce orders --key-separator : --header source=cli --rate 100 <orders.txt
   gregor produce orders --key alice --tombstone
@@ -63,12 +64,7 @@ limits the size of a record, up to 128 MiB. -o prints how many records were sent
 	setExitPolicy(cmd, oneIfFailed, "0 if all records were acknowledged, 1 if a record was malformed, rejected or not acknowledged in time, 2 for misuse.")
 	addBrokerFlags(cmd, &o.Brokers)
 	limit := addTimeoutFlag(cmd, deliveryTimeout)
-	topics := requireTopic(cmd, "write to this `topic`; all arguments are then files")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(*topics) > 1 {
-			return usagef("--topic is given %d times, but the command writes to one topic", len(*topics))
-		}
-		args = slices.Concat(*topics, args)
 		o.Topic, o.KeepPartition, flags.files = args[0], flags.parser.KeepPartition, append(flags.files, args[1:]...)
 		o.Timeout = limit.limit
 		if limit.given {
