@@ -75,8 +75,10 @@ all_artifacts_exist() (
   set -o pipefail
   cd "$PACKAGES/repository/dist" && ls gregor_0.99.0{.cdx.json,_chart.tgz,_alerts.yaml,_dashboard.json,_linux{,_amd64,_arm64}.oci.tar} || exit 1
   is_for() { cat >"$PACKAGES/binary" && [ "$(go version -m "$PACKAGES/binary" | grep -cxE "\sbuild\s(GOOS=$1|GOARCH=$2|CGO_ENABLED=0)")" = 3 ]; }
+  [ "$(find . -name '*.whl' | wc -l)" = 6 ] || exit 1
   for arch in amd64 arm64; do
-    tar -xOf "gregor_0.99.0_linux_$arch.tar.gz" "gregor_0.99.0_linux_$arch/gregor" | is_for linux $arch &&
+    ls gregor_0.99.0_{linux,darwin,windows}_"$arch"{.jar,_npm.tgz} &&
+      tar -xOf "gregor_0.99.0_linux_$arch.tar.gz" "gregor_0.99.0_linux_$arch/gregor" | is_for linux $arch &&
       tar -xOf "gregor_0.99.0_darwin_$arch.tar.gz" "gregor_0.99.0_darwin_$arch/gregor" | is_for darwin $arch &&
       unzip -p "gregor_0.99.0_windows_$arch.zip" '*/gregor.exe' | is_for windows $arch &&
       dpkg-deb --fsys-tarfile "gregor_0.99.0_linux_$arch.deb" | tar -xO ./usr/bin/gregor | is_for linux $arch &&

@@ -71,7 +71,7 @@ func (l *testLauncher) leftFiles() bool {
 func TestLaunchedNodesKeepTheirAddressesAndData(t *testing.T) {
 	t.Parallel()
 	l := startLauncher(t, "gregor", "launch")
-	ready := l.must(`{"action":"create","nodes":3,"registry":true,"settings":{"min.insync.replicas":2},"topics":{"t":{"configs":{"retention.ms":86400000000}}}}`)
+	ready := l.must(`{"action":"create","nodes":3,"registry":true,"settings":{"min.insync.replicas":2},"topics":{"t":{"configs":{"retention.ms":86400000000,"retention.bytes":"10GiB"}}}}`)
 	at := " -b " + ready.BootstrapServers
 	if resp, err := http.Get(ready.RegistryURL + "/subjects"); err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
 		t.Fatalf("registry: %v, %v", resp, err)

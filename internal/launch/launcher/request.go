@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 )
 
 const (
@@ -88,7 +90,7 @@ func checkFields(given, allowed []string) error {
 // settings are broker configs or topic configs.
 type settings map[string]string
 
-// UnmarshalJSON also accepts numbers and booleans, and keeps them as they are written.
+// UnmarshalJSON also accepts numbers, booleans and units such as 7d.
 func (s *settings) UnmarshalJSON(text []byte) error {
 	var values map[string]any
 	decoder := json.NewDecoder(bytes.NewReader(text))
@@ -100,7 +102,7 @@ func (s *settings) UnmarshalJSON(text []byte) error {
 	for key, value := range values {
 		switch value.(type) {
 		case string, json.Number, bool:
-			(*s)[key] = fmt.Sprint(value)
+			(*s)[key] = admin.ExpandUnit(key, fmt.Sprint(value))
 		default:
 			return fmt.Errorf("the value of %q must be a string, a number or a boolean", key)
 		}
