@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/launch"
+	"github.com/gregor-kafka/gregor/internal/properties"
 )
 
 // create starts the nodes of a new cluster, and creates its topics.
@@ -26,9 +27,10 @@ func (c *cluster) create(ctx context.Context, r request) (err error) {
 	if count < 1 || count > launch.ClusterMax {
 		return fmt.Errorf("nodes is %d: want 1 to %d", count, launch.ClusterMax)
 	}
-	shared, err := sharedArguments(r.Settings)
-	if err != nil {
-		return err
+	for key := range r.Settings {
+		if err := checkKey(key); err != nil {
+			return err
+		}
 	}
 	if c.dir, err = launch.NewTempDir(os.TempDir()); err != nil {
 		return err
@@ -48,14 +50,15 @@ func (c *cluster) create(ctx context.Context, r request) (err error) {
 		if r.Registry {
 			args = append(args, "--registry", registries[i])
 		}
-		if count == 1 {
-			args = append(args, "--listen", clients[i])
-		} else {
-			for _, setting := range launch.MemberSettings(i+1, clients[i], controllers) {
-				args = append(args, "--set", setting)
-			}
+		own := []string{"listeners=PLAINTEXT://" + clients[i]}
+		if count > 1 {
+			own = launch.MemberSettings(i+1, clients[i], controllers)
 		}
-		c.nodes = append(c.nodes, &node{id: i + 1, args: append(args, shared...), log: log.New(c.logFile, "node "+id+": ", 0)})
+		file := filepath.Join(c.dir.Path, id+".properties") // other users can read a process's arguments, and settings may be secret
+		if err := os.WriteFile(file, configFile(own, r.Settings), 0o600); err != nil {
+			return err
+		}
+		c.nodes = append(c.nodes, &node{id: i + 1, args: append(args, file), log: log.New(c.logFile, "node "+id+": ", 0)})
 	}
 	if err := c.start(ctx, c.nodes); err != nil {
 		return err
@@ -63,20 +66,21 @@ func (c *cluster) create(ctx context.Context, r request) (err error) {
 	return c.createTopics(ctx, r.Topics)
 }
 
-// sharedArguments returns the arguments of gregor serve that apply the user's settings.
-func sharedArguments(given settings) (args []string, _ error) {
+// configFile returns a node's server.properties. The user's settings override the node's own, which are key=value.
+func configFile(own []string, given settings) (text []byte) {
 	all := settings{
 		"gregor.console.enable":                 "false", // nobody would see its link
 		"controller.quorum.election.timeout.ms": "100",   // the first election waits this long
 	}
+	for _, setting := range own {
+		key, value, _ := strings.Cut(setting, "=")
+		all[key] = value
+	}
 	maps.Copy(all, given)
 	for _, key := range slices.Sorted(maps.Keys(all)) {
-		if err := checkKey(strings.TrimSpace(key)); err != nil {
-			return nil, err
-		}
-		args = append(args, "--set", key+"="+all[key])
+		text = fmt.Appendf(text, "%s=%s\n", key, properties.Escape(all[key]))
 	}
-	return args, nil
+	return text
 }
 
 // checkKey rejects the keys that the launcher sets itself, and probable mistakes. A node only warns of those, in a log that
@@ -87,7 +91,7 @@ func checkKey(key string) error {
 		"controller.listener.names", "controller.quorum.voters", "controller.quorum.bootstrap.servers", "gregor.http.listener", config.RegistryListenerKey:
 		return fmt.Errorf("%s cannot be set, because the launcher chooses the IDs, roles, directories and addresses of the nodes", key)
 	}
-	if key == "" || strings.Contains(key, "=") {
+	if key == "" || strings.ContainsAny(key, "=:#!\\ \t\f\r\n") {
 		return fmt.Errorf("%q is not a valid key", key)
 	}
 	if _, known := config.Lookup(config.ScopeBroker, key); known {
