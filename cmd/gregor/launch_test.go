@@ -73,15 +73,15 @@ func TestLaunchedNodesKeepTheirAddressesAndData(t *testing.T) {
 	l := startLauncher(t, "gregor", "launch")
 	ready := l.must(`{"action":"create","nodes":3,"registry":true,"settings":{"min.insync.replicas":2},"topics":{"t":{"configs":{"retention.ms":86400000000,"retention.bytes":"10GiB"}}}}`)
 	at := " -b " + ready.BootstrapServers
-	if resp, err := http.Get(ready.RegistryURL + "/subjects"); err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
-		t.Fatalf("registry: %v, %v", resp, err)
-	}
 	for id := 1; id <= 3; id++ {
 		node := l.must(fmt.Sprintf(`{"action":"kill","node":%d}`, id)).Nodes[id-1]
 		if _, err := net.Dial("tcp", node.Address); err == nil || node.PID != 0 {
 			t.Fatalf("after the kill: %+v, dial: %v", node, err)
 		}
 		mustRun(t, fmt.Sprintln(id), "produce t"+at)
+		if resp, err := http.Get(ready.RegistryURL + "/subjects"); err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
+			t.Fatalf("registry: %v, %v", resp, err)
+		}
 		l.must(fmt.Sprintf(`{"action":"start","node":%d}`, id))
 	}
 	l.must(`{"action":"kill"}`)

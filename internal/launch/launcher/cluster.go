@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/launch"
@@ -17,6 +19,7 @@ type cluster struct {
 	dir          *launch.TempDir
 	logFile      *os.File
 	releasePorts func()
+	registry     net.Listener // leads to the registry of any running node; only with several nodes
 	nodes        []*node
 }
 
@@ -93,6 +96,10 @@ func (c *cluster) kill(nodes []*node) {
 func (c *cluster) readiness() launch.Readiness {
 	r := c.nodes[0].ready
 	r.PID, r.LogFile, r.Nodes = os.Getpid(), c.logFile.Name(), nil
+	if c.registry != nil {
+		scheme, _, _ := strings.Cut(r.RegistryURL, ":")
+		r.RegistryURL = scheme + "://" + c.registry.Addr().String()
+	}
 	for i, n := range c.nodes {
 		described := n.ready.Nodes[0]
 		if n.running() {
@@ -111,6 +118,9 @@ func (c *cluster) close() error {
 	c.kill(c.nodes)
 	if c.releasePorts != nil {
 		c.releasePorts()
+	}
+	if c.registry != nil {
+		c.registry.Close()
 	}
 	if c.logFile != nil {
 		c.logFile.Close()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,6 +45,12 @@ func (c *cluster) create(ctx context.Context, r request) (err error) {
 	}
 	kinds := slices.Collect(slices.Chunk(addresses, count))
 	clients, controllers, https, registries := kinds[0], kinds[1], kinds[2], kinds[3]
+	if r.Registry && count > 1 {
+		if c.registry, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+			return err
+		}
+		go forwardToRegistries(c.registry, registries)
+	}
 	for i := range count {
 		id := strconv.Itoa(i + 1)
 		args := []string{"serve", "--launched", "--exit-on-stdin-close", "--ready-file=-", "--data", filepath.Join(c.dir.Path, id), "--http", https[i]}

@@ -40,7 +40,7 @@ export interface ClusterNode {
 export interface Cluster extends AsyncDisposable {
   /** The addresses of all nodes, separated by commas. */
   readonly bootstrapServers: string;
-  /** The URL of the schema registry on node 1. Throws without the option `registry`. */
+  /** The URL of the schema registry. Throws without the option `registry`. */
   readonly registryUrl: string;
   readonly clusterId: string;
   /** Creates a topic and waits for its leaders. Rejects if the topic exists. */

@@ -93,7 +93,7 @@ class Cluster:
 
     @property
     def registry_url(self) -> str:
-        """The URL of the schema registry on node 1. Raises GregorError if the registry is off."""
+        """The URL of the schema registry. Raises GregorError if the registry is off."""
         if "registryUrl" not in self._ready:
             raise GregorError("the schema registry is off; start the cluster with registry=True")
         return str(self._ready["registryUrl"])
