@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -75,7 +76,10 @@ func brokersOf(cmd *cobra.Command) (b admin.Brokers, err error) {
 		}
 		if p != nil && !flags.Changed("command-config") && (name != "" || b.ConfigFile == "") {
 			b.ConfigFile = p.CommandConfig
+		}
+		if p != nil {
 			b.Properties, err = withProfile(p, b.Properties)
+			err = cmp.Or(err, checkProfileFile(p, b.ConfigFile))
 		}
 		if err != nil {
 			return b, err
@@ -89,6 +93,17 @@ func brokersOf(cmd *cobra.Command) (b admin.Brokers, err error) {
 		err = fmt.Errorf("--tunnel needs one address, but --broker has %d", len(b.Addresses))
 	}
 	return b, err
+}
+
+// checkProfileFile rejects a client properties file if combining it with a profile's properties could turn off TLS: the file would
+// replace the one that they rely on, or they would override its protocol.
+func checkProfileFile(p *profile.Profile, file string) error {
+	conflicts := len(p.Properties) > 0 && p.CommandConfig != "" || strings.HasSuffix(p.Properties["security.protocol"], "PLAINTEXT")
+	if !conflicts || file == p.CommandConfig || sameFile(file, p.CommandConfig) {
+		return nil
+	}
+	return fmt.Errorf("the security settings of profile %s cannot be combined with %q; leave out --command-config and "+
+		"GREGOR_COMMAND_CONFIG, or use --broker instead of the profile", p.Name, file)
 }
 
 // clusterIsSelected reports whether the environment or the current profile names a cluster. A profile that cannot be read counts,

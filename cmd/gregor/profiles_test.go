@@ -61,3 +61,23 @@ func TestWhichClusterACommandUses(t *testing.T) {
 	}
 	f("", "", defaultListen)
 }
+
+func TestFileDoesNotDowngradeProfile(t *testing.T) {
+	t.Setenv("GREGOR_PROFILE_DIR", t.TempDir())
+	t.Setenv("GREGOR_BROKER", "")
+	t.Setenv("GREGOR_PROFILE", "p")
+	t.Setenv("GREGOR_COMMAND_CONFIG", "mine")
+	for saved, combines := range map[string]bool{"--tls": true, "--command-config main.go": false, "-X security.protocol=sasl_plaintext": false} {
+		mustRun(t, "", "profiles add p --replace -b p:1 --user alice "+saved)
+		for _, flags := range []string{"", "--profile p --command-config mine"} {
+			cmd, rest, _ := rootCommand().Find(strings.Fields("groups list " + flags))
+			if err := cmd.ParseFlags(rest); err != nil {
+				t.Fatal(err)
+			}
+			b, err := brokersOf(cmd)
+			if (err == nil) != combines || combines && (b.ConfigFile != "mine" || b.Properties["tls.enabled"] != "true" || b.Properties["sasl.username"] != "alice") {
+				t.Errorf("%s, %s: got %+v, %v", saved, flags, b, err)
+			}
+		}
+	}
+}
