@@ -71,6 +71,7 @@ func applyFlagProperties(cmd *cobra.Command) error {
 	}
 	list, known := x.Value.(pflag.SliceValue), flagProperties(cmd)
 	var rest []string
+	hasStart := startIsGiven(cmd)
 	for n, arg := range list.GetSlice() {
 		name, value, ok := strings.Cut(arg, "=")
 		i := slices.IndexFunc(known, func(p flagProperty) bool { return slices.Contains(p.names, strings.TrimPrefix(name, "topic.")) })
@@ -78,11 +79,12 @@ func applyFlagProperties(cmd *cobra.Command) error {
 		case arg == "help" || arg == "list":
 			cmd.SetHelpFunc(printPropertyNames)
 			return pflag.ErrHelp
-		case !ok:
-			return fmt.Errorf("-X number %d: want key=value", n+1) // the text may be a password
+		case !ok || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789._-") != "":
+			return fmt.Errorf("-X number %d: want key=value, with a key in lower case", n+1) // the text may be a password
 		case slices.Index(list.GetSlice(), arg) < n: // completion parses the flags twice
 		case i < 0:
 			rest = append(rest, arg)
+		case known[i].flag == "from" && hasStart: // as in Kafka, auto.offset.reset is only a fallback
 		case cmd.Flag(known[i].flag).Changed:
 			return fmt.Errorf("-X %s sets --%s, which is already given", name, known[i].flag)
 		default:

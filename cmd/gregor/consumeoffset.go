@@ -46,6 +46,16 @@ func (v *formatOrOffset) Set(text string) error {
 	return nil
 }
 
+// startIsGiven reports whether a flag of gregor consume says where to start. It must run before the Args of addOffsetFlag.
+func startIsGiven(cmd *cobra.Command) bool {
+	output := cmd.Flag("output")
+	if output == nil {
+		return false
+	}
+	v, ok := output.Value.(*formatOrOffset)
+	return ok && (v.offsets.From != nil || isSet(cmd, "from-beginning") || cmd.Flags().Changed("from") || cmd.Flags().Changed("tail"))
+}
+
 // checkOffset rejects the flags that contradict --offset.
 func checkOffset(cmd *cobra.Command, r records.OffsetRange) error {
 	changed := cmd.Flags().Changed
