@@ -79,7 +79,11 @@ func forEach[T any](bindings func(*call) ([]acl.Binding, error), do func(*call, 
 }
 
 func addACLsRemove(f *adminFamily, o *aclFlags) *cobra.Command {
+	var confirmed []acl.Binding // nil without a preview
 	existing := func(c *call) ([]acl.Binding, error) {
+		if confirmed != nil {
+			return confirmed, nil
+		}
 		list, err := o.bindings(c)
 		return c.client.AsWritten(c.ctx, c.args[0], list), err
 	}
@@ -91,7 +95,9 @@ func addACLsRemove(f *adminFamily, o *aclFlags) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		return c.client.PreviewRemoveACLs(c.ctx, list)
+		changes, err := c.client.PreviewRemoveACLs(c.ctx, list)
+		confirmed = previewed(list, changes, func(change admin.Change, b acl.Binding) bool { return *change.Old == b.String() })
+		return changes, err
 	}, show(render.RemovedACLs, forEach(existing, func(c *call, b acl.Binding) (admin.ACL, error) {
 		return admin.ACL{Binding: b}, c.client.RemoveACL(c.ctx, b)
 	}))))

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/human"
 )
@@ -122,6 +124,13 @@ func destructive[P any](text func(P) string, plan func(*call) (P, error), apply 
 		}
 		return apply(c)
 	}
+}
+
+// previewed returns the items that a preview shows. A command deletes only those, because the others may be created during the prompt.
+func previewed[T any](items []T, preview []admin.Change, shows func(admin.Change, T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(items), func(item T) bool {
+		return !slices.ContainsFunc(preview, func(change admin.Change) bool { return shows(change, item) })
+	})
 }
 
 // approvePlan reports whether a command with addExecuteFlags may apply a plan. Without --execute it prints the plan as the

@@ -61,7 +61,11 @@ func deleteNamedGroups(c *call) error {
 		}
 	}
 	return changeGroups(c, c.args, nil, destructive(render.Changes,
-		func(c *call) ([]admin.Change, error) { return c.client.PreviewDeleteGroups(c.ctx, c.args...) },
+		func(c *call) ([]admin.Change, error) {
+			list, err := c.client.PreviewDeleteGroups(c.ctx, c.args...)
+			c.args = previewed(c.args, list, func(change admin.Change, id string) bool { return change.Resource == "group "+id })
+			return list, err
+		},
 		show(render.DeletedGroups, func(c *call) ([]string, error) { return c.client.DeleteGroups(c.ctx, c.args...) })))
 }
 

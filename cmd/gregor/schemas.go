@@ -245,7 +245,16 @@ func (f *schemasFamily) addDelete() {
 decoded. A second deletion with --permanent removes the schema for good.`,
 		Example: "  gregor schemas delete orders-value@3\n  gregor schemas delete orders-value --dry-run",
 	}, plannedChange[*schemas.Deletion]{
-		plan:     func(c *call) (*schemas.Deletion, error) { return f.registry.PlanDeletion(c.ctx, c.args[0], permanent) },
+		plan: func(c *call) (*schemas.Deletion, error) {
+			d, err := f.registry.PlanDeletion(c.ctx, c.args[0], permanent)
+			if err == nil {
+				err = f.registry.CheckUnreferenced(c.ctx, d)
+			}
+			if err != nil {
+				return nil, err
+			}
+			return d, nil
+		},
 		apply:    func(c *call, d *schemas.Deletion) error { return f.registry.Delete(c.ctx, d) },
 		planText: render.SchemaDeletion("delete"), doneText: render.SchemaDeletion("deleted"),
 	}.run)

@@ -54,8 +54,11 @@ credential for the mechanism that it uses. The first user of a cluster comes fro
 		if warning := c.client.LastUserWarning(c.ctx, c.args[0], mechanisms); warning != "" {
 			fmt.Fprintln(c.cmd.ErrOrStderr(), "warning:", warning)
 		}
-		return destructive(render.Changes, func(c *call) ([]admin.Change, error) { return c.client.PreviewRemoveUser(c.ctx, c.args[0], mechanisms) },
-			show(render.RemovedCredentials, func(c *call) ([]admin.Credential, error) { return c.client.RemoveUser(c.ctx, c.args[0], mechanisms) }))(c)
+		return destructive(render.Changes, func(c *call) ([]admin.Change, error) {
+			list, err := c.client.PreviewRemoveUser(c.ctx, c.args[0], mechanisms)
+			mechanisms = previewed(mechanisms, list, func(change admin.Change, m scram.Mechanism) bool { return strings.HasPrefix(*change.Old, m.String()) })
+			return list, err
+		}, show(render.RemovedCredentials, func(c *call) ([]admin.Credential, error) { return c.client.RemoveUser(c.ctx, c.args[0], mechanisms) }))(c)
 	})
 	addChangeFlags(remove)
 	for _, sub := range []*cobra.Command{add, remove} {

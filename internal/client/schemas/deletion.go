@@ -84,10 +84,21 @@ func (c *Client) CheckUnreferenced(ctx context.Context, d *Deletion) error {
 	return nil
 }
 
-// Delete applies a plan.
+// Delete applies a plan, unless planning again gives another result. The registry's API cannot do both in one step.
 func (c *Client) Delete(ctx context.Context, d *Deletion) error {
+	version := d.Versions[0]
+	if d.whole {
+		version = AllVersions
+	}
+	now, err := c.PlanDeletionOf(ctx, d.Subject, version, d.Permanent)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(now.Versions, d.Versions) || !slices.Equal(now.IDs, d.IDs) {
+		return fmt.Errorf("subject %q has changed since the preview, so nothing was deleted; try again", d.Subject)
+	}
 	if d.whole {
 		return c.deleteSubject(ctx, d.Subject, d.Permanent)
 	}
-	return c.deleteVersion(ctx, d.Subject, d.Versions[0], d.Permanent)
+	return c.deleteVersion(ctx, d.Subject, version, d.Permanent)
 }
