@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/client/console"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/launch"
 	"github.com/gregor-kafka/gregor/internal/neterr"
@@ -178,6 +179,9 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	o.Process = &broker.Process{
 		Console: consoles.add, Defaults: defaults, DroppedLogLines: log.Dropped,
 		KeepDeletedTopics: !s.process.temporary(), SkipSyncs: s.process.temporary(),
+	}
+	if s.dev { // other registries may have a proxy with any name
+		o.Process.GuardRegistry = console.GuardHosts
 	}
 	if err := s.apply.prepare(o.Process, o.Logger); err != nil {
 		return notStarted(err)

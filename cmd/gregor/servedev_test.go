@@ -81,3 +81,29 @@ func TestBusyPortIsExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestDevRegistryChecksHostOfBrowsers(t *testing.T) {
+	for flag, foreign := range map[string]int{"--dev": 403, "--registry=127.0.0.1:0": 200} {
+		_, _, ready := startEphemeral(t, t.TempDir(), flag, "-s", "gregor.console.allowed.hosts=mine.test", "-s", "gregor.console.enable=false")
+		f := func(host, header, value string, want int) {
+			t.Helper()
+			r, _ := http.NewRequestWithContext(t.Context(), "GET", ready.RegistryURL+"/subjects", nil)
+			r.Host, r.Close = host, true
+			r.Header.Set(header, value)
+			resp, err := http.DefaultClient.Do(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			resp.Body.Close()
+			if resp.StatusCode != want {
+				t.Errorf("%s, %s, %s: got %s, want %d", flag, host, header, resp.Status, want)
+			}
+		}
+		for header, value := range map[string]string{"Origin": "http://other.test", "Referer": "http://other.test/", "Sec-Fetch-Site": "same-origin", "User-Agent": "Mozilla/5.0"} {
+			f("other.test", header, value, foreign)
+			f("mine.test:8081", header, value, 200)
+			f("localhost:8081", header, value, 200)
+		}
+		f("kafka:8081", "Sec-Fetch-Mode", "cors", 200) // as Node.js sends it
+	}
+}

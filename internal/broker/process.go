@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/broker/consolenode"
@@ -24,6 +25,9 @@ type Process struct {
 
 	// Registry makes the schema registry of a broker. It is a function so that programs without a registry do not link one.
 	Registry host.Maker
+
+	// GuardRegistry wraps the handler of the registry's listener, even if the node serves no console.
+	GuardRegistry func(web.ConsoleNode, http.Handler) http.Handler
 
 	// Observe is called when /health/live is first served. It receives a function that returns the node's status at any
 	// later time. That function does the work of /health/live, so it blocks if a liveness probe would.
@@ -92,16 +96,20 @@ func (b *Broker) pending() []problem.Problem {
 // startup.
 type ConsoleMaker func(web.ConsoleNode) (web.Console, error)
 
+func (b *Broker) consoleNode(c *config.Broker) web.ConsoleNode {
+	return consolenode.New(c, consolenode.Options{
+		Listeners: b.listeners, HTTPAddr: b.HTTPAddr(), HTTPURL: b.HTTPURL(), Network: b.env.Network, Channels: b.channels, Logger: b.logger,
+		Running: b.running, Entrance: b.entrance(c), Image: func() *metadata.Image { return b.quorum.Image() },
+		ListenersOf: func(ctx context.Context, id int32) (string, error) { return b.peers.Listeners(ctx, id) },
+	})
+}
+
 // mountConsole adds the console of the Process to the HTTP server.
 func (b *Broker) mountConsole(c *config.Broker) error {
 	if b.process.Console == nil || b.http == nil || !c.IsBroker() || !c.Bool("gregor.console.enable") {
 		return nil
 	}
-	node := consolenode.New(c, consolenode.Options{
-		Listeners: b.listeners, HTTPAddr: b.HTTPAddr(), HTTPURL: b.HTTPURL(), Network: b.env.Network, Channels: b.channels, Logger: b.logger,
-		Running: b.running, Entrance: b.entrance(c), Image: func() *metadata.Image { return b.quorum.Image() },
-		ListenersOf: func(ctx context.Context, id int32) (string, error) { return b.peers.Listeners(ctx, id) },
-	})
+	node := b.consoleNode(c)
 	console, err := b.process.Console(node)
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/broker/budget"
@@ -250,7 +251,12 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 }
 
 func (b *Broker) serveRegistry(_ context.Context, c *config.Broker) error {
-	b.registry.Serve(b.entrance(c))
+	b.registry.Serve(b.entrance(c), func(h http.Handler) http.Handler {
+		if b.process.GuardRegistry == nil {
+			return h
+		}
+		return b.process.GuardRegistry(b.consoleNode(c), h)
+	})
 	return nil
 }
 

@@ -147,8 +147,8 @@ func (n *Node) Apply(d *metadata.Delta) {
 	}
 }
 
-// Serve begins to answer requests on the listener.
-func (n *Node) Serve(entrance channels.Entrance) {
+// Serve begins to answer requests on the listener. guard wraps the handler.
+func (n *Node) Serve(entrance channels.Entrance, guard func(http.Handler) http.Handler) {
 	if n != nil && progress.Enabled(n.o.Quorum.Image()) {
 		n.registry.Start()
 	}
@@ -156,7 +156,7 @@ func (n *Node) Serve(entrance channels.Entrance) {
 		return
 	}
 	access := entrance.RegistryAccess()
-	handler := n.registry.Handler(access.Authenticate)
+	handler := guard(n.registry.Handler(access.Authenticate))
 	var open atomic.Int64
 	base, cancel := context.WithCancel(context.Background())
 	server := &http.Server{

@@ -57,12 +57,32 @@ func (c *Console) checkOrigin(r *http.Request) error {
 // address, and the browser would let that domain's scripts use the console (DNS rebinding).
 func (c *Console) checkHost(header string) error {
 	host := hostName(header)
-	same := func(allowed string) bool { return hostName(allowed) == host }
-	if _, err := netip.ParseAddr(host); err == nil || isLoopback(host) || host != "" && slices.ContainsFunc(c.options.AllowedHosts, same) {
+	if hostAllowed(host, c.options.AllowedHosts) {
 		return nil
 	}
 	return fmt.Errorf("the console does not serve the host name %.255q: %s", host,
 		c.setting("start it with --allowed-host and that name", "add it to gregor.console.allowed.hosts"))
+}
+
+// hostAllowed reports whether a result of hostName is an IP address, a loopback name or one of the allowed names.
+func hostAllowed(host string, allowed []string) bool {
+	_, err := netip.ParseAddr(host)
+	return err == nil || isLoopback(host) || host != "" && slices.ContainsFunc(allowed, func(name string) bool { return hostName(name) == host })
+}
+
+// GuardHosts applies the rule of checkHost to the requests of browsers to another handler of a broker. Other clients may use any name.
+// Browsers add Origin to every change, but a GET over plain HTTP differs only in Referer and User-Agent.
+func GuardHosts(node web.ConsoleNode, next http.Handler) http.Handler {
+	allowed := allowedHosts(node)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		browser := r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" || r.Referer() != "" || strings.HasPrefix(r.UserAgent(), "Mozilla/")
+		host := hostName(r.Host)
+		if browser && !hostAllowed(host, allowed) {
+			http.Error(w, fmt.Sprintf("browsers may not use the host name %.255q: add it to gregor.console.allowed.hosts", host), http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // CheckAllowedHost returns an error unless name can be one of Options.AllowedHosts.

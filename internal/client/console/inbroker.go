@@ -13,13 +13,12 @@ import (
 func InBroker(node web.ConsoleNode) (web.Console, error) {
 	c := node.Config()
 	o := Options{Node: node, Logger: node.Logger(), Changes: c.Bool("gregor.console.changes.enable")}
-	hosts := c.List("gregor.console.allowed.hosts")
-	for _, name := range hosts {
+	for _, name := range c.List("gregor.console.allowed.hosts") {
 		if err := CheckAllowedHost(name); err != nil {
 			return nil, fmt.Errorf("gregor.console.allowed.hosts: %w", err)
 		}
 	}
-	o.AllowedHosts = slices.Concat(hosts, node.Hosts())
+	o.AllowedHosts = allowedHosts(node)
 	sources := decode.Sources{Files: c.List("gregor.console.schema.files"), RegistryURL: c.String("gregor.console.schema.registry.url")}
 	if len(sources.Files) > 0 || sources.RegistryURL != "" {
 		var err error
@@ -28,4 +27,8 @@ func InBroker(node web.ConsoleNode) (web.Console, error) {
 		}
 	}
 	return New(o), nil
+}
+
+func allowedHosts(node web.ConsoleNode) []string {
+	return slices.Concat(node.Config().List("gregor.console.allowed.hosts"), node.Hosts())
 }
