@@ -180,6 +180,8 @@ func (c *consoleFlags) printBrokersLink(cmd *cobra.Command) error {
 	err = deadline.finish(err)
 	if s, ok := errors.AsType[*web.StatusError](err); ok && s.Status == http.StatusNotFound {
 		return fmt.Errorf(`%s has no console: start it with --http and without gregor.console.enable=false, or run "gregor console"`, &c.node)
+	} else if errors.Is(err, web.ErrNoBroker) && !cmd.Flags().Changed("data") {
+		return fmt.Errorf("%w\nname the broker's data directory with --data", err)
 	} else if err != nil {
 		return err
 	}

@@ -84,8 +84,8 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 			if err = errors.Join(err, flags.selectTopics(&o, args), flags.selectRecords(cmd, &o)); err != nil {
 				return usageError{err}
 			}
+			o.FromIsGiven = cmd.Flags().Changed("from") || flags.fromBeginning || flags.offset.From != nil
 			if flags.share.group != "" {
-				flags.share.hasStart = cmd.Flags().Changed("from") || flags.fromBeginning || flags.offset.From != nil
 				return flags.decoding.finish(cmd, flags.share.consume(cmd, o, encode, &flags.decoding))
 			}
 			return flags.decoding.finish(cmd, consume(cmd, o, encode, &flags.decoding))

@@ -22,7 +22,7 @@ import (
 
 const decodingHelp = `--filter takes a condition on key, value, headers, topic, partition, offset and timestamp, in the syntax of
 expr-lang.org. Numbers are exact, and a record without a field does not match. A record that cannot be decoded
-or compared is reported. --grep searches both the bytes and the decoded form.
+or compared is reported. --grep searches the bytes, and with --decode also the decoded form.
 
 --decode prints Avro, Protobuf, numbers and Kafka's internal topics as JSON. Schemas come from the cluster's
 built-in registry, from --schema-registry or from files. The flags for formats and schemas
@@ -131,7 +131,12 @@ func (f *decodingFlags) openFilter(changed func(string) bool, o *records.Consume
 	}
 	given := slices.DeleteFunc([]string{"filter", "grep"}, func(name string) bool { return !changed(name) })
 	f.filterFlags = "--" + strings.Join(given, " or --")
+	suggestDecode := f.decoder == nil && !changed("decode")
 	o.Filter = func(r *kgo.Record) (bool, error) {
+		if suggestDecode && (namesSchema(r, decode.Key) || namesSchema(r, decode.Value)) {
+			suggestDecode = false
+			f.notify(fmt.Sprintf("records of topic %s seem to have a schema ID, but --grep searches only their bytes; add --decode to search their decoded form", r.Topic))
+		}
 		defer f.warn()
 		return selected.Match(f.ctx, r)
 	}

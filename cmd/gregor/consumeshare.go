@@ -25,7 +25,6 @@ given. The delivery count is %D in --format, and deliveryCount in JSON.`
 type shareFlags struct {
 	group           string
 	release, reject bool
-	hasStart        bool // a flag says where a new group starts
 }
 
 func (f *shareFlags) add(cmd *cobra.Command) {
@@ -77,7 +76,7 @@ func (f *shareFlags) consume(cmd *cobra.Command, c records.ConsumeOptions, encod
 	decoding.notify = status.notice
 	o := records.ShareOptions{Brokers: c.Brokers, Group: f.group, Topics: c.Topics, Count: c.Count, Ack: records.Accept,
 		Timeout: c.Timeout, IdleTimeout: c.IdleTimeout, Notify: status.notice}
-	if f.hasStart {
+	if c.FromIsGiven {
 		o.From = &c.From
 	}
 	o.OnStart = func(start admin.ShareStart) {

@@ -99,6 +99,9 @@ func synonyms() [][]string {
 }
 
 func unknownCommand(parent *cobra.Command, word string) error {
+	if advice := equivalent(parent, word); advice != "" {
+		return usagef("unknown command %q; %s", word, advice)
+	}
 	for _, path := range [][]string{{parent.Name() + "s", word}, {word}} { // as in "config get" and "topic produce"
 		found, rest, _ := parent.Root().Find(path)
 		if len(rest) == 0 && (len(path) > 1 || found.Flag("topic") != nil) {
@@ -127,6 +130,9 @@ func flagError(cmd *cobra.Command, err error) error {
 	}
 	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
 		return unknownCommand(cmd, args[0])
+	}
+	if advice := equivalent(cmd, "-"+unknown.GetSpecifiedName()); advice != "" {
+		return fmt.Errorf("%w; %s", err, advice)
 	}
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })

@@ -21,6 +21,38 @@ func addAliases(cmd *cobra.Command) {
 	}
 }
 
+// equivalent returns advice for a subcommand or flag that kcat, rpk or Kafka's tools have and cmd lacks, or "". A flag is
+// written with one dash.
+func equivalent(cmd *cobra.Command, word string) string {
+	for _, e := range []struct{ command, words, advice string }{
+		{"", "-L", `use "gregor topics describe" or "gregor cluster describe"`},
+		{"", "-C -G", `use "gregor consume TOPIC"`},
+		{"", "-P", `use "gregor produce TOPIC"`},
+		{"", "-b -t", `start with a command, such as "gregor consume", "gregor produce" or "gregor topics describe"`},
+		{"", "registry", `use "gregor schemas"`},
+		{"consume", "-c", "use --count or -n"},
+		{"consume", "-q", "leave it out, because notices go only to standard error"},
+		{"consume", "-K -D", `use --format, as in -f '%k:%v\n'`},
+		{"consume", "-G", "use --group or -g"},
+		{"consume", "-J", "use -o json"},
+		{"consume", "-s -use-schema-registry", "use --decode"},
+		{"produce", "-schema-id", "use --value-schema SUBJECT[@VERSION]"},
+		{"produce", "-schema-key-id", "use --key-schema SUBJECT[@VERSION]"},
+		{"topics", "alter-config", `use "gregor topics alter TOPIC --config KEY=VALUE"`},
+		{"topics", "add-partitions", `use "gregor topics alter TOPIC --partitions TOTAL"`},
+		{"groups", "seek", `use "gregor groups reset GROUP --to POSITION"`},
+		{"groups reset", "-to-earliest", "use --to beginning"},
+		{"groups reset", "-to-latest", "use --to end"},
+		{"groups reset", "-to-offset -to-datetime -by-duration", "use --to with an offset, a time, or a duration such as 90m"},
+		{"groups reset", "-shift-by", "use --shift"},
+	} {
+		if _, path, _ := strings.Cut(cmd.CommandPath(), " "); path == e.command && slices.Contains(strings.Fields(e.words), word) {
+			return e.advice
+		}
+	}
+	return ""
+}
+
 // addTopicFlag makes --topic another way to write the argument that Use calls TOPIC.
 func addTopicFlag(cmd *cobra.Command) {
 	at := slices.IndexFunc(strings.Fields(cmd.Use)[1:], func(word string) bool {

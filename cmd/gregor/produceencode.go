@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -71,7 +72,11 @@ func (f *encodingFlags) open(ctx context.Context, o records.ProduceOptions, pars
 		}
 		subject, version, _ := schemas.ParseVersion(p.schema) // check has validated it
 		if p.encoder, err = registry.Encoder(ctx, subject, version, p.message); err != nil {
-			return fmt.Errorf("--%s-schema %s: %w", p.part, p.schema, withRegistryAdvice(err))
+			err = withRegistryAdvice(err)
+			if info, statErr := os.Stat(p.schema); statErr == nil && !info.IsDir() {
+				err = fmt.Errorf("%w\nthe flag takes a subject, not a file: run \"gregor schemas register %s %s\", then use --%s-schema %[2]s", err, o.Topic+"-"+p.part, p.schema, p.part)
+			}
+			return fmt.Errorf("--%s-schema %s: %w", p.part, p.schema, err)
 		}
 	}
 	parser.Encode = func(r *kgo.Record) error {

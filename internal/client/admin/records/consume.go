@@ -57,6 +57,7 @@ type ConsumeOptions struct {
 	// Group is a consumer group to join. The consumer commits the offsets of the records that it has processed. A group
 	// cannot be combined with Partitions and Tail. With To, the consumer stops when the whole group has reached that position.
 	Group         string
+	FromIsGiven   bool // the user chose From, and is told if the offsets of Group override it
 	ReadCommitted bool
 
 	Timeout     time.Duration // limits connecting, and the wait for records that exist; 0 for no limit
@@ -120,6 +121,9 @@ func consume(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) 
 			found[p] = span{s.end, s.end}
 		}
 		c.told = true
+	}
+	if o.Group != "" && o.FromIsGiven {
+		c.reportResume(ctx, logs)
 	}
 	if o.Group != "" && o.To != nil {
 		if err := c.limitGroup(ctx, logs); err != nil {
@@ -226,6 +230,17 @@ func (c *consumer) checkPositions(found logs) error {
 		c.say("also reading %s after the first record at --to, because they may have earlier timestamps; --assume-ordered skips them", human.Count(late, "offset"))
 	}
 	return nil
+}
+
+// reportResume tells the user if committed offsets override From. It leaves errors to the attempt to join the group.
+func (c *consumer) reportResume(ctx context.Context, found logs) {
+	committed, _ := within(ctx, c.checkLimit(), c.committed)
+	for p, offset := range committed {
+		if l, ok := found[p]; ok && offset >= l.first {
+			c.say(`group %s resumes at its committed offsets, which override the start position; to move them, run "gregor groups reset %[1]s TOPIC --to POSITION"`, c.o.Group)
+			return
+		}
+	}
 }
 
 // assign starts to fetch partitions.
