@@ -29,7 +29,7 @@ generate: ## generated code, and the reference pages in docs/
 	go generate ./...
 	go test ./cmd/gregor ./internal/config ./internal/extension ./internal/storage/checkpoint -run='^TestReferenceIsCurrent$$' -update
 	go test ./cmd/gregor -run='^TestCommandsArePinned$$' -update
-	go test ./internal/web ./internal/problem -run='Documented$$' -update
+	go test ./internal/web ./internal/support/problem -run='Documented$$' -update
 
 conformance: ## other people's clients and tools against gregor
 	conformance/run $$(conformance/run --list)

@@ -1,6 +1,6 @@
 package gregor
 
-import "github.com/gregor-kafka/gregor/internal/memlimit"
+import "github.com/gregor-kafka/gregor/internal/support/memlimit"
 
 // LimitMemory sets the soft memory limit of the Go runtime to 80 % of the control group's limit, unless GOMEMLIMIT is
 // set. It affects the whole process.

@@ -2,7 +2,7 @@
 # The Windows build under Wine: Go tests, and gregor.exe with Linux clients; sourced by run. The Go tests
 # need LONG=1. Wine is not Windows: docs/platforms.md says what this suite cannot show.
 
-windows_packages=(./vfs ./internal/winfs ./internal/neterr ./internal/storage/checkpoint ./internal/storage/segment ./internal/storage/commitlog . ./gregortest ./record ./segment)
+windows_packages=(./vfs ./internal/support/winfs ./internal/support/neterr ./internal/storage/checkpoint ./internal/storage/segment ./internal/storage/commitlog . ./gregortest ./record ./segment)
 
 in_wine() { WINEPREFIX=$WORK/wine WINEDEBUG=-all WINEDLLOVERRIDES='mscoree,mshtml,winemenubuilder.exe=' LC_ALL=C.UTF-8 "$@"; }
 

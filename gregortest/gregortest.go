@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor"
-	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/support/random"
 )
 
 // closeTimeout limits a broker's shutdown.

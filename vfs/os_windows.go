@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/gregor-kafka/gregor/internal/winfs"
+	"github.com/gregor-kafka/gregor/internal/support/winfs"
 )
 
 // OS is the host's file system. On Windows it lets open files be renamed, replaced and removed, and lets their

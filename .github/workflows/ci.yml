@@ -55,7 +55,7 @@ jobs:
       matrix:
         os: [macos-latest, windows-latest]
         # The public packages and the storage below them. Other packages have tests that assume Linux.
-        packages: [. ./gregortest ./record ./segment ./vfs ./internal/winfs ./internal/neterr ./internal/storage/checkpoint ./internal/storage/segment ./internal/storage/commitlog]
+        packages: [. ./gregortest ./record ./segment ./vfs ./internal/support/winfs ./internal/support/neterr ./internal/storage/checkpoint ./internal/storage/segment ./internal/storage/commitlog]
         include: [{os: ubuntu-24.04-arm, packages: ./...}]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45

@@ -26,7 +26,7 @@ import (
 	"github.com/gregor-kafka/gregor/bench/internal/slowlink"
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A cluster is one or three broker processes. Its arrays are indexed by node ID.

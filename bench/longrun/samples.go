@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 const sampleInterval = 5 * time.Second

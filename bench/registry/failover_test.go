@@ -14,7 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/gregortest"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/schemaregistry"
 )
 

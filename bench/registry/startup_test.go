@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/cputime"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // oversubscribe runs busy loops that compete with the nodes for the same CPUs, at the same priority.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // An adminFamily is a command, such as gregor groups, whose subcommands connect to a cluster through package admin.

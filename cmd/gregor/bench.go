@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/loadgen"
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // benchFlags are the flags of gregor bench that do not map directly to an option.

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // errCorrupt makes gregor check exit with 1. The findings themselves are on standard output.

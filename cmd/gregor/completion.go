@@ -14,7 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/profile"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // completionTimeout is how long a key press may wait for the cluster.

@@ -17,7 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/client/search"
 	"github.com/gregor-kafka/gregor/internal/client/typed"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 const decodingHelp = `--filter takes a condition on key, value, headers, topic, partition, offset and timestamp, in the syntax of

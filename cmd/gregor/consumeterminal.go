@@ -10,7 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/decode"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // schemaWaitMax limits the wait for a schema that no flag has asked for.

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // A usageError means that a command was used incorrectly. It exits with 2 and is followed by the usage line.

@@ -16,7 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/web"
 	"github.com/gregor-kafka/gregor/internal/web/explain"
 )

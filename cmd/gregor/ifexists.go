@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // addIfExistsFlag gives --if-exists to a command that deletes what its arguments name.

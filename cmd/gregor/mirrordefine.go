@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/profile"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 func addMirrorCreate(f *adminFamily) {

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // loadPassword gives the user in p, if there is one, the password from its file, or else the fallback.

@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/client/decode"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // deliveryTimeout is the default of --timeout for gregor produce. It equals Kafka's delivery.timeout.ms.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/offline/repair"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/client/admin/takeover"
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 func (f *schemasFamily) addPreflight() {

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/schema"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // A schemaFile is a schema that the user gives as a file and flags.

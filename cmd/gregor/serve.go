@@ -18,9 +18,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/console"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/launch"
-	"github.com/gregor-kafka/gregor/internal/neterr"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/neterr"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // serveFlags are the flags of gregor serve.

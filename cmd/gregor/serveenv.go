@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/envconfig"
 	"github.com/gregor-kafka/gregor/internal/launch"
-	"github.com/gregor-kafka/gregor/internal/properties"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
 )
 
 // envFlags are the flags of gregor serve for the variables of Kafka's container images.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/bundle"
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 const (

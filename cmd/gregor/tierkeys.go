@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 func tierKeysCommand() *cobra.Command {

@@ -13,8 +13,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
-	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // deletedTopic and undeletedTopic print the ID as --id takes it. Between nodes, it is an array of numbers.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // statusReasonsMax limits the reasons that a command prints.

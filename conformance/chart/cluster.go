@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 const manualPath = "docs/kubernetes.md"

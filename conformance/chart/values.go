@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // everything sets most values, with text that needs quoting.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // checkRemoteLogMetadata rejects a record set for __remote_log_metadata that no broker would write. The topic cannot be

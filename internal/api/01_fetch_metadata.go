@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // fetchMetadata handles Fetch on a controller listener. It serves the metadata log to observers (KIP-595).

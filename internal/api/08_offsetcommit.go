@@ -9,7 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/scratch"
+	"github.com/gregor-kafka/gregor/internal/support/scratch"
 )
 
 // offsetCommit stores offsets for partitions that exist. Version 0 has no generation, so its client is not treated as a

@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A recordDeletion is the part of a DeleteRecords request that concerns one partition.

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // addPartitionsToTxn adds partitions to a transaction. Producers send versions 0 to 3. Partition leaders send version 4

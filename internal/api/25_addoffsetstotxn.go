@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // addOffsetsToTxn adds a group's partition of __consumer_offsets to a transaction.

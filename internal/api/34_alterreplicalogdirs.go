@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // alterReplicaLogDirs starts moving replicas to other log directories of this broker. The response only confirms that

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // electLeaders runs preferred or unclean leader elections (KIP-460). If the request is for all partitions, the response

@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/loglevel"
+	"github.com/gregor-kafka/gregor/internal/support/loglevel"
 )
 
 // describeLoggers lists the loggers of this node with their levels.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/quorum"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // fetchSnapshot returns a chunk of a metadata snapshot to an observer (KIP-630).

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/telemetry"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // getTelemetrySubscriptions tells a client which metrics to push (KIP-714). Kafka advertises this API only if it has a

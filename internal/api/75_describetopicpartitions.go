@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // describeTopicPartitions describes topics in name order (KIP-966). When the response reaches the partition limit, it

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // This file serves the five APIs of the share coordinator, keys 83 to 87. Only brokers send them. As in Kafka, they do

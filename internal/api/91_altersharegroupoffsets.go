@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 var errUnknownSharePartition = errcode.New(kerr.UnknownTopicOrPartition, "This server does not host this topic-partition.")

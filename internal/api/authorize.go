@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // authorize reports whether the caller may perform an operation that it requested. A denial is written to the authorizer

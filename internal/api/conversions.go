@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
-	"github.com/gregor-kafka/gregor/internal/memlimit"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 )
 
 // conversions limits the total memory of down-conversion, regardless of the number of clients. Its three limits cannot

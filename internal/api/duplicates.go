@@ -4,9 +4,9 @@ import (
 	"hash/maphash"
 	"math/bits"
 
-	"github.com/gregor-kafka/gregor/internal/scratch"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/scratch"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // Kafka puts the partitions of most requests into a map. A partition that occurs twice is therefore processed once and

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/gregor-kafka/gregor/internal/memlimit"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A partition index that is out of range has no leader, however large or small it is.

@@ -20,7 +20,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // serveRegistry answers extension.RegistryTag. The response lacks the tag if the cluster has no registry.

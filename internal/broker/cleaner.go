@@ -5,7 +5,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // makeCleaner creates the log cleaner. It must exist before the log manager, which notifies it of changes to logs. It

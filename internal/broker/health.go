@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/broker/problems"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A lockedBuffer captures the log of a broker.

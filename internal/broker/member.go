@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/internal/rpc"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // becomeMember prepares a node of a multi-node cluster. A controller opens its listeners, and a new one without a

@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/silentnode"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // followMetadata applies the current image and subscribes to later changes. It then starts replication and the

@@ -4,9 +4,9 @@ import (
 	"os"
 
 	"github.com/gregor-kafka/gregor/internal/broker/budget"
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // makeMirrors creates the manager of mirrors. It does nothing until the cluster has one.

@@ -9,11 +9,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/consolenode"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 

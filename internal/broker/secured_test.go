@@ -20,9 +20,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
-	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/registry"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
+	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // shareGroupBeat sends a heartbeat of a member of share group g, which subscribes to topic t.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
-	"github.com/gregor-kafka/gregor/internal/periodic"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
 	"github.com/gregor-kafka/gregor/internal/web"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )

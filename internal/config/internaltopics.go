@@ -4,7 +4,7 @@ import (
 	"maps"
 	"strconv"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // Kafka's defaults for all internal topics.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // Scope is the kind of resource that a key configures.

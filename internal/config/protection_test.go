@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 const harmfulDefaults = `log.retention.bytes=0

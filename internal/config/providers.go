@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // ShareDelivery holds the settings with which a partition leader delivers records to one share group.

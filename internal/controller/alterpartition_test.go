@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // alter requests a new ISR as the partition's leader. change can modify the request first.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 func noBestLog(topic.Partition) bestlog.Decision { return bestlog.Decision{Best: bestlog.NoBroker} }

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A NewTopic is a topic to create. A count of -1 selects the default. With Assignments, both counts must be -1.

@@ -9,9 +9,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	mirrorstate "github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/undelete/state"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // This file decides when the data of a deleted topic goes. See docs/decisions/0059-undelete.md.

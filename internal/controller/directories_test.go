@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 func TestAssignDirectories(t *testing.T) {

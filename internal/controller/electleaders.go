@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // An ElectionType selects the kind of election in ElectLeaders. The values are Kafka's. (KIP-460)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // elect runs an election for partition 0 of the named topics, or for all partitions, and returns the results.

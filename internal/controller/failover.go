@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 // A failover is the fencing of a failed broker, until all active brokers have applied it.

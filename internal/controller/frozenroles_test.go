@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 func TestFrozenRolesEncoding(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A Heartbeat is a broker's periodic report to the controller.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A logSurvey is what the active controller knows about the logs of the partitions that have no leader. It belongs to the

@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // changeAccess changes the ACLs, quotas and group entries of a mirror. It rejects single quotas and configs, by their indexes, but only all ACLs

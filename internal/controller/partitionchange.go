@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // TopicRules are the effective settings of a topic that partition changes depend on.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A placer assigns replicas to the brokers of one Image. It spreads the replicas of a partition over as many racks as

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/probetopic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/probetopic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // probeTopicsMax limits the topics that one sweep deletes.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A Reassignment moves a partition to Replicas. If Replicas is nil, it cancels the reassignment in progress. (KIP-455)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 func (f *fleet) assigned(name string, brokers ...int32) {

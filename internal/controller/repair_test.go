@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // Broker 3 sends no reports, like one of Apache Kafka. Partition 0 is on the brokers 1 and 2. The tests of whole clusters are in

@@ -7,9 +7,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/balance"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A schedule lists the moves that have not started yet. It has at most one move for each partition, so a plan may need several

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A repairState is the part of self-repair that survives a failover. It is stored as JSON in the cluster-wide config

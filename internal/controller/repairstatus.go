@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A repairProgress is the part of the status that is not in the metadata, as of the last step. It is immutable.

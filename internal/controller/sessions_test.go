@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A fleet is a multi-node cluster as its controller sees it. Tests drive it one decision at a time.

@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // TokenRules hold the delegation.token.* settings. (Kafka class DelegationTokenControlManager, KIP-48.)

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A TopicRef names a topic to delete, by name or, when Name is empty, by id.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A replica that cannot write is withdrawn by assigning it to the directory uuid.Lost (KIP-858). That takes it out of the ISR and

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A broker with outdated metadata may ask to withdraw the last in-sync replica. That replica keeps leading, and is

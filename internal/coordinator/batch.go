@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/scratch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/scratch"
 )
 
 // recordOverheadMax is the most that a coordinator record needs in addition to its key and value: length, attributes,

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 const (

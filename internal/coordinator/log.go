@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A Log gives the runtime access to the partitions of its topic. The broker implements it on top of replica.Manager.

@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/properties"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // OmittedSecret ends the comment that stands for a secret setting in a printed configuration.

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/properties"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // The places at which the images look for mounted files.

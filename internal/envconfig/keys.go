@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/properties"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // collect keeps the variables that concern a broker.

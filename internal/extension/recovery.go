@@ -1,6 +1,6 @@
 package extension
 
-import "github.com/gregor-kafka/gregor/internal/problem"
+import "github.com/gregor-kafka/gregor/internal/support/problem"
 
 // What nodes exchange to detect that the quorum has lost metadata, and to rebuild it.
 const (

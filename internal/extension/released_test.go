@@ -24,8 +24,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // released returns bytes that the encoders of a release wrote, by default 0bcc617a, for a value in which every field is set. Never

@@ -7,8 +7,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/tier"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A snapshot is the state of one partition for one request.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/broker"
-	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/registry"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 )
 
 // interruptTimeout limits the wait for a startup that has been interrupted.

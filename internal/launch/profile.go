@@ -7,8 +7,8 @@ import (
 	"runtime/pprof"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // writeProfile implements web.Profiler.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor"
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // Readiness is the content of a ready file.

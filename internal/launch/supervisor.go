@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/broker"
-	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/periodic"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 

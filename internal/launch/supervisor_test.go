@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/broker"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/web"
 )

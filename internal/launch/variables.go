@@ -7,8 +7,8 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/envconfig"
-	"github.com/gregor-kafka/gregor/internal/properties"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // unreadVariables returns the names of the variables that Kafka's container images would turn into settings, unless the

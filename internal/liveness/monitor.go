@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
 )
 
 // A Quorum tells a Monitor about its controller. *quorum.Quorum implements it.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // Apply returns the image after records, and the difference. offset is the offset of the last record, and epoch is the

@@ -7,7 +7,7 @@ import (
 	"iter"
 	"math"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // This file implements the primitive types of Kafka's flexible encoding. A length or array size n is an unsigned varint

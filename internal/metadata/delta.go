@@ -3,7 +3,7 @@ package metadata
 import (
 	"iter"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A Delta lists the differences between two images, in a deterministic order. Apply also lists a resource whose

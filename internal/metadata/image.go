@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // NoLeader is the leader of a partition that has none.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A golden is a record that Kafka wrote.

@@ -2,7 +2,7 @@
 
 package metadata
 
-import "github.com/gregor-kafka/gregor/internal/uuid"
+import "github.com/gregor-kafka/gregor/internal/support/uuid"
 
 // newRecord returns an empty record for an API key, with Kafka's defaults, or nil.
 func newRecord(key int16) Record {

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // This file follows the deletions at the source, by the rules of state.Policy. A read-only broker may lack its tier or its

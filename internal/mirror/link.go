@@ -13,10 +13,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/groups"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
-	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // The intervals of a link's tasks.

@@ -6,10 +6,10 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
-	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // caughtUpSteps is how often state.Partition.CaughtUp is stored in one delete.retention.ms.

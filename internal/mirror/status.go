@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/groups"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // Local returns the status of each mirror, limited to the partitions that this broker leads and the groups that it coordinates.

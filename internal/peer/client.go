@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 // Options configure a Client.

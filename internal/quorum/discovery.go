@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
-	"github.com/gregor-kafka/gregor/internal/neterr"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/neterr"
 )
 
 // A Bootstrap lets new controllers that name each other as voters form a cluster without a format step.

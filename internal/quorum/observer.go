@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // A Source sends an observer's requests to a voter, gregor's or Kafka's, at the host:port of its controller listener.

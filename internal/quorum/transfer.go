@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // transferLeadership asks a voter that responds and has the whole log to start an election, and waits for the result.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/gregor-kafka/gregor/internal/neterr"
-	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/support/neterr"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
 )
 
 // FastFailover configures the early replacement of a failed leader (gregor.fast.failover.enable). It changes only when

@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 // networkTime is the fixed charge for reading a request and sending its response. Kafka measures this time on its

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 // clock returns a monotonic time. It is the clock of request timestamps, so a request can be recorded without reading

@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/create"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 func (s *served) backUp(t *testing.T, topic string) (*create.Result, *archive.Manifest) {

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // readMetadata finds the newest metadata. A log that is corrupt or truncated may have had ACLs and users that no other

@@ -16,8 +16,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // producerIDExpiration is the largest value of producer.id.expiration.ms.

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"runtime"
 
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/registry/model"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
@@ -16,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // This file applies the memory budget to requests.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // Preview returns a registry that answers reads from a state as a broker would, but without a cluster. It needs no Close.

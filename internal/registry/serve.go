@@ -7,14 +7,14 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/registry/model"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/registry/work"
 	"github.com/gregor-kafka/gregor/internal/security"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 const (

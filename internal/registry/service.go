@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A Service implements host.Registry.

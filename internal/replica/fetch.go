@@ -4,12 +4,12 @@ import (
 	"errors"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/purgatory"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // A FetchRequest holds the parameters of a fetch that apply to all its partitions.

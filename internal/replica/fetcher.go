@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/throttle"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/throttle"
 )
 
 // FollowOptions configure how followers fetch.

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A PartitionID identifies a partition by topic ID, so it differs after the topic is deleted and recreated.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/purgatory"
+	"github.com/gregor-kafka/gregor/internal/support/purgatory"
 )
 
 // Fetch reads the partitions in order. If they have less than MinBytes, it waits until they have enough, one of them

@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/throttle"
+	"github.com/gregor-kafka/gregor/internal/support/throttle"
 )
 
 // The leader of a mirrored partition follows the partition's leader in another cluster, with the same fetchers that followers

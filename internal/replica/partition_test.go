@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/purgatory"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 

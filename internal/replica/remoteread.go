@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/purgatory"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
 )
 

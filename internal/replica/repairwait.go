@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
-	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
 )
 
 // repairSpacing is the minimum time between two rounds of the repairer, because each round visits all corrupt logs.

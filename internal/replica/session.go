@@ -5,8 +5,8 @@ import (
 	"maps"
 	"sync/atomic"
 
-	"github.com/gregor-kafka/gregor/internal/purgatory"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/purgatory"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A Session is the set of partitions that one client fetches, in the order in which they are read. One request owns it

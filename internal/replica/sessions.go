@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/support/random"
 )
 
 // Errors that reject an incremental fetch (KIP-227). The client then sends a full fetch.

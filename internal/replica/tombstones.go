@@ -3,7 +3,7 @@ package replica
 import (
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A replica that misses a tombstone or a transaction marker would serve deleted keys and aborted records forever. Two

@@ -1,8 +1,8 @@
 package replica
 
 import (
-	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/purgatory"
 )
 
 // A fetch session reads only the partitions that have woken it. The log reports every change of its offsets, and its failure. Other

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/alarm"
+	"github.com/gregor-kafka/gregor/internal/support/alarm"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/alarm"
+	"github.com/gregor-kafka/gregor/internal/support/alarm"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 

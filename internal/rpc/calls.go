@@ -9,12 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	mirrorstate "github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 

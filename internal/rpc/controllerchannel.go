@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/peer"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 // A ControllerChannel holds the connections to one controller at a time. Each API has its own connections, so that a

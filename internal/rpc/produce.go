@@ -11,8 +11,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // An AppendFunc is Partition.Append, with any checks that a Produce request adds to it.

@@ -3,8 +3,8 @@ package share
 import (
 	"context"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // DeadLetters writes records that a share group gave up on to the group's dead letter topic (KIP-1191).

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/purgatory"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/support/purgatory"
 )
 
 // A sessionReader knows which partitions of a session a fetch must visit. A partition is idle while it has no records to acquire

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // The partitions of a session take turns, also if each fetch is followed by an acknowledgement, which uses an epoch too.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A library is a Kafka client library whose consumers gain from a prompt.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 // Prefix begins the name of every metric that a client has pushed, and of no metric of the broker.

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/metrics"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // The encoders use the field numbers of metrics.proto as literals, so that they check the decoder's constants.

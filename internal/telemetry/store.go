@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // The reasons for which data is dropped, in the order of Reasons. droppedClients counts pushes, and the others data points.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/problem"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // AcceptKey is the dynamic config by which an operator gives up records. Each entry is KIND:TOPIC-ID@TIME, and covers the

@@ -3,7 +3,7 @@ package tier
 import (
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // A cause returns the problems for one reason why tiered storage does not work, or nil. It must not wait for a disk or for

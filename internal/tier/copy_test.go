@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A Forecast is a snapshot of a partition's remote segments that predicts what remote retention does. Its methods do no I/O

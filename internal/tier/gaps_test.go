@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
 

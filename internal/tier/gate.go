@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/gregor-kafka/gregor/internal/objectstore"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // A lane runs one kind of job for partitions, in the order in which they were woken and with limited concurrency. It has

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 func TestLaneLimitsConcurrency(t *testing.T) {

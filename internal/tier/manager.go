@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/throttle"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
+	"github.com/gregor-kafka/gregor/internal/support/throttle"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // A Replica is this broker's replica of a partition. *replica.Partition implements it.

@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // Settings are the broker's keys that a Manager uses.

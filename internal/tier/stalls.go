@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // writeStalled is how long a Put or a Delete may make no progress before it is a problem. It is below the time

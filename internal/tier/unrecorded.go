@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/tier/discarded"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // listTimeout limits a job that lists the objects of a partition.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/undelete/state"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 const (

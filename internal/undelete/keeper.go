@@ -8,15 +8,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/undelete/state"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // Options are the parts of a broker that a Keeper uses.

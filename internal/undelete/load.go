@@ -8,8 +8,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/undelete/state"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // WithDeleted makes the loading of the logs keep those that any of the images keeps. The first call to KeepDeleted then applies the

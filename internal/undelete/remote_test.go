@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/undelete/state"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 func TestDeletedRemoteSegmentsAreReported(t *testing.T) {

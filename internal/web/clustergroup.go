@@ -13,9 +13,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/share"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // HandleClusterGroups registers the route that collects what all brokers know about a group:

@@ -3,7 +3,7 @@ package web
 import (
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 var tierBackupAge = gauge("gregor_tier_backup_age_seconds",

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/buildinfo"
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 var (

@@ -1,7 +1,7 @@
 package web
 
 import (
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
 

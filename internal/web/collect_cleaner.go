@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 const (

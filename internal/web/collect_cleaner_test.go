@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 func TestCleanerSamples(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 // coordinatorTimeout is how long a scrape waits for a coordinator that is blocked on the disk.

@@ -1,6 +1,6 @@
 package web
 
-import "github.com/gregor-kafka/gregor/internal/metrics"
+import "github.com/gregor-kafka/gregor/internal/support/metrics"
 
 // MetadataCurrent reports whether a node's metadata describes the cluster as it is now. A node that has lost the
 // controller still regards itself as the leader of partitions that other brokers may have taken over, and regards dead

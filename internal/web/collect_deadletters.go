@@ -1,8 +1,8 @@
 package web
 
 import (
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/share/deadletter"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 var (

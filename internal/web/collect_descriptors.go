@@ -1,6 +1,6 @@
 package web
 
-import "github.com/gregor-kafka/gregor/internal/metrics"
+import "github.com/gregor-kafka/gregor/internal/support/metrics"
 
 var (
 	descriptorLimit = gauge("gregor_descriptors_limit", "Limit on open file descriptors of the process (ulimit -n).")

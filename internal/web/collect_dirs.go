@@ -3,8 +3,8 @@ package web
 import (
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 var (

@@ -7,9 +7,9 @@ import (
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // These families have the names, labels and meanings of kafka_exporter, which reports a whole cluster from one process.

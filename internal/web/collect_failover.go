@@ -3,7 +3,7 @@ package web
 import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/liveness"
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 var failoverTime = histogram("gregor_failover_seconds",

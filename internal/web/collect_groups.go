@@ -8,8 +8,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/lag"
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 const fromCoordinator = " Reported by the group's coordinator."

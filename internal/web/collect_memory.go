@@ -1,6 +1,6 @@
 package web
 
-import "github.com/gregor-kafka/gregor/internal/metrics"
+import "github.com/gregor-kafka/gregor/internal/support/metrics"
 
 var (
 	memoryHeapLimit = gauge("gregor_memory_heap_limit_bytes", "Memory that the broker divides among its pools: GOMEMLIMIT, or 80 % of the control group's limit; 0 if there is neither.")

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 func TestUnknownMirrorLagIsAbsent(t *testing.T) {

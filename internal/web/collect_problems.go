@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 var healthProblems = gauge("gregor_health_problems",

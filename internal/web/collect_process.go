@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 const idleHelp = "Idle share, from 0 to 1, of the GOMAXPROCS threads that do all network and request processing, measured as the CPU time that the process has left unused since a scrape at least 10 seconds ago. Linux only."

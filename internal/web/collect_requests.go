@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/api"
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 

@@ -1,8 +1,8 @@
 package web
 
 import (
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 var (

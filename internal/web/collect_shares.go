@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/share"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 var (

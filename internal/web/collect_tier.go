@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/tier"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 const remoteLogMetrics = "kafka_log_remote_remotelogmanager_"

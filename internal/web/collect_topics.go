@@ -1,8 +1,8 @@
 package web
 
 import (
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 const topicMetrics = "kafka_server_brokertopicmetrics_"

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/web/explain"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/web/explain"
 )
 

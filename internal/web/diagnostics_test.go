@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 func TestDiagnostics(t *testing.T) {

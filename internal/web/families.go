@@ -3,8 +3,8 @@ package web
 import (
 	"math"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // families lists every metric family that the collectors of this package write. docs/metrics.md is generated from it.

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A DecideRequest commits or aborts an undecided transaction, that is, one whose marker was lost.

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 // AuthTimeout limits the time for the TLS handshake and SASL authentication together, and for a re-authentication.

@@ -3,8 +3,8 @@ package wire
 import (
 	"cmp"
 
-	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // copyStep is how many bytes of a file are read at a time when sendfile is unavailable.

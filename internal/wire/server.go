@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
-	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/storage/diskqueue"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
 )
 
 // A Handler processes requests. It is called concurrently, but with only one request of each connection at a time.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // The ages, by the store's clock, at which the lock of a prune and the pending object of a backup are taken to belong to

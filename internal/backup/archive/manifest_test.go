@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 func TestManifestLimits(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/support/random"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/planted"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 func TestSeen(t *testing.T) {

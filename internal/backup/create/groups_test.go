@@ -18,8 +18,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/create"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A listingConn calls beforeListing before it sends a ListGroups request.

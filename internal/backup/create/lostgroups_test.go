@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 func TestGroupLossesOfEarlierReleases(t *testing.T) {

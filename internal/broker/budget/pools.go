@@ -6,11 +6,11 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 

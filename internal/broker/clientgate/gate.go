@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/share/deadletter"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // deadLetterReadBytes is how much the dead letter writer reads at a time. Most letters are single records.

@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/streams"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // groupOptions returns the options of the group coordinator. It copies read-only keys; dynamic keys are read at each use.

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // coordinatorLog implements coordinator.Log on the replicas of the internal topics.

@@ -20,7 +20,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/share"
 	"github.com/gregor-kafka/gregor/internal/share/deadletter"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/undelete"
 )
 

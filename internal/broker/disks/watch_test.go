@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/diskhealth"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

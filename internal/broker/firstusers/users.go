@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/member"
 	"github.com/gregor-kafka/gregor/internal/controller"
@@ -15,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 const (

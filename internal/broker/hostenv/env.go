@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
-	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
+	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/gregor-kafka/gregor/internal/neterr"
+	"github.com/gregor-kafka/gregor/internal/support/neterr"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 func timingsWith(t *testing.T, settings ...string) Timings {

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A gap is reported for gapNoticeTime, or until the broker stops. The problem names at most gapsNamedMax of them.

@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/broker/disks"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // Leaderships finds the faults of the partitions that a broker leads. None of its methods waits for a disk.

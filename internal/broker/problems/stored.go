@@ -7,9 +7,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	mirrorstate "github.com/gregor-kafka/gregor/internal/mirror/state"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 

@@ -16,7 +16,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/rewind"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/ownership"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
@@ -26,6 +25,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

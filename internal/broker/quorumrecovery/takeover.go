@@ -8,10 +8,10 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
 	"github.com/gregor-kafka/gregor/internal/ownership"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
-	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
 )
 
 const (

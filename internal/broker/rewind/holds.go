@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/ownership"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // Holds returns what this broker has found to have gone back, and the reports of the brokers that are not running.

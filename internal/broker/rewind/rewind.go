@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 const (

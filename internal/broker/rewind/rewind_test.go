@@ -10,8 +10,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 func TestDescribeRewind(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // Concerns reports whether any broker has found that the metadata of a topic, or of hold.AnyTopic, has gone back. The retention and

@@ -7,9 +7,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/lag"
-	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 // Options are the sources of a Sampler.

@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/web"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // Holds returns the problems of the tier that an operator can accept.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // verifyRemoteRecords ends the special treatment of the topics without segments in the tier. Their stored log start offset

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 func brokersOf(m *kmsg.MetadataResponse) map[int32]kgo.BrokerMetadata {

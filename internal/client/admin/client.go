@@ -25,7 +25,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security/clientauth"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // Brokers describes how to connect and authenticate to a cluster.

@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // ExpandUnit converts a config's value with a unit, such as 7d or 10GiB, to the number that brokers expect. It returns any other

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/probetopic"
+	"github.com/gregor-kafka/gregor/internal/support/probetopic"
 )
 
 // The limits on the steps of a probe. Deleting its topics may take probeCleanupTime longer.

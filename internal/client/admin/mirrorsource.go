@@ -10,8 +10,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/properties"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // A MirrorSource is a client properties file in the form in which brokers may store it.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // verifyStallsMax is how many responses in a row may leave all comparisons where they were.

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // An Overview extends the result of DescribeCluster with the warnings of Health, the quorum and the disks.

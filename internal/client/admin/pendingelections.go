@@ -12,8 +12,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
-	"github.com/gregor-kafka/gregor/internal/problem"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // pendingElections returns the controller's view of partitions that have no leader. detail is "" or bestlog.WithReplicas.

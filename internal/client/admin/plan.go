@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A Move changes the replicas of a partition, or only their order. The first replica is the preferred leader.

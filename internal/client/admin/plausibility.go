@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // An ImplausibleError means that a number is probably not meant as it would be read. Its text says what to write instead.

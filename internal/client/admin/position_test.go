@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 func TestParsePosition(t *testing.T) {

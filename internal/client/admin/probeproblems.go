@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/advertised"
-	"github.com/gregor-kafka/gregor/internal/neterr"
-	"github.com/gregor-kafka/gregor/internal/probetopic"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/neterr"
+	"github.com/gregor-kafka/gregor/internal/support/probetopic"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // report adds the result of a finished probe to h.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/probetopic"
+	"github.com/gregor-kafka/gregor/internal/support/probetopic"
 )
 
 // A probeTopicRef identifies a topic that a probe has created. Deleting it by its ID cannot hit a later topic of the same name.

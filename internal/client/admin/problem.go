@@ -3,7 +3,7 @@ package admin
 import (
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // A Problem is one reason why a cluster is unhealthy, or a notice.

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/security"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // Properties are the security settings of a command line. Unlike a client properties file, which other programs share, they have no

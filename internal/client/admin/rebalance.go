@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/balance"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // The percentages to which plans may fill a disk. A drain is needed, whereas a rebalance is optional.

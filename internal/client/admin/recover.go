@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/gregor-kafka/gregor/internal/peer"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // Recover has the first node that responds survey the metadata of all nodes and, on request, rebuild the quorum. It

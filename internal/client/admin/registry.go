@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // Registry returns a client for the cluster's built-in schema registry. It uses the connections of c, so it needs no URL and

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/problem"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // problemAmong returns how the brokers' problems affect the partition, or "" if they do not. The leader's come first.

@@ -3,7 +3,7 @@ package admin
 import (
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 func TestCoordinatorProbesCoverAllPartitions(t *testing.T) {

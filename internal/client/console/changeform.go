@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // changeNameBytes limits a name or a config, as the Kafka protocol does.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 func deleteGroupForm(r *request, _ changeInput) (*changeForm, error) {

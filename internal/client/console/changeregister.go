@@ -10,8 +10,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/registry/model"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 func schemaTypes() []changeOption {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // The size of a chart's coordinate system. The style sheet stretches it, and the labels are HTML, so that text and lines keep

@@ -10,8 +10,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 func clusterRoutes() []route {

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // unknown is shown for a value that the cluster did not report.

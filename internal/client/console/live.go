@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // This file keeps live pages up to date, and tells the browser whether their data is current. console.js marks a page as

@@ -24,7 +24,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/filter"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/typed"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // maxIndentedDepth is the depth from which JSON stays on one line, so that indentation cannot outgrow the data.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 //go:embed templates

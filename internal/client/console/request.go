@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // The values of the parameter format that all pages understand.

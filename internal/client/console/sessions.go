@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/schema"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // An avroKind is a type of the specification.

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/offline/schema"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // internalSizeMax limits the keys and values of internal topics, whose JSON is built without a limit of its own. It is

@@ -15,7 +15,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/schema"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 
 	"github.com/gregor-kafka/gregor/internal/schema/protobuf"
 )

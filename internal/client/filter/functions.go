@@ -11,7 +11,7 @@ import (
 	"github.com/expr-lang/expr/ast"
 
 	"github.com/gregor-kafka/gregor/internal/client/typed"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // functionNames lists the supported subset of expr's functions. Those that are left out either make data larger, or are

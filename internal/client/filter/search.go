@@ -14,7 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/typed"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // A search looks for text in the key, the value and the headers of a record, both in their bytes and in their forms.

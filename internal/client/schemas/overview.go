@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/parallel"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
 )
 
 // A Summary describes a subject by its last version.

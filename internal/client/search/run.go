@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 const (

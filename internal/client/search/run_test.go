@@ -15,7 +15,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 func TestOrder(t *testing.T) {

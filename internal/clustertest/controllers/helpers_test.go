@@ -2,8 +2,8 @@ package controllers
 
 import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // directoryID returns the ID of a node's log directory.

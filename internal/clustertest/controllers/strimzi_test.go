@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // strimziMetrics are the kafka_ metrics in Strimzi's Kafka, KRaft and Kafka Exporter dashboards and in its alert rules.

@@ -13,9 +13,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/backup/create"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
-	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -22,11 +22,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/internal/testkit/registrytest"
-	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/schemaregistry"
 	"github.com/gregor-kafka/gregor/vfs"
 )

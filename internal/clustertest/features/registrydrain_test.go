@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // Like the other internal topics, _schemas gives up a replica that only the cluster's size had called for.

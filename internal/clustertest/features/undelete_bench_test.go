@@ -10,7 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // BenchmarkUndelete100Partitions measures on the host's disk the time from the start of an undelete until a client has the end

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // The listing waits for a commit that cannot be replicated. The coordinator then reloads its partition, but stays its leader, so

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // The tests in this file limit the virtual time from the fencing of broker 4 until requests succeed, without a retry by

@@ -15,9 +15,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // useCoordinators makes node 1 create both internal topics, and waits until it knows them.

@@ -23,7 +23,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/tiering"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
-	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/vfs"

@@ -27,15 +27,15 @@ import (
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
-	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/random"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/internal/testkit/machine"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // wantTierStatus checks the result of "gregor tier status", and that its output ends with the rows.

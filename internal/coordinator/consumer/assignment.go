@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A Partition identifies a partition by topic ID and index.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A FetchRequest is an OffsetFetch request for one group.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/undelete/state"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // setDeleted replaces the metadata so that topic t is in its grace period. The shard is not notified.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/planted"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A stuckLog blocks each append for two minutes, long enough for leadership to move, and then fails it.

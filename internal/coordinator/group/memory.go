@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/scratch"
+	"github.com/gregor-kafka/gregor/internal/support/scratch"
 )
 
 // pools recycle the memory that commits and fetches need for each offset.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // noEpoch and noExpiry stand for a leader epoch or expiry time that was not given.

@@ -14,9 +14,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // A shareFixture is a coordinator with one partition, whose log and share coordinator are in memory. The share group is

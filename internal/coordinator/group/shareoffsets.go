@@ -11,8 +11,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharegroup"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // SharePartitions returns the initialized partitions of a share group, sorted by topic name. As in Kafka, a group that

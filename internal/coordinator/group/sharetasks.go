@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharegroup"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // ShareStates is the client of the share coordinator. Its methods block, and may be called concurrently.

@@ -10,11 +10,11 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
-	"github.com/gregor-kafka/gregor/internal/parallel"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A Writer appends transaction markers and waits until they are committed. Write may be called concurrently.

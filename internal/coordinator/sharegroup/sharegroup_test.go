@@ -15,7 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 func must[T any](v T, err error) T {

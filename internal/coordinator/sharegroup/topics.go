@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A Topic lists the partitions of a topic for which the share coordinator has, or may have, state of the group.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // uncombinedMax is how many batches an entry collects, in addition to twice its combined ones, before it combines them.

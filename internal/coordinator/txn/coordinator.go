@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/metrics"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // Options configure a Coordinator. All fields except MaxBatch are required.

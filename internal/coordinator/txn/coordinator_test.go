@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 var errNotEnoughReplicas = errors.New("not enough replicas")

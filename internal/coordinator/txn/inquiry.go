@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // An Inquiry asks a broker whether its coordinator will end transactions that are open in partitions. A leader sends it

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/invariant"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A shard is the state of one partition of __transaction_state. It implements coordinator.StateMachine.

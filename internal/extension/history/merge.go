@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
 // A Point holds the figures of one period. Each figure may be Unknown.

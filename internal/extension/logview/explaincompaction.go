@@ -1,6 +1,6 @@
 package logview
 
-import "github.com/gregor-kafka/gregor/internal/human"
+import "github.com/gregor-kafka/gregor/internal/support/human"
 
 const byCompaction = "compaction"
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // formatTime formats a time in UTC, because the leader does not know the reader's time zone.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 const (

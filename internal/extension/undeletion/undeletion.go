@@ -5,7 +5,7 @@ package undeletion
 import (
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // ProtectionKey is the topic config that makes the controller reject the deletion of a topic.

@@ -16,7 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/launch"
-	"github.com/gregor-kafka/gregor/internal/properties"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
 )
 
 // create starts the nodes of a new cluster, and creates its topics.

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 const parentPollInterval = 200 * time.Millisecond

@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // consumerID is the replica ID of a consumer.

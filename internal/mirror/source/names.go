@@ -2,7 +2,7 @@ package source
 
 import (
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // topicNames translates between the local IDs and the names of the topics in a fetch session. It remembers them, because an

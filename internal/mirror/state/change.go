@@ -3,7 +3,7 @@ package state
 import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A Change asks the controller to change one mirror. It sets one of the fields from Create to Partitions. Repeating a Change is harmless.

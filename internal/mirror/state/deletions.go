@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A deletion at the source may be a mistake, so it reaches the copy only after the mirror's delay, and only if the source still

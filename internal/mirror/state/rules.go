@@ -11,8 +11,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/probetopic"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/probetopic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // Copyable reports whether a mirror may copy a topic. The others describe the cluster that has them.

@@ -6,7 +6,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/registry/progress"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // IsUnusedSchemas reports whether t is a _schemas that holds only the first checkpoint of this cluster's registry. The registry

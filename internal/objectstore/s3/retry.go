@@ -14,8 +14,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // The limits of retries, which retrier.exhausted applies.

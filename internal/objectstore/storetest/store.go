@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // The errors of the predefined faults.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // coordinatorPartitions returns the partition count of a coordinator's topic. It returns 0 for other topics, and if

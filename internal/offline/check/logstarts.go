@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // correctOffsets applies gregor-log-starts and gregor-truncations to the entries of Kafka's checkpoints, as startup

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/properties"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

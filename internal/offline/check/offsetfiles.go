@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // offsetsIn reads a file in the format of an offset checkpoint and reports corruption in it. ok is false if entries are

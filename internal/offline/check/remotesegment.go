@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // A remoteResult is what the check of one remote segment has found.

@@ -12,8 +12,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // isTiered reports whether records below the first segment of a partition may be in tiered storage. Without the

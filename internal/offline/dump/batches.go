@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/text"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A logDump prints the batches of one file.

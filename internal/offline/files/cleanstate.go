@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // ValidCleanState reports whether the contents of gregor-clean-state begin with "GCS1" and the correct CRC-32C of the

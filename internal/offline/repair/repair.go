@@ -9,10 +9,10 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/overlay"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // A copier copies segments to the target, in the target's layout and with its keys.

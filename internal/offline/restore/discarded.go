@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/tier/discarded"
 )
 

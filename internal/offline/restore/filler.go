@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	fillers "github.com/gregor-kafka/gregor/internal/tier/filler"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // A filler is a segment without records that takes the place of offsets that are lost from the bucket. It lets consumers

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/fork"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // oneHistory returns the uploads of a partition without those that a rollback has discarded, and records the conflicts.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 func TestDiscardedSegmentBelowLogStart(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	fillers "github.com/gregor-kafka/gregor/internal/tier/filler"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A plannedPartition is a partition of the new cluster. The log of a topic that is not tiered is empty and starts at 0.

@@ -9,7 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata/fieldtable"
 	"github.com/gregor-kafka/gregor/internal/offline/text"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A Decoder turns the keys and values of an internal topic into JSON.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata/fieldtable"
 	"github.com/gregor-kafka/gregor/internal/offline/text"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 var (

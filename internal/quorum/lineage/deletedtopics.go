@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // deletedTopicsMax is how many deletions the metadata remembers. Brokers normally act on one within seconds.

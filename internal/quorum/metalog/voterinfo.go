@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // An Identity identifies a voter. A node whose disk was reformatted counts as another voter.

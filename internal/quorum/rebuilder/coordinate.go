@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // Recover plans a recovery, and executes it if r says so. cause is for the log.

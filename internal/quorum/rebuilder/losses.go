@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // lossesMax limits the items that a plan names for one branch.

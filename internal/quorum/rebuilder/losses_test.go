@@ -8,8 +8,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/metatest"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 func TestLosses(t *testing.T) {

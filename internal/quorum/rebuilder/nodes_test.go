@@ -18,9 +18,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/metatest"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 const (

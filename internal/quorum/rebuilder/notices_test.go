@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 func TestReceiveNotices(t *testing.T) {

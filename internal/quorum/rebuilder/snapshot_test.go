@@ -10,8 +10,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/metatest"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 func TestRewritePartition(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // stoppedBackoffMax is long, because a survey makes every node read its metadata log.

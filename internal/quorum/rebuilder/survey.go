@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 const (

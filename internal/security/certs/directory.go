@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // File names of the CA in a certificate directory. Each leaf is stored as NAME.pem, which holds its key followed by its

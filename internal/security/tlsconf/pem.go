@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/security/tlsconf/pkcs12"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 func (s source) parsePEM() (st store, _ error) {

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/properties"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/gregor-kafka/gregor/internal/properties"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 func sortedLines(b []byte) []string {

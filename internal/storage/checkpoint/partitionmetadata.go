@@ -6,7 +6,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

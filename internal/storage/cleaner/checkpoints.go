@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

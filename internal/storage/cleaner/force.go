@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/compaction"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // Errors that CleanNow returns.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // Interval returns how often an idle cleaner checks the compacted logs, for compaction and for retention. It is 0 if the

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/compaction"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // An Outcome is the result of a cleaning, or of all rounds of a forced cleaning. It is immutable.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
 )
 
 // runRetention periodically deletes old segments of compacted logs until ctx is canceled: segments below the log start

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/compaction"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
 )
 
 // A pool is the set of goroutines that run with one configuration: the cleaner threads and the retention loop.

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // AppendOptions describe the origin of an append and how it is replicated.

@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A Disk is the state that the logs of one log directory share: the caches, and the free space. An append that

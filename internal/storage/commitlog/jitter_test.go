@@ -3,7 +3,7 @@ package commitlog
 import (
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // The roll jitter differs by partition, segment and seed, stays below its limit, and is reproducible.

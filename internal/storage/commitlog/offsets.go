@@ -3,9 +3,9 @@ package commitlog
 import (
 	"sync/atomic"
 
-	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // An Offsets is an immutable snapshot of a log, and may be kept. A reader loads one and stays within it. Bytes are in

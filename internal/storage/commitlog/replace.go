@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/invariant"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // ErrSegmentsChanged means that the log has changed since a view of it was taken, so that work based on the view is

@@ -9,7 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A tiered log (KIP-405) may start below its first segment. The offsets [LogStart, LocalStart) are then only in remote

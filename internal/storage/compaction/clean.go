@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/memlimit"
-	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/throttle"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
+	"github.com/gregor-kafka/gregor/internal/support/random"
+	"github.com/gregor-kafka/gregor/internal/support/throttle"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math/big"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/support/random"
 )
 
 // The digest matches its definition, computed with math/big.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"math/bits"
 
-	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/support/random"
 )
 
 // A digest is the hash of a key. Keys with equal digests are treated as equal, so a collision would lose a record.

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/gregor-kafka/gregor/internal/memlimit"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 )
 
 // A memory is a buffer outside the Go heap. It costs the garbage collector nothing, its pages are allocated on first

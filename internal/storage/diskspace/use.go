@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A Use is the purpose of a write. As a disk fills, the uses stop in this order.

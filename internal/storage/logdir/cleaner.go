@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A Cleaner compacts logs and applies retention to compacted logs. The manager pauses it before changing a log other

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

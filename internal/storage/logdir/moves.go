@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // Future returns the future log of a partition that is being moved, or nil.

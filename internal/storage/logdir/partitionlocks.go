@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // partitionLocks holds one lock per partition, so that only one operation at a time creates, deletes, moves or reopens

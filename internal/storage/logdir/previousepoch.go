@@ -2,7 +2,7 @@ package logdir
 
 import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // readPreviousEpoch returns the broker epoch of the last clean shutdown, or unknownEpoch. The broker needs it before

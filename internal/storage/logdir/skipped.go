@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // The file gregor-left-alone lists the partitions that the last successful startup skipped, so that the next startup

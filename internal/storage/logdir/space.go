@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/periodic"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
+	"github.com/gregor-kafka/gregor/internal/support/periodic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

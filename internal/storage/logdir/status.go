@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A Status reports whether a directory accepts writes.

@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // The file gregor-stopped-replicas lists the replicas whose logs were found to be ahead of the metadata, each with the

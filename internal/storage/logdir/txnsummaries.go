@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/throttle"
+	"github.com/gregor-kafka/gregor/internal/support/throttle"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

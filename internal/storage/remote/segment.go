@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A Partition identifies a partition of one incarnation of a topic (Kafka class TopicIdPartition).

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A SummaryFile is the content of gregor-txn-summaries, which keeps the summaries of sealed segments across a crash.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 var sampleSummary = &Summary{

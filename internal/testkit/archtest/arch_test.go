@@ -12,13 +12,13 @@ const module = "github.com/gregor-kafka/gregor"
 // order lists the packages from the lowest layer up. A package may import only packages of lower layers. An unlisted
 // subdirectory of a listed package (vfs/vfstest, coordinator/group) belongs to that package's layer and may import it.
 var order = [][]string{
-	{"internal/problem", "internal/invariant", "internal/schema"},
+	{"internal/support/problem", "internal/support/invariant", "internal/schema"},
 	{"internal/schema/jsontree", "internal/hold"},
 	{"internal/schema/avro", "internal/schema/jsonschema", "internal/schema/protobuf"},
 	{"internal/schema/formats"},
-	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/alarm", "internal/winfs", "internal/parallel", "internal/scratch", "internal/metrics", "internal/probetopic"},
-	{"internal/periodic", "internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
-	{"internal/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/storage/overlay", "internal/testkit/machine"},
+	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/support/backoff", "internal/extension", "internal/buildinfo", "internal/support/textfile", "internal/quorum/mode", "internal/support/neterr", "internal/support/alarm", "internal/support/winfs", "internal/support/parallel", "internal/support/scratch", "internal/support/metrics", "internal/support/probetopic"},
+	{"internal/support/periodic", "internal/support/random", "internal/storage/crc32c", "internal/support/topic", "internal/support/human", "internal/support/properties", "vfs", "internal/support/purgatory", "internal/support/throttle", "internal/support/memlimit", "internal/support/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
+	{"internal/support/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/storage/overlay", "internal/testkit/machine"},
 	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/extension/selfrepair", "internal/extension/mirroring", "internal/extension/undeletion", "internal/visibility"},
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/smalldisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble", "internal/testkit/registrytest", "internal/testkit/protogen"}, // only tests import them
 	{"internal/testkit/cluster"},
@@ -95,7 +95,7 @@ var sameLayer = map[string][]string{
 
 // onlyImports restricts these packages further: they may import only the listed packages of the module.
 var onlyImports = map[string][]string{
-	"internal/metadata": {"internal/uuid", "internal/topic"},
+	"internal/metadata": {"internal/support/uuid", "internal/support/topic"},
 }
 
 // neverImports lists imports that the order allows but that are forbidden.
@@ -106,7 +106,7 @@ var neverImports = map[string][]string{
 // storage lists the packages of the storage engine. They may import only each other, the standard library and
 // storageLibraries.
 var storage = []string{
-	"internal/backoff", "internal/periodic", "internal/random", "internal/storage/dirmap", "internal/uuid", "internal/objectstore", "internal/storage/crc32c", "internal/topic", "internal/textfile", "internal/properties", "internal/throttle", "internal/memlimit", "internal/metrics", "internal/winfs", "vfs", "internal/storage/record", "record", "segment",
+	"internal/support/backoff", "internal/support/periodic", "internal/support/random", "internal/storage/dirmap", "internal/support/uuid", "internal/objectstore", "internal/storage/crc32c", "internal/support/topic", "internal/support/textfile", "internal/support/properties", "internal/support/throttle", "internal/support/memlimit", "internal/support/metrics", "internal/support/winfs", "vfs", "internal/storage/record", "record", "segment",
 	"internal/storage/checkpoint", "internal/config", "internal/storage/segment", "internal/storage/epoch", "internal/storage/producer",
 	"internal/storage/logmatch", "internal/storage/diskqueue", "internal/storage/pagecache", "internal/storage/discard", "internal/storage/txnindex", "internal/storage/remote", "internal/storage/recovery", "internal/storage/commitlog", "internal/storage/logdir", "internal/storage/compaction", "internal/storage/cleaner",
 }
@@ -169,7 +169,7 @@ func TestCheck(t *testing.T) {
 	f("cmd/gregor", module, "")
 	f("internal/coordinator/group", module+"/internal/coordinator", "")
 	f("internal/quorum", "github.com/hashicorp/raft", "")
-	f("internal/metadata", module+"/internal/topic", "")
+	f("internal/metadata", module+"/internal/support/topic", "")
 
 	f("internal/storage/record", module+"/internal/storage/segment", "internal/storage/segment is not below internal/storage/record")
 	f("internal/storage/commitlog", module+"/segment", "segment is not below internal/storage/commitlog")
@@ -180,7 +180,7 @@ func TestCheck(t *testing.T) {
 	f("internal/util", "fmt", "internal/util is missing from the order in arch_test.go")
 	f("internal/storage/segment", module+"/internal/util", "internal/util is missing from the order in arch_test.go")
 	f("internal/broker", module, ". is not below internal/broker")
-	f("internal/metadata", module+"/internal/storage/record", "internal/metadata imports only [internal/uuid internal/topic]")
+	f("internal/metadata", module+"/internal/storage/record", "internal/metadata imports only [internal/support/uuid internal/support/topic]")
 	f("internal/storage/segment", "github.com/klauspost/compressor", "a storage package imports only [github.com/golang/snappy github.com/klauspost/compress github.com/pierrec/lz4/v4 golang.org/x/sys]")
 	f("internal/controller", "github.com/twmb/franz-go/pkg/kmsg/x", "only packages of "+join(speaksKafka)+" import github.com/twmb/franz-go/pkg/kmsg")
 }

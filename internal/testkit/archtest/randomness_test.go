@@ -7,12 +7,12 @@ import (
 
 // globalRandomness has, for each package, a function that reports whether a name draws from process-wide randomness.
 var globalRandomness = map[string]func(name string) bool{
-	"crypto/rand":               func(string) bool { return true },
-	"math/rand":                 isGlobalRandom,
-	"math/rand/v2":              isGlobalRandom,
-	"hash/maphash":              func(name string) bool { return name == "MakeSeed" || name == "Hash" },
-	module + "/internal/uuid":   func(name string) bool { return name == "New" },
-	module + "/internal/random": func(name string) bool { return name == "Host" },
+	"crypto/rand":                       func(string) bool { return true },
+	"math/rand":                         isGlobalRandom,
+	"math/rand/v2":                      isGlobalRandom,
+	"hash/maphash":                      func(name string) bool { return name == "MakeSeed" || name == "Hash" },
+	module + "/internal/support/uuid":   func(name string) bool { return name == "New" },
+	module + "/internal/support/random": func(name string) bool { return name == "Host" },
 }
 
 // isGlobalRandom reports whether a name of math/rand uses the global source rather than one that the caller has
@@ -31,7 +31,7 @@ var drawsFromProcess = map[string]string{
 	"internal/readonly.View.writeImage":                        "the history ID only tells read-only brokers apart, and is chosen before the broker starts",
 	"internal/testkit/sim/operator.keyPairs":                   "no decision of a run depends on the values of its keys",
 	"internal/testkit/cluster/harness.TestCluster.RestoreTier": "the IDs of a restored cluster in a test without a seed",
-	"internal/random.Host":                                     "the single entry point for the system's randomness",
+	"internal/support/random.Host":                             "the single entry point for the system's randomness",
 	"internal/broker/hostenv.Env.Complete":                     "the default for a real broker",
 	"internal/security/scram.NewSalt":                          "the salt of a password",
 	"internal/client/kafkatools/storage.newID":                 "cluster and directory IDs of a command that runs outside any broker",
@@ -60,7 +60,7 @@ var drawsFromProcess = map[string]string{
 	"conformance/differential.newTarget":                       "a unique topic name in a test client",
 	"internal/security/certs.create":                           "private keys must not be derivable from a seed",
 	"conformance/login.newKey":                                 "for tests",
-	"internal/uuid.New":                                        "for tests",
+	"internal/support/uuid.New":                                "for tests",
 	"internal/offline/offlinetest.NewFixture":                  "for tests",
 
 	"internal/testkit/released/generate.generator.writeKeys": "a throwaway key of a fixture, made outside any broker",
@@ -123,6 +123,6 @@ func TestDraws(t *testing.T) {
 	f(`import "hash/maphash"; func f() uint64 { return maphash.String(maphash.Seed{}, "") }`)
 	f(`import "hash/maphash"; var s = maphash.MakeSeed()`, "example.s maphash.MakeSeed")
 	f(`import "hash/maphash"; type T struct { h maphash.Hash }`, "example.? maphash.Hash")
-	f(`import "github.com/gregor-kafka/gregor/internal/uuid"; func f() uuid.UUID { return uuid.New() }`, "example.f uuid.New")
-	f(`import "github.com/gregor-kafka/gregor/internal/random"; func f() { _ = random.Host }`, "example.f random.Host")
+	f(`import "github.com/gregor-kafka/gregor/internal/support/uuid"; func f() uuid.UUID { return uuid.New() }`, "example.f uuid.New")
+	f(`import "github.com/gregor-kafka/gregor/internal/support/random"; func f() { _ = random.Host }`, "example.f random.Host")
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/offline/check"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 var (

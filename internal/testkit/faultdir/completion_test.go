@@ -3,7 +3,7 @@ package faultdir
 import (
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // An extra record at the log end is accepted only if it is a marker that commits nothing, and only if the coordinator

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // minLogEnds returns for each partition the highest log end offset that any file in the tree attests. It considers

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A FileKind is the purpose of a file in a log directory.

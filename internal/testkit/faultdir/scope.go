@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A Scope is the acceptable effect of a fault: what even an ideal broker could no longer serve. Everything else must be

@@ -14,7 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // usualLatency is the longest time that a request to the store takes without a fault.

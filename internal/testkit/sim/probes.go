@@ -13,7 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // maxProbeRounds is how many times a run may start probes. Each round has a producer ID of its own, after the IDs of the

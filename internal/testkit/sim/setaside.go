@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // setAsideTimeout is how long a broker may take to remove a copy that has become redundant.

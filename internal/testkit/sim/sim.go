@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/support/random"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/memnet"
 	"github.com/gregor-kafka/gregor/internal/testkit/sim/operator"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // The main topic, and the timing of a run.

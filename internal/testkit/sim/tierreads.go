@@ -14,7 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // committedReads are the responses that read_committed consumers of txnTopic have received. They are safe for concurrent

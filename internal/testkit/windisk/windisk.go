@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/winfs"
+	"github.com/gregor-kafka/gregor/internal/support/winfs"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // An ID is a UUID that JSON has in Kafka's notation.

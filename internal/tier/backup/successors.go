@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // Traces is what the backups in a tier show about one cluster. Releases that do not record the tier's owner leave

@@ -11,9 +11,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 func TestBackupResumesAfterRollback(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // ErrRejected means that repeating an append cannot succeed until an operator acts.

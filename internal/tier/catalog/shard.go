@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 type partitionKey struct {

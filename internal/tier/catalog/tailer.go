@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 func TestTransitions(t *testing.T) {

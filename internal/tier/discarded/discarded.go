@@ -17,8 +17,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/textfile"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 const (

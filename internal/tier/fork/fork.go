@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // clockSkewMs is by how much the upload times of two brokers must differ to outweigh their leader epochs.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // FindBackups is backup.Find with each backup's Replaces corrected by the fences. A backup records only what its cluster was

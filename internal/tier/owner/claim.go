@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // claimToken returns the value of ClaimKey that overrides the nth freeze of a process. It fits no other freeze, so a value

@@ -10,8 +10,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/discarded"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 func TestClassifyUploads(t *testing.T) {

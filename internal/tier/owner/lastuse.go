@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // RanWithoutBackup reports whether the cluster of a generation last ran without becoming the owner, as it does for a while

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 func TestTakeoverFencesRelatedGenerations(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/textfile"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 func TestTakeOver(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 const (

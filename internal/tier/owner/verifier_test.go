@@ -8,10 +8,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/metatest"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // TestFirstCheck has the result of a broker's first check for each content of the tier.

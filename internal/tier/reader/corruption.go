@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 const (

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // Health is what real reads have found out about the tier.

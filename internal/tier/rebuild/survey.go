@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/discarded"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // survey returns the partition's segments in the catalog and in the bucket, by start offset. It reads the catalog before

@@ -2,7 +2,7 @@ package state
 
 import (
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A Change asks the controller to change the list of deleted topics. Repeating a Change is harmless.

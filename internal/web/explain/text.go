@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // Text returns the report as text. Ages and deadlines are relative to now.

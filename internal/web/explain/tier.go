@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/tier"
 )
 

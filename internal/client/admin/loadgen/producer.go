@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // Exported is a cluster's state in the form of a manifest. A section that was not exported is nil.

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/gregor-kafka/gregor/internal/properties"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // encodingDecoded marks a key or value that was converted from a binary format. A Parser rejects it, because it cannot

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/loadgen"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // BenchSetup returns one line about the topic of a benchmark.

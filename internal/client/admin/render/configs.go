@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // Configs returns a table with the value, the origin and the default of each config.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // KeptTopics returns a table with one row per deleted topic.

@@ -3,7 +3,7 @@ package render
 import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // logChoices returns a table of what the election of each replica would lose, or "" if the logs were not compared.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // LogDirs returns a table with one row per log directory.

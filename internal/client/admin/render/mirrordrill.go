@@ -2,7 +2,7 @@ package render
 
 import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // MirrorDrillEnd returns what the end of a drill undoes, or has undone.

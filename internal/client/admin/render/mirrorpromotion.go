@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // MirrorPromotion returns what a promotion or a failover loses, aborts and deletes, followed by its obstacles or the next steps.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // findingsShown limits the findings with one remedy.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 func deletedNote(deleted bool) string {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // ACLs returns a table with one row per ACL.

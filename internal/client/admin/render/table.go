@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // table returns aligned columns with one row per item. The header lists the column titles, separated by commas. An empty

@@ -10,8 +10,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // TierRebuild returns a table of the partitions that have unknown segments, followed by the totals and the problems.

@@ -18,10 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/term"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/advertised"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // shutdownTimeout limits the work that remains after SIGINT or SIGTERM.

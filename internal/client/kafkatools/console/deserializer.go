@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 const (

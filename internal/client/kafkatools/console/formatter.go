@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/offline/schema"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 const formatterPackage = "org.apache.kafka.tools.consumer."

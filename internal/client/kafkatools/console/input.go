@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // An input reads records ahead of the sender, up to a limit in bytes.

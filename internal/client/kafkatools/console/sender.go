@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin/loadgen"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 const (

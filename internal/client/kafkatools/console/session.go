@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // A session is one run of the console consumer, the console share consumer or the consumer performance test.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/properties"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // settings are the properties of a client, a reader or a formatter. The getters record the first invalid value in err.

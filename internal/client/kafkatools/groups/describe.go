@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 func (c *command) describeGroups(ctx context.Context, names []string) error {

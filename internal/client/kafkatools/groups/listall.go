@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 const allTypes = "Classic, Consumer, Share, Streams"

@@ -18,7 +18,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // A plan has the new offsets of one group.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // Share runs kafka-share-groups. As in Kafka, the exit code is 0 for most errors of the cluster.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // Streams runs kafka-streams-groups. As in Kafka, a failed call makes the exit code 1, but a group that cannot be

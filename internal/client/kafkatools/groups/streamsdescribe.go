@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // describeAllStreams describes streams groups. The failure of a group is stored in it.

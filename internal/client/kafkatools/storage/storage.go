@@ -14,8 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/release"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/textfile"
-	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 const configHelp = "the node's server.properties"

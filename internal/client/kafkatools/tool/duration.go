@@ -1,6 +1,6 @@
 package tool
 
-import "github.com/gregor-kafka/gregor/internal/human"
+import "github.com/gregor-kafka/gregor/internal/support/human"
 
 // DurationMillis is Duration.parse(text).toMillis(), for ISO 8601 durations such as P1DT2H or PT0.5S.
 func DurationMillis(text string) (int64, error) {

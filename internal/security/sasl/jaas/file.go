@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/security"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // A File is a JAAS configuration file. It maps the name of each section to its entries. (Java class ConfigFile.)

@@ -8,7 +8,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 const defaultConfigFile = "/etc/krb5.conf"

@@ -14,12 +14,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
 	"github.com/gregor-kafka/gregor/internal/security/tlsconf"
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // Limits for one HTTP request.

@@ -24,9 +24,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A Site is one of several Kafka clusters on the same simulated network.

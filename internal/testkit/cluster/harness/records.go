@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // This file has the helpers that produce and fetch records. Unless stated otherwise, a topic has one partition.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // readTimeout is how long a consumer retries, because a new leader needs a moment to learn its high watermark.

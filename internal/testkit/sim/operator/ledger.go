@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A value is the value of a record. Each is sent only once, so it identifies the record.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 func isSchemaLoss(p admin.Problem) bool {

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/support/random"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/memnet"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A Result is the outcome of a run.

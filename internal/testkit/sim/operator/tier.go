@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // mistakeTime is the longest time until the operator notices a mistake. It exceeds the grace period of unfinished uploads

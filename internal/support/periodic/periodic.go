@@ -8,7 +8,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // origin is a whole second. It has a monotonic reading, so setting the clock does not move the wakeups.

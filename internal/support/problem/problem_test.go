@@ -12,7 +12,7 @@ import (
 var update = flag.Bool("update", false, "write the tables of docs/problems.md")
 
 func TestEachCodeIsDocumented(t *testing.T) {
-	const path, marker = "../../docs/problems.md", "<!-- go test ./internal/problem -update writes the rest of this page. -->\n"
+	const path, marker = "../../../docs/problems.md", "<!-- go test ./internal/support/problem -update writes the rest of this page. -->\n"
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

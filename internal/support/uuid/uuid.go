@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/support/random"
 )
 
 // A UUID is comparable. The zero value means "no ID".

@@ -19,7 +19,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
-	"github.com/gregor-kafka/gregor/internal/textfile"
+	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // A Property is one setting. Line is the line on which it starts, counted from 1.

@@ -48,7 +48,7 @@ func TestLoggerOfFunction(t *testing.T) {
 	}
 	for _, l := range loggers() {
 		for _, p := range l.packages {
-			if _, err := os.Stat("../" + p); err != nil {
+			if _, err := os.Stat("../../" + p); err != nil {
 				t.Errorf("logger %s: %v", l.name, err)
 			}
 		}
