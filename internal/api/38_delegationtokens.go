@@ -12,9 +12,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // tokenRequestsForbidden reports whether the caller must not use the delegation token APIs, because it is unauthenticated or

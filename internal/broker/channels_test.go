@@ -19,9 +19,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 const withAuthorizer = "authorizer.class.name=" + config.StandardAuthorizer

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // Source says where a value comes from, with the numbers that DescribeConfigs uses.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 const protocolMapKey = "listener.security.protocol.map"

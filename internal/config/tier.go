@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // TierKey names the store of tiered storage as a URL. It is gregor's short form of the plugin keys.

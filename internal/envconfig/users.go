@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor"
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 

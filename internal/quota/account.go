@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // networkTime is the fixed charge for reading a request and sending its response. Kafka measures this time on its

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/tlsconf"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // Access holds the TLS and token settings of the TCP listener, or of a client of that listener. The zero value means

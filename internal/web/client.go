@@ -15,8 +15,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/support/neterr"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // maxResponseBytes limits the size of a response that a Client reads into memory.

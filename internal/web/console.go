@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // This file is the interface between a broker and the web console. The broker does not import the console, so that

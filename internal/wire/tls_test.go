@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // testTLS is a TLSContext whose configuration serves both sides.

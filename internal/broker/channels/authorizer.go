@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // MakeAuthorizer creates the authorizer if one is configured, and warns of unsafe settings. loaded reports

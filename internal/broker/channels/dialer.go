@@ -13,8 +13,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/peer"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // A Dialer connects to one listener of other nodes, and authenticates with this node's credentials for that listener.

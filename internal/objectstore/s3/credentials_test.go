@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // issue serves as STS, and as the metadata service of a container and of an instance. Its credentials last an hour.

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/schema"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // Permissions applies a caller's ACLs to subjects. Kafka's ACLs have no type for subjects, so those of topics apply.

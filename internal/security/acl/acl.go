@@ -16,7 +16,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // The enumerations that an ACL consists of. Their values are Kafka's.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // An Index is an immutable set of ACLs, indexed by resource pattern. The zero value is empty.

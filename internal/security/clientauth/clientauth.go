@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
 	"github.com/gregor-kafka/gregor/internal/security/tlsconf"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // A Dialer opens a connection.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // This file checks the credentials of an HTTP request against the users of a listener.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // An Exchange is the server side of one authentication. It is not safe for concurrent use.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/kerberos"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // withKerberos builds the server or client side of GSSAPI from the static values of c. Dynamic values are ignored.

@@ -12,9 +12,9 @@ import (
 	franzoauth "github.com/twmb/franz-go/pkg/sasl/oauth"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/oauth"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 const (

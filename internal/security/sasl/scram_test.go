@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // The example of RFC 7677.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/kerberos"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/oauth"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // An Env provides the files, the network and the logger.

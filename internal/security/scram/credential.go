@@ -10,7 +10,7 @@ import (
 	"hash"
 	"math/big"
 
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // A Mechanism is a SCRAM mechanism. The values are those in Kafka's requests and metadata records.

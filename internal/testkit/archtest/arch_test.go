@@ -12,7 +12,7 @@ const module = "github.com/gregor-kafka/gregor"
 // order lists the packages from the lowest layer up. A package may import only packages of lower layers. An unlisted
 // subdirectory of a listed package (vfs/vfstest, coordinator/group) belongs to that package's layer and may import it.
 var order = [][]string{
-	{"internal/support/problem", "internal/support/invariant", "internal/schema"},
+	{"internal/support/security", "internal/support/problem", "internal/support/invariant", "internal/schema"},
 	{"internal/schema/jsontree", "internal/hold"},
 	{"internal/schema/avro", "internal/schema/jsonschema", "internal/schema/protobuf"},
 	{"internal/schema/formats"},

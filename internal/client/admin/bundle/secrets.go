@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // hideSecrets replaces the values of configs that can hold a secret. It also shortens URLs and commands, because an archive goes to outsiders.

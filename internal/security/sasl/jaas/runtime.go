@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // OptionsVariable is the environment variable from which Kafka's scripts take options for Java.

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // TokenEndpointKey is the configuration key of the URL from which clients obtain tokens.

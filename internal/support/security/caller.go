@@ -1,4 +1,4 @@
-// Package security defines principals, security protocols and secrets. Its subpackages implement TLS, SASL
+// Package security defines principals, security protocols and secrets. The packages in internal/security implement TLS, SASL
 // authentication and ACL authorization.
 package security
 
