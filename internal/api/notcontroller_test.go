@@ -12,11 +12,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
-	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // An inactiveController rejects every call with NotController.
@@ -47,8 +47,8 @@ func (e *inactiveController) AlterClientQuotas(context.Context, []controller.Quo
 	return nil, e.reject()
 }
 
-func (e *inactiveController) ChangeMirror(context.Context, state.Change) (state.Result, error) {
-	return state.Result{}, e.reject()
+func (e *inactiveController) ChangeMirror(context.Context, mirrorstate.Change) (mirrorstate.Result, error) {
+	return mirrorstate.Result{}, e.reject()
 }
 
 func (e *inactiveController) ChangeDeleted(context.Context, undeletestate.Change) (undeletestate.Result, error) {

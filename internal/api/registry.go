@@ -12,8 +12,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -26,7 +26,7 @@ import (
 // serveRegistry answers extension.RegistryTag. The response lacks the tag if the cluster has no registry.
 func (s *Server) serveRegistry(ctx context.Context, r *Request, request extension.RegistryRequest) (none extension.RegistryResponse, _ error) {
 	switch {
-	case s.Registry == nil || !progress.Enabled(s.Metadata()) && request.Principal == "":
+	case s.Registry == nil || !registrystate.Enabled(s.Metadata()) && request.Principal == "":
 		return none, errNotServed
 	case request.Principal != "" && !s.authorize(r, acl.ClusterAction, acl.Cluster, acl.ClusterName):
 		return none, kerr.ClusterAuthorizationFailed

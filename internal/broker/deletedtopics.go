@@ -7,11 +7,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/undelete"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // gracePeriod returns how long this broker offers to keep deleted topics, or 0.
@@ -20,10 +20,10 @@ func (b *Broker) gracePeriod(c *config.Broker) time.Duration {
 	case c.IsSet("gregor.undelete.grace.ms"):
 	case !b.process.KeepDeletedTopics:
 		return 0
-	case c.IsSet(state.BrokerDelayKey):
-		return c.Milliseconds(state.BrokerDelayKey)
+	case c.IsSet(undeletestate.BrokerDelayKey):
+		return c.Milliseconds(undeletestate.BrokerDelayKey)
 	}
-	return c.Milliseconds(state.GraceKey)
+	return c.Milliseconds(undeletestate.GraceKey)
 }
 
 // makeKeeper creates the keeper of deleted topics. A broker without a grace period needs one too, because it may have had one.

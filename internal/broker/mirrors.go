@@ -7,9 +7,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/mirror"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -41,10 +41,10 @@ func (b *Broker) ensureOffsetsTopic(ctx context.Context) error {
 // configureMirrored applies the start and the end of mirroring to the retention of topics. After a new mirror has moved the
 // next producer ID, the broker stops using the earlier ones, which the source may have issued too.
 func (b *Broker) configureMirrored(d *metadata.Delta) {
-	for _, t := range state.ChangedTopics(d) {
+	for _, t := range mirrorstate.ChangedTopics(d) {
 		b.settings.ConfigureTopic(d.After, t)
 	}
-	if d.ProducerIDs && state.Changed(d) {
+	if d.ProducerIDs && mirrorstate.Changed(d) {
 		b.coordinators.ProducerIDs.Discard()
 	}
 }

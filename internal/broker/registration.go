@@ -13,10 +13,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
-	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // waitNotice is how long startup waits for other nodes before it logs that. An election takes less.
@@ -32,7 +32,7 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 		r.Features = append(r.Features, controller.AnnouncedTierSettings(t.Metadata.ReplicationFactor(math.MaxInt), t.Metadata.MinISR(math.MaxInt))...)
 	}
 	r.Features = append(r.Features, b.registry.Features()...)
-	r.Features = append(r.Features, state.Announce())
+	r.Features = append(r.Features, mirrorstate.Announce())
 	r.Features = append(r.Features, undeletestate.Announce(b.gracePeriod(c))...)
 	if b.timings.DetectsSilence {
 		r.Features = append(r.Features, liveness.Announce(b.timings.HeartbeatInterval))

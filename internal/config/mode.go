@@ -3,7 +3,7 @@ package config
 import (
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/quorum/mode"
+	"github.com/gregor-kafka/gregor/internal/config/mode"
 )
 
 // Mode returns the part that the configuration gives this node in the metadata quorum: Standalone, Voter or Observer.

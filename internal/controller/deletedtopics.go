@@ -7,11 +7,11 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	mirrorstate "github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // This file decides when the data of a deleted topic goes. See docs/decisions/0059-undelete.md.
@@ -53,13 +53,13 @@ type release struct {
 func (r *release) deleted(t *metadata.Topic) { r.add(t.ID, mayHaveRemoteSegments(r.img, t.Name)) }
 
 // listed ends the grace period of a topic.
-func (r *release) listed(t *state.Topic) {
-	r.records = append(r.records, state.Remove(r.img, t)...)
+func (r *release) listed(t *undeletestate.Topic) {
+	r.records = append(r.records, undeletestate.Remove(r.img, t)...)
 	r.add(t.ID, t.Tiered)
 }
 
 func (r *release) add(id uuid.UUID, tiered bool) {
-	r.records = append(r.records, state.RemoveUndeleted(r.img, id)...)
+	r.records = append(r.records, undeletestate.RemoveUndeleted(r.img, id)...)
 	if tiered {
 		r.tiered = append(r.tiered, id)
 	}
@@ -75,7 +75,7 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 	r, repair := release{img: img}, loadRepairState(img)
 	kept, size, partitions := 0, 0, 0
 	for _, t := range deleted {
-		grace, err := state.Grace(img, img.TopicConfigs(t.Name))
+		grace, err := undeletestate.Grace(img, img.TopicConfigs(t.Name))
 		partitions += len(t.Partitions)
 		if err != nil || !mayUndelete(img, t) || kept == deletedTopicsMax || g.checkRoom(t.Name, partitions) != nil {
 			r.deleted(t)
@@ -83,7 +83,7 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 		}
 		details := detailsOf(img, t)
 		repair.endMovesIn(details, img, t.ID)
-		records, n := state.Store(state.Topic{
+		records, n := undeletestate.Store(undeletestate.Topic{
 			ID: t.ID, Name: t.Name, Partitions: len(t.Partitions), Tiered: mayHaveRemoteSegments(img, t.Name),
 			Deletion: g.nextOffset, Deleted: g.now.UnixMilli(), Expires: g.now.Add(grace).UnixMilli(),
 		}, details)
@@ -93,8 +93,8 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 		}
 		r.records, kept, size = append(r.records, records...), kept+1, size+n
 	}
-	if len(img.Configs(state.Resource))/2+kept > deletedTopicsMax { // each topic has at least two keys
-		listed := state.Topics(img)
+	if len(img.Configs(undeletestate.Resource))/2+kept > deletedTopicsMax { // each topic has at least two keys
+		listed := undeletestate.Topics(img)
 		for _, t := range listed[:max(len(listed)+kept-deletedTopicsMax, 0)] {
 			r.listed(t)
 		}
@@ -102,11 +102,11 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 	return r.finish(used)
 }
 
-func detailsOf(img *metadata.Image, t *metadata.Topic) *state.Details {
-	d := &state.Details{Configs: img.TopicConfigs(t.Name)}
+func detailsOf(img *metadata.Image, t *metadata.Topic) *undeletestate.Details {
+	d := &undeletestate.Details{Configs: img.TopicConfigs(t.Name)}
 	for _, p := range t.Partitions {
 		complete, lastLeader := standingOf(p)
-		stored := state.Partition{
+		stored := undeletestate.Partition{
 			Replicas: p.Replicas, Adding: p.AddingReplicas, Removing: p.RemovingReplicas, Complete: complete,
 			LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, CleanEpochs: p.CleanEpochs,
 		}
@@ -120,20 +120,20 @@ func detailsOf(img *metadata.Image, t *metadata.Topic) *state.Details {
 
 // releaseID returns the records that end the grace period of a topic ID, because a mirror creates a new topic with it.
 func releaseID(img *metadata.Image, id uuid.UUID) []metadata.Record {
-	records := state.RemoveUndeleted(img, id)
-	if t := state.TopicOf(img, id); t != nil {
-		records = append(records, state.Remove(img, t)...)
+	records := undeletestate.RemoveUndeleted(img, id)
+	if t := undeletestate.TopicOf(img, id); t != nil {
+		records = append(records, undeletestate.Remove(img, t)...)
 	}
 	return records
 }
 
 // ChangeDeleted changes the list of deleted topics. A rejection is part of the result, so an error means that the outcome is
 // unknown.
-func (c *Controller) ChangeDeleted(ctx context.Context, change state.Change) (state.Result, error) {
-	return decide(ctx, c, change.ValidateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, state.Result, error) {
+func (c *Controller) ChangeDeleted(ctx context.Context, change undeletestate.Change) (undeletestate.Result, error) {
+	return decide(ctx, c, change.ValidateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, undeletestate.Result, error) {
 		records, result, err := changeDeleted(img, &change, &g)
 		if err != nil {
-			return nil, state.Result{Error: err.Error(), Offset: img.Offset}, nil
+			return nil, undeletestate.Result{Error: err.Error(), Offset: img.Offset}, nil
 		}
 		result.Offset = img.Offset
 		if len(records) > 0 && !change.ValidateOnly {
@@ -143,29 +143,29 @@ func (c *Controller) ChangeDeleted(ctx context.Context, change state.Change) (st
 	})
 }
 
-func changeDeleted(img *metadata.Image, c *state.Change, g *decisionContext) (_ []metadata.Record, result state.Result, _ error) {
-	r, t := release{img: img}, state.TopicOf(img, c.ID)
+func changeDeleted(img *metadata.Image, c *undeletestate.Change, g *decisionContext) (_ []metadata.Record, result undeletestate.Result, _ error) {
+	r, t := release{img: img}, undeletestate.TopicOf(img, c.ID)
 	switch {
-	case c.Kind == state.Sync:
-	case c.Kind == state.Expire:
-		for _, t := range state.Topics(img) {
+	case c.Kind == undeletestate.Sync:
+	case c.Kind == undeletestate.Expire:
+		for _, t := range undeletestate.Topics(img) {
 			if t.Expires <= g.now.UnixMilli() && len(r.records) < recordsMax/4 {
 				r.listed(t)
 			}
 		}
-	case !slices.Contains([]state.Kind{state.Purge, state.Undelete, state.EndTransaction}, c.Kind):
+	case !slices.Contains([]undeletestate.Kind{undeletestate.Purge, undeletestate.Undelete, undeletestate.EndTransaction}, c.Kind):
 		return nil, result, fmt.Errorf("the active controller does not know the change %.40q of a deleted topic; upgrade it", c.Kind)
 	case t == nil || t.Deletion != c.Deletion:
 		result.Unlisted = true
-	case c.Kind == state.Purge:
+	case c.Kind == undeletestate.Purge:
 		r.listed(t)
-	case c.Kind == state.Undelete:
+	case c.Kind == undeletestate.Undelete:
 		records, undeleted, err := undeleteTopic(img, t, c, g)
-		return records, state.Result{Undeleted: undeleted}, err
+		return records, undeletestate.Result{Undeleted: undeleted}, err
 	default:
-		if outcomes := state.OutcomesOf(img, t.ID); outcomes.Wants(c.ProducerID) {
+		if outcomes := undeletestate.OutcomesOf(img, t.ID); outcomes.Wants(c.ProducerID) {
 			outcomes.Add(c.ProducerID, c.Committed)
-			r.records = append(r.records, state.Record(state.OutcomesKey(t.ID), outcomes))
+			r.records = append(r.records, undeletestate.Record(undeletestate.OutcomesKey(t.ID), outcomes))
 		}
 	}
 	return r.finish(0), result, nil

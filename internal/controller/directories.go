@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -149,7 +149,7 @@ func cordonDirectories(img *metadata.Image, broker int32, brokerEpoch int64, dir
 func (c *partitionChange) giveUpLostDisk() {
 	b := c.set.broker(c.replicas[0])
 	// A single node reports no logs, but announces mirroring like every gregor broker.
-	runsGregor := reportsLogs(b) || b != nil && slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == state.Announce().Name })
+	runsGregor := reportsLogs(b) || b != nil && slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == mirrorstate.Announce().Name })
 	if len(c.replicas) == 1 && runsGregor && len(b.LogDirs) > 0 && !b.Serves(c.directory(b.ID)) {
 		c.moved, c.movedOn, c.recovery = &b.LogDirs[0], b.ID, metadata.Recovering
 	}

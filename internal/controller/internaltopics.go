@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -56,7 +56,7 @@ func manualSettings(img *metadata.Image, rules *Rules) []string {
 // wanted returns the value that the controller raises a setting to: the lowest that any registered broker is configured with,
 // or 0 if the operator manages the setting.
 func (s internalSetting) wanted(img *metadata.Image, rules *Rules) int {
-	if slices.Contains(manualSettings(img, rules), s.key) || s.topic == topic.Schemas && !progress.Exists(img) {
+	if slices.Contains(manualSettings(img, rules), s.key) || s.topic == topic.Schemas && !registrystate.Exists(img) {
 		return 0
 	}
 	value := s.limit
@@ -183,7 +183,7 @@ func (m *manualChoices) add(s internalSetting, name string, value int) {
 
 // records returns the record that adds the collected settings to manualKey, or nil if it has them all.
 func (m manualChoices) records(img *metadata.Image, rules *Rules) []metadata.Record {
-	if !progress.Exists(img) {
+	if !registrystate.Exists(img) {
 		m = slices.DeleteFunc(m, func(key string) bool {
 			return key == config.SchemasTopic.FactorKey || key == config.SchemasTopic.MinISRKey
 		})

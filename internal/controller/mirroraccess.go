@@ -6,14 +6,14 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // changeAccess changes the ACLs, quotas and group entries of a mirror. It rejects single quotas and configs, by their indexes, but only all ACLs
 // together, because an Allow must not be added without a Deny.
-func (d *mirrorDecision) changeAccess(a *state.Access) error {
+func (d *mirrorDecision) changeAccess(a *mirrorstate.Access) error {
 	switch {
 	case d.mirror.Paused || d.mirror.Closed:
 		return fmt.Errorf("mirror %s is paused or promoted", d.name)
@@ -39,7 +39,7 @@ func (d *mirrorDecision) changeAccess(a *state.Access) error {
 	}
 	for _, u := range a.GroupUses {
 		u.Mirror = d.name
-		stored, _ := mirrorEntry(u, u.Use != state.Use{}) // the broker still has in memory what is too long
+		stored, _ := mirrorEntry(u, u.Use != mirrorstate.Use{}) // the broker still has in memory what is too long
 		d.store(u.Key(), stored)
 	}
 	if len(d.records) > recordsMax {
@@ -48,7 +48,7 @@ func (d *mirrorDecision) changeAccess(a *state.Access) error {
 	return nil
 }
 
-func (d *mirrorDecision) changeACLs(changes []state.ACLChange) error {
+func (d *mirrorDecision) changeACLs(changes []mirrorstate.ACLChange) error {
 	if len(changes) == 0 {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (d *mirrorDecision) changeACLs(changes []state.ACLChange) error {
 		case c.Remove && d.img.ACL(id) != nil:
 			d.records = append(d.records, &metadata.RemoveAccessControlEntryRecord{ID: id})
 		case c.Remove, exists && (local == id || !d.mirror.Failback):
-		case !state.CopyableACL(b):
+		case !mirrorstate.CopyableACL(b):
 			return fmt.Errorf("a mirror cannot copy the ACL %.500s", b)
 		case b.HasBlock() && d.img.Feature(metadata.MetadataVersion) < metadata.Level4_4IV1:
 			return fmt.Errorf("the ACL %.500s has a CIDR block, which needs metadata version 4.4-IV1 or higher on this cluster", b)
@@ -80,8 +80,8 @@ func (d *mirrorDecision) changeACLs(changes []state.ACLChange) error {
 }
 
 // followQuota adds the records that make an entity's limits follow the source's.
-func (d *mirrorDecision) followQuota(q state.Quota) error {
-	u := state.FollowQuota(d.img, d.name, d.mirror.Created, q)
+func (d *mirrorDecision) followQuota(q mirrorstate.Quota) error {
+	u := mirrorstate.FollowQuota(d.img, d.name, d.mirror.Created, q)
 	change := QuotaChange{Entity: q.Entity}
 	for _, key := range slices.Sorted(maps.Keys(u.Before)) {
 		if _, stays := u.After[key]; !stays {
@@ -94,20 +94,20 @@ func (d *mirrorDecision) followQuota(q state.Quota) error {
 	if err := change.check(); err != nil {
 		return err
 	}
-	q = state.QuotaOf(d.img, d.name, d.mirror.Created, q.Entity)
+	q = mirrorstate.QuotaOf(d.img, d.name, d.mirror.Created, q.Entity)
 	q.Limits = u.Copied
 	stored, err := mirrorEntry(q, len(q.Limits)+len(q.Local) > 0)
 	if err != nil {
 		return err
 	}
 	d.records = append(d.records, change.records(&metadata.ClientQuota{Limits: u.Before})...)
-	d.store(state.QuotaKey(d.name, d.mirror.Created, q.Entity), stored)
+	d.store(mirrorstate.QuotaKey(d.name, d.mirror.Created, q.Entity), stored)
 	return nil
 }
 
 // mirrorEntry returns the value to store for an entry. It is nil if the entry is not needed, or too long.
 func mirrorEntry(entry any, needed bool) (stored any, _ error) {
-	if size := len(*state.Record("", entry).Value); needed && size > state.ValueMax {
+	if size := len(*mirrorstate.Record("", entry).Value); needed && size > mirrorstate.ValueMax {
 		return nil, fmt.Errorf("the name and the values are too long to be stored (%d bytes)", size)
 	}
 	if needed {
@@ -118,12 +118,12 @@ func mirrorEntry(entry any, needed bool) (stored any, _ error) {
 
 // followGroupConfigs adds the records that make a group's configs follow the source's. If this cluster rejects some values, it
 // still applies the others, and returns the reason.
-func (d *mirrorDecision) followGroupConfigs(c state.GroupConfigs) error {
+func (d *mirrorDecision) followGroupConfigs(c mirrorstate.GroupConfigs) error {
 	c.Mirror = d.name
 	if err := checkResource(d.img, c.Resource(), &d.g.Rules); err != nil {
 		return err
 	}
-	entry, u := state.GroupConfigsOf(d.img, d.name, c.Group), state.FollowGroupConfigs(d.img, c)
+	entry, u := mirrorstate.GroupConfigsOf(d.img, d.name, c.Group), mirrorstate.FollowGroupConfigs(d.img, c)
 	rejection := d.g.Rules.validate(c.Resource(), u.After)
 	if rejection != nil {
 		u = d.validGroupConfigs(entry, c.Configs)
@@ -145,15 +145,15 @@ func (d *mirrorDecision) followGroupConfigs(c state.GroupConfigs) error {
 }
 
 // validGroupConfigs returns the update for those of the source's configs that this cluster accepts.
-func (d *mirrorDecision) validGroupConfigs(c state.GroupConfigs, source map[string]string) state.Update[string] {
+func (d *mirrorDecision) validGroupConfigs(c mirrorstate.GroupConfigs, source map[string]string) mirrorstate.Update[string] {
 	c.Configs = map[string]string{}
 	for _, key := range slices.Repeat(slices.Sorted(maps.Keys(source)), 2) { // a value can depend on a later key
 		c.Configs[key] = source[key]
-		if d.g.Rules.validate(c.Resource(), state.FollowGroupConfigs(d.img, c).After) != nil {
+		if d.g.Rules.validate(c.Resource(), mirrorstate.FollowGroupConfigs(d.img, c).After) != nil {
 			delete(c.Configs, key)
 		}
 	}
-	return state.FollowGroupConfigs(d.img, c)
+	return mirrorstate.FollowGroupConfigs(d.img, c)
 }
 
 // withLocalKeys returns the sorted keys that are set locally after a client's change.
@@ -177,11 +177,11 @@ func localGroupConfigs(img *metadata.Image, r metadata.ConfigResource, changed [
 			removed = append(removed, c.Name)
 		}
 	}
-	for _, name := range state.Names(img) {
-		if selection, err := state.MirrorOf(img, name).Selection(); err != nil || !selection.Group(r.Name) {
+	for _, name := range mirrorstate.Names(img) {
+		if selection, err := mirrorstate.MirrorOf(img, name).Selection(); err != nil || !selection.Group(r.Name) {
 			continue
 		}
-		c := state.GroupConfigsOf(img, name, r.Name)
+		c := mirrorstate.GroupConfigsOf(img, name, r.Name)
 		c.Local = withLocalKeys(c.Local, set, removed)
 		stored, _ := mirrorEntry(c, len(c.Configs)+len(c.Local) > 0) // without an entry, all values are local
 		records = appendMirrorRecord(records, img, c.Key(), stored)
@@ -200,11 +200,11 @@ func localQuotas(img *metadata.Image, mirrors []string, c QuotaChange) (records 
 		}
 	}
 	for _, name := range mirrors {
-		if m := state.MirrorOf(img, name); m.Quotas {
-			q := state.QuotaOf(img, name, m.Created, c.Entity)
+		if m := mirrorstate.MirrorOf(img, name); m.Quotas {
+			q := mirrorstate.QuotaOf(img, name, m.Created, c.Entity)
 			q.Local = withLocalKeys(q.Local, set, removed)
 			stored, _ := mirrorEntry(q, len(q.Limits)+len(q.Local) > 0)
-			records = appendMirrorRecord(records, img, state.QuotaKey(name, m.Created, c.Entity), stored)
+			records = appendMirrorRecord(records, img, mirrorstate.QuotaKey(name, m.Created, c.Entity), stored)
 		}
 	}
 	return records
@@ -212,13 +212,13 @@ func localQuotas(img *metadata.Image, mirrors []string, c QuotaChange) (records 
 
 // forgetQuotas removes the entries of a deleted mirror. The quotas and group configs that it has copied become local ones.
 func (d *mirrorDecision) forgetQuotas() {
-	for _, q := range state.Quotas(d.img, d.name) {
-		d.store(state.QuotaKey(d.name, d.mirror.Created, q.Entity), nil)
+	for _, q := range mirrorstate.Quotas(d.img, d.name) {
+		d.store(mirrorstate.QuotaKey(d.name, d.mirror.Created, q.Entity), nil)
 	}
-	for _, c := range state.AllGroupConfigs(d.img, d.name) {
+	for _, c := range mirrorstate.AllGroupConfigs(d.img, d.name) {
 		d.store(c.Key(), nil)
 	}
-	for _, u := range state.GroupUses(d.img, d.name) {
+	for _, u := range mirrorstate.GroupUses(d.img, d.name) {
 		d.store(u.Key(), nil)
 	}
 }

@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 )
 
 // followConfigs lets the configs of a copy follow the source's, and stores its state and its overrides.
-func (d *mirrorDecision) followConfigs(t *metadata.Topic, own *state.Topic, source *state.SourceTopic, local map[string]string, overrides []string) {
+func (d *mirrorDecision) followConfigs(t *metadata.Topic, own *mirrorstate.Topic, source *mirrorstate.SourceTopic, local map[string]string, overrides []string) {
 	policy := d.mirror.Policy(overrides)
 	after := d.withValid(t.Name, local, own.Follow(source, local, overrides, policy, d.g.now))
 	own.Settle(after)
@@ -23,8 +23,8 @@ func (d *mirrorDecision) followConfigs(t *metadata.Topic, own *state.Topic, sour
 		}
 	}
 	d.records = append(d.records, configRecords(topicResource(t.Name), before, after, touched)...)
-	d.store(state.TopicKey(t.ID), own)
-	d.store(state.OverridesKey(t.ID), state.Overrides{Keys: overrides})
+	d.store(mirrorstate.TopicKey(t.ID), own)
+	d.store(mirrorstate.OverridesKey(t.ID), mirrorstate.Overrides{Keys: overrides})
 }
 
 // withValid returns a topic's configs with those changes that this cluster accepts.
@@ -50,7 +50,7 @@ func (d *mirrorDecision) withValid(name string, local, changes map[string]string
 // becomes an override. One that is removed follows the source again, and never has this cluster's default in between.
 func overrideRecords(img *metadata.Image, r metadata.ConfigResource, changed []metadata.Record, g *decisionContext) ([]metadata.Record, error) {
 	t := img.Topic(r.Name)
-	own := state.TopicOf(img, t)
+	own := mirrorstate.TopicOf(img, t)
 	if r.Type != metadata.ResourceTopic || len(changed) == 0 || own == nil || own.Configs == nil || own.InDrill() {
 		return nil, nil
 	}
@@ -58,21 +58,21 @@ func overrideRecords(img *metadata.Image, r metadata.ConfigResource, changed []m
 	if err != nil {
 		return nil, err
 	}
-	local, overrides := map[string]string{}, state.OverridesOf(img, t)
+	local, overrides := map[string]string{}, mirrorstate.OverridesOf(img, t)
 	maps.Copy(local, after.TopicConfigs(t.Name))
 	for _, record := range changed {
 		c := record.(*metadata.ConfigRecord)
 		overrides = slices.DeleteFunc(overrides, func(key string) bool { return key == c.Name })
 		_, copied := own.Configs[c.Name]
 		switch {
-		case c.Value != nil && slices.Contains(state.ConfigKeys(), c.Name):
+		case c.Value != nil && slices.Contains(mirrorstate.ConfigKeys(), c.Name):
 			overrides = append(overrides, c.Name)
 		case c.Value == nil && copied:
 			local[c.Name] = img.TopicConfigs(t.Name)[c.Name]
 		}
 	}
 	slices.Sort(overrides)
-	d := mirrorDecision{img: after, g: g, mirror: state.MirrorOf(img, own.Mirror)}
-	d.followConfigs(t, own, &state.SourceTopic{Configs: own.Configs, Stale: true}, local, overrides)
+	d := mirrorDecision{img: after, g: g, mirror: mirrorstate.MirrorOf(img, own.Mirror)}
+	d.followConfigs(t, own, &mirrorstate.SourceTopic{Configs: own.Configs, Stale: true}, local, overrides)
 	return d.records, nil
 }

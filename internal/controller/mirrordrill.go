@@ -7,13 +7,13 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // This file has the steps of a drill. See state.Drill.
 
-func (d *mirrorDecision) changeDrill(c *state.DrillChange) error {
+func (d *mirrorDecision) changeDrill(c *mirrorstate.DrillChange) error {
 	drill := d.mirror.Drill
 	switch {
 	case c.Begin && drill == nil:
@@ -38,12 +38,12 @@ func (d *mirrorDecision) changeDrill(c *state.DrillChange) error {
 	return nil
 }
 
-func (d *mirrorDecision) beginDrill(drill state.Drill) error {
+func (d *mirrorDecision) beginDrill(drill mirrorstate.Drill) error {
 	if d.mirror.Closed {
 		return fmt.Errorf("mirror %s is promoted", d.name)
 	}
 	for _, b := range d.img.Brokers() {
-		if !state.SupportsDrills(b.Features) {
+		if !mirrorstate.SupportsDrills(b.Features) {
 			return fmt.Errorf("broker %d runs a release that cannot undo a drill; upgrade or unregister it", b.ID)
 		}
 	}
@@ -55,33 +55,33 @@ func (d *mirrorDecision) beginDrill(drill state.Drill) error {
 func (d *mirrorDecision) isFull() bool { return len(d.records) >= recordsMax/4 }
 
 // eachTopic calls f for the named topics of the mirror, until the batch is full.
-func (d *mirrorDecision) eachTopic(names []string, f func(*metadata.Topic, *state.Topic)) {
+func (d *mirrorDecision) eachTopic(names []string, f func(*metadata.Topic, *mirrorstate.Topic)) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		t := d.img.Topic(name)
-		if s := state.TopicOf(d.img, t); s != nil && s.Mirror == d.name && !d.isFull() {
+		if s := mirrorstate.TopicOf(d.img, t); s != nil && s.Mirror == d.name && !d.isFull() {
 			f(t, s)
 		}
 	}
 }
 
-func (d *mirrorDecision) saveOffsets(list []state.SavedOffsets) error {
+func (d *mirrorDecision) saveOffsets(list []mirrorstate.SavedOffsets) error {
 	for _, saved := range list {
-		if len(*state.Record("", saved).Value) > state.ValueMax {
+		if len(*mirrorstate.Record("", saved).Value) > mirrorstate.ValueMax {
 			return fmt.Errorf("an offset of group %.255q in topic %s is too large to be saved", saved.Group, saved.Topic)
 		}
-		if !state.TopicOf(d.img, d.img.Topic(saved.Topic)).InDrill() { // otherwise the drill's clients may have committed them
+		if !mirrorstate.TopicOf(d.img, d.img.Topic(saved.Topic)).InDrill() { // otherwise the drill's clients may have committed them
 			d.store(saved.Key(), saved)
 		}
 	}
 	return nil
 }
 
-func (d *mirrorDecision) promoteForDrill(t *metadata.Topic, s *state.Topic) {
+func (d *mirrorDecision) promoteForDrill(t *metadata.Topic, s *mirrorstate.Topic) {
 	if s.State != mirroring.Mirroring {
 		return
 	}
-	s.Drill = &state.TopicDrill{Configs: maps.Clone(d.img.TopicConfigs(t.Name))}
-	maps.DeleteFunc(s.Drill.Configs, func(key, _ string) bool { return !slices.Contains(state.ConfigKeys(), key) })
+	s.Drill = &mirrorstate.TopicDrill{Configs: maps.Clone(d.img.TopicConfigs(t.Name))}
+	maps.DeleteFunc(s.Drill.Configs, func(key, _ string) bool { return !slices.Contains(mirrorstate.ConfigKeys(), key) })
 	d.saveRegistry(t, s.Drill)
 	d.promoteTopic(t, s, false)
 }
@@ -89,16 +89,16 @@ func (d *mirrorDecision) promoteForDrill(t *metadata.Topic, s *state.Topic) {
 // endDrill makes the drill's topics read-only. It removes the drill once all are copies again.
 func (d *mirrorDecision) endDrill() {
 	d.mirror.Drill.Ending = true
-	d.store(state.MirrorKey(d.name), d.mirror)
+	d.store(mirrorstate.MirrorKey(d.name), d.mirror)
 	restored := true
-	for t, s := range state.Topics(d.img) {
+	for t, s := range mirrorstate.Topics(d.img) {
 		if s.Mirror != d.name || !s.Restorable() {
 			continue
 		}
 		restored = false
 		if !s.Drill.Ending && !d.isFull() {
 			s.State, s.Drill.Ending = mirroring.Promoting, true
-			d.store(state.TopicKey(t.ID), s)
+			d.store(mirrorstate.TopicKey(t.ID), s)
 			d.restoreRegistry(t, s.Drill) // so that the truncation does not look like a loss
 			d.advanceEpochs(t)
 		}
@@ -116,19 +116,19 @@ func (d *mirrorDecision) advanceEpochs(t *metadata.Topic) {
 }
 
 // restoreCopy lets a topic follow the source again, if no electable replica has records of the drill.
-func (d *mirrorDecision) restoreCopy(t *metadata.Topic, s *state.Topic) {
-	partitions := make([]state.Partition, len(t.Partitions))
+func (d *mirrorDecision) restoreCopy(t *metadata.Topic, s *mirrorstate.Topic) {
+	partitions := make([]mirrorstate.Partition, len(t.Partitions))
 	for n := range partitions {
-		partitions[n] = state.PartitionOf(d.img, t.ID, int32(n))
+		partitions[n] = mirrorstate.PartitionOf(d.img, t.ID, int32(n))
 		if !s.EndsDrill() || !partitions[n].Discarded {
 			return
 		}
 	}
 	for n, p := range partitions {
 		p.Aborted, p.PromotedAt, p.Markers, p.Discarded = nil, nil, 0, false
-		d.store(state.PartitionKey(t.ID, int32(n)), p)
+		d.store(mirrorstate.PartitionKey(t.ID, int32(n)), p)
 	}
-	for _, key := range state.ConfigKeys() {
+	for _, key := range mirrorstate.ConfigKeys() {
 		now, isSet := d.img.TopicConfigs(t.Name)[key]
 		switch before, wasSet := s.Drill.Configs[key]; {
 		case wasSet && (!isSet || now != before):
@@ -139,7 +139,7 @@ func (d *mirrorDecision) restoreCopy(t *metadata.Topic, s *state.Topic) {
 	}
 	d.restoreRegistry(t, s.Drill)
 	earlier := s.Undone
-	s.Undone = state.UndoneDrill{Began: d.mirror.Drill.Since, Ended: d.g.now.UnixMilli(), FirstEpoch: s.Epoch, Partitions: int32(len(t.Partitions))}
+	s.Undone = mirrorstate.UndoneDrill{Began: d.mirror.Drill.Since, Ended: d.g.now.UnixMilli(), FirstEpoch: s.Epoch, Partitions: int32(len(t.Partitions))}
 	for _, p := range t.Partitions {
 		s.Undone.EndEpoch = max(s.Undone.EndEpoch, p.LeaderEpoch+1)
 	}
@@ -147,7 +147,7 @@ func (d *mirrorDecision) restoreCopy(t *metadata.Topic, s *state.Topic) {
 		s.Undone.FirstEpoch = earlier.FirstEpoch
 	}
 	s.State, s.Epoch, s.Drill = mirroring.Mirroring, 0, nil
-	d.store(state.TopicKey(t.ID), s)
+	d.store(mirrorstate.TopicKey(t.ID), s)
 	d.advanceEpochs(t)
 }
 
@@ -159,12 +159,12 @@ func (d *mirrorDecision) setConfig(topic, key string, value *string) {
 // during it.
 func (d *mirrorDecision) closeDrill(keep bool) {
 	var deleted []*metadata.Topic
-	for t, s := range state.Topics(d.img) {
+	for t, s := range mirrorstate.Topics(d.img) {
 		switch {
 		case s.Mirror != d.name || !s.InDrill() || d.isFull():
 		case s.Restorable():
 			s.Drill, s.Configs, s.Pending = nil, nil, nil
-			d.store(state.TopicKey(t.ID), s)
+			d.store(mirrorstate.TopicKey(t.ID), s)
 		case keep || !d.deletesTopics || CheckDeletable(d.img, t.Name) != nil:
 			d.records = forgetMirrored(d.records, d.img, t)
 		default:
@@ -172,30 +172,30 @@ func (d *mirrorDecision) closeDrill(keep bool) {
 		}
 	}
 	d.records = append(d.records, beginGracePeriods(d.img, deleted, d.g, len(d.records))...)
-	for _, key := range slices.Sorted(maps.Keys(state.Saved(d.img, d.name))) {
+	for _, key := range slices.Sorted(maps.Keys(mirrorstate.Saved(d.img, d.name))) {
 		if !d.isFull() {
 			d.store(key, nil)
 		}
 	}
 	if !d.isFull() {
 		d.mirror.Drill = nil
-		d.store(state.MirrorKey(d.name), d.mirror)
+		d.store(mirrorstate.MirrorKey(d.name), d.mirror)
 	}
 }
 
 // joinDrill returns the record that adds a new topic to the drill that covers it, if any.
 func joinDrill(img *metadata.Image, name string, id uuid.UUID, g *decisionContext) []metadata.Record {
-	mirror := state.DrillCovering(img, name)
+	mirror := mirrorstate.DrillCovering(img, name)
 	if mirror == "" {
 		return nil
 	}
-	s := state.Topic{Mirror: mirror, State: mirroring.Promoted, Since: g.now.UnixMilli(), Drill: &state.TopicDrill{Created: true}}
-	return []metadata.Record{state.Record(state.TopicKey(id), s)}
+	s := mirrorstate.Topic{Mirror: mirror, State: mirroring.Promoted, Since: g.now.UnixMilli(), Drill: &mirrorstate.TopicDrill{Created: true}}
+	return []metadata.Record{mirrorstate.Record(mirrorstate.TopicKey(id), s)}
 }
 
 // checkNotDrilled rejects an operation that the end of a drill could not undo.
 func checkNotDrilled(img *metadata.Image, t *metadata.Topic, kind Kind, operation string) error {
-	if s := state.TopicOf(img, t); s.Restorable() {
+	if s := mirrorstate.TopicOf(img, t); s.Restorable() {
 		return reject(kind, "cannot %s: topic %s is in a drill of mirror %s, which could not undo that", operation, t.Name, s.Mirror)
 	}
 	return nil
@@ -203,8 +203,8 @@ func checkNotDrilled(img *metadata.Image, t *metadata.Topic, kind Kind, operatio
 
 // checkDrillSupport rejects a broker that would delete records which a drill must keep.
 func checkDrillSupport(img *metadata.Image, r Registration) error {
-	for _, name := range state.Names(img) {
-		if state.MirrorOf(img, name).Drill != nil && !state.SupportsDrills(r.Features) {
+	for _, name := range mirrorstate.Names(img) {
+		if mirrorstate.MirrorOf(img, name).Drill != nil && !mirrorstate.SupportsDrills(r.Features) {
 			return reject(UnsupportedVersion, "broker %d cannot undo the drill of mirror %s; upgrade it, or end the drill first", r.ID, name)
 		}
 	}

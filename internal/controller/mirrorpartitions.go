@@ -6,17 +6,17 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // changePartitions applies what leaders report, and completes the promotion of a topic when all its partitions are ready.
-func (d *mirrorDecision) changePartitions(changes []state.PartitionChange) {
-	changed := map[string]state.Partition{}
+func (d *mirrorDecision) changePartitions(changes []mirrorstate.PartitionChange) {
+	changed := map[string]mirrorstate.Partition{}
 	var promoted []uuid.UUID
 	for i := range changes {
 		c := &changes[i]
-		key := state.PartitionKey(c.TopicID, c.Partition)
+		key := mirrorstate.PartitionKey(c.TopicID, c.Partition)
 		_, repeated := changed[key]
 		p, err := d.changePartition(c, repeated)
 		if err != nil {
@@ -33,14 +33,14 @@ func (d *mirrorDecision) changePartitions(changes []state.PartitionChange) {
 		t, s := d.ownTopic(id)
 		ready := true
 		for n := int32(0); ready && int(n) < len(t.Partitions); n++ {
-			ready = changed[state.PartitionKey(id, n)].PromotedAt != nil || state.PartitionOf(d.img, id, n).PromotedAt != nil
+			ready = changed[mirrorstate.PartitionKey(id, n)].PromotedAt != nil || mirrorstate.PartitionOf(d.img, id, n).PromotedAt != nil
 		}
 		if ready {
 			s.State = mirroring.Promoted
 			if !s.InDrill() {
 				s.Configs, s.Pending = nil, nil
 			}
-			d.store(state.TopicKey(id), s)
+			d.store(mirrorstate.TopicKey(id), s)
 		}
 	}
 }
@@ -48,7 +48,7 @@ func (d *mirrorDecision) changePartitions(changes []state.PartitionChange) {
 // failureMax limits the stored reason of a failure.
 const failureMax = 1000
 
-func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool) (p state.Partition, _ error) {
+func (d *mirrorDecision) changePartition(c *mirrorstate.PartitionChange, repeated bool) (p mirrorstate.Partition, _ error) {
 	t, s := d.ownTopic(c.TopicID)
 	promotes := c.PromotedAt != nil || c.Aborted != nil || c.Discarded
 	switch {
@@ -60,13 +60,13 @@ func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool
 	case promotes && s.State != mirroring.Promoting, !promotes && s.State != mirroring.Mirroring, c.Discarded != s.EndsDrill():
 		return p, fmt.Errorf("the topic's state is %s", s.State)
 	}
-	p = state.PartitionOf(d.img, t.ID, c.Partition)
+	p = mirrorstate.PartitionOf(d.img, t.ID, c.Partition)
 	switch {
 	case c.Discarded:
 		p.Discarded = true
 	case promotes:
 		for _, txn := range c.Aborted {
-			if len(p.Aborted) < state.AbortedMax && !slices.Contains(p.Aborted, txn) {
+			if len(p.Aborted) < mirrorstate.AbortedMax && !slices.Contains(p.Aborted, txn) {
 				p.Aborted = append(p.Aborted, txn)
 			}
 		}
@@ -81,10 +81,10 @@ func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool
 		p.Recovering = p.Failure != ""
 	case c.Recovered && p.Recovering:
 		repair := p.Repair
-		p = state.Partition{Missed: p.Missed, Replaced: p.Replaced}
+		p = mirrorstate.Partition{Missed: p.Missed, Replaced: p.Replaced}
 		if c.Kept != nil {
-			p.Repair = repair.After(state.RepairChange{End: min(repair.End, *c.Kept)}, t.Partitions[c.Partition].Replicas, repair.Round+1)
-			p.Replaced = state.Replacement{Offset: *c.Kept, Time: d.g.now.UnixMilli()}
+			p.Repair = repair.After(mirrorstate.RepairChange{End: min(repair.End, *c.Kept)}, t.Partitions[c.Partition].Replicas, repair.Round+1)
+			p.Replaced = mirrorstate.Replacement{Offset: *c.Kept, Time: d.g.now.UnixMilli()}
 		}
 		d.raiseEpoch(t, c.Partition, c.LeaderEpoch+1) // so that consumers check their positions
 	case p.Failure != "":

@@ -11,20 +11,20 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 )
 
 // ChangeMirror changes a mirror, its topics or its partitions. A rejection is part of the result, so an error means that the
 // outcome is unknown.
-func (c *Controller) ChangeMirror(ctx context.Context, change state.Change) (state.Result, error) {
-	return decide(ctx, c, change.ValidateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, state.Result, error) {
-		d := mirrorDecision{img: img, g: &g, name: change.Mirror, mirror: state.MirrorOf(img, change.Mirror), rejected: map[int]string{}}
+func (c *Controller) ChangeMirror(ctx context.Context, change mirrorstate.Change) (mirrorstate.Result, error) {
+	return decide(ctx, c, change.ValidateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, mirrorstate.Result, error) {
+		d := mirrorDecision{img: img, g: &g, name: change.Mirror, mirror: mirrorstate.MirrorOf(img, change.Mirror), rejected: map[int]string{}}
 		d.deletesTopics = c.opts.DeletesTopics
 		err := d.decide(&change)
 		if err != nil {
-			return nil, state.Result{Error: err.Error(), Offset: img.Offset}, nil
+			return nil, mirrorstate.Result{Error: err.Error(), Offset: img.Offset}, nil
 		}
-		result := state.Result{Rejected: d.rejected, Offset: img.Offset}
+		result := mirrorstate.Result{Rejected: d.rejected, Offset: img.Offset}
 		if len(d.records) > 0 && !change.ValidateOnly {
 			result.Offset = g.nextOffset + int64(len(d.records)) - 1
 		}
@@ -37,7 +37,7 @@ type mirrorDecision struct {
 	img    *metadata.Image
 	g      *decisionContext
 	name   string
-	mirror *state.Mirror // nil if it does not exist
+	mirror *mirrorstate.Mirror // nil if it does not exist
 
 	deletesTopics bool // delete.topic.enable
 
@@ -45,7 +45,7 @@ type mirrorDecision struct {
 	rejected map[int]string
 }
 
-func (d *mirrorDecision) decide(c *state.Change) error {
+func (d *mirrorDecision) decide(c *mirrorstate.Change) error {
 	exists := d.mirror != nil && d.mirror.Created == c.Created
 	switch {
 	case c.Create != nil && exists, c.Delete != nil && d.mirror == nil:
@@ -57,12 +57,12 @@ func (d *mirrorDecision) decide(c *state.Change) error {
 	case c.Drill != nil:
 		return d.changeDrill(c.Drill)
 	case d.mirror.Drill != nil && (c.Delete != nil || c.Promote != nil && c.Promote.Close):
-		return state.DrillError(d.name)
+		return mirrorstate.DrillError(d.name)
 	case c.Alter != nil:
 		return d.alter(c.Alter)
 	case c.Pause != nil:
 		d.mirror.Paused = *c.Pause
-		d.store(state.MirrorKey(d.name), d.mirror)
+		d.store(mirrorstate.MirrorKey(d.name), d.mirror)
 	case c.Delete != nil:
 		return d.delete(c.Delete.Topics)
 	case c.Promote != nil:
@@ -87,7 +87,7 @@ func (d *mirrorDecision) store(key string, value any) {
 }
 
 func appendMirrorRecord(records []metadata.Record, img *metadata.Image, key string, value any) []metadata.Record {
-	r, stored := state.Record(key, value), img.Configs(state.Resource)[key]
+	r, stored := mirrorstate.Record(key, value), img.Configs(mirrorstate.Resource)[key]
 	if r.Value == nil && stored == "" || r.Value != nil && *r.Value == stored {
 		return records
 	}
@@ -99,10 +99,10 @@ func (d *mirrorDecision) storeMirror() error {
 	if err := d.mirror.Check(); err != nil {
 		return err
 	}
-	if size := len(*state.Record("", d.mirror).Value); size > state.ValueMax {
-		return fmt.Errorf("the mirror's settings have %d bytes, and at most %d can be stored; refer to files for certificates", size, state.ValueMax)
+	if size := len(*mirrorstate.Record("", d.mirror).Value); size > mirrorstate.ValueMax {
+		return fmt.Errorf("the mirror's settings have %d bytes, and at most %d can be stored; refer to files for certificates", size, mirrorstate.ValueMax)
 	}
-	d.store(state.MirrorKey(d.name), d.mirror)
+	d.store(mirrorstate.MirrorKey(d.name), d.mirror)
 	return nil
 }
 
@@ -115,20 +115,20 @@ const (
 	skippedRangesMax = 500 // keeps state.Cluster below state.ValueMax
 )
 
-func (d *mirrorDecision) create(m *state.Mirror) error {
+func (d *mirrorDecision) create(m *mirrorstate.Mirror) error {
 	if err := mirroring.CheckName(d.name); err != nil {
 		return err
 	}
 	if d.mirror != nil {
 		return fmt.Errorf("mirror %s already exists", d.name)
 	}
-	if err := state.CheckBrokers(d.img); err != nil {
+	if err := mirrorstate.CheckBrokers(d.img); err != nil {
 		return err
 	}
 	d.mirror = m
 	if first := d.img.NextProducerID; first < skippedIDsEnd {
 		next := first + skippedIDsMin + rand.New(d.g.source()).Int64N(skippedIDsRange)
-		cluster := state.ClusterOf(d.img)
+		cluster := mirrorstate.ClusterOf(d.img)
 		cluster.SkippedIDs = append(cluster.SkippedIDs, [2]int64{first, next})
 		if len(cluster.SkippedIDs) > skippedRangesMax { // a forgotten range only costs markers at a promotion
 			cluster.SkippedIDs = slices.Delete(cluster.SkippedIDs, 1, 2)
@@ -142,13 +142,13 @@ func (d *mirrorDecision) create(m *state.Mirror) error {
 func (d *mirrorDecision) alter(definition *mirroring.Definition) error {
 	changesRetention := definition.LocalRetention != d.mirror.LocalRetention || (definition.DelayMs == nil) != (d.mirror.DelayMs == nil)
 	if d.mirror.Drill != nil && changesRetention {
-		return state.DrillError(d.name)
+		return mirrorstate.DrillError(d.name)
 	}
 	d.mirror.Definition = *definition
-	for t, s := range state.Topics(d.img) {
+	for t, s := range mirrorstate.Topics(d.img) {
 		if s.Mirror == d.name && s.ReadOnly() && !s.InDrill() {
-			s.LocalRetention = d.mirror.Policy(state.OverridesOf(d.img, t)).LocalRetention
-			d.store(state.TopicKey(t.ID), s)
+			s.LocalRetention = d.mirror.Policy(mirrorstate.OverridesOf(d.img, t)).LocalRetention
+			d.store(mirrorstate.TopicKey(t.ID), s)
 		}
 	}
 	return d.storeMirror()
@@ -156,7 +156,7 @@ func (d *mirrorDecision) alter(definition *mirroring.Definition) error {
 
 func (d *mirrorDecision) delete(withTopics bool) error {
 	var promoted, readOnly []*metadata.Topic
-	for t, s := range state.Topics(d.img) {
+	for t, s := range mirrorstate.Topics(d.img) {
 		if s.Mirror == d.name && !s.ReadOnly() {
 			promoted = append(promoted, t)
 		}
@@ -171,7 +171,7 @@ func (d *mirrorDecision) delete(withTopics bool) error {
 	if len(readOnly) > 0 && !d.deletesTopics {
 		return errors.New("the mirror's topics cannot be deleted, because delete.topic.enable is false")
 	}
-	d.store(state.MirrorKey(d.name), nil)
+	d.store(mirrorstate.MirrorKey(d.name), nil)
 	d.forgetQuotas()
 	for _, t := range promoted {
 		d.records = forgetMirrored(d.records, d.img, t)
@@ -194,20 +194,20 @@ func (d *mirrorDecision) deleteCopies(topics []*metadata.Topic) {
 }
 
 // followAbsences records which topics the source has deleted, and deletes the copies of those that it still lacks after the delay.
-func (d *mirrorDecision) followAbsences(absences []state.Absence) {
+func (d *mirrorDecision) followAbsences(absences []mirrorstate.Absence) {
 	var due []*metadata.Topic
-	oldest := state.OldestPresent(d.img, d.name)
+	oldest := mirrorstate.OldestPresent(d.img, d.name)
 	for i, a := range absences {
 		t, s := d.ownTopic(a.TopicID)
 		switch {
 		case s == nil || s.State != mirroring.Mirroring || d.mirror.Paused || slices.Contains(due, t):
 		case a.Returned:
 			s.Gone = 0
-			d.store(state.TopicKey(t.ID), s)
+			d.store(mirrorstate.TopicKey(t.ID), s)
 		case s.Gone == 0:
 			s.Gone = d.g.now.UnixMilli()
-			d.store(state.TopicKey(t.ID), s)
-		case !state.PolicyOf(d.img, t).Due(s.Gone, d.g.now) || state.WhyKept(d.img, t, oldest) != nil:
+			d.store(mirrorstate.TopicKey(t.ID), s)
+		case !mirrorstate.PolicyOf(d.img, t).Due(s.Gone, d.g.now) || mirrorstate.WhyKept(d.img, t, oldest) != nil:
 		case !d.deletesTopics || CheckDeletable(d.img, t.Name) != nil:
 			d.rejected[i] = "this cluster protects it from deletion"
 		default:
@@ -219,31 +219,31 @@ func (d *mirrorDecision) followAbsences(absences []state.Absence) {
 
 // removeTopic adds the records that delete a topic and all that mirrors have stored about it.
 func removeTopic(records []metadata.Record, img *metadata.Image, t *metadata.Topic) []metadata.Record {
-	records = appendMirrorRecord(forgetMirrored(records, img, t), img, state.OverridesKey(t.ID), nil)
+	records = appendMirrorRecord(forgetMirrored(records, img, t), img, mirrorstate.OverridesKey(t.ID), nil)
 	return append(records, &metadata.RemoveTopicRecord{TopicID: t.ID})
 }
 
 // forgetMirrored adds the records that remove a topic from its mirror, if it has one.
 func forgetMirrored(records []metadata.Record, img *metadata.Image, t *metadata.Topic) []metadata.Record {
-	if state.TopicOf(img, t) == nil {
+	if mirrorstate.TopicOf(img, t) == nil {
 		return records
 	}
-	return appendMirrorRecord(forgetPartitions(records, img, t), img, state.TopicKey(t.ID), nil)
+	return appendMirrorRecord(forgetPartitions(records, img, t), img, mirrorstate.TopicKey(t.ID), nil)
 }
 
 func forgetPartitions(records []metadata.Record, img *metadata.Image, t *metadata.Topic) []metadata.Record {
 	for n := range t.Partitions {
-		records = appendMirrorRecord(records, img, state.PartitionKey(t.ID, int32(n)), nil)
+		records = appendMirrorRecord(records, img, mirrorstate.PartitionKey(t.ID, int32(n)), nil)
 	}
 	return records
 }
 
 // rememberEpochs adds the record that stores the highest epochs of deleted topics, if a mirror may have created them.
 func rememberEpochs(records []metadata.Record, img *metadata.Image, deleted []*metadata.Topic) []metadata.Record {
-	if !state.Used(img) {
+	if !mirrorstate.Used(img) {
 		return records
 	}
-	cluster := state.ClusterOf(img)
+	cluster := mirrorstate.ClusterOf(img)
 	for _, t := range deleted {
 		for _, p := range t.Partitions {
 			if p.LeaderEpoch >= metadata.EpochMargin {
@@ -256,7 +256,7 @@ func rememberEpochs(records []metadata.Record, img *metadata.Image, deleted []*m
 
 // checkNotMirrored rejects an operation on a topic that is a read-only copy, or will be one again.
 func checkNotMirrored(img *metadata.Image, t *metadata.Topic, kind Kind, operation string) error {
-	if s := state.TopicOf(img, t); s.ReadOnly() {
+	if s := mirrorstate.TopicOf(img, t); s.ReadOnly() {
 		return reject(kind, "cannot %s: topic %s is a read-only copy in mirror %s until it is promoted", operation, t.Name, s.Mirror)
 	}
 	return checkNotDrilled(img, t, kind, operation)
@@ -274,10 +274,10 @@ const tieredKey = "remote.storage.enable"
 
 // checkNotSelected rejects the automatic creation of a topic that a mirror would copy, because the two would conflict.
 func checkNotSelected(img *metadata.Image, t *NewTopic) error {
-	if t.ByClient || !state.Used(img) || state.DrillCovering(img, t.Name) != "" {
+	if t.ByClient || !mirrorstate.Used(img) || mirrorstate.DrillCovering(img, t.Name) != "" {
 		return nil
 	}
-	if name := state.Selecting(img, t.Name); name != "" {
+	if name := mirrorstate.Selecting(img, t.Name); name != "" {
 		return reject(PolicyViolation, "topic %s is not created automatically, because mirror %s selects it; create it at the source, "+
 			"or exclude it from the mirror", t.Name, name)
 	}
@@ -286,10 +286,10 @@ func checkNotSelected(img *metadata.Image, t *NewTopic) error {
 
 // checkMirrorSupport rejects a broker that would accept writes to mirrored topics.
 func checkMirrorSupport(img *metadata.Image, r Registration) error {
-	if err := checkDrillSupport(img, r); err != nil || state.Supports(r.Features) {
+	if err := checkDrillSupport(img, r); err != nil || mirrorstate.Supports(r.Features) {
 		return err
 	}
-	for t, s := range state.Topics(img) {
+	for t, s := range mirrorstate.Topics(img) {
 		if s.ReadOnly() {
 			return reject(UnsupportedVersion, "broker %d runs Apache Kafka or an earlier gregor release, which would accept writes to the "+
 				"mirrored topic %s; upgrade it, or promote mirror %s first", r.ID, t.Name, s.Mirror)

@@ -5,18 +5,18 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // This file keeps what the metadata says about the schema registry true while a mirror copies _schemas.
 
 // createSchemas creates the copy of _schemas. It first deletes the local topic, which must be unused or nil.
-func (s *topicSync) createSchemas(t *state.SourceTopic, local *metadata.Topic) error {
+func (s *topicSync) createSchemas(t *mirrorstate.SourceTopic, local *metadata.Topic) error {
 	// The writes that the progress counts were those of another topic. The IDs that it has recorded stay reserved.
-	w := progress.Of(s.img)
-	records := progress.Reset(s.img, extension.RegistryProgress{HighestID: w.HighestID, HighestOtherID: w.HighestOtherID})
+	w := registrystate.Of(s.img)
+	records := registrystate.Reset(s.img, extension.RegistryProgress{HighestID: w.HighestID, HighestOtherID: w.HighestOtherID})
 	if local != nil {
 		if err := CheckDeletable(s.img, local.Name); err != nil {
 			return err
@@ -43,8 +43,8 @@ func (d *mirrorDecision) prepareSchemas(name string) {
 	if name != topic.Schemas {
 		return
 	}
-	if w := progress.Of(d.img); w.Sequence > 0 {
-		d.records = append(d.records, progress.Reset(d.img, extension.RegistryProgress{HighestID: w.HighestID, HighestOtherID: w.HighestOtherID})...)
+	if w := registrystate.Of(d.img); w.Sequence > 0 {
+		d.records = append(d.records, registrystate.Reset(d.img, extension.RegistryProgress{HighestID: w.HighestID, HighestOtherID: w.HighestOtherID})...)
 	}
 	d.addDurability(d.img.TopicConfigs(name))
 }
@@ -56,7 +56,7 @@ func (d *mirrorDecision) addDurability(configs map[string]string) {
 		return
 	}
 	wanted := [][2]string{{"flush.messages", "1"}, {uncleanElectionKey, "false"}}
-	if progress.Enabled(d.img) {
+	if registrystate.Enabled(d.img) {
 		wanted = append(wanted, [2]string{minISRKey, strconv.Itoa(d.g.Topics(d.img)(topic.Schemas).MinISR)})
 	}
 	for _, c := range wanted {
@@ -67,18 +67,18 @@ func (d *mirrorDecision) addDurability(configs map[string]string) {
 }
 
 // saveRegistry stores in a drill what restoreRegistry needs.
-func (d *mirrorDecision) saveRegistry(t *metadata.Topic, drill *state.TopicDrill) {
+func (d *mirrorDecision) saveRegistry(t *metadata.Topic, drill *mirrorstate.TopicDrill) {
 	if t.Name == topic.Schemas {
-		drill.Progress, drill.SchemasFailover = progress.Of(d.img), state.ClusterOf(d.img).SchemasFailover
+		drill.Progress, drill.SchemasFailover = registrystate.Of(d.img), mirrorstate.ClusterOf(d.img).SchemasFailover
 		drill.Progress.Sequence = 0
 	}
 }
 
 // restoreRegistry forgets the writes of a drill, and the IDs that it has skipped or given out.
-func (d *mirrorDecision) restoreRegistry(t *metadata.Topic, drill *state.TopicDrill) {
+func (d *mirrorDecision) restoreRegistry(t *metadata.Topic, drill *mirrorstate.TopicDrill) {
 	if t.Name == topic.Schemas {
-		d.records = append(d.records, progress.Reset(d.img, drill.Progress)...)
-		cluster := state.ClusterOf(d.img)
+		d.records = append(d.records, registrystate.Reset(d.img, drill.Progress)...)
+		cluster := mirrorstate.ClusterOf(d.img)
 		cluster.SchemasFailover = drill.SchemasFailover
 		d.store(extension.MirrorClusterKey, cluster)
 	}
@@ -87,15 +87,15 @@ func (d *mirrorDecision) restoreRegistry(t *metadata.Topic, drill *state.TopicDr
 // forgetSchemas lets the registry start afresh after a mirror has deleted its copy of _schemas, unless the registry has ever
 // written to that topic on this cluster.
 func (d *mirrorDecision) forgetSchemas(deleted *metadata.Topic) {
-	if deleted.Name == topic.Schemas && progress.Of(d.img).Sequence == 0 && !state.TopicOf(d.img, deleted).Adopted {
-		d.records = append(d.records, progress.Reset(d.img, extension.RegistryProgress{})...)
+	if deleted.Name == topic.Schemas && registrystate.Of(d.img).Sequence == 0 && !mirrorstate.TopicOf(d.img, deleted).Adopted {
+		d.records = append(d.records, registrystate.Reset(d.img, extension.RegistryProgress{})...)
 	}
 }
 
 // recordSchemasFailover tells the registry that the source may have given out IDs which the promoted topic lacks.
-func (d *mirrorDecision) recordSchemasFailover(t *metadata.Topic, promoted *state.Topic) {
+func (d *mirrorDecision) recordSchemasFailover(t *metadata.Topic, promoted *mirrorstate.Topic) {
 	if t.Name == topic.Schemas && !promoted.Planned {
-		cluster := state.ClusterOf(d.img)
+		cluster := mirrorstate.ClusterOf(d.img)
 		cluster.SchemasFailover = promoted.Epoch
 		d.store(extension.MirrorClusterKey, cluster)
 	}

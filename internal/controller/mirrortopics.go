@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -17,21 +17,21 @@ import (
 // A topicSync brings the copies of a mirror's topics up to date.
 type topicSync struct {
 	*mirrorDecision
-	cluster state.Cluster
+	cluster mirrorstate.Cluster
 	names   topicNames
 	ids     map[uuid.UUID]bool // of the topics created so far
 	random  *rand.ChaCha8
 	place   *placer
 }
 
-func (d *mirrorDecision) sync(topics []state.SourceTopic, adopt bool) error {
+func (d *mirrorDecision) sync(topics []mirrorstate.SourceTopic, adopt bool) error {
 	if d.mirror.Closed {
 		return fmt.Errorf("mirror %s is promoted", d.name)
 	}
-	if err := state.CheckBrokers(d.img); err != nil {
+	if err := mirrorstate.CheckBrokers(d.img); err != nil {
 		return err
 	}
-	s := topicSync{mirrorDecision: d, cluster: state.ClusterOf(d.img), names: newTopicNames(nil), ids: map[uuid.UUID]bool{}, random: d.g.source()}
+	s := topicSync{mirrorDecision: d, cluster: mirrorstate.ClusterOf(d.img), names: newTopicNames(nil), ids: map[uuid.UUID]bool{}, random: d.g.source()}
 	s.place = newPlacer(d.img, rand.New(s.random), d.g.sessions.unwritable()...)
 	if d.g.IgnoresCase {
 		s.names.foldCase(d.img)
@@ -49,38 +49,38 @@ func (d *mirrorDecision) sync(topics []state.SourceTopic, adopt bool) error {
 // sourceEpochMax leaves room for the margin and for elections.
 const sourceEpochMax = math.MaxInt32 - 10_000_000
 
-func (s *topicSync) topic(t *state.SourceTopic, adopt bool) error {
+func (s *topicSync) topic(t *mirrorstate.SourceTopic, adopt bool) error {
 	local := s.img.Topic(t.Name)
 	switch {
 	case len(t.Epochs) == 0 || len(t.Epochs) > recordsMax:
 		return fmt.Errorf("it has %d partitions: want 1 to %d", len(t.Epochs), recordsMax)
 	case slices.Max(t.Epochs) > sourceEpochMax:
 		return fmt.Errorf("its leader epoch %d is too high", slices.Max(t.Epochs))
-	case s.names.count[t.Name] > 1 || s.ids[t.ID] || !state.Copyable(t.Name):
+	case s.names.count[t.Name] > 1 || s.ids[t.ID] || !mirrorstate.Copyable(t.Name):
 		return errors.New("it is listed twice, or describes the source itself")
 	}
-	if err := state.Conflict(s.img, s.name, t, adopt); err != nil {
+	if err := mirrorstate.Conflict(s.img, s.name, t, adopt); err != nil {
 		return err
 	}
-	if t.Name == topic.Schemas && (local == nil || local.ID != t.ID && state.IsUnusedSchemas(s.img, local)) {
+	if t.Name == topic.Schemas && (local == nil || local.ID != t.ID && mirrorstate.IsUnusedSchemas(s.img, local)) {
 		return s.createSchemas(t, local)
 	}
 	if local == nil {
 		return s.create(t)
 	}
-	own := state.TopicOf(s.img, local)
+	own := mirrorstate.TopicOf(s.img, local)
 	if own != nil && own.Mirror == s.name && (own.State != mirroring.Mirroring || s.mirror.Backup != "") {
 		return nil
 	}
 	adopts := !own.ReadOnly()
 	if adopts {
-		own = &state.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), Adopted: true}
+		own = &mirrorstate.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), Adopted: true}
 		s.records = forgetPartitions(s.records, s.img, local)
 	}
 	s.prepareSchemas(t.Name)
-	s.followConfigs(local, own, t, s.img.TopicConfigs(t.Name), state.OverridesOf(s.img, local))
+	s.followConfigs(local, own, t, s.img.TopicConfigs(t.Name), mirrorstate.OverridesOf(s.img, local))
 	for n, p := range local.Partitions[:min(len(local.Partitions), len(t.Epochs))] {
-		epoch := state.EpochFor(p.LeaderEpoch, t.Epochs[n])
+		epoch := mirrorstate.EpochFor(p.LeaderEpoch, t.Epochs[n])
 		if adopts { // a new epoch ends the writes that are in progress
 			epoch = max(epoch, p.LeaderEpoch+1)
 		}
@@ -100,7 +100,7 @@ func topicResource(name string) metadata.ConfigResource {
 	return metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name}
 }
 
-func (s *topicSync) create(t *state.SourceTopic) error {
+func (s *topicSync) create(t *mirrorstate.SourceTopic) error {
 	if err := s.names.check(s.img, t.Name); err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (s *topicSync) create(t *state.SourceTopic) error {
 	if err != nil {
 		return err
 	}
-	s.store(state.TopicKey(id), state.Topic{
+	s.store(mirrorstate.TopicKey(id), mirrorstate.Topic{
 		Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), OwnID: t.ID.IsZero(), LocalRetention: s.mirror.LocalRetention,
 		Configs: followed,
 	})
@@ -139,10 +139,10 @@ func (s *topicSync) create(t *state.SourceTopic) error {
 }
 
 // addNew adds the records of new partitions, with the epochs of a mirror.
-func (s *topicSync) addNew(t *state.SourceTopic, records []metadata.Record) error {
+func (s *topicSync) addNew(t *mirrorstate.SourceTopic, records []metadata.Record) error {
 	for _, r := range records {
 		if p, ok := r.(*metadata.PartitionRecord); ok {
-			p.LeaderEpoch = max(state.EpochFor(0, t.Epochs[p.PartitionID]), s.cluster.LeaderEpoch)
+			p.LeaderEpoch = max(mirrorstate.EpochFor(0, t.Epochs[p.PartitionID]), s.cluster.LeaderEpoch)
 			p.PartitionEpoch = s.cluster.PartitionEpoch
 		}
 	}
@@ -165,20 +165,20 @@ func (d *mirrorDecision) raiseEpoch(t *metadata.Topic, n, epoch int32) {
 }
 
 // ownTopic returns a topic of the mirror with its state, or nil.
-func (d *mirrorDecision) ownTopic(id uuid.UUID) (*metadata.Topic, *state.Topic) {
+func (d *mirrorDecision) ownTopic(id uuid.UUID) (*metadata.Topic, *mirrorstate.Topic) {
 	t := d.img.TopicByID(id)
-	if s := state.TopicOf(d.img, t); s != nil && s.Mirror == d.name {
+	if s := mirrorstate.TopicOf(d.img, t); s != nil && s.Mirror == d.name {
 		return t, s
 	}
 	return nil, nil
 }
 
 // promote ends the copying of topics in a new leader epoch. Their leaders then write markers, and report PromotedAt.
-func (d *mirrorDecision) promote(p *state.Promotion) error {
+func (d *mirrorDecision) promote(p *mirrorstate.Promotion) error {
 	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(p.Topics), uuid.Compare)) {
 		t, s := d.ownTopic(id)
 		if s.InDrill() {
-			return state.DrillError(d.name)
+			return mirrorstate.DrillError(d.name)
 		}
 		if s != nil && s.State == mirroring.Mirroring {
 			d.promoteTopic(t, s, p.Planned)
@@ -186,17 +186,17 @@ func (d *mirrorDecision) promote(p *state.Promotion) error {
 	}
 	if p.Close {
 		d.mirror.Closed = true
-		d.store(state.MirrorKey(d.name), d.mirror)
+		d.store(mirrorstate.MirrorKey(d.name), d.mirror)
 	}
 	return nil
 }
 
-func (d *mirrorDecision) promoteTopic(t *metadata.Topic, s *state.Topic, planned bool) {
+func (d *mirrorDecision) promoteTopic(t *metadata.Topic, s *mirrorstate.Topic, planned bool) {
 	s.State, s.Planned = mirroring.Promoting, planned
 	for _, partition := range t.Partitions {
 		s.Epoch = max(s.Epoch, partition.LeaderEpoch+1)
 	}
-	d.store(state.TopicKey(t.ID), s)
+	d.store(mirrorstate.TopicKey(t.ID), s)
 	d.prepareSchemas(t.Name)
 	d.recordSchemasFailover(t, s)
 	for n := range t.Partitions {

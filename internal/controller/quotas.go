@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/quota"
 )
 
@@ -41,7 +41,7 @@ func alterClientQuotas(img *metadata.Image, list []QuotaChange) (records []metad
 		count[metadata.QuotaKeyOf(c.Entity)]++
 	}
 	errs = make([]error, len(list))
-	mirrors := state.Names(img)
+	mirrors := mirrorstate.Names(img)
 	for i, c := range list {
 		key := metadata.QuotaKeyOf(c.Entity)
 		errs[i] = c.check()

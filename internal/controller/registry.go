@@ -6,8 +6,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -16,11 +16,11 @@ import (
 func (c *Controller) StoreRegistryProgress(ctx context.Context, w extension.RegistryProgress) (extension.RegistryProgress, error) {
 	var records []metadata.Record
 	stored, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, extension.RegistryProgress, error) {
-		if state.TopicOf(img, img.Topic(topic.Schemas)).ReadOnly() {
+		if mirrorstate.TopicOf(img, img.Topic(topic.Schemas)).ReadOnly() {
 			w.Sequence = 0 // a late call about the writes before the mirror
 		}
-		records = progress.Changes(img, w)
-		return records, w.Merge(progress.Of(img)), nil
+		records = registrystate.Changes(img, w)
+		return records, w.Merge(registrystate.Of(img)), nil
 	})
 	if err == nil && len(records) == 0 && c.opts.ConfirmLeadership != nil { // a commit would have confirmed it
 		err = notController(c.opts.ConfirmLeadership(ctx))
@@ -35,7 +35,7 @@ func checkSchemaValidation(img *metadata.Image, before, after map[string]string)
 		return nil
 	}
 	for _, b := range img.Brokers() {
-		if !progress.HasRegistry(b) {
+		if !registrystate.HasRegistry(b) {
 			return reject(InvalidConfig, "%s=true: broker %d would not validate records, because it runs Apache Kafka, an earlier gregor, "+
 				"or a Go program without the package schemaregistry", key, b.ID)
 		}

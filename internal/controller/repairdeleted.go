@@ -7,15 +7,15 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // Self-repair forgets the moves of a deleted topic. If an undelete brought them back, they would count as an operator's
 // reassignments, which stop self-repair, and their throttles would stay forever.
 
 // endMovesIn ends the moves of a topic in the details that are stored at its deletion, and removes their throttles there.
-func (s *repairState) endMovesIn(d *state.Details, img *metadata.Image, deleted uuid.UUID) {
+func (s *repairState) endMovesIn(d *undeletestate.Details, img *metadata.Image, deleted uuid.UUID) {
 	for _, m := range s.Moves {
 		if m.id().topic != deleted {
 			continue

@@ -10,9 +10,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 const (
@@ -24,8 +24,8 @@ const (
 )
 
 // undeleteTopic returns the records that create a deleted topic again, with the same ID and higher epochs.
-func undeleteTopic(img *metadata.Image, t *state.Topic, c *state.Change, g *decisionContext) ([]metadata.Record, *undeletion.Undeleted, error) {
-	details, err := state.DetailsOf(img, t)
+func undeleteTopic(img *metadata.Image, t *undeletestate.Topic, c *undeletestate.Change, g *decisionContext) ([]metadata.Record, *undeletion.Undeleted, error) {
+	details, err := undeletestate.DetailsOf(img, t)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -62,26 +62,26 @@ func undeleteTopic(img *metadata.Image, t *state.Topic, c *state.Change, g *deci
 		result.Warnings = append(result.Warnings, fmt.Sprintf("%d of %d partitions had no running, intact in-sync replica at the deletion, and use their "+
 			"longest log, which may lack the last records", compared, t.Partitions))
 	}
-	u := cmp.Or(state.UndeletedOf(img, t.ID), new(state.Undeleted))
+	u := cmp.Or(undeletestate.UndeletedOf(img, t.ID), new(undeletestate.Undeleted))
 	u.Deletion, u.Epoch = t.Deletion, epoch
 	u.FormerNames = append(slices.DeleteFunc(u.FormerNames, func(name string) bool { return name == t.Name }), t.Name)
 	u.FormerNames = u.FormerNames[max(len(u.FormerNames)-formerNamesMax, 0):]
 	if u.Outcomes, err = outcomesFor(img, t, open, result, g.now); err != nil {
 		return nil, nil, err
 	}
-	marker := state.Record(state.UndeletedKey(t.ID), u)
-	if len(*marker.Value) > state.ValueMax {
+	marker := undeletestate.Record(undeletestate.UndeletedKey(t.ID), u)
+	if len(*marker.Value) > undeletestate.ValueMax {
 		return nil, nil, fmt.Errorf("it has %d open transactions, which is more than the metadata can store", u.Outcomes.Len())
 	}
 	moves, err := forgetMoves(img, t.ID)
 	if err != nil {
 		return nil, nil, err
 	}
-	return append(slices.Concat(records, moves, state.Remove(img, t)), marker), result, nil
+	return append(slices.Concat(records, moves, undeletestate.Remove(img, t)), marker), result, nil
 }
 
 // checkUndelete returns an error if a topic with the name and the stored configs cannot be created now.
-func checkUndelete(img *metadata.Image, t *state.Topic, details *state.Details, name string, g *decisionContext) error {
+func checkUndelete(img *metadata.Image, t *undeletestate.Topic, details *undeletestate.Details, name string, g *decisionContext) error {
 	names := newTopicNames(nil)
 	if g.IgnoresCase {
 		names.foldCase(img)
@@ -97,14 +97,14 @@ func checkUndelete(img *metadata.Image, t *state.Topic, details *state.Details, 
 	case !topic.IsRegular(name):
 		return fmt.Errorf("%s is the name of an internal topic", name)
 	}
-	return cmp.Or(state.CheckBrokers(img), names.check(img, name), g.validate(topicResource(name), details.Configs),
+	return cmp.Or(undeletestate.CheckBrokers(img), names.check(img, name), g.validate(topicResource(name), details.Configs),
 		checkSchemaValidation(img, nil, details.Configs), g.checkRoom(name, t.Partitions))
 }
 
 // outcomesFor returns the outcomes that the leaders apply to the open transactions of the given producers. A transaction without a
 // recorded outcome has not ended, so its coordinator still writes the marker, but only to a topic with the old name.
-func outcomesFor(img *metadata.Image, t *state.Topic, open []int64, result *undeletion.Undeleted, now time.Time) (list state.Outcomes, _ error) {
-	recorded := state.OutcomesOf(img, t.ID)
+func outcomesFor(img *metadata.Image, t *undeletestate.Topic, open []int64, result *undeletion.Undeleted, now time.Time) (list undeletestate.Outcomes, _ error) {
+	recorded := undeletestate.OutcomesOf(img, t.ID)
 	var unknown []int64
 	slices.Sort(open)
 	for _, id := range slices.Compact(open) {
@@ -134,7 +134,7 @@ type keptLogs struct {
 }
 
 // newKeptLogs ignores the survey of a broker that has restarted since, because it may have lost the logs.
-func newKeptLogs(img *metadata.Image, surveys []state.Survey) *keptLogs {
+func newKeptLogs(img *metadata.Image, surveys []undeletestate.Survey) *keptLogs {
 	k := &keptLogs{img: img, byBroker: map[int32]map[int32]*undeletion.Log{}}
 	for _, s := range surveys {
 		b := img.Broker(s.Broker)
@@ -152,7 +152,7 @@ func newKeptLogs(img *metadata.Image, surveys []state.Survey) *keptLogs {
 }
 
 // nextEpoch returns a leader epoch that none of the partitions has used, which fences a leader that has missed the deletion.
-func (k *keptLogs) nextEpoch(details *state.Details) (epoch int32) {
+func (k *keptLogs) nextEpoch(details *undeletestate.Details) (epoch int32) {
 	for n, p := range details.Partitions {
 		epoch = max(epoch, p.LeaderEpoch)
 		for _, logs := range k.byBroker {
@@ -165,7 +165,7 @@ func (k *keptLogs) nextEpoch(details *state.Details) (epoch int32) {
 }
 
 // isIntact reports whether the log of a replica that was complete at the deletion is known to have lost nothing since.
-func isIntact(log *undeletion.Log, p *state.Partition) bool {
+func isIntact(log *undeletion.Log, p *undeletestate.Partition) bool {
 	return log != nil && !p.Unverified && log.ClosedIn == p.LeaderEpoch
 }
 
@@ -175,7 +175,7 @@ func compareLogs(a, b *undeletion.Log) int {
 
 // partition returns the record of an undeleted partition, and the log of its leader. Only replicas that have reported a complete
 // log join the ISR. The others follow, as after an outage.
-func (k *keptLogs) partition(n int32, p *state.Partition, epoch int32) (*metadata.PartitionRecord, *undeletion.Log, error) {
+func (k *keptLogs) partition(n int32, p *undeletestate.Partition, epoch int32) (*metadata.PartitionRecord, *undeletion.Log, error) {
 	logOf := func(id int32) *undeletion.Log { return k.byBroker[id][n] }
 	holders := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return logOf(id) == nil })
 	intact := slices.DeleteFunc(include(holders, p.Complete), func(id int32) bool { return !isIntact(logOf(id), p) })
@@ -212,7 +212,7 @@ func (k *keptLogs) partition(n int32, p *state.Partition, epoch int32) (*metadat
 }
 
 // checkComparable returns an error unless the best log of the holders is the best one that the partition has left.
-func (k *keptLogs) checkComparable(p *state.Partition, holders []int32) error {
+func (k *keptLogs) checkComparable(p *undeletestate.Partition, holders []int32) error {
 	needed := p.Complete
 	if p.Unverified {
 		needed = p.Replicas

@@ -31,7 +31,7 @@ var _ = declare(
 	},
 	Entry{
 		Kind: TaggedField, In: "AssignReplicasToDirs", Number: MirrorChangeTag, Permission: clusterAction,
-		Codec:   "request: JSON (`state.Change` of package `mirror/state`); response: JSON (`state.Result`)",
+		Codec:   "request: JSON (`state.Change` of package `metadata/mirrorstate`); response: JSON (`state.Result`)",
 		Purpose: "changes a mirror, its topics or its partitions",
 	},
 	Entry{

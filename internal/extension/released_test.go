@@ -20,12 +20,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	mirrorstate "github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/quorum"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // released returns bytes that the encoders of a release wrote, by default 0bcc617a, for a value in which every field is set. Never
@@ -183,7 +183,7 @@ func TestReleasedCallsAndTables(t *testing.T) {
 	read := []any{ // in the order of the file
 		details, undeletestate.TopicOf(img, id), undeletestate.OutcomesOf(img, id), undeletestate.UndeletedOf(img, id),
 		mirrorstate.ClusterOf(img), mirrorstate.MirrorOf(img, "s"), mirrorstate.TopicOf(img, &metadata.Topic{ID: id}),
-		mirrorstate.PartitionOf(img, id, 3), mirrorstate.Quotas(img, "s")[0], progress.Of(img),
+		mirrorstate.PartitionOf(img, id, 3), mirrorstate.Quotas(img, "s")[0], registrystate.Of(img),
 	}
 	for i, r := range records {
 		stored := r.(*metadata.ConfigRecord)

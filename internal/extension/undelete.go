@@ -29,7 +29,7 @@ var _ = declare(
 	},
 	Entry{
 		Kind: TaggedField, In: "AssignReplicasToDirs", Number: UndeleteChangeTag, Permission: clusterAction,
-		Codec:   "request: JSON (`state.Change` of package `undelete/state`); response: JSON (`state.Result`)",
+		Codec:   "request: JSON (`state.Change` of package `metadata/undeletestate`); response: JSON (`state.Result`)",
 		Purpose: "changes the list of deleted topics",
 	},
 	Entry{

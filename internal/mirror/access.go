@@ -8,10 +8,10 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/mirror/access"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
@@ -37,9 +37,9 @@ func (l *link) surveyAccessIfCoordinator() {
 
 // commitAfterACLs commits a change of topics. A topic gets a copy only after ACLs that are newer than the topic have been
 // applied. If that fails, the new topics are rejected, and the others are still updated.
-func (l *link) commitAfterACLs(ctx context.Context, c state.Change) (state.Result, error) {
+func (l *link) commitAfterACLs(ctx context.Context, c mirrorstate.Change) (mirrorstate.Result, error) {
 	v := l.view.Load()
-	isNew := func(t state.SourceTopic) bool {
+	isNew := func(t mirrorstate.SourceTopic) bool {
 		local := v.byName[t.Name]
 		return local == nil || !local.state.ReadOnly() || !local.state.OwnID && local.ID != t.ID
 	}
@@ -60,7 +60,7 @@ func (l *link) commitAfterACLs(ctx context.Context, c state.Change) (state.Resul
 		}
 	}
 	if len(indexes) == 0 {
-		return state.Result{Rejected: rejected}, nil
+		return mirrorstate.Result{Rejected: rejected}, nil
 	}
 	c.Sync = slices.DeleteFunc(slices.Clone(c.Sync), isNew)
 	result, err := l.m.commit(ctx, c)

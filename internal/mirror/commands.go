@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 )
 
 // The time limits of a command, and of a question that another broker answers from memory.
@@ -236,7 +236,7 @@ func (l *link) pause(ctx context.Context, paused bool) error {
 	if l.view.Load().Closed {
 		return fmt.Errorf("mirror %s is promoted, and copies nothing any more", l.name)
 	}
-	_, err := l.commit(ctx, state.Change{Pause: &paused})
+	_, err := l.commit(ctx, mirrorstate.Change{Pause: &paused})
 	if err == nil {
 		l.m.awaitBrokers(ctx, l.name)
 		l.logger.Info("changed a mirror", "paused", paused)
@@ -253,7 +253,7 @@ func (l *link) delete(ctx context.Context, c command) (*mirroring.Deletion, erro
 			d.Kept = append(d.Kept, t.Name)
 		}
 	}
-	_, err := l.commit(ctx, state.Change{Delete: &state.Deletion{Topics: c.DeleteTopics}, ValidateOnly: !c.Execute})
+	_, err := l.commit(ctx, mirrorstate.Change{Delete: &mirrorstate.Deletion{Topics: c.DeleteTopics}, ValidateOnly: !c.Execute})
 	if err == nil && c.Execute {
 		l.m.awaitBrokers(ctx, l.name)
 		l.logger.Info("deleted a mirror", "deletedTopics", len(d.Deleted))

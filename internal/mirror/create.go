@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 // planTimeout limits each check of a plan.
@@ -23,10 +23,10 @@ func (m *Manager) create(ctx context.Context, c command, existing *link, resp *m
 	if c.Definition == nil || c.Definition.Backup != "" {
 		return errors.New("the request has no definition of the mirror's source")
 	}
-	change := state.Change{Mirror: c.Name, Created: m.o.Now().UnixMilli(), ValidateOnly: true}
+	change := mirrorstate.Change{Mirror: c.Name, Created: m.o.Now().UnixMilli(), ValidateOnly: true}
 	if existing == nil {
 		c.Definition.DelayMs = new(c.Definition.Delay().Milliseconds())
-		change.Create = &state.Mirror{Definition: *c.Definition, Created: change.Created}
+		change.Create = &mirrorstate.Mirror{Definition: *c.Definition, Created: change.Created}
 	} else {
 		c.Definition.DelayMs = cmp.Or(c.Definition.DelayMs, existing.view.Load().DelayMs)
 		change.Alter, change.Created = c.Definition, existing.view.Load().Created

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
@@ -25,14 +25,14 @@ func (l *link) followAbsences(ctx context.Context, md *source.Metadata) error {
 		return nil
 	}
 	v := l.view.Load()
-	var changes []state.Absence
+	var changes []mirrorstate.Absence
 	var missing []string
 	for _, t := range v.topics {
 		theirs := md.Topics[t.Name]
 		switch present := theirs != nil && !t.isDeletedAt(theirs); {
 		case t.state.State != mirroring.Mirroring:
 		case present && t.state.Gone > 0 && theirs.Err == nil:
-			changes = append(changes, state.Absence{TopicID: t.ID, Returned: true})
+			changes = append(changes, mirrorstate.Absence{TopicID: t.ID, Returned: true})
 		case !present && (t.state.Gone == 0 || l.isDeletionDue(t)):
 			missing = append(missing, t.Name)
 		}
@@ -42,10 +42,10 @@ func (l *link) followAbsences(ctx context.Context, md *source.Metadata) error {
 		return err
 	}
 	for _, t := range deleted {
-		changes = append(changes, state.Absence{TopicID: t.ID})
+		changes = append(changes, mirrorstate.Absence{TopicID: t.ID})
 	}
 	for chunk := range slices.Chunk(changes, absencesMax) {
-		_, err := l.commit(ctx, state.Change{Absences: chunk})
+		_, err := l.commit(ctx, mirrorstate.Change{Absences: chunk})
 		if err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func (t *topicView) isDeletedAt(theirs *source.Topic) bool {
 
 // followStart deletes the records below the source's log start offset whose delay has passed, and those that the copy's own
 // retention has expired too. It returns the new state.Partition.Starts, or nil if they need not be stored.
-func (l *link) followStart(p partitionView, hosted *replica.Partition, s replica.MirrorStatus, now time.Time) *state.Starts {
+func (l *link) followStart(p partitionView, hosted *replica.Partition, s replica.MirrorStatus, now time.Time) *mirrorstate.Starts {
 	own, stored := offsetsOf(hosted).LogStart, p.own().Starts
 	known := s.Verified && s.SourceStart >= 0 && own >= 0 && !l.remote.Load().md.IsRescue()
 	if !known || !p.policy.FollowsStart || own >= s.SourceStart && len(stored) == 0 {
@@ -110,7 +110,7 @@ func (l *link) followStart(p partitionView, hosted *replica.Partition, s replica
 	if slices.Equal(starts, stored) {
 		return nil
 	}
-	return new(append(state.Starts{}, starts...)) // JSON would turn a nil list into no change
+	return new(append(mirrorstate.Starts{}, starts...)) // JSON would turn a nil list into no change
 }
 
 // expiredBelow returns the log start offset that the retention of configs would give a partition, or 0.
@@ -149,7 +149,7 @@ func explainDeletion(p partitionView, cause error, s *mirroring.Partition) {
 	}
 	s.SourceEnd = -1
 	switch {
-	case p.whyKept == state.ErrSourceEmptied, p.whyKept != nil && cause == errRecreated:
+	case p.whyKept == mirrorstate.ErrSourceEmptied, p.whyKept != nil && cause == errRecreated:
 		s.State = mirroring.Failed
 	case cause == errDeleted:
 		s.Progress = mirroring.NoProgress()
@@ -163,7 +163,7 @@ func delayedDeletions(v *mirrorView, copies []*topicView) (notices []string) {
 		if t.state.Gone > 0 {
 			gone = append(gone, t.Name)
 		}
-		if slices.ContainsFunc(t.stored, func(p state.Partition) bool { return len(p.Starts) > 0 }) {
+		if slices.ContainsFunc(t.stored, func(p mirrorstate.Partition) bool { return len(p.Starts) > 0 }) {
 			purged = append(purged, t.Name)
 		}
 		for _, key := range slices.Sorted(maps.Keys(t.state.Pending)) {

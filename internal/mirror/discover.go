@@ -11,8 +11,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -120,7 +120,7 @@ func (l *link) discover(ctx context.Context, o discoverOptions) discovered {
 // selected returns the topics of the source that a mirror selects, sorted by name.
 func selected(md *source.Metadata, selection mirroring.Selection) (list []*source.Topic) {
 	for _, name := range slices.Sorted(maps.Keys(md.Topics)) {
-		if state.Selects(selection, name) {
+		if mirrorstate.Selects(selection, name) {
 			list = append(list, md.Topics[name])
 		}
 	}
@@ -128,12 +128,12 @@ func selected(md *source.Metadata, selection mirroring.Selection) (list []*sourc
 }
 
 // sourceTopic returns what the controller needs to know about a topic.
-func sourceTopic(t *source.Topic, configs map[string]string) state.SourceTopic {
-	s := state.SourceTopic{Name: t.Name, ID: t.ID, Configs: map[string]string{}}
+func sourceTopic(t *source.Topic, configs map[string]string) mirrorstate.SourceTopic {
+	s := mirrorstate.SourceTopic{Name: t.Name, ID: t.ID, Configs: map[string]string{}}
 	for _, p := range t.Partitions {
 		s.Epochs = append(s.Epochs, p.Epoch)
 	}
-	for _, key := range state.ConfigKeys() {
+	for _, key := range mirrorstate.ConfigKeys() {
 		if value, ok := configs[key]; ok && len(value) <= configValueMax {
 			s.Configs[key] = value
 		}
@@ -150,7 +150,7 @@ func (t *topicView) isBehind(s *source.Topic) bool {
 		return true
 	}
 	for i, p := range s.Partitions {
-		if own := t.Partitions[i].LeaderEpoch; state.EpochFor(own, p.Epoch) != own {
+		if own := t.Partitions[i].LeaderEpoch; mirrorstate.EpochFor(own, p.Epoch) != own {
 			return true
 		}
 	}
@@ -158,7 +158,7 @@ func (t *topicView) isBehind(s *source.Topic) bool {
 }
 
 // lacksConfigs reports whether the source's configs have changed, or a copy has to take one over.
-func (t *topicView) lacksConfigs(s *state.SourceTopic) bool {
+func (t *topicView) lacksConfigs(s *mirrorstate.SourceTopic) bool {
 	trial := *t.state
 	return !maps.Equal(s.Configs, t.state.Configs) || len(trial.Follow(s, t.configs, t.overrides, t.policy, time.Now())) > 0
 }
@@ -170,10 +170,10 @@ func (l *link) candidates(md *source.Metadata, o discoverOptions, skipped map[st
 	for _, name := range slices.Sorted(maps.Keys(md.Topics)) {
 		t, local := md.Topics[name], v.byName[name]
 		switch {
-		case t.Err != nil, local == nil && !state.Selects(v.selection, name):
+		case t.Err != nil, local == nil && !mirrorstate.Selects(v.selection, name):
 		case local != nil && local.state.State != mirroring.Mirroring:
 		case local == nil || o.allConfigs || o.retry[name] != "" || local.isBehind(t):
-			err := state.Conflict(img, l.name, new(sourceTopic(t, nil)), o.adopt)
+			err := mirrorstate.Conflict(img, l.name, new(sourceTopic(t, nil)), o.adopt)
 			if err == nil {
 				list = append(list, t)
 			} else if local == nil { // the status of a copy shows the cause
@@ -199,7 +199,7 @@ func (l *link) syncTopics(ctx context.Context, md *source.Metadata, o discoverOp
 			r.validated[name] = config.SchemaValidationKey(c.Values) != ""
 		}
 	}
-	var changed []state.SourceTopic
+	var changed []mirrorstate.SourceTopic
 	for _, t := range candidates {
 		local, c := l.view.Load().byName[t.Name], configs[t.Name]
 		if c.Err != nil && !errors.Is(c.Err, source.ErrUnknownTopic) {
@@ -214,8 +214,8 @@ func (l *link) syncTopics(ctx context.Context, md *source.Metadata, o discoverOp
 		}
 		s := sourceTopic(t, c.Values)
 		s.Stale = stale
-		if !slices.Contains(c.Overrides, state.DeadLettersKey) && (local == nil || local.state.Configs[state.DeadLettersKey] == "") {
-			delete(s.Configs, state.DeadLettersKey)
+		if !slices.Contains(c.Overrides, mirrorstate.DeadLettersKey) && (local == nil || local.state.Configs[mirrorstate.DeadLettersKey] == "") {
+			delete(s.Configs, mirrorstate.DeadLettersKey)
 		}
 		if local == nil || local.isBehind(t) || local.lacksConfigs(&s) {
 			changed = append(changed, s)
@@ -232,13 +232,13 @@ func namesOf(topics []*source.Topic) (names []string) {
 }
 
 // commitTopics sends topics to the controller, in changes of limited size.
-func (l *link) commitTopics(ctx context.Context, topics []state.SourceTopic, adopt bool, skipped map[string]string) error {
+func (l *link) commitTopics(ctx context.Context, topics []mirrorstate.SourceTopic, adopt bool, skipped map[string]string) error {
 	for len(topics) > 0 {
 		n := 0
 		for records := 0; n < len(topics) && records < changesMax; n++ {
 			records += 2 + len(topics[n].Epochs) + len(topics[n].Configs)
 		}
-		result, err := l.commit(ctx, state.Change{Sync: topics[:n], Adopt: adopt})
+		result, err := l.commit(ctx, mirrorstate.Change{Sync: topics[:n], Adopt: adopt})
 		if err != nil {
 			return err
 		}

@@ -9,15 +9,15 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // This file has the commands of a drill, and the tasks that end one. See state.Drill.
 
-func (l *link) commitDrill(ctx context.Context, c state.DrillChange) error {
-	_, err := l.commit(ctx, state.Change{Drill: &c})
+func (l *link) commitDrill(ctx context.Context, c mirrorstate.DrillChange) error {
+	_, err := l.commit(ctx, mirrorstate.Change{Drill: &c})
 	return err
 }
 
@@ -35,7 +35,7 @@ func (v *mirrorView) namesWhere(f func(*topicView) bool) (names []string) {
 func (l *link) checkNoDrill(c command) error {
 	v := l.view.Load()
 	if v.Drill != nil && (c.pattern == nil || slices.ContainsFunc(v.matching(c.pattern), func(t *topicView) bool { return t.state.InDrill() })) {
-		return state.DrillError(l.name)
+		return mirrorstate.DrillError(l.name)
 	}
 	return nil
 }
@@ -43,15 +43,15 @@ func (l *link) checkNoDrill(c command) error {
 // drill serves the action Drill. Its plan is that of a failover.
 func (l *link) drill(ctx context.Context, c command) (*mirroring.Promotion, error) {
 	v := l.view.Load()
-	drill := *cmp.Or(v.Drill, &state.Drill{Since: l.m.o.Now().UnixMilli(), Topics: c.Topics})
+	drill := *cmp.Or(v.Drill, &mirrorstate.Drill{Since: l.m.o.Now().UnixMilli(), Topics: c.Topics})
 	switch {
 	case drill.Topics != c.Topics:
-		return nil, fmt.Errorf("a drill of other topics is running: %w", state.DrillError(l.name))
+		return nil, fmt.Errorf("a drill of other topics is running: %w", mirrorstate.DrillError(l.name))
 	case v.Drill == nil && len(pending(v, c)) == 0:
 		return nil, fmt.Errorf("mirror %s is not copying any of these topics", l.name)
 	}
-	begin := state.DrillChange{Drill: drill, Begin: true}
-	_, err := l.commit(ctx, state.Change{Drill: &begin, ValidateOnly: true})
+	begin := mirrorstate.DrillChange{Drill: drill, Begin: true}
+	_, err := l.commit(ctx, mirrorstate.Change{Drill: &begin, ValidateOnly: true})
 	if err == nil {
 		err = l.checkNoReaders(ctx, c)
 	}
@@ -106,7 +106,7 @@ func (l *link) checkNoReaders(ctx context.Context, c command) error {
 	return nil
 }
 
-func (l *link) promoteForDrill(ctx context.Context, c command, drill state.Drill) error {
+func (l *link) promoteForDrill(ctx context.Context, c command, drill mirrorstate.Drill) error {
 	for {
 		names := l.copiedNames(c)
 		if len(names) == 0 {
@@ -115,7 +115,7 @@ func (l *link) promoteForDrill(ctx context.Context, c command, drill state.Drill
 		if _, err := l.askCoordinators(ctx, mirroring.DrillQuery{Step: mirroring.SaveGroups, Topics: names}); err != nil {
 			return fmt.Errorf("cannot save the offsets of groups: %w", err)
 		}
-		if err := l.commitDrill(ctx, state.DrillChange{Drill: drill, Promote: names}); err != nil {
+		if err := l.commitDrill(ctx, mirrorstate.DrillChange{Drill: drill, Promote: names}); err != nil {
 			return err
 		}
 	}
@@ -132,7 +132,7 @@ func (l *link) keepDrill(ctx context.Context, c command) (_ *mirroring.Promotion
 		c.pattern, err = mirroring.Pattern(drill.Topics)
 	}
 	for again := true; again && err == nil; again = c.Execute && l.view.Load().Drill != nil {
-		_, err = l.commit(ctx, state.Change{Drill: &state.DrillChange{Drill: *drill, Keep: true}, ValidateOnly: !c.Execute})
+		_, err = l.commit(ctx, mirrorstate.Change{Drill: &mirrorstate.DrillChange{Drill: *drill, Keep: true}, ValidateOnly: !c.Execute})
 	}
 	if err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ func (l *link) endDrill(ctx context.Context, c command) (*mirroring.DrillEnd, er
 	if e.Done || !c.Execute {
 		return e, nil
 	}
-	if err := l.commitDrill(ctx, state.DrillChange{Drill: *v.Drill, End: true}); err != nil {
+	if err := l.commitDrill(ctx, mirrorstate.DrillChange{Drill: *v.Drill, End: true}); err != nil {
 		return nil, err
 	}
 	e.Done = l.awaitView(ctx, func(v *mirrorView) bool { return v.Drill == nil })
@@ -192,16 +192,16 @@ func (l *link) undoDrill() (done bool) {
 		return true
 	}
 	if v.coordinator == l.m.o.NodeID {
-		_ = l.commitDrill(l.ctx, state.DrillChange{Drill: *v.Drill, End: true}) // it is repeated until the drill is gone
+		_ = l.commitDrill(l.ctx, mirrorstate.DrillChange{Drill: *v.Drill, End: true}) // it is repeated until the drill is gone
 	}
 	needs := func(p partitionView) bool { return p.state.EndsDrill() && !p.own().Discarded }
-	l.changeEach(v, needs, func(p partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
+	l.changeEach(v, needs, func(p partitionView, hosted *replica.Partition, c *mirrorstate.PartitionChange) error {
 		c.Discarded = true
 		waitingFor, err := hosted.DiscardDrill(c.LeaderEpoch)
 		return awaitingFollowers(slices.DeleteFunc(waitingFor, func(id int32) bool { return l.isAway(p, id) }), err)
 	})
 	ready := v.namesWhere(func(t *topicView) bool { // the leader of the first partition continues, so that its status has the reason
-		return t.Partitions[0].Leader == l.m.o.NodeID && !slices.ContainsFunc(t.stored, func(p state.Partition) bool { return !p.Discarded })
+		return t.Partitions[0].Leader == l.m.o.NodeID && !slices.ContainsFunc(t.stored, func(p mirrorstate.Partition) bool { return !p.Discarded })
 	})
 	if len(ready) == 0 {
 		return false
@@ -227,7 +227,7 @@ func (l *link) isAway(p partitionView, broker int32) bool {
 
 // restoreCopies completes the end of a drill in truncated topics, except in those that a group still uses, which it returns. The
 // members would commit their offsets again.
-func (l *link) restoreCopies(drill state.Drill, names []string) (active map[string]string, _ error) {
+func (l *link) restoreCopies(drill mirrorstate.Drill, names []string) (active map[string]string, _ error) {
 	found, err := l.askCoordinators(l.ctx, mirroring.DrillQuery{Step: mirroring.FindClients, Topics: names})
 	if err == nil {
 		_, err = l.askCoordinators(l.ctx, mirroring.DrillQuery{Step: mirroring.AbortTransactions, Producers: found.Producers})
@@ -238,7 +238,7 @@ func (l *link) restoreCopies(drill state.Drill, names []string) (active map[stri
 		_, err = l.askCoordinators(l.ctx, mirroring.DrillQuery{Step: mirroring.RestoreGroups, Topics: idle})
 	}
 	if err == nil && len(idle) > 0 {
-		err = l.commitDrill(l.ctx, state.DrillChange{Drill: drill, Restore: idle})
+		err = l.commitDrill(l.ctx, mirrorstate.DrillChange{Drill: drill, Restore: idle})
 	}
 	if err != nil {
 		err = fmt.Errorf("cannot restore the groups after the drill: %w", err)

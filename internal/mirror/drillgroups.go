@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -44,7 +44,7 @@ func (l *link) askCoordinators(ctx context.Context, q mirroring.DrillQuery) (all
 
 // A drilledGroup is the state of a group in one topic of a drill.
 type drilledGroup struct {
-	saved state.SavedOffsets // without offsets if the group had none
+	saved mirrorstate.SavedOffsets // without offsets if the group had none
 	now   group.TopicCopy
 	share bool // now
 }
@@ -90,7 +90,7 @@ func (l *link) drilledGroups(ctx context.Context, shards []int32, topics []strin
 	entry := func(id, name string) *drilledGroup {
 		key := [2]string{id, name}
 		if found[key] == nil {
-			found[key] = &drilledGroup{saved: state.SavedOffsets{Mirror: l.name, Group: id, Topic: name}}
+			found[key] = &drilledGroup{saved: mirrorstate.SavedOffsets{Mirror: l.name, Group: id, Topic: name}}
 		}
 		return found[key]
 	}
@@ -102,7 +102,7 @@ func (l *link) drilledGroups(ctx context.Context, shards []int32, topics []strin
 		}
 		maps.Copy(groups, some)
 	}
-	for _, part := range state.Saved(img, l.name) {
+	for _, part := range mirrorstate.Saved(img, l.name) {
 		if slices.Contains(topics, part.Topic) && slices.Contains(shards, topic.PartitionFor(part.Group, int32(len(offsets.Partitions)))) {
 			g := entry(part.Group, part.Topic)
 			all := append(g.saved.Offsets, part.Offsets...)
@@ -124,13 +124,13 @@ func (l *link) drilledGroups(ctx context.Context, shards []int32, topics []strin
 // savedMax limits one state.Change to about a megabyte.
 const savedMax = 32
 
-func (l *link) saveGroups(ctx context.Context, drill *state.Drill, list []*drilledGroup) error {
-	var parts []state.SavedOffsets
+func (l *link) saveGroups(ctx context.Context, drill *mirrorstate.Drill, list []*drilledGroup) error {
+	var parts []mirrorstate.SavedOffsets
 	for _, g := range list {
 		s := g.saved
 		s.Share, s.TakenOver, s.Offsets = g.share, g.now.TakenOver, nil
 		for _, o := range g.now.Offsets {
-			s.Offsets = append(s.Offsets, state.SavedOffset{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: []byte(o.Metadata)})
+			s.Offsets = append(s.Offsets, mirrorstate.SavedOffset{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: []byte(o.Metadata)})
 		}
 		if err := l.readShareStarts(ctx, &s); err != nil {
 			return fmt.Errorf("group %.255q: %w", s.Group, err)
@@ -138,7 +138,7 @@ func (l *link) saveGroups(ctx context.Context, drill *state.Drill, list []*drill
 		parts = append(parts, s.Split()...)
 	}
 	for chunk := range slices.Chunk(parts, savedMax) {
-		if err := l.commitDrill(ctx, state.DrillChange{Drill: *drill, Save: chunk}); err != nil {
+		if err := l.commitDrill(ctx, mirrorstate.DrillChange{Drill: *drill, Save: chunk}); err != nil {
 			return err
 		}
 	}
@@ -146,7 +146,7 @@ func (l *link) saveGroups(ctx context.Context, drill *state.Drill, list []*drill
 }
 
 // readShareStarts sets the offsets of a share group, which the share coordinator has.
-func (l *link) readShareStarts(ctx context.Context, s *state.SavedOffsets) error {
+func (l *link) readShareStarts(ctx context.Context, s *mirrorstate.SavedOffsets) error {
 	t := l.view.Load().byName[s.Topic]
 	if !s.Share || t == nil {
 		return nil

@@ -11,16 +11,16 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // wouldAdopt reports whether a mirror would take over a local topic.
 func wouldAdopt(img *metadata.Image, mirror string, t *source.Topic) bool {
 	local := img.Topic(t.Name)
-	own := state.TopicOf(img, local)
+	own := mirrorstate.TopicOf(img, local)
 	return local != nil && local.ID == t.ID && !own.ReadOnly() && (own == nil || own.Mirror != mirror)
 }
 
@@ -55,10 +55,10 @@ func (m *Manager) checkFailback(ctx context.Context, cluster *source.Cluster, na
 	}
 	starts := cluster.Offsets(ctx, md, ids, source.Start)
 	for _, p := range led {
-		overrides := state.OverridesOf(img, img.Topic(p.ID().Topic))
+		overrides := mirrorstate.OverridesOf(img, img.Topic(p.ID().Topic))
 		theirs := maps.Clone(configs[p.ID().Topic].Values)
 		maps.DeleteFunc(theirs, func(key, _ string) bool { return slices.Contains(overrides, key) })
-		policy := (&state.Mirror{Definition: *d}).Policy(overrides)
+		policy := (&mirrorstate.Mirror{Definition: *d}).Policy(overrides)
 		err := checkAdoption(p, theirs)
 		if err == nil && policy.FollowsStart && policy.Delay == 0 {
 			err = checkSourceStart(p, starts[p.ID()], theirs)

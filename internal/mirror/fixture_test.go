@@ -19,10 +19,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/mirror/groups"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -49,13 +49,13 @@ type fixture struct {
 	logged strings.Builder
 
 	// store writes these to the metadata.
-	mirror    state.Mirror
-	topic     state.Topic
-	partition state.Partition
+	mirror    mirrorstate.Mirror
+	topic     mirrorstate.Topic
+	partition mirrorstate.Partition
 
-	changes  []state.Change
-	onChange func(state.Change) // may be nil
-	result   state.Result
+	changes  []mirrorstate.Change
+	onChange func(mirrorstate.Change) // may be nil
+	result   mirrorstate.Result
 	peer     mirroring.Response // of the other brokers
 }
 
@@ -81,8 +81,8 @@ func newFixture(t *testing.T) *fixture {
 		Replicas: replica.NewManager(replica.Options{NodeID: 1, Logs: logs, LogConfig: func(string) commitlog.Config { return commitlog.DefaultConfig() }}),
 		Now:      time.Now, Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
 	})
-	f.mirror = state.Mirror{Definition: mirroring.Definition{Bootstrap: []string{"1:9092"}, Topics: "t|u"}, SourceClusterID: "source", Created: 1}
-	f.topic = state.Topic{Mirror: "m", State: mirroring.Mirroring, Since: ago(0)}
+	f.mirror = mirrorstate.Mirror{Definition: mirroring.Definition{Bootstrap: []string{"1:9092"}, Topics: "t|u"}, SourceClusterID: "source", Created: 1}
+	f.topic = mirrorstate.Topic{Mirror: "m", State: mirroring.Mirroring, Since: ago(0)}
 	f.l = &link{m: m}
 	f.apply(slices.Concat(topicRecords("t", idT, 1), f.records(), []metadata.Record{brokerRecord(1)})...)
 	t.Cleanup(func() {
@@ -113,12 +113,12 @@ func topicRecords(name string, id uuid.UUID, leaders ...int32) []metadata.Record
 // addU adds the topic u to the mirror and to its source.
 func (f *fixture) addU(leaders ...int32) {
 	f.remote.change(func() { f.remote.topics["u"] = &fakeTopic{id: idU, partitions: len(leaders)} })
-	f.apply(append(topicRecords("u", idU, leaders...), state.Record(state.TopicKey(idU), state.Topic{Mirror: "m", State: mirroring.Mirroring}))...)
+	f.apply(append(topicRecords("u", idU, leaders...), mirrorstate.Record(mirrorstate.TopicKey(idU), mirrorstate.Topic{Mirror: "m", State: mirroring.Mirroring}))...)
 }
 
 func (f *fixture) records() []metadata.Record {
 	return []metadata.Record{
-		state.Record(state.MirrorKey("m"), f.mirror), state.Record(state.TopicKey(idT), f.topic), state.Record(state.PartitionKey(idT, 0), f.partition),
+		mirrorstate.Record(mirrorstate.MirrorKey("m"), f.mirror), mirrorstate.Record(mirrorstate.TopicKey(idT), f.topic), mirrorstate.Record(mirrorstate.PartitionKey(idT, 0), f.partition),
 	}
 }
 
@@ -147,7 +147,7 @@ func (f *fixture) configure(key, value string) {
 	f.apply(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "t", Name: key, Value: &value})
 }
 
-func (f *fixture) ChangeMirror(_ context.Context, c state.Change) (state.Result, error) {
+func (f *fixture) ChangeMirror(_ context.Context, c mirrorstate.Change) (mirrorstate.Result, error) {
 	f.changes = append(f.changes, c)
 	if f.onChange != nil {
 		f.onChange(c)

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -32,9 +32,9 @@ func (w *waits) of(id topic.Partition) string {
 }
 
 // changeEach calls do for the led partitions that need it, and commits the changes of those that succeed. It reports whether all have.
-func (l *link) changeEach(v *mirrorView, needs func(partitionView) bool, do func(partitionView, *replica.Partition, *state.PartitionChange) error) bool {
+func (l *link) changeEach(v *mirrorView, needs func(partitionView) bool, do func(partitionView, *replica.Partition, *mirrorstate.PartitionChange) error) bool {
 	partitions := slices.DeleteFunc(slices.Clone(v.led), func(p partitionView) bool { return !needs(p) })
-	results := make([]*state.PartitionChange, len(partitions))
+	results := make([]*mirrorstate.PartitionChange, len(partitions))
 	l.m.pool.Each(len(partitions), func(i int) {
 		p, hosted, change := partitions[i], l.hosted(partitions[i]), partitions[i].change()
 		err := replica.ErrOffline
@@ -46,7 +46,7 @@ func (l *link) changeEach(v *mirrorView, needs func(partitionView) bool, do func
 			results[i] = &change
 		}
 	})
-	var changes []state.PartitionChange
+	var changes []mirrorstate.PartitionChange
 	for _, c := range results {
 		if c != nil {
 			changes = append(changes, *c)
@@ -60,7 +60,7 @@ func (l *link) changeEach(v *mirrorView, needs func(partitionView) bool, do func
 // transactions first, so that a crash cannot lose it.
 func (l *link) promoteLed() (done bool) {
 	img, _, _ := l.m.current()
-	v, cluster := l.view.Load(), state.ClusterOf(img)
+	v, cluster := l.view.Load(), mirrorstate.ClusterOf(img)
 	promoting := func(p partitionView) bool {
 		return p.state.State == mirroring.Promoting && !p.state.EndsDrill() && p.own().PromotedAt == nil
 	}
@@ -68,13 +68,13 @@ func (l *link) promoteLed() (done bool) {
 		hosted := l.hosted(p)
 		return promoting(p) && hosted != nil && len(hosted.OpenTransactions()) > 0
 	}
-	listed := l.changeEach(v, unlisted, func(p partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
+	listed := l.changeEach(v, unlisted, func(p partitionView, hosted *replica.Partition, c *mirrorstate.PartitionChange) error {
 		open := hosted.OpenTransactions()
-		c.Aborted = open[:min(len(open), state.AbortedMax)]
+		c.Aborted = open[:min(len(open), mirrorstate.AbortedMax)]
 		l.logger.Warn("the promotion aborts open transactions", "partition", p.id(), "transactions", open)
 		return nil
 	})
-	return listed && l.changeEach(v, promoting, func(_ partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
+	return listed && l.changeEach(v, promoting, func(_ partitionView, hosted *replica.Partition, c *mirrorstate.PartitionChange) error {
 		at, markers, err := hosted.EndCopiedProducers(l.ctx, c.LeaderEpoch, func(id int64) bool { return cluster.MayIssue(id, img.NextProducerID) })
 		c.PromotedAt, c.Markers = &at, markers
 		if err != nil {
@@ -90,7 +90,7 @@ func (l *link) recoverLed() (done bool) {
 	recovering := func(p partitionView) bool { return p.state.State == mirroring.Mirroring && p.own().Recovering }
 	readers := l.newReaders()
 	defer readers.close()
-	return l.recoverEmpty(v) && l.changeEach(v, recovering, func(p partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
+	return l.recoverEmpty(v) && l.changeEach(v, recovering, func(p partitionView, hosted *replica.Partition, c *mirrorstate.PartitionChange) error {
 		keep, whole, err := l.planRecovery(l.ctx, readers, v, p)
 		if err != nil {
 			return err
@@ -125,7 +125,7 @@ func (l *link) recoverEmpty(v *mirrorView) (done bool) {
 		}
 		return l.recoversItself(p)
 	}
-	return l.changeEach(v, empty, func(_ partitionView, _ *replica.Partition, c *state.PartitionChange) error {
+	return l.changeEach(v, empty, func(_ partitionView, _ *replica.Partition, c *mirrorstate.PartitionChange) error {
 		c.Recover = true
 		return nil
 	})

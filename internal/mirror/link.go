@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/mirror/access"
 	"github.com/gregor-kafka/gregor/internal/mirror/groups"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/periodic"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -267,7 +267,7 @@ func (l *link) assign() {
 }
 
 // commit is Manager.commit for this mirror.
-func (l *link) commit(ctx context.Context, c state.Change) (state.Result, error) {
+func (l *link) commit(ctx context.Context, c mirrorstate.Change) (mirrorstate.Result, error) {
 	c.Mirror, c.Created = l.name, l.view.Load().Created
 	if len(c.Sync) > 0 && l.view.Load().ACLs {
 		return l.commitAfterACLs(ctx, c)
@@ -279,11 +279,11 @@ func (l *link) commit(ctx context.Context, c state.Change) (state.Result, error)
 const changesMax = 4000
 
 // commitPartitions commits changes of partitions, and reports whether all have been applied.
-func (l *link) commitPartitions(ctx context.Context, changes []state.PartitionChange) (all bool, _ error) {
+func (l *link) commitPartitions(ctx context.Context, changes []mirrorstate.PartitionChange) (all bool, _ error) {
 	all = true
 	for len(changes) > 0 {
 		n := min(len(changes), changesMax)
-		result, err := l.commit(ctx, state.Change{Partitions: changes[:n]})
+		result, err := l.commit(ctx, mirrorstate.Change{Partitions: changes[:n]})
 		if err != nil {
 			return false, err
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 )
 
 func TestFetchSize(t *testing.T) {
@@ -27,13 +27,13 @@ func TestFetchSize(t *testing.T) {
 
 func TestLargeChangesAreSplit(t *testing.T) {
 	scenario(t, "partitions", func(f *fixture) {
-		all, err := f.l.commitPartitions(f.Context(), make([]state.PartitionChange, changesMax+1))
+		all, err := f.l.commitPartitions(f.Context(), make([]mirrorstate.PartitionChange, changesMax+1))
 		f.must(err)
 		wantText(f.T, []any{all, len(f.changes[0].Partitions), len(f.changes[1].Partitions)}, "[true,4000,1]")
 	})
 	scenario(t, "topics", func(f *fixture) {
-		large := state.SourceTopic{Epochs: make([]int32, changesMax/2-2)}
-		f.must(f.l.commitTopics(f.Context(), []state.SourceTopic{large, large, large}, false, nil))
+		large := mirrorstate.SourceTopic{Epochs: make([]int32, changesMax/2-2)}
+		f.must(f.l.commitTopics(f.Context(), []mirrorstate.SourceTopic{large, large, large}, false, nil))
 		wantText(f.T, []int{len(f.changes[0].Sync), len(f.changes[1].Sync)}, "[2,1]")
 	})
 }

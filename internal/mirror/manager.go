@@ -16,10 +16,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/support/parallel"
 )
@@ -33,7 +33,7 @@ type Options struct {
 	Transactions *txn.Coordinator
 	Authorizer   *acl.Authorizer // nil if the broker has none
 	Controller   interface {
-		ChangeMirror(context.Context, state.Change) (state.Result, error)
+		ChangeMirror(context.Context, mirrorstate.Change) (mirrorstate.Result, error)
 	}
 	Peers interface {
 		AskMirror(ctx context.Context, broker int32, r mirroring.Request) (mirroring.Response, error)
@@ -95,7 +95,7 @@ func (m *Manager) Apply(d *metadata.Delta) {
 	defer m.mu.Unlock()
 	m.mu.image = d.After
 	m.mu.dirty = m.mu.dirty || len(d.ChangedTopics)+len(d.DeletedTopics)+len(d.Configs)+len(d.Brokers) > 0
-	if !m.mu.started && state.Used(d.After) && m.ctx.Err() == nil {
+	if !m.mu.started && mirrorstate.Used(d.After) && m.ctx.Err() == nil {
 		m.mu.started = true
 		m.tasks.Go(m.run)
 	}
@@ -204,7 +204,7 @@ const (
 )
 
 // commit sends a change to the controller, and waits until the links reflect it.
-func (m *Manager) commit(ctx context.Context, c state.Change) (state.Result, error) {
+func (m *Manager) commit(ctx context.Context, c mirrorstate.Change) (mirrorstate.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	result, err := m.o.Controller.ChangeMirror(ctx, c)

@@ -13,10 +13,10 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/mirror/groups"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -108,7 +108,7 @@ func (p *planner) adopts(t *source.Topic) bool { return wouldAdopt(p.img, p.c.Na
 // replaces reports whether the mirror would delete a local topic to make room for its copy.
 func (p *planner) replaces(t *source.Topic) bool {
 	local := p.img.Topic(t.Name)
-	return state.IsUnusedSchemas(p.img, local) && local.ID != t.ID
+	return mirrorstate.IsUnusedSchemas(p.img, local) && local.ID != t.ID
 }
 
 // listTopics lists the selected topics, and their conflicts with this cluster.
@@ -119,8 +119,8 @@ func (p *planner) listTopics() {
 			p.problem("topic %.249q: %v", t.Name, t.Err)
 			continue
 		}
-		err := errors.Join(topic.ValidateName(t.Name), state.Conflict(p.img, p.c.Name, new(sourceTopic(t, nil)), p.c.Definition.Failback))
-		if own := state.TopicOf(p.img, p.img.Topic(t.Name)); err != nil && own != nil && own.Mirror == p.c.Name {
+		err := errors.Join(topic.ValidateName(t.Name), mirrorstate.Conflict(p.img, p.c.Name, new(sourceTopic(t, nil)), p.c.Definition.Failback))
+		if own := mirrorstate.TopicOf(p.img, p.img.Topic(t.Name)); err != nil && own != nil && own.Mirror == p.c.Name {
 			p.warn("topic %.249q: %v", t.Name, err)
 		} else if err != nil {
 			p.problem("topic %.249q: %v", t.Name, err)
@@ -138,8 +138,8 @@ func (p *planner) listTopics() {
 	if adopted > 0 {
 		p.warn("%d local topics become read-only; a partition that has records which the source lacks fails until gregor mirror recover sets them aside", adopted)
 	}
-	for _, name := range state.Names(p.img) {
-		other := state.MirrorOf(p.img, name)
+	for _, name := range mirrorstate.Names(p.img) {
+		other := mirrorstate.MirrorOf(p.img, name)
 		if p.c.Definition.ACLs && name != p.c.Name && other.ACLs && !other.Closed && other.SourceClusterID == p.md.ClusterID {
 			p.problem("mirror %s already copies all ACLs of a cluster with the ID %.100q; leave out --acls", name, p.md.ClusterID)
 		}
@@ -152,7 +152,7 @@ func (p *planner) listTopics() {
 // listVendorTopics warns about the topics that the patterns match, but that belong to the source's vendor.
 func (p *planner) listVendorTopics() {
 	omitted := slices.DeleteFunc(slices.Sorted(maps.Keys(p.md.Topics)), func(name string) bool {
-		return !state.Copyable(name) || !p.selection.Topic(name) || state.Selects(p.selection, name) || p.img.Topic(name) != nil
+		return !mirrorstate.Copyable(name) || !p.selection.Topic(name) || mirrorstate.Selects(p.selection, name) || p.img.Topic(name) != nil
 	})
 	if len(omitted) > 0 {
 		p.warn("the vendor's own topics are not copied unless --topics names them: %.500s", strings.Join(omitted, ", "))
@@ -163,7 +163,7 @@ func (p *planner) listVendorTopics() {
 func (p *planner) listLeftOver() {
 	var names []string
 	for t := range p.img.Topics() {
-		if p.c.Definition.Failback && state.Selects(p.selection, t.Name) && p.md.Topics[t.Name] == nil && !state.TopicOf(p.img, t).ReadOnly() {
+		if p.c.Definition.Failback && mirrorstate.Selects(p.selection, t.Name) && p.md.Topics[t.Name] == nil && !mirrorstate.TopicOf(p.img, t).ReadOnly() {
 			names = append(names, t.Name)
 		}
 	}
@@ -193,7 +193,7 @@ func (p *planner) checkConfigs(ctx context.Context) {
 			p.problem("topic %.249q: %v", t.Name, c.Err)
 		}
 		p.plan.Topics[i].SkippedConfigs = slices.DeleteFunc(slices.Sorted(slices.Values(c.Overrides)), func(key string) bool {
-			return slices.Contains(state.ConfigKeys(), key)
+			return slices.Contains(mirrorstate.ConfigKeys(), key)
 		})
 	}
 }

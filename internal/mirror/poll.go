@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -240,7 +240,7 @@ func (l *link) skip(hosted *replica.Partition, first, end int64) error {
 	}
 	change := p.change()
 	change.Missed = &mirroring.Missed{First: first, End: end, Time: time.Now().UnixMilli(), Purged: !mayHaveExpired(p, hosted)}
-	stored, err := l.commitPartitions(l.ctx, []state.PartitionChange{change})
+	stored, err := l.commitPartitions(l.ctx, []mirrorstate.PartitionChange{change})
 	if !stored {
 		return errors.Join(errors.New("cannot record the offsets that the source has deleted"), err)
 	}

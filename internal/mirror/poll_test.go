@@ -12,16 +12,16 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 func TestLocate(t *testing.T) {
 	f := func(ownID bool, md *source.Metadata, want string, isReplaced bool) {
 		t.Helper()
-		v := &mirrorView{Mirror: &state.Mirror{SourceClusterID: "source"}}
-		p := partitionView{&topicView{Topic: &metadata.Topic{Name: "t", ID: idT}, state: &state.Topic{OwnID: ownID}}, 0}
+		v := &mirrorView{Mirror: &mirrorstate.Mirror{SourceClusterID: "source"}}
+		p := partitionView{&topicView{Topic: &metadata.Topic{Name: "t", ID: idT}, state: &mirrorstate.Topic{OwnID: ownID}}, 0}
 		_, err := (&remote{md: md}).locate(v, p)
 		wantText(t, err, want)
 		wantEqual(t, (&remote{md: md}).isReplaced(v, p), isReplaced)

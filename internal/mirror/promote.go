@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -328,7 +328,7 @@ func (l *link) beginPromotion(ctx context.Context, c command, examined []mirrori
 			ids, partitions = append(ids, topics[0].ID), partitions+len(topics[0].Partitions)
 		}
 		done = len(topics) == 0
-		_, err := l.commit(ctx, state.Change{Promote: &state.Promotion{Topics: ids, Planned: planned, Close: done && c.pattern == nil}})
+		_, err := l.commit(ctx, mirrorstate.Change{Promote: &mirrorstate.Promotion{Topics: ids, Planned: planned, Close: done && c.pattern == nil}})
 		if err != nil {
 			return fmt.Errorf("the promotion may have begun; run the command again: %w", err)
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -48,7 +48,7 @@ func TestPromotionObstacles(t *testing.T) {
 			wantText(f.T, resp.Promotion.Obstacles, obstacle)
 			wantText(f.T, resp.Promotion.Warnings, warning)
 			wantEqual(f.T, strings.HasPrefix(resp.Error, "nothing was promoted"), obstacle != "")
-			wantEqual(f.T, slices.ContainsFunc(f.changes, func(c state.Change) bool { return c.Promote != nil }), obstacle == "")
+			wantEqual(f.T, slices.ContainsFunc(f.changes, func(c mirrorstate.Change) bool { return c.Promote != nil }), obstacle == "")
 		})
 	}
 	peerWith := func(g mirroring.Groups) func(*fixture) {
@@ -98,7 +98,7 @@ func TestPromotionCommands(t *testing.T) {
 			f.wantChanges(changes)
 		})
 	}
-	completes := func(f *fixture) { f.onChange = func(state.Change) { f.partition.Markers = 2; failedOver(f) } }
+	completes := func(f *fixture) { f.onChange = func(mirrorstate.Change) { f.partition.Markers = 2; failedOver(f) } }
 	promote, failover := mirroring.Request{Action: mirroring.Promote, Execute: true}, mirroring.Request{Action: mirroring.Failover, Execute: true}
 	const ofT = "promote:{topics:[[1,...]]"
 	row("dry run", unchanged, mirroring.Request{Action: mirroring.Promote}, "", "synced:0},done:false")

@@ -12,8 +12,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -180,10 +180,10 @@ func (c *check) topics(unreachable bool) {
 func (c *check) schemas() {
 	d := c.l.discovery.result()
 	img, _, _ := c.l.m.current()
-	switch copied := state.TopicOf(img, img.Topic(topic.Schemas)) != nil; {
+	switch copied := mirrorstate.TopicOf(img, img.Topic(topic.Schemas)) != nil; {
 	case d.hasSchemas && !copied && !c.v.selection.Topic(topic.Schemas):
 		c.add(problem.MirrorSchemasMissing.New("the source's schemas are not copied", "if clients need them, add _schemas to the mirror's topics"), true)
-	case c.v.byName[topic.Schemas] != nil && !progress.Enabled(img):
+	case c.v.byName[topic.Schemas] != nil && !registrystate.Enabled(img):
 		c.add(problem.MirrorSchemasMissing.New("no broker serves the copied schemas", "enable the schema registry, or start your own after a failover"), true)
 	}
 	names := c.v.namesWhere(func(t *topicView) bool {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -67,17 +67,17 @@ func (l *link) requireRepair(hosted *replica.Partition, end, sourceEnd int64) er
 	case p.topicView == nil:
 		return errNoPartition
 	}
-	err := l.changeRepair(p, state.RepairChange{End: max(end, sourceEnd)})
+	err := l.changeRepair(p, mirrorstate.RepairChange{End: max(end, sourceEnd)})
 	if _, covered := find(); !covered { // a controller of an earlier release ignores the change
 		return errors.Join(errors.New("cannot record that the copy may miss tombstones"), err)
 	}
 	return nil
 }
 
-func (l *link) changeRepair(p partitionView, c state.RepairChange) error {
+func (l *link) changeRepair(p partitionView, c mirrorstate.RepairChange) error {
 	change := p.change()
 	c.Round, change.Repair = p.own().Repair.Round, &c
-	stored, err := l.commitPartitions(l.ctx, []state.PartitionChange{change})
+	stored, err := l.commitPartitions(l.ctx, []mirrorstate.PartitionChange{change})
 	if !stored {
 		return cmp.Or(err, errRepairOutdated)
 	}
@@ -182,7 +182,7 @@ func (r repair) recordResult(err error) {
 	case differs && r.from == fromSource:
 		change := r.p.change()
 		change.Fail, change.CopyAgain = failure.Reason, failure.CopyAgain
-		r.l.commitReports([]state.PartitionChange{change})
+		r.l.commitReports([]mirrorstate.PartitionChange{change})
 	case r.backoff == 0:
 		r.l.logger.Info("cannot repair a copy that may have missed tombstones yet; retrying", "partition", r.p.id(), "err", err)
 	}
@@ -197,19 +197,19 @@ func (r repair) step() error {
 	case err != nil:
 		return err
 	case r.from == self:
-		return r.l.changeRepair(r.p, state.RepairChange{Done: &self})
+		return r.l.changeRepair(r.p, mirrorstate.RepairChange{Done: &self})
 	case r.from == fromSource && !copied.Verified:
 		return errRepairBehind
 	case r.from == fromSource && (len(stored.Done) > 0 || copied.SourceEnd < stored.End):
 		// Repaired replicas may have copied this log since, or the source has lost records that were not copied yet.
-		return r.l.changeRepair(r.p, state.RepairChange{End: min(stored.End, copied.SourceEnd)})
+		return r.l.changeRepair(r.p, mirrorstate.RepairChange{End: min(stored.End, copied.SourceEnd)})
 	case log.Offsets().HighWatermark < stored.End:
 		return errRepairBehind
 	}
 	if err := r.removeObsolete(log); err != nil || r.next < stored.End {
 		return err
 	}
-	if err := r.l.changeRepair(r.p, state.RepairChange{Done: &self}); err != nil {
+	if err := r.l.changeRepair(r.p, mirrorstate.RepairChange{Done: &self}); err != nil {
 		return err
 	}
 	r.l.logger.Info("repaired a copy that may have missed tombstones", "partition", r.p.id(), "end", stored.End)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/support/periodic"
@@ -35,7 +35,7 @@ func (l *link) reportLoop() {
 // report stores what the partitions that this broker leads have found, and follows the source's log start offsets.
 func (l *link) report() {
 	v, now := l.view.Load(), time.Now()
-	var changes []state.PartitionChange
+	var changes []mirrorstate.PartitionChange
 	l.trends.begin()
 	for _, p := range v.led {
 		hosted := l.hosted(p)
@@ -55,7 +55,7 @@ func (l *link) report() {
 }
 
 // reportOf returns what the controller must store about a partition whose log has the given end, if anything.
-func reportOf(p partitionView, s replica.MirrorStatus, end int64) (_ state.PartitionChange, due bool) {
+func reportOf(p partitionView, s replica.MirrorStatus, end int64) (_ mirrorstate.PartitionChange, due bool) {
 	change := p.change()
 	switch {
 	case s.Failure != nil:
@@ -63,7 +63,7 @@ func reportOf(p partitionView, s replica.MirrorStatus, end int64) (_ state.Parti
 		return change, true
 	case !s.Verified || end < 0:
 	case p.own().CaughtUp.Time == 0, s.CaughtUp-p.caughtUp(end) > p.tombstonesKept().Milliseconds()/caughtUpSteps:
-		change.CaughtUp = state.CaughtUp{Time: s.CaughtUp, End: end}
+		change.CaughtUp = mirrorstate.CaughtUp{Time: s.CaughtUp, End: end}
 		return change, true
 	}
 	return change, false
@@ -83,7 +83,7 @@ func (l *link) advances(s replica.MirrorStatus, now time.Time) bool {
 	return isFetched(s, now.UnixMilli()) || s.Err == nil && s.Failure == nil && l.source.Quota.Debt() > 0
 }
 
-func (l *link) commitReports(changes []state.PartitionChange) {
+func (l *link) commitReports(changes []mirrorstate.PartitionChange) {
 	_, err := l.commitPartitions(l.ctx, changes)
 	if err != nil {
 		return // the next round repeats them, and the status shows a failure meanwhile

@@ -6,29 +6,29 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 )
 
 // The source keeps tombstones for 800 ms, so the time at which the copy was complete is stored every 100 ms.
 func TestReportOf(t *testing.T) {
-	f := func(stored state.CaughtUp, s replica.MirrorStatus, end int64, want string) {
+	f := func(stored mirrorstate.CaughtUp, s replica.MirrorStatus, end int64, want string) {
 		t.Helper()
-		tv := &topicView{Topic: &metadata.Topic{Partitions: []*metadata.Partition{{}}}, stored: []state.Partition{{CaughtUp: stored}},
-			state: &state.Topic{Configs: map[string]string{"delete.retention.ms": "800"}}}
+		tv := &topicView{Topic: &metadata.Topic{Partitions: []*metadata.Partition{{}}}, stored: []mirrorstate.Partition{{CaughtUp: stored}},
+			state: &mirrorstate.Topic{Configs: map[string]string{"delete.retention.ms": "800"}}}
 		change, due := reportOf(partitionView{tv, 0}, s, end)
 		wantEqual(t, due, want != "")
 		if due {
 			wantText(t, change, want)
 		}
 	}
-	stored := state.CaughtUp{Time: 1000, End: 5}
+	stored := mirrorstate.CaughtUp{Time: 1000, End: 5}
 	f(stored, replica.MirrorStatus{Verified: true, CaughtUp: 1100}, 5, "")
 	f(stored, replica.MirrorStatus{Verified: true, CaughtUp: 1101}, 5, "caughtUp:{time:1101,end:5}")
 	f(stored, replica.MirrorStatus{Verified: true, CaughtUp: 1000}, 4, "caughtUp:{time:1000,end:4}") // the log is from an old disk
 	f(stored, replica.MirrorStatus{CaughtUp: 2000}, 5, "")
 	f(stored, replica.MirrorStatus{Verified: true, CaughtUp: 2000}, -1, "")
-	f(state.CaughtUp{}, replica.MirrorStatus{Verified: true, CaughtUp: 1}, 0, "caughtUp:{time:1,end:0}")
+	f(mirrorstate.CaughtUp{}, replica.MirrorStatus{Verified: true, CaughtUp: 1}, 0, "caughtUp:{time:1,end:0}")
 	f(stored, replica.MirrorStatus{Failure: &replica.MirrorFailure{Reason: "lost", CopyAgain: true}}, 5, "fail:lost,copyAgain:true")
 }
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -30,8 +30,8 @@ func (m *Manager) beginRestore(ctx context.Context, c command, existing *link, r
 	}
 	topics, plan := m.planRestore(c)
 	resp.Plan = plan
-	change := state.Change{Mirror: c.Name, Created: m.o.Now().UnixMilli(), ValidateOnly: !c.Execute || len(plan.Problems) > 0}
-	change.Create = &state.Mirror{Definition: *c.Definition, Created: change.Created}
+	change := mirrorstate.Change{Mirror: c.Name, Created: m.o.Now().UnixMilli(), ValidateOnly: !c.Execute || len(plan.Problems) > 0}
+	change.Create = &mirrorstate.Mirror{Definition: *c.Definition, Created: change.Created}
 	if existing == nil {
 		_, err := m.commit(ctx, change)
 		if err != nil {
@@ -54,18 +54,18 @@ func (m *Manager) beginRestore(ctx context.Context, c command, existing *link, r
 }
 
 // planRestore returns the topics that remain to be created, and their conflicts with this cluster.
-func (m *Manager) planRestore(c command) (topics []state.SourceTopic, _ *mirroring.Plan) {
+func (m *Manager) planRestore(c command) (topics []mirrorstate.SourceTopic, _ *mirroring.Plan) {
 	img, _, _ := m.current()
 	plan := new(mirroring.Plan)
 	factor, brokers := int(c.Definition.ReplicationFactor), len(activeBrokers(img))
 	for _, t := range c.Restored {
 		local := img.Topic(t.Name)
-		own := state.TopicOf(img, local)
+		own := mirrorstate.TopicOf(img, local)
 		resumed := own != nil && own.Mirror == c.Name
 		err := topic.ValidateName(t.Name)
 		switch {
 		case err != nil:
-		case !state.Copyable(t.Name) || !topic.IsRegular(t.Name):
+		case !mirrorstate.Copyable(t.Name) || !topic.IsRegular(t.Name):
 			err = errors.New("an internal topic cannot be restored into a running cluster")
 		case own.ReadOnly() && !resumed:
 			err = fmt.Errorf("it already exists, and belongs to mirror %s; see gregor mirror describe %[1]s", own.Mirror)
@@ -76,7 +76,7 @@ func (m *Manager) planRestore(c command) (topics []state.SourceTopic, _ *mirrori
 			plan.Problems = append(plan.Problems, fmt.Sprintf("topic %.249q: %v", t.Name, err))
 		}
 		if !resumed {
-			topics = append(topics, state.SourceTopic{Name: t.Name, Epochs: t.Epochs, Configs: t.Configs, ReplicasMin: int16(min(max(t.Replicas, 0), brokers))})
+			topics = append(topics, mirrorstate.SourceTopic{Name: t.Name, Epochs: t.Epochs, Configs: t.Configs, ReplicasMin: int16(min(max(t.Replicas, 0), brokers))})
 		}
 		plan.Topics = append(plan.Topics, mirroring.PlannedTopic{Name: t.Name, Partitions: len(t.Epochs), Existing: resumed})
 	}

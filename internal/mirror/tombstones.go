@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 // tombstoneRetention returns the delete.retention.ms of a topic's configs.

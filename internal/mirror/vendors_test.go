@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 func TestStoredUnlimitedTombstoneRetention(t *testing.T) {
@@ -18,7 +18,7 @@ func TestVendorTopicsMustBeNamed(t *testing.T) {
 	f := func(pattern, name string, want bool) {
 		t.Helper()
 		s, _ := (&mirroring.Definition{Topics: pattern}).Selection()
-		wantEqual(t, state.Selects(s, name), want)
+		wantEqual(t, mirrorstate.Selects(s, name), want)
 	}
 	f(".*", "_redpanda.audit_log", false)
 	f(`.*|_redpanda\.audit_log`, "_redpanda.audit_log", true)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -147,7 +147,7 @@ func (l *link) recover(ctx context.Context, c command) (list []mirroring.Recover
 			planned[topic.Partition{Topic: r.Topic, Partition: r.Partition}] = r
 		}
 	}
-	var changes []state.PartitionChange
+	var changes []mirrorstate.PartitionChange
 	for _, t := range pending(v, c) {
 		for n := range t.Partitions {
 			p := partitionView{t, int32(n)}
@@ -158,7 +158,7 @@ func (l *link) recover(ctx context.Context, c command) (list []mirroring.Recover
 			case !ok:
 				r = mirroring.Recovery{Topic: t.Name, Partition: p.index, Failure: p.own().Failure, Error: whyMissing(v, p.id(), silent)}
 			case r.Error == "":
-				changes = append(changes, state.PartitionChange{TopicID: t.ID, Partition: p.index, Recover: true})
+				changes = append(changes, mirrorstate.PartitionChange{TopicID: t.ID, Partition: p.index, Recover: true})
 			}
 			list = append(list, r)
 		}
@@ -176,7 +176,7 @@ func (l *link) recover(ctx context.Context, c command) (list []mirroring.Recover
 // awaitRecoveries returns an error if partitions are still recovering after a while.
 func (l *link) awaitRecoveries(ctx context.Context, c command) error {
 	isRecovering := func(t *topicView) bool {
-		return slices.ContainsFunc(t.stored, func(p state.Partition) bool { return p.Recovering })
+		return slices.ContainsFunc(t.stored, func(p mirrorstate.Partition) bool { return p.Recovering })
 	}
 	if l.awaitView(ctx, func(v *mirrorView) bool { return !slices.ContainsFunc(pending(v, c), isRecovering) }) {
 		l.m.awaitBrokers(ctx, l.name)

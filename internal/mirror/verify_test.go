@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 )
 
 // truncated makes the source lose the offsets 3 and 4 after they were copied, and stores the failure.
@@ -58,12 +58,12 @@ func TestRecoverCommand(t *testing.T) {
 	}, true, "the failure is not stored yet", "")
 	row("no leader", func(f *fixture) {
 		f.addU(-1)
-		f.apply(state.Record(state.PartitionKey(idU, 0), state.Partition{Failure: "diverged"}))
+		f.apply(mirrorstate.Record(mirrorstate.PartitionKey(idU, 0), mirrorstate.Partition{Failure: "diverged"}))
 	}, true, "topic:u...error:the partition has no leader", "")
 }
 
 func TestLeaderRecovers(t *testing.T) {
-	row := func(name string, stored state.Partition, adopted bool, end int64, changes string) {
+	row := func(name string, stored mirrorstate.Partition, adopted bool, end int64, changes string) {
 		scenario(t, name, func(f *fixture) {
 			truncated(f)
 			f.partition, f.topic.Adopted = stored, adopted
@@ -73,10 +73,10 @@ func TestLeaderRecovers(t *testing.T) {
 			f.wantChanges(changes)
 		})
 	}
-	row("not requested", state.Partition{}, false, 5, "")
-	row("tail", state.Partition{Recovering: true}, false, 3, "recovered:true,kept:3}")
-	row("the same records again", state.Partition{Recovering: true, CopyAgain: true}, false, 0, "recovered:true}")
-	row("other records after a failback", state.Partition{Recovering: true, CopyAgain: true}, true, 0, "recovered:true,kept:0}")
+	row("not requested", mirrorstate.Partition{}, false, 5, "")
+	row("tail", mirrorstate.Partition{Recovering: true}, false, 3, "recovered:true,kept:3}")
+	row("the same records again", mirrorstate.Partition{Recovering: true, CopyAgain: true}, false, 0, "recovered:true}")
+	row("other records after a failback", mirrorstate.Partition{Recovering: true, CopyAgain: true}, true, 0, "recovered:true,kept:0}")
 	scenario(t, "source down", func(f *fixture) {
 		f.partition.Recovering = true
 		both(truncated, sourceDown)(f)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -19,7 +19,7 @@ type view struct {
 
 // A mirrorView is one mirror of a view.
 type mirrorView struct {
-	*state.Mirror
+	*mirrorstate.Mirror
 	name        string
 	selection   mirroring.Selection
 	coordinator int32        // the broker that does the work for the whole mirror, or -1
@@ -31,12 +31,12 @@ type mirrorView struct {
 // A topicView is a mirrored topic.
 type topicView struct {
 	*metadata.Topic
-	state   *state.Topic
+	state   *mirrorstate.Topic
 	configs map[string]string // the local ones
-	stored  []state.Partition
+	stored  []mirrorstate.Partition
 
 	overrides []string
-	policy    state.Policy
+	policy    mirrorstate.Policy
 	whyKept   error // if the topic is Gone; see state.WhyKept
 }
 
@@ -49,25 +49,25 @@ type partitionView struct {
 func newView(img *metadata.Image, self int32) *view {
 	v := &view{img: img, mirrors: map[string]*mirrorView{}}
 	oldestPresent := map[string]func() int64{}
-	for _, name := range state.Names(img) {
-		oldestPresent[name] = sync.OnceValue(func() int64 { return state.OldestPresent(img, name) })
-		m := &mirrorView{Mirror: state.MirrorOf(img, name), name: name, coordinator: coordinatorOf(img, name), byName: map[string]*topicView{}}
+	for _, name := range mirrorstate.Names(img) {
+		oldestPresent[name] = sync.OnceValue(func() int64 { return mirrorstate.OldestPresent(img, name) })
+		m := &mirrorView{Mirror: mirrorstate.MirrorOf(img, name), name: name, coordinator: coordinatorOf(img, name), byName: map[string]*topicView{}}
 		m.selection, _ = m.Selection() // the controller has checked it
 		v.mirrors[name] = m
 	}
-	for t, s := range state.Topics(img) {
+	for t, s := range mirrorstate.Topics(img) {
 		m := v.mirrors[s.Mirror]
 		if m == nil {
 			continue
 		}
-		tv := &topicView{Topic: t, state: s, configs: img.TopicConfigs(t.Name), stored: make([]state.Partition, len(t.Partitions))}
-		tv.overrides = state.OverridesOf(img, t)
+		tv := &topicView{Topic: t, state: s, configs: img.TopicConfigs(t.Name), stored: make([]mirrorstate.Partition, len(t.Partitions))}
+		tv.overrides = mirrorstate.OverridesOf(img, t)
 		tv.policy = m.Policy(tv.overrides)
 		if s.Gone > 0 {
-			tv.whyKept = state.WhyKept(img, t, oldestPresent[s.Mirror]())
+			tv.whyKept = mirrorstate.WhyKept(img, t, oldestPresent[s.Mirror]())
 		}
 		for i, p := range t.Partitions {
-			tv.stored[i] = state.PartitionOf(img, t.ID, int32(i))
+			tv.stored[i] = mirrorstate.PartitionOf(img, t.ID, int32(i))
 			if p.Leader == self {
 				m.led = append(m.led, partitionView{tv, int32(i)})
 			}
@@ -110,12 +110,12 @@ func (p partitionView) id() topic.Partition {
 	return topic.Partition{Topic: p.Name, Partition: p.index}
 }
 
-func (p partitionView) own() *state.Partition { return &p.stored[p.index] }
+func (p partitionView) own() *mirrorstate.Partition { return &p.stored[p.index] }
 
 // caughtUp is state.Topic.CaughtUpTime.
 func (p partitionView) caughtUp(end int64) int64 { return p.state.CaughtUpTime(p.own().CaughtUp, end) }
 
 // change returns a change of the partition by its leader, without its content.
-func (p partitionView) change() state.PartitionChange {
-	return state.PartitionChange{TopicID: p.ID, Partition: p.index, LeaderEpoch: p.Partitions[p.index].LeaderEpoch}
+func (p partitionView) change() mirrorstate.PartitionChange {
+	return mirrorstate.PartitionChange{TopicID: p.ID, Partition: p.index, LeaderEpoch: p.Partitions[p.index].LeaderEpoch}
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 )
 
 // IsTiered reports whether a topic keeps records in a remote store.

@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // The number of stray partitions that one startup tolerates is a fifth of all partitions, but at least five. The same
@@ -98,7 +98,7 @@ func (p *partitions) decide(at logdir.FoundPartition) logdir.Decision {
 
 // byMetadata returns the decision for a partition directory, without regard to the operator's permissions.
 func (p *partitions) byMetadata(at logdir.FoundPartition) logdir.Decision {
-	if state.MissedDeletion(p.image, at.TopicID, at.Partition.Topic) {
+	if undeletestate.MissedDeletion(p.image, at.TopicID, at.Partition.Topic) {
 		return logdir.Decision{Action: logdir.Keep} // for an undelete; see logdir.LoadOptions.MissedDeletion
 	}
 	d := p.cautious(at)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/gregor-kafka/gregor/internal/quorum/mode"
+	"github.com/gregor-kafka/gregor/internal/config/mode"
 )
 
 // applied is called by the state machine after each batch.

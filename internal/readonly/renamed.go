@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // renames maps the names that partitions have on the disk to their current ones.
@@ -51,7 +51,7 @@ func (v *View) renamesIn(d *Dir) renames {
 	moves := renames{}
 	for _, r := range d.replicas {
 		t := v.stored.TopicByID(r.topicID)
-		if t == nil || !state.MissedDeletion(v.stored, t.ID, r.id.Topic) {
+		if t == nil || !undeletestate.MissedDeletion(v.stored, t.ID, r.id.Topic) {
 			continue
 		}
 		if to := (topic.Partition{Topic: t.Name, Partition: r.id.Partition}); !taken[to] && v.stored.Partition(to) != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
@@ -18,7 +19,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -34,7 +34,7 @@ func renamedDir(t *testing.T, formerName string) string {
 		records = append(records, &metadata.TopicRecord{Name: name, TopicID: id},
 			&metadata.PartitionRecord{TopicID: id, Replicas: []int32{1}, ISR: []int32{1}, Directories: []uuid.UUID{uuid.Unassigned}, Leader: 1})
 	}
-	records = append(records, state.Record(state.UndeletedKey(id), &state.Undeleted{FormerNames: []string{formerName}}))
+	records = append(records, undeletestate.Record(undeletestate.UndeletedKey(id), &undeletestate.Undeleted{FormerNames: []string{formerName}}))
 	image, _, err := metadata.NewImage("").Apply(records, int64(len(records))-1, 1)
 	must(t, errors.Join(err, os.RemoveAll(filepath.Join(dir, metadataLogName))))
 	must(t, metalog.WriteRestored(vfs.OS, dir, image, 1))

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -58,7 +58,7 @@ func (m *Manager) topicChange(c metadata.TopicChange) topicChange {
 	change := topicChange{TopicChange: c, topic: m.topics.findID(c.New.ID)}
 	if change.isNew = change.topic == nil; change.isNew {
 		change.topic = newTopic(c.New.Name, c.New.ID, m)
-		change.topic.setMirror(state.TopicOf(m.Image(), c.New))
+		change.topic.setMirror(mirrorstate.TopicOf(m.Image(), c.New))
 	}
 	change.topic.setUndeleted(m.Image())
 	for i, p := range c.Partitions() {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/throttle"
@@ -44,7 +44,7 @@ type MirrorOrder struct {
 	Source        *Source
 	Broker, Epoch int32 // the partition's leader at the source, and its leader epoch or NoEpoch
 
-	CaughtUp state.CaughtUp // as stored
+	CaughtUp mirrorstate.CaughtUp // as stored
 }
 
 // A MirrorStatus is what a leader knows about its copy. Times are Unix milliseconds.
@@ -188,14 +188,14 @@ func (c *mirrorCopy) unassign() {
 // applyMirrors updates which of the hosted topics are mirrored. It runs before the partitions change, so a topic is read-only
 // when the leader epoch of a failback begins, and is no longer fetched when that of a promotion does.
 func (m *Manager) applyMirrors(d *metadata.Delta) {
-	for _, changed := range state.ChangedTopics(d) {
+	for _, changed := range mirrorstate.ChangedTopics(d) {
 		if t := m.topics.findID(changed.ID); t != nil {
-			t.setMirror(state.TopicOf(d.After, changed))
+			t.setMirror(mirrorstate.TopicOf(d.After, changed))
 		}
 	}
 }
 
-func (t *Topic) setMirror(s *state.Topic) {
+func (t *Topic) setMirror(s *mirrorstate.Topic) {
 	if s != nil {
 		t.promotion.Store(s.Epoch)
 	}

@@ -5,14 +5,14 @@ import (
 	"math"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
 func TestMirrorKnowsThatOnlyTheSourceCompacts(t *testing.T) {
 	withMirroredLog(t, "last record compacted", "3a 3b", "3a 3 3b", "", func(m *mirroredLog) {
 		m.topic.Configs = map[string]string{"cleanup.policy": "compact"}
-		m.apply(state.Record(state.TopicKey(topicID(1)), m.topic))
+		m.apply(mirrorstate.Record(mirrorstate.TopicKey(topicID(1)), m.topic))
 		m.want(m.fetch(), "[0a 1b 2b]")
 	})
 }

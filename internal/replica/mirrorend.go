@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -196,7 +196,7 @@ func (p *Partition) forgetCopiedProducers(log *commitlog.Log, epoch int32) error
 		return nil
 	}
 	img := p.topic.manager.Image()
-	cluster := state.ClusterOf(img)
+	cluster := mirrorstate.ClusterOf(img)
 	return log.ForgetProducers(promotion, func(id int64) bool { return cluster.MayIssue(id, img.NextProducerID) })
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -67,7 +67,7 @@ func (s *scriptedSource) Close() {}
 type mirroredLog struct {
 	*testManager
 	p       *Partition
-	topic   state.Topic
+	topic   mirrorstate.Topic
 	source  *scriptedSource
 	order   MirrorOrder
 	skipped string
@@ -80,11 +80,11 @@ func withMirroredLog(t *testing.T, name, copied, source, facts string, test func
 		bubble.Test(t, func(t *testing.T) {
 			m := &mirroredLog{testManager: newTestManager(t, func(c *commitlog.Config) { c.Compact = strings.Contains(facts, "compacted") })}
 			defer m.Close()
-			m.topic = state.Topic{
+			m.topic = mirrorstate.Topic{
 				Mirror: "m", State: mirroring.Mirroring, LocalRetention: strings.Contains(facts, "local"), Adopted: strings.Contains(facts, "failback"),
 			}
 			replicas := []int32{testNode}
-			m.apply(&metadata.TopicRecord{Name: "t", TopicID: topicID(1)}, state.Record(state.TopicKey(topicID(1)), m.topic),
+			m.apply(&metadata.TopicRecord{Name: "t", TopicID: topicID(1)}, mirrorstate.Record(mirrorstate.TopicKey(topicID(1)), m.topic),
 				&metadata.PartitionRecord{TopicID: topicID(1), Leader: testNode, Replicas: replicas, ISR: replicas, LeaderEpoch: sourceEpoch + metadata.EpochMargin})
 			m.p = m.partition("t")
 			ours, data := servedFrom(t, copied)
@@ -92,7 +92,7 @@ func withMirroredLog(t *testing.T, name, copied, source, facts string, test func
 			wantError(t, err, nil)
 			m.connect(source)
 			if !m.topic.Adopted && ours.end > 0 {
-				m.order.CaughtUp = state.CaughtUp{Time: time.Now().UnixMilli(), End: ours.end}
+				m.order.CaughtUp = mirrorstate.CaughtUp{Time: time.Now().UnixMilli(), End: ours.end}
 			}
 			if strings.Contains(facts, "late") {
 				time.Sleep(tombstonesKept + time.Millisecond)
@@ -285,7 +285,7 @@ func TestOnlyTheLeaderOfAMirrorTruncatesAtAHole(t *testing.T) {
 			&metadata.PartitionRecord{TopicID: topicID(1), Leader: leader, Replicas: replicas, ISR: replicas, LeaderEpoch: sourceEpoch + metadata.EpochMargin},
 		}
 		if mirrored {
-			records = append(records, state.Record(state.TopicKey(topicID(1)), state.Topic{Mirror: "m", State: mirroring.Mirroring}))
+			records = append(records, mirrorstate.Record(mirrorstate.TopicKey(topicID(1)), mirrorstate.Topic{Mirror: "m", State: mirroring.Mirroring}))
 		}
 		b.apply(records...)
 		if got := b.partition("t").log.Load().Offsets().End; got != wantEnd {
@@ -343,7 +343,7 @@ func TestPromotionEndsCopiedProducers(t *testing.T) {
 			_, err = m.p.Append(set(m.t, "x"), client)
 			wantError(m.t, err, ErrMirrored)
 			m.topic.State, m.topic.Epoch = mirroring.Promoting, m.p.State().LeaderEpoch
-			m.apply(state.Record(state.TopicKey(topicID(1)), m.topic))
+			m.apply(mirrorstate.Record(mirrorstate.TopicKey(topicID(1)), m.topic))
 			for range 2 { // a repetition adds no marker
 				at, markers, err := end()
 				wantError(m.t, err, nil)

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -85,7 +85,7 @@ func (p *Partition) restartAfterSkipped(log *commitlog.Log, end int64) error {
 	img := p.topic.manager.Image()
 	cause := fmt.Sprintf("the source has deleted the offsets %d to %d before they were copied, and they may have had transaction markers "+
 		"for earlier records", log.Offsets().End, end-1)
-	if !state.PolicyOf(img, img.Topic(p.ID().Topic)).FollowsStart {
+	if !mirrorstate.PolicyOf(img, img.Topic(p.ID().Topic)).FollowsStart {
 		return incomplete("%s", cause)
 	}
 	return p.truncate(log, discard.Truncation{Offset: end, Fully: true, Reason: discard.SourceDeleted, Detail: cause})

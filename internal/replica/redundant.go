@@ -10,9 +10,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // The sweeper looks at the data that is set aside every sweepInterval. It repeats a comparison when the partition changes,
@@ -171,7 +171,7 @@ func (m *Manager) expireDeletedCopies(d *metadata.Delta) {
 	if !m.applied && m.o.RemovedTopics != nil {
 		maps.Copy(deleted, m.deletedBeforeStartup(d.After))
 	}
-	for _, t := range state.Gone(d) {
+	for _, t := range undeletestate.Gone(d) {
 		deleted[t.ID] = true
 	}
 	if len(deleted) == 0 {
@@ -188,7 +188,7 @@ func (m *Manager) expireDeletedCopies(d *metadata.Delta) {
 func (m *Manager) deletedBeforeStartup(img *metadata.Image) map[uuid.UUID]bool {
 	absent := map[uuid.UUID]bool{}
 	for _, e := range m.o.Logs.SetAsideEntries() {
-		if followsTopic(e) && !state.Holds(img, e.TopicID) {
+		if followsTopic(e) && !undeletestate.Holds(img, e.TopicID) {
 			absent[e.TopicID] = true
 		}
 	}

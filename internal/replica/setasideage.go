@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 )
 
@@ -63,7 +63,7 @@ func (s *sweeper) hasExpired(ctx context.Context, e *discard.Entry) bool {
 	}
 	if e.Reason == discard.SourceDeleted && !e.Time.IsZero() {
 		img := m.Image()
-		policy := state.PolicyOf(img, img.Topic(e.Topic))
+		policy := mirrorstate.PolicyOf(img, img.Topic(e.Topic))
 		if policy.FollowsStart && policy.Due(e.Time.UnixMilli(), time.Now()) {
 			return m.MayExpire(e.Topic)
 		}

@@ -6,11 +6,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // A Topic holds the partitions of one topic that this broker hosts. A topic that is recreated under the same name gets
@@ -23,8 +23,8 @@ type Topic struct {
 	manager    *Manager
 	partitions atomic.Pointer[[]*Partition] // by number; nil for partitions not hosted here
 
-	mirror    atomic.Pointer[state.Topic] // nil unless the topic belongs to a mirror
-	promotion atomic.Int32                // state.Topic.Epoch, which is kept here when the mirror is deleted
+	mirror    atomic.Pointer[mirrorstate.Topic] // nil unless the topic belongs to a mirror
+	promotion atomic.Int32                      // state.Topic.Epoch, which is kept here when the mirror is deleted
 
 	undeleted atomic.Pointer[undeletestate.Undeleted] // nil unless the leaders may have to write missed markers
 

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // deleteOrKeep disposes of the logs of the partitions whose topics a delta deletes. It must run before the delta's new
@@ -17,14 +17,14 @@ func (m *Manager) deleteOrKeep(d *metadata.Delta, gone []*Partition) error {
 	if m.o.KeepDeleted == nil {
 		return m.deleteLogs(gone)
 	}
-	err := m.deleteLogs(slices.DeleteFunc(gone, func(p *Partition) bool { return state.Keeps(d.After, p.TopicID()) }))
+	err := m.deleteLogs(slices.DeleteFunc(gone, func(p *Partition) bool { return undeletestate.Keeps(d.After, p.TopicID()) }))
 	m.o.KeepDeleted(d)
 	return err
 }
 
 // setUndeleted records the transactions that the leaders of an undeleted topic must end.
 func (t *Topic) setUndeleted(img *metadata.Image) {
-	u := state.UndeletedOf(img, t.ID)
+	u := undeletestate.UndeletedOf(img, t.ID)
 	if u != nil && u.Outcomes.Len() == 0 {
 		u = nil
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
-	mirrorstate "github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
-	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // A jsonCall is a request of gregor's own, which travels as JSON in a tagged field.

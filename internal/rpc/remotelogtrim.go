@@ -4,12 +4,12 @@ import (
 	"context"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 func (l *RemoteLogMetadata) replica(topicID uuid.UUID, partition int32) (*replica.Partition, error) {
@@ -68,4 +68,6 @@ func (l *RemoteLogMetadata) RollTrimmed(partition int32) error {
 }
 
 // TopicExists implements catalog.LocalLog.
-func (l *RemoteLogMetadata) TopicExists(id uuid.UUID) bool { return state.Holds(l.Metadata(), id) }
+func (l *RemoteLogMetadata) TopicExists(id uuid.UUID) bool {
+	return undeletestate.Holds(l.Metadata(), id)
+}

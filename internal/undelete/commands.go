@@ -11,9 +11,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/support/security"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 const (
@@ -52,7 +52,7 @@ func (k *Keeper) Serve(ctx context.Context, by security.Caller, r undeletion.Req
 
 // current returns an applied image that has all changes from before the call.
 func (k *Keeper) current(ctx context.Context) (*metadata.Image, error) {
-	result, err := k.change(ctx, state.Change{Kind: state.Sync})
+	result, err := k.change(ctx, undeletestate.Change{Kind: undeletestate.Sync})
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (k *Keeper) list(ctx context.Context) (*undeletion.Listing, error) {
 			return nil, err
 		}
 	}
-	if _, err := state.Grace(img, nil); err != nil {
+	if _, err := undeletestate.Grace(img, nil); err != nil {
 		l.Disabled = err.Error()
 	}
 	for _, t := range k.listOf(img).topics {
@@ -83,12 +83,12 @@ func (k *Keeper) list(ctx context.Context) (*undeletion.Listing, error) {
 }
 
 // find returns the topic of a request. It compares the name too, because the request is authorized for that.
-func (k *Keeper) find(ctx context.Context, r *undeletion.Request) (*metadata.Image, *state.Topic, error) {
+func (k *Keeper) find(ctx context.Context, r *undeletion.Request) (*metadata.Image, *undeletestate.Topic, error) {
 	img, err := k.current(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	t := state.TopicOf(img, r.ID)
+	t := undeletestate.TopicOf(img, r.ID)
 	if t == nil || t.Name != r.Topic {
 		return nil, nil, errNotListed
 	}
@@ -99,13 +99,13 @@ func (k *Keeper) find(ctx context.Context, r *undeletion.Request) (*metadata.Ima
 func (k *Keeper) purge(ctx context.Context, by security.Caller, r *undeletion.Request) error {
 	_, t, err := k.find(ctx, r)
 	if err == nil {
-		_, err = k.commit(ctx, state.Change{Kind: state.Purge, ID: t.ID, Deletion: t.Deletion})
+		_, err = k.commit(ctx, undeletestate.Change{Kind: undeletestate.Purge, ID: t.ID, Deletion: t.Deletion})
 	}
 	switch {
-	case errors.Is(err, rpc.ErrNoUndelete) && !state.IsDeleted(k.applied.Load(), r.ID): // such a controller keeps nothing
+	case errors.Is(err, rpc.ErrNoUndelete) && !undeletestate.IsDeleted(k.applied.Load(), r.ID): // such a controller keeps nothing
 	case err != nil && err != errNotListed:
 		return err
-	case state.Holds(k.applied.Load(), r.ID):
+	case undeletestate.Holds(k.applied.Load(), r.ID):
 		return errors.New("the topic with this ID is not deleted, or has another name")
 	case t != nil:
 		k.o.Logger.Info("purged a deleted topic", "topic", t.Name, "id", t.ID, "by", by.Principal, "host", by.Addr)
@@ -114,7 +114,7 @@ func (k *Keeper) purge(ctx context.Context, by security.Caller, r *undeletion.Re
 }
 
 // commit sends a change to the controller, and waits until this broker has applied it.
-func (k *Keeper) commit(ctx context.Context, c state.Change) (state.Result, error) {
+func (k *Keeper) commit(ctx context.Context, c undeletestate.Change) (undeletestate.Result, error) {
 	result, err := k.change(ctx, c)
 	if err == nil {
 		_, err = k.awaitApplied(ctx, result.Offset)
@@ -132,8 +132,8 @@ func (k *Keeper) undelete(ctx context.Context, by security.Caller, r *undeletion
 	}
 	surveys := k.survey(ctx, img, t)
 	warnings := k.checkRemote(t, surveys)
-	result, err := k.commit(ctx, state.Change{
-		Kind: state.Undelete, ID: t.ID, Deletion: t.Deletion, Name: r.As, Surveys: surveys, ValidateOnly: r.ValidateOnly,
+	result, err := k.commit(ctx, undeletestate.Change{
+		Kind: undeletestate.Undelete, ID: t.ID, Deletion: t.Deletion, Name: r.As, Surveys: surveys, ValidateOnly: r.ValidateOnly,
 	})
 	if err != nil {
 		return nil, err
@@ -152,7 +152,7 @@ func (k *Keeper) undelete(ctx context.Context, by security.Caller, r *undeletion
 }
 
 // survey collects the logs of a deleted topic from the active brokers that respond.
-func (k *Keeper) survey(ctx context.Context, img *metadata.Image, t *state.Topic) (list []state.Survey) {
+func (k *Keeper) survey(ctx context.Context, img *metadata.Image, t *undeletestate.Topic) (list []undeletestate.Survey) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	request := undeletion.Request{Action: undeletion.Survey, Topic: t.Name, ID: t.ID, Deletion: t.Deletion}
@@ -170,7 +170,7 @@ func (k *Keeper) survey(ctx context.Context, img *metadata.Image, t *state.Topic
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			list = append(list, state.Survey{Broker: b.ID, BrokerEpoch: b.Epoch, Logs: logs})
+			list = append(list, undeletestate.Survey{Broker: b.ID, BrokerEpoch: b.Epoch, Logs: logs})
 		})
 	}
 	requests.Wait()

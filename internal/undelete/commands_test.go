@@ -10,9 +10,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/support/security"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 func TestCommands(t *testing.T) {
@@ -26,14 +26,14 @@ func TestCommands(t *testing.T) {
 		})
 	}
 	nothing := func(*fixture) {}
-	responds := func(result state.Result, err error) func(*fixture) {
+	responds := func(result undeletestate.Result, err error) func(*fixture) {
 		return func(f *fixture) { f.responds(result, err) }
 	}
 	// does makes the controller change the metadata when it receives the command.
-	does := func(change func(*fixture), result state.Result) func(*fixture) {
+	does := func(change func(*fixture), result undeletestate.Result) func(*fixture) {
 		return func(f *fixture) {
-			f.respond = func(c state.Change) (state.Result, error) {
-				if c.Kind != state.Sync {
+			f.respond = func(c undeletestate.Change) (undeletestate.Result, error) {
+				if c.Kind != undeletestate.Sync {
 					change(f)
 				}
 				return result, nil
@@ -41,30 +41,32 @@ func TestCommands(t *testing.T) {
 		}
 	}
 	oldController := func(f *fixture) {
-		f.respond = func(state.Change) (state.Result, error) { return state.Result{}, rpc.ErrNoUndelete }
+		f.respond = func(undeletestate.Change) (undeletestate.Result, error) {
+			return undeletestate.Result{}, rpc.ErrNoUndelete
+		}
 	}
 	purged, undeleted := func(f *fixture) { f.apply(f.unlist("a")...) }, func(f *fixture) { f.undeleteAs("a", "b", 1) }
 	timeout := errors.New("timeout")
 
 	purge := undeletion.Request{Action: undeletion.Purge, Topic: "a", ID: idOf("a")}
-	row("purge", does(purged, state.Result{}), purge, "purge:a", "", ".*purged a deleted topic.*by=User:alice.*")
+	row("purge", does(purged, undeletestate.Result{}), purge, "purge:a", "", ".*purged a deleted topic.*by=User:alice.*")
 	row("purge again", purged, purge, "", "", "")
 	row("purge of an undeleted topic", undeleted, purge, "", ".*is not deleted.*", "")
 	row("purge under another name", nothing, undeletion.Request{Action: undeletion.Purge, Topic: "b", ID: idOf("a")}, "", ".*has another name", "")
-	row("purge times out", responds(state.Result{}, timeout), purge, "purge:a", "timeout; the change may still take effect.*", "")
-	row("purge is rejected", responds(state.Result{Error: "no"}, nil), purge, "purge:a", "no", "")
+	row("purge times out", responds(undeletestate.Result{}, timeout), purge, "purge:a", "timeout; the change may still take effect.*", "")
+	row("purge is rejected", responds(undeletestate.Result{Error: "no"}, nil), purge, "purge:a", "no", "")
 	row("purge with an old controller", oldController, purge, "", regexp.QuoteMeta(rpc.ErrNoUndelete.Error()), "")
 	row("purge of nothing with an old controller", func(f *fixture) { purged(f); oldController(f) }, purge, "", "", "")
 
-	undelete, done := undeletion.Request{Action: undeletion.Undelete, Topic: "a", ID: idOf("a"), As: "a"}, state.Result{Undeleted: new(undeletion.Undeleted)}
+	undelete, done := undeletion.Request{Action: undeletion.Undelete, Topic: "a", ID: idOf("a"), As: "a"}, undeletestate.Result{Undeleted: new(undeletion.Undeleted)}
 	dryRun := undelete
 	dryRun.ValidateOnly = true
 	row("undelete", does(undeleted, done), undelete, "undelete:a", "", ".*undeleted a topic.*by=User:alice.*")
 	row("dry run", responds(done, nil), dryRun, "undelete:a", "", "")
-	row("dry run times out", responds(state.Result{}, timeout), dryRun, "undelete:a", "timeout", "")
+	row("dry run times out", responds(undeletestate.Result{}, timeout), dryRun, "undelete:a", "timeout", "")
 	row("undelete of a purged topic", purged, undelete, "", "it is not among the deleted topics.*", "")
-	row("a purge is faster", does(purged, state.Result{Unlisted: true}), undelete, "undelete:a", "it is not among the deleted topics.*", "")
-	row("another undelete is faster", does(undeleted, state.Result{Unlisted: true}), undelete, "undelete:a", "it has just been undeleted as b", "")
+	row("a purge is faster", does(purged, undeletestate.Result{Unlisted: true}), undelete, "undelete:a", "it is not among the deleted topics.*", "")
+	row("another undelete is faster", does(undeleted, undeletestate.Result{Unlisted: true}), undelete, "undelete:a", "it has just been undeleted as b", "")
 	row("unknown action", nothing, undeletion.Request{Action: "later"}, "", ".*upgrade it", "")
 	row("survey of a later deletion", nothing, undeletion.Request{Action: undeletion.Survey, Deletion: 99}, "", ".*lags behind.*", "")
 }
@@ -77,7 +79,7 @@ func TestSurvey(t *testing.T) {
 			f.peer.Logs = []undeletion.Log{{End: 9}}
 			prepare(f)
 			var got []string
-			for _, s := range f.k.survey(f.Context(), f.img, state.TopicOf(f.img, idOf("a"))) {
+			for _, s := range f.k.survey(f.Context(), f.img, undeletestate.TopicOf(f.img, idOf("a"))) {
 				text := fmt.Sprintf("%d/%d:", s.Broker, s.BrokerEpoch)
 				for _, log := range s.Logs {
 					text += fmt.Sprint(log.End)
@@ -108,7 +110,9 @@ func TestList(t *testing.T) {
 		f.addDeleted("b", "a")
 		f.want(list(), "stale= disabled= a b")
 		f.apply(&metadata.RegisterBrokerRecord{BrokerID: 2})
-		f.respond = func(state.Change) (state.Result, error) { return state.Result{}, errors.New("timeout") }
+		f.respond = func(undeletestate.Change) (undeletestate.Result, error) {
+			return undeletestate.Result{}, errors.New("timeout")
+		}
 		f.want(list(), "stale=timeout disabled=broker 2 a b")
 	})
 }

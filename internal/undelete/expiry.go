@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/periodic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 const (
@@ -43,16 +43,16 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-func (k *Keeper) shorten(ctx context.Context, permit hold.Permit, topics []*state.Topic) error {
+func (k *Keeper) shorten(ctx context.Context, permit hold.Permit, topics []*undeletestate.Topic) error {
 	if permit.Check(hold.Purge) != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	now := k.o.Now().UnixMilli()
-	if slices.ContainsFunc(topics, func(t *state.Topic) bool { return t.Expires <= now }) {
+	if slices.ContainsFunc(topics, func(t *undeletestate.Topic) bool { return t.Expires <= now }) {
 		before := k.applied.Load().Offset
-		result, err := k.change(ctx, state.Change{Kind: state.Expire})
+		result, err := k.change(ctx, undeletestate.Change{Kind: undeletestate.Expire})
 		if err != nil || result.Offset > before { // the next check sees the space that this has freed
 			return err
 		}
@@ -86,7 +86,7 @@ func keptBytes(logs []*logdir.KeptLog, logDir string) map[uuid.UUID]int64 {
 }
 
 // chooseToPurge returns the earliest deleted topics that free the wanted bytes, or all that free any.
-func chooseToPurge(topics []*state.Topic, sizes map[uuid.UUID]int64, wanted int64) (chosen []*state.Topic) {
+func chooseToPurge(topics []*undeletestate.Topic, sizes map[uuid.UUID]int64, wanted int64) (chosen []*undeletestate.Topic) {
 	for _, t := range topics {
 		if wanted > 0 && sizes[t.ID] > 0 {
 			chosen, wanted = append(chosen, t), wanted-sizes[t.ID]
@@ -96,10 +96,10 @@ func chooseToPurge(topics []*state.Topic, sizes map[uuid.UUID]int64, wanted int6
 }
 
 // giveWay purges topics on all brokers, and waits until this one has begun to remove them.
-func (k *Keeper) giveWay(ctx context.Context, topics []*state.Topic, space logdir.Space) error {
+func (k *Keeper) giveWay(ctx context.Context, topics []*undeletestate.Topic, space logdir.Space) error {
 	var offset int64
 	for _, t := range topics {
-		result, err := k.change(ctx, state.Change{Kind: state.Purge, ID: t.ID, Deletion: t.Deletion})
+		result, err := k.change(ctx, undeletestate.Change{Kind: undeletestate.Purge, ID: t.ID, Deletion: t.Deletion})
 		if err != nil {
 			return err
 		}

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 func TestShortfall(t *testing.T) {
@@ -28,7 +28,7 @@ func TestShortfall(t *testing.T) {
 }
 
 func TestChooseToPurge(t *testing.T) {
-	topics := []*state.Topic{{Name: "a", ID: idOf("a")}, {Name: "b", ID: idOf("b")}, {Name: "c", ID: idOf("c")}}
+	topics := []*undeletestate.Topic{{Name: "a", ID: idOf("a")}, {Name: "b", ID: idOf("b")}, {Name: "c", ID: idOf("c")}}
 	for wanted, want := range map[int64]string{0: "", 1: "a", 10: "a", 11: "ac", 99: "ac"} {
 		got := ""
 		for _, chosen := range chooseToPurge(topics, map[uuid.UUID]int64{idOf("a"): 10, idOf("c"): 5}, wanted) {
@@ -58,8 +58,8 @@ func TestShorten(t *testing.T) {
 	row("expired", time.Minute, 0, nothing, "expire", 0)
 	row("short of space", 0, 1, nothing, "purge:b", 1)
 	row("very short of space", 0, 1<<20, nothing, "purge:b purge:a", 2)
-	row("already purged", 0, 1, func(f *fixture) { f.responds(state.Result{Unlisted: true}, nil) }, "purge:b", 0)
-	row("expiry frees space", time.Minute, 1, func(f *fixture) { f.responds(state.Result{Offset: f.img.Offset + 1}, nil) }, "expire", 0)
+	row("already purged", 0, 1, func(f *fixture) { f.responds(undeletestate.Result{Unlisted: true}, nil) }, "purge:b", 0)
+	row("expiry frees space", time.Minute, 1, func(f *fixture) { f.responds(undeletestate.Result{Offset: f.img.Offset + 1}, nil) }, "expire", 0)
 	row("the controller's clock is behind", time.Minute, 1, nothing, "expire purge:b", 1)
 	row("outdated metadata", time.Minute, 1, func(f *fixture) { f.outdated = true }, "", 0)
 }
@@ -100,7 +100,7 @@ func TestRunIsIdleWithoutDeletedTopics(t *testing.T) {
 
 func TestRunRetriesAndWarnsOnce(t *testing.T) {
 	scenario(t, "rejected", func(f *fixture) {
-		f.responds(state.Result{Error: "not now"}, nil)
+		f.responds(undeletestate.Result{Error: "not now"}, nil)
 		ctx, cancel := context.WithTimeout(f.Context(), time.Minute+3*checkInterval-1)
 		defer cancel()
 		var running sync.WaitGroup

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -19,7 +20,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -32,8 +32,8 @@ type fixture struct {
 	disk   *disk
 	logged strings.Builder
 
-	changes  []state.Change
-	respond  func(state.Change) (state.Result, error) // nil accepts each change
+	changes  []undeletestate.Change
+	respond  func(undeletestate.Change) (undeletestate.Result, error) // nil accepts each change
 	peer     undeletion.Response
 	outdated bool
 }
@@ -68,20 +68,20 @@ func scenarioIn(t *testing.T, name string, dirs []string, test func(f *fixture))
 				NodeID: 1, Logs: logs, Controller: f, Peers: f, Now: time.Now, Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
 				LogConfig: func(*metadata.Image, string) commitlog.Config { return commitlog.DefaultConfig() }, Holds: func(problem.Code, string) bool { return f.outdated },
 			})
-			f.apply(&metadata.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 11, Features: state.Announce(time.Minute)})
+			f.apply(&metadata.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 11, Features: undeletestate.Announce(time.Minute)})
 			test(f)
 		})
 	})
 }
 
-func (f *fixture) ChangeDeleted(_ context.Context, c state.Change) (state.Result, error) {
-	if c.Kind != state.Sync {
+func (f *fixture) ChangeDeleted(_ context.Context, c undeletestate.Change) (undeletestate.Result, error) {
+	if c.Kind != undeletestate.Sync {
 		f.changes = append(f.changes, c)
 	}
 	if f.respond != nil {
 		return f.respond(c)
 	}
-	return state.Result{Offset: f.img.Offset}, nil
+	return undeletestate.Result{Offset: f.img.Offset}, nil
 }
 
 func (f *fixture) AskDeleted(context.Context, int32, undeletion.Request) (undeletion.Response, error) {
@@ -89,10 +89,10 @@ func (f *fixture) AskDeleted(context.Context, int32, undeletion.Request) (undele
 }
 
 // responds sets the response to all changes but Sync.
-func (f *fixture) responds(result state.Result, err error) {
-	f.respond = func(c state.Change) (state.Result, error) {
-		if c.Kind == state.Sync {
-			return state.Result{}, nil
+func (f *fixture) responds(result undeletestate.Result, err error) {
+	f.respond = func(c undeletestate.Change) (undeletestate.Result, error) {
+		if c.Kind == undeletestate.Sync {
+			return undeletestate.Result{}, nil
 		}
 		return result, err
 	}
@@ -130,8 +130,8 @@ func (f *fixture) createLog(name string, id uuid.UUID) {
 
 // deleteTopic deletes a topic with a grace period of one minute.
 func (f *fixture) deleteTopic(name string) {
-	t := state.Topic{ID: f.img.Topic(name).ID, Name: name, Partitions: 1, Deletion: f.img.Offset + 1, Expires: time.Now().Add(time.Minute).UnixMilli()}
-	records, _ := state.Store(t, &state.Details{Configs: map[string]string{"of": name}, Partitions: []state.Partition{{LeaderEpoch: 4}, {LeaderEpoch: 2}}})
+	t := undeletestate.Topic{ID: f.img.Topic(name).ID, Name: name, Partitions: 1, Deletion: f.img.Offset + 1, Expires: time.Now().Add(time.Minute).UnixMilli()}
+	records, _ := undeletestate.Store(t, &undeletestate.Details{Configs: map[string]string{"of": name}, Partitions: []undeletestate.Partition{{LeaderEpoch: 4}, {LeaderEpoch: 2}}})
 	f.apply(append(records, &metadata.RemoveTopicRecord{TopicID: t.ID})...)
 }
 
@@ -145,12 +145,12 @@ func (f *fixture) addDeleted(names ...string) {
 }
 
 func (f *fixture) unlist(name string) []metadata.Record {
-	return state.Remove(f.img, state.TopicOf(f.img, idOf(name)))
+	return undeletestate.Remove(f.img, undeletestate.TopicOf(f.img, idOf(name)))
 }
 
 // undeleteAs undeletes a topic under a new name, with its replica on the given broker.
 func (f *fixture) undeleteAs(name, as string, broker int32) {
-	note := state.Record(state.UndeletedKey(idOf(name)), state.Undeleted{FormerNames: []string{name}})
+	note := undeletestate.Record(undeletestate.UndeletedKey(idOf(name)), undeletestate.Undeleted{FormerNames: []string{name}})
 	f.apply(append(slices.Concat(f.unlist(name), topicRecords(as, idOf(name), broker)), note)...)
 }
 

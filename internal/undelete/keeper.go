@@ -11,12 +11,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // Options are the parts of a broker that a Keeper uses.
@@ -25,7 +25,7 @@ type Options struct {
 	Logs       *logdir.Manager
 	LogConfig  func(img *metadata.Image, topicName string) commitlog.Config
 	Controller interface {
-		ChangeDeleted(context.Context, state.Change) (state.Result, error)
+		ChangeDeleted(context.Context, undeletestate.Change) (undeletestate.Result, error)
 	}
 	Peers interface {
 		AskDeleted(ctx context.Context, broker int32, r undeletion.Request) (undeletion.Response, error)
@@ -55,7 +55,7 @@ func NewKeeper(o Options) *Keeper { return &Keeper{o: o, wake: make(chan struct{
 func (k *Keeper) KeepDeleted(d *metadata.Delta) {
 	var deletions []logdir.Deletion
 	for _, t := range d.DeletedTopics {
-		if !state.Keeps(d.After, t.ID) {
+		if !undeletestate.Keeps(d.After, t.ID) {
 			continue
 		}
 		for n, p := range t.Partitions {
@@ -69,7 +69,7 @@ func (k *Keeper) KeepDeleted(d *metadata.Delta) {
 	if len(deletions) > 0 {
 		err = k.o.Logs.KeepDeleted(deletions)
 	}
-	if len(deletions) > 0 || state.Changed(d) || k.applied.Load() == nil {
+	if len(deletions) > 0 || undeletestate.Changed(d) || k.applied.Load() == nil {
 		err = errors.Join(err, k.reconcile(d.After))
 	}
 	if err != nil && !errors.Is(err, logdir.ErrClosed) {
@@ -84,7 +84,7 @@ func (k *Keeper) reconcile(img *metadata.Image) error {
 	configs := map[uuid.UUID]commitlog.Config{}
 	for _, log := range k.o.Logs.KeptLogs() {
 		switch t := img.TopicByID(log.TopicID); {
-		case !state.Keeps(img, log.TopicID):
+		case !undeletestate.Keeps(img, log.TopicID):
 			k.o.Logs.RemoveKept(log)
 		case t == nil:
 		case !k.needsLog(t, log.Partition):
@@ -108,7 +108,7 @@ func (k *Keeper) needsLog(t *metadata.Topic, n int32) bool {
 // Applied tells the Keeper that all components of the broker have applied a delta.
 func (k *Keeper) Applied(d *metadata.Delta) {
 	k.applied.Store(d.After)
-	if state.Changed(d) {
+	if undeletestate.Changed(d) {
 		select {
 		case k.wake <- struct{}{}:
 		default:
@@ -132,7 +132,7 @@ func (k *Keeper) awaitApplied(ctx context.Context, offset int64) (img *metadata.
 }
 
 // change sends a change to the controller, and returns its rejection as an error.
-func (k *Keeper) change(ctx context.Context, c state.Change) (state.Result, error) {
+func (k *Keeper) change(ctx context.Context, c undeletestate.Change) (undeletestate.Result, error) {
 	result, err := k.o.Controller.ChangeDeleted(ctx, c)
 	if err == nil && result.Error != "" {
 		err = errors.New(result.Error)

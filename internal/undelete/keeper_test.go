@@ -7,10 +7,10 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 func TestKeptLogsFollowMetadata(t *testing.T) {
@@ -84,7 +84,7 @@ func TestLoadKeepsLogs(t *testing.T) {
 		f.want(missed("a", f.img), "false")
 		f.want(missed("a", nil, f.img, older), "true 4 a")
 		f.want(missed("b", f.img, older), "true 2147483647 ")
-		f.apply(state.Record(extension.UndeleteTopicKey+idOf("d").String(), state.Topic{Name: "d", Version: 99}))
+		f.apply(undeletestate.Record(extension.UndeleteTopicKey+idOf("d").String(), undeletestate.Topic{Name: "d", Version: 99}))
 		f.want(missed("d", f.img), "true -1 ")
 	})
 }

@@ -6,26 +6,28 @@ import (
 	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // WithDeleted makes the loading of the logs keep those that any of the images keeps. The first call to KeepDeleted then applies the
 // latest image to them. logConfig returns the settings of a topic with the given configs.
 func WithDeleted(o logdir.LoadOptions, logConfig func(configs map[string]string) commitlog.Config, images ...*metadata.Image) logdir.LoadOptions {
-	images = slices.DeleteFunc(images, func(img *metadata.Image) bool { return img == nil || !state.Used(img) })
+	images = slices.DeleteFunc(images, func(img *metadata.Image) bool { return img == nil || !undeletestate.Used(img) })
 	if len(images) == 0 {
 		return o
 	}
 	o.KeepsDeleted = func(id uuid.UUID) bool {
-		return slices.ContainsFunc(images, func(img *metadata.Image) bool { return state.Keeps(img, id) })
+		return slices.ContainsFunc(images, func(img *metadata.Image) bool { return undeletestate.Keeps(img, id) })
 	}
 	var mu sync.Mutex
 	known := map[uuid.UUID]*logdir.MissedDeletion{}
 	o.MissedDeletion = func(at logdir.FoundPartition) *logdir.MissedDeletion {
-		i := slices.IndexFunc(images, func(img *metadata.Image) bool { return state.MissedDeletion(img, at.TopicID, at.Partition.Topic) })
+		i := slices.IndexFunc(images, func(img *metadata.Image) bool {
+			return undeletestate.MissedDeletion(img, at.TopicID, at.Partition.Topic)
+		})
 		if i < 0 {
 			return nil
 		}
@@ -45,7 +47,7 @@ func lastState(img *metadata.Image, id uuid.UUID) (configs map[string]string, ep
 	if live := img.TopicByID(id); live != nil {
 		return img.TopicConfigs(live.Name), math.MaxInt32 // the replica compares the epochs
 	}
-	details, err := state.DetailsOf(img, state.TopicOf(img, id))
+	details, err := undeletestate.DetailsOf(img, undeletestate.TopicOf(img, id))
 	if err != nil {
 		return nil, -1 // so a log that has records is set aside
 	}

@@ -3,12 +3,12 @@ package undelete
 import (
 	"fmt"
 
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 )
 
 // checkRemote returns warnings about the remote records of a deleted topic. Apache Kafka and earlier releases delete them during
 // the grace period, and the local logs do not show that.
-func (k *Keeper) checkRemote(t *state.Topic, surveys []state.Survey) (warnings []string) {
+func (k *Keeper) checkRemote(t *undeletestate.Topic, surveys []undeletestate.Survey) (warnings []string) {
 	if !t.Tiered {
 		return nil
 	}

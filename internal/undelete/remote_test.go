@@ -6,16 +6,16 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 func TestDeletedRemoteSegmentsAreReported(t *testing.T) {
-	surveys := []state.Survey{{Logs: []undeletion.Log{{Start: 5}}}, {Logs: []undeletion.Log{{Start: 0}}}} // the second replica lags
+	surveys := []undeletestate.Survey{{Logs: []undeletion.Log{{Start: 5}}}, {Logs: []undeletion.Log{{Start: 0}}}} // the second replica lags
 	f := func(end int64, err error, want string) {
 		t.Helper()
 		k := NewKeeper(Options{RemoteDeleted: func(string, uuid.UUID, int32) (int64, error) { return end, err }})
-		got := strings.Join(k.checkRemote(&state.Topic{Tiered: true, Partitions: 1}, surveys), "")
+		got := strings.Join(k.checkRemote(&undeletestate.Topic{Tiered: true, Partitions: 1}, surveys), "")
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("with the deleted offsets below %d: got %q, want %q", end, got, want)
 		}

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/planted"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // The transaction of producer 7 has two partitions of the deleted topic a, and one of another topic.
@@ -22,7 +22,7 @@ func TestRecordOutcome(t *testing.T) {
 				prepare(f)
 				f.want(f.k.RecordOutcome(f.Context(), f.img, 7, committed, partitions), want)
 				for _, c := range f.changes {
-					if c.Committed != committed || c.ProducerID != 7 || c.Deletion != state.TopicOf(f.img, c.ID).Deletion {
+					if c.Committed != committed || c.ProducerID != 7 || c.Deletion != undeletestate.TopicOf(f.img, c.ID).Deletion {
 						f.Errorf("wrong outcome: got %+v, want committed=%t", c, committed)
 					}
 				}
@@ -34,12 +34,12 @@ func TestRecordOutcome(t *testing.T) {
 	row("recorded", func(*fixture) {}, once, "<nil>")
 	row("deleted twice", func(f *fixture) { f.apply(topicRecords("a", idOf("c"), 2)...); f.deleteTopic("a") }, once+" end-transaction:c", "<nil>")
 	row("a later transaction", func(f *fixture) {
-		f.apply(state.Record(state.OutcomesKey(idOf("a")), state.Outcomes{Aborted: []int64{7}}))
+		f.apply(undeletestate.Record(undeletestate.OutcomesKey(idOf("a")), undeletestate.Outcomes{Aborted: []int64{7}}))
 	}, "", "<nil>")
 	row("purged", func(f *fixture) { f.apply(slices.Concat(f.unlist("a"), f.unlist("b"))...) }, "", "<nil>")
-	row("just undeleted", func(f *fixture) { f.responds(state.Result{Unlisted: true}, nil) }, once, ".*has just been undeleted.*")
-	row("no controller", func(f *fixture) { f.responds(state.Result{}, errors.New("timeout")) }, once, ".*topic a: timeout")
-	row("controller of an earlier release", func(f *fixture) { f.responds(state.Result{}, rpc.ErrNoUndelete) }, once, "<nil>")
+	row("just undeleted", func(f *fixture) { f.responds(undeletestate.Result{Unlisted: true}, nil) }, once, ".*has just been undeleted.*")
+	row("no controller", func(f *fixture) { f.responds(undeletestate.Result{}, errors.New("timeout")) }, once, ".*topic a: timeout")
+	row("controller of an earlier release", func(f *fixture) { f.responds(undeletestate.Result{}, rpc.ErrNoUndelete) }, once, "<nil>")
 }
 
 func TestPlanted(t *testing.T) {

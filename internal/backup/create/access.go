@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 func (r *run) addGap(what string, reason error) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/topic"

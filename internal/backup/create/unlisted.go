@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 var (

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // Decide returns what to do with a partition's directory during loading. If its topic ID has changed since the
@@ -44,7 +44,7 @@ func (k *Checker) DeleteOutdatedLogs(logs *logdir.Manager, img *metadata.Image) 
 	var errs []error
 	for p, log := range logs.Logs() {
 		switch {
-		case state.MissedDeletion(img, log.TopicID(), p.Topic):
+		case undeletestate.MissedDeletion(img, log.TopicID(), p.Topic):
 			kept = append(kept, logdir.Deletion{Partition: p, ClosedIn: -1})
 		case !Belongs(checked, node, p):
 		case img.TopicByID(checked.Topic(p.Topic).ID) == nil:

@@ -6,11 +6,11 @@ import (
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	mirrorstate "github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
-	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // StoredState finds the entries of gregor's own state in the metadata that this node cannot decode. Only Apply must not be called
@@ -29,7 +29,7 @@ func (s *StoredState) Apply(d *metadata.Delta) {
 		before = nil
 	}
 	var keys []string
-	for _, t := range slices.Concat(mirrorstate.Tables(), undeletestate.Tables(), []metadata.AnyTable{progress.Table, lineage.Table}) {
+	for _, t := range slices.Concat(mirrorstate.Tables(), undeletestate.Tables(), []metadata.AnyTable{registrystate.Table, lineage.Table}) {
 		keys = append(keys, t.Unreadable(before, d.After)...)
 	}
 	if len(keys) == 0 {

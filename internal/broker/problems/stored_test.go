@@ -5,7 +5,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 )
 
 func TestUnreadableStateIsAProblem(t *testing.T) {
@@ -25,7 +25,7 @@ func TestUnreadableStateIsAProblem(t *testing.T) {
 	}
 	for key, broker := range map[string]string{
 		extension.MirrorTopicKey + "x": extension.MirrorBroker, extension.UndeleteTopicKey + "x": extension.UndeleteBroker,
-		extension.HistoryIDKey: extension.HistoryIDBroker, extension.RegistryProgressKey: progress.Table.Resource.Name,
+		extension.HistoryIDKey: extension.HistoryIDBroker, extension.RegistryProgressKey: registrystate.Table.Resource.Name,
 	} {
 		f(broker, key, `{"field of a later release":1}`, 0)
 		f(broker, key, `[1]`, 1)

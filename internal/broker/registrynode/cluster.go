@@ -14,9 +14,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -57,9 +57,9 @@ func (c *cluster) Topic() (host.Topic, <-chan struct{}) {
 }
 
 func describe(img *metadata.Image, c *config.Broker) host.Topic {
-	t := host.Topic{Leader: metadata.NoLeader, Enabled: progress.Enabled(img), Owned: progress.Exists(img), Progress: progress.Of(img)}
-	t.Mirror, t.Failover = state.SchemasMirror(img), state.ClusterOf(img).SchemasFailover
-	t.Replaced = state.SchemasReplaced(img)
+	t := host.Topic{Leader: metadata.NoLeader, Enabled: registrystate.Enabled(img), Owned: registrystate.Exists(img), Progress: registrystate.Of(img)}
+	t.Mirror, t.Failover = mirrorstate.SchemasMirror(img), mirrorstate.ClusterOf(img).SchemasFailover
+	t.Replaced = mirrorstate.SchemasReplaced(img)
 	found := img.Topic(topic.Schemas)
 	if found == nil {
 		return t

@@ -21,9 +21,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
@@ -137,19 +137,19 @@ func (n *Node) Features() []metadata.BrokerFeature {
 	if n == nil {
 		return nil
 	}
-	return []metadata.BrokerFeature{progress.Announce(n.listener != nil)}
+	return []metadata.BrokerFeature{registrystate.Announce(n.listener != nil)}
 }
 
 // Apply starts the registry once any broker has a listener, because this one may become the leader of its topic.
 func (n *Node) Apply(d *metadata.Delta) {
-	if n != nil && len(d.Brokers) > 0 && progress.Enabled(d.After) {
+	if n != nil && len(d.Brokers) > 0 && registrystate.Enabled(d.After) {
 		n.registry.Start()
 	}
 }
 
 // Serve begins to answer requests on the listener. guard wraps the handler.
 func (n *Node) Serve(entrance channels.Entrance, guard func(http.Handler) http.Handler) {
-	if n != nil && progress.Enabled(n.o.Quorum.Image()) {
+	if n != nil && registrystate.Enabled(n.o.Quorum.Image()) {
 		n.registry.Start()
 	}
 	if n == nil || n.listener == nil {
@@ -216,7 +216,7 @@ func (n *Node) Status() host.Status {
 
 // Snapshot implements backup.SchemaSource.
 func (n *Node) Snapshot(unchanged int64) (schemas backup.Schemas, offset int64, _ error) {
-	if n == nil || !progress.Exists(n.o.Quorum.Image()) {
+	if n == nil || !registrystate.Exists(n.o.Quorum.Image()) {
 		return nil, -1, nil
 	}
 	n.registry.Start()

@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
@@ -23,7 +23,7 @@ func (n *Node) AppendValidated(ctx context.Context, p *replica.Partition, set []
 // prevents that only for brokers that have registered before validation was turned on.
 func unvalidatedReplicas(img *metadata.Image) (list []problem.Problem) {
 	for _, b := range img.Brokers() {
-		if progress.HasRegistry(b) {
+		if registrystate.HasRegistry(b) {
 			continue
 		}
 		var names []string

@@ -12,11 +12,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quota"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -63,7 +63,7 @@ func (s *Settings) NodeResource() metadata.ConfigResource {
 
 // Load applies the dynamic values of an image.
 func (s *Settings) Load(img *metadata.Image) {
-	next, rejected := s.Now().WithRegistry(progress.Exists(img)).With(img.Configs(ClusterResource), img.Configs(s.NodeResource()))
+	next, rejected := s.Now().WithRegistry(registrystate.Exists(img)).With(img.Configs(ClusterResource), img.Configs(s.NodeResource()))
 	for _, err := range rejected {
 		s.logger.Warn("ignoring an invalid dynamic config", "err", err)
 	}
@@ -82,7 +82,7 @@ func (s *Settings) Concerns(r metadata.ConfigResource) bool {
 
 // ChangedBy reports whether Load must be called after a delta.
 func (s *Settings) ChangedBy(d *metadata.Delta) bool {
-	return slices.ContainsFunc(d.Configs, s.Concerns) || len(d.Configs) > 0 && progress.Exists(d.After) != (s.Now().InternalTopic(topic.Schemas) != nil)
+	return slices.ContainsFunc(d.Configs, s.Concerns) || len(d.Configs) > 0 && registrystate.Exists(d.After) != (s.Now().InternalTopic(topic.Schemas) != nil)
 }
 
 // LogConfig returns the effective log configuration of a topic.
@@ -90,7 +90,7 @@ func (s *Settings) ChangedBy(d *metadata.Delta) bool {
 // source is down. During a drill nothing expires, and no new record supersedes one of the copy.
 func (s *Settings) LogConfig(img *metadata.Image, topicName string) commitlog.Config {
 	c := s.configured(img, topicName)
-	mirrored := state.TopicOf(img, img.Topic(topicName))
+	mirrored := mirrorstate.TopicOf(img, img.Topic(topicName))
 	if mirrored.ReadOnly() && !mirrored.LocalRetention {
 		c.RetentionMs, c.RetentionBytes = -1, -1
 	}

@@ -9,12 +9,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -53,7 +53,7 @@ func (ts *Tier) StartManager(context.Context, *config.Broker) error {
 // replicas of deleted topics must still exist.
 func (ts *Tier) Apply(d *metadata.Delta) {
 	m := ts.Manager
-	for _, t := range state.Gone(d) {
+	for _, t := range undeletestate.Gone(d) {
 		m.TopicDeleted(t)
 	}
 	for _, r := range d.Configs {

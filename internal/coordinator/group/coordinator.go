@@ -13,12 +13,12 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // Options configure a Coordinator.
@@ -116,7 +116,7 @@ func (c *Coordinator) Apply(d *metadata.Delta) {
 	}
 	deleted, kept := map[string]uuid.UUID{}, map[string]uuid.UUID{}
 	for _, t := range d.DeletedTopics {
-		if state.Keeps(d.After, t.ID) {
+		if undeletestate.Keeps(d.After, t.ID) {
 			kept[t.Name] = t.ID
 		} else {
 			deleted[t.Name] = t.ID
@@ -125,7 +125,7 @@ func (c *Coordinator) Apply(d *metadata.Delta) {
 	if len(deleted) > 0 {
 		c.runOnAllShards(func(s *Shard, step *coordinator.Step) { s.DropTopics(step, deleted) })
 	}
-	if released := state.Released(d); len(released) > 0 {
+	if released := undeletestate.Released(d); len(released) > 0 {
 		c.runOnAllShards(func(s *Shard, step *coordinator.Step) { s.dropReleased(step, released) })
 	}
 	if names := namesToMove(d); len(names) > 0 {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // Offsets are stored by topic name, and a coordinator misses the deletion of a topic if it does not lead the shard at that moment.
@@ -54,10 +54,10 @@ func (s *Shard) DropTopics(step *coordinator.Step, topics map[string]uuid.UUID) 
 // run exclusively.
 func (s *Shard) dropStale(step *coordinator.Step) {
 	img := s.o.Metadata()
-	s.forgetShareTopics(step, func(_ string, id uuid.UUID) bool { return img.Offset >= 0 && !state.Holds(img, id) })
+	s.forgetShareTopics(step, func(_ string, id uuid.UUID) bool { return img.Offset >= 0 && !undeletestate.Holds(img, id) })
 	s.dropOffsets(step, maps.Keys(s.byTopic), func(name string) filter {
 		valid := ofTopic(img, name, uuid.Zero)
-		return func(o *offset) bool { return valid(o) || state.Keeps(img, o.topicID) }
+		return func(o *offset) bool { return valid(o) || undeletestate.Keeps(img, o.topicID) }
 	})
 	s.timers.Set(timerKey{kind: timerStale}, step.Now.Add(max(s.cfg.ExpiryInterval, staleGrace)))
 }

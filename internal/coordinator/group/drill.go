@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 )
 
 // RestoreOffsets replaces a group's offsets of a topic with those from before the drill that is ending. It does nothing at any
 // other time, and fails while a client uses them.
-func (c *Coordinator) RestoreOffsets(ctx context.Context, saved *state.SavedOffsets) error {
+func (c *Coordinator) RestoreOffsets(ctx context.Context, saved *mirrorstate.SavedOffsets) error {
 	result, err := callGroup(ctx, c, saved.Group, coordinator.Exclusive, func(s *Shard, step *coordinator.Step, reply func(error)) {
 		g, t := s.groups[saved.Group], mirroredTopics(s.o.Metadata())(saved.Topic)
 		switch {
@@ -26,7 +26,7 @@ func (c *Coordinator) RestoreOffsets(ctx context.Context, saved *state.SavedOffs
 	return cmp.Or(err, result)
 }
 
-func (s *Shard) restoreOffsets(step *coordinator.Step, saved *state.SavedOffsets, nowMs int64, reply func(error)) {
+func (s *Shard) restoreOffsets(step *coordinator.Step, saved *mirrorstate.SavedOffsets, nowMs int64, reply func(error)) {
 	g, id, kept := s.groups[saved.Group], s.o.Metadata().Topic(saved.Topic).ID, map[int32]bool{}
 	var list []topicOffset
 	for _, o := range saved.Offsets {

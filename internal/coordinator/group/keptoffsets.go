@@ -10,10 +10,10 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // Offsets are stored by topic name, and Kafka applies them to any topic of that name. The offsets of a deleted topic therefore
@@ -32,7 +32,7 @@ const (
 )
 
 func parkingName(img *metadata.Image, id uuid.UUID) string {
-	if state.HidesOffsets(img) {
+	if undeletestate.HidesOffsets(img) {
 		return hiddenPrefix + id.String()
 	}
 	return visiblePrefix + id.String()
@@ -50,7 +50,7 @@ func formerName(img *metadata.Image, name string) string {
 		return name
 	}
 	id, _ := uuid.Parse(text) // no topic has an invalid ID
-	if t := state.TopicOf(img, id); t != nil {
+	if t := undeletestate.TopicOf(img, id); t != nil {
 		return t.Name
 	}
 	return name
@@ -59,7 +59,7 @@ func formerName(img *metadata.Image, name string) string {
 // homeOf returns the name under which the offsets of a topic ID belong that are now stored under name.
 func homeOf(img *metadata.Image, name string, id uuid.UUID) string {
 	switch t := img.TopicByID(id); {
-	case t != nil && t.Name == name, !state.Keeps(img, id):
+	case t != nil && t.Name == name, !undeletestate.Keeps(img, id):
 		return name
 	case t != nil:
 		return t.Name
@@ -69,23 +69,23 @@ func homeOf(img *metadata.Image, name string, id uuid.UUID) string {
 
 // namesToMove returns the names under which a delta may leave offsets that must move.
 func namesToMove(d *metadata.Delta) (names []string) {
-	if !state.Used(d.After) {
+	if !undeletestate.Used(d.After) {
 		return nil
 	}
 	for _, t := range d.DeletedTopics {
 		names = append(names, t.Name)
 	}
-	if len(d.Brokers) > 0 && d.Before != nil && state.HidesOffsets(d.Before) != state.HidesOffsets(d.After) {
-		for _, t := range state.Topics(d.After) {
+	if len(d.Brokers) > 0 && d.Before != nil && undeletestate.HidesOffsets(d.Before) != undeletestate.HidesOffsets(d.After) {
+		for _, t := range undeletestate.Topics(d.After) {
 			names = withParkingNames(names, t.ID)
 		}
 	}
 	for _, c := range d.ChangedTopics {
-		if c.Old != nil && !state.Changed(d) { // a snapshot can show an undeleted topic as a changed one
+		if c.Old != nil && !undeletestate.Changed(d) { // a snapshot can show an undeleted topic as a changed one
 			continue
 		}
 		names = append(names, c.New.Name)
-		if u := state.UndeletedOf(d.After, c.New.ID); u != nil {
+		if u := undeletestate.UndeletedOf(d.After, c.New.ID); u != nil {
 			names = withParkingNames(append(names, u.FormerNames...), c.New.ID)
 		}
 	}
@@ -104,7 +104,7 @@ func (s *Shard) awaitMoves() error {
 // moveIfOvertaken calls moveSoon if a topic was deleted while the given offsets were being written.
 func (s *Shard) moveIfOvertaken(list []CommitOffset) {
 	img := s.o.Metadata()
-	if !state.Used(img) {
+	if !undeletestate.Used(img) {
 		return
 	}
 	for i := range list {
@@ -140,7 +140,7 @@ func (s *Shard) checkMovedIn(g *group) error {
 		return nil
 	}
 	img := s.o.Metadata()
-	if !state.Used(img) {
+	if !undeletestate.Used(img) {
 		return nil
 	}
 	for name, list := range s.storedOffsets(g) {
@@ -158,7 +158,7 @@ func (s *Shard) checkMovedIn(g *group) error {
 // checkMovedOut returns an error if a commit would overwrite an offset that must move. It does not wait for a transaction,
 // because the commit may be a part of that.
 func (s *Shard) checkMovedOut(g *group, list []CommitOffset) error {
-	if g == nil || !state.Used(s.o.Metadata()) {
+	if g == nil || !undeletestate.Used(s.o.Metadata()) {
 		return nil
 	}
 	for i := range list {
@@ -189,11 +189,11 @@ type pendingOffset struct {
 // moveAllOffsets is moveOffsets for all names.
 func (s *Shard) moveAllOffsets(step *coordinator.Step) {
 	img := s.o.Metadata()
-	if !state.Used(img) {
+	if !undeletestate.Used(img) {
 		return
 	}
 	deleted := map[string]uuid.UUID{}
-	for _, t := range state.Topics(img) {
+	for _, t := range undeletestate.Topics(img) {
 		if img.Topic(t.Name) == nil {
 			deleted[t.Name] = t.ID
 		}

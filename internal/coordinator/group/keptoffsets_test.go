@@ -8,14 +8,14 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // setDeleted replaces the metadata so that topic t is in its grace period. The shard is not notified.
 func (h *harness) setDeleted(t *testing.T) {
 	h.setTopic(uuid.Zero)
-	records, _ := state.Store(state.Topic{ID: oldID, Name: "t"}, &state.Details{})
+	records, _ := undeletestate.Store(undeletestate.Topic{ID: oldID, Name: "t"}, &undeletestate.Details{})
 	var err error
 	if h.img, _, err = h.img.Apply(records, h.img.Offset+1, 1); err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func TestParkingNameFollowsTheBrokers(t *testing.T) {
 	h.setDeleted(t)
 	h.storeOffset(oldID, 7, -1)
 	h.advance(0)
-	features := state.Announce(time.Hour)
+	features := undeletestate.Announce(time.Hour)
 	for _, c := range []struct {
 		features []metadata.BrokerFeature
 		want     keyType

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 )
 
 // A Shard holds the groups of one partition of __consumer_offsets. It implements coordinator.StateMachine and is not
@@ -68,7 +68,7 @@ func (o *shared) newShard(newID func() string) *Shard {
 func (s *Shard) Loaded(step *coordinator.Step) {
 	s.timers.Set(timerKey{kind: timerExpiry}, step.Now.Add(s.cfg.ExpiryInterval))
 	s.timers.Set(timerKey{kind: timerStale}, step.Now.Add(staleGrace))
-	if state.Used(s.o.Metadata()) {
+	if undeletestate.Used(s.o.Metadata()) {
 		s.timers.Set(timerKey{kind: timerMove}, step.Now)
 	}
 	for _, g := range s.groups {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -32,18 +32,18 @@ const (
 )
 
 // A mirrorLookup returns the state of a topic that is the read-only copy of a mirror, and nil for any other topic.
-type mirrorLookup func(topic string) *state.Topic
+type mirrorLookup func(topic string) *mirrorstate.Topic
 
 // mirroredTopics returns a lookup in img, which decodes the state of each topic only once.
 func mirroredTopics(img *metadata.Image) mirrorLookup {
-	if !state.Used(img) {
-		return func(string) *state.Topic { return nil }
+	if !mirrorstate.Used(img) {
+		return func(string) *mirrorstate.Topic { return nil }
 	}
-	known := map[string]*state.Topic{}
-	return func(name string) *state.Topic {
+	known := map[string]*mirrorstate.Topic{}
+	return func(name string) *mirrorstate.Topic {
 		t, ok := known[name]
 		if !ok {
-			if t = state.TopicOf(img, img.Topic(name)); !t.ReadOnly() {
+			if t = mirrorstate.TopicOf(img, img.Topic(name)); !t.ReadOnly() {
 				t = nil
 			}
 			known[name] = t
@@ -64,7 +64,7 @@ func (g *group) keepCommitOrder(topic string, partition int32, v *offset) {
 }
 
 // localOffsets selects the offsets of a mirrored topic that show a takeover.
-func (s *Shard) localOffsets(topic string, t *state.Topic) filter {
+func (s *Shard) localOffsets(topic string, t *mirrorstate.Topic) filter {
 	valid := ofTopic(s.o.Metadata(), topic, uuid.Zero)
 	return func(o *offset) bool { return o.mark != copied && o.committedMs >= t.Since && valid(o) }
 }
@@ -84,7 +84,7 @@ func (g *group) consumes(topic string) bool {
 }
 
 // isTakenOver reports whether a client has used, or is using, the group's offsets of a mirrored topic.
-func (s *Shard) isTakenOver(g *group, topic string, t *state.Topic) bool {
+func (s *Shard) isTakenOver(g *group, topic string, t *mirrorstate.Topic) bool {
 	local := s.localOffsets(topic, t)
 	return !g.storesOffsets() || slices.ContainsFunc(g.offsets[topic], local) || g.consumes(topic) && !t.Adopted || s.isCommitting(g, topic, local)
 }

@@ -9,11 +9,11 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // Options configure a Coordinator. All fields are required.
@@ -65,7 +65,7 @@ func (c *Coordinator) Close() { c.runtime.Close() }
 
 // Apply deletes the state of the topics whose data a metadata change releases. It does not wait for the writes.
 func (c *Coordinator) Apply(d *metadata.Delta) {
-	gone := state.Gone(d)
+	gone := undeletestate.Gone(d)
 	if len(gone) == 0 {
 		return
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // staleGrace is the time between loading a shard and deleting the state of topics that are missing from the metadata. A
@@ -66,7 +66,7 @@ func (s *shard) Tick(step *coordinator.Step) {
 	}
 }
 
-func (s *shard) isMissing(id uuid.UUID) bool { return !state.Holds(s.c.o.Metadata(), id) }
+func (s *shard) isMissing(id uuid.UUID) bool { return !undeletestate.Holds(s.c.o.Metadata(), id) }
 
 // keysOf returns the sorted keys of the selected topics.
 func (s *shard) keysOf(selected func(topicID uuid.UUID) bool) (keys []Key) {

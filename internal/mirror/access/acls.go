@@ -9,9 +9,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -24,7 +24,7 @@ func (r *round) copyACLs(ctx context.Context) error {
 	}
 	changes := aclChanges(img, r.mirror, wanted)
 	for chunk := range slices.Chunk(changes, changesMax) {
-		if _, err := r.change(ctx, state.Access{ACLs: chunk}); err != nil {
+		if _, err := r.change(ctx, mirrorstate.Access{ACLs: chunk}); err != nil {
 			return err
 		}
 	}
@@ -51,7 +51,7 @@ func (r *round) wantedACLs(ctx context.Context) (wanted []acl.Binding, _ error) 
 	var administrative, lockouts []acl.Binding
 	for _, b := range slices.Compact(listed) {
 		switch locks := locksOut(b, brokers); {
-		case !state.CopyableACL(b):
+		case !mirrorstate.CopyableACL(b):
 			administrative = append(administrative, b)
 		case locks && b.Principal == acl.WildcardPrincipal: // without it, the other ACLs would allow clients too much
 			return nil, fmt.Errorf("the source's ACL %.500s would deny the brokers access to their internal topics; add their principals to super.users", b)
@@ -97,7 +97,7 @@ func locksOut(b acl.Binding, brokers []security.Principal) bool {
 }
 
 // aclChanges returns the changes after which the cluster has the wanted ACLs, and no others that the mirror has added.
-func aclChanges(img *metadata.Image, m *state.Mirror, wanted []acl.Binding) (changes []state.ACLChange) {
+func aclChanges(img *metadata.Image, m *mirrorstate.Mirror, wanted []acl.Binding) (changes []mirrorstate.ACLChange) {
 	local, isWanted := map[acl.Binding]bool{}, make(map[acl.Binding]bool, len(wanted))
 	for _, b := range wanted {
 		isWanted[b] = true
@@ -107,22 +107,22 @@ func aclChanges(img *metadata.Image, m *state.Mirror, wanted []acl.Binding) (cha
 		copied := record.ID == m.ACLID(b)
 		local[b] = local[b] || copied || !m.Failback
 		if !isWanted[b] && copied {
-			changes = append(changes, state.ACLChange{Binding: b, Remove: true})
+			changes = append(changes, mirrorstate.ACLChange{Binding: b, Remove: true})
 		}
 	}
 	for _, b := range wanted {
 		if !local[b] {
-			changes = append(changes, state.ACLChange{Binding: b})
+			changes = append(changes, mirrorstate.ACLChange{Binding: b})
 		}
 	}
-	slices.SortFunc(changes, func(a, b state.ACLChange) int {
+	slices.SortFunc(changes, func(a, b mirrorstate.ACLChange) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), a.Binding.Compare(b.Binding))
 	})
 	return changes
 }
 
 // rank orders changes so that those that restrict access come first.
-func rank(c state.ACLChange) int {
+func rank(c mirrorstate.ACLChange) int {
 	switch deny := c.Permission == acl.Deny; {
 	case deny && !c.Remove:
 		return 0

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
@@ -15,7 +15,7 @@ func TestRestrictionsComeFirst(t *testing.T) {
 	}
 	record := func(mirror string, b acl.Binding) metadata.Record {
 		return &metadata.AccessControlEntryRecord{
-			ID: (&state.Mirror{SourceClusterID: mirror}).ACLID(b), ResourceType: int8(b.Type), ResourceName: b.Name, PatternType: int8(b.Kind),
+			ID: (&mirrorstate.Mirror{SourceClusterID: mirror}).ACLID(b), ResourceType: int8(b.Type), ResourceName: b.Name, PatternType: int8(b.Kind),
 			Principal: string(b.Principal), Host: b.Host, Operation: int8(b.Operation), PermissionType: int8(b.Permission),
 		}
 	}
@@ -25,7 +25,7 @@ func TestRestrictionsComeFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got string
-	for _, c := range aclChanges(img, &state.Mirror{SourceClusterID: "m"}, []acl.Binding{binding(acl.Allow, "b"), binding(acl.Deny, "d")}) {
+	for _, c := range aclChanges(img, &mirrorstate.Mirror{SourceClusterID: "m"}, []acl.Binding{binding(acl.Allow, "b"), binding(acl.Deny, "d")}) {
 		got += fmt.Sprintf("%v %s %v; ", c.Permission, c.Name, c.Remove)
 	}
 	if want := "Deny d false; Allow c true; Allow b false; Deny a true; "; got != want {

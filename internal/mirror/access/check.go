@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
@@ -40,7 +40,7 @@ func (r *round) checkRemoved(wanted []acl.Binding) {
 	for record := range r.Image().ACLs() {
 		b := controller.BindingOf(record)
 		_, found := slices.BinarySearchFunc(wanted, b, acl.Binding.Compare)
-		if !found && state.CopyableACL(b) {
+		if !found && mirrorstate.CopyableACL(b) {
 			extra = append(extra, b)
 		}
 	}

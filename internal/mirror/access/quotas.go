@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/quota"
 )
 
@@ -20,7 +20,7 @@ func (r *round) copyQuotas(ctx context.Context) error {
 	}
 	var rejections []string
 	for chunk := range slices.Chunk(quotaChanges(r.Image(), r.Name, r.mirror.Created, wanted), changesMax) {
-		rejected, err := r.change(ctx, state.Access{Quotas: chunk})
+		rejected, err := r.change(ctx, mirrorstate.Access{Quotas: chunk})
 		if err != nil {
 			return err
 		}
@@ -64,17 +64,17 @@ func (r *round) wantedQuotas(ctx context.Context) ([]metadata.ClientQuota, error
 }
 
 // quotaChanges returns the source's limits of each entity that does not follow them yet.
-func quotaChanges(img *metadata.Image, mirror string, created int64, wanted []metadata.ClientQuota) (changes []state.Quota) {
-	byEntity := map[metadata.QuotaKey]state.Quota{}
-	for _, q := range state.Quotas(img, mirror) {
-		byEntity[metadata.QuotaKeyOf(q.Entity)] = state.Quota{Entity: q.Entity}
+func quotaChanges(img *metadata.Image, mirror string, created int64, wanted []metadata.ClientQuota) (changes []mirrorstate.Quota) {
+	byEntity := map[metadata.QuotaKey]mirrorstate.Quota{}
+	for _, q := range mirrorstate.Quotas(img, mirror) {
+		byEntity[metadata.QuotaKeyOf(q.Entity)] = mirrorstate.Quota{Entity: q.Entity}
 	}
 	for _, q := range wanted {
 		slices.SortFunc(q.Entity, func(a, b metadata.EntityData) int { return cmp.Compare(a.EntityType, b.EntityType) })
-		byEntity[metadata.QuotaKeyOf(q.Entity)] = state.Quota{Entity: q.Entity, Limits: q.Limits}
+		byEntity[metadata.QuotaKeyOf(q.Entity)] = mirrorstate.Quota{Entity: q.Entity, Limits: q.Limits}
 	}
 	for _, key := range slices.Sorted(maps.Keys(byEntity)) {
-		if state.FollowQuota(img, mirror, created, byEntity[key]).Changes {
+		if mirrorstate.FollowQuota(img, mirror, created, byEntity[key]).Changes {
 			changes = append(changes, byEntity[key])
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 // Options configure a Syncer.
@@ -24,7 +24,7 @@ type Options struct {
 	Authorizer *acl.Authorizer // of this broker; nil if it has none
 
 	// Change sends a change to the active controller, and waits until this broker's metadata has it.
-	Change func(context.Context, state.Change) (state.Result, error)
+	Change func(context.Context, mirrorstate.Change) (mirrorstate.Result, error)
 	Logger *slog.Logger // nil disables logging
 }
 
@@ -71,7 +71,7 @@ func (s *Syncer) Sync(ctx context.Context) Status {
 	case <-ctx.Done():
 		return Status{Problems: []string{"the previous copy of ACLs and quotas has not ended: " + ctx.Err().Error()}}
 	}
-	r := round{Options: s.o, mirror: state.MirrorOf(s.o.Image(), s.o.Name)}
+	r := round{Options: s.o, mirror: mirrorstate.MirrorOf(s.o.Image(), s.o.Name)}
 	if m := r.mirror; m != nil && !m.Paused && !m.Closed {
 		if m.ACLs {
 			r.report("ACLs", s.copyACLs(ctx, &r))
@@ -99,7 +99,7 @@ func (s *Syncer) Sync(ctx context.Context) Status {
 // SyncACLs returns nil once ACLs that were read after the call began are applied, or if there are none to copy. Any broker may
 // call it. Concurrent calls share a round, and do not change the Status.
 func (s *Syncer) SyncACLs(ctx context.Context) error {
-	r, begun := round{Options: s.o, mirror: state.MirrorOf(s.o.Image(), s.o.Name)}, s.rounds.Load()
+	r, begun := round{Options: s.o, mirror: mirrorstate.MirrorOf(s.o.Image(), s.o.Name)}, s.rounds.Load()
 	switch m := r.mirror; {
 	case m == nil:
 		return errors.New("this broker's metadata lacks the mirror")
@@ -140,7 +140,7 @@ func hasNothingToCopy(err error) bool {
 type round struct {
 	Options
 	Status
-	mirror *state.Mirror
+	mirror *mirrorstate.Mirror
 }
 
 // checkListing returns an error if a listing is that of another cluster, or may be empty only because the source does not know. It
@@ -182,8 +182,8 @@ func (r *round) notice(format string, args ...any) {
 const changesMax = 1000
 
 // change sends one change, and returns the reasons for its rejected quotas.
-func (r *round) change(ctx context.Context, a state.Access) (rejected map[int]string, _ error) {
-	result, err := r.Change(ctx, state.Change{Mirror: r.Name, Created: r.mirror.Created, Access: &a})
+func (r *round) change(ctx context.Context, a mirrorstate.Access) (rejected map[int]string, _ error) {
+	result, err := r.Change(ctx, mirrorstate.Change{Mirror: r.Name, Created: r.mirror.Created, Access: &a})
 	if err == nil && result.Error != "" {
 		err = errors.New(result.Error)
 	}

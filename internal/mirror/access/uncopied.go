@@ -11,9 +11,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 // An uncopied is what the source's clients rely on, and the mirror does not copy.
@@ -82,7 +82,7 @@ func (u *uncopied) missingIn(img *metadata.Image) (s Status) {
 	case len(missing) > 0:
 		s.Notices = []string{missingUsers(missing)}
 	}
-	missing := slices.DeleteFunc(slices.Clone(u.acls), func(b acl.Binding) bool { return acls[b] || !state.CopyableACL(b) })
+	missing := slices.DeleteFunc(slices.Clone(u.acls), func(b acl.Binding) bool { return acls[b] || !mirrorstate.CopyableACL(b) })
 	if len(missing) > 0 {
 		s.Notices = append(s.Notices, fmt.Sprintf("ACLs that the source has and this cluster lacks: %d, such as %.500s; --acls copies them",
 			len(missing), slices.MinFunc(missing, acl.Binding.Compare)))

@@ -13,8 +13,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 // A change is an offset that may have to be written. A negative one is deleted.
@@ -144,7 +144,7 @@ func (r *round) findOrphanChanges(g *groupState, u *use) {
 		case g.share, r.checked[g.id].agree(r.epochs, u.topic, o.Partition):
 			continue
 		default:
-			if replaced := state.PartitionOf(r.o.Groups.Metadata(), t.ID, o.Partition).Replaced; u.local.Committed[i] < replaced.Time {
+			if replaced := mirrorstate.PartitionOf(r.o.Groups.Metadata(), t.ID, o.Partition).Replaced; u.local.Committed[i] < replaced.Time {
 				c.Offset = min(c.Offset, replaced.Offset) // the log may have grown past it again, with other records
 			}
 		}
@@ -231,7 +231,7 @@ func (r *round) dropReplaced(ctx context.Context, groups []*groupState) {
 // hasOwnID reports whether a topic got its ID on this cluster, because the source had no topic IDs then.
 func (r *round) hasOwnID(name string) bool {
 	img := r.o.Groups.Metadata()
-	t := state.TopicOf(img, img.Topic(name))
+	t := mirrorstate.TopicOf(img, img.Topic(name))
 	return t != nil && t.OwnID
 }
 
@@ -275,7 +275,7 @@ func (r *round) lower(ctx context.Context, groups []*groupState) {
 func (r *round) skipUnknown(g *groupState, p source.GroupPartition) {
 	u := g.use(p.Topic)
 	u.unsettled = true
-	if u.err == nil && !r.replaced[p.Topic] && state.PartitionOf(r.o.Groups.Metadata(), r.topics[p.Topic].ID, p.Partition).Failure == "" {
+	if u.err == nil && !r.replaced[p.Topic] && mirrorstate.PartitionOf(r.o.Groups.Metadata(), r.topics[p.Topic].ID, p.Partition).Failure == "" {
 		u.fail(fmt.Errorf("partition %s-%d has no leader on this cluster, or is not being copied", p.Topic, p.Partition))
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 // configInterval is how often the configs of all groups are read. Those of a new group are read before its offsets are copied.
@@ -45,20 +45,20 @@ func (r *round) copyConfigs(ctx context.Context, listed []source.Group) {
 	r.configs = configStatus{read: r.began, groups: groups}
 	ids := r.configuredGroups(ctx)
 	found := r.o.Source.GroupConfigs(ctx, ids)
-	var changes []state.GroupConfigs
+	var changes []mirrorstate.GroupConfigs
 	for _, id := range ids {
-		switch c := (state.GroupConfigs{Mirror: r.o.Name, Group: id, Configs: found[id].Values}); {
+		switch c := (mirrorstate.GroupConfigs{Mirror: r.o.Name, Group: id, Configs: found[id].Values}); {
 		case found[id].Err != nil:
 			r.reportUnread(c, found[id].Err)
 		case r.rescue && len(c.Configs) == 0:
-		case state.FollowGroupConfigs(r.o.Groups.Metadata(), c).Changes:
+		case mirrorstate.FollowGroupConfigs(r.o.Groups.Metadata(), c).Changes:
 			changes = append(changes, c)
 		default:
 			r.compareConfigs(c, "")
 		}
 	}
 	for chunk := range slices.Chunk(changes, changesMax) {
-		result, err := r.o.Change(ctx, state.Change{Access: &state.Access{GroupConfigs: chunk}})
+		result, err := r.o.Change(ctx, mirrorstate.Change{Access: &mirrorstate.Access{GroupConfigs: chunk}})
 		if err != nil {
 			r.configs.read = 0
 			r.fail(fmt.Errorf("cannot store the configs of groups: %w", err))
@@ -76,7 +76,7 @@ func (r *round) configuredGroups(ctx context.Context) []string {
 	if err != nil {
 		ids = slices.Collect(maps.Keys(r.configs.groups))
 	}
-	for _, c := range state.AllGroupConfigs(r.o.Groups.Metadata(), r.o.Name) {
+	for _, c := range mirrorstate.AllGroupConfigs(r.o.Groups.Metadata(), r.o.Name) {
 		if len(c.Configs) > 0 {
 			ids = append(ids, c.Group)
 		}
@@ -92,8 +92,8 @@ func (r *round) configProblem(id string, changesRecords bool, format string, arg
 	})
 }
 
-func (r *round) reportUnread(c state.GroupConfigs, err error) {
-	_, chosen := state.FollowGroupConfigs(r.o.Groups.Metadata(), state.GroupConfigs{Mirror: c.Mirror, Group: c.Group}).After[isolationKey]
+func (r *round) reportUnread(c mirrorstate.GroupConfigs, err error) {
+	_, chosen := mirrorstate.FollowGroupConfigs(r.o.Groups.Metadata(), mirrorstate.GroupConfigs{Mirror: c.Mirror, Group: c.Group}).After[isolationKey]
 	if !r.configs.groups[c.Group] || chosen {
 		r.configProblem(c.Group, false, "cannot read its group configs: %v", err)
 		return
@@ -105,8 +105,8 @@ func (r *round) reportUnread(c state.GroupConfigs, err error) {
 }
 
 // compareConfigs reports the source's configs that are not in effect here. rejection is the controller's reason, if any.
-func (r *round) compareConfigs(c state.GroupConfigs, rejection string) {
-	u := state.FollowGroupConfigs(r.o.Groups.Metadata(), c)
+func (r *round) compareConfigs(c mirrorstate.GroupConfigs, rejection string) {
+	u := mirrorstate.FollowGroupConfigs(r.o.Groups.Metadata(), c)
 	var overridden, lacking []string
 	for _, key := range slices.Sorted(maps.Keys(c.Configs)) {
 		switch _, follows := u.Copied[key]; {

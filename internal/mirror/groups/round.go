@@ -11,8 +11,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -33,8 +33,8 @@ type round struct {
 	rescue   bool            // the source is a read-only broker, which may lack offsets and configs
 	replaced map[string]bool // the topics that the source has deleted or recreated
 
-	stored     map[useKey]state.Use
-	storedList []state.GroupUse
+	stored     map[useKey]mirrorstate.Use
+	storedList []mirrorstate.GroupUse
 
 	failure  error                    // the first one of the round as a whole
 	problems []mirroring.GroupProblem // of groups that are not in groups
@@ -158,7 +158,7 @@ func (r *round) readLocal(ctx context.Context) {
 	if t := img.Topic(topic.ConsumerOffsets); t != nil {
 		r.shardCount = int32(len(t.Partitions))
 	}
-	r.stored, r.storedList = map[useKey]state.Use{}, state.GroupUses(img, r.o.Name)
+	r.stored, r.storedList = map[useKey]mirrorstate.Use{}, mirrorstate.GroupUses(img, r.o.Name)
 	for _, u := range r.storedList {
 		r.stored[useKey{u.Group, u.Topic}] = u.Use
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -40,7 +40,7 @@ type Options struct {
 	// CheckCluster returns an error if metadata is not that of the mirror's source.
 	CheckCluster func(*source.Metadata) error
 	// Change changes the mirror, and waits until this broker's metadata has the change.
-	Change func(context.Context, state.Change) (state.Result, error)
+	Change func(context.Context, mirrorstate.Change) (mirrorstate.Result, error)
 	// Delay returns how long copied offsets are kept after the source has deleted them. They are kept forever unless follows, or
 	// if Delay is nil.
 	Delay func() (d time.Duration, follows bool)

@@ -9,15 +9,15 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 type useKey struct{ group, topic string }
 
 // An observation is a state.Use with what is not stored.
 type observation struct {
-	state.Use
+	mirrorstate.Use
 	active bool // see group.TopicCopy
 }
 
@@ -62,7 +62,7 @@ func (r *round) usesOf(g *groupState) (list []*use) {
 	}
 	for _, u := range list { // a share group has no commit times, so only its first observation shows an adoption
 		if t := r.topics[u.topic]; g.share && g.listed && t.Adopted && newest < t.Since {
-			u.last.Use = state.Use{Since: t.Since, Outdated: true}
+			u.last.Use = mirrorstate.Use{Since: t.Since, Outdated: true}
 		}
 	}
 	return list
@@ -96,7 +96,7 @@ func (u *use) decide(since int64, share bool) {
 		u.now = last
 		return
 	}
-	u.now = observation{state.Use{Since: since, Source: last.Source, Partitions: last.Partitions, Local: u.local.Version}, u.local.Active}
+	u.now = observation{mirrorstate.Use{Since: since, Source: last.Source, Partitions: last.Partitions, Local: u.local.Version}, u.local.Active}
 	if len(u.source) > 0 {
 		u.now.Source, u.now.Partitions = 0, len(u.source)
 		for _, o := range u.source {
@@ -174,18 +174,18 @@ func (u *use) trackMissing(orphans []int, now int64) {
 
 // durable returns what the metadata log must have instead of stored, so that another coordinator decides in the same way. It
 // stays the same while the group is in use on either cluster.
-func (u *use) durable(stored state.Use, adopted bool) state.Use {
+func (u *use) durable(stored mirrorstate.Use, adopted bool) mirrorstate.Use {
 	now := u.now.Use
 	switch {
 	case u.unsettled || !u.read:
 		if now.Outdated {
-			return state.Use{Since: now.Since, Outdated: true}
+			return mirrorstate.Use{Since: now.Since, Outdated: true}
 		}
 		return stored
 	case u.follows:
 		now.Source, now.Partitions = 0, 0
 		if now.MissingSince == 0 && !(now.Follows && (adopted || u.local.TakenOver)) {
-			return state.Use{}
+			return mirrorstate.Use{}
 		}
 	case u.local.Active || u.last.Local != now.Local:
 		if stored.Since == now.Since && !stored.Follows && stored.Overtaken == now.Overtaken && stored.MissingSince == 0 {
@@ -198,7 +198,7 @@ func (u *use) durable(stored state.Use, adopted bool) state.Use {
 // remember keeps the observations for the next round, and stores those that another coordinator would need.
 func (r *round) remember(ctx context.Context, groups []*groupState) {
 	r.seen = make(map[useKey]observation, len(r.seen))
-	var changes []state.GroupUse
+	var changes []mirrorstate.GroupUse
 	for _, g := range groups {
 		for _, u := range g.uses {
 			if u.unsettled {
@@ -207,17 +207,17 @@ func (r *round) remember(ctx context.Context, groups []*groupState) {
 			key := useKey{g.id, u.topic}
 			r.seen[key] = u.now
 			if next := u.durable(r.stored[key], r.topics[u.topic].Adopted); next != r.stored[key] {
-				changes = append(changes, state.GroupUse{Group: g.id, Topic: u.topic, Use: next})
+				changes = append(changes, mirrorstate.GroupUse{Group: g.id, Topic: u.topic, Use: next})
 			}
 		}
 	}
 	for _, u := range r.storedList {
 		if _, needed := r.seen[useKey{u.Group, u.Topic}]; !needed && r.serves(u.Group) {
-			changes = append(changes, state.GroupUse{Group: u.Group, Topic: u.Topic})
+			changes = append(changes, mirrorstate.GroupUse{Group: u.Group, Topic: u.Topic})
 		}
 	}
 	for chunk := range slices.Chunk(changes, changesMax) {
-		if _, err := r.o.Change(ctx, state.Change{Access: &state.Access{GroupUses: chunk}}); err != nil {
+		if _, err := r.o.Change(ctx, mirrorstate.Change{Access: &mirrorstate.Access{GroupUses: chunk}}); err != nil {
 			r.fail(err)
 			return
 		}

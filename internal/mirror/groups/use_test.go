@@ -7,8 +7,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/mirror/source"
-	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 // The group has committed the offset 10 here in two partitions, and the source had 5 in both at the last observation.
@@ -48,7 +48,7 @@ func TestMissingOffsetsAreDeletedAfterDelay(t *testing.T) {
 		g := &groupState{id: "g", asked: true}
 		g.local.Topics = map[string]group.TopicCopy{"t": {Offsets: []group.PartitionOffset{{Offset: 7}}, Committed: []int64{1}}}
 		r.listChanges(t.Context(), g)
-		r.stored = map[useKey]state.Use{{"g", "t"}: g.uses[0].durable(state.Use{}, false)} // as after a restart
+		r.stored = map[useKey]mirrorstate.Use{{"g", "t"}: g.uses[0].durable(mirrorstate.Use{}, false)} // as after a restart
 		r.began += 1000
 		adjust(r, g)
 		r.listChanges(t.Context(), g)

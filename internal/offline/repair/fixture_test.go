@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
@@ -23,7 +24,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -208,7 +208,7 @@ func writeMetadata(t *testing.T, fsys vfs.FS, dir, historyID, name string, epoch
 	t.Helper()
 	var more []metadata.Record
 	if len(formerNames) > 0 {
-		more = append(more, state.Record(state.UndeletedKey(ordersID), &state.Undeleted{FormerNames: formerNames}))
+		more = append(more, undeletestate.Record(undeletestate.UndeletedKey(ordersID), &undeletestate.Undeleted{FormerNames: formerNames}))
 	}
 	writeMetadataWith(t, fsys, dir, historyID, name, epoch, replicas, more...)
 }

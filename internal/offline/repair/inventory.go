@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/ownership"
@@ -17,7 +18,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -185,12 +185,12 @@ func (d *logDir) presentPartitions(fsys vfs.FS) (present map[topic.Partition]boo
 				present[name] = true
 			}
 		}
-		if !state.Used(d.image) {
+		if !undeletestate.Used(d.image) {
 			continue
 		}
 		for id, list := range other.holdings(fsys) { // the broker has not yet followed an undelete under another name
 			for _, h := range list {
-				if t := d.image.TopicByID(id); t != nil && state.MissedDeletion(d.image, id, h.Topic) {
+				if t := d.image.TopicByID(id); t != nil && undeletestate.MissedDeletion(d.image, id, h.Topic) {
 					present[topic.Partition{Topic: t.Name, Partition: h.Partition.Partition}] = true
 				}
 			}

@@ -7,12 +7,12 @@ import (
 	"iter"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // A Source has other copies of partitions. It is never changed.
@@ -200,5 +200,5 @@ func hasHadName(image *metadata.Image, id uuid.UUID, name string) bool {
 		return false
 	}
 	t := image.TopicByID(id)
-	return t != nil && t.Name == name || state.MissedDeletion(image, id, name)
+	return t != nil && t.Name == name || undeletestate.MissedDeletion(image, id, name)
 }

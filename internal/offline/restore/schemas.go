@@ -1,7 +1,7 @@
 package restore
 
 import (
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -13,7 +13,7 @@ import (
 // IDs, because the last schemas may not have reached the backup. The topic therefore exists even if it is
 // excluded or its backup is unusable.
 func (p *plan) planSchemas() {
-	if !progress.Exists(p.old.Image) && len(p.old.Schemas) == 0 && !p.survey.hasUnusedSchemas {
+	if !registrystate.Exists(p.old.Image) && len(p.old.Schemas) == 0 && !p.survey.hasUnusedSchemas {
 		return
 	}
 	if p.topics[topic.Schemas] == nil {

@@ -6,13 +6,13 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 )
 
 func TestLossesOfSchemas(t *testing.T) {
 	with := func(w extension.RegistryProgress) *metadata.Image {
 		img := new(metadata.Image)
-		img, _, err := img.Apply(progress.Changes(img, w), 1, 1)
+		img, _, err := img.Apply(registrystate.Changes(img, w), 1, 1)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
@@ -60,7 +60,7 @@ func lostSettings(kept, other *metadata.Image) (list []string) {
 			list = append(list, fmt.Sprintf(format, args...))
 		}
 	}
-	changes := progress.Of(other).Sequence - progress.Of(kept).Sequence
+	changes := registrystate.Of(other).Sequence - registrystate.Of(kept).Sequence
 	add(changes > 0, "at least %s of the schema registry", human.Count(changes, "change"))
 	for r := range other.ACLs() {
 		add(kept.ACL(r.ID) == nil, "an ACL of %s on %q", r.Principal, r.ResourceName)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/quorum/mode"
+	"github.com/gregor-kafka/gregor/internal/config/mode"
 )
 
 func TestMayElect(t *testing.T) {

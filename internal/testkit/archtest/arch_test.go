@@ -16,7 +16,7 @@ var order = [][]string{
 	{"internal/schema/jsontree", "internal/hold"},
 	{"internal/schema/avro", "internal/schema/jsonschema", "internal/schema/protobuf"},
 	{"internal/schema/formats"},
-	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/support/backoff", "internal/extension", "internal/buildinfo", "internal/support/textfile", "internal/quorum/mode", "internal/support/neterr", "internal/support/alarm", "internal/support/winfs", "internal/support/parallel", "internal/support/scratch", "internal/support/metrics", "internal/support/probetopic"},
+	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/support/backoff", "internal/extension", "internal/buildinfo", "internal/support/textfile", "internal/config/mode", "internal/support/neterr", "internal/support/alarm", "internal/support/winfs", "internal/support/parallel", "internal/support/scratch", "internal/support/metrics", "internal/support/probetopic"},
 	{"internal/support/periodic", "internal/support/random", "internal/storage/crc32c", "internal/support/topic", "internal/support/human", "internal/support/properties", "vfs", "internal/support/purgatory", "internal/support/throttle", "internal/support/memlimit", "internal/support/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
 	{"internal/support/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/storage/overlay", "internal/testkit/machine"},
 	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/extension/selfrepair", "internal/extension/mirroring", "internal/extension/undeletion", "internal/visibility"},
@@ -37,8 +37,8 @@ var order = [][]string{
 	{"internal/storage/logdir", "internal/storage/cleaner"},
 	{"internal/envconfig", "internal/backup/archive"},
 	{"internal/metadata"},
-	{"internal/registry/store", "internal/registry/progress", "internal/registry/work"},
-	{"internal/mirror/state", "internal/undelete/state"},
+	{"internal/registry/store", "internal/metadata/registrystate", "internal/registry/work"},
+	{"internal/metadata/mirrorstate", "internal/metadata/undeletestate"},
 	{"internal/registry/host", "internal/registry/model"},
 	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/silentnode", "internal/offline/files", "internal/offline/text"},
@@ -55,7 +55,7 @@ var order = [][]string{
 	{"internal/share", "internal/offline/restore"},
 	{"internal/errcode"},
 	{"internal/rpc"},
-	{"internal/mirror/source", "internal/undelete"},
+	{"internal/source", "internal/undelete"},
 	{"internal/mirror/groups", "internal/mirror/access", "internal/backup/create"},
 	{"internal/mirror"},
 	{"internal/api", "internal/lag"},
@@ -129,11 +129,11 @@ var importers = map[string][]string{
 }
 
 // knowsCodes lists the packages that may use the protocol's error codes.
-var knowsCodes = []string{"internal/errcode", "internal/visibility", "internal/api", "internal/rpc", "internal/mirror/source", "internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster/harness", "conformance", "bench"}
+var knowsCodes = []string{"internal/errcode", "internal/visibility", "internal/api", "internal/rpc", "internal/source", "internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster/harness", "conformance", "bench"}
 
 // speaksKafka lists the packages that may use the protocol's request and response structs.
 var speaksKafka = []string{
-	"internal/peer", "internal/visibility", "internal/rpc", "internal/mirror/source", "internal/backup/create", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
+	"internal/peer", "internal/visibility", "internal/rpc", "internal/source", "internal/backup/create", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
 	"internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster", "internal/testkit/cluster/harness", ".", "gregortest", "cmd", "conformance", "bench",
 }
 

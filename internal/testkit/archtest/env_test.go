@@ -63,7 +63,7 @@ var takesFromProcess = map[string]string{
 	"internal/objectstore/s3.readProfiles":         "AWS's shared files, which minio-go also reads from the process; the configuration takes precedence",
 	"internal/objectstore/s3.runCredentialProcess": "only for an AWS profile that names a program",
 
-	"internal/mirror/source.processCredentials": "AWS's variables, for a mirror of Amazon MSK whose properties have no credentials",
+	"internal/source.processCredentials": "AWS's variables, for a mirror of Amazon MSK whose properties have no credentials",
 
 	"internal/web.dialSocket": client,
 	"internal/web.dialTCP":    client,

@@ -51,7 +51,7 @@ func TestLinkedModules(t *testing.T) {
 
 // Only a program that imports schemaregistry links the registry's service, its rules and its parsers.
 func TestBrokerLinksNoSchemaRegistry(t *testing.T) {
-	shared := []string{"registry/host", "registry/store", "registry/progress", "schema", "schema/jsontree"} // for restores and backups
+	shared := []string{"registry/host", "registry/store", "schema", "schema/jsontree"} // for restores and backups
 	for _, path := range linkedByPublicAPI(t, "{{.ImportPath}}") {
 		name := strings.TrimPrefix(path, module+"/internal/")
 		if (within(name, "registry") || within(name, "schema")) && !slices.Contains(shared, name) {

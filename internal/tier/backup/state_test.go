@@ -6,13 +6,13 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 )
 
 func TestUnencryptedBackupKeepsTheRegistryProgress(t *testing.T) {
 	img, stored := metadata.NewImage("cluster"), extension.RegistryProgress{Sequence: 3, HighestID: 2}
 	unknown := &metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: "plugin.token", Value: new("secret")}
-	img, _, err := img.Apply(append(progress.Changes(img, stored), unknown), 1, 1)
+	img, _, err := img.Apply(append(registrystate.Changes(img, stored), unknown), 1, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestUnencryptedBackupKeepsTheRegistryProgress(t *testing.T) {
 	if img, err = m.Image("cluster"); err != nil {
 		t.Fatal(err)
 	}
-	if got := progress.Of(img); got != stored {
+	if got := registrystate.Of(img); got != stored {
 		t.Errorf("the backup has the progress %+v, want %+v", got, stored)
 	}
 }

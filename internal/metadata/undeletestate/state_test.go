@@ -1,4 +1,4 @@
-package state
+package undeletestate
 
 import (
 	"cmp"

@@ -1,7 +1,7 @@
-// Package state reads and writes what the metadata log says about mirrors. All of it is in the configs of a broker that does not
+// Package mirrorstate reads and writes what the metadata log says about mirrors. All of it is in the configs of a broker that does not
 // exist, so Apache Kafka and earlier releases keep it and no request can change it. Kafka limits a config value to 32 KiB, so
 // each topic and partition has its own key.
-package state
+package mirrorstate
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package state
+package undeletestate
 
 import (
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"

@@ -1,5 +1,5 @@
-// Package progress reads and writes what the metadata log says about the schema registry.
-package progress
+// Package registrystate reads and writes what the metadata log says about the schema registry.
+package registrystate
 
 import (
 	"cmp"

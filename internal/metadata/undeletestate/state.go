@@ -1,9 +1,9 @@
-// Package state reads and writes what the metadata log says about deleted and undeleted topics. All of it is in the configs of a
+// Package undeletestate reads and writes what the metadata log says about deleted and undeleted topics. All of it is in the configs of a
 // broker that does not exist, so Apache Kafka and earlier releases keep it and no request can change it.
 //
 // Only the controller writes this state. Every component that holds data of a topic keeps it while Keeps is true, and
 // deletes it when Gone lists the topic (docs/decisions/0059-undelete.md).
-package state
+package undeletestate
 
 import (
 	"cmp"

@@ -1,11 +1,11 @@
-package state
+package mirrorstate
 
 import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -16,8 +16,8 @@ func IsUnusedSchemas(img *metadata.Image, t *metadata.Topic) bool {
 		return false
 	}
 	// The progress describes the topic only while its leader runs the registry.
-	followed := progress.Enabled(img) && !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return !progress.HasRegistry(b) })
-	return followed && progress.Of(img) == extension.RegistryProgress{Sequence: 1}
+	followed := registrystate.Enabled(img) && !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return !registrystate.HasRegistry(b) })
+	return followed && registrystate.Of(img) == extension.RegistryProgress{Sequence: 1}
 }
 
 // SchemasMirror returns the name of the mirror that copies _schemas, or that would if its source had that topic. The registry

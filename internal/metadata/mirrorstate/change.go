@@ -1,4 +1,4 @@
-package state
+package mirrorstate
 
 import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
