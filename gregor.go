@@ -12,8 +12,8 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/broker/envconfig"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/envconfig"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -23,7 +23,7 @@ import (
 	"github.com/gregor-kafka/gregor/schemaregistry"
 )
 
-// The tests that need several nodes are in internal/clustertest.
+// The tests that need several nodes are in internal/testkit/clustertest.
 
 const (
 	schemasTopic = "_schemas"

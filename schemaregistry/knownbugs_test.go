@@ -8,7 +8,7 @@ import (
 )
 
 // Each case is the trigger of a bug that was reported for another registry. TestLossStopsWrites covers redpanda#4903 and
-// redpanda#31602, and TestSchemaIDsAreUniqueAcrossFailover in internal/clustertest covers karapace#876 and schema-registry#893.
+// redpanda#31602, and TestSchemaIDsAreUniqueAcrossFailover in internal/testkit/clustertest covers karapace#876 and schema-registry#893.
 func TestBugsOfOtherRegistries(t *testing.T) {
 	const register, enum = "POST /subjects/s/versions", `{"type":"enum","name":"E","symbols":["A"]}`
 	for name, test := range map[string]func(*node){

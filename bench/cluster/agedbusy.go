@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/bench/internal/agedlog"
-	"github.com/gregor-kafka/gregor/internal/peer"
+	"github.com/gregor-kafka/gregor/internal/net/peer"
 )
 
 var agedTime = flag.Duration("aged.time", 30*time.Second, "minimum duration of the load of -what agedbusy")

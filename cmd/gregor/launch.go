@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-kafka/gregor/internal/launch/launcher"
+	"github.com/gregor-kafka/gregor/internal/client/launcher"
 )
 
 func launchCommand() *cobra.Command {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-kafka/gregor/internal/broker/envconfig"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/envconfig"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

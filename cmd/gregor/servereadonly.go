@@ -17,7 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/launch"
-	"github.com/gregor-kafka/gregor/internal/readonly"
+	"github.com/gregor-kafka/gregor/internal/launch/readonly"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/vfs"

@@ -120,7 +120,7 @@ func TestSupportBundleHasNoSecretsOrRecords(t *testing.T) {
 	files["standard output"] = output
 	for name, want := range map[string]string{
 		"standard output": ", complete", "manifest.json": `"complete": true`, "cluster/topics.json": `"orders"`, "cluster/groups.json": `"billing"`,
-		"nodes/1/configs.json": store.URL + "/[hidden]", "nodes/1/metrics.txt": "go_goroutines", "nodes/1/goroutines.txt": "internal/wire",
+		"nodes/1/configs.json": store.URL + "/[hidden]", "nodes/1/metrics.txt": "go_goroutines", "nodes/1/goroutines.txt": "internal/net/wire",
 		"nodes/1/heap.pprof": "inuse_space", "nodes/1/cpu.pprof": "nanoseconds", "local/1/health.json": `"running"`, "local/1/heap.pprof": "inuse_space",
 	} {
 		if !strings.Contains(files[name], want) {

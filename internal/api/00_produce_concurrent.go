@@ -1,8 +1,8 @@
 package api
 
 import (
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // The first append to a partition waits for fsync, because it has to write the topic ID and the leader epoch. Such a

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/wire"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 )
 
 // duplicateProduceMax limits the number of partitions in a Produce request that contains duplicates. No known client sends

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // isolatedTimeout limits how long a Produce request waits for replication while this broker is isolated.

@@ -3,7 +3,7 @@ package api
 import (
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/wire"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 )
 
 // In version 15 and later, the ReplicaState tag identifies a follower. Other tags and older versions do not.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 )
 
 func (s *Server) heartbeat(ctx context.Context, _ *Request, req *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {

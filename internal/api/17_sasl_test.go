@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/api/apitest"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // sesame is a SASL mechanism that accepts the password "sesame".

@@ -11,9 +11,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/api/apitest"
 	"github.com/gregor-kafka/gregor/internal/config/mode"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/security"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 const withTokens = "delegation.token.secret.key=key"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
-	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 )
 
 // listTransactions lists the transactions that this broker coordinates and that match all filters.

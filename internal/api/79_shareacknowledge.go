@@ -4,9 +4,9 @@ import (
 	"context"
 	"encoding/binary"
 
+	"github.com/gregor-kafka/gregor/internal/coordinator/share"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/share"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // shareAcknowledge stores a member's acknowledgements, and responds when they are durable (KIP-932).

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 )
 
 // streamsTopologyDescriptionUpdate stores the description of a streams group's processors and stores (KIP-1331). A member

@@ -12,9 +12,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/security/visibility"
 	"github.com/gregor-kafka/gregor/internal/support/probetopic"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
-	"github.com/gregor-kafka/gregor/internal/visibility"
 )
 
 // addHidden adds extension.HiddenTag to a Metadata response if the request has it. The partitions need Describe on the cluster,

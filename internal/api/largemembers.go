@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/support/memlimit"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // largeMemberMin is the size above which a JoinGroup or SyncGroup request counts against the limit of large members.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // leaderOf returns the leader of a partition according to the metadata, or -1 if there is none or its broker is

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/support/memlimit"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // This file estimates the memory that a request needs and reserves it before it is allocated (docs/limits.md).

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/wire"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 )
 
 // fillRandomly gives every field below v a random value, including unknown tagged fields.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/wire"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 )
 
 // This file has the common parts of the handlers that take kmsg's request, but encode the response themselves because it has an

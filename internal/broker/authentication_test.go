@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/api/apitest"
-	"github.com/gregor-kafka/gregor/internal/wire"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 )
 
 func handshake(mechanism string) kmsg.Request {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/gregor-kafka/gregor/internal/broker/sampler"
-	"github.com/gregor-kafka/gregor/internal/lag"
+	"github.com/gregor-kafka/gregor/internal/web/lag"
 )
 
 // startHistory samples the history for the console's charts until shutdown. It must run before clients are served.

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 
+	"github.com/gregor-kafka/gregor/internal/api/silentnode"
 	"github.com/gregor-kafka/gregor/internal/broker/connlimit"
 	"github.com/gregor-kafka/gregor/internal/broker/disks"
 	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/silentnode"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/support/periodic"
 	"github.com/gregor-kafka/gregor/internal/web"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // standing returns how far this node is part of its cluster. It waits for neither a disk nor another node. On a broker

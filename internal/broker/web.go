@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"net/url"
 
+	"github.com/gregor-kafka/gregor/internal/api/inspect"
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/inspect"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/web"
 )

@@ -11,7 +11,7 @@ import (
 )
 
 // Broker 3 sends no reports, like one of Apache Kafka. Partition 0 is on the brokers 1 and 2. The tests of whole clusters are in
-// internal/clustertest.
+// internal/testkit/clustertest.
 func TestRepairTargets(t *testing.T) {
 	id, rules := uuid.UUID{1}, &Rules{Topics: func(*metadata.Image) func(string) TopicRules {
 		return func(string) TopicRules { return TopicRules{MinISR: 1} }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/balance"
+	"github.com/gregor-kafka/gregor/internal/controller/balance"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/human"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor"
-	"github.com/gregor-kafka/gregor/internal/envconfig"
+	"github.com/gregor-kafka/gregor/internal/broker/envconfig"
 	"github.com/gregor-kafka/gregor/internal/support/properties"
 	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )

@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/coordinator/share/deadletter"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/share/deadletter"
+	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 )
 
 // A DeadLetterProducer appends batches to dead letter topics, on this broker or on another one. Produce may be called

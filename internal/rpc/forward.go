@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/support/security"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // A Forwarder forwards client requests to the active controller in Envelope requests (KIP-590).

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/visibility"
+	"github.com/gregor-kafka/gregor/internal/security/visibility"
 )
 
 // HidesTopics reports whether ACLs hide users' topics from the principal, or that cannot be ruled out.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/testkit/memnet"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // A mockSource is a source cluster on a simulated network. Broker N listens on bN:9092.

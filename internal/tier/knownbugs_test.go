@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 )
 
 // KAFKA-15351: after a restart or an election, the log start offset does not become the local start.

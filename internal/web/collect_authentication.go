@@ -3,8 +3,8 @@ package web
 import (
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 var (

@@ -1,7 +1,7 @@
 package web
 
 import (
-	"github.com/gregor-kafka/gregor/internal/share/deadletter"
+	"github.com/gregor-kafka/gregor/internal/coordinator/share/deadletter"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 

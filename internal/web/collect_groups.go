@@ -7,9 +7,9 @@ import (
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
-	"github.com/gregor-kafka/gregor/internal/lag"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/web/lag"
 )
 
 const fromCoordinator = " Reported by the group's coordinator."

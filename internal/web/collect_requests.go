@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 var (

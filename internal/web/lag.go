@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/gregor-kafka/gregor/internal/lag"
+	"github.com/gregor-kafka/gregor/internal/web/lag"
 )
 
 // leaderTimeout is how long a scrape waits for the end offsets from other brokers.

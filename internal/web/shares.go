@@ -3,7 +3,7 @@ package web
 import (
 	"net/http"
 
-	"github.com/gregor-kafka/gregor/internal/share"
+	"github.com/gregor-kafka/gregor/internal/coordinator/share"
 )
 
 // HandleShares registers the route with which `gregor explain GROUP` finds a share group's records in flight:

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
 )
 
 // A State says whether a backup can be restored. It does not depend on the data objects, which only Verify reads.

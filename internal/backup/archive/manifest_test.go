@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
 )
 
 const concurrentReads = 4

@@ -15,7 +15,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/backup/create"
-	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 )
 
 // duringSlowBackup takes a backup that needs about a minute, and calls step with a rising number every five seconds meanwhile.

@@ -14,8 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/quota"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // lookupTimeout limits one round of DNS lookups.

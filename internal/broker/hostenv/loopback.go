@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/support/neterr"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // freePortAttempts limits the search for a port that is free on both loopback addresses.

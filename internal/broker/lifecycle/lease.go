@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/liveness"
+	"github.com/gregor-kafka/gregor/internal/controller/liveness"
 )
 
 // A lease is the time until which the controller cannot have replaced this broker for silence. While the broker holds it, its

@@ -8,8 +8,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/quorum"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // A voter reports that it is new only once it has read its directories. Otherwise the voters could bootstrap a second

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/history"
-	"github.com/gregor-kafka/gregor/internal/lag"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/web/lag"
 )
 
 // Options are the sources of a Sampler.

@@ -8,8 +8,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/objectstore"
-	storeconnect "github.com/gregor-kafka/gregor/internal/objectstore/connect"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
+	storeconnect "github.com/gregor-kafka/gregor/internal/storage/objectstore/connect"
 )
 
 // ConnectReadOnly is Connect for a read-only broker. It does not probe the store, because a probe writes, and the store of

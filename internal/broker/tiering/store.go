@@ -14,8 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/objectstore"
-	storeconnect "github.com/gregor-kafka/gregor/internal/objectstore/connect"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
+	storeconnect "github.com/gregor-kafka/gregor/internal/storage/objectstore/connect"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
-	"github.com/gregor-kafka/gregor/internal/visibility"
+	"github.com/gregor-kafka/gregor/internal/security/visibility"
 )
 
 // A clusterState is a snapshot of the cluster's metadata and of its controller quorum.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/visibility"
+	"github.com/gregor-kafka/gregor/internal/security/visibility"
 )
 
 // A NodeCheck is a question about one node.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/balance"
+	"github.com/gregor-kafka/gregor/internal/controller/balance"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 

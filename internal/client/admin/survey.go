@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor/internal/visibility"
+	"github.com/gregor-kafka/gregor/internal/security/visibility"
 )
 
 // quorumSourcesMax is how many brokers are asked for the quorum. One of them may be cut off from the active controller.

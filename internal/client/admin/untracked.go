@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/security/visibility"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
-	"github.com/gregor-kafka/gregor/internal/visibility"
 )
 
 // UntrackedProducers returns those of the producer IDs that belong to no transactional ID.

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/security/visibility"
 	"github.com/gregor-kafka/gregor/internal/support/human"
-	"github.com/gregor-kafka/gregor/internal/visibility"
 )
 
 const seeAllRemedy = "that needs Describe on topic:* without a Deny, and Describe on the cluster"

@@ -4,10 +4,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/offline/offlinetest"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/testkit/offlinetest"
 )
 
 // A copy of a compacted log has an emptied batch of producer 7 at offset 40, another batch at 42 and an ABORT marker at 44.

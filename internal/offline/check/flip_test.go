@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/offline/files"
-	"github.com/gregor-kafka/gregor/internal/offline/offlinetest"
+	"github.com/gregor-kafka/gregor/internal/testkit/offlinetest"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

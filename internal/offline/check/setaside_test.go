@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/offline/offlinetest"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/testkit/offlinetest"
 )
 
 func TestCheckSetAsideTail(t *testing.T) {

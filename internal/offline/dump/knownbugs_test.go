@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/offline/check"
-	"github.com/gregor-kafka/gregor/internal/offline/offlinetest"
+	"github.com/gregor-kafka/gregor/internal/testkit/offlinetest"
 )
 
 // The directory of a running or crashed broker is read without a lock or a write. Its indexes are not reported as

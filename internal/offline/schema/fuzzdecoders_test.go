@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/offline/files"
-	"github.com/gregor-kafka/gregor/internal/offline/offlinetest"
 	"github.com/gregor-kafka/gregor/internal/offline/text"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/testkit/offlinetest"
 )
 
 // A decoder that succeeds always produces valid JSON.

@@ -3,8 +3,8 @@ package schema
 import (
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/offline/offlinetest"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/testkit/offlinetest"
 )
 
 func TestRemoteLogMetadataIsShownAsByKafka(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
 )
 
 // A sizedError is the cause of a *CorruptError whose download has reached what seemed to be the end of the object.

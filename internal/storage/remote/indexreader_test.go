@@ -7,7 +7,7 @@ import (
 	"sort"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 )
 
 // indexed returns a segment whose indexes have the given number of entries, and those of its offset and time index.

@@ -9,7 +9,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
 )
 
 // StatePrefix follows Options.Prefix in the keys of the objects that hold the backup of a cluster's state. Aiven's plugin

@@ -36,7 +36,7 @@ func loggers() []logger {
 		{"kafka.coordinator.transaction", []string{"coordinator/txn"}},
 		{"kafka.log", []string{"storage"}},
 		{"kafka.log.LogCleaner", []string{"storage/cleaner", "storage/compaction"}},
-		{"kafka.network", []string{"wire"}},
+		{"kafka.network", []string{"net/wire"}},
 		{"kafka.raft", []string{"quorum"}},
 		{"kafka.server", []string{"broker", "api", "rpc", "replica"}},
 	}

@@ -17,14 +17,14 @@ var order = [][]string{
 	{"internal/schema/avro", "internal/schema/jsonschema", "internal/schema/protobuf"},
 	{"internal/schema/formats"},
 	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/support/backoff", "internal/extension", "internal/buildinfo", "internal/support/textfile", "internal/config/mode", "internal/support/neterr", "internal/support/alarm", "internal/support/winfs", "internal/support/parallel", "internal/support/scratch", "internal/support/metrics", "internal/support/probetopic"},
-	{"internal/support/periodic", "internal/support/random", "internal/storage/crc32c", "internal/support/topic", "internal/support/human", "internal/support/properties", "vfs", "internal/support/purgatory", "internal/support/throttle", "internal/support/memlimit", "internal/support/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
-	{"internal/support/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/storage/overlay", "internal/testkit/machine"},
-	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/extension/selfrepair", "internal/extension/mirroring", "internal/extension/undeletion", "internal/visibility"},
+	{"internal/support/periodic", "internal/support/random", "internal/storage/crc32c", "internal/support/topic", "internal/support/human", "internal/support/properties", "vfs", "internal/support/purgatory", "internal/support/throttle", "internal/support/memlimit", "internal/support/loglevel", "internal/testkit/memnet", "internal/net/peer", "internal/testkit/race", "internal/testkit/archtest"},
+	{"internal/support/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/storage/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/storage/overlay", "internal/testkit/machine"},
+	{"internal/security", "internal/controller/balance", "internal/extension/bestlog", "internal/extension/selfrepair", "internal/extension/mirroring", "internal/extension/undeletion", "internal/security/visibility"},
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/smalldisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble", "internal/testkit/registrytest", "internal/testkit/protogen"}, // only tests import them
 	{"internal/testkit/cluster"},
 	{"internal/storage/record", "internal/storage/checkpoint", "internal/config"},
-	{"internal/storage/logmatch", "internal/objectstore/s3", "internal/storage/diskspace"},
-	{"internal/objectstore/connect"},
+	{"internal/storage/logmatch", "internal/storage/objectstore/s3", "internal/storage/diskspace"},
+	{"internal/storage/objectstore/connect"},
 	{"internal/security/tlsconf"},
 	{"internal/security/sasl"},
 	{"internal/security/clientauth"},
@@ -35,30 +35,30 @@ var order = [][]string{
 	{"internal/storage/commitlog"},
 	{"internal/storage/compaction"},
 	{"internal/storage/logdir", "internal/storage/cleaner"},
-	{"internal/envconfig", "internal/backup/archive"},
+	{"internal/broker/envconfig", "internal/backup/archive"},
 	{"internal/metadata"},
 	{"internal/registry/store", "internal/metadata/registrystate", "internal/registry/work"},
 	{"internal/metadata/mirrorstate", "internal/metadata/undeletestate"},
 	{"internal/registry/host", "internal/registry/model"},
 	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
-	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/silentnode", "internal/offline/files", "internal/offline/text"},
-	{"internal/offline/schema", "internal/offline/offlinetest"}, // only tests import offlinetest
-	{"internal/ownership", "internal/quorum/rebuilder", "internal/liveness"},
+	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/api/silentnode", "internal/offline/files", "internal/offline/text"},
+	{"internal/offline/schema", "internal/testkit/offlinetest"}, // only tests import offlinetest
+	{"internal/ownership", "internal/quorum/rebuilder", "internal/controller/liveness"},
 	{"internal/controller"},
 	{"internal/tier"},
 	{"internal/offline/check"},
 	{"internal/offline/dump", "internal/offline/repair"},
 	{"internal/replica"},
-	{"internal/inspect"},
-	{"internal/wire"},
+	{"internal/api/inspect"},
+	{"internal/net/wire"},
 	{"internal/coordinator"},
-	{"internal/share", "internal/offline/restore"},
-	{"internal/errcode"},
+	{"internal/coordinator/share", "internal/offline/restore"},
+	{"internal/rpc/errcode"},
 	{"internal/rpc"},
 	{"internal/source", "internal/undelete"},
 	{"internal/mirror/groups", "internal/mirror/access", "internal/backup/create"},
 	{"internal/mirror"},
-	{"internal/api", "internal/lag"},
+	{"internal/api", "internal/web/lag"},
 	{"internal/web", "internal/registry"},
 
 	// The parts of a node are below package broker, so none of them can reach the others through a Broker.
@@ -82,10 +82,10 @@ var order = [][]string{
 	{"internal/client/search"},
 	{"internal/client/console"},
 	{"internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim"}, // only tests run them
-	{"internal/launch", "internal/readonly"},
+	{"internal/launch", "internal/launch/readonly"},
 	{"internal/client/kafkatools"},
 	{"internal/testkit/cluster/harness"}, // only tests import it
-	{"cmd", "conformance", "bench", "examples", "internal/clustertest", "internal/testkit/tooltest"},
+	{"cmd", "conformance", "bench", "examples", "internal/testkit/clustertest", "internal/testkit/tooltest"},
 }
 
 // sameLayer lists the permitted imports within a layer.
@@ -100,13 +100,13 @@ var onlyImports = map[string][]string{
 
 // neverImports lists imports that the order allows but that are forbidden.
 var neverImports = map[string][]string{
-	"internal/api": {"internal/peer"}, // api serves inbound requests; outbound requests belong in rpc
+	"internal/api": {"internal/net/peer"}, // api serves inbound requests; outbound requests belong in rpc
 }
 
 // storage lists the packages of the storage engine. They may import only each other, the standard library and
 // storageLibraries.
 var storage = []string{
-	"internal/support/backoff", "internal/support/periodic", "internal/support/random", "internal/storage/dirmap", "internal/support/uuid", "internal/objectstore", "internal/storage/crc32c", "internal/support/topic", "internal/support/textfile", "internal/support/properties", "internal/support/throttle", "internal/support/memlimit", "internal/support/metrics", "internal/support/winfs", "vfs", "internal/storage/record", "record", "segment",
+	"internal/support/backoff", "internal/support/periodic", "internal/support/random", "internal/storage/dirmap", "internal/support/uuid", "internal/storage/objectstore", "internal/storage/crc32c", "internal/support/topic", "internal/support/textfile", "internal/support/properties", "internal/support/throttle", "internal/support/memlimit", "internal/support/metrics", "internal/support/winfs", "vfs", "internal/storage/record", "record", "segment",
 	"internal/storage/checkpoint", "internal/config", "internal/storage/segment", "internal/storage/epoch", "internal/storage/producer",
 	"internal/storage/logmatch", "internal/storage/diskqueue", "internal/storage/pagecache", "internal/storage/discard", "internal/storage/txnindex", "internal/storage/remote", "internal/storage/recovery", "internal/storage/commitlog", "internal/storage/logdir", "internal/storage/compaction", "internal/storage/cleaner",
 }
@@ -125,15 +125,15 @@ var importers = map[string][]string{
 	"github.com/hashicorp/raft":         {"internal/quorum", "internal/quorum/metalog"},
 	"github.com/hanwen/go-fuse/v2/fuse": {"bench"},
 	"github.com/spf13/cobra":            {"cmd"},
-	"github.com/minio/minio-go/v7":      {"internal/objectstore/s3"},
+	"github.com/minio/minio-go/v7":      {"internal/storage/objectstore/s3"},
 }
 
 // knowsCodes lists the packages that may use the protocol's error codes.
-var knowsCodes = []string{"internal/errcode", "internal/visibility", "internal/api", "internal/rpc", "internal/source", "internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster/harness", "conformance", "bench"}
+var knowsCodes = []string{"internal/rpc/errcode", "internal/security/visibility", "internal/api", "internal/rpc", "internal/source", "internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster/harness", "conformance", "bench"}
 
 // speaksKafka lists the packages that may use the protocol's request and response structs.
 var speaksKafka = []string{
-	"internal/peer", "internal/visibility", "internal/rpc", "internal/source", "internal/backup/create", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
+	"internal/net/peer", "internal/security/visibility", "internal/rpc", "internal/source", "internal/backup/create", "internal/replica", "internal/net/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
 	"internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster", "internal/testkit/cluster/harness", ".", "gregortest", "cmd", "conformance", "bench",
 }
 
@@ -174,7 +174,7 @@ func TestCheck(t *testing.T) {
 	f("internal/storage/record", module+"/internal/storage/segment", "internal/storage/segment is not below internal/storage/record")
 	f("internal/storage/commitlog", module+"/segment", "segment is not below internal/storage/commitlog")
 	f("internal/storage/logdir", module+"/internal/storage/cleaner", "internal/storage/cleaner is not below internal/storage/logdir")
-	f("internal/api", module+"/internal/peer", "internal/api must not import internal/peer")
+	f("internal/api", module+"/internal/net/peer", "internal/api must not import internal/net/peer")
 	f("internal/rpc", module+"/internal/api", "internal/api is not below internal/rpc")
 	f("internal/replica", module+"/internal/client/admin", "internal/client/admin is not below internal/replica")
 	f("internal/util", "fmt", "internal/util is missing from the order in arch_test.go")

@@ -100,7 +100,7 @@ func hasTest(t *testing.T, sources map[string]string, pkg, name string) bool {
 	}
 	if _, read := sources[pkg]; !read {
 		files := "*_test.go"
-		if pkg == "internal/clustertest" {
+		if pkg == "internal/testkit/clustertest" {
 			files = "*/*_test.go"
 		}
 		paths, err := filepath.Glob(filepath.Join("../../..", pkg, files))

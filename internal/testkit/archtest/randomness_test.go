@@ -28,7 +28,7 @@ var drawsFromProcess = map[string]string{
 	"internal/client/admin.Client.RebuildTier":                 "the ID only tells concurrent runs of the command apart",
 	"internal/client/admin.brokerProbe.create":                 "the name only tells the topics of concurrent probes apart",
 	"internal/backup/archive.newID":                            "the ID only tells backups and prunes of different processes apart",
-	"internal/readonly.View.writeImage":                        "the history ID only tells read-only brokers apart, and is chosen before the broker starts",
+	"internal/launch/readonly.View.writeImage":                 "the history ID only tells read-only brokers apart, and is chosen before the broker starts",
 	"internal/testkit/sim/operator.keyPairs":                   "no decision of a run depends on the values of its keys",
 	"internal/testkit/cluster/harness.TestCluster.RestoreTier": "the IDs of a restored cluster in a test without a seed",
 	"internal/support/random.Host":                             "the single entry point for the system's randomness",
@@ -61,7 +61,7 @@ var drawsFromProcess = map[string]string{
 	"internal/security/certs.create":                           "private keys must not be derivable from a seed",
 	"conformance/login.newKey":                                 "for tests",
 	"internal/support/uuid.New":                                "for tests",
-	"internal/offline/offlinetest.NewFixture":                  "for tests",
+	"internal/testkit/offlinetest.NewFixture":                  "for tests",
 
 	"internal/testkit/released/generate.generator.writeKeys": "a throwaway key of a fixture, made outside any broker",
 

@@ -22,7 +22,7 @@ var shared = map[string]string{
 	"internal/coordinator.batchBuffers":      bufferPool,
 	"internal/coordinator/group.pools":       bufferPool,
 	"internal/offline/files.buffers":         bufferPool,
-	"internal/wire.bufferPools":              bufferPool,
+	"internal/net/wire.bufferPools":          bufferPool,
 	"internal/storage/record.decompression":  "limits the memory of the process; it only delays work, and keeps no data",
 	"internal/storage/segment.noOffsets":     "an empty view without capacity, which an append replaces",
 	"internal/storage/segment.noTimes":       "like noOffsets",

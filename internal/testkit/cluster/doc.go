@@ -12,5 +12,5 @@
 // "clients". When a test fails, the harness prints the logs of all nodes.
 //
 // The package does not import package broker, so that broker's own tests can use it. Each test package passes in a
-// Launcher instead. Most tests that use the harness are in internal/clustertest.
+// Launcher instead. Most tests that use the harness are in internal/testkit/clustertest.
 package cluster

@@ -26,22 +26,22 @@ var plants = []planted.Fault{
 	{Name: "tombstones are not kept", Changes: [][3]string{{"../../storage/cleaner/thread.go", "len(m.outOfSync(l.Partition())) > 0", "false"}}},
 	{Name: "stale AlterPartition accepted", Changes: [][3]string{{"../../controller/alterpartition.go", "case c.PartitionEpoch < p.PartitionEpoch:", "case false:"}}},
 
-	{Name: "refused connection ignored", Changes: [][3]string{{"../../liveness/detector.go", "if !e.stopped.IsZero() &&", "if false &&"}}},
-	{Name: "silence detected late", Changes: [][3]string{{"../../liveness/announce.go", "missedHeartbeats = 5", "missedHeartbeats = 9"}}},
+	{Name: "refused connection ignored", Changes: [][3]string{{"../../controller/liveness/detector.go", "if !e.stopped.IsZero() &&", "if false &&"}}},
+	{Name: "silence detected late", Changes: [][3]string{{"../../controller/liveness/announce.go", "missedHeartbeats = 5", "missedHeartbeats = 9"}}},
 	{Name: "dead leader of the quorum detected late", Changes: [][3]string{{"../../quorum/watch.go", "probeInterval = 5 * time.Millisecond", "probeInterval = time.Hour"}}},
 	{Name: "election after a short pause", Changes: [][3]string{{"../../quorum/watch.go", "DefaultSilence = ", "DefaultSilence = -time.Second + "}}},
-	{Name: "closed connection taken for a dead broker", Changes: [][3]string{{"../../liveness/probe.go", "case result == probeRefused,", "case result == probeRefused, result == probeOpen,"}, {"../../liveness/probe.go", "p.probe(ctx, address, 0)", "p.probe(ctx, address, 1)"}}},
+	{Name: "closed connection taken for a dead broker", Changes: [][3]string{{"../../controller/liveness/probe.go", "case result == probeRefused,", "case result == probeRefused, result == probeOpen,"}, {"../../controller/liveness/probe.go", "p.probe(ctx, address, 0)", "p.probe(ctx, address, 1)"}}},
 	{Name: "explicit session timeout ignored", Changes: [][3]string{{"../../broker/lifecycle/timings.go", ` && !c.IsSet("broker.session.timeout.ms")`, ""}}},
 	{Name: "replicas of an absent broker not replaced", Changes: [][3]string{{"../../controller/repairplan.go", "p.replace()", ""}}},
 	{Name: "repair shrinks the ISR", Changes: [][3]string{{"../../controller/repairedit.go", "c.replicas, c.adding, c.removing = slices.", "c.isr = []int32{p.Leader}\n\tc.replicas, c.adding, c.removing = slices."}}},
 
-	{Name: "first expiry ends all locks", Changes: [][3]string{{"../../share/partition.go", "d.expires <= now", "d.expires <= now+time.Hour"}}},
-	{Name: "renewal ignored", Changes: [][3]string{{"../../share/acknowledgement.go", "d.expires = expires", ""}}},
-	{Name: "acceptances after the start offset not stored", Changes: [][3]string{{"../../share/window.go", "sp.write == 0 ||", "sp.write == 0 || b.State == acknowledged ||"}}},
-	{Name: "aborted records acquired", Changes: [][3]string{{"../../share/selection.go", "h.Empty || isAborted(&h, read.Aborted)", "h.Empty"}}},
-	{Name: "no dead letter at the delivery limit", Changes: [][3]string{{"../../share/window.go", "return p.discarded()", "return archived"}}},
-	{Name: "accepted records dead-lettered", Changes: [][3]string{{"../../share/acknowledgement.go", "d.target = acknowledged", "d.target = p.discarded()"}}},
-	{Name: "one delivery too many", Changes: [][3]string{{"../../share/window.go", "count >= p.limit", "count > p.limit"}}},
+	{Name: "first expiry ends all locks", Changes: [][3]string{{"../../coordinator/share/partition.go", "d.expires <= now", "d.expires <= now+time.Hour"}}},
+	{Name: "renewal ignored", Changes: [][3]string{{"../../coordinator/share/acknowledgement.go", "d.expires = expires", ""}}},
+	{Name: "acceptances after the start offset not stored", Changes: [][3]string{{"../../coordinator/share/window.go", "sp.write == 0 ||", "sp.write == 0 || b.State == acknowledged ||"}}},
+	{Name: "aborted records acquired", Changes: [][3]string{{"../../coordinator/share/selection.go", "h.Empty || isAborted(&h, read.Aborted)", "h.Empty"}}},
+	{Name: "no dead letter at the delivery limit", Changes: [][3]string{{"../../coordinator/share/window.go", "return p.discarded()", "return archived"}}},
+	{Name: "accepted records dead-lettered", Changes: [][3]string{{"../../coordinator/share/acknowledgement.go", "d.target = acknowledged", "d.target = p.discarded()"}}},
+	{Name: "one delivery too many", Changes: [][3]string{{"../../coordinator/share/window.go", "count >= p.limit", "count > p.limit"}}},
 	{Name: "active task assigned before its release", Changes: [][3]string{{"../../coordinator/streams/reconcile.go", "t.Role == Active && g.active[t.Task] > 0", "false"}}},
 }
 
@@ -73,7 +73,7 @@ var operatorPlants = []planted.Fault{
 		{"../../replica/stopped.go", "log.HasRecordsAfter(mp.LeaderEpoch)", "false"},
 	}},
 	{Name: "unreachable controller stays active", Changes: [][3]string{{"../../quorum/resignation.go", "voters := len(q.RespondingVoters())", "voters := 0"}}},
-	{Name: "one view taken for proof", Changes: [][3]string{{"../../liveness/detector.go", " && d.peersConfirmStop(img, b, now)", ""}}},
+	{Name: "one view taken for proof", Changes: [][3]string{{"../../controller/liveness/detector.go", " && d.peersConfirmStop(img, b, now)", ""}}},
 }
 
 // tierOperatorPlants each remove one safeguard of the tier.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/broker/envconfig"
 	"github.com/gregor-kafka/gregor/internal/client/console"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/envconfig"
 	"github.com/gregor-kafka/gregor/internal/launch"
 )
 

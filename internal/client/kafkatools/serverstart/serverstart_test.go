@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/broker/envconfig"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/envconfig"
 )
 
 // An interruptingLog interrupts the tool once it reports its startup.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 )
 
 // misconfigure restarts some or all brokers with wrong settings, until the operator notices.

@@ -1,0 +1,68 @@
+package readonly
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/backup/create"
+	"github.com/gregor-kafka/gregor/internal/source"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+)
+
+func (s *served) backUp(t *testing.T, topic string) (*create.Result, *archive.Manifest) {
+	repository, err := archive.Open(archive.Options{URL: "s3://bucket", Store: storetest.New()})
+	must(t, err)
+	cluster := source.New(source.Options{Bootstrap: []string{s.node.Addr()}, Dial: new(net.Dialer).DialContext})
+	defer cluster.Close()
+	result, err := create.Run(t.Context(), create.Options{Cluster: cluster, Repository: repository, Topics: []string{topic}})
+	must(t, err)
+	m, err := repository.Load(t.Context(), result.ID)
+	must(t, err)
+	return result, m
+}
+
+func TestBackupShowsMissingGroups(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(unpack(t, oneNode), "data")
+	must(t, os.RemoveAll(filepath.Join(dir, topic.ConsumerOffsets+"-0")))
+	result, m := serve(t, dir).backUp(t, "headers")
+	if result.State != archive.Partial || !strings.Contains(fmt.Sprint(result.Unread), "offsets of some groups are unknown") {
+		t.Errorf("the backup is %s and lacks %v, want it to lack some groups", result.State, result.Unread)
+	}
+	if len(m.Brokers) > 0 || m.HistoryID != "" || m.InternalPartitions[topic.ConsumerOffsets] == 0 {
+		t.Errorf("got the nodes %v, the history ID %q and the partition counts %v, want only the counts", m.Brokers, m.HistoryID, m.InternalPartitions)
+	}
+}
+
+func TestBackupShowsCorruptGroups(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(unpack(t, oneNode), "data")
+	logs, err := filepath.Glob(filepath.Join(dir, topic.ConsumerOffsets+"-*", "*.log"))
+	must(t, err)
+	for _, path := range logs {
+		data, err := os.ReadFile(path)
+		must(t, err)
+		if len(data) > 0 {
+			data[len(data)-5] ^= 0xff
+			must(t, os.WriteFile(path, data, 0o644))
+		}
+	}
+	result, _ := serve(t, dir).backUp(t, "headers")
+	if result.State != archive.Partial || !strings.Contains(fmt.Sprint(result.Unread), "some groups") {
+		t.Errorf("the backup is %s and lacks %v, want it to lack some groups", result.State, result.Unread)
+	}
+}
+
+func TestBackupNamesTheStoredHistory(t *testing.T) {
+	t.Parallel()
+	_, m := serve(t, renamedDir(t, "diverged")).backUp(t, "renamed")
+	if m.HistoryID != "stored" {
+		t.Errorf("got the history ID %q", m.HistoryID)
+	}
+}
