@@ -9,13 +9,19 @@ import (
 	"testing"
 )
 
-// taskPages are the pages of the manual whose examples are run, relative to the root of the repository.
-var taskPages = []string{
-	"README.md", "docs/getting-started.md", "docs/configuration.md", "docs/environment.md", "docs/cluster.md", "docs/operations.md",
-	"docs/recovery.md", "docs/security.md", "docs/groups.md", "docs/records.md", "docs/kafka-tools.md",
-	"docs/share-groups.md", "docs/tiered-storage.md", "docs/tier-recovery.md", "docs/apply.md", "docs/benchmarking.md",
-	"docs/schema-registry.md", "docs/moving-to-gregor.md", "docs/disaster-recovery.md", "docs/backup.md",
-	"docs/read-only.md", "docs/repair.md", "docs/undelete.md",
+// taskPages returns the pages that have examples to run, relative to the root of the repository.
+func taskPages(t *testing.T) []string {
+	paths, _ := filepath.Glob("../../docs/*.md")
+	pages, example := []string{"README.md"}, regexp.MustCompile("```console\n *\\$ ")
+	for _, path := range paths {
+		if page := "docs/" + filepath.Base(path); example.MatchString(readPage(t, page)) {
+			pages = append(pages, page)
+		}
+	}
+	if len(pages) < 15 {
+		t.Fatalf("only these pages have examples: %v", pages)
+	}
+	return pages
 }
 
 // TestManual runs the examples of each task page from top to bottom, so that a page cannot go stale.
@@ -31,7 +37,7 @@ func TestManual(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the examples need sh and Unix signals")
 	}
-	for _, page := range taskPages {
+	for _, page := range taskPages(t) {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			t.Parallel()
 			steps := parsePage(readPage(t, page))
