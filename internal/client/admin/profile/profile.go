@@ -63,7 +63,7 @@ func load(dir, name string) (*Profile, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	p := &Profile{Name: name, Properties: map[string]string{}}
+	p := &Profile{Name: name}
 	for property, err := range properties.ParseText(string(data)) {
 		value := strings.TrimSpace(property.Value)
 		switch {
@@ -72,6 +72,9 @@ func load(dir, name string) (*Profile, error) {
 		case property.Key == brokersKey:
 			p.Brokers = strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })
 		case strings.HasPrefix(property.Key, propertyPrefix):
+			if p.Properties == nil {
+				p.Properties = map[string]string{}
+			}
 			p.Properties[strings.TrimPrefix(property.Key, propertyPrefix)] = value
 		case property.Key != configKey:
 			return nil, fmt.Errorf("%s: unknown key %s: want %s, or %s with the path of a client properties file", path, property.Key, brokersKey, configKey)
