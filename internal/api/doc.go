@@ -16,4 +16,10 @@
 //     no response is possible, and that closes the connection.
 //   - A handler whose response can be much larger than its request needs a case in reserveDecoded or a call of gather,
 //     and a case in dropRepeats if the request can repeat a name.
+//
+// # Subpackages
+//
+//	inspect             collects a leader's description of one partition or record
+//	silentnode          decides which clients are prompted to leave a silent broker
+//	apitest, oversized  requests for tests
 package api

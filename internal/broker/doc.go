@@ -35,4 +35,25 @@
 // order: dynamic broker configs, topic configs, tiered storage, partitions (which notify the coordinators), and deleted
 // topics to the group and share coordinators. A proposal on this node completes only after all of that, unless a disk
 // has stalled (see package applier).
+//
+// # Subpackages
+//
+//	hostenv                the Env, listening sockets and dialing
+//	component              runs background tasks, and stops the started components in reverse order
+//	budget                 divides memory and file descriptors
+//	settings, envconfig    the effective configuration; the variables of Kafka's container images
+//	dircheck               collects the inputs of package ownership, and applies its result
+//	quorumrecovery         the node's part in the recovery of a quorum
+//	rewind                 notices that the metadata has gone back
+//	member, links          connections to the controllers, and to other brokers
+//	lifecycle              a broker's heartbeats and lease, and all failover timings
+//	applier                applies each metadata change, and stops waiting when a disk has stalled
+//	disks, reports         withdraw the replicas that cannot write; report logs and disks to the controller
+//	coordinators, tiering  build the coordinators, and tiered storage
+//	registrynode           the listener of the schema registry, and its access to the cluster
+//	channels, firstusers   TLS, SASL and the authorizer; the users of --add-scram
+//	clientgate, connlimit  hold back requests until the broker is ready; limit connections
+//	problems, rolelog      find the problems of logs and partitions; log role changes
+//	consolenode, sampler   the console's connections; the samples for its charts
+//	brokertest             helpers for tests; the only subpackage that can refer to Broker
 package broker

@@ -47,4 +47,8 @@
 //
 // Sources: the ConfigDef objects of Kafka 4.4.0 (KafkaConfig, LogConfig, GroupConfig), DynamicBrokerConfig and
 // ConfigHelper.
+//
+// # Subpackages
+//
+//	mode  a node's part in the quorum
 package config

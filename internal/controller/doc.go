@@ -14,4 +14,9 @@
 //   - The topics or resources of one request are decided independently. Each has its own result, and a rejected one
 //     produces no records.
 //   - With validateOnly, a request is decided but its records are discarded.
+//
+// # Subpackages
+//
+//	balance   the planner of rebalance, drain and self-repair
+//	liveness  finds brokers that have stopped or gone silent, before their sessions expire
 package controller

@@ -40,4 +40,12 @@
 //   - A shard has a goroutine only while it has work. Deadlines use timers, so an idle shard costs only its memory.
 //   - The queue holds one event per waiting request, or per transaction in another broker's request. Each connection
 //     has one request in progress at a time, so the connection limit and package parallel limit the queue.
+//
+// # Subpackages
+//
+//	group                          the group coordinator, and classic groups
+//	consumer, sharegroup, streams  the states of the other types of groups
+//	txn, marker                    the transaction coordinator; the appending of its markers
+//	sharestate                     the share coordinator
+//	share                          the partition leader's side of share groups
 package coordinator

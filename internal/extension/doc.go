@@ -9,4 +9,12 @@
 //   - Tags start at 10,000. Kafka numbers its own from 0, and ignores those that it does not know.
 //   - A released encoding never changes, because clusters upgrade one node at a time. A JSON value may gain fields.
 //   - The other side may be Apache Kafka or an earlier release. A missing field means "unknown", never "no problem".
+//
+// # Subpackages
+//
+//	bestlog                the reports and the decision of best-log elections
+//	selfrepair             the disk reports, status and commands of self-repair
+//	mirroring, undeletion  the requests of gregor mirror and gregor topics undelete
+//	logview                the description of a partition or a record
+//	history                a broker's last hour of traffic, latency, lag and free space
 package extension

@@ -1,5 +1,3 @@
-// Package launch runs a node as the main work of a process. It is what gregor serve and kafka-server-start have in common:
-// the log, the process's memory limit and environment, and the time limits of startup and shutdown.
 package launch
 
 import (

@@ -30,4 +30,9 @@
 //   - Everything that is reachable from an Image is read only, including slices and maps.
 //   - A record that cannot be applied, such as a partition of an unknown topic, is an error and changes nothing. A log
 //     with such a record is corrupt.
+//
+// # Subpackages
+//
+//	mirrorstate, registrystate, undeletestate  what the metadata stores for these features
+//	gen, fieldtable                            the generator of the records, and the parser of their definitions
 package metadata

@@ -28,4 +28,11 @@
 //     and the readers of the log never wait for a write or sync.
 //   - With FastFailover, a follower detects the failure of its leader (leaderWatch) and starts the election without
 //     waiting for raft's timers (campaign), and an observer requests the new leader from all controllers (search).
+//
+// # Subpackages
+//
+//	metalog             the metadata log, its snapshots and quorum-state, in KRaft's formats
+//	lineage             the history ID, which keeps clusters with the same cluster ID apart
+//	suspension          the stored reports that the metadata has gone back
+//	rebuild, rebuilder  the plan to recover a lost quorum; its execution
 package quorum

@@ -17,4 +17,11 @@
 //   - While a mirror copies the topic, the registry only reads it. See mirror.go.
 //
 // docs/decisions/0057-schema-registry.md has the reasons.
+//
+// # Subpackages
+//
+//	store  the records of _schemas, and the state that they result in
+//	model  the rules for subjects, IDs and modes
+//	work   the memory and the turns of requests
+//	host   the interfaces between the registry and the broker
 package registry

@@ -26,4 +26,8 @@
 //   - When the destination is this node, ClusterController, MarkerSender, ShareStates and RemoteLogMetadata make a
 //     direct call instead.
 //   - A method makes one attempt unless its comment says that it retries.
+//
+// # Subpackages
+//
+//	errcode  maps Go errors to Kafka's error codes; the lower layers return only Go errors
 package rpc

@@ -8,4 +8,12 @@
 //   - A segment is deleted only after the log start offset has passed it on all in-sync replicas. It has a
 //     DELETE_SEGMENT_STARTED record before its first object is removed, and any later leader completes the deletion.
 //   - Only segments in this cluster's catalog are ever deleted, so clusters can share a bucket.
+//
+// # Subpackages
+//
+//	catalog, rebuild  replays and trims __remote_log_metadata; derives it again from the bucket
+//	reader, filler    reads remote records; replaces lost ones
+//	owner             the record of a tier's owner, which is checked before every change
+//	fork, discarded   finds segments of two histories; lists those of the losing one
+//	backup            stores the metadata and the group offsets in the bucket
 package tier

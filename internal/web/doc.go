@@ -15,4 +15,9 @@
 // Both open before the logs are loaded, so that a long recovery can be monitored, and close last during shutdown.
 // On the socket, its file permissions decide which users may change the broker. The only change that the TCP listener
 // accepts is a forced compaction, which Access.MayAlterTopic authorizes.
+//
+// # Subpackages
+//
+//	lag      collects the consumer lag of the groups that a broker coordinates
+//	explain  the routes of gregor explain
 package web

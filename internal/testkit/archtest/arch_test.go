@@ -1,96 +1,41 @@
 package archtest
 
 import (
-	"path/filepath"
+	"path"
 	"slices"
+	"strings"
 	"testing"
 )
 
 // module is the path that go.mod declares.
 const module = "github.com/gregor-kafka/gregor"
 
-// order lists the packages from the lowest layer up. A package may import only packages of lower layers. An unlisted
-// subdirectory of a listed package (vfs/vfstest, coordinator/group) belongs to that package's layer and may import it.
+// order lists the folders from the lowest layer up. A package may import only packages of its own folder and of lower
+// layers. "." is the package gregor itself.
 var order = [][]string{
-	{"internal/support/security", "internal/support/problem", "internal/support/invariant", "internal/schema"},
-	{"internal/schema/jsontree", "internal/hold"},
-	{"internal/schema/avro", "internal/schema/jsonschema", "internal/schema/protobuf"},
-	{"internal/schema/formats"},
-	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/support/backoff", "internal/extension", "internal/buildinfo", "internal/support/textfile", "internal/config/mode", "internal/support/neterr", "internal/support/alarm", "internal/support/winfs", "internal/support/parallel", "internal/support/scratch", "internal/support/metrics", "internal/support/probetopic"},
-	{"internal/support/periodic", "internal/support/random", "internal/storage/crc32c", "internal/support/topic", "internal/support/human", "internal/support/properties", "vfs", "internal/support/purgatory", "internal/support/throttle", "internal/support/memlimit", "internal/support/loglevel", "internal/testkit/memnet", "internal/net/peer", "internal/testkit/race", "internal/testkit/archtest"},
-	{"internal/support/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/storage/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/storage/overlay", "internal/testkit/machine"},
-	{"internal/security", "internal/controller/balance", "internal/extension/bestlog", "internal/extension/selfrepair", "internal/extension/mirroring", "internal/extension/undeletion", "internal/security/visibility"},
-	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/smalldisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble", "internal/testkit/registrytest", "internal/testkit/protogen"}, // only tests import them
-	{"internal/testkit/cluster"},
-	{"internal/storage/record", "internal/storage/checkpoint", "internal/config"},
-	{"internal/storage/logmatch", "internal/storage/objectstore/s3", "internal/storage/diskspace"},
-	{"internal/storage/objectstore/connect"},
-	{"internal/security/tlsconf"},
-	{"internal/security/sasl"},
-	{"internal/security/clientauth"},
-	{"internal/storage/segment", "internal/testkit/logtest"}, // only tests import logtest
-	{"internal/storage/discard", "internal/storage/epoch", "internal/storage/producer"},
-	{"internal/storage/txnindex"},
-	{"internal/storage/recovery", "internal/storage/remote"},
-	{"internal/storage/commitlog"},
-	{"internal/storage/compaction"},
-	{"internal/storage/logdir", "internal/storage/cleaner"},
-	{"internal/broker/envconfig", "internal/backup/archive"},
+	{"internal/support", "internal/buildinfo"},
+	{"vfs", "internal/hold", "internal/schema", "internal/extension"},
+	{"internal/config"},
+	{"internal/security", "internal/storage"},
 	{"internal/metadata"},
-	{"internal/registry/store", "internal/metadata/registrystate", "internal/registry/work"},
-	{"internal/metadata/mirrorstate", "internal/metadata/undeletestate"},
-	{"internal/registry/host", "internal/registry/model"},
-	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
-	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/api/silentnode", "internal/offline/files", "internal/offline/text"},
-	{"internal/offline/schema", "internal/testkit/offlinetest"}, // only tests import offlinetest
-	{"internal/ownership", "internal/quorum/rebuilder", "internal/controller/liveness"},
-	{"internal/controller"},
-	{"internal/tier"},
-	{"internal/offline/check"},
-	{"internal/offline/dump", "internal/offline/repair"},
+	{"internal/quorum", "internal/quota", "internal/registry", "internal/telemetry", "record"},
+	{"internal/controller", "internal/net", "internal/ownership", "internal/tier", "segment"},
 	{"internal/replica"},
-	{"internal/api/inspect"},
-	{"internal/net/wire"},
 	{"internal/coordinator"},
-	{"internal/coordinator/share", "internal/offline/restore"},
-	{"internal/rpc/errcode"},
 	{"internal/rpc"},
-	{"internal/source", "internal/undelete"},
-	{"internal/mirror/groups", "internal/mirror/access", "internal/backup/create"},
-	{"internal/mirror"},
-	{"internal/api", "internal/web/lag"},
-	{"internal/web", "internal/registry"},
-
-	// The parts of a node are below package broker, so none of them can reach the others through a Broker.
-	{"internal/broker/hostenv", "internal/broker/component", "internal/broker/applier", "internal/broker/lifecycle", "internal/broker/sampler"},
-	{"internal/broker/budget", "internal/broker/channels", "internal/broker/clientgate", "internal/broker/dircheck", "internal/broker/rolelog"},
-	{"internal/broker/settings", "internal/broker/links", "internal/broker/member"},
-	{"internal/broker/connlimit", "internal/broker/coordinators", "internal/broker/disks", "internal/broker/firstusers", "internal/broker/rewind"},
-	{"internal/broker/consolenode", "internal/broker/problems", "internal/broker/quorumrecovery", "internal/broker/registrynode", "internal/broker/reports", "internal/broker/tiering"},
-	{"internal/broker"},
-	{"record"},          // public, on top of internal/storage/record
-	{"segment"},         // public, on top of internal/storage/segment
-	{".", "gregortest"}, // "." is the package gregor itself
-	{"schemaregistry"},
-
-	// The clients are above the broker and the public API, which therefore cannot import them.
-	{"internal/client/advertised", "internal/client/durability", "internal/client/schemas"},
-	{"internal/client/admin"},
-	{"internal/client/typed"},
-	{"internal/client/decode"},
-	{"internal/client/filter"},
-	{"internal/client/search"},
-	{"internal/client/console"},
-	{"internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim"}, // only tests run them
-	{"internal/launch", "internal/launch/readonly"},
-	{"internal/client/kafkatools"},
-	{"internal/testkit/cluster/harness"}, // only tests import it
-	{"cmd", "conformance", "bench", "examples", "internal/testkit/clustertest", "internal/testkit/tooltest"},
+	{"internal/api", "internal/source", "internal/undelete"},
+	{"internal/backup", "internal/mirror", "internal/web"},
+	{"internal/broker", "internal/offline"},
+	{"."},
+	{"internal/launch", "gregortest", "schemaregistry"},
+	{"internal/client"},
+	{"internal/testkit"},
+	{"cmd", "conformance", "bench", "examples"},
 }
 
-// sameLayer lists the permitted imports within a layer.
-var sameLayer = map[string][]string{
-	"gregortest": {"."},
+// upward lists the permitted imports against the order.
+var upward = map[string][]string{
+	"gregortest": {"internal/testkit/machine", "internal/testkit/memnet"}, // its clusters run on simulated hosts
 }
 
 // onlyImports restricts these packages further: they may import only the listed packages of the module.
@@ -103,13 +48,11 @@ var neverImports = map[string][]string{
 	"internal/api": {"internal/net/peer"}, // api serves inbound requests; outbound requests belong in rpc
 }
 
-// storage lists the packages of the storage engine. They may import only each other, the standard library and
-// storageLibraries.
-var storage = []string{
-	"internal/support/backoff", "internal/support/periodic", "internal/support/random", "internal/storage/dirmap", "internal/support/uuid", "internal/storage/objectstore", "internal/storage/crc32c", "internal/support/topic", "internal/support/textfile", "internal/support/properties", "internal/support/throttle", "internal/support/memlimit", "internal/support/metrics", "internal/support/winfs", "vfs", "internal/storage/record", "record", "segment",
-	"internal/storage/checkpoint", "internal/config", "internal/storage/segment", "internal/storage/epoch", "internal/storage/producer",
-	"internal/storage/logmatch", "internal/storage/diskqueue", "internal/storage/pagecache", "internal/storage/discard", "internal/storage/txnindex", "internal/storage/remote", "internal/storage/recovery", "internal/storage/commitlog", "internal/storage/logdir", "internal/storage/compaction", "internal/storage/cleaner",
-}
+// storage lists the folders of the storage engine, and those that it is built on. Their only libraries are storageLibraries,
+// except in s3Client.
+var storage = []string{"internal/support", "internal/config", "internal/storage", "vfs", "record", "segment"}
+
+const s3Client = "internal/storage/objectstore/s3"
 
 var storageLibraries = []string{
 	"github.com/golang/snappy",
@@ -118,24 +61,23 @@ var storageLibraries = []string{
 	"golang.org/x/sys",
 }
 
-// importers lists the libraries that only certain packages may import.
+// importers lists the libraries that only certain folders may import.
 var importers = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kmsg": speaksKafka,
 	"github.com/twmb/franz-go/pkg/kerr": knowsCodes,
-	"github.com/hashicorp/raft":         {"internal/quorum", "internal/quorum/metalog"},
+	"github.com/hashicorp/raft":         {"internal/quorum"},
 	"github.com/hanwen/go-fuse/v2/fuse": {"bench"},
 	"github.com/spf13/cobra":            {"cmd"},
-	"github.com/minio/minio-go/v7":      {"internal/storage/objectstore/s3"},
+	"github.com/minio/minio-go/v7":      {s3Client},
 }
 
-// knowsCodes lists the packages that may use the protocol's error codes.
-var knowsCodes = []string{"internal/rpc/errcode", "internal/security/visibility", "internal/api", "internal/rpc", "internal/source", "internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster/harness", "conformance", "bench"}
+// knowsCodes lists the folders that may use the protocol's error codes.
+var knowsCodes = []string{"internal/security/visibility", "internal/rpc", "internal/api", "internal/source", "internal/client", "internal/testkit", "conformance", "bench"}
 
-// speaksKafka lists the packages that may use the protocol's request and response structs.
-var speaksKafka = []string{
-	"internal/net/peer", "internal/security/visibility", "internal/rpc", "internal/source", "internal/backup/create", "internal/replica", "internal/net/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
-	"internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/released", "internal/testkit/sim", "internal/testkit/cluster", "internal/testkit/cluster/harness", ".", "gregortest", "cmd", "conformance", "bench",
-}
+// speaksKafka lists the folders that may use the protocol's request and response structs.
+var speaksKafka = slices.Concat(knowsCodes, []string{
+	"internal/net", "internal/coordinator/group", "internal/coordinator/txn", "internal/backup/create", "internal/broker/links",
+})
 
 func TestImports(t *testing.T) {
 	imports, err := moduleImports("../../..")
@@ -171,12 +113,12 @@ func TestCheck(t *testing.T) {
 	f("internal/quorum", "github.com/hashicorp/raft", "")
 	f("internal/metadata", module+"/internal/support/topic", "")
 
-	f("internal/storage/record", module+"/internal/storage/segment", "internal/storage/segment is not below internal/storage/record")
-	f("internal/storage/commitlog", module+"/segment", "segment is not below internal/storage/commitlog")
-	f("internal/storage/logdir", module+"/internal/storage/cleaner", "internal/storage/cleaner is not below internal/storage/logdir")
+	f("internal/config", module+"/internal/security/sasl", "internal/security is not below internal/config")
+	f("internal/storage/commitlog", module+"/segment", "segment is not below internal/storage")
+	f("internal/storage/logdir", module+"/internal/security/acl", "internal/security is not below internal/storage")
 	f("internal/api", module+"/internal/net/peer", "internal/api must not import internal/net/peer")
 	f("internal/rpc", module+"/internal/api", "internal/api is not below internal/rpc")
-	f("internal/replica", module+"/internal/client/admin", "internal/client/admin is not below internal/replica")
+	f("internal/replica", module+"/internal/client/admin", "internal/client is not below internal/replica")
 	f("internal/util", "fmt", "internal/util is missing from the order in arch_test.go")
 	f("internal/storage/segment", module+"/internal/util", "internal/util is missing from the order in arch_test.go")
 	f("internal/broker", module, ". is not below internal/broker")
@@ -185,32 +127,42 @@ func TestCheck(t *testing.T) {
 	f("internal/controller", "github.com/twmb/franz-go/pkg/kmsg/x", "only packages of "+join(speaksKafka)+" import github.com/twmb/franz-go/pkg/kmsg")
 }
 
-// Every package in the order exists.
-func TestOrderNamesPackages(t *testing.T) {
-	for _, layer := range order {
-		for _, entry := range layer {
-			if files, err := filepath.Glob(filepath.Join("../../..", entry, "*")); err != nil || len(files) == 0 {
-				t.Errorf("%s is in the order, but does not exist", entry)
-			}
+// Every folder that a rule names exists, because otherwise the rule would never match.
+func TestRulesNameFolders(t *testing.T) {
+	names := slices.Concat(slices.Concat(order...), storage)
+	for _, rules := range []map[string][]string{upward, onlyImports, neverImports} {
+		for pkg, list := range rules {
+			names = append(append(names, pkg), list...)
 		}
-	}
-}
-
-// Every package in a rule is in the order, because otherwise the rule would never match.
-func TestRulesNamePackages(t *testing.T) {
-	names := slices.Concat(storage, speaksKafka, knowsCodes)
-	for pkg, list := range onlyImports {
-		names = append(append(names, pkg), list...)
-	}
-	for pkg, list := range sameLayer {
-		names = append(append(names, pkg), list...)
 	}
 	for _, list := range importers {
 		names = append(names, list...)
 	}
 	for _, name := range names {
-		if entry, _ := place(name); entry != name {
-			t.Errorf("%s is not in the order", name)
+		if !existsInRepository(name) {
+			t.Errorf("%s does not exist", name)
 		}
+	}
+}
+
+// ARCHITECTURE.md names each folder of internal, and the package comment of that folder names each package directly in it.
+func TestFoldersAreDescribed(t *testing.T) {
+	architecture, sources := repositoryFiles(t, ".md")["ARCHITECTURE.md"], repositoryFiles(t, ".go")
+	missing := map[string]string{}
+	for name := range sources {
+		parts := strings.Split(path.Dir(name), "/")
+		if parts[0] != "internal" || slices.Contains(parts, "testdata") {
+			continue
+		}
+		if !strings.Contains(architecture, "`"+parts[1]+"`") {
+			missing[parts[1]] = "ARCHITECTURE.md"
+		}
+		doc := path.Join("internal", parts[1], "doc.go")
+		if len(parts) > 2 && !strings.Contains(sources[doc], parts[2]) {
+			missing[path.Join(parts[1:3]...)] = doc
+		}
+	}
+	for name, page := range missing {
+		t.Errorf("%s does not mention %s", page, name)
 	}
 }

@@ -1,6 +1,6 @@
 // Package archtest has the tests that enforce gregor's architecture. It has no code of its own.
 //
-//   - arch_test.go: the order of the packages, and which of them may import which library
+//   - arch_test.go: the order of the folders, and which of them may import which library
 //   - linking_test.go: the public packages link no client code and no unlisted module
 //   - api_test.go, released_test.go: the public API matches api.txt, and keeps everything that was released
 //   - locks_test.go: no network call, metadata commit or unlisted sync happens under a mutex
@@ -11,6 +11,6 @@
 //   - knownbugs_test.go: the tests that the manual names exist
 //   - markdown_test.go, manual_test.go: the manual has valid links and complete tables, and cites no commits
 //
-// Each rule is a table, in which every exception has a reason. To add a package, add it to the order in arch_test.go.
+// Each rule is a table, in which every exception has a reason. To add a folder to internal, add it to the order in arch_test.go.
 // Avoid adding dependencies to the storage packages.
 package archtest

@@ -31,11 +31,11 @@ func (i imported) check() string {
 	if isStandard(i.path) {
 		return ""
 	}
-	if slices.Contains(storage, from) && !withinAny(i.path, storageLibraries) {
+	if withinAny(i.pkg, storage) && i.pkg != s3Client && !withinAny(i.path, storageLibraries) {
 		return "a storage package imports only " + join(storageLibraries)
 	}
 	for library, allowed := range importers {
-		if within(i.path, library) && !slices.Contains(allowed, from) {
+		if within(i.path, library) && !withinAny(i.pkg, allowed) {
 			return "only packages of " + join(allowed) + " import " + library
 		}
 	}
@@ -48,17 +48,17 @@ func (i imported) checkInternal(from string, fromLayer int) string {
 		target = strings.TrimPrefix(i.path, module+"/")
 	}
 	to, toLayer := place(target)
-	only, narrowed := onlyImports[from]
+	only, narrowed := onlyImports[i.pkg]
 	switch {
 	case to == "":
 		return target + " is missing from the order in arch_test.go"
-	case from == to || slices.Contains(sameLayer[from], to):
+	case from == to || slices.Contains(upward[from], target):
 		return ""
 	case toLayer >= fromLayer:
 		return to + " is not below " + from
-	case slices.Contains(neverImports[from], to):
-		return from + " must not import " + to
-	case narrowed && !slices.Contains(only, to):
+	case slices.Contains(neverImports[from], target):
+		return from + " must not import " + target
+	case narrowed && !slices.Contains(only, target):
 		return from + " imports only " + join(only)
 	}
 	return ""

@@ -108,7 +108,9 @@ func TestPagesNameExistingCode(t *testing.T) {
 	sources := map[string][]string{} // by the last element of the package path
 	for name, source := range repositoryFiles(t, ".go") {
 		pkg := path.Base(path.Dir(path.Join(module, name)))
-		sources[pkg] = append(sources[pkg], source)
+		if !strings.HasSuffix(source, "package "+pkg+"\n") { // a file with only a package comment declares nothing
+			sources[pkg] = append(sources[pkg], source)
+		}
 	}
 	for name, page := range repositoryFiles(t, ".md") {
 		for _, span := range codeSpan.FindAllStringSubmatch(fencedBlock.ReplaceAllString(page, ""), -1) {

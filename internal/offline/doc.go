@@ -1,0 +1,7 @@
+// Package offline is the folder of the commands that work on log directories without a broker.
+//
+//	check, dump          find corruption, and print files; neither writes
+//	repair               repairs the log directories of a stopped broker
+//	restore              builds the directories of a new cluster from a tier or a backup
+//	files, schema, text  find and read files, decode internal topics, and format the output
+package offline

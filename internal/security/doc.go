@@ -1,0 +1,8 @@
+// Package security is the folder of TLS, authentication and authorization. Principals and secrets are in support/security.
+//
+//	tlsconf, certs  TLS from Kafka's ssl.* keys; certificates for tests
+//	sasl, scram     the SASL mechanisms; SCRAM credentials
+//	acl             the authorizer
+//	clientauth      applies the security settings of a client properties file
+//	visibility      finds out which parts of a cluster ACLs hide from a client
+package security
