@@ -169,7 +169,7 @@ endpoint, how the names map to Kafka's JMX beans, and what to alert on.
 Names that start with "kafka_" are the names that the usual JMX exporter rules give to Kafka's metrics. Names that start
 with "gregor_" exist only in gregor. The standard "go_" and "process_" metrics of the Prometheus Go client are also
 served, but are not listed here. Counters restart at 0 when the node starts. Names that start with "client_" are
-[pushed by clients](client-telemetry.md).
+[pushed by clients](monitoring.md#client-telemetry).
 
 `
 
