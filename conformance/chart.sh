@@ -31,14 +31,14 @@ chart_tools() {
 
 # chart_images builds the image, and with LONG=1 also the chart and the image of the previous release.
 chart_images() {
-  local source=$WORK/source-$PREVIOUS_COMMIT
+  local source=$WORK/source-$PREVIOUS_RELEASE
   go -C ../tools/release run ./image/mkimage -fast -version dev "$GREGOR" "$WORK/image.tar" || return 1
   [ -n "${LONG:-}" ] && [ ! -e "$source/image.tar" ] || return 0
-  build_previous && mkdir -p "$source" && git -C .. archive "$PREVIOUS_COMMIT" | tar -x -C "$source" &&
+  build_previous && mkdir -p "$source" && git -C .. archive "$(previous_commit)" | tar -x -C "$source" &&
     go -C "$source/tools/release" run ./image/mkimage -fast -version previous "$PREVIOUS" "$source/image.tar"
 }
 
 check "Kubernetes, helm and the other tools are installed" chart_tools
 check "the images are built" chart_images
 LIMIT=5400 GREGOR=$GREGOR PYTHONPATH=$WORK/kubernetes-validate counted "$WORK/chart" -checkout .. -tools "$KUBERNETES_TOOLS" \
-  -archive "$WORK/image.tar" -previous "$WORK/source-$PREVIOUS_COMMIT" -kubeconfig "${CHART_KUBECONFIG:-}" -image "${CHART_IMAGE:-}" -run "${CHECKS:-}"
+  -archive "$WORK/image.tar" -previous "$WORK/source-$PREVIOUS_RELEASE" -kubeconfig "${CHART_KUBECONFIG:-}" -image "${CHART_IMAGE:-}" -run "${CHECKS:-}"

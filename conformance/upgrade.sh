@@ -10,7 +10,7 @@
 # shellcheck source=/dev/null
 . ./ledger/mirrors.sh
 
-choose_parts 0bcc617a 2044bd9f losses mirrors || return
+choose_parts 0.3 0.4 losses mirrors || return
 
 previous_begins() { trio_start "$PREVIOUS" 1 2 3 && trio_healthy && trio_topics && trio_begin_load && trio_verify; }
 
@@ -42,12 +42,12 @@ own_requests() {
 upgrade_ends() { trio_end && "$GREGOR" check "$TRIO"/state/[123]; }
 
 upgrade_with() { # static|dynamic
-  check "a cluster with $1 voters is configured" trio_new "upgrade-$PREVIOUS_COMMIT-$1" "$1"
+  check "a cluster with $1 voters is configured" trio_new "upgrade-$PREVIOUS_RELEASE-$1" "$1"
   trio_step "the previous release is available" build_previous
   trio_step "it runs under load" previous_begins
   trio_step "one node is upgraded" roll "$GREGOR" 1
   trio_step "the mixed cluster survives a crash of each node" crash_each "$GREGOR" "${PREVIOUS:-}" "${PREVIOUS:-}"
-  [ "$PREVIOUS_COMMIT" = 0bcc617a ] || trio_step "it serves the commands of both releases" own_requests
+  [ "$PREVIOUS_RELEASE" = 0.3 ] || trio_step "it serves the commands of both releases" own_requests
   trio_step "the others are upgraded" roll "$GREGOR" 2 3
   trio_step "all are rolled back" roll "${PREVIOUS:-}" 2 1 3
   trio_step "all are upgraded again" roll "$GREGOR" 3 1 2
@@ -55,17 +55,17 @@ upgrade_with() { # static|dynamic
   trio_end >>"$LOG" 2>&1
 }
 
-# from_release COMMIT CMD... keeps the choice of the release from later suites.
+# from_release RELEASE CMD... keeps the choice of the release from later suites.
 from_release() {
   local PREVIOUS=${PREVIOUS:-}
-  [ "$1" = "$PREVIOUS_COMMIT" ] || PREVIOUS=
-  local PREVIOUS_COMMIT=$1
+  [ "$1" = "$PREVIOUS_RELEASE" ] || PREVIOUS=
+  local PREVIOUS_RELEASE=$1
   "${@:2}"
 }
 
-for release in 0bcc617a 2044bd9f; do
+for release in 0.3 0.4; do
   has_part "$release" || continue
   for quorum_kind in ${QUORUMS:-static dynamic}; do from_release "$release" upgrade_with "$quorum_kind"; done
 done
-if has_part losses; then from_release 2044bd9f upgrade_with_losses; fi
-if has_part mirrors; then from_release 2044bd9f upgrade_with_mirrors; fi
+if has_part losses; then from_release 0.4 upgrade_with_losses; fi
+if has_part mirrors; then from_release 0.4 upgrade_with_mirrors; fi
