@@ -15,8 +15,8 @@ func versionCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version and commit",
-		Long: `Print the version and commit of this binary, as the Go toolchain or the release build has recorded them.
-The version is "devel" if neither has.`,
+		Long: `Print the version and commit of this binary. A version with "-dev" was built before its release was tagged, or
+without git's information, as by "go run". "+dirty" marks uncommitted changes.`,
 		Args:    cobra.NoArgs,
 		Example: "  gregor version\n  gregor version -o json",
 	}

@@ -53,6 +53,7 @@ func newClone(t *testing.T) string {
 	for name, text := range map[string]string{
 		"go.mod":               "module " + modulePath + "\ngo 1.26.0\n",
 		".gitignore":           "/dist/\nignored.go\n",
+		releaseFile:            "1.2\n",
 		"cmd/gregor/main.go":   fakeGregor,
 		"cmd/gregor/table.txt": "a\nb\n",
 		"internal/buildinfo/buildinfo.go": "package buildinfo\nvar version, commit string\n" +

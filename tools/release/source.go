@@ -107,11 +107,18 @@ func (r repository) head(ctx context.Context, log io.Writer) (s source, err erro
 	if s.version = version(highestVersion(strings.Fields(out))); s.version != "" {
 		return s, nil
 	}
+	base, err := developmentVersion(string(r))
+	if err != nil {
+		return s, err
+	}
 	if out, err = r.git(ctx, "tag", "--no-column", "--merged", s.commit); err != nil {
 		return s, err
 	}
 	previous := highestVersion(strings.Fields(out))
-	s.version = version(module.PseudoVersion(semver.Major(previous), previous, s.time, s.commit[:12]))
+	if semver.Compare(semver.MajorMinor(previous), semver.MajorMinor(base)) >= 0 {
+		base = previous
+	}
+	s.version = version(module.PseudoVersion(semver.Major(base), base, s.time, s.commit[:12]))
 	if out, err = r.git(ctx, "rev-parse", "--is-shallow-repository"); previous == "" && strings.TrimSpace(out) == "true" {
 		fmt.Fprintln(log, "warning: a shallow clone may lack the tag that the version is derived from; run git fetch --unshallow --tags")
 	}

@@ -23,9 +23,12 @@ func TestVersionFromGit(t *testing.T) {
 	for _, notVersion := range []string{"nightly", "v2", "1.9.9", "v1.9.9+build"} {
 		git(t, root, "tag", notVersion)
 	}
-	if s := f("", "v0.0.0-HEAD"); s.time.Unix() != 1577901845 {
+	if s := f("", "v1.2.0-dev.0.HEAD"); s.time.Unix() != 1577901845 {
 		t.Errorf("got time %v, want that of the commit", s.time)
 	}
+	git(t, root, "tag", "v1.1.7")
+	git(t, root, "commit", "-qm", "after an earlier release", "--allow-empty")
+	f("", "v1.2.0-dev.0.HEAD")
 	git(t, root, "tag", "v1.2.3-rc.1")
 	f("", "v1.2.3-rc.1")
 	git(t, root, "tag", "-am", "release", "v1.2.3")
@@ -63,6 +66,8 @@ func TestPackageVersions(t *testing.T) {
 	ascending := [][2]string{
 		{"v0.0.0-20200101000000-ffffffffffff", "0.0.0+git20200101000000.ffffffffffff"},
 		{"v0.0.0-20200102000000-000000000000+dirty", "0.0.0+git20200102000000.000000000000+dirty"},
+		{"v1.2.0-dev.0.20200102000000-ffffffffffff", "1.2.0~dev+git20200102000000.ffffffffffff"},
+		{"v1.2.0-rc.1", "1.2.0~rc.1"},
 		{"v1.2.3-beta-2", "1.2.3~beta.2"},
 		{"v1.2.3-rc.1", "1.2.3~rc.1"},
 		{"v1.2.3-rc.1.0.20200103000000-ffffffffffff", "1.2.3~rc.1+git20200103000000.ffffffffffff"},

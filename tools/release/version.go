@@ -2,6 +2,9 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/mod/module"
@@ -11,7 +14,7 @@ import (
 // dirtySuffix marks the version of a clone with uncommitted changes, as in the Go toolchain.
 const dirtySuffix = "+dirty"
 
-// A version is a Go module version: a tag such as v1.2.3-rc.1, or the pseudo-version that go install reports for an
+// A version is a Go module version: a tag such as v1.2.3-rc.1, or the pseudo-version that gregor version reports for an
 // untagged commit. Either may end in dirtySuffix.
 type version string
 
@@ -21,6 +24,22 @@ func parseVersion(s string) (version, error) {
 		return "", errors.New("want a version such as v1.2.3 or v1.2.3-rc.1")
 	}
 	return version(s), nil
+}
+
+// releaseFile names the release that the source belongs to. Package buildinfo embeds it.
+const releaseFile = "internal/buildinfo/release.txt"
+
+// developmentVersion returns the version that takes the place of a preceding tag until the source's release has one.
+func developmentVersion(root string) (string, error) {
+	text, err := os.ReadFile(filepath.Join(root, releaseFile))
+	if err != nil {
+		return "", err
+	}
+	v := "v" + strings.TrimSpace(string(text)) + ".0-dev"
+	if !isCanonical(v) {
+		return "", fmt.Errorf("%s has %q; want a release such as 1.2", releaseFile, text)
+	}
+	return v, nil
 }
 
 func isCanonical(v string) bool { return v != "" && semver.Canonical(v) == v }
