@@ -48,6 +48,8 @@ func TestFilesNameTheRelease(t *testing.T) {
 			t.Errorf("%s has no line that starts with %q (%v)", path, want, err)
 		}
 	}
+	f("CHANGELOG.md", "## RELEASE")
+	f("docs/upgrading.md", "| RELEASE |")
 	f("deploy/helm/gregor/Chart.yaml", "version: RELEASE.")
 	f("deploy/helm/gregor/Chart.yaml", `appVersion: "RELEASE.`)
 }
