@@ -25,7 +25,7 @@ import (
 const moveRetry = 100 * time.Millisecond
 
 // A parking name is a prefix and the topic ID. Offsets with hiddenPrefix, which no topic name can have, get a record type that
-// Kafka skips, because its tools fail on offsets of an unknown topic. Release 2044bd9f finds only those with visiblePrefix.
+// Kafka skips, because its tools fail on offsets of an unknown topic. Release 0.4 finds only those with visiblePrefix.
 const (
 	hiddenPrefix  = "deleted:"
 	visiblePrefix = "__deleted_"
