@@ -26,6 +26,8 @@ const manualTimeout = time.Minute
 var (
 	pageAddress = regexp.MustCompile(`\b(127\.0\.0\.1|localhost|\w+\.example\.org):(\d+)`)
 	pageHost    = regexp.MustCompile(`(\w+)\.example\.org`)
+	// A certificate must name the address that replaces its host.
+	certificateHost = regexp.MustCompile(`--host \w+\.example\.org`)
 	// Commands that report on the cluster are repeated until they succeed, because replication and the metadata of
 	// other nodes catch up asynchronously. A person at a terminal is too slow to notice that.
 	repeatable = regexp.MustCompile(`^gregor (cluster (health|describe)|tier status|mirror (list|describe))\b`)
@@ -102,6 +104,7 @@ func (s *manualSession) localize(text string) string {
 		data += "-" + m[1]
 	}
 	text = strings.ReplaceAll(text, "/var/lib/gregor", data)
+	text = certificateHost.ReplaceAllString(text, "--host 127.0.0.1")
 	return pageAddress.ReplaceAllStringFunc(text, func(address string) string {
 		address = strings.Replace(address, "localhost", "127.0.0.1", 1)
 		if s.ports[address] == 0 {
