@@ -59,7 +59,8 @@ limits the size of a record, up to 128 MiB. -o prints how many records were sent
   gregor produce orders --key alice --tombstone
   echo '{"item":"tea"}' | gregor produce orders --value-schema orders-value
   echo '{"key":"alice","value":{"item":"tea"}}' | gregor produce orders --input-format json
-  gregor consume orders --to-end -o json | gregor produce orders-copy --json`,
+  gregor consume orders --to-end -o json | gregor produce orders-copy --json
+  gregor consume orders --tail 1 --decode -o json | sed s/tea/pie/ | gregor produce orders --json --value-schema orders-value`,
 	}
 	setExitPolicy(cmd, oneIfFailed, "0 if all records were acknowledged, 1 if a record was malformed, rejected or not acknowledged in time, 2 for misuse.")
 	addBrokerFlags(cmd, &o.Brokers)

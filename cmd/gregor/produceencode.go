@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
+	"github.com/gregor-kafka/gregor/internal/schema"
 )
 
 // encodingFlags are the flags of gregor produce that encode JSON with a schema.
@@ -79,7 +81,13 @@ func (f *encodingFlags) open(ctx context.Context, o records.ProduceOptions, pars
 			return fmt.Errorf("--%s-schema %s: %w", p.part, p.schema, err)
 		}
 	}
+	parser.EncodesKey, parser.EncodesValue = f.key.encoder != nil, f.value.encoder != nil
+	// A copied record may name its previous schema in a header, which deserializers would prefer to the new ID.
+	namesOldSchema := func(h kgo.RecordHeader) bool {
+		return parser.EncodesKey && h.Key == schema.KeyHeader || parser.EncodesValue && h.Key == schema.ValueHeader
+	}
 	parser.Encode = func(r *kgo.Record) error {
+		r.Headers = slices.DeleteFunc(r.Headers, namesOldSchema)
 		if err := f.key.encode(&r.Key); err != nil {
 			return err
 		}

@@ -238,15 +238,19 @@ func (f *schemasFamily) addCompatibility() {
 }
 
 func (f *schemasFamily) addDelete() {
-	var permanent bool
+	var permanent, allVersions bool
 	cmd := f.add(&cobra.Command{
 		Use: "delete SUBJECT[@VERSION]", Short: "Delete a subject, or one of its versions", Args: cobra.ExactArgs(1),
 		Long: `Delete a subject, or one of its versions. The deletion is soft: records with the schema's ID can still be
 decoded. A second deletion with --permanent removes the schema for good.`,
 		Example: "  gregor schemas delete orders-value@3\n  gregor schemas delete orders-value --dry-run",
 	}, plannedChange[*schemas.Deletion]{
-		plan: func(c *call) (*schemas.Deletion, error) {
-			d, err := f.registry.PlanDeletion(c.ctx, c.args[0], permanent)
+		plan: func(c *call) (d *schemas.Deletion, err error) {
+			if allVersions && c.args[0] != "" { // PlanDeletion rejects an empty name
+				d, err = f.registry.PlanDeletionOf(c.ctx, c.args[0], schemas.AllVersions, permanent)
+			} else {
+				d, err = f.registry.PlanDeletion(c.ctx, c.args[0], permanent)
+			}
 			if err == nil {
 				err = f.registry.CheckUnreferenced(c.ctx, d)
 			}
@@ -258,6 +262,7 @@ decoded. A second deletion with --permanent removes the schema for good.`,
 		apply:    func(c *call, d *schemas.Deletion) error { return f.registry.Delete(c.ctx, d) },
 		planText: render.SchemaDeletion("delete"), doneText: render.SchemaDeletion("deleted"),
 	}.run)
+	cmd.Flags().BoolVar(&allVersions, "all-versions", false, "take the whole argument as a subject, even if it ends like a version, as a@1 does")
 	cmd.Flags().BoolVar(&permanent, "permanent", false, "remove soft-deleted versions for good")
 	addChangeFlags(cmd)
 }

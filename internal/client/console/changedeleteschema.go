@@ -72,8 +72,9 @@ func planDeleteSchema(r *request, registry registryAccess, in changeInput) (*cha
 	for i, number := range d.Versions {
 		plan.Changes = append(plan.Changes, admin.Change{Resource: fmt.Sprint("version ", number), Old: new(fmt.Sprint("schema ID ", d.IDs[i])), New: state})
 	}
-	if parsed, _, _ := schemas.ParseVersion(argument); parsed == subject { // the command would take the subject a@1 for a version of a
-		plan.Command = r.changeCommand("gregor schemas delete", []string{argument}, flags...)
+	if parsed, _, _ := schemas.ParseVersion(argument); parsed != subject { // the command would take the subject a@1 for a version of a
+		flags = append(flags, "--all-versions")
 	}
+	plan.Command = r.changeCommand("gregor schemas delete", []string{argument}, flags...)
 	return plan, nil
 }

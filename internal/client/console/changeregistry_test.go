@@ -51,7 +51,7 @@ func TestDeleteSchema(t *testing.T) {
 		all := changeFields("version", "")
 		f.register("a", schema.Avro, orderV1)
 		f.register("a@1", schema.Avro, orderV1)
-		f.post("delete-schema?name=a%401", all).hasStatus(http.StatusOK).hides("gregor schemas")
+		f.post("delete-schema?name=a%401", all).hasStatus(http.StatusOK).shows("gregor schemas delete", "--all-versions")
 		f.applyChange("delete-schema?name=a%401", all).shows("Soft-deleted subject a@1")
 		f.page(page).hides("soft-deleted").linksTo(soft, soft+"&version=1")
 

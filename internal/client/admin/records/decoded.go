@@ -8,8 +8,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
-// encodingDecoded marks a key or value that was converted from a binary format. A Parser rejects it, because it cannot
-// restore the bytes.
+// encodingDecoded marks a key or value that was converted from a binary format. A Parser needs the original bytes
+// for it, or a schema to encode it again.
 const encodingDecoded = "decoded"
 
 // Decoded is the result of decoding a key or value.

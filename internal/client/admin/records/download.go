@@ -49,12 +49,17 @@ var decodedFields = []string{
 	"valueFormat", "valueSchema", "valueError", "valueWarning", "valueReadable", "valueBytes",
 }
 
-// original returns the bytes of the key or the value, which may be shown in a decoded form.
-func (f fields) original(name string, form *unlabeled) ([]byte, error) {
+// part returns the key or the value, which may be shown in a decoded form. It returns that form if the caller encodes it, and
+// otherwise the original bytes.
+func (f fields) part(name string, form *unlabeled, encodes bool) ([]byte, error) {
 	encoding := string(bytes.Trim(f[name+"Encoding"], `"`))
+	decoded := encoding == encodingDecoded || encoding == encodingJSON && f[name+"Schema"] != nil
+	if encodes && decoded {
+		return f[name], nil // a decoded null was data, and must not become a tombstone
+	}
 	if isNull(f[name+"Bytes"]) {
-		if encoding == encodingDecoded || encoding == encodingJSON && f[name+"Schema"] != nil {
-			return nil, fmt.Errorf("field %q is decoded, so its bytes cannot be restored: run gregor consume without --decode, or download the records from the console again", name)
+		if decoded {
+			return nil, fmt.Errorf("field %q is decoded, so its bytes cannot be restored: encode it again with --%[1]s-schema, or run gregor consume without --decode", name)
 		}
 		return f.data(name, form)
 	}

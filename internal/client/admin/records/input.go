@@ -40,8 +40,10 @@ type Parser struct {
 	Headers       []kgo.RecordHeader // added to every record
 	Notify        func(string)       // optional; receives advice about input that is probably not meant as it is sent
 
-	// Encode, if set, replaces the key and the value of each record with their encoded form.
-	Encode func(*kgo.Record) error
+	// Encode, if set, replaces the key and the value of each record with their encoded form. It takes JSON for the parts that
+	// EncodesKey and EncodesValue name, so those may be decoded in a JSON record.
+	Encode                   func(*kgo.Record) error
+	EncodesKey, EncodesValue bool
 
 	order      sourceOrder
 	toldBase64 bool // Notify has received the warning about unlabeled base64
