@@ -21,6 +21,7 @@ const unknown = "–"
 func templateFuncs() template.FuncMap {
 	return template.FuncMap{
 		"count":    known(groupDigits),
+		"total":    formatTotal,
 		"offset":   known(func(n int64) string { return strconv.FormatInt(n, 10) }),
 		"bytes":    known(human.Bytes),
 		"seconds":  known(func(n int64) string { return human.Duration(time.Duration(min(n, 1<<33)) * time.Second) }),
@@ -47,6 +48,17 @@ func known(format func(int64) string) func(any) string {
 		}
 		return unknown
 	}
+}
+
+// formatTotal formats a count that is only a lower bound if it is incomplete.
+func formatTotal(n int, incomplete bool) string {
+	switch {
+	case !incomplete:
+		return groupDigits(int64(n))
+	case n == 0:
+		return unknown
+	}
+	return "≥ " + groupDigits(int64(n))
 }
 
 // groupDigits formats a number as in 1,234,567.

@@ -94,6 +94,8 @@ type groupsView struct {
 	Members    int
 	Lag        groupLag
 	LargestLag int64
+
+	Incomplete, MembersIncomplete bool
 }
 
 func groupsPage(r *request) (*page, error) {
@@ -110,7 +112,9 @@ func groupsPage(r *request) (*page, error) {
 	}
 	incomplete := s.value.incomplete != nil
 	v := &groupsView{list: l, Taken: s.taken, Lag: groupLag{Records: admin.Unknown, Seconds: admin.Unknown, Partial: incomplete, SecondsPartial: incomplete}}
+	v.Incomplete, v.MembersIncomplete = incomplete, incomplete
 	for _, g := range l.Matches {
+		v.MembersIncomplete = v.MembersIncomplete || g.MemberCount == admin.Unknown
 		lag := g.Lags()
 		v.Lag.add(lag)
 		v.Members, v.LargestLag = v.Members+max(g.MemberCount, 0), max(v.LargestLag, lag.Records)

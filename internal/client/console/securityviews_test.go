@@ -119,7 +119,7 @@ func TestViewsWithoutPermissions(t *testing.T) {
 		f.page("topic?name=listed").shows("Offsets 10")
 		f.get("topic-configs?name=listed").hasStatus(http.StatusForbidden).shows("needs the permission DescribeConfigs", "Messages")
 		// A transaction whose ID the user may not see must not be reported as hanging.
-		f.page("transactions").shows("holds the last stable offset coordinator unknown", "Hanging unknown", "cannot tell whether transactions hang").hides("hidden-id", "abort")
+		f.page("transactions").shows("holds the last stable offset coordinator unknown", "Transactional IDs – Open – Blocked partitions ≥ 1 Hanging unknown", "cannot tell whether transactions hang").hides("hidden-id", "abort")
 
 		f.viewsAddACL(acl.Allow, "ANONYMOUS", "ClusterAction", "cluster")
 		f.page("topics").shows("Some sizes are unknown", "listed ≤ 10 1 1 – –").hides("secret")

@@ -157,7 +157,7 @@ func TestViewsWithABrokerDown(t *testing.T) {
 		check := func() {
 			f.Helper()
 			f.console.sessions.find(f.cookie.Value).forget()
-			f.page("groups").shows("This list is incomplete", "Groups 2 Members 0 Total lag ≥ 24",
+			f.page("groups").shows("This list is incomplete", "Groups ≥ 2 Members – Total lag ≥ 24",
 				"a classic Empty single 0 ≥ 12 not counted: 1 partition whose end offset is unavailable ≥ 1h")
 			f.page("group?id="+survivor.Group).shows("Lag ≥ 12", "4 – – – unavailable", "does not count 1 partition whose end offset is unavailable")
 			f.page("topic?name=single").shows("Some offsets are unknown", "Size – Offsets –", "0 10 10")

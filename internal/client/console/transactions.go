@@ -63,7 +63,7 @@ type transactionsView struct {
 	Taken    time.Time
 
 	Known, Ongoing, Blocked, Hanging int
-	Incomplete                       bool // further transactions may hang
+	Incomplete                       bool // the counts are lower bounds
 	Oldest                           time.Duration
 	Commands                         []string // abort the first hanging transactions
 }
