@@ -30,7 +30,7 @@ var (
 	certificateHost = regexp.MustCompile(`--host \w+\.example\.org`)
 	// Commands that report on the cluster are repeated until they succeed, because replication and the metadata of
 	// other nodes catch up asynchronously. A person at a terminal is too slow to notice that.
-	repeatable = regexp.MustCompile(`^gregor (cluster (health|describe)|tier status|mirror (list|describe))\b`)
+	repeatable = regexp.MustCompile(`^gregor (cluster (health|describe)|tier status|mirror (list|describe)|cluster recover --broker)\b`)
 	// A command prints this line if it takes longer than noticeDelay, which any command may on a busy machine.
 	waitNotice = regexp.MustCompile(`(?m)^waiting for .*\n`)
 )
@@ -251,10 +251,14 @@ func (s *manualSession) serve(step manualStep) {
 	}()
 }
 
-// awaitBrokers waits until every broker has printed that it is ready, and what else the page shows.
+// awaitBrokers waits until every broker has printed that it is ready, and what else the page shows. A controller that
+// waits for a recovery becomes ready only after a later command.
 func (s *manualSession) awaitBrokers() {
 	deadline := time.After(manualTimeout)
 	for _, b := range s.brokers {
+		if strings.Contains(b.step.command, "gregor.await.recovery=true") {
+			continue
+		}
 		for {
 			output, err := os.ReadFile(b.stdout)
 			s.check(err)
