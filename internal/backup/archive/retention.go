@@ -42,7 +42,7 @@ func (t *Topic) RestoredConfigs(replicas int) (configs map[string]string, warnin
 		case strings.HasSuffix(key, ".replication.throttled.replicas"):
 		case strings.HasPrefix(key, "remote.") || strings.HasPrefix(key, "local.retention."):
 			if key == "remote.storage.enable" && value == "true" {
-				warnings = append(warnings, fmt.Sprintf("topic %s is restored to the brokers' disks; set remote.storage.enable=true to use tiered storage again, but not with the tier of a cluster that still runs", t.Name))
+				warnings = append(warnings, fmt.Sprintf("topic %s is restored to the brokers' disks; set remote.storage.enable=true to use tiered storage again, but not with another cluster's tier", t.Name))
 			}
 		case !t.matters(key) && (!known || isDefault(key, value)):
 		case config.ValidateTopic(map[string]string{key: value}) == nil:

@@ -16,6 +16,7 @@ import (
 type Traces struct {
 	Successors []uuid.UUID // the generations that were restored from the cluster
 	Objects    []string    // the names of the cluster's state objects
+	Others     []Metadata  // of the other clusters
 
 	// Epoch and Offset are the version of the cluster's newest copy of the metadata. Epoch is 0 if it has written none.
 	Epoch  int32
@@ -54,6 +55,7 @@ func FindTraces(ctx context.Context, objects *remote.Storage, generations []uuid
 		if !errors.Is(err, remote.ErrNoKey) {
 			failure = cmp.Or(failure, filter(source, err))
 		}
+		t.Others = append(t.Others, m)
 		if slices.ContainsFunc(m.Replaces, func(id ID) bool { return slices.Contains(generations, uuid.UUID(id)) }) {
 			t.Successors = append(t.Successors, source.Generation)
 		}

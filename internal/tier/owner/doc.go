@@ -11,7 +11,7 @@
 //	broker.GENERATION.NODE.EPOCH.INCARNATION   the presence of one broker process
 //
 // GENERATION is the topic ID of __remote_log_metadata. HISTORY and ID are in hexadecimal. Generations with the same
-// history ID belong to one cluster. The objects of other clusters are ignored, so clusters can share a prefix.
+// history ID belong to one cluster. Clusters can share a prefix if they have no topic ID in common.
 //
 // # Rules
 //

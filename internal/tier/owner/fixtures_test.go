@@ -106,7 +106,7 @@ func describe(err error) string {
 	}
 	return map[cause]string{
 		unverified: "unverified", alone: "alone", wrongPlace: "wrongPlace", replaced: "replaced", diverged: "diverged", lagging: "lagging",
-		wrongKey: "wrongKey", misconfigured: "misconfigured", unwritable: "unwritable", deletesOnly: "deletesOnly",
+		occupied: "occupied", wrongKey: "wrongKey", misconfigured: "misconfigured", unwritable: "unwritable", deletesOnly: "deletesOnly",
 	}[causeOf(err)]
 }
 

@@ -18,6 +18,7 @@ const (
 	unverified cause = iota // the broker lacks an input, such as a response of the store
 	alone                   // a new tier that too few brokers have reached
 	wrongPlace
+	occupied // by another cluster with the same topic IDs
 	replaced
 	diverged
 	lagging // like diverged, but the broker may still receive the metadata that it lacks
@@ -32,6 +33,7 @@ func (c cause) claimIf() string {
 	return map[cause]string{
 		alone:      "this is the right place",
 		wrongPlace: "the missing objects are lost for good",
+		occupied:   "the other cluster is given up",
 		replaced:   "the other cluster is given up",
 		diverged:   "the rollback was deliberate or the other cluster is given up",
 		wrongKey:   "that key pair is lost for good",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
 
@@ -82,7 +83,8 @@ func (v *verifier) enter(ctx context.Context, r role) (err error) {
 	return errListAgain
 }
 
-// checkTraces finds a restore or a rollback that happened under a release without presences and fences.
+// checkTraces finds a restore or a rollback that happened under a release without presences and fences. It also
+// rejects a new place that is occupied.
 func (v *verifier) checkTraces(ctx context.Context) error {
 	began := time.Now()
 	t, err := v.findTraces(ctx)
@@ -95,6 +97,12 @@ func (v *verifier) checkTraces(ctx context.Context) error {
 			v.joined = false
 			return errReplaced(v.o.URL, successor)
 		}
+	}
+	if isNewHere := !v.joined && len(v.listed.identities) == 0 && len(t.Objects) == 0; isNewHere {
+		err = checkVacant(&v.facts, t.Others, v.o.URL)
+	}
+	if err != nil {
+		return err
 	}
 	v.traced = began
 	if t.Epoch == 0 || v.owned || hasOwner(v.peers) {
@@ -113,6 +121,27 @@ func (v *verifier) checkTraces(ctx context.Context) error {
 	}
 	v.lacked = end
 	return err
+}
+
+// checkVacant keeps a cluster out of the tier of another that has one of its topic IDs, because their segments would be mixed in
+// one directory. A restored backup and a promoted mirror have the topic IDs of their source.
+func checkVacant(f *Facts, others []backup.Metadata, url string) error {
+	for _, other := range others {
+		if other.History == "" || other.History == f.identity().History {
+			continue // it may be an earlier generation of this cluster
+		}
+		img, err := other.Image("")
+		if err != nil {
+			continue // like a backup that cannot be decrypted
+		}
+		for t := range img.Topics() {
+			if f.Image.TopicByID(t.ID) != nil {
+				return frozen(occupied, "%s is the tier of another cluster that has the topic %q with the same topic ID, "+
+					"as after a restore or a mirror; give this cluster its own prefix or folder", url, t.Name)
+			}
+		}
+	}
+	return nil
 }
 
 // checkUploads finds a return to a snapshot after which the cluster uploaded segments without changing its metadata. The
