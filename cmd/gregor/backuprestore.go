@@ -22,7 +22,10 @@ func backupRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore URL", Short: "Restore a backup as a new cluster, or some of its topics into a running one", Args: cobra.ExactArgs(1),
 		Long: `Build the data directories of a new cluster from the newest backup, another one, or up to a time. The records
-keep their offsets, and groups resume where they were. gregor and Apache Kafka can open the directories.
+keep their offsets. gregor and Apache Kafka can open the directories.
+
+Groups resume at their offsets in the backup. With --time they resume at those of the last backup before that
+time, or at the start of the log, and so they repeat records.
 
 With several nodes, each gets a subdirectory of --data, as for "gregor serve --cluster". Move each one to its
 node. Or run the command on each node with --only-node, the same --backup and the same other flags.
@@ -43,7 +46,7 @@ See docs/backup.md.`,
 	}
 	r, f := &backupRestoreFlags{restoreFlags: addRestoreFlags(cmd), keys: addBackupKeyFlag(cmd)}, cmd.Flags()
 	f.StringVar(&r.Backup, "backup", "", "`ID` of the backup (default: the newest, or the first after --time)")
-	f.StringVar(&r.time, "time", "", "leave out the records after this `time`, such as 2026-01-31T09:00:00Z, or 2h for two hours ago")
+	f.StringVar(&r.time, "time", "", "end each partition before its first batch after this `time`, such as 2026-01-31T09:00:00Z, or 2h for two hours ago")
 	f.BoolVar(&r.AllowExpiry, "allow-expiry", false, "restore even if retention will delete restored records")
 	onlyNode := f.Int32("only-node", 0, "write only the directory of the node with this `ID`, directly into --data")
 	cmd.MarkFlagsMutuallyExclusive("keep-all", "allow-expiry")

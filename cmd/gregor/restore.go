@@ -31,8 +31,8 @@ func addRestoreFlags(cmd *cobra.Command) *restoreFlags {
 	f.BoolVar(&r.KeepAll, "keep-all", false, "give the topics that have restored records unlimited retention")
 	f.BoolVar(&r.DryRun, "dry-run", false, "report what would be restored, and write nothing")
 	f.Int32SliceVar(&r.Brokers, "nodes", nil, "`IDs` of the new cluster's brokers (default: the nodes in the backup, or 1)")
-	f.Lookup("nodes").DefValue = "" // or the help would add "(default [])"
 	f.Int32SliceVar(&r.Controllers, "controllers", nil, "`IDs` of the new cluster's controllers that are not brokers")
+	f.Lookup("nodes").DefValue, f.Lookup("controllers").DefValue = "", "" // or the help would add "(default [])"
 	f.StringVar(&r.ClusterID, "cluster-id", "", "`ID` of the new cluster (default: that of the backup, or a random ID)")
 	f.StringSliceVar(&r.Exclude, "exclude", nil, "names or IDs of `topics` to leave out")
 	r.output, r.limit = addOutputFlags(cmd), addTimeoutFlag(cmd, 0)
