@@ -53,7 +53,7 @@ func (b *Broker) checkDirs(_ context.Context, c *config.Broker) error {
 	if err := b.dirs.RejectNested(c); err != nil {
 		return err
 	}
-	return b.dirs.CheckRestored(c)
+	return b.dirs.AdoptRestored(c)
 }
 
 func (b *Broker) bind(ctx context.Context, c *config.Broker) error {

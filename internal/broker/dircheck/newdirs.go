@@ -11,15 +11,6 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// CheckRestored rejects a log directory from gregor tier restore that is incomplete or does not fit the tier.
-func (k *Checker) CheckRestored(c *config.Broker) error {
-	var location string
-	if c.Tier() != nil {
-		location = c.Tier().Location()
-	}
-	return checkpoint.CheckRestored(k.FS, c.MetadataLogDir(), location)
-}
-
 // RejectNested rejects a new log directory that would lie in a log directory of another node, or contain one. The
 // node would start empty, and the existing data would seem to be lost. It runs before any directory is created.
 func (k *Checker) RejectNested(c *config.Broker) error {
