@@ -1,7 +1,9 @@
 package dircheck
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -52,7 +54,7 @@ func (k *Checker) awaitsMetadata(dir string) bool {
 // moveRestored moves a restore's note and metadata log, which may cross file systems. The source keeps its note until the copy is
 // durable, so the next startup repeats an interrupted move.
 func (k *Checker) moveRestored(from, to string) error {
-	lock, err := k.FS.Lock(filepath.Join(from, checkpoint.LockFile))
+	lock, err := k.lockDir(from)
 	if err != nil {
 		return err
 	}
@@ -88,4 +90,13 @@ func (k *Checker) moveRestored(from, to string) error {
 		}
 	}
 	return nil
+}
+
+// lockDir takes the file lock of a log directory. It does not wait.
+func (k *Checker) lockDir(dir string) (io.Closer, error) {
+	lock, err := k.FS.Lock(filepath.Join(dir, checkpoint.LockFile))
+	if errors.Is(err, vfs.ErrLocked) {
+		return nil, fmt.Errorf("%s is in use by another broker, a restore or a repair: %w", dir, err)
+	}
+	return lock, err
 }
