@@ -28,7 +28,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/broker/quorumrecovery"
 	"github.com/gregor-kafka/gregor/internal/broker/registrynode"
-	"github.com/gregor-kafka/gregor/internal/broker/rewind"
+	"github.com/gregor-kafka/gregor/internal/broker/rollback"
 	"github.com/gregor-kafka/gregor/internal/broker/sampler"
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/broker/tiering"
@@ -111,7 +111,7 @@ type Broker struct {
 	frozen       atomic.Pointer[error]         // why metadata changes can no longer be applied; never reset
 	applier      applier.Applier
 	skipped      atomic.Pointer[metadata.Image] // the newest image while applyUnlessReplaced skips changes, otherwise nil
-	rewind       rewind.Tracker
+	rewind       rollback.Tracker
 	stored       problems.StoredState
 	recovery     quorumrecovery.Node
 	controller   metadataController

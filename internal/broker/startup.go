@@ -12,8 +12,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/broker/registrynode"
 	"github.com/gregor-kafka/gregor/internal/broker/reports"
-	"github.com/gregor-kafka/gregor/internal/broker/rewind"
 	"github.com/gregor-kafka/gregor/internal/broker/rolelog"
+	"github.com/gregor-kafka/gregor/internal/broker/rollback"
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/broker/tiering"
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -164,7 +164,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 	b.coordinators = coordinators.New(c, coordinators.Options{
 		NodeID: b.logs.NodeID(), Mode: b.mode, Env: b.env, Settings: b.settings, Quorum: b.quorum, Image: b.image,
 		Replicas: b.replicas, Deleted: b.deleted, Peers: b.peers, TopicCreator: b.topicCreator, Pools: b.pools, Logger: b.logger, Started: &b.started,
-		ProducerIDs: rewind.UnusedProducerIDs{Tracker: &b.rewind, Controller: b.controller, Replicas: b.replicas, Now: b.env.Now},
+		ProducerIDs: rollback.UnusedProducerIDs{Tracker: &b.rewind, Controller: b.controller, Replicas: b.replicas, Now: b.env.Now},
 		ReadOnly:    b.isReadOnly(), AppendValidated: b.registry.AppendValidated,
 	})
 	b.tier.Attach(b.replicas, b.coordinators)
@@ -192,7 +192,7 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 	defer func() { b.dirs.Result = ownership.Result{Image: b.dirs.Result.Image} }() // frees its per-partition results
 	if b.tier != nil {
 		b.settings.FindRemoteRecords(b.fs, img)
-		b.settings.KeepTiered(rewind.Find(b.rewindOptions(), img))
+		b.settings.KeepTiered(rollback.Find(b.rewindOptions(), img))
 	}
 	return b.logs.Load(ctx, b.withDeleted(img, logdir.LoadOptions{
 		LogConfig: func(name string) commitlog.Config { return b.settings.LogConfig(img, name) },
@@ -211,8 +211,8 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 	}))
 }
 
-func (b *Broker) rewindOptions() rewind.Options {
-	return rewind.Options{
+func (b *Broker) rewindOptions() rollback.Options {
+	return rollback.Options{
 		FS: b.fs, Logs: b.logs, Replicas: b.replicas, Quorum: b.quorum, Settings: b.settings, Controller: b.controller,
 		Logger: b.logger, Started: &b.started,
 	}

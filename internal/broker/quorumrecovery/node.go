@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
 	"github.com/gregor-kafka/gregor/internal/broker/member"
-	"github.com/gregor-kafka/gregor/internal/broker/rewind"
+	"github.com/gregor-kafka/gregor/internal/broker/rollback"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/ownership"
@@ -45,7 +45,7 @@ type Options struct {
 	Mode     mode.Mode
 	Now      func() time.Time
 	Channels *channels.Set
-	Rewind   *rewind.Tracker
+	Rewind   *rollback.Tracker
 	Logger   *slog.Logger
 	Fail     func(error) // ends the node
 

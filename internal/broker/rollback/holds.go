@@ -1,4 +1,4 @@
-package rewind
+package rollback
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-// Package rewind notices that the metadata has gone back, by comparing it with what the log directories were last used
+// Package rollback notices that the metadata has gone back, by comparing it with what the log directories were last used
 // with, and then suspends retention and avoids used producer IDs. The broker keeps serving and stays ready, because
 // all brokers may be affected.
-package rewind
+package rollback
