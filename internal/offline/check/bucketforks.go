@@ -6,7 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/discarded"
-	"github.com/gregor-kafka/gregor/internal/tier/fork"
+	"github.com/gregor-kafka/gregor/internal/tier/divergence"
 )
 
 // checkHistories reports the intact segments of a partition that have different records at the same offset.
@@ -29,7 +29,7 @@ func (b *bucketRun) checkHistories(ctx context.Context, p *remotePartition, foun
 			segments = append(segments, &r.segment)
 		}
 	}
-	result, err := fork.Find(ctx, b.storage, segments)
+	result, err := divergence.Find(ctx, b.storage, segments)
 	if e, ok := errors.AsType[*remote.CorruptError](err); ok {
 		found.note(e.Object, -1, e.Start, "changed during the check (%v), so overlapping segments were not compared; repeat the check", e.Err)
 		return nil

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
-	"github.com/gregor-kafka/gregor/internal/tier/fork"
+	"github.com/gregor-kafka/gregor/internal/tier/divergence"
 )
 
 // oneHistory returns the uploads of a partition without those that a rollback has discarded, and records the conflicts.
@@ -19,8 +19,8 @@ func (p *plan) oneHistory(ctx context.Context, log *plannedPartition) ([]*upload
 	for i, u := range uploads {
 		segments[i] = &u.Segment
 	}
-	found, err := fork.Find(ctx, p.o.Source.Storage, segments)
-	if e, ok := errors.AsType[*fork.ReadError](err); ok {
+	found, err := divergence.Find(ctx, p.o.Source.Storage, segments)
+	if e, ok := errors.AsType[*divergence.ReadError](err); ok {
 		return nil, p.survey.drop(ctx, uploads[slices.Index(segments, e.Segment)], e.Err)
 	}
 	if found.Interleaved {

@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
-	"github.com/gregor-kafka/gregor/internal/tier/fork"
+	"github.com/gregor-kafka/gregor/internal/tier/divergence"
 )
 
 // compare reads batch headers wherever a candidate overlaps the local log or another candidate. Leader epochs are not
@@ -49,7 +49,7 @@ func (p *partition) compareWithLog(ctx context.Context, c *candidate) error {
 	if err != nil {
 		return err
 	}
-	stored, err := fork.HeaderAt(ctx, p.Storage, &c.Segment, c.last)
+	stored, err := divergence.HeaderAt(ctx, p.Storage, &c.Segment, c.last)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (p *partition) compareWithLog(ctx context.Context, c *candidate) error {
 	if err != nil {
 		return err
 	}
-	if contradicted || fork.Differ(local, stored) {
+	if contradicted || divergence.Differ(local, stored) {
 		c.skipped = skippedOtherHistory
 	} else {
 		c.trusted = local != nil && stored != nil
@@ -131,7 +131,7 @@ func (p *partition) comparePair(ctx context.Context, a, b *candidate) error {
 	var headers [2]record.Batch
 	for i, c := range []*candidate{a, b} {
 		var err error
-		headers[i], err = fork.HeaderAt(ctx, p.Storage, &c.Segment, min(a.last, b.last))
+		headers[i], err = divergence.HeaderAt(ctx, p.Storage, &c.Segment, min(a.last, b.last))
 		if c.known && errors.As(err, new(*remote.CorruptError)) { // it says nothing about the other segment
 			return nil
 		}
@@ -139,7 +139,7 @@ func (p *partition) comparePair(ctx context.Context, a, b *candidate) error {
 			return c.skipIfCorrupt(err)
 		}
 	}
-	if fork.Differ(headers[0], headers[1]) {
+	if divergence.Differ(headers[0], headers[1]) {
 		a.rivals, b.rivals = append(a.rivals, b), append(b.rivals, a)
 	}
 	return nil

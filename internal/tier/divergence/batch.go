@@ -1,4 +1,4 @@
-package fork
+package divergence
 
 import (
 	"context"

@@ -1,9 +1,9 @@
-// Package fork finds the remote segments of a partition that belong to different histories of its log.
+// Package divergence finds the remote segments of a partition that belong to different histories of its log.
 //
 // Leader epochs tell histories apart after an unclean election. They do not after a return to a disk snapshot, because
 // the cluster then uses epochs and offsets again. Such a fork shows in two segments that have different batches at the
 // same offset and epoch, or in an epoch that goes back between two uploads. The later upload continues the log.
-package fork
+package divergence
 
 import (
 	"context"
