@@ -14,10 +14,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/logview"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
@@ -60,7 +60,7 @@ func TestReleasedNumbers(t *testing.T) {
 
 func TestReleasedJSON(t *testing.T) {
 	for name, v := range map[string]any{
-		"history.json": new(history.Report), "log-query.json": new(logview.Query), "log-view.json": new(logview.Response),
+		"history.json": new(timeseries.Report), "log-query.json": new(logview.Query), "log-view.json": new(logview.Response),
 		"repair-status.json": new(selfrepair.Status), "repair-causes.json": new([]selfrepair.Cause),
 	} {
 		decodeErr := json.Unmarshal(released(t, name), v)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 	"github.com/gregor-kafka/gregor/internal/web/lag"
 )
 
@@ -21,7 +21,7 @@ const (
 
 // unknownLag is recorded while the metadata is not current. The sum over all brokers would otherwise count a group twice
 // if another broker has become its coordinator.
-var unknownLag = history.Lag{Records: history.Unknown, Partial: true}
+var unknownLag = timeseries.Lag{Records: timeseries.Unknown, Partial: true}
 
 // updateLag measures the lag if that is due. The caller holds the token of s.idle.
 func (s *Sampler) updateLag(ctx context.Context) {
@@ -38,12 +38,12 @@ func (s *Sampler) updateLag(ctx context.Context) {
 }
 
 // measureLag returns the total lag of the groups that this broker coordinates, and the time until the next measurement.
-func measureLag(ctx context.Context, c *lag.Collector) (history.Lag, time.Duration) {
+func measureLag(ctx context.Context, c *lag.Collector) (timeseries.Lag, time.Duration) {
 	s := c.Collect(ctx)
 	if !s.Current {
 		return unknownLag, 0
 	}
 	records, partial := s.Total()
 	intervals := 1 + (s.Stats.Offsets+lagGroupCost*s.Stats.NumGroups())/lagCostPerInterval
-	return history.Lag{Records: records, Partial: partial}, min(time.Duration(intervals)*history.Interval, lagIntervalMax)
+	return timeseries.Lag{Records: records, Partial: partial}, min(time.Duration(intervals)*timeseries.Interval, lagIntervalMax)
 }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
@@ -23,11 +23,11 @@ type Options struct {
 // A Sampler keeps the history of one broker. The zero value accepts ObserveSpace, because the log directories report their
 // space before the other sources exist. Report and Stop may be called after Start has returned.
 type Sampler struct {
-	disks history.Disks
+	disks timeseries.Disks
 
 	// Start sets these.
 	options Options
-	samples *history.Recorder
+	samples *timeseries.Recorder
 	dirs    map[string]string // the absolute path of each log directory, by its configured path
 	cancel  context.CancelFunc
 
@@ -45,14 +45,14 @@ func (s *Sampler) ObserveSpace(dir string, total, free int64) {
 // Start takes a sample at each history.Interval until Stop. It uses a timer, so no goroutine exists in between.
 func (s *Sampler) Start(o Options) {
 	o.Lag.GroupsTimeout, o.Lag.RemoteTimeout, o.Lag.UseFollowers, o.Lag.Uncommitted = lagTimeout, lagTimeout, true, true
-	s.options, s.samples, s.dirs = o, history.NewRecorder(time.Now()), map[string]string{}
+	s.options, s.samples, s.dirs = o, timeseries.NewRecorder(time.Now()), map[string]string{}
 	for _, d := range o.Logs.Dirs() {
 		s.dirs[d.Path] = d.Absolute
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel, s.idle = cancel, make(chan struct{}, 1)
 	defer s.release()
-	s.timer = time.AfterFunc(history.Interval, func() { s.sample(ctx) })
+	s.timer = time.AfterFunc(timeseries.Interval, func() { s.sample(ctx) })
 }
 
 // Stop cancels a running sample and waits for it.
@@ -73,21 +73,21 @@ func (s *Sampler) sample(ctx context.Context) {
 	}
 	s.updateLag(ctx)
 	s.samples.Record(time.Now(), s.counters())
-	s.timer.Reset(history.Interval)
+	s.timer.Reset(timeseries.Interval)
 }
 
-func (s *Sampler) counters() history.Counters {
+func (s *Sampler) counters() timeseries.Counters {
 	stats := s.options.Traffic()
-	return history.Counters{
+	return timeseries.Counters{
 		BytesIn: stats[replica.BytesIn].Load(), BytesOut: stats[replica.BytesOut].Load(), RecordsIn: stats[replica.MessagesIn].Load(),
 		Produce: s.options.ProduceTimes().Buckets(),
 	}
 }
 
 // Report returns the history up to now.
-func (s *Sampler) Report() history.Report {
+func (s *Sampler) Report() timeseries.Report {
 	now := time.Now()
-	report := history.Report{Samples: s.samples.Samples(now, s.counters())}
+	report := timeseries.Report{Samples: s.samples.Samples(now, s.counters())}
 	for _, d := range s.disks.List(now) {
 		d.Path, d.Reserve = s.dirs[d.Path], s.options.Logs.Reserve(d.Total)
 		if d.Path != "" {

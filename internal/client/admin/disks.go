@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 )
 
 // largestReplicas is the number of replicas that a Disk names.
@@ -19,11 +19,11 @@ const largestReplicas = 5
 // A Disk is a log directory with the forecast for its volume.
 type Disk struct {
 	LogDir
-	Forecast *history.Forecast `json:"forecast,omitempty"` // nil if the broker keeps no history
-	Largest  []Replica         `json:"largest,omitempty"`
+	Forecast *timeseries.Forecast `json:"forecast,omitempty"` // nil if the broker keeps no history
+	Largest  []Replica            `json:"largest,omitempty"`
 
-	History  *history.Disk `json:"-"` // set together with Forecast
-	Received time.Time     `json:"-"` // when History arrived
+	History  *timeseries.Disk `json:"-"` // set together with Forecast
+	Received time.Time        `json:"-"` // when History arrived
 }
 
 // DescribeDisks returns the log directories of the given brokers, or of all online brokers, sorted by broker and path.
@@ -61,7 +61,7 @@ func (c *Client) DescribeDisks(ctx context.Context, brokers ...int32) (list []Di
 }
 
 // disksOf combines the listing of one broker with its history, which may be nil.
-func disksOf(l dirListing, past *history.Source) []Disk {
+func disksOf(l dirListing, past *timeseries.Source) []Disk {
 	slices.SortFunc(l.replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(b.Size, a.Size), a.Partition.Compare(b.Partition)) })
 	disks := make([]Disk, len(l.dirs))
 	for i, dir := range l.dirs {
@@ -75,7 +75,7 @@ func disksOf(l dirListing, past *history.Source) []Disk {
 		if past == nil || !dir.Online {
 			continue
 		}
-		if j := slices.IndexFunc(past.Disks, func(h history.Disk) bool { return h.Path == dir.Path }); j >= 0 {
+		if j := slices.IndexFunc(past.Disks, func(h timeseries.Disk) bool { return h.Path == dir.Path }); j >= 0 {
 			d.History, d.Received, d.Forecast = &past.Disks[j], past.Received, new(past.Disks[j].Forecast())
 		}
 	}

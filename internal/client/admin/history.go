@@ -11,15 +11,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 )
 
 // ErrNoHistory means that a broker does not report its recent past.
 var ErrNoHistory = errors.New("it runs Apache Kafka or an earlier gregor release, which keep no history")
 
 // BrokerHistory returns the recent past of an online broker. It needs the permission Describe on the cluster.
-func (c *Client) BrokerHistory(ctx context.Context, id int32) (*history.Source, error) {
-	return promptly(ctx, func(ctx context.Context) (*history.Source, error) {
+func (c *Client) BrokerHistory(ctx context.Context, id int32) (*timeseries.Source, error) {
+	return promptly(ctx, func(ctx context.Context) (*timeseries.Source, error) {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.UnknownTags.Set(extension.HistoryTag, nil)
 		resp, err := req.RequestWith(ctx, c.promptBroker(id))
@@ -29,7 +29,7 @@ func (c *Client) BrokerHistory(ctx context.Context, id int32) (*history.Source, 
 		if err != nil {
 			return nil, err
 		}
-		source, err := &history.Source{Received: time.Now()}, ErrNoHistory
+		source, err := &timeseries.Source{Received: time.Now()}, ErrNoHistory
 		resp.UnknownTags.Each(func(tag uint32, value []byte) {
 			if tag == extension.HistoryTag {
 				if err = json.Unmarshal(value, &source.Report); err != nil {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -36,7 +36,7 @@ type Overview struct {
 
 // A BrokerContact is the result of the request for one broker's history.
 type BrokerContact struct {
-	History *history.Source // nil if Err is set
+	History *timeseries.Source // nil if Err is set
 	Err     error
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -20,10 +20,10 @@ type TrafficProbe struct {
 
 // Measure returns the point for the time since the previous call. The first point has no rate. The figures cover the topics
 // and groups that the user may describe. End offsets count transaction markers too.
-func (t *TrafficProbe) Measure(ctx context.Context, c *Client) history.Point {
-	p := history.UnknownPoint(time.Now(), 0)
+func (t *TrafficProbe) Measure(ctx context.Context, c *Client) timeseries.Point {
+	p := timeseries.UnknownPoint(time.Now(), 0)
 	if !t.at.IsZero() {
-		p.Seconds = history.Round(time.Since(t.at).Seconds())
+		p.Seconds = timeseries.Round(time.Since(t.at).Seconds())
 	}
 	before, since := t.ends, t.at
 	t.ends, t.at = nil, time.Now()
@@ -50,7 +50,7 @@ func (t *TrafficProbe) Measure(ctx context.Context, c *Client) history.Point {
 				p.Partial = true
 			}
 		}
-		p.RecordsIn, p.Partial = history.Round(float64(records)/t.at.Sub(since).Seconds()), p.Partial || len(t.ends) < len(s.partitions)
+		p.RecordsIn, p.Partial = timeseries.Round(float64(records)/t.at.Sub(since).Seconds()), p.Partial || len(t.ends) < len(s.partitions)
 	}
 	p.RoundTrip = c.slowestRoundTrip(ctx, s.brokerIDs())
 	p.Lag, p.LagPartial = c.totalLag(ctx)
@@ -62,12 +62,12 @@ func (t *TrafficProbe) Measure(ctx context.Context, c *Client) history.Point {
 func (c *Client) slowestRoundTrip(ctx context.Context, ids []int32) float64 {
 	ctx, cancel := context.WithTimeout(ctx, promptTimeout)
 	defer cancel()
-	times := slices.Repeat([]float64{history.Unknown}, len(ids)+1)
+	times := slices.Repeat([]float64{timeseries.Unknown}, len(ids)+1)
 	c.eachBroker(ids, func(i int, broker kmsg.Requestor) {
 		for range 2 { // the first request may have to connect
 			start := time.Now()
 			_, err := ping(ctx, broker)
-			times[i] = history.Round(time.Since(start).Seconds() * 1000)
+			times[i] = timeseries.Round(time.Since(start).Seconds() * 1000)
 			if err != nil {
 				return
 			}

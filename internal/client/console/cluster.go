@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
@@ -63,7 +63,7 @@ type brokerRow struct {
 	In, Out, P99  string
 	Disk          *diskView // the fullest one, or nil
 
-	now history.Point
+	now timeseries.Point
 }
 
 type quorumRow struct {
@@ -178,14 +178,14 @@ func repairNotices(s *selfrepair.Status) (list []clusterNotice) {
 }
 
 func brokerRowOf(o *admin.Overview, n admin.Node) brokerRow {
-	row := brokerRow{Node: n, Status: "Online", Class: "ok", now: history.UnknownPoint(time.Time{}, 0)}
+	row := brokerRow{Node: n, Status: "Online", Class: "ok", now: timeseries.UnknownPoint(time.Time{}, 0)}
 	switch b := o.Brokers[n.ID]; {
 	case b == nil:
 		row.Status, row.Class = "Offline", "bad"
 	case !b.Responded():
 		row.Status, row.Class = "Not responding", "bad"
 	case b.History != nil:
-		row.now = history.Current(b.History)
+		row.now = timeseries.Current(b.History)
 	}
 	rate := chartBytes("/s")
 	row.In, row.Out, row.P99 = rate.text(row.now.BytesIn, false), rate.text(row.now.BytesOut, false), formatMillis(row.now.ProduceP99)

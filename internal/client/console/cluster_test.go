@@ -22,7 +22,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
@@ -33,7 +33,7 @@ type clusterTwin struct {
 	History traffic
 }
 
-func (f *fixture) clusterTwin() (twin clusterTwin, now history.Point) {
+func (f *fixture) clusterTwin() (twin clusterTwin, now timeseries.Point) {
 	f.Helper()
 	f.json("./", &twin)
 	if len(twin.History.Points) > 0 {
@@ -117,14 +117,14 @@ func TestClusterHistory(t *testing.T) {
 		if now.ProduceP50 <= 0 || now.ProduceP99 < now.ProduceP50 || now.Partial || twin.History.Source != trafficFromBrokers {
 			f.Errorf("got %+v from %s", now, twin.History.Source)
 		}
-		time.Sleep(2 * history.Interval)
+		time.Sleep(2 * timeseries.Interval)
 		twin, now = f.clusterTwin()
 		var out float64
 		for _, p := range twin.History.Points[:len(twin.History.Points)-1] {
 			out += p.BytesOut * p.Seconds
 		}
 		f.clusterNear("bytes out, without replication", out, 120*10_000)
-		if now.Lag != 3*4+3*30 || now.LagPartial || now.RecordsIn != 0 || now.ProduceP99 != history.Unknown {
+		if now.Lag != 3*4+3*30 || now.LagPartial || now.RecordsIn != 0 || now.ProduceP99 != timeseries.Unknown {
 			f.Errorf("without traffic: got %+v, want a lag of 102", now)
 		}
 		f.page("./").shows("3 of 3 online", "Lag 102", "Controller quorum", "3 voters", "Leader").hides("Dashed", "Problem")
@@ -138,13 +138,13 @@ func TestClusterHistory(t *testing.T) {
 		}
 
 		f.cluster.Node(3).Stop()
-		time.Sleep(2 * history.Interval)
+		time.Sleep(2 * timeseries.Interval)
 		f.clusterPromptly("./").shows("Problem broker 3 is offline", "2 of 3 online", "1 offline", "Offline", "Lagging", "Lag ≥ 98",
 			"Dashed lines lack the history of broker 3, which cannot be reached")
 		f.clusterPromptly("broker?id=3").shows("Offline", "broker 3 is offline").hides("Throughput", "partitions (no leader)")
 
 		f.cluster.Node(3).Start()
-		time.Sleep(history.Interval)
+		time.Sleep(timeseries.Interval)
 		f.clusterLoad("orders", 35)
 		twin, now = f.clusterTwin()
 		f.clusterNear("records in after a restart", now.RecordsIn, 3)
@@ -289,10 +289,10 @@ func TestClusterWithoutPermission(t *testing.T) {
 		f.clusterLoad("orders", 40)
 		twin, now := f.clusterTwin()
 		f.clusterNear("records in", now.RecordsIn, 3)
-		if twin.History.Source != trafficFromConsole || now.RoundTrip < 0 || now.BytesIn != history.Unknown || len(twin.Disks) > 0 {
+		if twin.History.Source != trafficFromConsole || now.RoundTrip < 0 || now.BytesIn != timeseries.Unknown || len(twin.Disks) > 0 {
 			f.Errorf("got %+v", twin)
 		}
-		time.Sleep(history.Interval)
+		time.Sleep(timeseries.Interval)
 		f.page("./").shows("Lag 120", "Round trip", since)
 		f.page("broker?id=1").shows("need the permission Describe on the cluster", "Configs are missing").hides("Largest")
 		f.get("disks").hasStatus(http.StatusForbidden)
@@ -302,8 +302,8 @@ func TestClusterWithoutPermission(t *testing.T) {
 		if _, now = f.clusterTwin(); time.Since(now.Time) < 2*time.Minute {
 			f.Errorf("the idle session was measured %v ago", time.Since(now.Time))
 		}
-		time.Sleep(history.Interval)
-		if _, now = f.clusterTwin(); time.Since(now.Time) > history.Interval {
+		time.Sleep(timeseries.Interval)
+		if _, now = f.clusterTwin(); time.Since(now.Time) > timeseries.Interval {
 			f.Errorf("measuring has not resumed: %+v", now)
 		}
 	})
@@ -356,7 +356,7 @@ func TestReassignmentsBetweenLogDirs(t *testing.T) {
 		if disks[0].Size < disks[1].Size {
 			disks[0], disks[1] = disks[1], disks[0]
 		}
-		if got := disks[0].Largest[0]; got.Partition.String() != "orders-0" || got.Size < 8_000_000 || disks[0].Forecast.Trend != history.TooEarly {
+		if got := disks[0].Largest[0]; got.Partition.String() != "orders-0" || got.Size < 8_000_000 || disks[0].Forecast.Trend != timeseries.TooEarly {
 			f.Errorf("got %+v", disks[0])
 		}
 		plan, err := f.admin.PlanDirMoves(f.Context(), admin.DirMoveOptions{Broker: 1, To: disks[1].Path, Partitions: []admin.Selection{{Topic: "orders", Partitions: []int32{0}}}})
@@ -385,7 +385,7 @@ func TestDiskForecastOnPages(t *testing.T) {
 		f.page("disks").shows("MiB/h", "days", "Forecast from the peaks of the last 17 minutes").hides("Warning")
 
 		soon := disks[0]
-		soon.History, soon.Forecast.FullInSeconds = &history.Disk{}, 5*3600
+		soon.History, soon.Forecast.FullInSeconds = &timeseries.Disk{}, 5*3600
 		notices := clusterNotices(&admin.Overview{Disks: []admin.Disk{soon}})
 		if len(notices) != 1 || !strings.Contains(notices[0].Parts[0], "on broker 1 will be full in about 5 hours") {
 			f.Errorf("got %+v", notices)
@@ -398,7 +398,7 @@ func TestClusterPageSize(t *testing.T) {
 	withConsole(t, 1, "", func(f *fixture) {
 		full := &traffic{}
 		for i := range 121 {
-			p, x := history.UnknownPoint(time.Now().Add(time.Duration(i-120)*30*time.Second), 30*time.Second), float64(i*i*7919%10007)
+			p, x := timeseries.UnknownPoint(time.Now().Add(time.Duration(i-120)*30*time.Second), 30*time.Second), float64(i*i*7919%10007)
 			p.BytesIn, p.BytesOut, p.RecordsIn, p.ProduceP50, p.ProduceP99, p.Lag = x*9001, x*20011, x*13, x/977, x/31, int64(x*x)
 			full.Points = append(full.Points, p)
 		}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
@@ -59,16 +59,16 @@ func diskFigures(d admin.Disk) diskView {
 	}
 	basis := diskTime(f.BasisSeconds)
 	switch f.Trend {
-	case history.Growing:
+	case timeseries.Growing:
 		v.Growth, v.Basis = "+"+human.Bytes(int64(f.Growth*3600))+"/h", "Forecast from the peaks of the last "+basis+"."
 		v.FullIn = "over a year"
-		if f.FullInSeconds != history.Unknown {
+		if f.FullInSeconds != timeseries.Unknown {
 			v.FullIn, v.Urgent = "about "+diskTime(max(f.FullInSeconds, 60)), f.FullInSeconds < int64(diskWarningTime.Seconds())
 		}
-	case history.Steady:
+	case timeseries.Steady:
 		v.Growth, v.Basis = "none", "No forecast: the use has not kept growing in the last "+basis+"."
 	default:
-		v.Basis = fmt.Sprintf("No forecast yet: it needs %s of history, and the broker has %s.", diskTime(int64(history.ForecastBasisMin.Seconds())), basis)
+		v.Basis = fmt.Sprintf("No forecast yet: it needs %s of history, and the broker has %s.", diskTime(int64(timeseries.ForecastBasisMin.Seconds())), basis)
 	}
 	if d.Free >= 0 && d.Free < d.History.Reserve {
 		v.FullIn, v.Urgent, v.Basis = "full now", true, "The broker rejects appends, because less than "+human.Bytes(d.History.Reserve)+" is free."
@@ -97,7 +97,7 @@ func diskViewOf(d admin.Disk) diskView {
 	points := make([]chartPoint, len(h.Free))
 	for i, free := range h.Free {
 		end := d.Received.Add(time.Duration(i+2-len(h.Free))*h.Step() - time.Duration(h.AgeMs)*time.Millisecond)
-		points[i] = chartPoint{end: end, length: h.Step(), values: []float64{history.Unknown}}
+		points[i] = chartPoint{end: end, length: h.Step(), values: []float64{timeseries.Unknown}}
 		if free >= 0 {
 			points[i].values[0] = float64(h.Total - free)
 		}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 )
 
 // The sources of traffic.
@@ -20,16 +20,16 @@ const (
 
 // traffic is the last hour of a cluster or of one broker.
 type traffic struct {
-	Source string          `json:"source"`
-	Since  time.Time       `json:"since"`
-	Note   string          `json:"note,omitempty"` // what the points lack, and why
-	Points []history.Point `json:"points"`
+	Source string             `json:"source"`
+	Since  time.Time          `json:"since"`
+	Note   string             `json:"note,omitempty"` // what the points lack, and why
+	Points []timeseries.Point `json:"points"`
 }
 
 // clusterTraffic merges the histories of the brokers. If a broker keeps none or does not show it to this user, it returns
 // the session's own measurements.
 func clusterTraffic(r *request, o *admin.Overview) *traffic {
-	var sources []*history.Source
+	var sources []*timeseries.Source
 	var absent, younger []int32
 	var reason string
 	t := &traffic{Source: trafficFromBrokers, Since: time.Now()}
@@ -54,7 +54,7 @@ func clusterTraffic(r *request, o *admin.Overview) *traffic {
 		return sampler.read(r.session, reason)
 	}
 	sampler.stop()
-	t.Since, t.Points = t.Since.UTC(), append([]history.Point{}, history.Merge(sources, absent != nil)...)
+	t.Since, t.Points = t.Since.UTC(), append([]timeseries.Point{}, timeseries.Merge(sources, absent != nil)...)
 	for _, n := range o.Nodes {
 		if b := o.Brokers[n.ID]; b != nil && b.History != nil && len(t.Points) > 0 && !b.History.Start().Before(t.Points[0].Time) {
 			younger = append(younger, n.ID)
@@ -70,8 +70,8 @@ func clusterTraffic(r *request, o *admin.Overview) *traffic {
 }
 
 // brokerTraffic returns the history of one broker.
-func brokerTraffic(source *history.Source) *traffic {
-	points := append([]history.Point{}, history.Merge([]*history.Source{source}, false)...)
+func brokerTraffic(source *timeseries.Source) *traffic {
+	points := append([]timeseries.Point{}, timeseries.Merge([]*timeseries.Source{source}, false)...)
 	return &traffic{Source: trafficFromBrokers, Since: source.Start().UTC(), Points: points}
 }
 
@@ -87,7 +87,7 @@ func (t *traffic) view(groups string) trafficView {
 	if t.Source == trafficFromBrokers && len(t.Points) == 0 && t.Note != "" {
 		waiting = "No broker has reported its history"
 	}
-	draw := func(s chartSpec, values func(*history.Point) (partial bool, _ []float64)) chart {
+	draw := func(s chartSpec, values func(*timeseries.Point) (partial bool, _ []float64)) chart {
 		points := make([]chartPoint, len(t.Points))
 		for i := range t.Points {
 			p := &t.Points[i]
@@ -98,10 +98,10 @@ func (t *traffic) view(groups string) trafficView {
 	}
 	perSecond := chartCount(func(x float64) string { return formatRate(x) + "/s" })
 	records := draw(chartSpec{"Records", "per second", waiting, perSecond, []string{"In"}},
-		func(p *history.Point) (bool, []float64) { return p.Partial, []float64{p.RecordsIn} })
+		func(p *timeseries.Point) (bool, []float64) { return p.Partial, []float64{p.RecordsIn} })
 	whole := chartCount(func(x float64) string { return groupDigits(int64(min(x, 1<<62))) })
 	lag := draw(chartSpec{"Consumer lag", "records, " + groups, waiting, whole, []string{"Lag"}},
-		func(p *history.Point) (bool, []float64) { return p.LagPartial, []float64{float64(p.Lag)} })
+		func(p *timeseries.Point) (bool, []float64) { return p.LagPartial, []float64{float64(p.Lag)} })
 
 	var v trafficView
 	if t.Note != "" {
@@ -109,7 +109,7 @@ func (t *traffic) view(groups string) trafficView {
 	}
 	if t.Source == trafficFromConsole {
 		v.Charts = []chart{records, draw(chartSpec{"Round trip", "from the console", waiting, chartMillis(), []string{"Slowest broker"}},
-			func(p *history.Point) (bool, []float64) { return false, []float64{p.RoundTrip} }), lag}
+			func(p *timeseries.Point) (bool, []float64) { return false, []float64{p.RoundTrip} }), lag}
 		if records.Lines[0].Dashed != "" || lag.Lines[0].Dashed != "" {
 			v.Notes = append(v.Notes, "Dashed lines lack some partitions or groups.")
 		}
@@ -117,13 +117,13 @@ func (t *traffic) view(groups string) trafficView {
 	}
 	v.Charts = []chart{
 		draw(chartSpec{"Throughput", "per second, without replication", waiting, chartBytes("/s"), []string{"In", "Out"}},
-			func(p *history.Point) (bool, []float64) { return p.Partial, []float64{p.BytesIn, p.BytesOut} }),
+			func(p *timeseries.Point) (bool, []float64) { return p.Partial, []float64{p.BytesIn, p.BytesOut} }),
 		records,
 		draw(chartSpec{"Produce latency", "estimated from histograms", "No produce requests", chartMillis(), []string{"p99", "Median"}},
-			func(p *history.Point) (bool, []float64) { return p.Partial, []float64{p.ProduceP99, p.ProduceP50} }),
+			func(p *timeseries.Point) (bool, []float64) { return p.Partial, []float64{p.ProduceP99, p.ProduceP50} }),
 		lag,
 	}
-	if slices.ContainsFunc(t.Points, func(p history.Point) bool { return p.Lag >= 0 && p.LagPartial && !p.Partial }) {
+	if slices.ContainsFunc(t.Points, func(p timeseries.Point) bool { return p.Lag >= 0 && p.LagPartial && !p.Partial }) {
 		v.Notes = append(v.Notes, "Dashed lag lacks groups or partitions whose offsets were not available or are not committed yet.")
 	}
 	return v
@@ -135,7 +135,7 @@ type trafficSampler struct {
 		sync.Mutex
 		cancel context.CancelFunc // nil unless it is running
 		since  time.Time
-		points []history.Point
+		points []timeseries.Point
 	}
 }
 
@@ -160,10 +160,10 @@ func (t *trafficSampler) read(s *session, reason string) *traffic {
 		s.background(func(context.Context) { t.run(ctx, s) })
 	}
 	note := fmt.Sprintf("Measured by the console since %s, for the topics and groups that you may describe: %s.", formatTime(t.mu.since), reason)
-	return &traffic{Source: trafficFromConsole, Since: t.mu.since.UTC(), Note: note, Points: append([]history.Point{}, t.mu.points...)}
+	return &traffic{Source: trafficFromConsole, Since: t.mu.since.UTC(), Note: note, Points: append([]timeseries.Point{}, t.mu.points...)}
 }
 
-func trafficExpired(p history.Point) bool { return time.Since(p.Time) > history.Length }
+func trafficExpired(p timeseries.Point) bool { return time.Since(p.Time) > timeseries.Length }
 
 func (t *trafficSampler) stop() {
 	t.mu.Lock()
@@ -176,7 +176,7 @@ func (t *trafficSampler) stop() {
 
 func (t *trafficSampler) run(ctx context.Context, s *session) {
 	var probe admin.TrafficProbe
-	for wait := trafficFirstWait; s.idle() < trafficIdleMax; wait = history.Interval {
+	for wait := trafficFirstWait; s.idle() < trafficIdleMax; wait = timeseries.Interval {
 		start := time.Now()
 		p := probe.Measure(ctx, s.client)
 		if ctx.Err() != nil {

@@ -5,15 +5,15 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
 
 // wantHistoryLag checks the lag in the history of node 1 after a full interval has been sampled.
-func wantHistoryLag(c *harness.TestCluster, operator *admin.Client, want history.Lag) {
+func wantHistoryLag(c *harness.TestCluster, operator *admin.Client, want timeseries.Lag) {
 	c.Helper()
-	time.Sleep(2 * history.Interval)
+	time.Sleep(2 * timeseries.Interval)
 	source, err := operator.BrokerHistory(c.Context(), 1)
 	c.Must(err)
 	c.Want("lag in the history", source.Samples[len(source.Samples)-1].Lag, want)
@@ -29,17 +29,17 @@ func TestHistoryLagWithoutCurrentMetadata(t *testing.T) {
 		c.Produce("t", "a", "b", "c")
 		c.Commit(c.FastClient(), "g", 1)
 		operator := c.Operator(1)
-		wantHistoryLag(c, operator, history.Lag{Records: 2})
+		wantHistoryLag(c, operator, timeseries.Lag{Records: 2})
 
 		for _, other := range c.IDs()[1:] {
 			c.Link(1, other).Cut()
 			c.Link(other, 1).Cut()
 		}
-		wantHistoryLag(c, operator, history.Lag{Records: history.Unknown, Partial: true})
+		wantHistoryLag(c, operator, timeseries.Lag{Records: timeseries.Unknown, Partial: true})
 
 		c.Network.Heal()
 		time.Sleep(time.Minute)
-		wantHistoryLag(c, operator, history.Lag{Records: 2})
+		wantHistoryLag(c, operator, timeseries.Lag{Records: 2})
 	})
 }
 
@@ -55,7 +55,7 @@ func TestHistoryLagFromFollower(t *testing.T) {
 		c.Commit(c.FastClient(), "g", 1)
 		c.Commit(c.FastClient(), "invalid\xff", 2)
 		c.Commit(c.FastClient(), "past the end", 9)
-		wantHistoryLag(c, c.Operator(1), history.Lag{Records: 3})
+		wantHistoryLag(c, c.Operator(1), timeseries.Lag{Records: 3})
 		const requests = `kafka_network_requestmetrics_requests_total{request="ListOffsets",version="7"}`
 		c.Want("requests for the history", c.Series([]int{2}, requests)[requests], 0)
 		c.Get(1, "/metrics")

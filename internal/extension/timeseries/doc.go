@@ -1,4 +1,4 @@
-// Package history keeps a broker's recent measurements for the console's charts, and merges the histories of several brokers.
+// Package timeseries keeps a broker's recent measurements for the console's charts, and merges the histories of several brokers.
 //
 // A Recorder holds the last hour of traffic, produce latency and consumer lag, and the last days of free disk space. Its
 // Report travels as JSON in a tagged field of DescribeCluster. The history is in memory only, so a restart loses it.
@@ -9,7 +9,7 @@
 //   - A report has totals only. It names no topic, group or client.
 //   - A sum that lacks a broker or a partition is marked as partial.
 //   - Functions take the time as an argument. The package has no timer and does no I/O.
-package history
+package timeseries
 
 // Unknown is the value of a figure that was not measured.
 const Unknown = -1
