@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuilder"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoverer"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -62,7 +62,7 @@ func (b *Broker) historyProblems() []problem.Problem {
 // announce reports this node's problems to the controllers until shutdown. It is for stopped nodes, dedicated
 // controllers and brokers of another history, which gregor cluster health cannot query.
 func (b *Broker) announce(c *config.Broker, problems func() []problem.Problem) {
-	self := rebuilder.Peer{ID: b.logs.NodeID(), Address: b.ControllerAddr(), Controller: b.mode.Controller()}
+	self := recoverer.Peer{ID: b.logs.NodeID(), Address: b.ControllerAddr(), Controller: b.mode.Controller()}
 	if !self.Controller {
 		self.Address = b.interBrokerAddr(c)
 	}

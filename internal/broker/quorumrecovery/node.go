@@ -21,7 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuilder"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoverer"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -70,10 +70,10 @@ type Startup struct {
 type Node struct {
 	opts   Options
 	config *config.Broker
-	Agent  *rebuilder.Agent
+	Agent  *recoverer.Agent
 
 	// The startup owns these fields.
-	order    *rebuilder.Order  // the one that it applies, or nil
+	order    *recoverer.Order  // the one that it applies, or nil
 	takeOver bool              // --take-over-as-only-voter is in effect
 	diverged string            // why the previous run stopped, or ""
 	found    logdir.Inspection // for a second ownership check
@@ -90,7 +90,7 @@ type Node struct {
 // Prepare reads what earlier runs have left for this startup. It writes nothing.
 func (r *Node) Prepare(c *config.Broker, opts Options) (err error) {
 	r.opts, r.config = opts, c
-	r.Agent = rebuilder.NewAgent(r, c.InterBrokerListener(), 5*r.fetchTimeout())
+	r.Agent = recoverer.NewAgent(r, c.InterBrokerListener(), 5*r.fetchTimeout())
 	meta, _ := checkpoint.ReadMetaProperties(r.opts.FS, r.path(checkpoint.MetaPropertyFile)) // package logdir reports errors
 	o := metalog.Options{
 		FS: r.opts.FS, Dir: c.MetadataLogDir(), NodeID: int32(c.Int("node.id")), ClusterID: meta.ClusterID, DirectoryID: meta.DirectoryID,
@@ -100,7 +100,7 @@ func (r *Node) Prepare(c *config.Broker, opts Options) (err error) {
 	for _, v := range voters {
 		o.Voters = append(o.Voters, v.ID)
 	}
-	if r.order, err = rebuilder.ReadOrder(o); err != nil {
+	if r.order, err = recoverer.ReadOrder(o); err != nil {
 		return err
 	}
 	r.unattended.Store(r.order != nil && (r.order.Unattended || !o.Mode.Clustered()))
@@ -115,7 +115,7 @@ func (r *Node) Prepare(c *config.Broker, opts Options) (err error) {
 }
 
 // Order returns the order that this startup applies, or nil.
-func (r *Node) Order() *rebuilder.Order { return r.order }
+func (r *Node) Order() *recoverer.Order { return r.order }
 
 // TakeOver reports whether --take-over-as-only-voter is in effect.
 func (r *Node) TakeOver() bool { return r.takeOver }
@@ -182,7 +182,7 @@ func (r *Node) Complete(ctx context.Context, s Startup) error {
 	r.found = logdir.Inspection{}
 	if r.order != nil {
 		r.order.Snapshot = nil // frees it
-		return rebuilder.RemoveOrder(o)
+		return recoverer.RemoveOrder(o)
 	}
 	if r.diverged == "" || !r.opts.Mode.Clustered() {
 		return nil
@@ -266,7 +266,7 @@ func (r *Node) Controllers() []string {
 }
 
 // Dial implements rebuilder.Host.
-func (r *Node) Dial(ctx context.Context, p rebuilder.Peer) (net.Conn, error) {
+func (r *Node) Dial(ctx context.Context, p recoverer.Peer) (net.Conn, error) {
 	if p.Controller {
 		return r.opts.Channels.ToControllers.Dial(ctx, p.Address, p.Address)
 	}
@@ -274,7 +274,7 @@ func (r *Node) Dial(ctx context.Context, p rebuilder.Peer) (net.Conn, error) {
 }
 
 // Describe implements rebuilder.Host.
-func (r *Node) Describe(report *rebuilder.Report) {
+func (r *Node) Describe(report *recoverer.Report) {
 	report.Broker, report.Controller, report.State = r.config.IsBroker(), r.opts.Mode != mode.Observer, rebuild.Starting
 	switch {
 	case r.stopped.Load() != nil:
@@ -296,11 +296,11 @@ func (r *Node) Describe(report *rebuilder.Report) {
 		report.Self.Endpoints = m.Endpoints()
 	}
 	for _, address := range r.config.List("controller.quorum.bootstrap.servers") {
-		report.Peers = append(report.Peers, rebuilder.Peer{ID: metalog.NoNode, Address: address, Controller: true})
+		report.Peers = append(report.Peers, recoverer.Peer{ID: metalog.NoNode, Address: address, Controller: true})
 	}
 	voters, _ := r.config.QuorumVoters() // validated at startup
 	for _, v := range voters {
-		report.Peers = append(report.Peers, rebuilder.Peer{ID: v.ID, Address: v.Addr(), Controller: true})
+		report.Peers = append(report.Peers, recoverer.Peer{ID: v.ID, Address: v.Addr(), Controller: true})
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuilder"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoverer"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -76,7 +76,7 @@ func (f ownFile) checkOrder() {
 	dir := filepath.Dir(f.path)
 	meta, metaErr := checkpoint.ReadMetaProperties(f.fs, filepath.Join(dir, checkpoint.MetaPropertyFile))
 	o := metalog.Options{FS: f.fs, Dir: dir, NodeID: meta.NodeID, ClusterID: meta.ClusterID}
-	order, err := rebuilder.ReadOrder(o)
+	order, err := recoverer.ReadOrder(o)
 	if order != nil && metaErr == nil {
 		err = order.Check(o)
 	}

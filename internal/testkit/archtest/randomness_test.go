@@ -41,7 +41,7 @@ var drawsFromProcess = map[string]string{
 	"bench/cluster.cluster.inflateTier":                        "segment IDs in a benchmark's data",
 	"internal/client/console.Console.NewLink":                  secret,
 	"internal/client/console.sessions.add":                     secret,
-	"internal/quorum/rebuilder.NewAgent":                       secret,
+	"internal/quorum/recoverer.NewAgent":                       secret,
 	"internal/quorum.Quorum.connect":                           "a process ID that is only compared, and must differ between copies with one seed",
 	"internal/client/console.storedPreviews.add":               secret,
 	"internal/api.newServer":                                   defaultOnly,

@@ -13,7 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuilder"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoverer"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
 
@@ -36,7 +36,7 @@ func TestClientsNeitherCopyNorReplaceMetadata(t *testing.T) {
 				c.StartSeparate(settings)
 				writeLate(c)
 				var source struct {
-					Report rebuilder.Report
+					Report recoverer.Report
 					Copy   []byte
 				}
 				c.Must(callRecoverNode(c, "n4:9093", map[string]any{"copy": true}, &source))
@@ -45,8 +45,8 @@ func TestClientsNeitherCopyNorReplaceMetadata(t *testing.T) {
 					for i, request := range []map[string]any{
 						{"copy": true},
 						{"copy": true, "signatures": [][]byte{nil, make([]byte, 32)}},
-						{"order": rebuilder.Order{ClusterID: source.Report.ClusterID, Node: 2}},
-						{"order": rebuilder.Order{ClusterID: source.Report.ClusterID, Node: 2, Snapshot: source.Copy}},
+						{"order": recoverer.Order{ClusterID: source.Report.ClusterID, Node: 2}},
+						{"order": recoverer.Order{ClusterID: source.Report.ClusterID, Node: 2, Snapshot: source.Copy}},
 					} {
 						err := callRecoverNode(c, "n2:9092", request, nil)
 						if !strings.Contains(fmt.Sprint(err), why) {

@@ -1,4 +1,4 @@
-// Package rebuilder rebuilds the metadata quorum from the metadata logs that the surviving nodes have
+// Package recoverer rebuilds the metadata quorum from the metadata logs that the surviving nodes have
 // (docs/decisions/0041). It serves gregor cluster recover, --take-over-as-only-voter and --accept-metadata-loss.
 //
 // Each node has an Agent. The one that receives the operator's request coordinates:
@@ -10,4 +10,4 @@
 //  4. It sends the snapshot as an Order. A node stores the Order, restarts, and applies it before it opens its log.
 //
 // The coordinator keeps no state. After an interruption, the next survey finds the snapshot as the newest log.
-package rebuilder
+package recoverer

@@ -1,4 +1,4 @@
-package rebuilder
+package recoverer
 
 import (
 	"context"
