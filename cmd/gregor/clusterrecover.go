@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 )
 
 // recoverTimeout leaves time to wait for nodes that never respond.
@@ -35,7 +35,7 @@ If it is interrupted, repeat it.`,
 	addExecuteFlags("rebuild the quorum", cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		ctx, deadline := limit.start(cmd, "a response from "+strings.Join(brokers.Addresses, ", "))
-		r := rebuild.Request{Execute: isSet(cmd, "execute")}
+		r := recoveryplan.Request{Execute: isSet(cmd, "execute")}
 		if cmd.Flags().Changed("from") {
 			r.From = from
 		}
@@ -45,14 +45,14 @@ If it is interrupted, repeat it.`,
 	return cmd
 }
 
-func runRecover(c *call, brokers admin.Brokers, r rebuild.Request) error {
+func runRecover(c *call, brokers admin.Brokers, r recoveryplan.Request) error {
 	asks := r.Execute && c.interactive()
-	plan, err := brokers.Recover(c.ctx, rebuild.Request{Execute: r.Execute && !asks, From: r.From})
+	plan, err := brokers.Recover(c.ctx, recoveryplan.Request{Execute: r.Execute && !asks, From: r.From})
 	if err == nil && asks && plan.Refusal == "" {
 		if err := c.confirm(render.RecoveryPlan(plan)); err != nil {
 			return err
 		}
-		plan, err = brokers.Recover(c.ctx, rebuild.Request{Execute: true, From: &plan.Source})
+		plan, err = brokers.Recover(c.ctx, recoveryplan.Request{Execute: true, From: &plan.Source})
 	}
 	if err == nil {
 		err = write(c, render.RecoveryPlan, plan)

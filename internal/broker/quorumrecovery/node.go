@@ -20,8 +20,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 	"github.com/gregor-kafka/gregor/internal/quorum/recoverer"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -275,12 +275,12 @@ func (r *Node) Dial(ctx context.Context, p recoverer.Peer) (net.Conn, error) {
 
 // Describe implements rebuilder.Host.
 func (r *Node) Describe(report *recoverer.Report) {
-	report.Broker, report.Controller, report.State = r.config.IsBroker(), r.opts.Mode != mode.Observer, rebuild.Starting
+	report.Broker, report.Controller, report.State = r.config.IsBroker(), r.opts.Mode != mode.Observer, recoveryplan.Starting
 	switch {
 	case r.stopped.Load() != nil:
-		report.State = rebuild.Stopped
+		report.State = recoveryplan.Stopped
 	case r.opts.Running():
-		report.State = rebuild.Running
+		report.State = recoveryplan.Running
 		if replicas := r.opts.Replicas(); replicas != nil {
 			report.StoppedReplicas, report.UsedEpoch = replicas.AheadOfMetadata()
 		}

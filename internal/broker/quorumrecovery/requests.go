@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
@@ -40,13 +40,13 @@ func (r *Node) serve(ctx context.Context, req *wire.Request, w *wire.Response) e
 		r.audit(req)
 		result, err = r.Agent.Serve(ctx, req.Key, req.Body, r.maybeClient(req))
 	}
-	w.Buf, err = rebuild.AppendResponse(w.Buf, result, err)
+	w.Buf, err = recoveryplan.AppendResponse(w.Buf, result, err)
 	return err
 }
 
 // audit logs the caller of a recovery before it begins, because the recovery restarts this node.
 func (r *Node) audit(req *wire.Request) {
-	var command rebuild.Request
+	var command recoveryplan.Request
 	if req.Key == extension.RecoverKey && json.Unmarshal(req.Body, &command) == nil && command.Execute {
 		r.opts.Logger.Info("quorum recovery requested", "by", req.Caller.Principal, "host", req.Caller.Addr)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -100,7 +100,7 @@ func (r *Node) RecoverSingleNode(ctx context.Context) error {
 	if r.opts.Mode.Clustered() || r.order != nil || !r.opts.Rewind.Current().NeedsRecovery() {
 		return nil
 	}
-	p, err := r.Agent.Recover(ctx, rebuild.Request{Execute: true}, "this single node recovers by itself; repeat recent changes of configs, ACLs and users")
+	p, err := r.Agent.Recover(ctx, recoveryplan.Request{Execute: true}, "this single node recovers by itself; repeat recent changes of configs, ACLs and users")
 	if err == nil && !p.Executed {
 		err = errors.New(p.Refusal)
 	}

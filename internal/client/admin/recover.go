@@ -12,13 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/gregor-kafka/gregor/internal/net/peer"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // Recover has the first node that responds survey the metadata of all nodes and, on request, rebuild the quorum. It
 // needs no Client, because that node may be a controller or a broker that does not serve clients.
-func (b Brokers) Recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan, error) {
+func (b Brokers) Recover(ctx context.Context, r recoveryplan.Request) (*recoveryplan.Plan, error) {
 	c, err := b.loadConfig()
 	if err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func (b Brokers) Recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan,
 	var errs []error
 	for _, address := range b.Addresses {
 		plan, err := recoverAt(ctx, settings, address, r)
-		if err == nil || errors.As(err, new(rebuild.RejectedError)) {
+		if err == nil || errors.As(err, new(recoveryplan.RejectedError)) {
 			return plan, err
 		}
 		errs = append(errs, fmt.Errorf("cannot connect to a broker at %s: %w", address, err))
@@ -44,7 +44,7 @@ func (b Brokers) Recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan,
 }
 
 // recoverAt uses only the dialer and the SASL mechanism of a client.
-func recoverAt(ctx context.Context, settings *kgo.Client, address string, r rebuild.Request) (*rebuild.Plan, error) {
+func recoverAt(ctx context.Context, settings *kgo.Client, address string, r recoveryplan.Request) (*recoveryplan.Plan, error) {
 	dial := settings.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
 	mechanisms, _ := settings.OptValue(kgo.SASL).([]sasl.Mechanism)
 	nc, err := dial(ctx, "tcp", address)
@@ -55,7 +55,7 @@ func recoverAt(ctx context.Context, settings *kgo.Client, address string, r rebu
 		return nil, err
 	}
 	defer nc.Close()
-	return rebuild.Recover(ctx, nc, r)
+	return recoveryplan.Recover(ctx, nc, r)
 }
 
 // ConnectForStatus is like Connect, but does not wait for brokers that have stopped until a recovery. They respond only to Recover, so
@@ -64,7 +64,7 @@ func ConnectForStatus(ctx context.Context, b Brokers) (*Client, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	survey := time.AfterFunc(reachTimeout, func() {
-		if plan, err := b.Recover(ctx, rebuild.Request{}); err == nil && awaitsRecovery(plan) {
+		if plan, err := b.Recover(ctx, recoveryplan.Request{}); err == nil && awaitsRecovery(plan) {
 			cancel(errAwaitsRecovery)
 		}
 	})
@@ -79,7 +79,7 @@ func ConnectForStatus(ctx context.Context, b Brokers) (*Client, error) {
 var errAwaitsRecovery = fmt.Errorf("no broker serves clients, because nodes have stopped to keep metadata that the voters have lost [%s]\n"+
 	"run `gregor cluster recover`, which shows the node with the newest metadata, and changes nothing without --execute", problem.VotersLostMetadata)
 
-func awaitsRecovery(p *rebuild.Plan) bool {
-	return slices.ContainsFunc(p.Nodes, func(n rebuild.Node) bool { return n.State == rebuild.Stopped }) &&
-		!slices.ContainsFunc(p.Nodes, func(n rebuild.Node) bool { return n.Broker && n.State == rebuild.Running })
+func awaitsRecovery(p *recoveryplan.Plan) bool {
+	return slices.ContainsFunc(p.Nodes, func(n recoveryplan.Node) bool { return n.State == recoveryplan.Stopped }) &&
+		!slices.ContainsFunc(p.Nodes, func(n recoveryplan.Node) bool { return n.Broker && n.State == recoveryplan.Running })
 }

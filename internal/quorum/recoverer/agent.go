@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 )
 
 // A Host is the node that an Agent runs in. Its methods are called concurrently.
@@ -59,7 +59,7 @@ type Peer struct {
 
 // A Report is a node's response to a survey.
 type Report struct {
-	rebuild.Node
+	recoveryplan.Node
 	ClusterID string            `json:"clusterId"`
 	History   string            `json:"history"`
 	Log       metalog.Extent    `json:"log"`
@@ -97,14 +97,14 @@ type nodeResponse struct {
 }
 
 // errRestarting is compared by its text on other nodes.
-const errRestarting = rebuild.RejectedError("the node is restarting to complete a recovery")
+const errRestarting = recoveryplan.RejectedError("the node is restarting to complete a recovery")
 
 // Serve handles the body of a request with the key RecoverKey or RecoverNodeKey, which the caller has authorized.
 // maybeClient means that nothing tells the sender from a client. Such a sender gets no key, and needs a signature to
 // copy or replace the metadata.
 func (a *Agent) Serve(ctx context.Context, key int16, body []byte, maybeClient bool) (any, error) {
 	if key == extension.RecoverKey {
-		var r rebuild.Request
+		var r recoveryplan.Request
 		if err := json.Unmarshal(body, &r); err != nil {
 			return nil, err
 		}
@@ -178,7 +178,7 @@ func (a *Agent) ReadCopy() (c *metalog.Copy, err error) {
 
 func (a *Agent) report(o metalog.Options, c *metalog.Copy) Report {
 	r := Report{
-		Node:      rebuild.Node{ID: o.NodeID, Leader: metalog.NoNode, Epoch: c.End.Epoch, EndOffset: c.End.Offset, Topics: c.Image.NumTopics()},
+		Node:      recoveryplan.Node{ID: o.NodeID, Leader: metalog.NoNode, Epoch: c.End.Epoch, EndOffset: c.End.Offset, Topics: c.Image.NumTopics()},
 		ClusterID: o.ClusterID, History: lineage.Of(c.Image).ID, Log: c.Extent, Voters: o.Voters, NextProducerID: c.Image.NextProducerID,
 	}
 	r.Self.Identity = metalog.Identity{NodeID: o.NodeID, DirectoryID: o.DirectoryID}
@@ -242,7 +242,7 @@ func (a *Agent) checkOrder(order *Order) (done bool, err error) {
 	if order.Snapshot == nil {
 		var r Report
 		a.host.Describe(&r)
-		return r.State != rebuild.Stopped || HasOrder(a.host.Log()), nil
+		return r.State != recoveryplan.Stopped || HasOrder(a.host.Log()), nil
 	}
 	next, err := metalog.DecodeCopy(order.Snapshot, order.ClusterID)
 	if err != nil {

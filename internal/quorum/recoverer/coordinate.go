@@ -8,19 +8,19 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 // Recover plans a recovery, and executes it if r says so. cause is for the log.
-func (a *Agent) Recover(ctx context.Context, r rebuild.Request, cause string) (*rebuild.Plan, error) {
-	return a.coordinate(ctx, r.Execute, cause, func(s *survey) *rebuild.Plan { return decide(s, r.From) })
+func (a *Agent) Recover(ctx context.Context, r recoveryplan.Request, cause string) (*recoveryplan.Plan, error) {
+	return a.coordinate(ctx, r.Execute, cause, func(s *survey) *recoveryplan.Plan { return decide(s, r.From) })
 }
 
 // A decider turns a survey into a plan.
-type decider func(*survey) *rebuild.Plan
+type decider func(*survey) *recoveryplan.Plan
 
-func (a *Agent) coordinate(ctx context.Context, execute bool, cause string, decide decider) (*rebuild.Plan, error) {
+func (a *Agent) coordinate(ctx context.Context, execute bool, cause string, decide decider) (*recoveryplan.Plan, error) {
 	select {
 	case a.coordinating <- struct{}{}:
 		defer func() { <-a.coordinating }()
@@ -97,7 +97,7 @@ func (a *Agent) WhenIdle(f func()) {
 	}()
 }
 
-func (a *Agent) plan(ctx context.Context, decide decider) (*survey, *rebuild.Plan, error) {
+func (a *Agent) plan(ctx context.Context, decide decider) (*survey, *recoveryplan.Plan, error) {
 	s, err := a.survey(ctx)
 	if err == nil && s.hasController() { // otherwise no broker serves its metadata, and decide rejects the recovery
 		err = a.fetchHeads(ctx, s)
@@ -108,7 +108,7 @@ func (a *Agent) plan(ctx context.Context, decide decider) (*survey, *rebuild.Pla
 	return s, decide(s), nil
 }
 
-func (a *Agent) logPlan(cause string, p *rebuild.Plan) {
+func (a *Agent) logPlan(cause string, p *recoveryplan.Plan) {
 	a.host.Log().Logger.Warn("recovering the cluster metadata", "cause", cause, "source", p.Source, "epoch", p.Epoch, "voters", p.Voters, "notSurveyed", p.Missing)
 }
 
@@ -133,7 +133,7 @@ func (a *Agent) send(ctx context.Context, s *survey, to *Report, order Order) er
 		if err == nil {
 			return nil
 		}
-		if to.via == nil || errors.As(err, new(rebuild.RejectedError)) || backoff.Sleep(ctx, retryBackoff) != nil {
+		if to.via == nil || errors.As(err, new(recoveryplan.RejectedError)) || backoff.Sleep(ctx, retryBackoff) != nil {
 			return fmt.Errorf("node %d: %w", to.ID, err)
 		}
 	}
@@ -144,7 +144,7 @@ func (a *Agent) send(ctx context.Context, s *survey, to *Report, order Order) er
 // own reports that the metadata is this node's.
 func (a *Agent) ContinueAlone(ctx context.Context, flag string, formerVoters []int32) (_ *Order, own bool, err error) {
 	o := a.host.Log()
-	s, p, err := a.plan(ctx, func(s *survey) *rebuild.Plan { return decide(s, nil) })
+	s, p, err := a.plan(ctx, func(s *survey) *recoveryplan.Plan { return decide(s, nil) })
 	switch {
 	case err != nil:
 		return nil, false, err

@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 )
 
 func TestRecover(t *testing.T) {
@@ -25,7 +25,7 @@ func TestRecover(t *testing.T) {
 				wantError(t, err, want)
 				return
 			}
-			p := result.(*rebuild.Plan)
+			p := result.(*recoveryplan.Plan)
 			if !strings.Contains(summary(p), want) || p.Executed != strings.Contains(strings.Join(wantEvents, ""), "restart") {
 				t.Fatalf("got %+v, want %q", p, want)
 			}
@@ -77,7 +77,7 @@ func TestWhenIdle(t *testing.T) {
 	n := controller(1, older).leads()
 	run(t, "waits for the recovery", []*node{n, broker(4, newer).stopped()}, func(t *testing.T, w *network) {
 		n.onPause = func() { n.agent.WhenIdle(func() { w.record("idle") }) }
-		must(n.agent.Recover(t.Context(), rebuild.Request{Execute: true}, "test"))
+		must(n.agent.Recover(t.Context(), recoveryplan.Request{Execute: true}, "test"))
 		synctest.Wait()
 		w.wantEvents("pause 1 for 2m0s", "restart 4", "restart 1", "idle")
 	})

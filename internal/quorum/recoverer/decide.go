@@ -8,13 +8,13 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 )
 
 // decide turns a survey into a plan. from is the operator's choice among branches, or nil.
-func decide(s *survey, from *int32) *rebuild.Plan {
-	p := &rebuild.Plan{ // JSON has empty lists instead of null
-		Missing: append([]rebuild.Missing{}, s.missing...), Branches: s.branches(), Source: metalog.NoNode,
+func decide(s *survey, from *int32) *recoveryplan.Plan {
+	p := &recoveryplan.Plan{ // JSON has empty lists instead of null
+		Missing: append([]recoveryplan.Missing{}, s.missing...), Branches: s.branches(), Source: metalog.NoNode,
 		Voters: []int32{}, Restart: []int32{}, SetAside: []int32{},
 	}
 	for _, r := range s.reports {
@@ -36,10 +36,10 @@ func decide(s *survey, from *int32) *rebuild.Plan {
 		}
 		ahead := !source.Log.IncludesAll(&r.Log)
 		// Other brokers fetch the snapshot from the new leader, unless the old one can still send them something else.
-		if r.State == rebuild.Stopped || rebuilds && (r.Controller || ahead || s.leader() != nil) {
+		if r.State == recoveryplan.Stopped || rebuilds && (r.Controller || ahead || s.leader() != nil) {
 			p.Restart = append(p.Restart, r.ID)
 		}
-		if rebuilds && !source.Log.Supersedes(&r.Log) || !rebuilds && r.State == rebuild.Stopped {
+		if rebuilds && !source.Log.Supersedes(&r.Log) || !rebuilds && r.State == recoveryplan.Stopped {
 			p.SetAside = append(p.SetAside, r.ID)
 		}
 	}
@@ -53,8 +53,8 @@ func (s *survey) usedEpoch() (used int32) {
 	return used
 }
 
-func (s *survey) branches() []rebuild.Branch {
-	heads, list := s.heads(), []rebuild.Branch{}
+func (s *survey) branches() []recoveryplan.Branch {
+	heads, list := s.heads(), []recoveryplan.Branch{}
 	if s.copies == nil && len(heads) > 1 { // their losses are unknown
 		return list
 	}
@@ -65,7 +65,7 @@ func (s *survey) branches() []rebuild.Branch {
 				others = append(others, s.copies[other.ID].Image)
 			}
 		}
-		b := rebuild.Branch{Node: head.ID, Loses: []string{}, Sets: []string{}}
+		b := recoveryplan.Branch{Node: head.ID, Loses: []string{}, Sets: []string{}}
 		if len(others) > 0 {
 			b.Loses, b.Sets = losses(s.copies[head.ID].Image, others)
 		}
@@ -84,7 +84,7 @@ func (s *survey) checkNeeded(branches int) error {
 		// A node that only has the ID of the leader is not that leader.
 		return r.Leader != metalog.NoNode && (s.report(r.Leader) == nil || leader == nil)
 	})
-	stopped := s.find(func(r *Report) bool { return r.State == rebuild.Stopped || r.hasNewerData() })
+	stopped := s.find(func(r *Report) bool { return r.State == recoveryplan.Stopped || r.hasNewerData() })
 	switch {
 	case s.twice != nil:
 		return s.twice
@@ -105,7 +105,7 @@ func (s *survey) checkNeeded(branches int) error {
 }
 
 // chooseSource returns the head to continue with. Without the operator's choice, it takes only one that loses nothing.
-func (s *survey) chooseSource(branches []rebuild.Branch, from *int32) (*Report, error) {
+func (s *survey) chooseSource(branches []recoveryplan.Branch, from *int32) (*Report, error) {
 	if err := s.checkNeeded(len(s.heads())); err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (s *survey) chooseSource(branches []rebuild.Branch, from *int32) (*Report, 
 func (s *survey) quorumStays(source *Report) bool {
 	leader := s.leader()
 	return leader != nil && leader.within(source) && !slices.ContainsFunc(s.reports, func(r *Report) bool {
-		if r.State == rebuild.Stopped {
+		if r.State == recoveryplan.Stopped {
 			return !leader.recoveredAbove(r)
 		}
 		return r.hasNewerData() || !r.within(source)

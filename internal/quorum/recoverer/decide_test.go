@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 )
 
-func summary(p *rebuild.Plan) string {
+func summary(p *recoveryplan.Plan) string {
 	if p.Refusal != "" {
 		return p.Refusal
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/metatest"
@@ -91,7 +91,7 @@ type node struct {
 
 func broker(id int32, log *metalog.Copy) *node {
 	return &node{log: log, Report: Report{
-		Node:      rebuild.Node{ID: id, State: rebuild.Running, Leader: metalog.NoNode, Epoch: log.End.Epoch, EndOffset: log.End.Offset},
+		Node:      recoveryplan.Node{ID: id, State: recoveryplan.Running, Leader: metalog.NoNode, Epoch: log.End.Epoch, EndOffset: log.End.Offset},
 		ClusterID: "c", Log: log.Extent, UsedEpoch: log.End.Epoch, Voters: []int32{1, 2, 3},
 	}}
 }
@@ -107,7 +107,7 @@ func (n *node) with(change func(*node)) *node {
 
 func (n *node) follows(id int32) *node { return n.with(func(n *node) { n.Leader = id }) }
 func (n *node) leads() *node           { return n.follows(n.ID) }
-func (n *node) stopped() *node         { return n.with(func(n *node) { n.State = rebuild.Stopped }) }
+func (n *node) stopped() *node         { return n.with(func(n *node) { n.State = recoveryplan.Stopped }) }
 
 func surveyOf(nodes ...*node) *survey {
 	s, copies := new(survey), map[int32]*metalog.Copy{}
@@ -220,7 +220,7 @@ func (n *node) serve(ctx context.Context, nc net.Conn, maybeClient bool) {
 		result, err = n.agent.Serve(ctx, int16(binary.BigEndian.Uint16(header[4:])), body, maybeClient)
 	}
 	if !errors.Is(err, errHangUp) {
-		response := must(rebuild.AppendResponse(header[8:12], result, err))
+		response := must(recoveryplan.AppendResponse(header[8:12], result, err))
 		nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response))), response...))
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 )
 
 // A rewrite turns the chosen metadata into the first snapshot of the new quorum.
@@ -21,7 +21,7 @@ type rewrite struct {
 }
 
 // snapshot returns the snapshot that carries out a plan.
-func (s *survey) snapshot(p *rebuild.Plan, lost []int32, o metalog.Options) ([]byte, error) {
+func (s *survey) snapshot(p *recoveryplan.Plan, lost []int32, o metalog.Options) ([]byte, error) {
 	source := s.copies[p.Source]
 	w, end := rewrite{epoch: p.Epoch, lost: lost, standalone: !o.Mode.Clustered()}, metalog.OffsetAndEpoch{Epoch: p.Epoch}
 	w.elr = source.Image.Feature(metadata.ELRVersion) > 0

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
@@ -41,13 +41,13 @@ func (a *Agent) RecoverUnattended(ctx context.Context) {
 		if err != nil {
 			return err
 		}
-		p, err := a.coordinate(ctx, true, unattendedCause, func(s *survey) *rebuild.Plan {
+		p, err := a.coordinate(ctx, true, unattendedCause, func(s *survey) *recoveryplan.Plan {
 			err := s.checkUndisputed(self)
 			if err == nil {
 				err = s.checkReplicasSurvive(s.copies[self].Image)
 			}
 			if err != nil {
-				return &rebuild.Plan{Refusal: err.Error()}
+				return &recoveryplan.Plan{Refusal: err.Error()}
 			}
 			return decide(s, &self)
 		})
@@ -69,9 +69,9 @@ func (s *survey) checkUndisputed(id int32) error {
 	}
 	heads := s.heads()
 	i := slices.IndexFunc(heads, func(head *Report) bool {
-		return head.State == rebuild.Stopped && s.find(func(r *Report) bool { return !head.Log.Supersedes(&r.Log) }) == nil
+		return head.State == recoveryplan.Stopped && s.find(func(r *Report) bool { return !head.Log.Supersedes(&r.Log) }) == nil
 	})
-	if i < 0 || s.find(func(r *Report) bool { return r.State == rebuild.Running && r.Leads }) != nil {
+	if i < 0 || s.find(func(r *Report) bool { return r.State == recoveryplan.Running && r.Leads }) != nil {
 		return errors.New("the cluster has been used since it lost metadata, so an operator must choose a branch")
 	}
 	if heads[i].ID != id {
@@ -83,7 +83,7 @@ func (s *survey) checkUndisputed(id int32) error {
 // checkReplicasSurvive returns an error if the newest metadata shows that only nodes which have gone back had all records of a
 // partition. Their right disks may still exist.
 func (s *survey) checkReplicasSurvive(newest *metadata.Image) error {
-	survives := func(id int32) bool { return s.report(id) != nil && s.report(id).State == rebuild.Stopped }
+	survives := func(id int32) bool { return s.report(id) != nil && s.report(id).State == recoveryplan.Stopped }
 	for t := range newest.Topics() {
 		for i, p := range t.Partitions {
 			if !slices.ContainsFunc(p.ISR, survives) && !slices.ContainsFunc(p.ELR, survives) {

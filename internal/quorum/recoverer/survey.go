@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
@@ -27,7 +27,7 @@ const (
 // A survey is what the nodes have reported.
 type survey struct {
 	reports    []*Report // sorted by node ID
-	missing    []rebuild.Missing
+	missing    []recoveryplan.Missing
 	restarting bool                    // a node is applying an earlier Order
 	twice      error                   // two controllers have responded with one node ID
 	copies     map[int32]*metalog.Copy // of the heads; nil if no controller has responded
@@ -45,7 +45,7 @@ func (a *Agent) request(ctx context.Context, to *Peer, timeout time.Duration, r 
 		return resp, err
 	}
 	defer nc.Close()
-	err = rebuild.Call(ctx, nc, extension.RecoverNodeKey, r, &resp)
+	err = recoveryplan.Call(ctx, nc, extension.RecoverNodeKey, r, &resp)
 	resp.Report.via, resp.Report.key = to, resp.Key
 	return resp, err
 }
@@ -82,9 +82,9 @@ func (a *Agent) surveyOnce(ctx context.Context) (*survey, error) {
 			s.add(p, &responses[i].Report, errs[i])
 		}
 	}
-	s.missing = slices.DeleteFunc(s.missing, func(m rebuild.Missing) bool { return s.report(m.ID) != nil })
-	slices.SortStableFunc(s.missing, func(a, b rebuild.Missing) int { return cmp.Compare(a.ID, b.ID) })
-	s.missing = slices.CompactFunc(s.missing, func(a, b rebuild.Missing) bool { return a.ID == b.ID && a.ID >= 0 })
+	s.missing = slices.DeleteFunc(s.missing, func(m recoveryplan.Missing) bool { return s.report(m.ID) != nil })
+	slices.SortStableFunc(s.missing, func(a, b recoveryplan.Missing) int { return cmp.Compare(a.ID, b.ID) })
+	s.missing = slices.CompactFunc(s.missing, func(a, b recoveryplan.Missing) bool { return a.ID == b.ID && a.ID >= 0 })
 	slices.SortFunc(s.reports, func(a, b *Report) int { return cmp.Compare(a.ID, b.ID) })
 	return s, ctx.Err()
 }
@@ -121,7 +121,7 @@ func (s *survey) add(p Peer, r *Report, err error) {
 	switch known := s.report(r.ID); {
 	case err != nil:
 		s.restarting = s.restarting || errors.Is(err, errRestarting)
-		s.missing = append(s.missing, rebuild.Missing{ID: p.ID, Address: p.Address, Error: err.Error()})
+		s.missing = append(s.missing, recoveryplan.Missing{ID: p.ID, Address: p.Address, Error: err.Error()})
 	case known != nil && known.Self.Address() != "" && r.Self.Address() != "" && known.Self.Address() != r.Self.Address():
 		s.twice = fmt.Errorf("node %d runs at both %s and %s, so the survey has reached a cluster and a copy of it; stop the copy, or set gregor.copy.name on it",
 			r.ID, known.Self.Address(), r.Self.Address())
@@ -150,7 +150,7 @@ func (s *survey) mayElect() bool {
 	return s.leader() == nil && slices.ContainsFunc(s.reports, func(r *Report) bool {
 		running := 0
 		for _, id := range r.Voters {
-			if v := s.report(id); v != nil && v.EndOffset > 0 && v.State != rebuild.Stopped {
+			if v := s.report(id); v != nil && v.EndOffset > 0 && v.State != recoveryplan.Stopped {
 				running++
 			}
 		}

@@ -3,12 +3,12 @@ package render
 import (
 	"fmt"
 
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 )
 
 // RecoveryPlan returns the surveyed nodes, followed by what a recovery loses and does. It omits the refusal.
-func RecoveryPlan(p *rebuild.Plan) string {
-	text := table("NODE,ROLES,STATE,EPOCH,END-OFFSET,TOPICS,STOPPED-REPLICAS", p.Nodes, func(n rebuild.Node) []any {
+func RecoveryPlan(p *recoveryplan.Plan) string {
+	text := table("NODE,ROLES,STATE,EPOCH,END-OFFSET,TOPICS,STOPPED-REPLICAS", p.Nodes, func(n recoveryplan.Node) []any {
 		roles := "broker,controller"
 		switch {
 		case !n.Broker:
@@ -17,12 +17,12 @@ func RecoveryPlan(p *rebuild.Plan) string {
 			roles = "broker"
 		}
 		var stopped any = n.StoppedReplicas
-		if n.State != rebuild.Running || !n.Broker {
+		if n.State != recoveryplan.Running || !n.Broker {
 			stopped = "-"
 		}
 		return []any{n.ID, roles, string(n.State), n.Epoch, n.EndOffset, n.Topics, stopped}
 	})
-	text += lines(p.Missing, func(m rebuild.Missing) string {
+	text += lines(p.Missing, func(m recoveryplan.Missing) string {
 		if m.ID < 0 {
 			return fmt.Sprintf("not surveyed: %s: %s", m.Address, m.Error)
 		}
@@ -52,7 +52,7 @@ func RecoveryPlan(p *rebuild.Plan) string {
 }
 
 // lostMetadata describes what the brokers' log directories show of metadata that their logs lack.
-func lostMetadata(nodes []rebuild.Node) (text string) {
+func lostMetadata(nodes []recoveryplan.Node) (text string) {
 	for _, n := range nodes {
 		if n.DataAhead {
 			text += fmt.Sprintf("the log directories of node %d were used with newer metadata than it has; recent changes of configs, ACLs and users may be lost\n", n.ID)
@@ -64,7 +64,7 @@ func lostMetadata(nodes []rebuild.Node) (text string) {
 	return text
 }
 
-func recoverySteps(p *rebuild.Plan) string {
+func recoverySteps(p *recoveryplan.Plan) string {
 	steps := "the working quorum stays\n"
 	if p.Epoch > 0 {
 		voters := "the voters are " + cell(p.Voters)

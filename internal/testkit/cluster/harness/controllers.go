@@ -14,7 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/ownership"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/schemaregistry"
@@ -132,12 +132,12 @@ func (c *TestCluster) StartSeparate(settings string) {
 	c.Produce("t", "a")
 }
 
-func (c *TestCluster) TryRecover(node int, r rebuild.Request) (*rebuild.Plan, error) {
+func (c *TestCluster) TryRecover(node int, r recoveryplan.Request) (*recoveryplan.Plan, error) {
 	return admin.Brokers{Addresses: []string{cluster.Addr(node)}, Dial: c.Dial}.Recover(c.Context(), r)
 }
 
 // WantRecovery sends a request. refusal is part of the expected refusal, or "" for none.
-func (c *TestCluster) WantRecovery(node int, r rebuild.Request, refusal string) *rebuild.Plan {
+func (c *TestCluster) WantRecovery(node int, r recoveryplan.Request, refusal string) *recoveryplan.Plan {
 	c.Helper()
 	p, err := c.TryRecover(node, r)
 	c.Must(err)
@@ -147,7 +147,7 @@ func (c *TestCluster) WantRecovery(node int, r rebuild.Request, refusal string) 
 	return p
 }
 
-var ExecuteRecovery = rebuild.Request{Execute: true}
+var ExecuteRecovery = recoveryplan.Request{Execute: true}
 
 // WantNoCorruption runs "gregor check" on the disk of a stopped node, and fails the test if it finds corruption.
 func WantNoCorruption(t *testing.T, n *cluster.Node) {
@@ -196,7 +196,7 @@ func (c *TestCluster) BackUpMetadataLogs() (restore func()) {
 }
 
 func (c *TestCluster) RecoverAndSettle() {
-	c.WantRecovery(1, rebuild.Request{Execute: true}, "")
+	c.WantRecovery(1, recoveryplan.Request{Execute: true}, "")
 	time.Sleep(90 * time.Second)
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
 
@@ -30,7 +30,7 @@ func TestAcceptedLossWaitsForRecovery(t *testing.T) {
 		c.Want("logs set aside", metadataSetAside(c, 3), 0)
 		c.Want("the log has the reason", strings.Contains(c.Node(3).Logged(), "no recovery has raised them"), true)
 
-		c.WantRecovery(1, rebuild.Request{Execute: true, From: new(int32(1))}, "")
+		c.WantRecovery(1, recoveryplan.Request{Execute: true, From: new(int32(1))}, "")
 		time.Sleep(time.Minute)
 		c.AwaitISR(1, "t", 3, time.Minute)
 		c.Want("batches of broker 3", c.Batches(3, harness.T0), c.Batches(1, harness.T0))

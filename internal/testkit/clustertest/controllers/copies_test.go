@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
@@ -58,7 +58,7 @@ func TestNamedCopyRunsBesideItsOriginal(t *testing.T) {
 				leader := 3 + int(c.FirstPartition(4, "t").Leader)
 				c.WantCode("Produce to the copy", c.ProduceBatch(leader, 0), nil)
 				c.WantHealth(4, true, "3 brokers, 3 voters, 1 partition")
-				c.WantRecovery(4, rebuild.Request{Execute: true}, "the quorum works")
+				c.WantRecovery(4, recoveryplan.Request{Execute: true}, "the quorum works")
 				c.Want("batches of the copy", len(c.Batches(leader, harness.T0)), 4+round)
 				c.Stop(4, 5, 6)
 			}
@@ -76,7 +76,7 @@ func TestRecoveryOfACopyLeavesTheOriginalAlone(t *testing.T) {
 		c.Start(4, 5, 6)
 		time.Sleep(15 * time.Second)
 		for node := 4; node <= 6; node++ {
-			c.WantRecovery(node, rebuild.Request{Execute: true}, "a cluster and a copy of it")
+			c.WantRecovery(node, recoveryplan.Request{Execute: true}, "a cluster and a copy of it")
 		}
 		c.WantHealth(1, true, "3 brokers, 3 voters")
 	})

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -95,7 +95,7 @@ func TestBrokersKeepMetadataAfterOutdatedTakeOver(t *testing.T) {
 		c.StartWith(harness.RecoveryBroker, 2)
 		wantStops(c, 2, 2)
 		c.WantHealth(1, false, "")
-		p := c.WantRecovery(2, rebuild.Request{}, "")
+		p := c.WantRecovery(2, recoveryplan.Request{}, "")
 		c.Want("branches", p.Branches, "[{1 [topic late] []} {2 [] []}]")
 		c.Want("nodes that were not surveyed", len(p.Missing), 2)
 		c.Want("epoch", c.WantRecovery(2, harness.ExecuteRecovery, "").Epoch, 2_000_000)
@@ -112,7 +112,7 @@ func TestOperatorDropsNewerMetadata(t *testing.T) {
 		c.WantRecovery(1, harness.ExecuteRecovery, "--from NODE")
 		c.Stop(3)
 		c.StartWith(harness.RecoveryBroker+" gregor.accept.metadata.loss=true", 3)
-		p := c.WantRecovery(1, rebuild.Request{Execute: true, From: new(int32(4))}, "")
+		p := c.WantRecovery(1, recoveryplan.Request{Execute: true, From: new(int32(4))}, "")
 		c.Want("epoch and restarts", fmt.Sprint(p.Epoch, p.Restart), "0 [2]")
 		time.Sleep(time.Minute)
 		c.Want("brokers", c.LiveBrokers(1), 3)
@@ -145,8 +145,8 @@ func TestRestoredVotersStopTheOthers(t *testing.T) {
 				wantStops(c, 1, 1, 2, 3)
 				c.StartWith(harness.RecoveryController+settings, 4)
 				time.Sleep(time.Minute)
-				p := c.WantRecovery(1, rebuild.Request{Execute: true, From: new(int32(4))}, "")
-				c.Want("a voter has stopped", slices.ContainsFunc(p.Nodes, func(n rebuild.Node) bool { return n.Controller && n.State == rebuild.Stopped }), true)
+				p := c.WantRecovery(1, recoveryplan.Request{Execute: true, From: new(int32(4))}, "")
+				c.Want("a voter has stopped", slices.ContainsFunc(p.Nodes, func(n recoveryplan.Node) bool { return n.Controller && n.State == recoveryplan.Stopped }), true)
 				c.Want("set aside", p.SetAside, "[5 6 7]")
 				wantRecovered(c)
 				c.Want("voters", c.Voters(1), "[4 5 6]")

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 	"github.com/gregor-kafka/gregor/internal/quorum/recoverer"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
 
@@ -22,7 +22,7 @@ func callRecoverNode(c *harness.TestCluster, address string, request map[string]
 	nc, err := c.Dial(c.Context(), "tcp", address)
 	c.Must(err)
 	defer nc.Close()
-	return rebuild.Call(c.Context(), nc, extension.RecoverNodeKey, request, result)
+	return recoveryplan.Call(c.Context(), nc, extension.RecoverNodeKey, request, result)
 }
 
 func TestClientsNeitherCopyNorReplaceMetadata(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
@@ -19,10 +19,10 @@ func TestClientsGetNoMetadataCopyWhileTheQuorumWorks(t *testing.T) {
 			nc, err := c.Dial(t.Context(), "tcp", address)
 			c.Must(err)
 			var resp struct{ Copy []byte }
-			err = rebuild.Call(t.Context(), nc, extension.RecoverNodeKey, map[string]bool{"copy": true}, &resp)
+			err = recoveryplan.Call(t.Context(), nc, extension.RecoverNodeKey, map[string]bool{"copy": true}, &resp)
 			nc.Close()
 			c.Want(address+" serves the metadata", []bool{err == nil, len(resp.Copy) > 0}, []bool{served, served})
 		}
-		c.WantRecovery(4, rebuild.Request{}, "the quorum works")
+		c.WantRecovery(4, recoveryplan.Request{}, "the quorum works")
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 	"github.com/gregor-kafka/gregor/internal/support/security"
@@ -39,7 +39,7 @@ func TestRecoverIsAuthorized(t *testing.T) {
 		f := func(user, password, want string) {
 			c.Helper()
 			credentials := &admin.Credentials{Mechanism: "SCRAM-SHA-256", User: user, Secret: security.Hide(password)}
-			_, err := admin.Brokers{Addresses: []string{"n1:9094"}, Dial: c.Dial, Credentials: credentials}.Recover(c.Context(), rebuild.Request{})
+			_, err := admin.Brokers{Addresses: []string{"n1:9094"}, Dial: c.Dial, Credentials: credentials}.Recover(c.Context(), recoveryplan.Request{})
 			if !strings.Contains(fmt.Sprint(err), want) {
 				c.Errorf("%s: got %v, want %s", user, err, want)
 			}
@@ -55,7 +55,7 @@ func TestRecoverIsAuthorized(t *testing.T) {
 		nc, err := c.Dial(c.Context(), "tcp", "n1:9095")
 		c.Must(err)
 		defer nc.Close()
-		c.Want("a node's request on a client listener", rebuild.Call(c.Context(), nc, extension.RecoverNodeKey, nil, nil), "listener OUT does not serve other nodes")
+		c.Want("a node's request on a client listener", recoveryplan.Call(c.Context(), nc, extension.RecoverNodeKey, nil, nil), "listener OUT does not serve other nodes")
 	})
 }
 

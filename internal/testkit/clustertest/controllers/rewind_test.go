@@ -11,7 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -44,7 +44,7 @@ func onClusterAndSingleNode(t *testing.T, test func(*harness.TestCluster)) {
 func recoverUnlessSingle(c *harness.TestCluster) {
 	c.Helper()
 	if len(c.IDs()) == 1 {
-		c.WantRecovery(1, rebuild.Request{}, "no responding node or replica is ahead")
+		c.WantRecovery(1, recoveryplan.Request{}, "no responding node or replica is ahead")
 		return
 	}
 	c.WantHealth(1, false, harness.DataAhead)
@@ -199,7 +199,7 @@ func TestRewindToBranchWithRemovedRetention(t *testing.T) {
 		_, status := admin.ConnectForStatus(c.Context(), brokers)
 		c.Want("the status is prompt", time.Since(began) < 3*time.Second, true)
 		_, err = admin.Connect(c.Context(), brokers)
-		out := fmt.Sprintln(status, err) + render.RecoveryPlan(c.WantRecovery(1, rebuild.Request{}, "--from"))
+		out := fmt.Sprintln(status, err) + render.RecoveryPlan(c.WantRecovery(1, recoveryplan.Request{}, "--from"))
 		for _, want := range []string{
 			"[voters-lost-metadata]\nrun `gregor cluster recover`",
 			"`gregor cluster recover` shows its state",
@@ -211,7 +211,7 @@ func TestRewindToBranchWithRemovedRetention(t *testing.T) {
 				c.Errorf("got %q, want %q in it", out, want)
 			}
 		}
-		c.WantRecovery(1, rebuild.Request{Execute: true, From: new(int32(4))}, "")
+		c.WantRecovery(1, recoveryplan.Request{Execute: true, From: new(int32(4))}, "")
 		time.Sleep(2 * time.Minute)
 		c.WantValues("t", "a")
 		c.WantHealth(1, false, "topic:t retention.ms=604800000")

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
 
@@ -101,7 +101,7 @@ func TestOutdatedPolicyIsNotDemandedAfterRecovery(t *testing.T) {
 		c.Node(6).Disk = newer
 		beginStartup(c, 6)
 		time.Sleep(time.Minute)
-		c.WantRecovery(1, rebuild.Request{Execute: true, From: new(int32(6))}, "")
+		c.WantRecovery(1, recoveryplan.Request{Execute: true, From: new(int32(6))}, "")
 		time.Sleep(time.Minute)
 		h, err := c.Operator(1).Health(c.Context())
 		c.Must(err)

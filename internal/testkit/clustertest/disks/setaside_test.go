@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -351,7 +351,7 @@ func TestReusedLeaderEpochIsFoundAfterRecovery(t *testing.T) {
 		c.Want("the epoch is reused", branch(2, "second", "third"), branch(3, "other"))
 		c.Start(2)
 		time.Sleep(time.Minute)
-		c.WantRecovery(1, rebuild.Request{Execute: true, From: new(int32(2))}, "")
+		c.WantRecovery(1, recoveryplan.Request{Execute: true, From: new(int32(2))}, "")
 		time.Sleep(time.Minute)
 		c.AwaitISR(1, "t", 2, time.Minute)
 		c.WantValues("t", "first", "second", "third")

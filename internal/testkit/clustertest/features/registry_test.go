@@ -20,7 +20,7 @@ import (
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -459,7 +459,7 @@ func TestNodeWithNewerMetadataStopsWrites(t *testing.T) {
 			c.Errorf("the stopped node: got %v after %v, want an error at once", err, time.Since(began))
 		}
 
-		c.Want("source", c.WantRecovery(1, rebuild.Request{Execute: true}, "").Source, 3)
+		c.Want("source", c.WantRecovery(1, recoveryplan.Request{Execute: true}, "").Source, 3)
 		time.Sleep(2 * time.Minute)
 		c.WantSchema(2, 2, 1, 2, 3)
 		c.Register(3, 3, 100002)

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
 
@@ -32,7 +32,7 @@ func TestUnregisteredStoppedNodeIsReported(t *testing.T) {
 
 		c.StartWith(harness.RecoveryBroker, 2)
 		time.Sleep(30 * time.Second)
-		c.Want("source", c.WantRecovery(1, rebuild.Request{Execute: true, From: new(int32(2))}, "").Source, 2)
+		c.Want("source", c.WantRecovery(1, recoveryplan.Request{Execute: true, From: new(int32(2))}, "").Source, 2)
 		time.Sleep(time.Minute)
 		c.Want("leader", c.FirstPartition(1, "late").Leader, 2)
 		for _, controller := range []string{"n4", "n5", "n6"} {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
 
@@ -23,7 +23,7 @@ func TestSeparateTakeOversReportEachOther(t *testing.T) {
 		c.WantHealth(1, false, "two clusters are running since a takeover")
 		c.WantHealth(2, false, "two clusters are running since a takeover")
 
-		c.WantRecovery(2, rebuild.Request{Execute: true, From: new(int32(2))}, "")
+		c.WantRecovery(2, recoveryplan.Request{Execute: true, From: new(int32(2))}, "")
 		time.Sleep(time.Minute)
 		c.Want("brokers", c.LiveBrokers(2), 2)
 	})

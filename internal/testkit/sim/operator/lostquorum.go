@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -136,7 +136,7 @@ func (r *run) recoverQuorum() {
 }
 
 // admitLateControllers restarts controllers without gregor.await.recovery if they have missed the recovery.
-func (r *run) admitLateControllers(plan *rebuild.Plan) {
+func (r *run) admitLateControllers(plan *recoveryplan.Plan) {
 	if !strings.HasPrefix(plan.Refusal, "the quorum works") {
 		return
 	}
@@ -150,10 +150,10 @@ func (r *run) admitLateControllers(plan *rebuild.Plan) {
 
 // discardNewCluster is "Volume of another cluster", for empty nodes that have formed a cluster because they were started
 // without gregor.await.recovery and could not see the existing one.
-func (r *run) discardNewCluster(missing []rebuild.Missing) {
+func (r *run) discardNewCluster(missing []recoveryplan.Missing) {
 	var members []*node
 	for _, n := range r.nodes {
-		separate := slices.ContainsFunc(missing, func(m rebuild.Missing) bool {
+		separate := slices.ContainsFunc(missing, func(m recoveryplan.Missing) bool {
 			return strings.HasPrefix(m.Address, n.host+":") && strings.Contains(m.Error, "formed separately")
 		})
 		if separate && slices.Contains(r.allowed.emptied, n) {
@@ -167,7 +167,7 @@ func (r *run) discardNewCluster(missing []rebuild.Missing) {
 	}
 }
 
-func (r *run) requestRecovery(n *node, from *int32) (*rebuild.Plan, error) {
+func (r *run) requestRecovery(n *node, from *int32) (*recoveryplan.Plan, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
 	defer cancel()
 	port := clientPort
@@ -179,7 +179,7 @@ func (r *run) requestRecovery(n *node, from *int32) (*rebuild.Plan, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	plan, err := rebuild.Recover(ctx, conn, rebuild.Request{Execute: true, From: from})
+	plan, err := recoveryplan.Recover(ctx, conn, recoveryplan.Request{Execute: true, From: from})
 	r.logger.Info("OPERATOR requests a recovery", "at", n, "err", err, "plan", fmt.Sprintf("%+v", plan))
 	return plan, err
 }

@@ -1,6 +1,6 @@
-// Package rebuild holds the request and the result of gregor cluster recover, and the framing of the requests that it
+// Package recoveryplan holds the request and the result of gregor cluster recover, and the framing of the requests that it
 // causes between nodes. Package rebuilder serves them.
-package rebuild
+package recoveryplan
 
 // A Request asks a node to survey the metadata of all nodes.
 type Request struct {

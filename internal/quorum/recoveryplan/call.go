@@ -1,4 +1,4 @@
-package rebuild
+package recoveryplan
 
 import (
 	"cmp"
