@@ -141,7 +141,7 @@ func TestPlantedInMirror(t *testing.T) {
 func TestPlantedInFeatures(t *testing.T) {
 	faults := []planted.Fault{
 		{Name: "backup splits transactions", Changes: [][3]string{{"../../backup/create/cut.go", "c.ends[p] = t.End", ""}}},
-		{Name: "group offsets come from the later backup", Changes: [][3]string{{"../../backup/archive/rewind.go", "s.rewindGroups(earlier)", ""}}},
+		{Name: "group offsets come from the later backup", Changes: [][3]string{{"../../backup/archive/pointintime.go", "s.rewindGroups(earlier)", ""}}},
 		{Name: "log starts are read after the cut", Changes: [][3]string{{"../../backup/create/cut.go", "c.align(tails, window)",
 			"c.align(tails, window)\n\tstarts, _ = r.offsets(ctx, list, source.Start)\n\tfor p, start := range starts {\n\t\tp.cutStart = &start\n\t}"}}},
 		{Name: "undelete aborts committed transactions", Changes: [][3]string{{"../../undelete/transactions.go", "Committed: committed}", "Committed: false}"}}},
