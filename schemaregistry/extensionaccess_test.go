@@ -28,14 +28,14 @@ type extensionRow struct {
 func extensionRows() []extensionRow {
 	const deleted = `{"topic":"orders.deleted","action":`
 	rows := []extensionRow{
-		{kmsg.ApiVersions, extension.HistoryClaimTag, "", everyone},
+		{kmsg.ApiVersions, extension.HistorySummaryTag, "", everyone},
 		{kmsg.AlterPartitionAssignments, extension.SelfRepairTag, "resume", operators},
 		{kmsg.AlterReplicaLogDirs, extension.SetAsideTag, "/none", operators},
 		{kmsg.DescribeCluster, extension.HealthTag, "in-sync", everyone},
 		{kmsg.DescribeCluster, extension.GroupViewTag, "orders", onlyRoot},
 		{kmsg.DescribeCluster, extension.ExplainTopicTag, "orders", onlyRoot},
 		{kmsg.DescribeCluster, extension.ExplainGroupTag, "orders", topicViewers},
-		{kmsg.DescribeCluster, extension.HistoryTag, "", clusterViewers},
+		{kmsg.DescribeCluster, extension.TimeSeriesTag, "", clusterViewers},
 		{kmsg.DescribeCluster, extension.RegistryTag, `{"method":"GET","target":"/subjects/orders-value/versions"}`, topicViewers},
 		{kmsg.DescribeCluster, extension.RegistryTag, `{"method":"GET","target":"/subjects","principal":"User:root"}`, onlyRoot},
 		{kmsg.DescribeCluster, extension.ReadableSubjectsTag, `["` + hidden + `-a.Event","` + hidden + `-a-b"]`, everyone},
@@ -76,7 +76,7 @@ func extensionRows() []extensionRow {
 	}
 	add(kmsg.AssignReplicasToDirs, onlyRoot, extension.SelfRepairTag, extension.LogPositionsTag, extension.RegistryProgressTag,
 		extension.WithdrawalTag, extension.MirrorChangeTag, extension.UndeleteChangeTag)
-	add(kmsg.BrokerHeartbeat, onlyRoot, extension.UnwritableTag, extension.ContactsTag, extension.SuspectsTag, extension.OutdatedTag,
+	add(kmsg.BrokerHeartbeat, onlyRoot, extension.UnwritableTag, extension.ContactsTag, extension.SuspectsTag, extension.RollbackTag,
 		extension.StalledDirsTag, extension.FrozenRolesTag)
 	add(kmsg.DescribeLogDirs, clusterViewers, extension.StorageProblemsTag, extension.ProblemsTag, extension.SetAsideTag)
 	add(kmsg.Fetch, topicOwners, extension.CorruptEndTag, extension.BrokerReadTag, extension.KeepsCopyTag)

@@ -17,13 +17,13 @@ const recoverTimeout = 3 * time.Minute
 
 func recoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "recover", Short: "Rebuild a lost or outdated controller quorum from the surviving nodes",
+		Use: "recover", Short: "Recover a controller quorum that is lost or has gone back",
 		Long: `Survey the metadata logs of all controllers and brokers, and show which is the newest, which nodes did not
-respond, and what a recovery would lose. With --execute, rebuild the quorum from that log. The responding
+respond, and what a recovery would lose. With --execute, recover the quorum from that log. The responding
 controllers restart and become the voters, and each partition elects its best log.
 
 First start every node that still has its disk, and give --broker the address of one of them. It responds even
-while it waits for a quorum. --execute fails while the quorum works, unless a node or a replica is ahead of it.
+while it waits for a quorum. --execute fails while the quorum works, unless a node or a replica has seen newer metadata.
 If it is interrupted, repeat it.`,
 		Example: "  gregor cluster recover\n  gregor cluster recover --execute\n  gregor cluster recover --from 2 --execute",
 		Args:    cobra.NoArgs,
@@ -32,7 +32,7 @@ If it is interrupted, repeat it.`,
 	addBrokerFlags(cmd, &brokers)
 	chosen, limit := addOutputFlags(cmd), addTimeoutFlag(cmd, recoverTimeout)
 	from := cmd.Flags().Int32("from", 0, "if the nodes have committed different metadata, continue with that of this `node`")
-	addExecuteFlags("rebuild the quorum", cmd)
+	addExecuteFlags("recover the quorum", cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		ctx, deadline := limit.start(cmd, "a response from "+strings.Join(brokers.Addresses, ", "))
 		r := recoveryplan.Request{Execute: isSet(cmd, "execute")}

@@ -101,7 +101,7 @@ func (f *schemasFamily) addList() {
 		}
 		return f.registry.Summaries(c.ctx, subjects)
 	})
-	listVersions := show(render.SchemaVersions, func(c *call) ([]*schemas.Schema, error) { return f.registry.History(c.ctx, c.args[0]) })
+	listVersions := show(render.SchemaVersions, func(c *call) ([]*schemas.Schema, error) { return f.registry.StoredVersions(c.ctx, c.args[0]) })
 	f.add(&cobra.Command{
 		Use: "list [SUBJECT]", Short: "List the subjects, or all versions of one subject", Args: cobra.MaximumNArgs(1),
 		Example: "  gregor schemas list\n  gregor schemas list orders-value",

@@ -264,7 +264,7 @@ func listDeletedTopics(c *call, onlyNames bool) error {
 		return err
 	}
 	if l.Stale != "" {
-		fmt.Fprintln(c.cmd.ErrOrStderr(), "warning: the list may be outdated:", human.Printable(l.Stale))
+		fmt.Fprintln(c.cmd.ErrOrStderr(), "warning: the list may be stale:", human.Printable(l.Stale))
 	}
 	if l.Disabled != "" {
 		fmt.Fprintln(c.cmd.ErrOrStderr(), "warning: a topic that is deleted now cannot be undeleted:", human.Printable(l.Disabled))

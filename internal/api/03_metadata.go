@@ -50,7 +50,7 @@ func (s *Server) metadata(ctx context.Context, r *Request, w *wire.Response) err
 		resp.AuthorizedOperations = s.authorizedOperations(r, req.IncludeClusterAuthorizedOperations, acl.Cluster, acl.ClusterName)
 	}
 	if s.Stalled != nil && s.Stalled() && m.namesResignedLeader(named, &all) {
-		return errOutdated
+		return errStale
 	}
 	return m.respond(w, resp, named, &all)
 }

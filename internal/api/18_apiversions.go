@@ -36,9 +36,9 @@ func (s *Server) apiVersions(_ context.Context, r *Request, req *kmsg.ApiVersion
 	}
 	resp.ApiKeys = s.advertised()
 	s.addFeatures(resp, r.Version)
-	_, fromNode := extension.Find(&req.UnknownTags, extension.HistoryClaimTag)
+	_, fromNode := extension.Find(&req.UnknownTags, extension.HistorySummaryTag)
 	if fromNode {
-		resp.UnknownTags.Set(extension.HistoryClaimTag, s.Quorum.EncodedClaim())
+		resp.UnknownTags.Set(extension.HistorySummaryTag, s.Quorum.EncodedSummary())
 	}
 	return resp, nil
 }

@@ -48,8 +48,8 @@ func heartbeatOf(req *kmsg.BrokerHeartbeatRequest) controller.Heartbeat {
 			}
 		case extension.FrozenRolesTag:
 			h.FrozenRoles = controller.DecodeFrozenRoles(value)
-		case extension.OutdatedTag:
-			h.Outdated = suspension.NewReport(string(value))
+		case extension.RollbackTag:
+			h.Rollback = suspension.NewReport(string(value))
 		case extension.SuspectsTag:
 			h.Unreached = liveness.DecodeContacts(value)
 		case extension.ContactsTag:

@@ -20,9 +20,9 @@ import (
 // errInterrupted closes the connection of a request that was interrupted by shutdown or by a disconnect.
 var errInterrupted = errors.New("the request was interrupted by shutdown or by a disconnect")
 
-// errOutdated closes the connection instead of directing a client to this broker for a partition whose leadership it
+// errStale closes the connection instead of directing a client to this broker for a partition whose leadership it
 // has resigned.
-var errOutdated = errors.New("this broker cannot update its metadata because a disk has stalled")
+var errStale = errors.New("this broker cannot update its metadata because a disk has stalled")
 
 // checkSendable returns an error if a response must not be sent. It returns rpc.ErrNoController only if ctx is
 // reroutable.

@@ -111,7 +111,7 @@ type Deps struct {
 	Stalled  func() bool              // reports whether a disk of this node has stalled; may be nil
 	Isolated func() bool              // reports whether this broker hears from neither the controller nor its followers; may be nil
 
-	History func() timeseries.Report // returns the recent past of this broker; may be nil
+	TimeSeries func() timeseries.Report // returns the recent past of this broker; may be nil
 
 	// Health returns this node's state and the reasons why it is not ready; it may be nil. With inSync, a replica that is
 	// not in its ISR is such a reason.

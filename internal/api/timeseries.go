@@ -9,12 +9,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
-// serveHistory answers extension.HistoryTag.
-func (s *Server) serveHistory(context.Context, *Request, []byte) ([]byte, error) {
-	if s.History == nil {
+// serveTimeSeries answers extension.TimeSeriesTag.
+func (s *Server) serveTimeSeries(context.Context, *Request, []byte) ([]byte, error) {
+	if s.TimeSeries == nil {
 		return nil, errNotServed
 	}
-	return json.Marshal(s.History())
+	return json.Marshal(s.TimeSeries())
 }
 
 // ProduceTimes returns the histogram of the time from the last byte of a Produce request to its response.

@@ -33,12 +33,12 @@ func (b *Broker) interBrokerAddr(c *config.Broker) string {
 
 // verifyPeer implements peer.Options.Verify for all connections to other nodes. The only connections before admit are
 // those of a new node that requests the cluster ID.
-func (b *Broker) verifyPeer(address string, claim []byte) error {
+func (b *Broker) verifyPeer(address string, summary []byte) error {
 	q := b.admitting.Load()
 	if q == nil {
 		return nil
 	}
-	return q.VerifyPeer(address, claim)
+	return q.VerifyPeer(address, summary)
 }
 
 // foreignVolumeProblems returns what a broker without a vote announces while it finds only controllers of another history.

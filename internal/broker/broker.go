@@ -111,7 +111,7 @@ type Broker struct {
 	frozen       atomic.Pointer[error]         // why metadata changes can no longer be applied; never reset
 	applier      applier.Applier
 	skipped      atomic.Pointer[metadata.Image] // the newest image while applyUnlessReplaced skips changes, otherwise nil
-	rewind       rollback.Tracker
+	rollback     rollback.Tracker
 	stored       problems.StoredState
 	recovery     quorumrecovery.Node
 	controller   metadataController
@@ -149,7 +149,7 @@ type Broker struct {
 	// Monitoring.
 	http    net.Listener // nil if gregor.http.listener is not set
 	web     *web.Server
-	history sampler.Sampler
+	sampler sampler.Sampler
 
 	diagnostics *web.Diagnostics
 }
@@ -193,7 +193,7 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	}
 	if o.Config.IsBroker() {
 		steps = append(steps,
-			b.makeLinks, b.makeTier, b.makeKeeper, b.makeReplicas, b.makeRegistry, b.makeMirrors, b.register, b.endEarlyAccess, b.loadLogs, b.checkRewind, b.watchSetAside, b.followMetadata,
+			b.makeLinks, b.makeTier, b.makeKeeper, b.makeReplicas, b.makeRegistry, b.makeMirrors, b.register, b.endEarlyAccess, b.loadLogs, b.checkRollback, b.watchSetAside, b.followMetadata,
 			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.serve, b.serveRegistry, b.tier.StartBackup,
 		)
 	} else {

@@ -18,7 +18,7 @@ func (b *Broker) makeCleaner(c *config.Broker) {
 }
 
 // outOfSync returns the replicas for which compaction keeps tombstones. A broker whose standing is not current may
-// have an outdated ISR, so it counts itself. The cleaner starts after the parts that are used here.
+// have a stale ISR, so it counts itself. The cleaner starts after the parts that are used here.
 func (b *Broker) outOfSync(p topic.Partition) []int32 {
 	lagging := b.replicas.OutOfSync(p)
 	if len(lagging) == 0 && !b.standing().Current {

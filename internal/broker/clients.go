@@ -53,7 +53,7 @@ func socketBuffer(c *config.Broker, key string) int {
 	return max(c.Int(key), 0)
 }
 
-// endEarlyAccess runs once the metadata is current. It closes connections that may have authenticated with outdated
+// endEarlyAccess runs once the metadata is current. It closes connections that may have authenticated with stale
 // credentials.
 func (b *Broker) endEarlyAccess(context.Context, *config.Broker) error {
 	accepted := b.gate.EndEarly()
@@ -79,12 +79,12 @@ func (b *Broker) newAPI() *api.Server {
 		Problems:     func() []problem.Problem { return b.health().Problems }, Service: b.service,
 		ConversionMemory: budget.ConversionShare.Of(b.env.Memory()),
 
-		Holds:    b.serveHolds,
-		Health:   b.describeHealth,
-		History:  b.history.Report,
-		Diagnose: b.diagnostics.Get,
-		Isolated: b.isolation.Isolated,
-		Stalled:  b.disks.Stalled,
+		Holds:      b.serveHolds,
+		Health:     b.describeHealth,
+		TimeSeries: b.sampler.Report,
+		Diagnose:   b.diagnostics.Get,
+		Isolated:   b.isolation.Isolated,
+		Stalled:    b.disks.Stalled,
 		Sessions: replica.NewSessions(replica.SessionOptions{
 			Slots: b.settings.Now().Int("max.incremental.fetch.session.cache.slots"), Random: b.env.Random("fetch sessions"),
 			BytesMax: b.pools.Limits(b.settings.Now()).Sessions,

@@ -29,7 +29,7 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 		Leader:            b.links.Leader,
 		BrokerEpoch:       func() int64 { return b.lifecycle.Epoch() },
 		Leased:            func() bool { return b.lifecycle.Leased() },
-		RetentionOutdated: b.rewind.RetentionOutdated,
+		RetentionWentBack: b.rollback.RetentionWentBack,
 		Tier:              b.tier.FollowOptions(),
 		RealTime:          realTime,
 		FetchersPerLeader: c.Int("num.replica.fetchers"),

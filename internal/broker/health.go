@@ -59,7 +59,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	}
 	h.Add(b.pending()...)
 	h.Add(b.disks.SlowProblems()...)
-	h.Add(b.rewind.Problems()...)
+	h.Add(b.rollback.Problems()...)
 	h.Add(b.recovery.Notices()...)
 	h.Add(b.stored.Problems()...)
 	h.Add(b.tier.Problems()...)
@@ -71,7 +71,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	}
 	h.Add(b.registry.Status().Problems...)
 	if !b.metadataCurrent() && h.Ready() { // otherwise the cause is already listed
-		h.Add(problem.MetadataStale.New("this node's metadata may be outdated, because it has lost contact with the active controller",
+		h.Add(problem.MetadataStale.New("this node's metadata may be stale, because it has lost contact with the active controller",
 			lifecycle.QuorumRemedy))
 	}
 	if b.replicas != nil {

@@ -20,11 +20,11 @@ func (b *Broker) isHeld(code problem.Code, topic string) bool {
 	case problem.MetadataStale:
 		return !b.metadataCurrent()
 	case problem.MetadataWentBack:
-		return b.rewind.Concerns(topic)
+		return b.rollback.Concerns(topic)
 	case problem.StateUnreadable:
 		return b.stored.Problems() != nil
 	case problem.VotersLostMetadata:
-		return b.recovery.Agent.AnyNodeIsAhead()
+		return b.recovery.Agent.RollbackReported()
 	case problem.TierFrozen:
 		return b.tier.HasRival()
 	}
@@ -35,7 +35,7 @@ func (b *Broker) isHeld(code problem.Code, topic string) bool {
 func (b *Broker) serveHolds(ctx context.Context, caller security.Caller, r hold.Request) hold.Response {
 	b.logs.ScanSetAside()
 	schemas := b.registry.Holds(caller)
-	list := slices.Concat(b.rewind.Holds(), b.tier.Holds(), schemas, b.replicas.Holds())
+	list := slices.Concat(b.rollback.Holds(), b.tier.Holds(), schemas, b.replicas.Holds())
 	for i := range list {
 		h := &list[i]
 		h.Nodes = []int32{b.NodeID()}

@@ -43,7 +43,7 @@ func (b *Broker) followMetadata(_ context.Context, c *config.Broker) error {
 // apply applies one metadata delta to the broker's components. The applier calls it for each delta, in order.
 func (b *Broker) apply(d *metadata.Delta) {
 	b.stored.Apply(d)
-	b.dirs.DeleteOutdatedLogs(b.logs, d.After)
+	b.dirs.DeleteStaleLogs(b.logs, d.After)
 	if b.settings.ChangedBy(d) {
 		b.reconfigure(d.After)
 	}
@@ -54,7 +54,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 	}
 	b.configureMirrored(d)
 	if len(d.Configs)+len(d.Brokers) > 0 {
-		b.rewind.LoadReports(d.After)
+		b.rollback.LoadReports(d.After)
 	}
 	if b.tier != nil {
 		b.tier.Apply(d)
@@ -69,7 +69,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 	if silenced {
 		b.replicas.WakeFetches()
 	}
-	b.rewind.Record(d)
+	b.rollback.Record(d)
 	problems.LogInternalTopics(b.settings.Now(), d, b.logger)
 	b.directories.Compare(d, b.logs, b.replicas)
 	b.coordinators.Apply(d)

@@ -18,7 +18,7 @@ import (
 
 func (b *Broker) prepareRecovery(_ context.Context, c *config.Broker) error {
 	return b.recovery.Prepare(c, quorumrecovery.Options{
-		FS: b.fs, Mode: b.mode, Now: b.env.Now, Channels: b.channels, Rewind: &b.rewind, Logger: b.logger, Fail: b.fail,
+		FS: b.fs, Mode: b.mode, Now: b.env.Now, Channels: b.channels, Rollback: &b.rollback, Logger: b.logger, Fail: b.fail,
 		Running: b.running, Replicas: func() *replica.Manager { return b.replicas }, HasACLs: func() bool { return b.server.Load() != nil },
 	})
 }

@@ -103,7 +103,7 @@ func (b *Broker) startHeartbeats(r controller.Registration, epoch int64) {
 		NodeID: r.ID, Incarnation: r.IncarnationID, Epoch: epoch, Unfenced: b.registeredAlone, Timings: b.timings, Logger: b.logger,
 		Heartbeat: b.controller.Heartbeat, Image: b.quorum.Image, LeaderChanged: b.quorum.LeaderChanged, Contacts: &b.contacts,
 		Resign:   b.resignAll,
-		Outdated: b.rewind.OutdatedReport,
+		Rollback: b.rollback.Report,
 		Ping:     b.links.Ping,
 		Register: func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) },
 		Disks:    func() lifecycle.Disks { return b.disks.Report(b.replicas, b.running()) },

@@ -77,7 +77,7 @@ func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
 func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc := logdir.BrokerConfig(c)
 	lc.FS, lc.Caches, lc.Random, lc.Logger = b.fs, b.pools.Caches, b.env.Random("log directories"), b.logger
-	lc.Space, lc.OnSpace = b.space, b.history.ObserveSpace
+	lc.Space, lc.OnSpace = b.space, b.sampler.ObserveSpace
 	lc.Now, lc.OnDirFailure = b.env.Now, b.dirFailed
 	lc.ReplaceLog = func(p topic.Partition, open func() (*commitlog.Log, error)) error {
 		return b.replicas.ReplaceLog(p, open)
@@ -164,7 +164,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 	b.coordinators = coordinators.New(c, coordinators.Options{
 		NodeID: b.logs.NodeID(), Mode: b.mode, Env: b.env, Settings: b.settings, Quorum: b.quorum, Image: b.image,
 		Replicas: b.replicas, Deleted: b.deleted, Peers: b.peers, TopicCreator: b.topicCreator, Pools: b.pools, Logger: b.logger, Started: &b.started,
-		ProducerIDs: rollback.UnusedProducerIDs{Tracker: &b.rewind, Controller: b.controller, Replicas: b.replicas, Now: b.env.Now},
+		ProducerIDs: rollback.UnusedProducerIDs{Tracker: &b.rollback, Controller: b.controller, Replicas: b.replicas, Now: b.env.Now},
 		ReadOnly:    b.isReadOnly(), AppendValidated: b.registry.AppendValidated,
 	})
 	b.tier.Attach(b.replicas, b.coordinators)
@@ -177,9 +177,9 @@ func (b *Broker) makeRegistry(_ context.Context, c *config.Broker) error {
 		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Quorum: b.quorum, Settings: b.settings, Replicas: b.replicas, Peers: b.peers,
 		Groups: b.coordinators.Groups, TopicCreator: b.topicCreator, Controller: b.controller, Channels: b.channels, Web: b.web,
 		Current: b.metadataCurrent, Connections: b.pools.Descriptors.Registry, Now: b.env.Now, ReadOnly: b.isReadOnly(),
-		TierContested: func() bool { return b.tier.IsContested() },
-		Holds:         b.isHeld,
-		Memory:        b.pools.Registry(c),
+		TierMayHaveRival: func() bool { return b.tier.MayHaveRival() },
+		Holds:            b.isHeld,
+		Memory:           b.pools.Registry(c),
 	})
 	b.tier.BackUpSchemas(b.registry.Snapshot)
 	return nil
@@ -192,7 +192,7 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 	defer func() { b.dirs.Result = ownership.Result{Image: b.dirs.Result.Image} }() // frees its per-partition results
 	if b.tier != nil {
 		b.settings.FindRemoteRecords(b.fs, img)
-		b.settings.KeepTiered(rollback.Find(b.rewindOptions(), img))
+		b.settings.KeepTiered(rollback.Find(b.rollbackOptions(), img))
 	}
 	return b.logs.Load(ctx, b.withDeleted(img, logdir.LoadOptions{
 		LogConfig: func(name string) commitlog.Config { return b.settings.LogConfig(img, name) },
@@ -211,15 +211,15 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 	}))
 }
 
-func (b *Broker) rewindOptions() rollback.Options {
+func (b *Broker) rollbackOptions() rollback.Options {
 	return rollback.Options{
 		FS: b.fs, Logs: b.logs, Replicas: b.replicas, Quorum: b.quorum, Settings: b.settings, Controller: b.controller,
 		Logger: b.logger, Started: &b.started,
 	}
 }
 
-func (b *Broker) checkRewind(ctx context.Context, c *config.Broker) error {
-	b.rewind.Start(b.rewindOptions())
+func (b *Broker) checkRollback(ctx context.Context, c *config.Broker) error {
+	b.rollback.Start(b.rollbackOptions())
 	// A recovery ends the hold on remote segments and deleted topics, which the lost metadata may have needed.
 	if b.isReadOnly() || c.Tier() != nil || len(undeletestate.Topics(b.quorum.Image())) > 0 {
 		return nil
@@ -234,7 +234,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.server.Store(server)
 	b.startLimiter(server)
 	b.collect()
-	b.startHistory()
+	b.startSampler()
 	rolelog.Start(b.quorum, b.NodeID(), b.logger, &b.started)
 	if b.mode.Clustered() {
 		reports.Start(reports.Options{

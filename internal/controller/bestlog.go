@@ -81,7 +81,7 @@ func (c *Controller) logElections(e *bestLogElections) {
 	}
 }
 
-// ReportLogs stores a broker's reports, and runs the elections that were waiting only for them. It ignores outdated reports.
+// ReportLogs stores a broker's reports, and runs the elections that were waiting only for them. It ignores stale reports.
 func (c *Controller) ReportLogs(ctx context.Context, broker int32, brokerEpoch int64, reports []bestlog.Report) error {
 	e, err := decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *bestLogElections, error) {
 		b := img.Broker(broker)

@@ -19,7 +19,7 @@ type Heartbeat struct {
 	WantShutdown   bool
 	Unwritable     bool // none of its replicas can write; overrides WantFence, which is then set for Kafka's controllers
 
-	Outdated *suspension.Report // nil unless the broker has noticed that the metadata has gone back
+	Rollback *suspension.Report // nil unless the broker has noticed that the metadata has gone back
 
 	OfflineDirs  []uuid.UUID // all that have failed since the registration
 	StalledDirs  []uuid.UUID // the log directories that hang; empty if Unwritable is set
@@ -81,7 +81,7 @@ func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g decisionContex
 	if len(records) > 0 || err != nil {
 		return records, a, err
 	}
-	records = suspension.Changes(img, b, h.Outdated, !h.WantFence)
+	records = suspension.Changes(img, b, h.Rollback, !h.WantFence)
 	if len(records) > 0 {
 		return records, a, nil
 	}

@@ -52,7 +52,7 @@ func (c *Controller) surveyAt(img *metadata.Image, g decisionContext) *logSurvey
 		epoch: g.epoch, outages: map[partitionKey]*outage{}, starting: map[int32]time.Time{},
 		inherited: img, survivors: map[int32]bool{}, began: g.now,
 	}
-	if c.sessions != nil && c.opts.Leads() { // the image of an inactive controller may be outdated
+	if c.sessions != nil && c.opts.Leads() { // the image of an inactive controller may be stale
 		c.survey = s
 	}
 	return s
@@ -102,7 +102,7 @@ func (s *logSurvey) outageOf(t *metadata.Topic, n int32, now time.Time) *outage 
 	return o
 }
 
-// store keeps a broker's report and returns its topic. It returns nil if the report is outdated.
+// store keeps a broker's report and returns its topic. It returns nil if the report is stale.
 func (s *logSurvey) store(img *metadata.Image, b *metadata.Broker, r *bestlog.Report, now time.Time) *metadata.Topic {
 	t, p, err := findReplica(img, DirectoryAssignment{TopicID: r.TopicID, Partition: r.Partition}, b.ID)
 	if err != nil || p.Leader != metadata.NoLeader || p.LeaderEpoch != r.LeaderEpoch {

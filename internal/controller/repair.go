@@ -113,7 +113,7 @@ func (r *Repairer) step(ctx context.Context, img *metadata.Image, epoch int32, s
 	}
 	next, current := r.next, r.planned.Equal(now)
 	result, err := decide(ctx, r.c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *repairResult, error) {
-		if g.epoch != epoch || storedRepairState(img) != storedRepairState(v.img) { // the observation is outdated
+		if g.epoch != epoch || storedRepairState(img) != storedRepairState(v.img) { // the observation is stale
 			return nil, nil, nil
 		}
 		return advanceRepair(img, g, v, next, current)

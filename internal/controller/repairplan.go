@@ -36,7 +36,7 @@ func (v *repairView) causes() []selfrepair.Cause {
 	return all
 }
 
-// premises returns what a schedule depends on, other than sizes and ISRs. The schedule is outdated when this text changes.
+// premises returns what a schedule depends on, other than sizes and ISRs. The schedule is stale when this text changes.
 func (v *repairView) premises() string {
 	return fmt.Sprint(v.causes(), v.absent, v.targets, v.paused, v.DiskPercent)
 }

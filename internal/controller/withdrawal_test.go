@@ -7,7 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// A broker with outdated metadata may ask to withdraw the last in-sync replica. That replica keeps leading, and is
+// A broker with stale metadata may ask to withdraw the last in-sync replica. That replica keeps leading, and is
 // elected again after an unclean shutdown.
 func TestLastInSyncReplicaIsNotWithdrawn(t *testing.T) {
 	f := newFleetWithELR(t, 1)

@@ -2,7 +2,7 @@ package extension
 
 // The history ID tells apart clusters that have the same cluster ID.
 const (
-	HistoryClaimTag = 10_200
+	HistorySummaryTag = 10_200
 
 	HistoryIDKey    = "gregor.history"
 	HistoryIDBroker = "-26482" // no request can change its configs; Kafka requires a number
@@ -10,8 +10,8 @@ const (
 
 var _ = declare(
 	Entry{
-		Kind: TaggedField, In: "ApiVersions", Number: HistoryClaimTag, Permission: "none",
-		Codec:   "request: empty; response: JSON (`lineage.Claim`)",
+		Kind: TaggedField, In: "ApiVersions", Number: HistorySummaryTag, Permission: "none",
+		Codec:   "request: empty; response: JSON (`lineage.Summary`)",
 		Purpose: "the history of a node's metadata, which other nodes check on each new connection",
 	},
 	Entry{

@@ -41,12 +41,12 @@ var _ = declare(
 	},
 	Entry{
 		Kind: PrivateAPI, In: "Recover", Number: RecoverKey, Permission: alterCluster,
-		Codec:   "request: JSON (`rebuild.Request`); response: JSON (`rebuild.Plan`)",
+		Codec:   "request: JSON (`recoveryplan.Request`); response: JSON (`recoveryplan.Plan`)",
 		Purpose: "`gregor cluster recover`",
 	},
 	Entry{
 		Kind: PrivateAPI, In: "RecoverNode", Number: RecoverNodeKey, Permission: clusterAction,
-		Codec:   "JSON (`rebuilder.Report`, `rebuilder.Order`)",
+		Codec:   "JSON (`recoverer.Report`, `recoverer.Order`)",
 		Purpose: "describes, copies or replaces one node's metadata log during a recovery; reports a node's problems to a controller",
 	},
 )

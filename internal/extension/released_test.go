@@ -49,7 +49,7 @@ func decode[T any](t *testing.T, text []byte) (v T) {
 
 func TestReleasedNumbers(t *testing.T) {
 	got := fmt.Sprint(
-		extension.HealthTag, extension.StorageProblemsTag, extension.GroupViewTag, extension.HistoryTag, extension.LogViewTag,
+		extension.HealthTag, extension.StorageProblemsTag, extension.GroupViewTag, extension.TimeSeriesTag, extension.LogViewTag,
 		extension.UnwritableTag, extension.ContactsTag, extension.SelfRepairTag, extension.LastEpochTag,
 		extension.HelloKey, extension.ClusterKey, extension.IdentityKey,
 	)

@@ -5,7 +5,7 @@ const (
 	HealthTag          = 10_000
 	StorageProblemsTag = 10_000
 	GroupViewTag       = 10_001
-	HistoryTag         = 10_010
+	TimeSeriesTag      = 10_010
 	LogViewTag         = 10_011
 	ProblemsTag        = 10_012
 	ServiceTag         = 10_013
@@ -29,7 +29,7 @@ var _ = declare(
 	},
 	Entry{
 		Kind: TaggedField, In: "ListOffsets", Number: ServiceTag, Permission: "Describe on the topic",
-		Codec:   "request: empty; response: text, why the broker's metadata may be outdated; partition of the response: text, why reads or writes fail",
+		Codec:   "request: empty; response: text, why the broker's metadata may be stale; partition of the response: text, why reads or writes fail",
 		Purpose: "the status of partitions",
 	},
 	Entry{
@@ -38,8 +38,8 @@ var _ = declare(
 		Purpose: "what one broker knows about a group, for another broker that explains it",
 	},
 	Entry{
-		Kind: TaggedField, In: "DescribeCluster", Number: HistoryTag, Permission: describeCluster,
-		Codec:   "request: empty; response: JSON (`history.Report`)",
+		Kind: TaggedField, In: "DescribeCluster", Number: TimeSeriesTag, Permission: describeCluster,
+		Codec:   "request: empty; response: JSON (`timeseries.Report`)",
 		Purpose: "a broker's last hour of traffic, latency and lag",
 	},
 	Entry{

@@ -38,7 +38,7 @@ const (
 )
 
 // EpochBeforeJump returns a leader epoch that separates those before a partition's last jump from those after it, or -1 if its current
-// epoch shows no jump. The logs can have forked at any jump.
+// epoch shows no jump. The logs can have diverged at any jump.
 func EpochBeforeJump(current int32) int32 {
 	if current < JumpedEpochMin {
 		return -1

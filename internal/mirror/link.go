@@ -38,11 +38,11 @@ type link struct {
 	groups  *groups.Syncer
 	access  *access.Syncer
 
-	view     atomic.Pointer[mirrorView]
-	names    sync.Map               // a topicName for each topic ID; entries stay, because fetch sessions may name deleted topics
-	remote   atomic.Pointer[remote] // never nil
-	outdated atomic.Bool            // view or remote has changed since the last assign
-	brokers  atomic.Int32           // of the source
+	view    atomic.Pointer[mirrorView]
+	names   sync.Map               // a topicName for each topic ID; entries stay, because fetch sessions may name deleted topics
+	remote  atomic.Pointer[remote] // never nil
+	stale   atomic.Bool            // view or remote has changed since the last assign
+	brokers atomic.Int32           // of the source
 
 	pauses      atomic.Int64 // grows while the mirror is paused
 	aclsOverdue atomic.Bool  // the last call of awaitACLs has given up
@@ -174,7 +174,7 @@ func (l *link) setView(v *mirrorView) {
 		l.pauses.Add(1)
 	}
 	old := l.view.Swap(v)
-	l.outdated.Store(true)
+	l.stale.Store(true)
 	l.promotions.notify()
 	l.recoveries.notify()
 	l.repairs.wake.notify()
@@ -245,7 +245,7 @@ func (l *link) hosted(p partitionView) *replica.Partition {
 
 // assign tells each partition that this broker leads from where to copy. Only Manager.run calls it.
 func (l *link) assign() {
-	if !l.outdated.Swap(false) {
+	if !l.stale.Swap(false) {
 		return
 	}
 	v, r := l.view.Load(), l.remote.Load()

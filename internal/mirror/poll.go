@@ -131,7 +131,7 @@ func (l *link) poll() (complete bool) {
 	}
 	began := time.Now()
 	md, err := l.cluster.Metadata(l.ctx, slices.Compact(names))
-	if err == nil && l.isOutdated(v, md) {
+	if err == nil && l.isStale(v, md) {
 		md, err = l.confirm(v, md)
 	}
 	next.err = err
@@ -154,7 +154,7 @@ func (l *link) poll() (complete bool) {
 
 func (l *link) publish(r remote) {
 	l.remote.Store(&r)
-	l.outdated.Store(true)
+	l.stale.Store(true)
 	l.m.wake.notify()
 }
 

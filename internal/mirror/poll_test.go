@@ -99,12 +99,12 @@ func TestOutdatedBrokers(t *testing.T) {
 	scenario(t, "after a restart, only the log knows the epoch", func(f *fixture) {
 		f.fetch()
 		f.l.remote.Store(new(remote))
-		outdated := func(epoch int32) bool {
-			return f.l.isOutdated(f.l.view.Load(), sourceWith(source.Topic{ID: idT, Partitions: ledIn(epoch)}))
+		stale := func(epoch int32) bool {
+			return f.l.isStale(f.l.view.Load(), sourceWith(source.Topic{ID: idT, Partitions: ledIn(epoch)}))
 		}
-		wantText(f.T, []bool{outdated(-1), outdated(0), outdated(sourceEpoch - 1), outdated(sourceEpoch)}, "[false,true,true,false]")
+		wantText(f.T, []bool{stale(-1), stale(0), stale(sourceEpoch - 1), stale(sourceEpoch)}, "[false,true,true,false]")
 		failed(f)
-		wantEqual(f.T, outdated(0), false)
+		wantEqual(f.T, stale(0), false)
 	})
 }
 

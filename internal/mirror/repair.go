@@ -79,12 +79,12 @@ func (l *link) changeRepair(p partitionView, c mirrorstate.RepairChange) error {
 	c.Round, change.Repair = p.own().Repair.Round, &c
 	stored, err := l.commitPartitions(l.ctx, []mirrorstate.PartitionChange{change})
 	if !stored {
-		return cmp.Or(err, errRepairOutdated)
+		return cmp.Or(err, errRepairStale)
 	}
 	return nil
 }
 
-var errRepairOutdated = errors.New("the partition has changed meanwhile")
+var errRepairStale = errors.New("the partition has changed meanwhile")
 
 func compacts(configs map[string]string) bool {
 	return strings.Contains(configs["cleanup.policy"], "compact")
@@ -252,7 +252,7 @@ func (r repair) tryRemoval(log *commitlog.Log, obsolete *replica.Obsolete, compa
 	removal, found := obsolete.Removal()
 	switch copied := r.hosted.MirrorStatus(); {
 	case !ok || now.own().Repair.Round != r.p.own().Repair.Round || r.hosted.State().LeaderEpoch != r.p.change().LeaderEpoch:
-		return errRepairOutdated
+		return errRepairStale
 	case !found:
 		return nil
 	case !r.hosted.HasSuccessors(obsolete), r.from == fromSource && (!copied.Verified || copied.Contact < compared):

@@ -16,8 +16,8 @@ import (
 // A broker that is cut off from the source's controller keeps its old metadata, and may still call itself a leader. Its log then
 // looks truncated. This file tells such a broker from a source that was restored.
 
-// isOutdated reports whether md has a leader epoch below one that this broker has already seen.
-func (l *link) isOutdated(v *mirrorView, md *source.Metadata) bool {
+// isStale reports whether md has a leader epoch below one that this broker has already seen.
+func (l *link) isStale(v *mirrorView, md *source.Metadata) bool {
 	last := l.remote.Load().md
 	return last != nil && l.cluster.Precedes(md, last) || l.precedesCopy(v, md)
 }
@@ -37,7 +37,7 @@ func (l *link) precedesCopy(v *mirrorView, md *source.Metadata) bool {
 
 var errUnconfirmed = errors.New("a broker has lower leader epochs than the source had before, and no other broker responds to confirm that")
 
-// confirm replaces outdated metadata with that of a broker which is up to date. If there is none, it keeps md,
+// confirm replaces stale metadata with that of a broker which is up to date. If there is none, it keeps md,
 // provided that two brokers agree or the source has only one.
 func (l *link) confirm(v *mirrorView, md *source.Metadata) (*source.Metadata, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, planTimeout)
@@ -50,13 +50,13 @@ func (l *link) confirm(v *mirrorView, md *source.Metadata) (*source.Metadata, er
 			return
 		}
 		views[i] = other
-		if !l.isOutdated(v, other) {
+		if !l.isStale(v, other) {
 			cancel()
 		}
 	})
 	views = slices.DeleteFunc(views, func(other *source.Metadata) bool { return other == nil })
 	for _, other := range views {
-		if !l.isOutdated(v, other) {
+		if !l.isStale(v, other) {
 			return other, nil
 		}
 	}

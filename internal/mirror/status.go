@@ -152,8 +152,8 @@ func (l *link) copyStatus(v *mirrorView, r *remote, p partitionView, o *commitlo
 		return s
 	}
 	stopped := !v.Paused && !l.advances(copied, now)
-	outdated := !isRecent(end.at, now.UnixMilli()) || r.err != nil || s.SourceEnd < s.LogEnd || stopped && s.SourceEnd == s.LogEnd
-	if s.State == mirroring.Failed || !s.Verified && outdated {
+	stale := !isRecent(end.at, now.UnixMilli()) || r.err != nil || s.SourceEnd < s.LogEnd || stopped && s.SourceEnd == s.LogEnd
+	if s.State == mirroring.Failed || !s.Verified && stale {
 		return s // the lag is unknown
 	}
 	lag := lagOf(&s, copied, now)

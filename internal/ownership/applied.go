@@ -18,7 +18,7 @@ import (
 const AppliedFile = checkpoint.AppliedMetadata
 
 // Applied describes the metadata under which a log directory was last used. It shows that the metadata has gone back even
-// if no node has the newer metadata log (docs/decisions/0041). An outdated Applied is valid, and only shows less.
+// if no node has the newer metadata log (docs/decisions/0041). A stale Applied is valid, and only shows less.
 type Applied struct {
 	ClusterID      string        `json:"clusterId"`
 	History        string        `json:"history"`
@@ -27,34 +27,34 @@ type Applied struct {
 
 	Default Retention            `json:"default"`
 	Topics  map[string]Retention `json:"topics"` // those that differ from Default, by name
-	// Outdated has the topics whose settings were already known to be outdated, so that losing them is no loss.
-	Outdated map[string]bool `json:"outdated,omitempty"`
+	// WentBack has the topics whose settings were already known to have gone back, so that losing them is no loss.
+	WentBack map[string]bool `json:"outdated,omitempty"`
 
-	Rewind Rewind `json:"rewind"`
+	Rollback Rollback `json:"rewind"`
 }
 
-// A Rewind is what remains to be done after the metadata has gone back. It is zero if nothing does, and is never modified.
-type Rewind struct {
+// A Rollback is what remains to be done after the metadata has gone back. It is zero if nothing does, and is never modified.
+type Rollback struct {
 	// RecoveryEpoch is the quorum epoch that a recovery has to reach, or 0 if none is needed.
 	RecoveryEpoch int32 `json:"recoveryEpoch,omitempty"`
 	// NextProducerID is that of the lost metadata. It is set with RecoveryEpoch.
 	NextProducerID int64 `json:"nextProducerId,omitempty"`
 	// Shortened has the lost Retention of each topic whose current one deletes more, by name.
 	Shortened map[string]Retention `json:"shortened,omitempty"`
-	// Uncompared means that no log directory knew its last settings. It is kept only while a replica is ahead of the metadata.
+	// Uncompared means that no log directory knew its last settings. It is kept only while a replica is stopped.
 	Uncompared bool `json:"uncompared,omitempty"`
 }
 
 // NewApplied describes an image. c must include its dynamic broker configs.
-func NewApplied(img *metadata.Image, ancestry metalog.Ancestry, c *config.Broker, r Rewind, others *suspension.Reports) *Applied {
+func NewApplied(img *metadata.Image, ancestry metalog.Ancestry, c *config.Broker, r Rollback, others *suspension.Reports) *Applied {
 	a := &Applied{
 		ClusterID: img.ClusterID, History: lineage.Of(img).ID, Position: ancestry.Point(endOf(img)), NextProducerID: img.NextProducerID,
-		Default: RetentionOf(c, nil), Topics: map[string]Retention{}, Outdated: map[string]bool{}, Rewind: r,
+		Default: RetentionOf(c, nil), Topics: map[string]Retention{}, WentBack: map[string]bool{}, Rollback: r,
 	}
 	for t := range img.Topics() {
 		_, shortened := r.Shortened[t.Name]
 		if shortened || others.Names(t.Name) {
-			a.Outdated[t.Name] = true
+			a.WentBack[t.Name] = true
 		}
 	}
 	for resource, own := range img.ConfigResources() {
@@ -89,11 +89,11 @@ func DecodeApplied(data []byte) (*Applied, error) {
 	return a, json.Unmarshal(body, a)
 }
 
-// FindRewind compares what the log directories have stored with an image that has all committed metadata. topics are the
+// FindRollback compares what the log directories have stored with an image that has all committed metadata. topics are the
 // names of the topics of which the broker has records.
-func FindRewind(stored []*Applied, topics map[string]bool, img *metadata.Image, ancestry metalog.Ancestry, c *config.Broker) Rewind {
-	r, log := Rewind{Shortened: map[string]Retention{}}, metalog.Extent{End: endOf(img), Ancestry: ancestry}
-	add := func(found Rewind) {
+func FindRollback(stored []*Applied, topics map[string]bool, img *metadata.Image, ancestry metalog.Ancestry, c *config.Broker) Rollback {
+	r, log := Rollback{Shortened: map[string]Retention{}}, metalog.Extent{End: endOf(img), Ancestry: ancestry}
+	add := func(found Rollback) {
 		found = found.Remaining(img, c)
 		r.RecoveryEpoch, r.NextProducerID = max(r.RecoveryEpoch, found.RecoveryEpoch), max(r.NextProducerID, found.NextProducerID)
 		maps.Copy(r.Shortened, found.Shortened)
@@ -107,16 +107,16 @@ func FindRewind(stored []*Applied, topics map[string]bool, img *metadata.Image, 
 		if !log.Includes(&metalog.Extent{Committed: a.Position}) || img.NextProducerID < a.NextProducerID {
 			add(a.lost(topics))
 		}
-		add(a.Rewind)
+		add(a.Rollback)
 	}
 	return r
 }
 
 // lost returns everything that the loss of this metadata may require.
-func (a *Applied) lost(topics map[string]bool) Rewind {
-	r := Rewind{metadata.RecoveryEpoch(a.Position.Epoch), a.NextProducerID, map[string]Retention{}, false}
+func (a *Applied) lost(topics map[string]bool) Rollback {
+	r := Rollback{metadata.RecoveryEpoch(a.Position.Epoch), a.NextProducerID, map[string]Retention{}, false}
 	for name := range topics {
-		if a.Outdated[name] {
+		if a.WentBack[name] {
 			continue
 		}
 		retention, own := a.Topics[name]
@@ -129,7 +129,7 @@ func (a *Applied) lost(topics map[string]bool) Rewind {
 }
 
 // Remaining returns the part of r that an image has not resolved.
-func (r Rewind) Remaining(img *metadata.Image, c *config.Broker) Rewind {
+func (r Rollback) Remaining(img *metadata.Image, c *config.Broker) Rollback {
 	if img.Epoch >= r.RecoveryEpoch {
 		r.RecoveryEpoch, r.NextProducerID = 0, 0
 	}
@@ -142,7 +142,7 @@ func (r Rewind) Remaining(img *metadata.Image, c *config.Broker) Rewind {
 }
 
 // NeedsRecovery reports whether the cluster may be reusing epochs and producer IDs.
-func (r Rewind) NeedsRecovery() bool { return r.RecoveryEpoch > 0 }
+func (r Rollback) NeedsRecovery() bool { return r.RecoveryEpoch > 0 }
 
 // Pending reports whether anything remains to be done.
-func (r Rewind) Pending() bool { return r.NeedsRecovery() || len(r.Shortened) > 0 }
+func (r Rollback) Pending() bool { return r.NeedsRecovery() || len(r.Shortened) > 0 }

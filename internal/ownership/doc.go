@@ -26,7 +26,8 @@
 //   - A node that has caught up with other voters trusts the image. It renames any number of partitions to -stray:
 //     those of topics that a trimmed log no longer has, and those that it cannot match to the metadata while other
 //     replicas serve them.
-//   - Directories that use a feature that gregor lacks, such as tiered storage, are rejected.
+//   - Directories that use a feature that gregor lacks are rejected. So are those with tiered partitions, unless tiered
+//     storage is configured.
 //   - Directories that still depend on ZooKeeper are rejected, in a state in which Kafka can use them.
 //   - A former voter starts as a broker once the newest voter set, in its files or the quorum's, no longer has it.
 //   - A topic id is rewritten if its file is corrupt, differs in a few characters or is a copy of another topic's,

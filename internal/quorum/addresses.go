@@ -82,7 +82,7 @@ func (q *Quorum) checkNotCopiedAway(ctx context.Context, brokerAddress string) e
 func (q *Quorum) findLoggedVoter(ctx context.Context, addresses []string) string {
 	for _, n := range q.neighbors(ctx, addresses) {
 		voter, _ := q.VoterInfo(n.node)
-		if n.runsAs(voter.Identity) && n.facts.Address == voter.Address() && lineage.Compare(q.Claim(), n.facts.Claim) == nil {
+		if n.runsAs(voter.Identity) && n.facts.Address == voter.Address() && lineage.Compare(q.Summary(), n.facts.Summary) == nil {
 			return n.address
 		}
 	}
@@ -127,7 +127,7 @@ func (q *Quorum) findMoves(others []neighbor) {
 		switch key := (move{n.node, voter.Address()}); {
 		case stays:
 			q.moves.Delete(key)
-		case n.runsAs(voter.Identity) && n.facts.Address == n.address && lineage.Compare(q.Claim(), n.facts.Claim) == nil:
+		case n.runsAs(voter.Identity) && n.facts.Address == n.address && lineage.Compare(q.Summary(), n.facts.Summary) == nil:
 			q.moves.Store(key, n.address)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
-// admission keeps a starting controller from leading if its disk is foreign, empty or outdated. Rejecting connections is
+// admission keeps a starting controller from leading if its disk is foreign or empty, or went back. Rejecting connections is
 // not enough, because such controllers can be a majority among themselves. A controller that has once followed a leader
 // is not held back again until it restarts, so no other node can stop a running cluster.
 type admission struct {
@@ -48,7 +48,7 @@ func (q *Quorum) Admit(ctx context.Context, brokerAddress string) error {
 	}
 	a := &q.admission
 	a.watch, a.stored = true, q.loadSighting()
-	ofAnotherCluster := a.stored != nil && (a.stored.Foreign || !q.Claim().Formed)
+	ofAnotherCluster := a.stored != nil && (a.stored.Foreign || !q.Summary().Formed)
 	if q.opts.peers.AcceptLoss && ofAnotherCluster {
 		q.opts.Logger.Warn("giving up the cluster that this controller has seen, unless it responds (--accept-metadata-loss)", "address", a.stored.Address)
 	} else if !q.opts.peers.TakeOver {
@@ -66,7 +66,7 @@ func (q *Quorum) Admit(ctx context.Context, brokerAddress string) error {
 		}
 		q.review(others)
 		seen := a.seen.Load()
-		if seen == nil || q.mode.Shared() && lineage.Compare(q.Claim(), seen.Claim) == nil {
+		if seen == nil || q.mode.Shared() && lineage.Compare(q.Summary(), seen.Summary) == nil {
 			return nil
 		}
 		if err := backoff.Sleep(ctx, admissionInterval); err != nil {
@@ -86,18 +86,18 @@ func (q *Quorum) neighborAddresses() []string {
 
 // review updates and stores what holds this controller back.
 func (q *Quorum) review(others []neighbor) {
-	a, own, end := &q.admission, q.Claim(), q.endPosition()
+	a, own, end := &q.admission, q.Summary(), q.endPosition()
 	q.findMoves(others)
 	others = slices.DeleteFunc(others, func(n neighbor) bool { return n.runsAs(q.identity()) })
 	seen := nextSighting(own, end, a.seen.Load(), others)
-	outdated := seen != nil && own.Formed && !seen.Foreign
-	if outdated && q.opts.peers.TakeOver {
+	wentBack := seen != nil && own.Formed && !seen.Foreign
+	if wentBack && q.opts.peers.TakeOver {
 		seen = nil
 	}
 	a.seen.Store(seen)
 	// A voter lags after every ordinary restart. That is neither stored nor logged, because the leader is about to end it.
 	catchesUp := seen != nil && q.mode.Shared() && slices.ContainsFunc(others, func(n neighbor) bool { return n.leads(own, end) })
-	if outdated && catchesUp && a.stored == nil {
+	if wentBack && catchesUp && a.stored == nil {
 		return
 	}
 	err := q.keepSighting(seen)
@@ -107,12 +107,12 @@ func (q *Quorum) review(others []neighbor) {
 	}
 }
 
-// leads reports whether the neighbor has a leader from which a log with the given claim and end can simply continue.
-func (n neighbor) leads(own lineage.Claim, end lineage.Position) bool {
-	if n.facts == nil || !n.facts.HasLeader || lineage.Compare(own, n.facts.Claim) != nil {
+// leads reports whether the neighbor has a leader from which a log with the given summary and end can simply continue.
+func (n neighbor) leads(own lineage.Summary, end lineage.Position) bool {
+	if n.facts == nil || !n.facts.HasLeader || lineage.Compare(own, n.facts.Summary) != nil {
 		return false
 	}
-	return !own.Formed || n.facts.Claim.Committed.Epoch < metadata.RecoveryEpoch(end.Epoch)
+	return !own.Formed || n.facts.Summary.Committed.Epoch < metadata.RecoveryEpoch(end.Epoch)
 }
 
 // keepSighting makes the file match s. After an error, the next call tries again.
@@ -145,11 +145,11 @@ func (q *Quorum) heldBack() error {
 			`start that cluster's voters, or see "Lost quorum" in docs/recovery.md; to abandon that cluster, restart this node once with --accept-metadata-loss`).Err()
 	case s.Foreign:
 		return problem.ForeignVolume.New(fmt.Sprintf("the volume %s belongs to another cluster than the one that was running at %s (%v), although the cluster IDs are equal",
-			q.opts.Dir, s.Address, s.Claim.History), foreignRemedy).Err()
+			q.opts.Dir, s.Address, s.Summary.History), foreignRemedy).Err()
 	}
 	cause := fmt.Sprintf("the metadata log in %s is outdated: the controller at %s has committed up to offset %d in epoch %d; "+
 		"this node (directory ID %v) waits for a leader that has that metadata",
-		q.opts.Dir, s.Address, s.Claim.Committed.Offset, s.Claim.Committed.Epoch, q.identity().DirectoryID)
+		q.opts.Dir, s.Address, s.Summary.Committed.Offset, s.Summary.Committed.Epoch, q.identity().DirectoryID)
 	return problem.OutdatedController.New(cause, `see "Outdated or copied controller" in docs/recovery.md`).Err()
 }
 
@@ -189,7 +189,7 @@ func (q *Quorum) findSplit() {
 	for _, n := range q.neighbors(q.link.life, q.neighborAddresses()) {
 		if q.checkHistory(Identity{NodeID: n.node}, n.facts) != nil && n.facts.HasLeader {
 			split = new(problem.SplitCluster.New(fmt.Sprintf("two clusters are running with the same cluster ID: the controller at %s belongs to the other one", n.address), foreignRemedy))
-		} else if n.facts != nil && n.facts.Claim.ClusterID == q.opts.ClusterID && q.branch().separateFrom(n.facts.Branch) {
+		} else if n.facts != nil && n.facts.Summary.ClusterID == q.opts.ClusterID && q.branch().separateFrom(n.facts.Branch) {
 			split = new(problem.SplitCluster.New(fmt.Sprintf("two clusters are running since a takeover or recovery: the controller at %s belongs to the other one", n.address),
 				"run gregor cluster recover, and choose one with --from"))
 		}

@@ -179,7 +179,7 @@ func (c *campaign) poll(ctx context.Context, voter raft.ServerAddress, results c
 	}
 }
 
-// stand has raft start an election, unless the campaign is outdated or has yielded. It runs between requests, because
+// stand has raft start an election, unless the campaign is stale or has yielded. It runs between requests, because
 // raft would obey even if it had just voted for another candidate.
 func (c *campaign) stand() {
 	q := c.w.t.q

@@ -59,7 +59,7 @@ func (q *Quorum) handshakeWithFacts(ctx context.Context, address string, to Iden
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
-	if facts == nil || lineage.Follow(facts.Claim, own.Claim) == nil { // checkHistory logs a conflict, and an empty log is no error
+	if facts == nil || lineage.Follow(facts.Summary, own.Summary) == nil { // checkHistory logs a conflict, and an empty log is no error
 		q.logRejection(err)
 	}
 	err = cmp.Or(q.checkHistory(to, facts), err)

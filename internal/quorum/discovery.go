@@ -191,7 +191,7 @@ func (f *Bootstrap) Discover(ctx context.Context, addresses []string) ([]Voter, 
 }
 
 // staleAddressMax is how long a listed address may reach the controller of another listed address before both are taken
-// for names of one controller. Until then DNS probably has an outdated entry, and bootstrapping would leave out a voter
+// for names of one controller. Until then DNS probably has a stale entry, and bootstrapping would leave out a voter
 // or give it the wrong address.
 const staleAddressMax = 2 * time.Minute
 

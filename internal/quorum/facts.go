@@ -13,11 +13,11 @@ import (
 // A request has its Facts in the client ID, after factsPrefix, because earlier releases reject a longer body. The response
 // has Facts after its string, but only if the request had that prefix.
 type Facts struct {
-	Claim     lineage.Claim `json:"claim"`
-	Directory string        `json:"directory"` // id of the metadata directory
-	Address   string        `json:"address"`   // advertised host:port
-	Started   bool          `json:"started"`   // the node takes part in the quorum
-	HasLeader bool          `json:"hasLeader"` // the node is the leader or follows one
+	Summary   lineage.Summary `json:"claim"`
+	Directory string          `json:"directory"` // id of the metadata directory
+	Address   string          `json:"address"`   // advertised host:port
+	Started   bool            `json:"started"`   // the node takes part in the quorum
+	HasLeader bool            `json:"hasLeader"` // the node is the leader or follows one
 
 	Process string  `json:"process,omitempty"` // random for each startup; lets a node recognize itself
 	Branch  *Branch `json:"branch,omitempty"`  // nil without a leader
@@ -34,7 +34,7 @@ func (q *Quorum) Facts() *Facts {
 	if q == nil {
 		return new(Facts)
 	}
-	f := &Facts{Claim: q.Claim(), Started: q.admission.started.Load()}
+	f := &Facts{Summary: q.Summary(), Started: q.admission.started.Load()}
 	f.Address = VoterInfo{Endpoints: q.opts.peers.Endpoints}.Address()
 	if f.Started {
 		f.Directory, f.HasLeader = q.identity().DirectoryID.String(), q.Leader().ID >= 0

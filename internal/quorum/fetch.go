@@ -96,9 +96,9 @@ func (q *Quorum) fetchNow(r *FetchRequest, snapshot OffsetAndEpoch) (a FetchResp
 	case r.From == snapshot || q.log.HasPrefix(r.From):
 		q.progress.observerAt(r.Replica, r.From.Offset, committed.Offset, q.opts.Now())
 		a.Batches, err = q.log.Read(r.From.Offset, committed.Offset, min(r.MaxBytes, fetchBytesMax))
-	case r.From.Epoch < q.recoveredAt() && a.Ancestry.Fork(r.From) != nil:
+	case r.From.Epoch < q.recoveredAt() && a.Ancestry.Divergence(r.From) != nil:
 		// A running Kafka broker would accept the snapshot, and delete the topics that the recovery has lost.
-		a.Diverging = a.Ancestry.Fork(r.From)
+		a.Diverging = a.Ancestry.Divergence(r.From)
 	case r.From.Before(snapshot):
 		a.Snapshot = &snapshot
 	default:

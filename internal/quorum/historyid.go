@@ -54,10 +54,10 @@ func (q *Quorum) readHistory() {
 	})
 }
 
-// Claim describes the history of this node's committed metadata. It may be called before Start.
-func (q *Quorum) Claim() lineage.Claim {
+// Summary describes the history of this node's committed metadata. It may be called before Start.
+func (q *Quorum) Summary() lineage.Summary {
 	img, scan := q.Image(), &q.history.scan
-	c := lineage.Claim{
+	c := lineage.Summary{
 		ClusterID: q.opts.ClusterID, Formed: scan.Formed || img.Feature(metadata.MetadataVersion) != 0,
 		History: cmp.Or(lineage.Of(img), scan.History), Committed: lineage.Position{Offset: img.Offset + 1, Epoch: img.Epoch},
 	}
@@ -98,19 +98,19 @@ func (q *Quorum) addHistoryID(ctx context.Context) error {
 	return q.commit(ctx, q.historyRecords(q.endPosition()))
 }
 
-// EncodedClaim returns the Claim as VerifyPeer reads it.
-func (q *Quorum) EncodedClaim() []byte {
-	b, _ := json.Marshal(q.Claim()) // cannot fail for these types
+// EncodedSummary returns the Summary as VerifyPeer reads it.
+func (q *Quorum) EncodedSummary() []byte {
+	b, _ := json.Marshal(q.Summary()) // cannot fail for these types
 	return b
 }
 
-// VerifyPeer returns an error unless this node may send Kafka requests to the node that has reported the encoded claim.
+// VerifyPeer returns an error unless this node may send Kafka requests to the node that has reported the encoded summary.
 func (q *Quorum) VerifyPeer(address string, encoded []byte) error {
-	var other lineage.Claim
+	var other lineage.Summary
 	if err := json.Unmarshal(encoded, &other); err != nil {
 		return fmt.Errorf("the node at %s sent an invalid history ID: %w", address, err)
 	}
-	return q.reportConflict("the node at "+address, lineage.Follow(q.Claim(), other))
+	return q.reportConflict("the node at "+address, lineage.Follow(q.Summary(), other))
 }
 
 // checkCaller returns an error unless this voter may accept raft requests from the sender of a Hello. A voter without
@@ -122,11 +122,11 @@ func (q *Quorum) checkCaller(h Hello) error {
 	if q.isCopy(q.link.life, h.From, h.Facts.Address) {
 		return fmt.Errorf("%v is already running, so the node at %s has a copy of its directory; stop that node; "+copyRemedy, h.From, h.Facts.Address)
 	}
-	own, seen := q.Claim(), q.admission.seen.Load()
-	if !own.Formed && !h.Facts.Claim.Formed && seen != nil {
-		own = seen.Claim
+	own, seen := q.Summary(), q.admission.seen.Load()
+	if !own.Formed && !h.Facts.Summary.Formed && seen != nil {
+		own = seen.Summary
 	}
-	return q.reportConflict(h.From.String(), lineage.Follow(own, h.Facts.Claim))
+	return q.reportConflict(h.From.String(), lineage.Follow(own, h.Facts.Summary))
 }
 
 // checkHistory returns an error if another controller belongs to another history.
@@ -134,7 +134,7 @@ func (q *Quorum) checkHistory(node Identity, f *Facts) error {
 	if f == nil {
 		return nil
 	}
-	return q.reportConflict(node.String(), lineage.Compare(q.Claim(), f.Claim))
+	return q.reportConflict(node.String(), lineage.Compare(q.Summary(), f.Summary))
 }
 
 // reportConflict adds the other node's name to the result of a comparison. It logs a foreign history, and keeps it for

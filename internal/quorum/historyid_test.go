@@ -70,7 +70,7 @@ func TestUncommittedHistoryID(t *testing.T) {
 			}
 			lost.start(c)
 			c.awaitSame(c.leader())
-			if got := lost.q.Claim().History; got.ID != "committed" || upgrade != (got.Added.Offset > 0) {
+			if got := lost.q.Summary().History; got.ID != "committed" || upgrade != (got.Added.Offset > 0) {
 				t.Errorf("upgrade %v: got %+v", upgrade, got)
 			}
 		})
@@ -86,7 +86,7 @@ func TestVoterChecksHistory(t *testing.T) {
 			n.start(c)
 		}
 		q, caller := nodes[1].q, nodes[2].q.identity()
-		foreign := &Facts{Claim: lineage.Claim{ClusterID: q.opts.ClusterID, Formed: true}} // a volume without a history ID
+		foreign := &Facts{Summary: lineage.Summary{ClusterID: q.opts.ClusterID, Formed: true}} // a volume without a history ID
 		f := func(facts *Facts, want error) {
 			t.Helper()
 			if err := q.CheckHello(Hello{ClusterID: q.opts.ClusterID, From: caller, To: q.identity(), Facts: facts}); !errors.Is(err, want) {
@@ -101,7 +101,7 @@ func TestVoterChecksHistory(t *testing.T) {
 		f(nodes[2].q.Facts(), nil)
 		f(nil, nil) // an earlier release
 		f(foreign, lineage.ErrForeign)
-		f(&Facts{Claim: lineage.Claim{ClusterID: q.opts.ClusterID}}, lineage.ErrUnformed)
+		f(&Facts{Summary: lineage.Summary{ClusterID: q.opts.ClusterID}}, lineage.ErrUnformed)
 		go far.Write([]byte{1})
 		if _, err := early.Read(make([]byte, 1)); !errors.Is(err, lineage.ErrForeign) {
 			t.Errorf("a connection that was accepted earlier: %v", err)

@@ -16,16 +16,16 @@ type neighbor struct {
 	facts       *Facts
 }
 
-// claim returns the neighbor's claim. known is false if it has metadata and has not described it. An earlier release
+// summary returns the neighbor's summary. known is false if it has metadata and has not described it. An earlier release
 // describes none, which matters only if this node has a log to compare.
-func (n neighbor) claim(clusterID string, emptyLog bool) (_ lineage.Claim, known bool) {
+func (n neighbor) summary(clusterID string, emptyLog bool) (_ lineage.Summary, known bool) {
 	switch {
 	case n.facts == nil && emptyLog:
-		return lineage.Claim{ClusterID: clusterID, Formed: n.hasMetadata}, true
-	case n.facts != nil && n.facts.Claim.ClusterID != "":
-		return n.facts.Claim, true
+		return lineage.Summary{ClusterID: clusterID, Formed: n.hasMetadata}, true
+	case n.facts != nil && n.facts.Summary.ClusterID != "":
+		return n.facts.Summary, true
 	}
-	return lineage.Claim{ClusterID: clusterID}, !n.hasMetadata
+	return lineage.Summary{ClusterID: clusterID}, !n.hasMetadata
 }
 
 // runsAs reports whether the neighbor takes part in the quorum with the given node id and directory id.
@@ -53,19 +53,19 @@ func (q *Quorum) neighbors(ctx context.Context, addresses []string) (list []neig
 			continue
 		}
 		list = append(list, *n)
-		if n.facts != nil && n.facts.HasLeader && lineage.Follow(q.Claim(), n.facts.Claim) == nil {
+		if n.facts != nil && n.facts.HasLeader && lineage.Follow(q.Summary(), n.facts.Summary) == nil {
 			deadline.Reset(stragglerWait)
 		}
 	}
 	return list
 }
 
-// isCopy reports whether a controller claims a voter's identity from a new address, although that voter still runs at
+// isCopy reports whether a controller presents a voter's identity from a new address, although that voter still runs at
 // its old one. Both would vote, and could lead, in the name of one voter.
-func (q *Quorum) isCopy(ctx context.Context, claimant Identity, address string) bool {
-	voter, _ := q.VoterInfo(claimant.NodeID)
+func (q *Quorum) isCopy(ctx context.Context, caller Identity, address string) bool {
+	voter, _ := q.VoterInfo(caller.NodeID)
 	switch {
-	case voter.Identity != claimant || voter.Address() == address || q.loggedAddress(voter) == "":
+	case voter.Identity != caller || voter.Address() == address || q.loggedAddress(voter) == "":
 		return false
 	case voter.Identity == q.identity():
 		return address != q.OwnVoterInfo().Address()

@@ -154,7 +154,7 @@ func (o *observer) nextAddress() {
 }
 
 // updateLeader records the leader that a voter has reported. It returns the leader's address, or "" if the report is
-// outdated.
+// stale.
 func (o *observer) updateLeader(l LeaderAndEpoch) (address string) {
 	known := *o.leader.Load()
 	if l.Epoch < max(known.Epoch, 1) || l.Epoch == known.Epoch && l.ID == metalog.NoNode {

@@ -14,7 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
-// ErrStale is returned for a proposal whose Tail is outdated, because other records were proposed after it or some of
+// ErrStale is returned for a proposal whose Tail is stale, because other records were proposed after it or some of
 // its records have failed. The caller must generate the records again from a new Tail.
 var ErrStale = errors.New("proposal is based on stale metadata")
 

@@ -16,9 +16,9 @@ const sightingFile = checkpoint.SeenCluster
 
 // A sighting is another controller whose metadata forbids this one to lead.
 type sighting struct {
-	Address string        `json:"address"`
-	Claim   lineage.Claim `json:"claim"`
-	Foreign bool          `json:"foreign,omitempty"` // it had a leader, and another history than this node
+	Address string          `json:"address"`
+	Summary lineage.Summary `json:"claim"`
+	Foreign bool            `json:"foreign,omitempty"` // it had a leader, and another history than this node
 }
 
 func (q *Quorum) sightingPath() string { return filepath.Join(q.opts.Dir, sightingFile) }
@@ -35,7 +35,7 @@ func (q *Quorum) loadSighting() *sighting {
 	}
 	if err != nil {
 		q.opts.Logger.Warn("cannot read which cluster this controller has seen; it does not form a new one", "file", q.sightingPath(), "err", err)
-		return &sighting{Address: "an unknown address", Claim: lineage.Claim{ClusterID: q.opts.ClusterID, Formed: true}}
+		return &sighting{Address: "an unknown address", Summary: lineage.Summary{ClusterID: q.opts.ClusterID, Formed: true}}
 	}
 	return s
 }
@@ -58,34 +58,34 @@ func (q *Quorum) storeSighting(s *sighting) error {
 //
 // Of two histories, the one that has a leader first keeps running. A majority would be the wrong rule, because two old
 // volumes would outvote a single node that is growing.
-func nextSighting(own lineage.Claim, end lineage.Position, last *sighting, others []neighbor) *sighting {
+func nextSighting(own lineage.Summary, end lineage.Position, last *sighting, others []neighbor) *sighting {
 	var rival, ahead *sighting
 	var ownLeader, anyForeign, replaced bool
 	for _, n := range others {
-		claim, known := n.claim(own.ClusterID, end.Offset == 0)
+		summary, known := n.summary(own.ClusterID, end.Offset == 0)
 		hasLeader := n.facts != nil && n.facts.HasLeader
 		switch {
-		case !known || claim.ClusterID != own.ClusterID:
+		case !known || summary.ClusterID != own.ClusterID:
 			continue
-		case lineage.Compare(own, claim) != nil:
+		case lineage.Compare(own, summary) != nil:
 			anyForeign = true
 			if hasLeader {
-				rival = &sighting{n.address, claim, true}
+				rival = &sighting{n.address, summary, true}
 			}
 			continue
-		case lineage.Lacks(own, end, claim) && (ahead == nil || ahead.Claim.Committed.Before(claim.Committed)):
-			ahead = &sighting{n.address, claim, false}
+		case lineage.Lacks(own, end, summary) && (ahead == nil || ahead.Summary.Committed.Before(summary.Committed)):
+			ahead = &sighting{n.address, summary, false}
 		}
-		ownLeader = ownLeader || hasLeader && claim.Formed
+		ownLeader = ownLeader || hasLeader && summary.Formed
 		replaced = replaced || last != nil && n.address == last.Address
 	}
-	stillForeign := last != nil && last.Foreign && lineage.Compare(own, last.Claim) != nil
+	stillForeign := last != nil && last.Foreign && lineage.Compare(own, last.Summary) != nil
 	switch {
 	case stillForeign && !ownLeader && (anyForeign || !replaced):
 		return last
 	case rival != nil && !ownLeader:
 		return rival
-	case last != nil && lineage.Lacks(own, end, last.Claim):
+	case last != nil && lineage.Lacks(own, end, last.Summary):
 		return last
 	}
 	return ahead

@@ -25,7 +25,7 @@ var (
 	errCreating  = fmt.Errorf("the topic %s is being created", topic.Schemas)
 	errNoLeader  = fmt.Errorf("the topic %s has no leader", topic.Schemas)
 	errTruncated = fmt.Errorf("the topic %s is being loaded again, because it was truncated", topic.Schemas)
-	errOutdated  = errors.New("this broker has lost contact with the active controller")
+	errStale     = errors.New("this broker has lost contact with the active controller")
 )
 
 // A follower replays the topic, and publishes its progress.
@@ -295,7 +295,7 @@ func (s *Service) catchUpOnce(ctx context.Context, t host.Topic) (v *view, err e
 	case t.Unsuitable != nil && !t.Owned:
 		return nil, t.Unsuitable.Err()
 	case !s.node.Current():
-		return nil, errOutdated
+		return nil, errStale
 	case t.ID.IsZero() && t.Enabled && !t.Owned && t.Mirror == "":
 		return nil, v.failure.or(errCreating)
 	case t.ID.IsZero():

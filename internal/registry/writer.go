@@ -195,7 +195,7 @@ func (s *Service) storeProgress(ctx context.Context, t host.Topic, state *store.
 }
 
 // storeRollback records that the last schemas may be missing. Every broker does that,
-// because the topic may have no leader. Nothing is appended, because a record in a new leader epoch would make an outdated log win
+// because the topic may have no leader. Nothing is appended, because a record in a new leader epoch would make a stale log win
 // an election against an intact one.
 func (s *Service) storeRollback(t host.Topic, state *store.State) error {
 	w := t.Progress.Merge(progressOf(t, state))

@@ -51,7 +51,7 @@ func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View, supe
 		reason = discard.Diverged // the attempt before a crash has already lowered the high watermark
 	}
 	if reason == discard.Diverged && p.topic.manager.HasStopped() {
-		// Other logs show that the metadata is outdated. Here, elections have only overtaken the epochs of the log.
+		// Other logs show that the metadata went back. Here, elections have only overtaken the epochs of the log.
 		return p.stop(log, mp)
 	}
 	return p.truncate(log, discard.Truncation{Offset: offset, Reason: reason, Lost: endOfCommittedLosses(log) > offset,
@@ -60,18 +60,18 @@ func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View, supe
 
 // setAsideUnverified handles a follower whose log has no offset in common with the leader's, which starts at leaderStart.
 // Leader epochs then cannot show whether the leader has deleted these records or others with the same offsets. The log is
-// set aside unless the elections show that, or its records have expired anyway. Neither counts if the retention is outdated.
+// set aside unless the elections show that, or its records have expired anyway. Neither counts if the retention went back.
 // The caller must hold p.follows.
 func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leaderStart int64, v *View) (done bool, err error) {
 	m, mp, c := p.topic.manager, p.State().assigned, log.Config()
-	outdated := p.retentionOutdated()
-	if v.LogStart >= min(v.End, leaderStart) || slices.Contains(mp.ISR, m.o.NodeID) || mp.CleanSince(log.LastRecordEpoch()) && !outdated {
+	wentBack := p.retentionWentBack()
+	if v.LogStart >= min(v.End, leaderStart) || slices.Contains(mp.ISR, m.o.NodeID) || mp.CleanSince(log.LastRecordEpoch()) && !wentBack {
 		return false, nil
 	}
-	if t := p.topic.mirror.Load(); t.ReadOnly() && !t.Adopted && !outdated {
+	if t := p.topic.mirror.Load(); t.ReadOnly() && !t.Adopted && !wentBack {
 		return false, nil // all replicas have the source's history, whatever the elections were
 	}
-	if c.Delete && c.RetentionMs >= 0 && !outdated {
+	if c.Delete && c.RetentionMs >= 0 && !wentBack {
 		_, retained, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(0, time.Now().UnixMilli()-c.RetentionMs), Isolation: commitlog.ReadLogEnd})
 		if err == nil && !retained {
 			return false, nil
@@ -81,8 +81,8 @@ func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leader
 		return true, p.stop(log, mp)
 	}
 	cause := "an unclean election may have replaced these records before those offsets were deleted"
-	if outdated {
-		cause = "it may have applied the retention of outdated metadata"
+	if wentBack {
+		cause = "it may have applied the retention of metadata that has gone back"
 	}
 	f.setPosition(leaderStart, -1)
 	return true, p.truncate(log, discard.Truncation{Offset: leaderStart, Fully: true, Reason: discard.Diverged,
@@ -128,8 +128,8 @@ func (m *Manager) removeReassigned(t *metadata.Topic, gone []*Partition) error {
 			errs = append(errs, m.o.Logs.SetAside(p.ID(), discard.Diverged, "the replica was reassigned after it had continued on another disk"))
 		case log == nil || log.Size() == 0:
 			redundant = append(redundant, p)
-		case p.ahead.Load() != nil:
-			errs = append(errs, m.o.Logs.SetAside(p.ID(), discard.Diverged, "the replica was reassigned while its log was ahead of the metadata"))
+		case p.rollback.Load() != nil:
+			errs = append(errs, m.o.Logs.SetAside(p.ID(), discard.Diverged, "the replica was reassigned while a rollback of the metadata had stopped it"))
 		case slices.Contains(before.ISR, m.o.NodeID) && after.CleanSince(before.LeaderEpoch),
 			slices.Contains(before.assigned.AddingReplicas, m.o.NodeID) && after.CleanSince(log.LastRecordEpoch()):
 			redundant = append(redundant, p)

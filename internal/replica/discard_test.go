@@ -133,7 +133,7 @@ func TestReplicaAheadOfTheMetadataStopsUntilARecovery(t *testing.T) {
 		wantStopped := func(want int) {
 			t.Helper()
 			time.Sleep(10 * time.Second)
-			if count, epoch := a.current().AheadOfMetadata(); count != want || epoch != int32(5*want) || a.current().HasStopped() != (want > 0) {
+			if count, epoch := a.current().StoppedByRollback(); count != want || epoch != int32(5*want) || a.current().HasStopped() != (want > 0) {
 				t.Fatalf("%d replicas have stopped in epoch %d, want %d", count, epoch, want)
 			}
 		}

@@ -22,8 +22,8 @@ type FollowOptions struct {
 	BrokerEpoch func() int64
 	// Leased reports whether the controller cannot have replaced this broker for silence. It must not block. Nil means always.
 	Leased func() bool
-	// RetentionOutdated reports whether the metadata has gone back to settings that delete more of a topic. It may be nil.
-	RetentionOutdated func(topic string) bool
+	// RetentionWentBack reports whether the metadata has gone back to settings that delete more of a topic. It may be nil.
+	RetentionWentBack func(topic string) bool
 	// Tier is nil on a broker without tiered storage.
 	Tier *FollowTier
 	// RealTime means that the broker cannot be running on the virtual time of a test. It also applies to the fetchers of mirrors.

@@ -69,7 +69,7 @@ type followStep int8
 
 // The steps of a follower.
 const (
-	stepIgnore      followStep = iota // the response belongs to an outdated request
+	stepIgnore      followStep = iota // the response belongs to a stale request
 	stepAppend                        // append the records, adopt the leader's watermarks
 	stepTruncate                      // truncate where the logs diverge (TruncationFor), then fetch again
 	stepRestart                       // look up the leader's start and end offsets, and reset (RestartFor)

@@ -114,7 +114,7 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 		if !f.responded {
 			f.responded, f.firstLeaderStart = true, a.LogStart
 		}
-		if a.LogStart >= v.End && !p.retentionOutdated() { // see keepsFront
+		if a.LogStart >= v.End && !p.retentionWentBack() { // see keepsFront
 			if done, err := p.setAsideUnverified(log, f, a.LogStart, v); done {
 				return err
 			}

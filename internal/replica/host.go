@@ -80,7 +80,7 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 			return p, fmt.Errorf("%v: %w", id, errSuperseded)
 		}
 		p.setLog(log)
-		p.stopIfAhead(log, mp)
+		p.stopAfterRollback(log, mp)
 		return p, nil
 	}
 	dir := m.directoryFor(mp)

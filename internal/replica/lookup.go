@@ -39,7 +39,7 @@ func TouchForLookups(partitions []*Partition) {
 		}
 	}
 	for _, p := range partitions {
-		if p == nil || p.ahead.Load() != nil {
+		if p == nil || p.rollback.Load() != nil {
 			continue
 		}
 		if log := p.log.Load(); log != nil && log.Failed() == nil {

@@ -347,7 +347,7 @@ func (m *Manager) deleteTopics(deleted []*metadata.Topic) (gone []*Partition) {
 // remove marks an unpublished partition as removed, wakes the requests that wait on it, and stops its replication.
 func (m *Manager) remove(p *Partition) {
 	p.markRemoved()
-	if p.ahead.Load() != nil {
+	if p.rollback.Load() != nil {
 		m.stopped.count(p.topic.Name, -1)
 	}
 	m.fetchers.follow(p)

@@ -103,20 +103,20 @@ func (f *fetcher) lostSource(err error, canceled bool) {
 		f.source.Changed()
 	}
 	for _, w := range f.followed {
-		w.pace.outdated = true
+		w.pace.stale = true
 		if !w.pace.busy {
-			f.resetOutdated(w)
+			f.resetStale(w)
 		}
 	}
 }
 
-// resetOutdated resets a partition whose connection has failed since it was verified.
-func (f *fetcher) resetOutdated(w *followedPartition) {
-	if w.pace.outdated && w.phase == phaseFetching && !w.comparing {
+// resetStale resets a partition whose connection has failed since it was verified.
+func (f *fetcher) resetStale(w *followedPartition) {
+	if w.pace.stale && w.phase == phaseFetching && !w.comparing {
 		w.reset(0)
 		f.report(w, func(s *MirrorStatus) { s.Verified = false })
 	}
-	w.pace.outdated = false
+	w.pace.stale = false
 }
 
 // asMirror calls f if the partition is still to be fetched in the given assignment. Its state does not change until f returns.

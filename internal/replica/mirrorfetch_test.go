@@ -311,10 +311,10 @@ func TestMirrorRecovery(t *testing.T) {
 		})
 	}
 	f("equal", "1a 1b", "1a 1b 1c", "compacted", "[0a 1b]", "[0a 1b 2c]")
-	f("forked", "1a 1b 1c 1d", "1a 1b 2x 2y", "", "[0a 1b]", "[0a 1b 2x 3y], set aside")
+	f("diverged", "1a 1b 1c 1d", "1a 1b 2x 2y", "", "[0a 1b]", "[0a 1b 2x 3y], set aside")
 	f("truncated", "1a 1b", "1a", "", "[0a]", "[0a], set aside")
 	f("nothing in common", "1a 1b", "1x 1y", "", "[]", "[0x 1y], set aside")
-	f("forked and compacted", "1a 1b", "1a 2x", "compacted", "[]", "[0a 1x], set aside")
+	f("diverged and compacted", "1a 1b", "1a 2x", "compacted", "[]", "[0a 1x], set aside")
 }
 
 func TestMirrorComparison(t *testing.T) {

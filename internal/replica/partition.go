@@ -36,8 +36,8 @@ type Partition struct {
 	// deferred is non-nil if creating the log failed for a transient reason. It is set before the partition is
 	// published.
 	deferred *deferredLog
-	// ahead is set while the replica is stopped because its log is ahead of the metadata.
-	ahead atomic.Pointer[aheadError]
+	// rollback is set while the replica is stopped because its log has a leader epoch that the metadata has lost.
+	rollback atomic.Pointer[rollbackError]
 	// mirror is nil unless this broker leads a mirrored partition.
 	mirror atomic.Pointer[mirrorCopy]
 	// scan is the read that a worker repeats for the waiting fetches, or nil.
@@ -125,7 +125,7 @@ func (p *Partition) Log() (*commitlog.Log, error) {
 	if log == nil {
 		return nil, ErrOffline
 	}
-	if err := p.ahead.Load(); err != nil {
+	if err := p.rollback.Load(); err != nil {
 		return nil, err
 	}
 	if err := log.Failed(); err != nil {
@@ -452,7 +452,7 @@ func (p *Partition) recordLeaderChange(old, s *PartitionState) {
 
 // enterEpoch tells the log in which epoch this broker leads. It must run before the log serves requests as the leader.
 func (p *Partition) enterEpoch(log *commitlog.Log, s *PartitionState) {
-	if log != nil && s != nil && s.Leading && p.ahead.Load() == nil {
+	if log != nil && s != nil && s.Leading && p.rollback.Load() == nil {
 		log.EnterEpoch(s.LeaderEpoch)
 	}
 }

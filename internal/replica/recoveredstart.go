@@ -17,15 +17,15 @@ func (p *Partition) suspended() bool {
 	return p.topic.manager.o.Holds.Stops(hold.AdoptLogStart, p.topic.Name)
 }
 
-func (p *Partition) retentionOutdated() bool {
-	outdated := p.topic.manager.o.Follow.RetentionOutdated
-	return outdated != nil && outdated(p.ID().Topic)
+func (p *Partition) retentionWentBack() bool {
+	wentBack := p.topic.manager.o.Follow.RetentionWentBack
+	return wentBack != nil && wentBack(p.ID().Topic)
 }
 
 // keepsFront reports whether the follower ignores the leader's log start offset, which may be from before the leader suspended
 // retention. A later increase comes from DeleteRecords, unless the leader is Kafka or an earlier release.
 func (p *Partition) keepsFront(f *fetchState, leaderStart int64) bool {
-	return p.suspended() && (leaderStart <= f.firstLeaderStart || p.retentionOutdated())
+	return p.suspended() && (leaderStart <= f.firstLeaderStart || p.retentionWentBack())
 }
 
 // retentionExplains reports whether the topic's retention may have deleted a batch with the given timestamp from a log
@@ -46,7 +46,7 @@ func (f *fetcher) compareStarts(w *followedPartition) (emptied bool, err error) 
 	id, ours := w.p.ID(), log.Offsets().LogStart
 	start, end, err := f.leader.LogOffsets(f.ctx, id.Topic, id.Partition, w.LeaderEpoch)
 	c := log.Config()
-	c.Delete = c.Delete && !w.p.retentionOutdated() // an outdated retention explains nothing
+	c.Delete = c.Delete && !w.p.retentionWentBack() // a retention that went back explains nothing
 	var t *discard.Truncation
 	switch {
 	case err != nil:

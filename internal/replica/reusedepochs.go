@@ -13,7 +13,7 @@ import (
 )
 
 // mayHaveReusedEpochs reports whether the follower's log is from before a recovery and has not been in sync since. While
-// the metadata was outdated, two leaders may have written different records in the same leader epoch.
+// the metadata went back, two leaders may have written different records in the same leader epoch.
 //
 // It also reports true for a mirrored partition with uncommitted records, because a restored source reuses leader epochs too.
 // The mirror's leader checks the committed records.

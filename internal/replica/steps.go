@@ -46,7 +46,7 @@ type pace struct {
 	busy                 bool
 	dropped              bool          // a change has removed or replaced this entry of fetcher.followed
 	touched, waiting     bool          // the partition is in these lists of the agenda
-	outdated             bool          // see fetcher.lostSource
+	stale                bool          // see fetcher.lostSource
 	slowAppend, slowSync bool          // the last such step was slow
 	activeUntil          time.Duration // on stepRunner.clock
 }
@@ -267,7 +267,7 @@ func (r *stepRunner) settle(s *step, now time.Duration, last bool) {
 		}
 		return
 	}
-	f.resetOutdated(w)
+	f.resetStale(w)
 	w.pace.busy = false
 	r.busy--
 }

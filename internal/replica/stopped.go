@@ -16,41 +16,41 @@ import (
 // may then name replicas that lack committed records, and new leaders reuse epochs, which hides where logs diverge. Such a
 // replica stops: it is offline and its log stays as it is, until a recovery has raised the epochs.
 
-// An aheadError is the reason why a replica has stopped.
-type aheadError struct{ logEpoch int32 }
+// A rollbackError is the reason why a replica has stopped.
+type rollbackError struct{ logEpoch int32 }
 
-func (e *aheadError) Error() string {
+func (e *rollbackError) Error() string {
 	return fmt.Sprintf("the log, which ends in leader epoch %d, is newer than the cluster metadata, so the replica has stopped to keep its records; "+
 		"run gregor cluster recover", e.logEpoch)
 }
 
-func (e *aheadError) Unwrap() error { return ErrOffline }
+func (e *rollbackError) Unwrap() error { return ErrOffline }
 
-// stopIfAhead stops a replica whose log is ahead of the metadata, or was so before a restart. An only replica continues,
+// stopAfterRollback stops a replica whose log shows a rollback, or did so before a restart. An only replica continues,
 // because no leader can truncate it.
-func (p *Partition) stopIfAhead(log *commitlog.Log, mp *metadata.Partition) {
+func (p *Partition) stopAfterRollback(log *commitlog.Log, mp *metadata.Partition) {
 	stored, listed := p.topic.manager.stoppedAtStartup()[p.ID()]
-	wasAhead := listed && int64(log.LastRecordEpoch()) == stored && !metadata.RecoveredSince(mp.LeaderEpoch, int32(stored))
-	if wasAhead || len(mp.Replicas) > 1 && log.HasRecordsAfter(mp.LeaderEpoch) {
+	wasStopped := listed && int64(log.LastRecordEpoch()) == stored && !metadata.RecoveredSince(mp.LeaderEpoch, int32(stored))
+	if wasStopped || len(mp.Replicas) > 1 && log.HasRecordsAfter(mp.LeaderEpoch) {
 		p.stop(log, mp)
 	}
 }
 
 // stop takes the replica offline, and returns the error that its requests get from now on.
 func (p *Partition) stop(log *commitlog.Log, mp *metadata.Partition) error {
-	m, err := p.topic.manager, &aheadError{log.LastRecordEpoch()}
-	if p.ahead.Swap(err) == nil {
+	m, err := p.topic.manager, &rollbackError{log.LastRecordEpoch()}
+	if p.rollback.Swap(err) == nil {
 		m.stopped.count(p.topic.Name, 1)
 		p.wakeFetches()
 	}
-	m.o.Logger.Error("replica is ahead of the cluster metadata", "partition", p.ID(), "leader epoch in the metadata", mp.LeaderEpoch, "err", err)
+	m.o.Logger.Error("replica has stopped, because the cluster metadata has gone back", "partition", p.ID(), "leader epoch in the metadata", mp.LeaderEpoch, "err", err)
 	return err
 }
 
 // resumeIfRecovered lets a stopped replica continue once no leader can reuse the epochs of its log.
 func (p *Partition) resumeIfRecovered(mp *metadata.Partition) {
-	if e := p.ahead.Load(); e != nil && metadata.RecoveredSince(mp.LeaderEpoch, e.logEpoch) {
-		p.ahead.Store(nil)
+	if e := p.rollback.Load(); e != nil && metadata.RecoveredSince(mp.LeaderEpoch, e.logEpoch) {
+		p.rollback.Store(nil)
 		p.topic.manager.stopped.count(p.topic.Name, -1)
 	}
 }
@@ -97,15 +97,15 @@ func (m *Manager) stoppedEpochs() map[topic.Partition]int64 {
 	}
 	list := map[topic.Partition]int64{}
 	m.Partitions(func(p *Partition) {
-		if e := p.ahead.Load(); e != nil {
+		if e := p.rollback.Load(); e != nil {
 			list[p.ID()] = int64(e.logEpoch)
 		}
 	})
 	return list
 }
 
-// AheadOfMetadata returns the number of stopped replicas, and the highest leader epoch in their logs.
-func (m *Manager) AheadOfMetadata() (count int, highestLogEpoch int32) {
+// StoppedByRollback returns the number of stopped replicas, and the highest leader epoch in their logs.
+func (m *Manager) StoppedByRollback() (count int, highestLogEpoch int32) {
 	for _, epoch := range m.stoppedEpochs() {
 		count, highestLogEpoch = count+1, max(highestLogEpoch, int32(epoch))
 	}
@@ -119,7 +119,7 @@ func (m *Manager) storeStopped(stored map[topic.Partition]int64) map[topic.Parti
 		return stored
 	}
 	if err := m.o.Logs.StoreStoppedReplicas(list); err != nil {
-		m.o.Logger.Warn("cannot store which replicas are ahead of the metadata; retrying", "err", err)
+		m.o.Logger.Warn("cannot store which replicas a rollback has stopped; retrying", "err", err)
 		return stored
 	}
 	return list

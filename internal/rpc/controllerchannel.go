@@ -17,7 +17,7 @@ import (
 // heartbeat never queues behind a forwarded client request. (Kafka class NodeToControllerChannelManager.)
 type ControllerChannel struct {
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
-	Verify   func(address string, claim []byte) error // see peer.Options
+	Verify   func(address string, summary []byte) error // see peer.Options
 	ClientID string
 	Timeout  time.Duration   // for each request
 	Traffic  metrics.Traffic // counts the requests on all connections

@@ -119,8 +119,8 @@ func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 	if h.FrozenRoles != nil {
 		req.UnknownTags.Set(extension.FrozenRolesTag, h.FrozenRoles.Encode())
 	}
-	if h.Outdated != nil {
-		req.UnknownTags.Set(extension.OutdatedTag, []byte(h.Outdated.Topics))
+	if h.Rollback != nil {
+		req.UnknownTags.Set(extension.RollbackTag, []byte(h.Rollback.Topics))
 	}
 	if len(h.Unreached) > 0 {
 		req.UnknownTags.Set(extension.SuspectsTag, liveness.EncodeContacts(h.Unreached))

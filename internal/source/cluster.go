@@ -74,7 +74,7 @@ func (v *view) currentEpoch(epoch int32) int32 {
 type endpoint struct {
 	pool     *peer.Pool
 	throttle throttle
-	suspect  atomic.Bool // its latest request failed or was overtaken by a later one to another address, or it may have outdated metadata
+	suspect  atomic.Bool // its latest request failed or was overtaken by a later one to another address, or it may have stale metadata
 }
 
 // New returns a Cluster that is not connected yet. The caller must close it.

@@ -14,15 +14,15 @@ import (
 func (c *Cluster) History(ctx context.Context) (lineage.History, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor", "identity"
-	req.UnknownTags.Set(extension.HistoryClaimTag, nil)
+	req.UnknownTags.Set(extension.HistorySummaryTag, nil)
 	resp, err := c.Request(ctx, AnyBroker, req, 3)
 	if err != nil {
 		return lineage.History{}, err
 	}
-	var claim lineage.Claim
-	encoded, _ := extension.Find(&resp.(*kmsg.ApiVersionsResponse).UnknownTags, extension.HistoryClaimTag)
-	if json.Unmarshal(encoded, &claim) != nil {
+	var summary lineage.Summary
+	encoded, _ := extension.Find(&resp.(*kmsg.ApiVersionsResponse).UnknownTags, extension.HistorySummaryTag)
+	if json.Unmarshal(encoded, &summary) != nil {
 		return lineage.History{}, nil
 	}
-	return claim.History, nil
+	return summary.History, nil
 }

@@ -81,7 +81,7 @@ func (m *Manager) confirmNext(p *partition) error {
 		return nil
 	}
 	o, place := log.Offsets(), m.o.Gate.Place()
-	before, h := p.confirmed.update(place, nil), catalog.History{Epochs: log.Epochs(), End: o.End}
+	before, h := p.confirmed.update(place, nil), catalog.LogEpochs{Epochs: log.Epochs(), End: o.End}
 	next := max(before.end, o.LocalStart())
 	seg, found := segmentAt(view, h, next)
 	if !found || next >= before.wanted && seg.EventTimestamp < m.created.UnixMilli() {
@@ -106,7 +106,7 @@ func (m *Manager) confirmNext(p *partition) error {
 }
 
 // segmentAt returns the finished segment that has an offset of a log.
-func segmentAt(view *catalog.View, h catalog.History, offset int64) (remote.Segment, bool) {
+func segmentAt(view *catalog.View, h catalog.LogEpochs, offset int64) (remote.Segment, bool) {
 	for seg := range view.Lineage(h, offset) {
 		return seg, seg.Start <= offset
 	}

@@ -122,7 +122,7 @@ func (m *Manager) copySegment(p *partition, t *tenure, log *commitlog.Log, u *co
 		return err
 	}
 	place := m.o.Gate.Place()
-	wanted := func() bool { return p.leads(t) && log.Tiered() && !u.Outdated() && m.o.Gate.Place() == place }
+	wanted := func() bool { return p.leads(t) && log.Tiered() && !u.Stale() && m.o.Gate.Place() == place }
 	if !wanted() {
 		return errReplaced
 	}

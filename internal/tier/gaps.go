@@ -131,7 +131,7 @@ func (m *Manager) skipGap(p *partition, t *tenure, log *commitlog.Log) error {
 // fillGap stores a segment without records for a gap that follows a remote segment.
 func (m *Manager) fillGap(ctx context.Context, x *extent, view *catalog.View, g gap) error {
 	last := min(g.end-1, g.start+math.MaxInt32)
-	for before := range view.Lineage(catalog.History{Epochs: x.epochs, End: x.end}, g.start-1) {
+	for before := range view.Lineage(catalog.LogEpochs{Epochs: x.epochs, End: x.end}, g.start-1) {
 		_, boundary, err := m.states().boundary(ctx, &before)
 		if err != nil && !isCorrupt(err) {
 			return err

@@ -195,7 +195,7 @@ func (m *Manager) trackTieredEnd(p *partition, log *commitlog.Log) (int64, error
 		if err != nil {
 			return -1, err
 		}
-		end := tieredEnd(view, catalog.History{Epochs: epochs, End: o.End}, o.LocalStart())
+		end := tieredEnd(view, catalog.LogEpochs{Epochs: epochs, End: o.End}, o.LocalStart())
 		c := p.confirmed.update(m.o.Gate.Place(), func(c *confirmed) { c.end = min(c.end, end+1) })
 		if max(c.end, o.LocalStart()) <= end {
 			m.confirmations.wake(p)
@@ -209,7 +209,7 @@ func (m *Manager) trackTieredEnd(p *partition, log *commitlog.Log) (int64, error
 
 // tieredEnd returns the offset up to which the store has the log. It stops at a gap in the range that is still local, which
 // remains if tiering is switched on again during a deletion, so that the range is uploaded again.
-func tieredEnd(view *catalog.View, h catalog.History, localStart int64) int64 {
+func tieredEnd(view *catalog.View, h catalog.LogEpochs, localStart int64) int64 {
 	next := localStart
 	for seg := range view.Lineage(h, localStart) {
 		if seg.Start > next {
@@ -279,7 +279,7 @@ func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) er
 	took := time.Since(began)
 	reachesLocal := plan.logStart >= rules.localStart && rules.localStart < rules.end
 	if !reachesLocal && m.o.Gate.Permits(owner.Destroy) != nil {
-		return errWaiting // it would free no disk space, and the tier may yet show that the configs are outdated
+		return errWaiting // it would free no disk space, and the tier may yet show that the configs have gone back
 	}
 	if plan.logStart > rules.logStart {
 		if _, err := p.replica.AdvanceLogStart(t.epoch, plan.logStart); err != nil {
@@ -329,7 +329,7 @@ func (m *Manager) policy(p *partition, t *tenure, log *commitlog.Log) (*policy, 
 		return nil, nil, err
 	}
 	rules.frozen = p.lostTiering(log, view) || x.firstGap(view.All()).exists()
-	if c.Tiered && tieredEnd(view, catalog.History{Epochs: x.epochs, End: x.end}, x.localStart) != uploaded {
+	if c.Tiered && tieredEnd(view, catalog.LogEpochs{Epochs: x.epochs, End: x.end}, x.localStart) != uploaded {
 		rules.pendingBytes = 0 // an upload has just finished, and must not count twice
 	}
 	return rules, view, nil

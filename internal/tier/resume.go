@@ -139,7 +139,7 @@ func (m *Manager) searchBucket(ctx context.Context, p *partition, t *tenure, log
 	case top != nil && slices.ContainsFunc(found, func(seg remote.Segment) bool { return seg.ID == top.ID }):
 		// The producer state of another history would make the leader drop new batches as duplicates.
 		err := cmp.Or(m.o.Gate.Permits(owner.Upload), before)
-		if owner.IsContested(err) && own.epoch >= 0 {
+		if owner.MayHaveRival(err) && own.epoch >= 0 {
 			return view, nil
 		} else if err != nil {
 			return nil, err

@@ -61,7 +61,7 @@ func TestShorten(t *testing.T) {
 	row("already purged", 0, 1, func(f *fixture) { f.responds(undeletestate.Result{Unlisted: true}, nil) }, "purge:b", 0)
 	row("expiry frees space", time.Minute, 1, func(f *fixture) { f.responds(undeletestate.Result{Offset: f.img.Offset + 1}, nil) }, "expire", 0)
 	row("the controller's clock is behind", time.Minute, 1, nothing, "expire purge:b", 1)
-	row("outdated metadata", time.Minute, 1, func(f *fixture) { f.outdated = true }, "", 0)
+	row("stale metadata", time.Minute, 1, func(f *fixture) { f.stale = true }, "", 0)
 }
 
 // Each directory has one topic, and both are short of space.

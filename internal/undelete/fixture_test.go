@@ -32,10 +32,10 @@ type fixture struct {
 	disk   *disk
 	logged strings.Builder
 
-	changes  []undeletestate.Change
-	respond  func(undeletestate.Change) (undeletestate.Result, error) // nil accepts each change
-	peer     undeletion.Response
-	outdated bool
+	changes []undeletestate.Change
+	respond func(undeletestate.Change) (undeletestate.Result, error) // nil accepts each change
+	peer    undeletion.Response
+	stale   bool
 }
 
 // A disk has 100 GiB, of which a test chooses the free part.
@@ -66,7 +66,7 @@ func scenarioIn(t *testing.T, name string, dirs []string, test func(f *fixture))
 			f.must(logs.Load(t.Context(), logdir.LoadOptions{}))
 			f.k = NewKeeper(Options{
 				NodeID: 1, Logs: logs, Controller: f, Peers: f, Now: time.Now, Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
-				LogConfig: func(*metadata.Image, string) commitlog.Config { return commitlog.DefaultConfig() }, Holds: func(problem.Code, string) bool { return f.outdated },
+				LogConfig: func(*metadata.Image, string) commitlog.Config { return commitlog.DefaultConfig() }, Holds: func(problem.Code, string) bool { return f.stale },
 			})
 			f.apply(&metadata.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 11, Features: undeletestate.Announce(time.Minute)})
 			test(f)

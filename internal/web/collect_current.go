@@ -11,7 +11,7 @@ type MetadataCurrent func() bool
 const ifCurrent = " Absent while gregor_metadata_current is 0."
 
 var metadataCurrent = gauge("gregor_metadata_current",
-	"1 if this node applies the changes of an active controller and is not fenced. At 0, it omits the gauges that depend on the metadata, because they may be outdated.")
+	"1 if this node applies the changes of an active controller and is not fenced. At 0, it omits the gauges that depend on the metadata, because they may be stale.")
 
 // MetadataState collects whether the node reports the gauges that depend on the metadata.
 func MetadataState(current MetadataCurrent) Collector {

@@ -59,6 +59,6 @@ func TestUnknownMirrorLagIsAbsent(t *testing.T) {
 		t.Errorf("-want +got\n%s", diff)
 	}
 	if got := samples(false); got != nil {
-		t.Errorf("got %q with outdated metadata, want nothing", got)
+		t.Errorf("got %q with stale metadata, want nothing", got)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// rewindGroups gives the groups their offsets of the earlier backup, which may be nil. A group that had none, or had one in
+// useEarlierOffsets gives the groups their offsets of the earlier backup, which may be nil. A group that had none, or had one in
 // another log, resumes at the start of the log, because its auto.offset.reset may skip all records.
-func (s *Snapshot) rewindGroups(earlier *Manifest) {
+func (s *Snapshot) useEarlierOffsets(earlier *Manifest) {
 	type position struct {
 		group string
 		share bool

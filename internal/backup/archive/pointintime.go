@@ -19,11 +19,11 @@ const (
 	guessMaxMs = 10_000
 )
 
-// rewind moves a snapshot back to a time. earlier is the last backup before that time, or nil.
+// moveToTime moves a snapshot back to a time. earlier is the last backup before that time, or nil.
 //
 // No backup shows what a group had read at that time. The result is therefore the whole earlier backup with its group offsets,
 // followed by the later records up to the time. An application may repeat work, but has the results of all that it skips.
-func (r *Repository) rewind(ctx context.Context, s *Snapshot, earlier *Manifest, at time.Time) error {
+func (r *Repository) moveToTime(ctx context.Context, s *Snapshot, earlier *Manifest, at time.Time) error {
 	if earlier != nil {
 		err := r.addDeleted(ctx, s, interval{earlier, at.UnixMilli()})
 		if err != nil {
@@ -67,7 +67,7 @@ func (r *Repository) rewind(ctx context.Context, s *Snapshot, earlier *Manifest,
 	if earlier != nil {
 		s.undoDeletingConfigs(earlier)
 	}
-	s.rewindGroups(earlier)
+	s.useEarlierOffsets(earlier)
 	if len(s.Moved) > 0 && slices.ContainsFunc(transactional, func(p *Partition) bool { return p.End > max(p.Start, p.earlierEnd) }) {
 		s.warnf("groups resume before the requested time, so an exactly-once application repeats results; a restore without --time avoids that")
 	}

@@ -42,7 +42,7 @@ func (s *Snapshot) warnf(format string, args ...any) {
 }
 
 // Choose returns what a selection restores. It never falls back to an older backup if the right one is unreadable. With
-// a time but no ID, it uses the first backup after that time, and joins it to the one before; see rewind.
+// a time but no ID, it uses the first backup after that time, and joins it to the one before; see moveToTime.
 func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, error) {
 	all, err := r.listChecked(ctx, want.Backup)
 	if err != nil {
@@ -94,7 +94,7 @@ func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, err
 	case want.Time.After(s.Time):
 		s.warnf("backup %s ends at %s, before the requested time", s.ID, s.Time.UTC().Format(time.RFC3339))
 	default:
-		if err := r.rewind(ctx, s, earlier, want.Time); err != nil {
+		if err := r.moveToTime(ctx, s, earlier, want.Time); err != nil {
 			return nil, err
 		}
 	}

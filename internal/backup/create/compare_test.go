@@ -86,7 +86,7 @@ func TestOldestRecordsAreProbedOnlyIfTheCopyLacksThem(t *testing.T) {
 
 func TestIsForked(t *testing.T) {
 	for _, ids := range [][2]string{{"a", "b"}, {"a", "a"}, {"", "a"}, {"a", ""}} {
-		wantPrinted(t, isForked(&archive.Manifest{HistoryID: ids[0]}, ids[1]), fmt.Sprint(ids[1] == "b"))
+		wantPrinted(t, hasDiverged(&archive.Manifest{HistoryID: ids[0]}, ids[1]), fmt.Sprint(ids[1] == "b"))
 	}
 }
 

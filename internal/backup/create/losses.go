@@ -29,19 +29,19 @@ const namesMax = 20
 
 // A baseline is a finished backup with which the cluster is compared.
 type baseline struct {
-	id     string
-	same   func(*archive.Topic) *archive.Topic // see archive.Manifest.Index
-	unread map[archive.Missing]bool            // see archive.Manifest.GapSet
-	forked bool                                // the cluster is known to have another history ID, so a restore lies between the two
+	id       string
+	same     func(*archive.Topic) *archive.Topic // see archive.Manifest.Index
+	unread   map[archive.Missing]bool            // see archive.Manifest.GapSet
+	diverged bool                                // the cluster is known to have another history ID, so a restore lies between the two
 }
 
 // newBaseline takes the cluster's current history ID, or "".
 func newBaseline(m *archive.Manifest, historyID string) *baseline {
-	return &baseline{id: m.ID, same: m.Index(), unread: m.GapSet(), forked: isForked(m, historyID)}
+	return &baseline{id: m.ID, same: m.Index(), unread: m.GapSet(), diverged: hasDiverged(m, historyID)}
 }
 
-// isForked reports whether a restore is known to lie between a backup and a cluster with the given history ID.
-func isForked(m *archive.Manifest, historyID string) bool {
+// hasDiverged reports whether a restore is known to lie between a backup and a cluster with the given history ID.
+func hasDiverged(m *archive.Manifest, historyID string) bool {
 	return historyID != "" && m.HistoryID != "" && historyID != m.HistoryID
 }
 
@@ -108,7 +108,7 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 	if partitionOf(old, p.id.Partition) == nil {
 		return false, nil
 	}
-	what, err := f.lostSince(ctx, p, old, b.forked)
+	what, err := f.lostSince(ctx, p, old, b.diverged)
 	if err != nil {
 		return false, err
 	}
@@ -162,7 +162,7 @@ func (f *fetcher) missingOldest(ctx context.Context, p *partition, old *archive.
 }
 
 // lostSince describes the records of an earlier backup that a partition has lost, or returns "". The partition must have been copied.
-func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Topic, forked bool) (string, error) {
+func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Topic, diverged bool) (string, error) {
 	old := from.Partitions[p.id.Partition]
 	var last *archive.Object // unless the copy has verified it
 	if n := len(old.Objects); n > 0 && !slices.Contains(p.log.Objects, old.Objects[n-1]) {
@@ -186,7 +186,7 @@ func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Top
 	}
 	v.Batch, err = f.compareLast(ctx, p, old, v, p.compacted || from.Compacted())
 	if v.Batch == logmatch.Unknown && err == nil {
-		v.EpochEnd, err = f.epochEnd(ctx, p, old, forked)
+		v.EpochEnd, err = f.epochEnd(ctx, p, old, diverged)
 	}
 	if err != nil || !logmatch.Relate(min(old.End, last.Last+1), v).IsLoss() {
 		return "", err
@@ -246,7 +246,7 @@ func (f *fetcher) readable(ctx context.Context, p *partition, first, last, end i
 }
 
 // epochEnd returns where the leader epoch of an earlier backup's last batch ends in the log, or -1.
-func (f *fetcher) epochEnd(ctx context.Context, p *partition, old *archive.Partition, forked bool) (int64, error) {
+func (f *fetcher) epochEnd(ctx context.Context, p *partition, old *archive.Partition, diverged bool) (int64, error) {
 	last := old.Objects[len(old.Objects)-1]
 	if last.LastEpoch < 0 {
 		return -1, nil
@@ -254,7 +254,7 @@ func (f *fetcher) epochEnd(ctx context.Context, p *partition, old *archive.Parti
 	// Two restored clusters can use the same leader epochs. If the batch has an epoch that both began to use only after their
 	// restores, the earlier cluster wrote it, and this one cannot have inherited it.
 	sinceRestore := func(current int32) bool { return last.LastEpoch > metadata.EpochBeforeJump(current) }
-	if forked && sinceRestore(old.LeaderEpoch) && sinceRestore(p.epoch) {
+	if diverged && sinceRestore(old.LeaderEpoch) && sinceRestore(p.epoch) {
 		return 0, nil
 	}
 	var found replica.EpochEnd
@@ -281,7 +281,7 @@ func (r *run) addVanished(m *archive.Manifest) {
 	names := strings.Join(gone[:min(len(gone), namesMax)], ", ")
 	switch {
 	case len(gone) == 0:
-	case isForked(previous, m.HistoryID):
+	case hasDiverged(previous, m.HistoryID):
 		m.Gaps = append(m.Gaps, heldGap(previous.ID, "", fmt.Sprintf("%s, such as %s", human.Count(len(gone), "topic"), names),
 			"but the cluster has been restored since and lacks them"))
 	default:
@@ -293,7 +293,7 @@ func (r *run) addVanished(m *archive.Manifest) {
 // addSurprises names changes since the previous backup that are more often mistakes than intended.
 func (r *run) addSurprises(m *archive.Manifest) {
 	previous := r.previous()
-	if isForked(previous, m.HistoryID) {
+	if hasDiverged(previous, m.HistoryID) {
 		m.Notes = append(m.Notes, "the cluster has been restored since backup "+previous.ID+"; if it is only a drill, delete this backup")
 	}
 	if len(previous.ACLs) > 0 && len(m.ACLs) == 0 && !r.SkipACLs {

@@ -43,7 +43,7 @@ func (r *run) addLostGroups(ctx context.Context, m *archive.Manifest, baselines 
 		err = cmp.Or(truncationErr, err)
 		unreported := slices.IndexFunc(losses, func(loss string) bool { return !slices.Contains(reported, loss) })
 		switch {
-		case isForked(earlier, m.HistoryID):
+		case hasDiverged(earlier, m.HistoryID):
 			addLoss("the cluster has been restored since")
 		case truncated != "":
 			addLoss(truncated + " has been truncated since")

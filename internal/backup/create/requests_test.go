@@ -118,7 +118,7 @@ func TestOffsetsAreRetriedUnlessTheTopicIsDeleted(t *testing.T) {
 		})
 	}
 	f("short outage", func(r *connectedRun) { r.disconnectFor(time.Second) }, nil)
-	f("outdated metadata", func(r *connectedRun) { delete(r.metadata.Topics, "t") }, nil)
+	f("stale metadata", func(r *connectedRun) { delete(r.metadata.Topics, "t") }, nil)
 	f("deleted", func(r *connectedRun) { r.p.id.Topic = "gone" }, errDeleted)
 }
 

@@ -11,7 +11,7 @@ import (
 
 // An Applier passes metadata changes from the quorum's publisher to the broker, one at a time and in order. Normally the publisher
 // waits for each change. Applying a change can block on a disk, so while a disk has stalled the publisher continues without
-// waiting. Otherwise one data disk would stop the controller on this node, and clients would get outdated metadata from it.
+// waiting. Otherwise one data disk would stop the controller on this node, and clients would get stale metadata from it.
 type Applier struct {
 	apply   func(*metadata.Delta)
 	onStall func() <-chan struct{}

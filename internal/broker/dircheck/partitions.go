@@ -30,10 +30,10 @@ func (k *Checker) Decide(at logdir.FoundPartition) logdir.Decision {
 	return d
 }
 
-// DeleteOutdatedLogs removes the logs that the cluster has removed from this broker while they were being loaded. The
+// DeleteStaleLogs removes the logs that the cluster has removed from this broker while they were being loaded. The
 // ownership check used an earlier image, and the replica manager knows only img, its first image, and later ones. Calls
 // for later images do nothing.
-func (k *Checker) DeleteOutdatedLogs(logs *logdir.Manager, img *metadata.Image) {
+func (k *Checker) DeleteStaleLogs(logs *logdir.Manager, img *metadata.Image) {
 	checked, node := k.Result.Image, logs.NodeID()
 	if checked == nil {
 		return

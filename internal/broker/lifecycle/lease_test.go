@@ -34,7 +34,7 @@ func runLeaseTest(t *testing.T, test func(*leaseTest)) {
 			Timings:  Timings{Session: 9 * time.Second, Lease: 2500 * time.Millisecond, HeartbeatInterval: 500 * time.Millisecond, HeartbeatTimeout: time.Minute},
 			Unfenced: true, Logger: slog.New(slog.DiscardHandler), Contacts: new(liveness.Contacts), Heartbeat: l.heartbeat,
 			Image: func() *metadata.Image { return metadata.NewImage("") }, LeaderChanged: func() <-chan struct{} { return nil },
-			Disks: func() Disks { return Disks{} }, Outdated: func() *suspension.Report { return nil },
+			Disks: func() Disks { return Disks{} }, Rollback: func() *suspension.Report { return nil },
 			CatchUp: func(context.Context) bool { return !l.noMetadata.Load() }, LeaseExtended: func() {}, Paused: l.paused.Load,
 			QuorumHeard: func() time.Time {
 				if at := l.deposed.Load(); at != nil {

@@ -32,7 +32,7 @@ type Options struct {
 	Image         func() *metadata.Image
 	LeaderChanged func() <-chan struct{} // see quorum.Quorum.LeaderChanged
 	Disks         func() Disks
-	Outdated      func() *suspension.Report // must not block
+	Rollback      func() *suspension.Report // must not block
 	Resign        func()                    // ends all leaderships; called when the controller starts to reject heartbeats
 	Contacts      *liveness.Contacts
 	Ping          func(ctx context.Context, broker int32) error // see liveness.NewChecker
@@ -295,7 +295,7 @@ func (m *Manager) next() controller.Heartbeat {
 		OfflineDirs: slices.Clone(m.mu.offline), Unwritable: disks.Unwritable, Contacts: m.o.Contacts.Recent(), Unreached: m.checker.Unreached(),
 		StalledDirs: disks.StalledDirs,
 		FrozenRoles: disks.FrozenRoles,
-		Outdated:    m.o.Outdated(), // under mu, because it must not be older than ready
+		Rollback:    m.o.Rollback(), // under mu, because it must not be older than ready
 	}
 	if metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
 		h.CordonedDirs = slices.Clone(m.mu.cordoned)

@@ -28,7 +28,7 @@ type Links struct {
 	NodeID    int32
 	ClusterID string
 	Dialer    *channels.Dialer
-	Verify    func(address string, claim []byte) error // see peer.Options
+	Verify    func(address string, summary []byte) error // see peer.Options
 	Quorum    *quorum.Quorum
 	Replicas  func() *replica.Manager // not called before the first connection is dialed
 	Buffers   *budget.FetchBuffers

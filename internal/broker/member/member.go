@@ -33,9 +33,9 @@ type Options struct {
 	Channels *channels.Set
 	Timings  lifecycle.Timings
 
-	Read        func() *quorum.Quorum                    // returns nil until the metadata log has been read
-	Verify      func(address string, claim []byte) error // see peer.Options
-	HasMetadata func() bool                              // reports whether the metadata log has records
+	Read        func() *quorum.Quorum                      // returns nil until the metadata log has been read
+	Verify      func(address string, summary []byte) error // see peer.Options
+	HasMetadata func() bool                                // reports whether the metadata log has records
 
 	NewClusterID func() string
 	PresetID     bool // an existing cluster must have the ID that NewClusterID returns

@@ -45,7 +45,7 @@ type Options struct {
 	Mode     mode.Mode
 	Now      func() time.Time
 	Channels *channels.Set
-	Rewind   *rollback.Tracker
+	Rollback *rollback.Tracker
 	Logger   *slog.Logger
 	Fail     func(error) // ends the node
 
@@ -65,7 +65,7 @@ type Startup struct {
 	Announce func(problems func() []problem.Problem)
 }
 
-// A Node is this node's part in the recovery of a quorum. It implements rebuilder.Host. Before Prepare, only Notices, Stopped,
+// A Node is this node's part in the recovery of a quorum. It implements recoverer.Host. Before Prepare, only Notices, Stopped,
 // Restarting and Member may be called.
 type Node struct {
 	opts   Options
@@ -81,7 +81,7 @@ type Node struct {
 	log        atomic.Pointer[metalog.Options]
 	member     atomic.Pointer[member.Member]   // set once its listeners are open
 	quorum     atomic.Pointer[quorum.Quorum]   // set once it has started
-	stopped    atomic.Pointer[problem.Problem] // the reason, while the node waits because it is ahead of the quorum
+	stopped    atomic.Pointer[problem.Problem] // the reason, while the node waits because it has metadata that the quorum has lost
 	restart    atomic.Pointer[error]           // why the node is restarting
 	unattended atomic.Bool                     // this startup has applied a recovery that needed no operator
 	acls       atomic.Pointer[localACLs]
@@ -129,7 +129,7 @@ func (r *Node) Member() *member.Member { return r.member.Load() }
 // SetQuorum must be called once the quorum has started.
 func (r *Node) SetQuorum(q *quorum.Quorum) { r.quorum.Store(q) }
 
-// Stopped returns the reason while the node waits because it is ahead of the quorum, and otherwise nil.
+// Stopped returns the reason while the node waits because it has metadata that the quorum has lost, and otherwise nil.
 func (r *Node) Stopped() *problem.Problem { return r.stopped.Load() }
 
 // Restarting returns why the node is restarting, or nil.
@@ -170,7 +170,7 @@ func (r *Node) ApplyOrder(found logdir.Inspection) error {
 	return r.order.Apply(o)
 }
 
-// Complete is the last step before the quorum starts. If this node is ahead of the quorum, it waits until the
+// Complete is the last step before the quorum starts. If the quorum has lost metadata that this node has, it waits until the
 // startup is canceled, which an Order does.
 func (r *Node) Complete(ctx context.Context, s Startup) error {
 	o := r.Log()
@@ -235,7 +235,7 @@ func (r *Node) requestRestart(why error) {
 	}
 }
 
-// Restart implements rebuilder.Host.
+// Restart implements recoverer.Host.
 func (r *Node) Restart() {
 	why := fmt.Errorf("%w to complete gregor cluster recover", ErrRestart)
 	r.requestRestart(why)
@@ -244,7 +244,7 @@ func (r *Node) Restart() {
 	}
 }
 
-// PauseWrites implements rebuilder.Host.
+// PauseWrites implements recoverer.Host.
 func (r *Node) PauseWrites(ctx context.Context, d time.Duration) error {
 	q := r.quorum.Load()
 	if q == nil {
@@ -253,10 +253,10 @@ func (r *Node) PauseWrites(ctx context.Context, d time.Duration) error {
 	return q.PauseWrites(ctx, d)
 }
 
-// Log implements rebuilder.Host.
+// Log implements recoverer.Host.
 func (r *Node) Log() metalog.Options { return *r.log.Load() }
 
-// Controllers implements rebuilder.Host.
+// Controllers implements recoverer.Host.
 func (r *Node) Controllers() []string {
 	q := r.quorum.Load()
 	if q == nil {
@@ -265,7 +265,7 @@ func (r *Node) Controllers() []string {
 	return q.Addresses()
 }
 
-// Dial implements rebuilder.Host.
+// Dial implements recoverer.Host.
 func (r *Node) Dial(ctx context.Context, p recoverer.Peer) (net.Conn, error) {
 	if p.Controller {
 		return r.opts.Channels.ToControllers.Dial(ctx, p.Address, p.Address)
@@ -273,7 +273,7 @@ func (r *Node) Dial(ctx context.Context, p recoverer.Peer) (net.Conn, error) {
 	return r.opts.Channels.ToBrokers.Dial(ctx, p.Address, p.Address)
 }
 
-// Describe implements rebuilder.Host.
+// Describe implements recoverer.Host.
 func (r *Node) Describe(report *recoverer.Report) {
 	report.Broker, report.Controller, report.State = r.config.IsBroker(), r.opts.Mode != mode.Observer, recoveryplan.Starting
 	switch {
@@ -282,12 +282,12 @@ func (r *Node) Describe(report *recoverer.Report) {
 	case r.opts.Running():
 		report.State = recoveryplan.Running
 		if replicas := r.opts.Replicas(); replicas != nil {
-			report.StoppedReplicas, report.UsedEpoch = replicas.AheadOfMetadata()
+			report.StoppedReplicas, report.UsedEpoch = replicas.StoppedByRollback()
 		}
 	}
 	report.History = lineage.History{ID: report.History}.OfCopy(r.config.String("gregor.copy.name")).ID
-	lost := r.opts.Rewind.Current()
-	report.DataAhead, report.ShortenedTopics = lost.NeedsRecovery(), len(lost.Shortened)
+	lost := r.opts.Rollback.Current()
+	report.SawNewerMetadata, report.ShortenedTopics = lost.NeedsRecovery(), len(lost.Shortened)
 	report.UsedEpoch, report.NextProducerID = max(report.UsedEpoch, lost.RecoveryEpoch-1), max(report.NextProducerID, lost.NextProducerID)
 	if q := r.quorum.Load(); q != nil && time.Since(q.LeaderHeard()) < r.fetchTimeout()+time.Second {
 		report.Leader = q.Leader().ID

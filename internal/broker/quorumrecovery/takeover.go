@@ -41,7 +41,7 @@ func otherVoters(found metalog.Inspection, self int32) (ids []int32) {
 }
 
 // applyOverrides accepts a metadata loss or takes over as the only voter, if the operator has permitted that and it is
-// needed. Either may continue with outdated metadata, so both are a recovery with new epochs.
+// needed. Either may be a rollback, so both are a recovery with new epochs.
 func (r *Node) applyOverrides(ctx context.Context, s Startup) (err error) {
 	found, permitted := s.Quorum().Inspection(), s.Dirs.Result
 	others := otherVoters(found, s.Logs.NodeID())
@@ -97,7 +97,7 @@ func (r *Node) continueAlone(ctx context.Context, s Startup, flag string, former
 // RecoverSingleNode raises the epochs and producer IDs if the metadata of a node outside a cluster has gone back. No other node can
 // have the newer metadata, so an operator would have nothing to choose. The result matches ErrRestart, or is nil.
 func (r *Node) RecoverSingleNode(ctx context.Context) error {
-	if r.opts.Mode.Clustered() || r.order != nil || !r.opts.Rewind.Current().NeedsRecovery() {
+	if r.opts.Mode.Clustered() || r.order != nil || !r.opts.Rollback.Current().NeedsRecovery() {
 		return nil
 	}
 	p, err := r.Agent.Recover(ctx, recoveryplan.Request{Execute: true}, "this single node recovers by itself; repeat recent changes of configs, ACLs and users")

@@ -90,7 +90,7 @@ func (c *cluster) Current() bool { return c.o.Current() }
 func (c *cluster) WentBack() bool { return c.o.Holds.Stops(hold.IssueIDs, hold.AnyTopic) }
 
 // MayHaveGoneBack implements host.Cluster.
-func (c *cluster) MayHaveGoneBack() bool { return c.WentBack() || c.o.TierContested() }
+func (c *cluster) MayHaveGoneBack() bool { return c.WentBack() || c.o.TierMayHaveRival() }
 
 // CreateTopic implements host.Cluster.
 func (c *cluster) CreateTopic(ctx context.Context) error {

@@ -72,9 +72,9 @@ type Options struct {
 	ReadOnly    bool // see host.Node
 	Now         func() time.Time
 
-	Holds         hold.Gate
-	Current       func() bool // see host.Cluster
-	TierContested func() bool // see tiering.Tier.IsContested
+	Holds            hold.Gate
+	Current          func() bool // see host.Cluster
+	TierMayHaveRival func() bool // see tiering.Tier.MayHaveRival
 }
 
 // Bind opens gregor.registry.listener, if it is set. It returns nil if maker is nil or the node is not a broker.

@@ -64,7 +64,7 @@ type Quorum interface {
 // Settings is the part of settings.Settings that a Tracker uses.
 type Settings interface {
 	Now() *config.Broker
-	UpdateLostTiering(*metadata.Image, ownership.Rewind)
+	UpdateLostTiering(*metadata.Image, ownership.Rollback)
 }
 
 // A Tracker keeps ownership.AppliedFile up to date. Each log directory has its own writer, so that a full or stalled disk
@@ -81,14 +81,14 @@ type Tracker struct {
 
 // An appliedState is the state after one metadata change.
 type appliedState struct {
-	rewind   ownership.Rewind
+	rollback ownership.Rollback
 	image    *metadata.Image
 	problems []problem.Problem
 	encode   func() ([]byte, error)
 }
 
 // Find is like Start for all topics of img, but only returns the result. It can run before the logs are loaded.
-func Find(o Options, img *metadata.Image) ownership.Rewind {
+func Find(o Options, img *metadata.Image) ownership.Rollback {
 	var stored []*ownership.Applied
 	for _, dir := range o.Logs.OnlineDataDirs() {
 		if a, err := readApplied(o.FS, dir); err == nil { // Start reports the error
@@ -99,7 +99,7 @@ func Find(o Options, img *metadata.Image) ownership.Rewind {
 	for t := range img.Topics() {
 		topics[t.Name] = true
 	}
-	return ownership.FindRewind(stored, topics, img, o.Quorum.Ancestry(), o.Settings.Now())
+	return ownership.FindRollback(stored, topics, img, o.Quorum.Ancestry(), o.Settings.Now())
 }
 
 // Start finds out whether the metadata has gone back since the log directories were last used, and starts the writers.
@@ -126,11 +126,11 @@ func (tr *Tracker) Start(o Options) {
 	}
 	img := tr.opts.Quorum.Image()
 	tr.LoadReports(img)
-	r := ownership.FindRewind(stored, topics, img, tr.opts.Quorum.Ancestry(), tr.opts.Settings.Now())
+	r := ownership.FindRollback(stored, topics, img, tr.opts.Quorum.Ancestry(), tr.opts.Settings.Now())
 	r.Uncompared = r.Uncompared || len(stored) == 0
 	tr.opts.Settings.UpdateLostTiering(img, r)
 	tr.setApplied(img, r)
-	tr.handleRewind()
+	tr.handleRollback()
 }
 
 func readApplied(fsys vfs.FS, dir string) (*ownership.Applied, error) {
@@ -157,19 +157,19 @@ func (tr *Tracker) Record(d *metadata.Delta) {
 	tr.store(d.After, r)
 }
 
-func (tr *Tracker) store(img *metadata.Image, r ownership.Rewind) {
+func (tr *Tracker) store(img *metadata.Image, r ownership.Rollback) {
 	tr.setApplied(img, r)
 	for _, changed := range tr.writers {
 		component.Signal(changed)
 	}
 }
 
-func (tr *Tracker) setApplied(img *metadata.Image, r ownership.Rewind) {
+func (tr *Tracker) setApplied(img *metadata.Image, r ownership.Rollback) {
 	c, others := tr.opts.Settings.Now(), tr.otherReports()
 	encode := func() ([]byte, error) {
 		return ownership.NewApplied(img, tr.opts.Quorum.Ancestry(), c, r, others).Encode()
 	}
-	tr.latest.Store(&appliedState{r, img, describeRewind(r, img, c), sync.OnceValues(encode)})
+	tr.latest.Store(&appliedState{r, img, describeRollback(r, img, c), sync.OnceValues(encode)})
 }
 
 // storeApplied writes the latest state after each signal, including one that is pending at shutdown.

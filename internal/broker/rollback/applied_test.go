@@ -57,8 +57,8 @@ func TestSuspensionLastsUntilRecoveryAndRepair(t *testing.T) {
 				t.Helper()
 				synctest.Wait()
 				r := n.Current()
-				if r.NeedsRecovery() != recovery || n.RetentionOutdated("topic-1") != shortened || n.Concerns(hold.AnyTopic) != (recovery || shortened) {
-					t.Fatalf("%s: got %+v, want a recovery: %t, outdated retention: %t", when, r, recovery, shortened)
+				if r.NeedsRecovery() != recovery || n.RetentionWentBack("topic-1") != shortened || n.Concerns(hold.AnyTopic) != (recovery || shortened) {
+					t.Fatalf("%s: got %+v, want a recovery: %t, retention went back: %t", when, r, recovery, shortened)
 				}
 			}
 			keepForever := topicConfig("topic-1", "retention.ms", "-1")
@@ -70,7 +70,7 @@ func TestSuspensionLastsUntilRecoveryAndRepair(t *testing.T) {
 			}
 			n.start()
 			want("at startup", true, true)
-			if got := n.OutdatedReport().Topics; got != "topic-1" || strings.Count(n.output.String(), "level=ERROR") != 2 {
+			if got := n.Report().Topics; got != "topic-1" || strings.Count(n.output.String(), "level=ERROR") != 2 {
 				t.Errorf("got the report %q and the messages %q, want only the topic with records, and two errors", got, n.output.String())
 			}
 			recovered := metadata.RecoveryEpoch(1)

@@ -29,7 +29,7 @@ func (tr *Tracker) Holds() (list []hold.Hold) {
 		h.Topic, h.Blocks, h.Remedy = name, hold.StoppedByRollback(name), "run gregor cluster recover"
 		list = append(list, h)
 	}
-	for name, lost := range s.rewind.Shortened {
+	for name, lost := range s.rollback.Shortened {
 		current := ownership.RetentionOf(tr.opts.Settings.Now(), s.image.TopicConfigs(name))
 		command := fmt.Sprintf("gregor configs set topic:%s %s", name, strings.Join(lost.ShortenedBy(current), " "))
 		h := hold.New(problem.RetentionWentBack, "the metadata has gone back to settings that delete more records", command)
@@ -53,7 +53,7 @@ func (tr *Tracker) forget(topic string) {
 	tr.changing.Lock()
 	defer tr.changing.Unlock()
 	s := tr.latest.Load()
-	r := s.rewind
+	r := s.rollback
 	r.Shortened = maps.Clone(r.Shortened)
 	delete(r.Shortened, topic)
 	tr.store(s.image, r)

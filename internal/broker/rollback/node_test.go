@@ -45,12 +45,12 @@ type node struct {
 	failures int // of the next requests
 }
 
-func (n *node) NodeID() int32                                       { return 1 }
-func (n *node) Logs() iter.Seq2[topic.Partition, *commitlog.Log]    { return maps.All(n.logs) }
-func (n *node) Image() *metadata.Image                              { return n.img }
-func (n *node) Ancestry() metalog.Ancestry                          { return nil }
-func (n *node) Now() *config.Broker                                 { return defaults() }
-func (n *node) UpdateLostTiering(*metadata.Image, ownership.Rewind) {}
+func (n *node) NodeID() int32                                         { return 1 }
+func (n *node) Logs() iter.Seq2[topic.Partition, *commitlog.Log]      { return maps.All(n.logs) }
+func (n *node) Image() *metadata.Image                                { return n.img }
+func (n *node) Ancestry() metalog.Ancestry                            { return nil }
+func (n *node) Now() *config.Broker                                   { return defaults() }
+func (n *node) UpdateLostTiering(*metadata.Image, ownership.Rollback) {}
 
 func (n *node) OnlineDataDirs() []string {
 	if n.offline.Load() {
@@ -106,7 +106,7 @@ func (n *node) lose(records ...metadata.Record) {
 	n.t.Helper()
 	restored := n.img
 	n.commit(1, records...)
-	data, err := ownership.NewApplied(n.img, nil, defaults(), ownership.Rewind{}, new(suspension.Reports)).Encode()
+	data, err := ownership.NewApplied(n.img, nil, defaults(), ownership.Rollback{}, new(suspension.Reports)).Encode()
 	n.check(err)
 	metatest.OverwriteFile(n.t, n.fs, n.dir+"/"+ownership.AppliedFile, data)
 	n.img = restored

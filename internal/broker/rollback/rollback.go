@@ -17,19 +17,19 @@ import (
 )
 
 const (
-	rewindManual = `see "Restored metadata" in docs/recovery.md`
+	rollbackManual = `see "Restored metadata" in docs/recovery.md`
 
 	shortenedListedMax    = 20         // topics in a health report
 	skippedProducerIDsMax = 10_000_000 // each thousand takes a metadata record
 )
 
 // Current returns what remains to be done because the metadata has gone back.
-func (tr *Tracker) Current() ownership.Rewind {
+func (tr *Tracker) Current() ownership.Rollback {
 	s := tr.latest.Load()
 	if s == nil {
-		return ownership.Rewind{}
+		return ownership.Rollback{}
 	}
-	return s.rewind
+	return s.rollback
 }
 
 // Problems describes why retention and compaction are suspended, and the remedies.
@@ -41,10 +41,10 @@ func (tr *Tracker) Problems() []problem.Problem {
 	return slices.Concat(s.problems, tr.suspensionProblems())
 }
 
-func describeRewind(r ownership.Rewind, img *metadata.Image, c *config.Broker) (list []problem.Problem) {
+func describeRollback(r ownership.Rollback, img *metadata.Image, c *config.Broker) (list []problem.Problem) {
 	if r.NeedsRecovery() {
 		list = append(list, problem.MetadataWentBack.New("the log directories were used with newer metadata than the cluster has, so retention and compaction are suspended",
-			"run gregor cluster recover, and repeat recent changes of configs, ACLs and users; "+rewindManual))
+			"run gregor cluster recover, and repeat recent changes of configs, ACLs and users; "+rollbackManual))
 	}
 	if len(r.Shortened) == 0 {
 		return list
@@ -58,11 +58,11 @@ func describeRewind(r ownership.Rewind, img *metadata.Image, c *config.Broker) (
 		}
 	}
 	cause := fmt.Sprintf("retention and compaction are suspended, because the metadata has gone back to settings that delete more records; topics: %d", len(r.Shortened))
-	return append(list, problem.RetentionWentBack.New(cause, fmt.Sprintf("to keep the records, run: %s; to give them up, run gregor holds accept; %s", strings.Join(commands, "; "), rewindManual)))
+	return append(list, problem.RetentionWentBack.New(cause, fmt.Sprintf("to keep the records, run: %s; to give them up, run gregor holds accept; %s", strings.Join(commands, "; "), rollbackManual)))
 }
 
-// handleRewind logs what the startup has found, and starts to skip the producer IDs that have been used.
-func (tr *Tracker) handleRewind() {
+// handleRollback logs what the startup has found, and starts to skip the producer IDs that have been used.
+func (tr *Tracker) handleRollback() {
 	for _, p := range tr.Problems() {
 		tr.opts.Logger.Error("the cluster metadata has gone back", "err", p.String())
 	}

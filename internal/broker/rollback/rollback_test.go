@@ -15,9 +15,9 @@ import (
 )
 
 func TestDescribeRewind(t *testing.T) {
-	f := func(r ownership.Rewind, wantProblems, wantCommands int, parts ...string) {
+	f := func(r ownership.Rollback, wantProblems, wantCommands int, parts ...string) {
 		t.Helper()
-		list := describeRewind(r, metadata.NewImage("c"), defaults())
+		list := describeRollback(r, metadata.NewImage("c"), defaults())
 		text := strings.Join(problem.Lines(list), "\n")
 		if len(list) != wantProblems || strings.Count(text, "gregor configs set") != wantCommands {
 			t.Errorf("got %q, want %d problems with %d commands", text, wantProblems, wantCommands)
@@ -33,11 +33,11 @@ func TestDescribeRewind(t *testing.T) {
 	for i := range 21 {
 		many[fmt.Sprint("t", i)] = forever
 	}
-	f(ownership.Rewind{}, 0, 0)
-	f(ownership.Rewind{RecoveryEpoch: 1}, 1, 0, "gregor cluster recover")
-	f(ownership.Rewind{Shortened: map[string]ownership.Retention{"a": forever}}, 1, 1, "topic:a retention.ms=-1; to give them up")
-	f(ownership.Rewind{Shortened: map[string]ownership.Retention{"a": {Policy: "compact"}}}, 1, 1, "topic:a cleanup.policy=;", "which was compact")
-	f(ownership.Rewind{RecoveryEpoch: 1, Shortened: many}, 2, 20, "topics: 21")
+	f(ownership.Rollback{}, 0, 0)
+	f(ownership.Rollback{RecoveryEpoch: 1}, 1, 0, "gregor cluster recover")
+	f(ownership.Rollback{Shortened: map[string]ownership.Retention{"a": forever}}, 1, 1, "topic:a retention.ms=-1; to give them up")
+	f(ownership.Rollback{Shortened: map[string]ownership.Retention{"a": {Policy: "compact"}}}, 1, 1, "topic:a cleanup.policy=;", "which was compact")
+	f(ownership.Rollback{RecoveryEpoch: 1, Shortened: many}, 2, 20, "topics: 21")
 }
 
 func TestSkipProducerIDs(t *testing.T) {
@@ -96,7 +96,7 @@ func TestUnusedProducerIDs(t *testing.T) {
 
 func TestTrackerBeforeStart(t *testing.T) {
 	var tr Tracker
-	if tr.Current().Pending() || tr.Problems() != nil || tr.Concerns(hold.AnyTopic) || tr.RetentionOutdated("a") || tr.OutdatedReport() != nil {
+	if tr.Current().Pending() || tr.Problems() != nil || tr.Concerns(hold.AnyTopic) || tr.RetentionWentBack("a") || tr.Report() != nil {
 		t.Error("a Tracker that has not started reports a loss")
 	}
 }
@@ -105,7 +105,7 @@ func TestStoppedReplicaHoldsItsTopic(t *testing.T) {
 	run(t, "the last settings are unknown", func(t *testing.T, n *node) {
 		n.start()
 		n.stopped.Store(true)
-		if r := n.OutdatedReport(); r == nil || r.Topics != "" || !n.Concerns("topic-2") {
+		if r := n.Report(); r == nil || r.Topics != "" || !n.Concerns("topic-2") {
 			t.Errorf("got the report %+v, want one for all topics", r)
 		}
 	})
@@ -113,7 +113,7 @@ func TestStoppedReplicaHoldsItsTopic(t *testing.T) {
 		n.start()
 		n.Record(&metadata.Delta{After: n.Image(), ProducerIDs: true})
 		n.stopped.Store(true)
-		if r := n.OutdatedReport(); r == nil || r.Topics != "!,!topic-1" || !n.Concerns("topic-1") || !n.Concerns(hold.AnyTopic) || n.Concerns("topic-2") {
+		if r := n.Report(); r == nil || r.Topics != "!,!topic-1" || !n.Concerns("topic-1") || !n.Concerns(hold.AnyTopic) || n.Concerns("topic-2") {
 			t.Errorf("got the report %+v, want one for topic-1", r)
 		}
 	})
@@ -126,10 +126,10 @@ func TestReportsOfOtherBrokers(t *testing.T) {
 			n.commit(1, &b)
 			n.commit(1, suspension.Changes(n.img, n.img.Broker(b.BrokerID), suspension.NewReport("topic-1"), true)...)
 			n.LoadReports(n.img)
-			if n.Concerns(hold.AnyTopic) != wantSuspended || n.RetentionOutdated("topic-1") != wantSuspended || len(n.Problems()) != wantProblems {
+			if n.Concerns(hold.AnyTopic) != wantSuspended || n.RetentionWentBack("topic-1") != wantSuspended || len(n.Problems()) != wantProblems {
 				t.Errorf("got suspended: %t with %v, want %t with %d problems", n.Concerns(hold.AnyTopic), n.Problems(), wantSuspended, wantProblems)
 			}
-			if n.RetentionOutdated("topic-2") || n.OutdatedReport() != nil {
+			if n.RetentionWentBack("topic-2") || n.Report() != nil {
 				t.Error("the report covers another topic, or counts as this broker's own")
 			}
 		})

@@ -19,38 +19,38 @@ func (tr *Tracker) Concerns(topic string) bool {
 	if s == nil {
 		return false
 	}
-	ahead := tr.opts.Replicas.StoppedTopics()
+	stopped := tr.opts.Replicas.StoppedTopics()
 	if topic == hold.AnyTopic {
-		return s.rewind.Pending() || len(ahead) > 0 || len(others.Brokers) > 0
+		return s.rollback.Pending() || len(stopped) > 0 || len(others.Brokers) > 0
 	}
-	_, shortened := s.rewind.Shortened[topic]
-	_, isAhead := slices.BinarySearch(ahead, topic)
-	return shortened || isAhead || s.concernsAll(ahead) || others.Concerns(topic)
+	_, shortened := s.rollback.Shortened[topic]
+	_, isStopped := slices.BinarySearch(stopped, topic)
+	return shortened || isStopped || s.concernsAll(stopped) || others.Concerns(topic)
 }
 
-// concernsAll reports whether the settings of any topic may be lost. A replica that is ahead shows only lost elections, if the log
+// concernsAll reports whether the settings of any topic may be lost. A stopped replica shows only lost elections, if the log
 // directories know which settings they were last used with.
-func (s *appliedState) concernsAll(ahead []string) bool {
-	return s.rewind.NeedsRecovery() || len(ahead) > 0 && s.rewind.Uncompared
+func (s *appliedState) concernsAll(stopped []string) bool {
+	return s.rollback.NeedsRecovery() || len(stopped) > 0 && s.rollback.Uncompared
 }
 
-// RetentionOutdated reports whether any broker has found that a topic's settings delete more than the lost ones.
-func (tr *Tracker) RetentionOutdated(topic string) bool {
+// RetentionWentBack reports whether any broker has found that a topic's settings delete more than the lost ones.
+func (tr *Tracker) RetentionWentBack(topic string) bool {
 	_, shortened := tr.Current().Shortened[topic]
 	return shortened || tr.otherReports().Covers(topic)
 }
 
-// OutdatedReport returns nil unless this broker itself has noticed that the metadata has gone back.
-func (tr *Tracker) OutdatedReport() *suspension.Report {
+// Report returns nil unless this broker itself has noticed that the metadata has gone back.
+func (tr *Tracker) Report() *suspension.Report {
 	s := tr.latest.Load()
 	if s == nil {
 		return nil
 	}
-	switch shortened, ahead := slices.Sorted(maps.Keys(s.rewind.Shortened)), tr.opts.Replicas.StoppedTopics(); {
-	case s.concernsAll(ahead):
+	switch shortened, stopped := slices.Sorted(maps.Keys(s.rollback.Shortened)), tr.opts.Replicas.StoppedTopics(); {
+	case s.concernsAll(stopped):
 		return suspension.NewReport(strings.Join(shortened, ","))
-	case len(shortened)+len(ahead) > 0:
-		return suspension.NewLimitedReport(shortened, ahead)
+	case len(shortened)+len(stopped) > 0:
+		return suspension.NewLimitedReport(shortened, stopped)
 	}
 	return nil
 }
@@ -73,7 +73,7 @@ func (tr *Tracker) suspensionProblems() (list []problem.Problem) {
 	for _, other := range tr.otherReports().Brokers {
 		if other.Fenced {
 			cause := fmt.Sprintf("retention and compaction are suspended, because broker %d has reported that the metadata has gone back", other.ID)
-			list = append(list, problem.MetadataWentBack.New(cause, "start that broker to see the remedy; "+rewindManual))
+			list = append(list, problem.MetadataWentBack.New(cause, "start that broker to see the remedy; "+rollbackManual))
 		}
 	}
 	return list

@@ -13,7 +13,7 @@ const (
 	lagTimeout = time.Second
 
 	// A measurement costs one unit for each committed offset, and lagGroupCost for each group. Each lagCostPerInterval adds
-	// one history.Interval to the time until the next measurement, up to lagIntervalMax.
+	// one timeseries.Interval to the time until the next measurement, up to lagIntervalMax.
 	lagGroupCost       = 10
 	lagCostPerInterval = 20_000
 	lagIntervalMax     = 5 * time.Minute

@@ -20,7 +20,7 @@ type Options struct {
 	Lag          lag.Collector // Start sets its timeouts, UseFollowers and Uncommitted
 }
 
-// A Sampler keeps the history of one broker. The zero value accepts ObserveSpace, because the log directories report their
+// A Sampler keeps the time series of one broker. The zero value accepts ObserveSpace, because the log directories report their
 // space before the other sources exist. Report and Stop may be called after Start has returned.
 type Sampler struct {
 	disks timeseries.Disks
@@ -36,13 +36,13 @@ type Sampler struct {
 	lagDue time.Time
 }
 
-// ObserveSpace stores a result of the periodic check of free space, so that the history needs no file operation that a
+// ObserveSpace stores a result of the periodic check of free space, so that the time series needs no file operation that a
 // hanging disk could block.
 func (s *Sampler) ObserveSpace(dir string, total, free int64) {
 	s.disks.Observe(time.Now(), dir, total, free)
 }
 
-// Start takes a sample at each history.Interval until Stop. It uses a timer, so no goroutine exists in between.
+// Start takes a sample at each timeseries.Interval until Stop. It uses a timer, so no goroutine exists in between.
 func (s *Sampler) Start(o Options) {
 	o.Lag.GroupsTimeout, o.Lag.RemoteTimeout, o.Lag.UseFollowers, o.Lag.Uncommitted = lagTimeout, lagTimeout, true, true
 	s.options, s.samples, s.dirs = o, timeseries.NewRecorder(time.Now()), map[string]string{}
@@ -84,7 +84,7 @@ func (s *Sampler) counters() timeseries.Counters {
 	}
 }
 
-// Report returns the history up to now.
+// Report returns the time series up to now.
 func (s *Sampler) Report() timeseries.Report {
 	now := time.Now()
 	report := timeseries.Report{Samples: s.samples.Samples(now, s.counters())}

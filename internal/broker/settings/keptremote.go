@@ -86,16 +86,16 @@ func (s *Settings) ReleaseKept(id uuid.UUID, image func() *metadata.Image) {
 
 // KeepTiered keeps the topics tiered whose remote.storage.enable=true was lost when the metadata went back. It must run
 // before the logs are loaded, because a log that is not tiered moves its log start offset past its remote records.
-func (s *Settings) KeepTiered(r ownership.Rewind) { s.rewind.Store(&r) }
+func (s *Settings) KeepTiered(r ownership.Rollback) { s.rollback.Store(&r) }
 
 // UpdateLostTiering gives the topics that r no longer covers the configuration that the metadata has.
-func (s *Settings) UpdateLostTiering(img *metadata.Image, r ownership.Rewind) {
-	before := s.rewind.Load()
+func (s *Settings) UpdateLostTiering(img *metadata.Image, r ownership.Rollback) {
+	before := s.rollback.Load()
 	if before == nil {
 		return
 	}
 	s.forgetDecided(img)
-	s.rewind.Store(&r)
+	s.rollback.Store(&r)
 	for name, lost := range before.Shortened {
 		if lost.Tiered && !r.Shortened[name].Tiered {
 			s.ConfigureTopic(img, img.Topic(name))
@@ -105,6 +105,6 @@ func (s *Settings) UpdateLostTiering(img *metadata.Image, r ownership.Rewind) {
 
 // wasTiered reports whether a topic was tiered in metadata that is lost, and its settings have not been restored yet.
 func (s *Settings) wasTiered(topicName string) bool {
-	r := s.rewind.Load()
+	r := s.rollback.Load()
 	return r != nil && r.Shortened[topicName].Tiered
 }

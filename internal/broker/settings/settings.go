@@ -35,7 +35,7 @@ type Settings struct {
 	// lastAt saves validating the same dynamic values for each of the controller's decisions.
 	lastAt atomic.Pointer[derivedConfig]
 
-	rewind atomic.Pointer[ownership.Rewind] // nil without tiered storage; see KeepTiered
+	rollback atomic.Pointer[ownership.Rollback] // nil without tiered storage; see KeepTiered
 
 	keptRemote  sync.Map   // []remote.Partition by topic ID; see FindRemoteRecords
 	configuring sync.Mutex // held while a topic's configuration is derived and given to its logs

@@ -27,9 +27,9 @@ func (ts *Tier) BackUpSchemas(source backup.SchemaSource) {
 // HasRival reports whether the tier shows that the cluster was rolled back, copied or replaced.
 func (ts *Tier) HasRival() bool { return ts != nil && owner.HasRival(ts.Gate.Permits(owner.Upload)) }
 
-// IsContested is like HasRival, but is also true while this broker's metadata may only be late.
-func (ts *Tier) IsContested() bool {
-	return ts != nil && owner.IsContested(ts.Gate.Permits(owner.Upload))
+// MayHaveRival is like HasRival, but is also true while this broker's metadata may only be late.
+func (ts *Tier) MayHaveRival() bool {
+	return ts != nil && owner.MayHaveRival(ts.Gate.Permits(owner.Upload))
 }
 
 // StartBackup starts the backup of the metadata and group offsets, if the broker has a tier. It is the last step of the

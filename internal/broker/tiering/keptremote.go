@@ -11,7 +11,7 @@ import (
 )
 
 // verifyRemoteRecords ends the special treatment of the topics without segments in the tier. Their stored log start offset
-// was outdated, as after a crash, or tiering was switched off while this broker was down.
+// was stale, as after a crash, or tiering was switched off while this broker was down.
 func (ts *Tier) verifyRemoteRecords(ctx context.Context) {
 	for id, partitions := range ts.opts.Settings.KeptRemote {
 		var found bool

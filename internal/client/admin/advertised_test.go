@@ -58,7 +58,7 @@ type tagHider struct{ net.Conn }
 
 func (c tagHider) Write(frame []byte) (int, error) {
 	if int16(binary.BigEndian.Uint16(frame[4:])) == kmsg.ApiVersions.Int16() {
-		frame = bytes.ReplaceAll(frame, binary.AppendUvarint(nil, extension.HistoryClaimTag), binary.AppendUvarint(nil, 9999))
+		frame = bytes.ReplaceAll(frame, binary.AppendUvarint(nil, extension.HistorySummaryTag), binary.AppendUvarint(nil, 9999))
 	}
 	return c.Conn.Write(frame)
 }

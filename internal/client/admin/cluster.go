@@ -119,11 +119,11 @@ type Cluster struct {
 	Nodes      []Node    `json:"nodes"` // sorted by ID
 	Problems   []Problem `json:"problems,omitempty"`
 
-	Unconfirmed bool               `json:"unconfirmed,omitempty"` // the counts of in-sync replicas and leaders may be outdated
+	Unconfirmed bool               `json:"unconfirmed,omitempty"` // the counts of in-sync replicas and leaders may be stale
 	Repair      *selfrepair.Status `json:"repair,omitempty"`      // nil unless self-repair is on
 }
 
-// leaveUnconfirmed reports whether problems mean that the leaders and ISRs in the metadata may be outdated.
+// leaveUnconfirmed reports whether problems mean that the leaders and ISRs in the metadata may be stale.
 func leaveUnconfirmed(problems []Problem) bool {
 	return slices.ContainsFunc(problems, func(p Problem) bool {
 		return p.Kind == NoController || p.Kind == Unresponsive || p.Kind == DetachedNode

@@ -19,11 +19,11 @@ const largestReplicas = 5
 // A Disk is a log directory with the forecast for its volume.
 type Disk struct {
 	LogDir
-	Forecast *timeseries.Forecast `json:"forecast,omitempty"` // nil if the broker keeps no history
+	Forecast *timeseries.Forecast `json:"forecast,omitempty"` // nil if the broker keeps no time series
 	Largest  []Replica            `json:"largest,omitempty"`
 
-	History  *timeseries.Disk `json:"-"` // set together with Forecast
-	Received time.Time        `json:"-"` // when History arrived
+	TimeSeries *timeseries.Disk `json:"-"` // set together with Forecast
+	Received   time.Time        `json:"-"` // when TimeSeries arrived
 }
 
 // DescribeDisks returns the log directories of the given brokers, or of all online brokers, sorted by broker and path.
@@ -43,7 +43,7 @@ func (c *Client) DescribeDisks(ctx context.Context, brokers ...int32) (list []Di
 	}
 	disks, failures := make([][]Disk, len(brokers)), make([]error, len(brokers))
 	c.eachBroker(brokers, func(i int, _ kmsg.Requestor) {
-		past, err := c.BrokerHistory(ctx, brokers[i])
+		past, err := c.BrokerTimeSeries(ctx, brokers[i])
 		if unreachable := c.outage.brokers[brokers[i]]; unreachable != nil || timedOut(err) {
 			failures[i] = fmt.Errorf("broker %d does not respond: %w", brokers[i], cmp.Or(unreachable, err))
 			return
@@ -60,7 +60,7 @@ func (c *Client) DescribeDisks(ctx context.Context, brokers ...int32) (list []Di
 	return list, incomplete, nil
 }
 
-// disksOf combines the listing of one broker with its history, which may be nil.
+// disksOf combines the listing of one broker with its time series, which may be nil.
 func disksOf(l dirListing, past *timeseries.Source) []Disk {
 	slices.SortFunc(l.replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(b.Size, a.Size), a.Partition.Compare(b.Partition)) })
 	disks := make([]Disk, len(l.dirs))
@@ -76,7 +76,7 @@ func disksOf(l dirListing, past *timeseries.Source) []Disk {
 			continue
 		}
 		if j := slices.IndexFunc(past.Disks, func(h timeseries.Disk) bool { return h.Path == dir.Path }); j >= 0 {
-			d.History, d.Received, d.Forecast = &past.Disks[j], past.Received, new(past.Disks[j].Forecast())
+			d.TimeSeries, d.Received, d.Forecast = &past.Disks[j], past.Received, new(past.Disks[j].Forecast())
 		}
 	}
 	return disks

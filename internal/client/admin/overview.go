@@ -34,15 +34,15 @@ type Overview struct {
 	Brokers map[int32]*BrokerContact `json:"-"` // the online brokers
 }
 
-// A BrokerContact is the result of the request for one broker's history.
+// A BrokerContact is the result of the request for one broker's time series.
 type BrokerContact struct {
-	History *timeseries.Source // nil if Err is set
-	Err     error
+	TimeSeries *timeseries.Source // nil if Err is set
+	Err        error
 }
 
-// Responded reports whether the broker has responded, with or without a history.
+// Responded reports whether the broker has responded, with or without a time series.
 func (b *BrokerContact) Responded() bool {
-	return b.Err == nil || Denied(b.Err) || isAny(b.Err, ErrNoHistory)
+	return b.Err == nil || Denied(b.Err) || isAny(b.Err, ErrNoTimeSeries)
 }
 
 // Overview describes the cluster within a few seconds, also if brokers hang or the quorum is lost. It returns the parts that
@@ -76,11 +76,11 @@ func (o *Overview) surveyBrokers(ctx context.Context, c *Client, s *clusterState
 
 // surveyBroker fills in contact, and returns the disks of a broker.
 func (c *Client) surveyBroker(ctx context.Context, id int32, contact *BrokerContact) []Disk {
-	if contact.History, contact.Err = c.BrokerHistory(ctx, id); Denied(contact.Err) {
+	if contact.TimeSeries, contact.Err = c.BrokerTimeSeries(ctx, id); Denied(contact.Err) {
 		return nil
 	}
 	l, _ := c.listDirs(ctx, []int32{id}, []topic.Partition{}) // the problems have the failure
-	disks := disksOf(l, contact.History)
+	disks := disksOf(l, contact.TimeSeries)
 	for i := range disks {
 		disks[i].Replicas, disks[i].Size = Unknown, Unknown
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
-// Recover has the first node that responds survey the metadata of all nodes and, on request, rebuild the quorum. It
+// Recover has the first node that responds survey the metadata of all nodes and, on request, recover the quorum. It
 // needs no Client, because that node may be a controller or a broker that does not serve clients.
 func (b Brokers) Recover(ctx context.Context, r recoveryplan.Request) (*recoveryplan.Plan, error) {
 	c, err := b.loadConfig()

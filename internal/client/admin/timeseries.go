@@ -14,14 +14,14 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 )
 
-// ErrNoHistory means that a broker does not report its recent past.
-var ErrNoHistory = errors.New("it runs Apache Kafka or an earlier gregor release, which keep no history")
+// ErrNoTimeSeries means that a broker does not report its recent past.
+var ErrNoTimeSeries = errors.New("it runs Apache Kafka or an earlier gregor release, which keep no history")
 
-// BrokerHistory returns the recent past of an online broker. It needs the permission Describe on the cluster.
-func (c *Client) BrokerHistory(ctx context.Context, id int32) (*timeseries.Source, error) {
+// BrokerTimeSeries returns the recent past of an online broker. It needs the permission Describe on the cluster.
+func (c *Client) BrokerTimeSeries(ctx context.Context, id int32) (*timeseries.Source, error) {
 	return promptly(ctx, func(ctx context.Context) (*timeseries.Source, error) {
 		req := kmsg.NewPtrDescribeClusterRequest()
-		req.UnknownTags.Set(extension.HistoryTag, nil)
+		req.UnknownTags.Set(extension.TimeSeriesTag, nil)
 		resp, err := req.RequestWith(ctx, c.promptBroker(id))
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
@@ -29,9 +29,9 @@ func (c *Client) BrokerHistory(ctx context.Context, id int32) (*timeseries.Sourc
 		if err != nil {
 			return nil, err
 		}
-		source, err := &timeseries.Source{Received: time.Now()}, ErrNoHistory
+		source, err := &timeseries.Source{Received: time.Now()}, ErrNoTimeSeries
 		resp.UnknownTags.Each(func(tag uint32, value []byte) {
-			if tag == extension.HistoryTag {
+			if tag == extension.TimeSeriesTag {
 				if err = json.Unmarshal(value, &source.Report); err != nil {
 					err = fmt.Errorf("cannot decode its history: %w", err)
 				}

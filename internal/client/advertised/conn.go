@@ -48,7 +48,7 @@ func (c *checkedConn) Write(frame []byte) (int, error) {
 		return 0, errNoHandshake
 	}
 	c.request, c.received = req, nil
-	req.UnknownTags.Set(extension.HistoryClaimTag, nil) // versions without tagged fields leave it out
+	req.UnknownTags.Set(extension.HistorySummaryTag, nil) // versions without tagged fields leave it out
 	tagged := req.AppendTo(slices.Clone(header))
 	binary.BigEndian.PutUint32(tagged, uint32(len(tagged)-sizeLength))
 	if _, err := c.Conn.Write(tagged); err != nil {

@@ -95,15 +95,15 @@ func (d *dialer) check(address string, h handshake) error {
 
 // identify returns the identity of the node that has completed a handshake, and records it.
 func (d *dialer) identify(address string, h handshake) (identity, error) {
-	if claim := claimIn(h.response); claim != nil {
-		id := identity{clusterID: claim.ClusterID, claim: claim, broker: isBroker(h.response)}
+	if summary := summaryIn(h.response); summary != nil {
+		id := identity{clusterID: summary.ClusterID, summary: summary, broker: isBroker(h.response)}
 		d.record(address, sighting{identity: id})
 		return id, nil
 	}
 	d.mu.Lock()
 	last := d.seen[address]
 	d.mu.Unlock()
-	if last.claim == nil && !h.misrouted() && time.Since(last.queried) < queriedLifetime {
+	if last.summary == nil && !h.misrouted() && time.Since(last.queried) < queriedLifetime {
 		return last.identity, nil
 	}
 	return d.query(address)
@@ -182,5 +182,5 @@ func (e otherBrokerError) Error() string {
 		e.id, e.bootstrap, e.address)
 }
 
-// Temporary makes franz-go repeat the request, because the cause may be outdated metadata or a DNS cache.
+// Temporary makes franz-go repeat the request, because the cause may be stale metadata or a DNS cache.
 func (otherBrokerError) Temporary() bool { return true }

@@ -21,9 +21,9 @@ const queryTimeout = 10 * time.Second
 // An identity says which cluster a node belongs to.
 type identity struct {
 	clusterID string
-	claim     *lineage.Claim // nil for Apache Kafka and earlier releases
-	broker    bool           // the address is that of a broker listener, not of a controller
-	alone     bool           // the node is known to be the only broker of its cluster
+	summary   *lineage.Summary // nil for Apache Kafka and earlier releases
+	broker    bool             // the address is that of a broker listener, not of a controller
+	alone     bool             // the node is known to be the only broker of its cluster
 }
 
 // difference says why two nodes belong to different clusters, or returns "".
@@ -31,24 +31,24 @@ func (here identity) difference(there identity) string {
 	switch {
 	case here.clusterID != there.clusterID:
 		return fmt.Sprintf("its cluster ID is %q, not %q", there.clusterID, here.clusterID)
-	case here.claim != nil && there.claim != nil:
-		if lineage.Compare(*here.claim, *there.claim) != nil {
-			return fmt.Sprintf("it has the same cluster ID, but the history ID %q, not %q", there.claim.History.ID, here.claim.History.ID)
+	case here.summary != nil && there.summary != nil:
+		if lineage.Compare(*here.summary, *there.summary) != nil {
+			return fmt.Sprintf("it has the same cluster ID, but the history ID %q, not %q", there.summary.History.ID, here.summary.History.ID)
 		}
-	case here.broker && there.broker && (here.claim != nil && there.alone || there.claim != nil && here.alone):
+	case here.broker && there.broker && (here.summary != nil && there.alone || there.summary != nil && here.alone):
 		// Several brokers may run different releases during an upgrade, but a single one cannot.
 		return "it has the same cluster ID, but runs other software"
 	}
 	return ""
 }
 
-// claimIn returns the claim in a response. It returns nil if there is none, or if the node has no metadata yet.
-func claimIn(resp *kmsg.ApiVersionsResponse) *lineage.Claim {
-	var claim lineage.Claim
-	if value, _ := extension.Find(&resp.UnknownTags, extension.HistoryClaimTag); json.Unmarshal(value, &claim) != nil || !claim.Formed {
+// summaryIn returns the summary in a response. It returns nil if there is none, or if the node has no metadata yet.
+func summaryIn(resp *kmsg.ApiVersionsResponse) *lineage.Summary {
+	var summary lineage.Summary
+	if value, _ := extension.Find(&resp.UnknownTags, extension.HistorySummaryTag); json.Unmarshal(value, &summary) != nil || !summary.Formed {
 		return nil
 	}
-	return &claim
+	return &summary
 }
 
 func isBroker(resp *kmsg.ApiVersionsResponse) bool {
@@ -67,7 +67,7 @@ func queryIdentity(address string, opts []kgo.Opt) (id identity, _ error) {
 	node := client.SeedBrokers()[0]
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor", "identity"
-	req.UnknownTags.Set(extension.HistoryClaimTag, nil)
+	req.UnknownTags.Set(extension.HistorySummaryTag, nil)
 	versions, err := req.RequestWith(ctx, node)
 	if err != nil {
 		return id, err
@@ -77,13 +77,13 @@ func queryIdentity(address string, opts []kgo.Opt) (id identity, _ error) {
 	} else {
 		id, err = identifyController(ctx, node)
 	}
-	if _, claims := extension.Find(&versions.UnknownTags, extension.HistoryClaimTag); err == nil && claims {
+	if _, hasSummary := extension.Find(&versions.UnknownTags, extension.HistorySummaryTag); err == nil && hasSummary {
 		versions, err = req.RequestWith(ctx, node) // a node that was starting has received its metadata by now
 	}
 	if err != nil {
 		return id, err
 	}
-	id.claim = claimIn(versions)
+	id.summary = summaryIn(versions)
 	return id, nil
 }
 

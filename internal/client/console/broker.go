@@ -70,9 +70,9 @@ func brokerPage(r *request) (*page, error) {
 	case admin.Denied(b.Err):
 		v.NoHistory = "Charts and log directories need the permission Describe on the cluster."
 	default:
-		v.NoHistory = "This broker has no charts: " + admin.ErrNoHistory.Error() + "."
-		if b.History != nil {
-			data.History = brokerTraffic(b.History)
+		v.NoHistory = "This broker has no charts: " + admin.ErrNoTimeSeries.Error() + "."
+		if b.TimeSeries != nil {
+			data.History = brokerTraffic(b.TimeSeries)
 			v.Traffic = new(data.History.view("groups that it coordinates"))
 		}
 		var incomplete error

@@ -88,7 +88,7 @@ func clusterPage(r *request) (*page, error) {
 		if b := o.Brokers[n.ID]; b != nil || n.Replicas > 0 {
 			brokers = append(brokers, brokerRowOf(o, n))
 			if b != nil && b.Responded() {
-				v.Online, v.Rates = v.Online+1, v.Rates || b.History != nil
+				v.Online, v.Rates = v.Online+1, v.Rates || b.TimeSeries != nil
 			}
 			v.Racks = v.Racks || n.Rack != ""
 		}
@@ -184,8 +184,8 @@ func brokerRowOf(o *admin.Overview, n admin.Node) brokerRow {
 		row.Status, row.Class = "Offline", "bad"
 	case !b.Responded():
 		row.Status, row.Class = "Not responding", "bad"
-	case b.History != nil:
-		row.now = timeseries.Current(b.History)
+	case b.TimeSeries != nil:
+		row.now = timeseries.Current(b.TimeSeries)
 	}
 	rate := chartBytes("/s")
 	row.In, row.Out, row.P99 = rate.text(row.now.BytesIn, false), rate.text(row.now.BytesOut, false), formatMillis(row.now.ProduceP99)

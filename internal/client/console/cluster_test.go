@@ -274,13 +274,13 @@ func TestClusterWithoutPermission(t *testing.T) {
 	withConsole(t, 1, "allow.everyone.if.no.acl.found=true authorizer.class.name="+config.StandardAuthorizer, func(f *fixture) {
 		f.createTopic("orders", 3)
 		f.clusterCommit("billing", "orders", 0)
-		_, err := f.admin.BrokerHistory(f.Context(), 1)
+		_, err := f.admin.BrokerTimeSeries(f.Context(), 1)
 		f.must(err)
 		bindings, err := admin.ParseBindings("other", "describe", "cluster")
 		f.must(err)
 		bindings[0].Permission, bindings[0].Host = acl.Allow, "*"
 		f.must(f.admin.AddACL(f.Context(), bindings[0]))
-		if past, err := f.admin.BrokerHistory(f.Context(), 1); !admin.Denied(err) || past != nil {
+		if past, err := f.admin.BrokerTimeSeries(f.Context(), 1); !admin.Denied(err) || past != nil {
 			f.Fatalf("got the history %v and the error %v", past, err)
 		}
 
@@ -385,7 +385,7 @@ func TestDiskForecastOnPages(t *testing.T) {
 		f.page("disks").shows("MiB/h", "days", "Forecast from the peaks of the last 17 minutes").hides("Warning")
 
 		soon := disks[0]
-		soon.History, soon.Forecast.FullInSeconds = &timeseries.Disk{}, 5*3600
+		soon.TimeSeries, soon.Forecast.FullInSeconds = &timeseries.Disk{}, 5*3600
 		notices := clusterNotices(&admin.Overview{Disks: []admin.Disk{soon}})
 		if len(notices) != 1 || !strings.Contains(notices[0].Parts[0], "on broker 1 will be full in about 5 hours") {
 			f.Errorf("got %+v", notices)

@@ -29,7 +29,7 @@ func deletedTopicsPage(r *request) (*page, error) {
 	}
 	p := &page{template: "deleted-topics", Title: "Deleted topics", Parents: []link{{Label: "Topics", URL: "topics"}}, Data: l, View: rows}
 	if l.Stale != "" {
-		p.note("This list may be outdated", errors.New(l.Stale))
+		p.note("This list may be stale", errors.New(l.Stale))
 	}
 	return p, nil
 }

@@ -70,8 +70,8 @@ func diskFigures(d admin.Disk) diskView {
 	default:
 		v.Basis = fmt.Sprintf("No forecast yet: it needs %s of history, and the broker has %s.", diskTime(int64(timeseries.ForecastBasisMin.Seconds())), basis)
 	}
-	if d.Free >= 0 && d.Free < d.History.Reserve {
-		v.FullIn, v.Urgent, v.Basis = "full now", true, "The broker rejects appends, because less than "+human.Bytes(d.History.Reserve)+" is free."
+	if d.Free >= 0 && d.Free < d.TimeSeries.Reserve {
+		v.FullIn, v.Urgent, v.Basis = "full now", true, "The broker rejects appends, because less than "+human.Bytes(d.TimeSeries.Reserve)+" is free."
 	}
 	return v
 }
@@ -90,7 +90,7 @@ func diskTime(seconds int64) string {
 
 func diskViewOf(d admin.Disk) diskView {
 	v := diskFigures(d)
-	h := d.History
+	h := d.TimeSeries
 	if h == nil {
 		return v
 	}
@@ -122,7 +122,7 @@ func fullestDisk(disks []admin.Disk) (fullest *diskView) {
 // diskNotices returns a warning for each disk that will be full within diskWarningTime.
 func diskNotices(disks []admin.Disk) (list []clusterNotice) {
 	for _, d := range disks {
-		if v := diskFigures(d); v.Urgent && d.Free >= d.History.Reserve { // a full disk is one of the cluster's problems
+		if v := diskFigures(d); v.Urgent && d.Free >= d.TimeSeries.Reserve { // a full disk is one of the cluster's problems
 			list = append(list, clusterNoticeOf("warn", "Warning", fmt.Sprintf("the disk of %s on broker %d will be full in %s if it grows as in the last %s: "+
 				"enlarge it, lower the retention or move replicas", d.Path, d.Broker, v.FullIn, diskTime(d.Forecast.BasisSeconds))))
 		}

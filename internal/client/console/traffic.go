@@ -43,9 +43,9 @@ func clusterTraffic(r *request, o *admin.Overview) *traffic {
 		case b.Err != nil:
 			reason = fmt.Sprintf("broker %d runs Apache Kafka or an earlier gregor release, and keeps no history", n.ID)
 		default:
-			sources = append(sources, b.History)
-			if b.History.Start().Before(t.Since) {
-				t.Since = b.History.Start()
+			sources = append(sources, b.TimeSeries)
+			if b.TimeSeries.Start().Before(t.Since) {
+				t.Since = b.TimeSeries.Start()
 			}
 		}
 	}
@@ -56,7 +56,7 @@ func clusterTraffic(r *request, o *admin.Overview) *traffic {
 	sampler.stop()
 	t.Since, t.Points = t.Since.UTC(), append([]timeseries.Point{}, timeseries.Merge(sources, absent != nil)...)
 	for _, n := range o.Nodes {
-		if b := o.Brokers[n.ID]; b != nil && b.History != nil && len(t.Points) > 0 && !b.History.Start().Before(t.Points[0].Time) {
+		if b := o.Brokers[n.ID]; b != nil && b.TimeSeries != nil && len(t.Points) > 0 && !b.TimeSeries.Start().Before(t.Points[0].Time) {
 			younger = append(younger, n.ID)
 		}
 	}

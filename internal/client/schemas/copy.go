@@ -122,7 +122,7 @@ func (p *Copy) resumeDeletion(s *Schema) {
 	if !p.restoreLost || p.target.modes[s.Subject] != importMode {
 		return
 	}
-	for _, t := range p.target.historyOf(s.Subject) {
+	for _, t := range p.target.versionsOf(s.Subject) {
 		alreadyPlanned := s.Deleted && t.Version == s.Version
 		if t.ID == s.ID && !t.Deleted && !alreadyPlanned && p.wouldDisplaceNewer(t) {
 			p.deletions, p.touched[s.Subject] = append(p.deletions, t), true

@@ -74,7 +74,7 @@ func wantSameContent(t *testing.T, source, target *Client) {
 	content := func(c *Client) []any {
 		inv, err := c.withoutAliases().inventory(t.Context(), nil)
 		check(t, err)
-		return []any{inv.histories, inv.highest, inv.configs, inv.modes}
+		return []any{inv.bySubject, inv.highest, inv.configs, inv.modes}
 	}
 	if diff := cmp.Diff(content(source), content(target)); diff != "" {
 		t.Errorf("-source +target:\n%s", diff)
@@ -223,7 +223,7 @@ func TestCopySavesAndRestoresLostSchemas(t *testing.T) {
 	register(t, lossy, "a", "A", "int") // as a running producer does
 	_, err = copyAll(spare, lossy, true)
 	check(t, err)
-	history, err := lossy.History(ctx, "a")
+	history, err := lossy.StoredVersions(ctx, "a")
 	check(t, err)
 	if level, _, _ := lossy.Level(ctx, ""); level != "FULL" || len(history) != 2 || history[0].ID != 3 || history[1].ID != 1 || !history[1].Deleted {
 		t.Errorf("got the level %s and the versions %+v", level, history)

@@ -37,7 +37,7 @@ const AllVersions = 0
 func (c *Client) PlanDeletionOf(ctx context.Context, subject string, version int32, permanent bool) (*Deletion, error) {
 	c = c.withoutAliases()
 	d := &Deletion{Subject: subject, Permanent: permanent, whole: version == AllVersions}
-	history, err := c.History(ctx, subject)
+	versions, err := c.StoredVersions(ctx, subject)
 	if err != nil {
 		return nil, err
 	}
@@ -48,11 +48,11 @@ func (c *Client) PlanDeletionOf(ctx context.Context, subject string, version int
 		}
 		version = latest.Version
 	}
-	history = slices.DeleteFunc(history, func(s *Schema) bool { return !d.whole && s.Version != version })
-	if len(history) == 0 {
+	versions = slices.DeleteFunc(versions, func(s *Schema) bool { return !d.whole && s.Version != version })
+	if len(versions) == 0 {
 		return nil, absentError{fmt.Errorf("subject %q has no version %d", subject, version)}
 	}
-	for _, s := range history {
+	for _, s := range versions {
 		if permanent && !s.Deleted {
 			return nil, fmt.Errorf("version %d of subject %q is in use; only a soft-deleted version can be deleted permanently", s.Version, subject)
 		}

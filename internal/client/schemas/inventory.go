@@ -28,7 +28,7 @@ type inventory struct {
 	configs      map[string]map[string]any // by scope
 	modes        map[string]string         // by subject
 	withSettings []string                  // scopes, which may have no versions; only gregor lists them
-	histories    [][]*Schema               // for each subject
+	bySubject    [][]*Schema               // for each subject
 	incomplete   bool                      // ACLs hide subjects from the client; only gregor reports that
 }
 
@@ -61,14 +61,14 @@ func (c *Client) allSchemas(ctx context.Context, failed func(subject string, err
 	if inv.subjects, err = c.allSubjects(ctx); err != nil {
 		return nil, err
 	}
-	inv.histories = make([][]*Schema, len(inv.subjects))
+	inv.bySubject = make([][]*Schema, len(inv.subjects))
 	var size atomic.Int64
 	err = each(ctx, len(inv.subjects), func(ctx context.Context, i int) (err error) {
-		inv.histories[i], err = c.History(ctx, inv.subjects[i])
+		inv.bySubject[i], err = c.StoredVersions(ctx, inv.subjects[i])
 		if err != nil {
 			return failed(inv.subjects[i], err)
 		}
-		for _, s := range inv.histories[i] {
+		for _, s := range inv.bySubject[i] {
 			if size.Add(int64(len(s.Text))) > inventoryMax {
 				return fmt.Errorf("the schemas have more than %d bytes", int64(inventoryMax))
 			}
@@ -78,7 +78,7 @@ func (c *Client) allSchemas(ctx context.Context, failed func(subject string, err
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range slices.Concat(inv.histories...) {
+	for _, s := range slices.Concat(inv.bySubject...) {
 		key := s.idKey()
 		inv.versions[s.versionKey()], inv.ids[key], inv.highest[key.context] = s, s, max(inv.highest[key.context], s.ID)
 	}
@@ -178,9 +178,9 @@ func (inv *inventory) storesConfig(scope string) bool {
 	return inv.configs[scope] != nil && (scope != "" || inv.withSettings == nil || slices.Contains(inv.withSettings, ""))
 }
 
-func (inv *inventory) historyOf(subject string) []*Schema {
+func (inv *inventory) versionsOf(subject string) []*Schema {
 	if i, found := slices.BinarySearch(inv.subjects, subject); found {
-		return inv.histories[i]
+		return inv.bySubject[i]
 	}
 	return nil
 }
@@ -221,7 +221,7 @@ func (inv *inventory) inReferenceOrder() (ordered []*Schema) {
 		}
 		ordered = append(ordered, s)
 	}
-	for _, s := range slices.Concat(inv.histories...) {
+	for _, s := range slices.Concat(inv.bySubject...) {
 		visit(s)
 	}
 	return ordered

@@ -81,8 +81,8 @@ func (c *Client) storedVersion(ctx context.Context, subject string, version int3
 
 var errAlias = errors.New("an alias")
 
-// History returns all versions of a subject in ascending order, including the soft-deleted ones.
-func (c *Client) History(ctx context.Context, subject string) ([]*Schema, error) {
+// StoredVersions returns all versions of a subject in ascending order, including the soft-deleted ones.
+func (c *Client) StoredVersions(ctx context.Context, subject string) ([]*Schema, error) {
 	all, err := c.Versions(ctx, subject, true)
 	if err != nil {
 		return nil, err
@@ -92,17 +92,17 @@ func (c *Client) History(ctx context.Context, subject string) ([]*Schema, error)
 		return nil, err
 	}
 	listed := err == nil || IsNotFound(err) // a stale registry never says "not found", but its versions have the field Deleted
-	history := make([]*Schema, len(all))
+	versions := make([]*Schema, len(all))
 	for i, version := range all {
-		if history[i], err = c.storedVersion(ctx, subject, version); err != nil {
+		if versions[i], err = c.storedVersion(ctx, subject, version); err != nil {
 			return nil, fmt.Errorf("version %d of subject %q: %w", version, subject, err)
 		}
 		_, asked := store.Split(subject)
-		if _, got := store.Split(history[i].Subject); got != asked {
-			return nil, fmt.Errorf("subject %q is %w of %q", subject, errAlias, history[i].Subject)
+		if _, got := store.Split(versions[i].Subject); got != asked {
+			return nil, fmt.Errorf("subject %q is %w of %q", subject, errAlias, versions[i].Subject)
 		}
 		_, isLive := slices.BinarySearch(live, version)
-		history[i].Subject, history[i].Deleted = subject, history[i].Deleted || listed && !isLive
+		versions[i].Subject, versions[i].Deleted = subject, versions[i].Deleted || listed && !isLive
 	}
-	return history, nil
+	return versions, nil
 }

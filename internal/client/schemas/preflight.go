@@ -114,11 +114,11 @@ func (p *Preflight) unreadable(subject string, err error) error {
 }
 
 func (p *Preflight) compareSubject(ctx context.Context, subject string) error {
-	theirs := p.running.historyOf(subject)
+	theirs := p.running.versionsOf(subject)
 	if _, listed := slices.BinarySearch(p.running.subjects, subject); listed && theirs == nil { // see unreadable
 		return nil
 	}
-	for _, s := range p.preview.historyOf(subject) {
+	for _, s := range p.preview.versionsOf(subject) {
 		if p.running.versions[s.versionKey()] == nil {
 			p.problemf("version", s, remedyContent, "the topic has it, but the registry does not show it")
 		}

@@ -11,7 +11,7 @@ import (
 type candidateList struct {
 	list    []candidate
 	reach   uint64 // of all candidates
-	changed []int  // the partitions whose entries are missing or outdated
+	changed []int  // the partitions whose entries are missing or stale
 }
 
 type candidate struct {
@@ -22,7 +22,7 @@ type candidate struct {
 
 // refresh brings the lists up to date.
 func (d *load) refresh() {
-	outdated := make([]bool, len(d.now))
+	stale := make([]bool, len(d.now))
 	for b := range d.candidates {
 		c := &d.candidates[b]
 		if len(c.changed) == 0 {
@@ -30,15 +30,15 @@ func (d *load) refresh() {
 		}
 		var fresh []candidate
 		for _, p := range c.changed {
-			if !outdated[p] && slices.Contains(d.holders(p), b) {
+			if !stale[p] && slices.Contains(d.holders(p), b) {
 				fresh = append(fresh, candidate{p, d.size(p), d.reach(p, b)})
 			}
-			outdated[p] = true
+			stale[p] = true
 		}
-		c.list = append(slices.DeleteFunc(c.list, func(x candidate) bool { return outdated[x.p] }), fresh...)
+		c.list = append(slices.DeleteFunc(c.list, func(x candidate) bool { return stale[x.p] }), fresh...)
 		slices.SortFunc(c.list, func(x, y candidate) int { return cmp.Or(cmp.Compare(x.size, y.size), y.p-x.p) })
 		for _, p := range c.changed {
-			outdated[p] = false
+			stale[p] = false
 		}
 		c.changed, c.reach = nil, 0
 		for _, x := range c.list {

@@ -61,7 +61,7 @@ type evidence struct {
 	unreached time.Time // when the latest check began that has failed on another node, or zero
 	fenced    bool      // the broker was fenced as failed, and has not been heard since
 	report    report
-	history
+	silences
 }
 
 func newDetector(local int32, silence bool, now time.Time) *detector {

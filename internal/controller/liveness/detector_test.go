@@ -177,7 +177,7 @@ func TestFlappingBroker(t *testing.T) {
 
 	restarted := *b.img.Broker(1)
 	restarted.Epoch += 10
-	if e := b.d.of(&restarted); e.history != (history{}) || b.d.knows(b.img.Broker(1)) {
-		t.Errorf("a new process has the history %+v, or the old one still counts", e.history)
+	if e := b.d.of(&restarted); e.silences != (silences{}) || b.d.knows(b.img.Broker(1)) {
+		t.Errorf("a new process has the silences %+v, or the old one still counts", e.silences)
 	}
 }

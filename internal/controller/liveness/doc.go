@@ -17,6 +17,6 @@
 //	Contacts   on every broker: when it last heard from each other broker
 //	Checker    on every broker: sends requests to the brokers that the controller suspects
 //	detector   pure decisions on the evidence and the time
-//	history    how patient the detector is with one broker, which depends on its recent silences
+//	silences   how patient the detector is with one broker, which depends on its recent silences
 //	Monitor    on every controller: the detector with its timer and its probes
 package liveness

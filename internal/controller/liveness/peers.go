@@ -35,7 +35,7 @@ type report struct {
 	contacts []Contact
 }
 
-// reportOf returns a broker's report, unless that is outdated or the broker seems to have stopped too.
+// reportOf returns a broker's report, unless that is stale or the broker seems to have stopped too.
 func (d *detector) reportOf(b *metadata.Broker, now time.Time) (r report, ok bool) {
 	if !d.knows(b) {
 		return r, false

@@ -11,25 +11,25 @@ const (
 	holdMax = 30 * time.Second
 )
 
-// A history holds the recent silences from which one process of a broker has returned.
-type history struct {
+// silences holds the recent periods from which one process of a broker has returned.
+type silences struct {
 	patience  time.Duration // replaces the silence limit if it is longer
 	returns   int           // how often the broker was fenced and then turned out to be running
 	heldUntil time.Time     // the broker stays fenced until then
 	forgetAt  time.Time
 }
 
-// limit returns how long the broker may be silent now. base is its limit without a history.
-func (h *history) limit(base time.Duration, now time.Time) time.Duration {
+// limit returns how long the broker may be silent now. base is its limit without earlier silences.
+func (h *silences) limit(base time.Duration, now time.Time) time.Duration {
 	if now.After(h.forgetAt) {
-		*h = history{}
+		*h = silences{}
 	}
 	return max(base, h.patience)
 }
 
 // silenceEnded records a silence that ended before the broker was fenced. A broker that comes close to its limit is
 // busy, and gets a longer one.
-func (h *history) silenceEnded(length, base time.Duration, now time.Time) {
+func (h *silences) silenceEnded(length, base time.Duration, now time.Time) {
 	if needed := length * 3 / 2; needed > h.limit(base, now) {
 		h.patience, h.forgetAt = needed, now.Add(memory)
 	}
@@ -38,7 +38,7 @@ func (h *history) silenceEnded(length, base time.Duration, now time.Time) {
 // returned records that the broker was fenced and has returned after a silence. Once is not a pattern. From the second
 // time on, the broker has to stay up for a while before it gets replicas and leaderships again. If the silence was short,
 // the broker is more likely slow than failing, so it also gets a longer limit.
-func (h *history) returned(length, base time.Duration, now time.Time) {
+func (h *silences) returned(length, base time.Duration, now time.Time) {
 	limit := h.limit(base, now)
 	if h.returns, h.forgetAt = h.returns+1, now.Add(memory); h.returns == 1 {
 		return

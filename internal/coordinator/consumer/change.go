@@ -125,7 +125,7 @@ func (c *Change) setTargetEpoch(timeMs int64) {
 	c.write(keyTargetEpoch.of(c.g.id), epochValue(c.g.Epoch, timeMs))
 }
 
-// assign computes a new target assignment if the current one is outdated and the assignment interval has passed.
+// assign computes a new target assignment if the current one is stale and the assignment interval has passed.
 func (c *Change) assign() {
 	g := c.g
 	if age := c.in.NowMs - g.targetMs; g.TargetEpoch >= g.Epoch || age >= 0 && age < c.in.Interval.Milliseconds() {

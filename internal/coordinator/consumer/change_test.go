@@ -220,7 +220,7 @@ func TestUnsubscribeBeforeNextTarget(t *testing.T) {
 	f.send("a", nil, withTopics())
 	f.wantMember("a", "2 Unrevoked none revoking t0[0 1]t1[0]")
 	f.acknowledge("a")
-	f.wantMember("a", "2 Stable none") // the outdated target does not bring the partitions back
+	f.wantMember("a", "2 Stable none") // the stale target does not bring the partitions back
 
 	f = newGroup()
 	f.send("a", ofT0(0, 1), withTopics("t0"))

@@ -33,7 +33,7 @@ type Group struct {
 
 // epochs holds the state that belongs to the group as a whole and not to a member.
 type epochs struct {
-	// The target assignment is outdated while TargetEpoch < Epoch. A Change raises Epoch by one at a time, and sets
+	// The target assignment is stale while TargetEpoch < Epoch. A Change raises Epoch by one at a time, and sets
 	// TargetEpoch only to Epoch. Undo and AddClassicMembers can lower both. Replay takes each from its own record, so
 	// they can be in any order while a compacted log is loaded.
 	Epoch       int32

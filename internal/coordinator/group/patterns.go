@@ -14,7 +14,7 @@ import (
 const resolveInterval = time.Second
 
 // maybeResolve starts a background task that resolves the group's regular expressions that are new or whose matches may
-// be outdated.
+// be stale.
 func (s *Shard) maybeResolve(step *coordinator.Step, g *group, hidden func(string) bool) {
 	c := g.consumer()
 	if c == nil || c.resolving || step.Now.Before(c.resolveAfter) {

@@ -10,27 +10,27 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 )
 
-// A history describes the leader's log at one moment.
-type history struct {
+// logEpochs describes the leader's log at one moment.
+type logEpochs struct {
 	start, end int64
 	epochs     []checkpoint.EpochEntry
 }
 
-// history fails unless this broker still leads afterwards, because a follower may have truncated its log.
-func (p *partition) history() (history, error) {
+// logEpochs fails unless this broker still leads afterwards, because a follower may have truncated its log.
+func (p *partition) logEpochs() (logEpochs, error) {
 	log, err := p.log()
 	if err != nil {
-		return history{}, err
+		return logEpochs{}, err
 	}
 	o := log.Offsets()
-	h := history{o.LogStart, o.End, log.Epochs()}
+	h := logEpochs{o.LogStart, o.End, log.Epochs()}
 	_, err = p.log()
 	return h, err
 }
 
 // epochBefore returns the epoch of the last record before end. If the log no longer has that record, it returns the first
 // epoch, which is an upper limit.
-func (h history) epochBefore(end int64) sharestate.LogEpoch {
+func (h logEpochs) epochBefore(end int64) sharestate.LogEpoch {
 	for i, e := range slices.Backward(h.epochs) {
 		if e.StartOffset < end || i == 0 {
 			return sharestate.LogEpoch{Known: true, Epoch: e.Epoch, StartOffset: e.StartOffset}
@@ -41,7 +41,7 @@ func (h history) epochBefore(end int64) sharestate.LogEpoch {
 
 // validEnd returns the offset up to which a state that ends at end describes the records of this log. It is lower than end
 // if the log was truncated, even if the log has grown again.
-func (h history) validEnd(written sharestate.LogEpoch, end int64) int64 {
+func (h logEpochs) validEnd(written sharestate.LogEpoch, end int64) int64 {
 	valid := h.end
 	switch {
 	case written.Known:
@@ -88,7 +88,7 @@ func truncated(s sharestate.State, end int64) sharestate.State {
 // reconcile removes the offsets that the log has lost from a stored state, because new records reuse them. A write cannot
 // lower the start offset, so the state is initialized again. A failure after that only causes more redeliveries.
 func (p *partition) reconcile(s sharestate.State) (sharestate.State, error) {
-	h, err := p.history()
+	h, err := p.logEpochs()
 	end := endOf(s)
 	valid := h.validEnd(s.LogEpoch, end)
 	switch {
@@ -114,7 +114,7 @@ func (p *partition) reconcile(s sharestate.State) (sharestate.State, error) {
 
 // store writes a change of a state that covers the offsets before end. Its results are those of stateError.
 func (p *partition) store(ctx context.Context, change sharestate.State, end int64) (stale bool, _ error) {
-	h, err := p.history()
+	h, err := p.logEpochs()
 	if err != nil {
 		return true, err
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 func TestValidEnd(t *testing.T) {
-	h := history{10, 100, []checkpoint.EpochEntry{{Epoch: 2, StartOffset: 10}, {Epoch: 5, StartOffset: 60}}}
+	h := logEpochs{10, 100, []checkpoint.EpochEntry{{Epoch: 2, StartOffset: 10}, {Epoch: 5, StartOffset: 60}}}
 	f := func(epoch int32, epochStart, end, want int64) {
 		t.Helper()
 		if got := h.validEnd(sharestate.LogEpoch{Known: epoch >= 0, Epoch: epoch, StartOffset: epochStart}, end); got != want {

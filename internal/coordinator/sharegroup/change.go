@@ -54,7 +54,7 @@ func (c *Change) set(m Member, k keyType) {
 }
 
 // Subscribe stores the metadata of a member, adding the member if it is new. It bumps the group epoch if the target
-// assignment is outdated by this, or by a change of the subscribed topics or their share partitions.
+// assignment is stale by this, or by a change of the subscribed topics or their share partitions.
 func (c *Change) Subscribe(id string, updated Metadata) {
 	g, old := c.g, c.g.members[id]
 	switch {
@@ -114,7 +114,7 @@ func (c *Change) setTargetEpoch(timeMs int64) {
 	c.write(keyTargetEpoch.of(c.g.id), c.g.targetEpochValue())
 }
 
-// Assign computes a new target assignment if the current one is outdated. If the last computation is more recent than
+// Assign computes a new target assignment if the current one is stale. If the last computation is more recent than
 // interval, it returns the rest of the interval instead.
 func (c *Change) Assign(nowMs int64, interval time.Duration) (delay time.Duration) {
 	g := c.g

@@ -99,7 +99,7 @@ func (c *Change) setTargetEpoch(timeMs int64) {
 	c.write(keyTargetEpoch.of(c.g.id), targetEpochValue(c.g.Epoch, timeMs))
 }
 
-// Assign computes a new target assignment if the current one is outdated. It returns a status if the initial rebalance
+// Assign computes a new target assignment if the current one is stale. It returns a status if the initial rebalance
 // delay or the assignment interval prevents that.
 func (c *Change) Assign() *Status {
 	g := c.g

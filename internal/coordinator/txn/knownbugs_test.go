@@ -8,7 +8,7 @@ import (
 // confirmation is the summary of the record that precedes a rejection.
 const confirmation = "Dead -1/-1"
 
-// A coordinator that has been replaced, and does not know that yet, has outdated state and cannot commit a write. It must
+// A coordinator that has been replaced, and does not know that yet, has stale state and cannot commit a write. It must
 // not return an error that ends the producer or its transaction.
 func TestKAFKA21181(t *testing.T) {
 	withHarness(t, func(h *harness) {

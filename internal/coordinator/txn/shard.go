@@ -140,7 +140,7 @@ func (s *shard) apply(step *coordinator.Step, id string, r transition, reply fun
 }
 
 // reject replies with a rejection once a write has confirmed that this broker still leads the partition. A rejection ends
-// the producer or its transaction, and the state of a replaced coordinator may be outdated (KAFKA-21181). The write is a
+// the producer or its transaction, and the state of a replaced coordinator may be stale (KAFKA-21181). The write is a
 // tombstone of the empty transactional ID, which no producer can have, so it changes no state.
 func (s *shard) reject(step *coordinator.Step, rejection result, reply func(result)) {
 	step.Write([]coordinator.Record{deadTransaction("").record(0, false)}, func(_ *coordinator.Step, _ int64, err error) {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The history of a disk has at most diskPointsMax points. When it is full, its step doubles, up to diskStepMax. It then covers
+// The time series of a disk has at most diskPointsMax points. When it is full, its step doubles, up to diskStepMax. It then covers
 // almost six days, because a forecast needs more than the last hour.
 const (
 	diskPointsMax = 256
@@ -15,7 +15,7 @@ const (
 	diskStepMax   = 32 * time.Minute
 )
 
-// A Disk is the history of the free space of a log directory's volume. Sizes are in bytes.
+// A Disk is the time series of the free space of a log directory's volume. Sizes are in bytes.
 type Disk struct {
 	Path    string  `json:"path"`
 	Total   int64   `json:"total"`
@@ -43,7 +43,7 @@ type diskSeries struct {
 	free  []int64
 }
 
-// Observe stores one measurement. A volume that was resized starts a new history.
+// Observe stores one measurement. A volume that was resized starts a new time series.
 func (d *Disks) Observe(now time.Time, path string, total, free int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -86,7 +86,7 @@ func lowest(a, b int64) int64 {
 	return min(a, b)
 }
 
-// List returns the histories, sorted by path and without their Reserve.
+// List returns the time series, sorted by path and without their Reserve.
 func (d *Disks) List(now time.Time) (list []Disk) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,7 +1,7 @@
-// Package timeseries keeps a broker's recent measurements for the console's charts, and merges the histories of several brokers.
+// Package timeseries keeps a broker's recent measurements for the console's charts, and merges the time series of several brokers.
 //
 // A Recorder holds the last hour of traffic, produce latency and consumer lag, and the last days of free disk space. Its
-// Report travels as JSON in a tagged field of DescribeCluster. The history is in memory only, so a restart loses it.
+// Report travels as JSON in a tagged field of DescribeCluster. The time series is in memory only, so a restart loses it.
 //
 // # Rules
 //

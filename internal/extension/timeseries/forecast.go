@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// ForecastBasisMin is the shortest history from which a forecast is made. It is three times the default of
+	// ForecastBasisMin is the shortest time series from which a forecast is made. It is three times the default of
 	// log.retention.check.interval.ms.
 	ForecastBasisMin = 15 * time.Minute
 
@@ -22,7 +22,7 @@ type Trend string
 
 // The trends.
 const (
-	TooEarly Trend = "too-early" // the history is shorter than ForecastBasisMin
+	TooEarly Trend = "too-early" // the time series is shorter than ForecastBasisMin
 	Steady   Trend = "steady"    // the peaks of the use do not keep rising
 	Growing  Trend = "growing"
 )
@@ -30,18 +30,18 @@ const (
 // A Forecast says when a disk is full if its use keeps growing as it has.
 type Forecast struct {
 	Trend         Trend   `json:"trend"`
-	BasisSeconds  int64   `json:"basisSeconds"`   // the length of the history that the forecast uses
+	BasisSeconds  int64   `json:"basisSeconds"`   // the length of the time series that the forecast uses
 	Growth        float64 `json:"bytesPerSecond"` // 0 unless the trend is Growing
 	FullInSeconds int64   `json:"fullInSeconds"`  // until the reserve is reached; Unknown without growth or beyond ForecastMax
 }
 
-// A level is the free space at a time, which is in seconds since the start of the history.
+// A level is the free space at a time, which is in seconds since the start of the time series.
 type level struct{ at, free float64 }
 
 // Forecast extrapolates the use of the disk.
 //
 // Retention makes the use a sawtooth, and a disk becomes full at a peak. The forecast therefore follows the peaks. It uses the
-// whole history, unless a more recent period grows much faster, and by more than retention has repeatedly freed.
+// whole time series, unless a more recent period grows much faster, and by more than retention has repeatedly freed.
 func (d *Disk) Forecast() Forecast {
 	var levels []level
 	for i, free := range d.Free {

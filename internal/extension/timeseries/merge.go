@@ -35,7 +35,7 @@ func UnknownPoint(end time.Time, length time.Duration) Point {
 	}
 }
 
-// A Source is the history of one broker, and the time at which it arrived.
+// A Source is the time series of one broker, and the time at which it arrived.
 type Source struct {
 	Report
 	Received time.Time

@@ -41,7 +41,7 @@ type Sample struct {
 	Lag       Lag     `json:"lag"`               // the most recent measurement at the end of the interval
 }
 
-// A Report is the history of one broker.
+// A Report is the time series of one broker.
 type Report struct {
 	Samples []Sample `json:"samples"` // oldest first; the last one ends at the time of the report
 	Disks   []Disk   `json:"disks,omitempty"`

@@ -11,7 +11,7 @@ import (
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// steady returns the history of a broker that has received rate bytes per second, and one request of some latency per second.
+// steady returns the time series of a broker that has received rate bytes per second, and one request of some latency per second.
 func steady(now time.Time, uptime time.Duration, rate int64, latency time.Duration) *Source {
 	r := NewRecorder(now.Add(-uptime))
 	r.SetLag(Lag{Records: rate})

@@ -57,7 +57,7 @@ type GroupUse struct {
 
 // A Use is what a mirror has last seen of a group's offsets in one topic, on both clusters.
 type Use struct {
-	Since int64 `json:"since"` // that of the Topic; with another value, the Use is outdated
+	Since int64 `json:"since"` // that of the Topic; with another value, the Use is stale
 
 	Source     uint64 `json:"source,omitempty"`     // a hash of the source's offsets
 	Partitions int    `json:"partitions,omitempty"` // their number
@@ -67,8 +67,8 @@ type Use struct {
 	Overtaken bool `json:"overtaken,omitempty"`
 	// Follows means that a share group follows the source for as long as Local stays the same.
 	Follows bool `json:"follows,omitempty"`
-	// Outdated means that a share group still has its state from before the mirror adopted the topic.
-	Outdated bool `json:"outdated,omitempty"`
+	// Stale means that a share group still has its state from before the mirror adopted the topic.
+	Stale bool `json:"outdated,omitempty"`
 
 	// Missing is a hash of the copied offsets that the source has lacked since MissingSince.
 	Missing      uint64 `json:"missing,omitempty"`

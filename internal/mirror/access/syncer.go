@@ -30,7 +30,7 @@ type Options struct {
 
 // A Status is the result of a round.
 type Status struct {
-	Problems     []string  // why the copy may be outdated
+	Problems     []string  // why the copy may be stale
 	Notices      []string  // what is not copied
 	Unenforced   string    // the notice that this cluster has no authorizer, if any
 	FailingSince time.Time // since when all rounds have had Problems

@@ -62,7 +62,7 @@ func (r *round) usesOf(g *groupState) (list []*use) {
 	}
 	for _, u := range list { // a share group has no commit times, so only its first observation shows an adoption
 		if t := r.topics[u.topic]; g.share && g.listed && t.Adopted && newest < t.Since {
-			u.last.Use = mirrorstate.Use{Since: t.Since, Outdated: true}
+			u.last.Use = mirrorstate.Use{Since: t.Since, Stale: true}
 		}
 	}
 	return list
@@ -104,8 +104,8 @@ func (u *use) decide(since int64, share bool) {
 		}
 	}
 	switch {
-	case last.Outdated:
-		u.resets, u.now.Outdated = !u.local.Active, u.local.Active
+	case last.Stale:
+		u.resets, u.now.Stale = !u.local.Active, u.local.Active
 		u.now.Overtaken = u.local.Active && u.distance().behind
 	case !u.follows && len(u.source) > 0:
 		d := u.distance()
@@ -178,8 +178,8 @@ func (u *use) durable(stored mirrorstate.Use, adopted bool) mirrorstate.Use {
 	now := u.now.Use
 	switch {
 	case u.unsettled || !u.read:
-		if now.Outdated {
-			return mirrorstate.Use{Since: now.Since, Outdated: true}
+		if now.Stale {
+			return mirrorstate.Use{Since: now.Since, Stale: true}
 		}
 		return stored
 	case u.follows:

@@ -25,9 +25,9 @@ type Options struct {
 	// Expect, if set, is the node that Dial must reach. Nodes that predate KIP-1242 are not checked.
 	Expect Identity
 
-	// Verify, if set, is called on each new connection with the history that the remote node claims. An error closes the
-	// connection before any request is sent. It is not called for Kafka and for earlier releases, which claim none.
-	Verify func(address string, claim []byte) error
+	// Verify, if set, is called on each new connection with the history that the remote node reports. An error closes the
+	// connection before any request is sent. It is not called for Kafka and for earlier releases, which report none.
+	Verify func(address string, summary []byte) error
 
 	ClientID    string
 	Timeout     time.Duration // for connecting, request and response together; 0 leaves only the caller's deadline

@@ -35,19 +35,19 @@ func (c *Client) checkIdentity(ctx context.Context) error {
 		req.ClusterID, req.NodeID = &want.ClusterID, want.NodeID
 	}
 	if c.o.Verify != nil {
-		req.UnknownTags.Set(extension.HistoryClaimTag, nil)
+		req.UnknownTags.Set(extension.HistorySummaryTag, nil)
 	}
 	received, err := c.roundTrip(ctx, req)
 	if err != nil {
 		return fmt.Errorf("ApiVersions: %w", err)
 	}
 	resp := received.(*kmsg.ApiVersionsResponse)
-	claim, claims := extension.Find(&resp.UnknownTags, extension.HistoryClaimTag)
+	summary, hasSummary := extension.Find(&resp.UnknownTags, extension.HistorySummaryTag)
 	switch {
 	case resp.ErrorCode == rebootstrapRequired:
 		err = fmt.Errorf("the node at %v is not node %d of cluster %s; check DNS and advertised.listeners", c.nc.RemoteAddr(), want.NodeID, want.ClusterID)
-	case claims && c.o.Verify != nil:
-		err = c.o.Verify(c.nc.RemoteAddr().String(), claim)
+	case hasSummary && c.o.Verify != nil:
+		err = c.o.Verify(c.nc.RemoteAddr().String(), summary)
 	}
 	if err != nil {
 		c.disconnect()

@@ -112,7 +112,7 @@ func (f ownFile) checkApplied() {
 	switch a, err := ownership.DecodeApplied(f.data); {
 	case err != nil:
 		f.note("corrupt: %v; the next startup replaces the file, and cannot use it to detect restored metadata", err)
-	case a.Rewind.Pending():
+	case a.Rollback.Pending():
 		f.note("the cluster's metadata has gone back since this directory was used; see \"Restored metadata\" in docs/recovery.md")
 	}
 }
@@ -152,6 +152,6 @@ func (f ownFile) checkStopped() {
 	}
 	if len(names) > 0 {
 		slices.Sort(names)
-		f.note("replicas that the broker does not serve, because they are ahead of the metadata: %s", nameSome(names))
+		f.note("replicas that the broker does not serve, because the metadata has gone back: %s", nameSome(names))
 	}
 }

@@ -24,7 +24,7 @@ func Remote(ctx context.Context, w io.Writer, storage *remote.Storage, args []st
 	}
 	d := &dumper{ctx: ctx, o: o, out: &output{w: w}}
 	for _, partition := range files.ByPartition(list) {
-		var printed catalog.History // of the segment that reaches furthest
+		var printed catalog.LogEpochs // of the segment that reaches furthest
 		for _, l := range partition {
 			if err := d.remoteSegment(storage, l, args, &printed); err != nil {
 				return d.finish(err)
@@ -34,7 +34,7 @@ func Remote(ctx context.Context, w io.Writer, storage *remote.Storage, args []st
 	return d.finish(nil)
 }
 
-func (d *dumper) remoteSegment(storage *remote.Storage, l remote.Listed, args []string, printed *catalog.History) error {
+func (d *dumper) remoteSegment(storage *remote.Storage, l remote.Listed, args []string, printed *catalog.LogEpochs) error {
 	named := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !strings.Contains(arg, l.Segment.ID.String()) })
 	if !l.Committed() && len(named) == 0 && !d.o.JSON {
 		d.out.printf("Skipping %s: the upload or deletion is not finished.\n", l.Objects[0].Key)
@@ -81,7 +81,7 @@ func (d *dumper) remoteSegment(storage *remote.Storage, l remote.Listed, args []
 	}
 	from := printed.SharedEnd(&seg) + 1
 	if seg.End >= printed.End {
-		*printed = catalog.History{Epochs: seg.Epochs, End: seg.End + 1}
+		*printed = catalog.LogEpochs{Epochs: seg.Epochs, End: seg.End + 1}
 	}
 	before := d.corrupt
 	err = d.file(r.Log, r.Dir, from)

@@ -20,15 +20,15 @@ func (d *logDir) writeCheckpoints(g *guard, out *Report) error {
 	truncated := exists(g, d.file(checkpoint.Truncations))
 	for _, name := range checkpointNames {
 		path := d.file(name)
-		entries, outdated := d.entriesFor(name)
+		entries, stale := d.entriesFor(name)
 		reason := "it does not match the logs"
 		if i := slices.IndexFunc(d.findings.corruptFiles(), func(f check.Finding) bool { return f.File == path }); i >= 0 {
-			outdated, reason = true, d.findings.corruptFiles()[i].Message
+			stale, reason = true, d.findings.corruptFiles()[i].Message
 		}
-		if name == checkpoint.HighWatermarks && !outdated && !exists(g, path) && exists(g, d.file(checkpoint.RecoveryPoints)) {
-			outdated, reason = true, "it is missing, and brokers write it together with the recovery points"
+		if name == checkpoint.HighWatermarks && !stale && !exists(g, path) && exists(g, d.file(checkpoint.RecoveryPoints)) {
+			stale, reason = true, "it is missing, and brokers write it together with the recovery points"
 		}
-		if !outdated && !(truncated && name != checkpoint.CleanerOffsets) {
+		if !stale && !(truncated && name != checkpoint.CleanerOffsets) {
 			continue
 		}
 		out.step(Rebuild, path, "%s", reason)
@@ -50,7 +50,7 @@ func (d *logDir) remove(g *guard, name string) error {
 
 // entriesFor returns the correct entries of a checkpoint, and whether the file is wrong without them. The entries of a
 // partition without a directory stay, because nothing else shows how long its log was.
-func (d *logDir) entriesFor(name string) (entries offsetTable, outdated bool) {
+func (d *logDir) entriesFor(name string) (entries offsetTable, stale bool) {
 	entries = offsetTable{}
 	maps.Copy(entries, d.effective[name])
 	maps.DeleteFunc(entries, func(_ topic.Partition, offset int64) bool { return offset < 0 })
@@ -74,12 +74,12 @@ func (d *logDir) entriesFor(name string) (entries offsetTable, outdated bool) {
 		}
 		switch name {
 		case checkpoint.LogStartOffsets:
-			outdated = outdated || listed && (!isStored || stored != offset) || stored > p.result.start.Offset
+			stale = stale || listed && (!isStored || stored != offset) || stored > p.result.start.Offset
 		default: // a missing entry only causes work
-			outdated = outdated || isStored && stored != offset || len(p.result.Steps) > 0 && listed && stored != offset
+			stale = stale || isStored && stored != offset || len(p.result.Steps) > 0 && listed && stored != offset
 		}
 	}
-	return entries, outdated
+	return entries, stale
 }
 
 // entryFor returns the partition's entry in a checkpoint, given the entries before the repair.
@@ -108,19 +108,19 @@ func (d *logDir) writeOwnLogStarts(g *guard, out *Report) error {
 	if readFailure(err) != nil || !exists(g, path) {
 		return err
 	}
-	entries, outdated := map[topic.Partition]checkpoint.LogStart{}, err != nil
+	entries, stale := map[topic.Partition]checkpoint.LogStart{}, err != nil
 	maps.Copy(entries, table.Entries)
 	for _, p := range d.partitions {
 		if !p.result.loaded {
 			continue
 		}
-		outdated = outdated || entries[p.Partition].Offset > p.result.start.Offset
+		stale = stale || entries[p.Partition].Offset > p.result.start.Offset
 		delete(entries, p.Partition)
 		if p.result.startListed {
 			entries[p.Partition] = p.result.start
 		}
 	}
-	if !outdated {
+	if !stale {
 		return nil
 	}
 	out.step(Rebuild, path, "it is corrupt or does not match the logs")

@@ -67,13 +67,13 @@ func (j *job) sharedEnd(c *Copy, h *hole) (end int64, reason string, _ error) {
 		return h.End, "", nil
 	}
 	end = h.End
-	switch fork := j.fork(c); {
-	case fork != "":
+	switch why := j.whyDiverged(c); {
+	case why != "":
 		if end, err = j.confirmedEnd(c, h); err != nil {
 			return h.First, "", err
 		}
 		if end < min(h.End, c.End) {
-			reason = fork + ", and no local file shows that this log had the same records"
+			reason = why + ", and no local file shows that this log had the same records"
 		}
 	case after == logmatch.Different:
 		return h.First, otherBatch(h.after), nil

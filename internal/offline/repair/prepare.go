@@ -24,12 +24,12 @@ func (j *job) shouldRecreate() bool {
 		return false
 	}
 	hasRecords := func(c *Copy) bool { return c.End > c.Start }
-	if slices.ContainsFunc(j.unforkedCopies(), hasRecords) || j.isOnlyReplica() && j.dir.isCheckpointed(j.Partition) {
+	if slices.ContainsFunc(j.sameBranchCopies(), hasRecords) || j.isOnlyReplica() && j.dir.isCheckpointed(j.Partition) {
 		return true
 	}
 	for _, c := range j.copies() {
 		if hasRecords(c) {
-			j.out.warn("%s: %s is not used, because %s", j.Path, c.Name, j.fork(c))
+			j.out.warn("%s: %s is not used, because %s", j.Path, c.Name, j.whyDiverged(c))
 		}
 	}
 	j.warnAboutAbsentCopies()
@@ -149,7 +149,7 @@ func (j *job) createFirstSegment() error {
 		return err // recovery knows where this log starts
 	}
 	start, end := j.dir.offset(checkpoint.LogStartOffsets, j.Partition), j.dir.recordedEnd(j.Partition)
-	if copies := j.unforkedCopies(); start == 0 && len(copies) > 0 {
+	if copies := j.sameBranchCopies(); start == 0 && len(copies) > 0 {
 		start = slices.MinFunc(copies, func(a, b *Copy) int { return cmp.Compare(a.Start, b.Start) }).Start
 	}
 	if end > 0 && start >= end || start == 0 && end == 0 {
@@ -274,7 +274,7 @@ func (j *job) setAsideForeignSegments(bases []int64) error {
 		if i+1 < len(bases) {
 			end = bases[i+1]
 		}
-		for _, c := range j.unforkedCopies() {
+		for _, c := range j.sameBranchCopies() {
 			foreign, err := j.isForeign(c, base, max(end, base+1))
 			if err != nil {
 				return err

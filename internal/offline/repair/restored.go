@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
-// A restore forks a log. The new cluster keeps the cluster ID and the topic ID, and writes other records at the offsets that
+// A restore makes a log diverge. The new cluster keeps the cluster ID and the topic ID, and writes other records at the offsets that
 // the restore has left out. Only the history ID shows that a copy is from the same branch. Any other copy may supply a batch
 // only if a local checksum matches it or the batch after the hole. Leader epochs prove nothing, because both branches can have
 // the same ones, and their file may have been rebuilt or copied.
@@ -55,8 +55,8 @@ func (j *job) wasRestored() bool {
 	return j.dir.image != nil && slices.ContainsFunc(slices.Collect(j.dir.image.Topics()), isRestored)
 }
 
-// fork returns why a copy may be from the other branch of a restore, or "".
-func (j *job) fork(c *Copy) string {
+// whyDiverged returns why a copy may be from the other branch of a restore, or "".
+func (j *job) whyDiverged(c *Copy) string {
 	own, other, epoch := "", c.HistoryID, c.Epoch
 	if j.dir.image != nil {
 		own = lineage.Of(j.dir.image).ID
@@ -86,12 +86,12 @@ func differ[T comparable](a, b T) bool {
 	return a != b && a != unknown && b != unknown
 }
 
-// unforkedCopies returns the copies that may say something about this log without a batch to compare.
-func (j *job) unforkedCopies() []*Copy {
-	return slices.DeleteFunc(slices.Clone(j.copies()), func(c *Copy) bool { return j.fork(c) != "" })
+// sameBranchCopies returns the copies that may say something about this log without a batch to compare.
+func (j *job) sameBranchCopies() []*Copy {
+	return slices.DeleteFunc(slices.Clone(j.copies()), func(c *Copy) bool { return j.whyDiverged(c) != "" })
 }
 
-// confirmedEnd returns the offset up to which the local files show that a hole had the batches of a forked copy.
+// confirmedEnd returns the offset up to which the local files show that a hole had the batches of a diverged copy.
 func (j *job) confirmedEnd(c *Copy, h *hole) (end int64, _ error) {
 	end = h.First
 	for f, err := range c.walk(h.First, h.End, j.config.Compact) {

@@ -23,7 +23,7 @@
 //     used more after its last backup.
 //   - A group's offset is moved into the restored log, so the group reads every record that is produced later.
 //   - Only settings that the lost cluster is known to have had delete records; see planRetention.
-//   - Segments of two histories are not mixed, and those that are left out are not deleted; see package fork.
+//   - Segments of two histories are not mixed, and those that are left out are not deleted; see package divergence.
 //   - A failure of the store fails the restore. Only a segment that is corrupt twice, or that has expired, is skipped.
 //   - An interrupted restore can be repeated. A directory is marked as incomplete until all nodes are written.
 //   - A restore locks its directory, and removes only the files that an interrupted one has listed; see outputDir.

@@ -39,7 +39,7 @@ func (p *plan) oneHistory(ctx context.Context, log *plannedPartition) ([]*upload
 			log.rolledBack = time.UnixMilli(c.Later.EventTimestamp)
 		}
 	}
-	log.forked = len(found.Conflicts) > 0
+	log.diverged = len(found.Conflicts) > 0
 	return slices.DeleteFunc(slices.Clone(uploads), func(u *upload) bool { return found.Losers[u.ID] }), nil
 }
 
@@ -65,7 +65,7 @@ func (log *plannedPartition) findSpare(uploads []*upload, h history) {
 	}
 	for _, u := range uploads {
 		switch {
-		case used[u.ID], log.forked:
+		case used[u.ID], log.diverged:
 		case u.End < log.start && u.lastEpoch() <= h.at(log.start), u.End < log.end && u.validEnd(h, log.start) == u.End:
 			log.spare = append(log.spare, u)
 		default:

@@ -32,7 +32,7 @@ type plannedPartition struct {
 	fillers    []filler
 	spare      []*upload // see findSpare
 
-	forked     bool          // the source has segments of several histories
+	diverged   bool          // the source has segments of several histories
 	rolledBack time.Time     // of the claim or the first upload after the last rollback, or zero
 	backupLag  time.Duration // for how long uploads have continued past the offsets in the backup
 	warnings   []string

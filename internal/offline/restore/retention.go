@@ -26,17 +26,17 @@ const (
 
 // planRetention makes sure that only settings of the lost cluster delete records, and reports what they will delete.
 func (p *plan) planRetention(ctx context.Context) error {
-	outdated := p.whyOutdated()
-	if outdated == "" && p.survey.backup != nil {
+	stale := p.whyStale()
+	if stale == "" && p.survey.backup != nil {
 		ran, err := owner.RanWithoutBackup(ctx, p.o.Source.Storage, p.survey.backup.Generation)
 		if err != nil {
 			return err
 		}
 		if ran {
-			outdated = "the cluster has run again after a crash, without writing a backup"
+			stale = "the cluster has run again after a crash, without writing a backup"
 		}
 	}
-	complete := p.chooseDefaults(outdated)
+	complete := p.chooseDefaults(stale)
 	c, _ := config.Default().With(p.defaults, nil)
 	for _, t := range p.sortedTopics() {
 		if topic.IsBrokerState(t.name) {
@@ -46,8 +46,8 @@ func (p *plan) planRetention(ctx context.Context) error {
 		case !t.hasSegments():
 		case p.o.KeepAll:
 			p.keepAll(t, own, "--keep-all was given")
-		case outdated != "":
-			p.keepAll(t, own, outdated)
+		case stale != "":
+			p.keepAll(t, own, stale)
 		case t.changed:
 			p.keepAll(t, own, "its configs have changed after the last backup")
 		case !complete && !own.IsSet("cleanup.policy") && t.expiring(own, p.old.Time) != nil:
@@ -58,8 +58,8 @@ func (p *plan) planRetention(ctx context.Context) error {
 	return nil
 }
 
-// whyOutdated says why the configs in the backup may not be the last ones of the lost cluster, or returns "".
-func (p *plan) whyOutdated() string {
+// whyStale says why the configs in the backup may not be the last ones of the lost cluster, or returns "".
+func (p *plan) whyStale() string {
 	if p.old.Fallback {
 		return "the newest backup of the metadata is unreadable"
 	}
@@ -78,7 +78,7 @@ func (p *plan) whyOutdated() string {
 
 // chooseDefaults takes, for each key, the value of the lost broker that deleted the least. It reports whether the values
 // of all brokers are known.
-func (p *plan) chooseDefaults(outdated string) (complete bool) {
+func (p *plan) chooseDefaults(stale string) (complete bool) {
 	if p.survey.backup == nil {
 		return false // each topic has unlimited retention
 	}
@@ -104,9 +104,9 @@ func (p *plan) chooseDefaults(outdated string) (complete bool) {
 	}
 	const remedy = "configure the new brokers, and then run: gregor configs delete cluster " + config.RestoredDefaultsKey
 	switch {
-	case outdated != "" || all == nil:
+	case stale != "" || all == nil:
 		p.defaults.Extend(config.UnlimitedDefaults())
-		p.warnf("no static or built-in default expires records or group offsets, because %s; %s", cmp.Or(outdated, "the backup lists no broker"), remedy)
+		p.warnf("no static or built-in default expires records or group offsets, because %s; %s", cmp.Or(stale, "the backup lists no broker"), remedy)
 	case unknown != nil:
 		p.warnf("no static or built-in default expires records or group offsets, because the backup lacks the settings of the brokers %v; %s", unknown, remedy)
 	default:

@@ -8,9 +8,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
-// A Claim describes the metadata that a node knows to be committed. An uncommitted history ID is not part of it, because
+// A Summary describes the metadata that a node knows to be committed. An uncommitted history ID is not part of it, because
 // the next leader may replace that ID.
-type Claim struct {
+type Summary struct {
 	ClusterID string   `json:"cluster"`
 	Formed    bool     `json:"formed"` // the bootstrap records are committed
 	History   History  `json:"history"`
@@ -22,14 +22,14 @@ var ErrForeign = errors.New("the metadata belongs to another cluster that has th
 
 // Compare returns an error if two nodes with the same cluster ID belong to clusters that formed separately. It is
 // symmetric. Different cluster IDs are left to the checks of Kafka's protocol.
-func Compare(own, other Claim) error {
+func Compare(own, other Summary) error {
 	if own.ClusterID != other.ClusterID || !own.Formed || !other.Formed || related(own, other) {
 		return nil
 	}
 	return fmt.Errorf("%w (%v here, %v there)", ErrForeign, own.History, other.History)
 }
 
-func related(a, b Claim) bool {
+func related(a, b Summary) bool {
 	x, y := a.History, b.History
 	switch {
 	case x.ID != "" && x.ID == y.ID:
@@ -45,14 +45,14 @@ func related(a, b Claim) bool {
 }
 
 // skipped reports whether a log without an ID is committed past the record that added the ID of h.
-func (c Claim) skipped(h History) bool { return h.ID != "" && h.Added.Before(c.Committed) }
+func (c Summary) skipped(h History) bool { return h.ID != "" && h.Added.Before(c.Committed) }
 
 // ErrUnformed is an error of Follow.
 var ErrUnformed = errors.New("the node has not received the cluster's metadata yet")
 
 // Follow is Compare for a node that would accept entries, a candidacy or responses from the other node. It also rejects
 // a node without committed metadata, which may be forming a new cluster, unless both logs begin with the same batch.
-func Follow(own, other Claim) error {
+func Follow(own, other Summary) error {
 	sameOrigin := own.History.Origin != "" && own.History.Origin == other.History.Origin
 	if own.ClusterID == other.ClusterID && own.Formed && !other.Formed && !sameOrigin {
 		return ErrUnformed
@@ -62,7 +62,7 @@ func Follow(own, other Claim) error {
 
 // Lacks reports whether a node whose log ends at end lacks metadata that the other node knows to be committed. Such a
 // node can win an election only if other voters have lost their disks or were restored from backups.
-func Lacks(own Claim, end Position, other Claim) bool {
+func Lacks(own Summary, end Position, other Summary) bool {
 	switch {
 	case !other.Formed:
 		return false

@@ -8,29 +8,29 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
-func born(id, origin string) Claim {
-	return Claim{Formed: true, History: History{ID: id, Origin: origin}, Committed: Position{200, 5}}
+func born(id, origin string) Summary {
+	return Summary{Formed: true, History: History{ID: id, Origin: origin}, Committed: Position{200, 5}}
 }
 
-func upgraded(id, origin string) Claim {
+func upgraded(id, origin string) Summary {
 	c := born(id, origin)
 	c.History.Added = Position{100, 5}
 	return c
 }
 
-func legacy(origin string, offset int64) Claim {
-	return Claim{Formed: true, History: History{Origin: origin}, Committed: Position{offset, 5}}
+func legacy(origin string, offset int64) Summary {
+	return Summary{Formed: true, History: History{Origin: origin}, Committed: Position{offset, 5}}
 }
 
 func TestCompare(t *testing.T) {
-	f := func(a, b Claim, want error) {
+	f := func(a, b Summary, want error) {
 		t.Helper()
 		if !errors.Is(Compare(a, b), want) || !errors.Is(Compare(b, a), want) {
 			t.Errorf("got %v and %v, want %v", Compare(a, b), Compare(b, a), want)
 		}
 	}
 	f(born("x", "a"), born("x", "a"), nil)
-	f(born("x", "a"), Claim{History: History{Origin: "b"}}, nil) // an uncommitted bootstrap
+	f(born("x", "a"), Summary{History: History{Origin: "b"}}, nil) // an uncommitted bootstrap
 	f(born("x", "a"), born("y", "a"), ErrForeign)
 	f(born("x", ""), upgraded("y", ""), ErrForeign)
 	f(born("x", ""), legacy("", 1), ErrForeign)
@@ -45,17 +45,17 @@ func TestCompare(t *testing.T) {
 }
 
 func TestFollow(t *testing.T) {
-	f := func(own, other Claim, want error) {
+	f := func(own, other Summary, want error) {
 		t.Helper()
 		if err := Follow(own, other); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}
-	f(Claim{}, Claim{}, nil)
-	f(Claim{}, born("x", "a"), nil)
-	f(born("x", ""), Claim{}, ErrUnformed)
-	f(born("x", "a"), Claim{History: History{Origin: "b"}}, ErrUnformed)
-	f(born("x", "a"), Claim{History: History{Origin: "a"}}, nil) // has not heard of the commit
+	f(Summary{}, Summary{}, nil)
+	f(Summary{}, born("x", "a"), nil)
+	f(born("x", ""), Summary{}, ErrUnformed)
+	f(born("x", "a"), Summary{History: History{Origin: "b"}}, ErrUnformed)
+	f(born("x", "a"), Summary{History: History{Origin: "a"}}, nil) // has not heard of the commit
 	f(born("x", "a"), born("y", "b"), ErrForeign)
 }
 

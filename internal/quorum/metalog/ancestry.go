@@ -50,9 +50,9 @@ func (l Ancestry) Excludes(p Point) bool {
 	return l[i-1].Epoch != p.Epoch || p.Stamp != 0 && l[i-1].Stamp != p.Stamp
 }
 
-// Fork returns the point at which this log left the epoch in which another log ends, or nil if the other log is not
+// Divergence returns the point at which this log left the epoch in which another log ends, or nil if the other log is not
 // known to continue past that point.
-func (l Ancestry) Fork(end OffsetAndEpoch) *OffsetAndEpoch {
+func (l Ancestry) Divergence(end OffsetAndEpoch) *OffsetAndEpoch {
 	if i := l.after(end.Epoch); i < len(l) && l[i].Offset < end.Offset {
 		return &OffsetAndEpoch{l[i].Offset, end.Epoch}
 	}

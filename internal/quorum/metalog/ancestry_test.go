@@ -38,11 +38,11 @@ func TestAncestryExcludes(t *testing.T) {
 
 func TestAncestryFork(t *testing.T) {
 	ancestry := Ancestry{{3, 10, 33}, {5, 20, 55}}
-	if got := ancestry.Fork(OffsetAndEpoch{20, 3}); got != nil {
-		t.Errorf("a prefix forks at %v", got)
+	if got := ancestry.Divergence(OffsetAndEpoch{20, 3}); got != nil {
+		t.Errorf("a prefix diverges at %v", got)
 	}
-	if got := ancestry.Fork(OffsetAndEpoch{21, 3}); got == nil || *got != (OffsetAndEpoch{20, 3}) {
-		t.Errorf("a longer log forks at %v, want offset 20 of epoch 3", got)
+	if got := ancestry.Divergence(OffsetAndEpoch{21, 3}); got == nil || *got != (OffsetAndEpoch{20, 3}) {
+		t.Errorf("a longer log diverges at %v, want offset 20 of epoch 3", got)
 	}
 }
 

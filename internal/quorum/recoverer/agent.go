@@ -237,7 +237,7 @@ func (a *Agent) accept(order *Order) error {
 	return nil
 }
 
-// checkOrder rejects an Order that is outdated. done reports that the node already has its snapshot.
+// checkOrder rejects an Order that is stale. done reports that the node already has its snapshot.
 func (a *Agent) checkOrder(order *Order) (done bool, err error) {
 	if order.Snapshot == nil {
 		var r Report

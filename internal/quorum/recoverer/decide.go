@@ -26,20 +26,20 @@ func decide(s *survey, from *int32) *recoveryplan.Plan {
 		return p
 	}
 	p.Source = source.ID
-	rebuilds := !s.quorumStays(source)
-	if rebuilds {
+	newQuorum := !s.quorumStays(source)
+	if newQuorum {
 		p.Epoch, p.Static = metadata.RecoveryEpoch(s.usedEpoch()), s.copies[source.ID].Voters == nil
 	}
 	for _, r := range s.reports {
-		if rebuilds && r.Controller {
+		if newQuorum && r.Controller {
 			p.Voters = append(p.Voters, r.ID)
 		}
-		ahead := !source.Log.IncludesAll(&r.Log)
+		losesBatches := !source.Log.IncludesAll(&r.Log)
 		// Other brokers fetch the snapshot from the new leader, unless the old one can still send them something else.
-		if r.State == recoveryplan.Stopped || rebuilds && (r.Controller || ahead || s.leader() != nil) {
+		if r.State == recoveryplan.Stopped || newQuorum && (r.Controller || losesBatches || s.leader() != nil) {
 			p.Restart = append(p.Restart, r.ID)
 		}
-		if rebuilds && !source.Log.Supersedes(&r.Log) || !rebuilds && r.State == recoveryplan.Stopped {
+		if newQuorum && !source.Log.Supersedes(&r.Log) || !newQuorum && r.State == recoveryplan.Stopped {
 			p.SetAside = append(p.SetAside, r.ID)
 		}
 	}
@@ -75,7 +75,7 @@ func (s *survey) branches() []recoveryplan.Branch {
 }
 
 // hasNewerData reports whether a broker's logs or log directories show that the metadata has gone back.
-func (r *Report) hasNewerData() bool { return r.StoppedReplicas > 0 || r.DataAhead }
+func (r *Report) hasNewerData() bool { return r.StoppedReplicas > 0 || r.SawNewerMetadata }
 
 // checkNeeded returns why there must be no recovery, or nil.
 func (s *survey) checkNeeded(branches int) error {
@@ -93,7 +93,7 @@ func (s *survey) checkNeeded(branches int) error {
 	case follower != nil:
 		return fmt.Errorf("the quorum works: node %d follows the leader, node %d, which could not be surveyed", follower.ID, follower.Leader)
 	case leader != nil && stopped == nil && branches <= 1:
-		return fmt.Errorf("the quorum works: node %d is the leader, and no responding node or replica is ahead of it", leader.ID)
+		return fmt.Errorf("the quorum works: node %d is the leader, and no responding node or replica has seen newer metadata", leader.ID)
 	case branches == 0:
 		return errors.New("no responding node has metadata; start the surviving nodes, and give the address of one of them")
 	case !s.hasController():

@@ -28,7 +28,7 @@ func TestDecide(t *testing.T) {
 	}
 	heard := func(epoch int32) func(*node) { return func(n *node) { n.HeardEpoch = epoch } }
 	used := func(epoch int32) func(*node) { return func(n *node) { n.UsedEpoch = epoch } }
-	dataAhead := func(n *node) { n.DataAhead = true }
+	dataAhead := func(n *node) { n.SawNewerMetadata = true }
 
 	f("working quorum", "node 1 is the leader", controller(1, newer).leads(), broker(4, older).follows(1))
 	f("leader not surveyed", "node 4 follows the leader, node 2", controller(1, older), broker(4, newer).follows(2))

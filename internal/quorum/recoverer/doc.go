@@ -1,4 +1,4 @@
-// Package recoverer rebuilds the metadata quorum from the metadata logs that the surviving nodes have
+// Package recoverer recovers the metadata quorum from the metadata logs that the surviving nodes have
 // (docs/decisions/0041). It serves gregor cluster recover, --take-over-as-only-voter and --accept-metadata-loss.
 //
 // Each node has an Agent. The one that receives the operator's request coordinates:

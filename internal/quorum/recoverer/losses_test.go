@@ -67,7 +67,7 @@ func TestLosses(t *testing.T) {
 	f(set(metadata.ResourceGroup, "g", "consumer.session.timeout.ms", "5"), nil, `|group g: consumer.session.timeout.ms is "5" instead of the default`)
 	f(nil, set(metadata.ResourceBroker, "", "num.io.threads", "5"), `broker defaults: num.io.threads is the default instead of "5"|`)
 	f(nil, set(metadata.ResourceClientMetrics, "m", "interval.ms", "5"), `client metrics m: interval.ms is the default instead of "5"|`)
-	for _, prefix := range []string{extension.OutdatedKeyPrefix, extension.DeletedTopicKeyPrefix, extension.UndeleteKeyPrefix} {
+	for _, prefix := range []string{extension.RollbackKeyPrefix, extension.DeletedTopicKeyPrefix, extension.UndeleteKeyPrefix} {
 		added("", set(metadata.ResourceBroker, extension.HistoryIDBroker, prefix+"1", "state")...)
 	}
 }

@@ -177,7 +177,7 @@ func (n *node) Log() metalog.Options { return n.options }
 func (n *node) Restart()             { n.network.record("restart %d", n.ID) }
 
 func (n *node) Describe(r *Report) {
-	r.Controller, r.State, r.Leader, r.DataAhead, r.Self = n.Controller, n.State, n.Leader, n.DataAhead, n.Self
+	r.Controller, r.State, r.Leader, r.SawNewerMetadata, r.Self = n.Controller, n.State, n.Leader, n.SawNewerMetadata, n.Self
 }
 
 func (n *node) Controllers() (addresses []string) { return controllerAddresses(n.Peers) }

@@ -94,8 +94,8 @@ func (a *Agent) NodeProblems() (list []extension.NodeProblem) {
 	return list
 }
 
-// AnyNodeIsAhead reports whether a node has recently told this controller that it has metadata which the quorum has lost.
-func (a *Agent) AnyNodeIsAhead() bool {
+// RollbackReported reports whether a node has recently told this controller that it has metadata which the quorum has lost.
+func (a *Agent) RollbackReported() bool {
 	return slices.ContainsFunc(a.NodeProblems(), func(p extension.NodeProblem) bool { return p.Problem().Code == problem.VotersLostMetadata })
 }
 

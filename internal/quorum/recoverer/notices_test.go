@@ -19,7 +19,7 @@ func TestReceiveNotices(t *testing.T) {
 	run(t, "validity", []*node{n}, func(t *testing.T, _ *network) {
 		f := func(when string, wantProblems int, wantAhead bool) {
 			t.Helper()
-			if got := n.agent.NodeProblems(); len(got) != wantProblems || n.agent.AnyNodeIsAhead() != wantAhead {
+			if got := n.agent.NodeProblems(); len(got) != wantProblems || n.agent.RollbackReported() != wantAhead {
 				t.Errorf("%s: got %v, want %d problems and a node ahead: %t", when, got, wantProblems, wantAhead)
 			}
 		}

@@ -73,7 +73,7 @@ func (w *rewrite) records(img *metadata.Image) iter.Seq[metadata.Record] {
 	}
 }
 
-// partition raises a partition's epochs. It empties the ISR, which may be outdated, so that the controller compares
+// partition raises a partition's epochs. It empties the ISR, which may be stale, so that the controller compares
 // the logs. A sole remaining replica stays in the ISR, because there is nothing to compare.
 func (w *rewrite) partition(p *metadata.PartitionRecord) {
 	p.LeaderEpoch, p.PartitionEpoch, p.CleanEpochs = w.epoch, w.epoch, 0

@@ -1,5 +1,5 @@
 // Package recoveryplan holds the request and the result of gregor cluster recover, and the framing of the requests that it
-// causes between nodes. Package rebuilder serves them.
+// causes between nodes. Package recoverer serves them.
 package recoveryplan
 
 // A Request asks a node to survey the metadata of all nodes.
@@ -48,9 +48,9 @@ type Node struct {
 	EndOffset int64 `json:"endOffset"`
 	Topics    int   `json:"topics"`
 
-	StoppedReplicas int  `json:"stoppedReplicas"` // replicas whose logs are ahead of the metadata
-	DataAhead       bool `json:"dataAhead"`       // its log directories were used with metadata that its log lacks
-	ShortenedTopics int  `json:"shortenedTopics"` // topics whose retention was longer in lost metadata
+	StoppedReplicas  int  `json:"stoppedReplicas"` // replicas that a rollback of the metadata has stopped
+	SawNewerMetadata bool `json:"dataAhead"`       // its log directories were used with metadata that its log lacks
+	ShortenedTopics  int  `json:"shortenedTopics"` // topics whose retention was longer in lost metadata
 }
 
 // A Missing is a node that could not be surveyed. It may have newer metadata.

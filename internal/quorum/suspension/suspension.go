@@ -34,10 +34,10 @@ func NewReport(topics string) *Report {
 }
 
 // NewLimitedReport returns a Report that concerns only the given topics: those whose settings delete more, and those with a replica that
-// is ahead of the metadata.
-func NewLimitedReport(shortened, ahead []string) *Report {
+// has stopped because of the rollback.
+func NewLimitedReport(shortened, stopped []string) *Report {
 	entries := append(slices.Clip(shortened), limit)
-	for _, name := range ahead {
+	for _, name := range stopped {
 		entries = append(entries, limit+name)
 	}
 	if text := strings.Join(entries, ","); len(text) <= topicsSizeMax {
@@ -46,10 +46,10 @@ func NewLimitedReport(shortened, ahead []string) *Report {
 	return NewReport(strings.Join(shortened, ","))
 }
 
-func keyOf(broker int32) string { return extension.OutdatedKeyPrefix + strconv.Itoa(int(broker)) }
+func keyOf(broker int32) string { return extension.RollbackKeyPrefix + strconv.Itoa(int(broker)) }
 
 // IsKey reports whether a config holds a Report.
-func IsKey(key string) bool { return strings.HasPrefix(key, extension.OutdatedKeyPrefix) }
+func IsKey(key string) bool { return strings.HasPrefix(key, extension.RollbackKeyPrefix) }
 
 // Changes returns the records that store a broker's report, or that remove it if r is nil. A broker that is not ready may not
 // have checked its log directories yet, so its stored report remains.
@@ -92,13 +92,13 @@ func OfOthers(img *metadata.Image, self int32) *Reports {
 	return r
 }
 
-// Names reports whether a topic is known to have outdated settings.
+// Names reports whether the settings of a topic are known to have gone back.
 func (r *Reports) Names(topic string) bool { return r.topics[topic] }
 
 // Covers is like Names, but is also true if a broker had too many topics to name.
 func (r *Reports) Covers(topic string) bool { return r.topics[topic] || r.topics[allTopics] }
 
-// Concerns reports whether the settings of a topic may be outdated.
+// Concerns reports whether the settings of a topic may have gone back.
 func (r *Reports) Concerns(topic string) bool {
 	return r.unlimited || r.topics[topic] || r.topics[limit+topic]
 }

@@ -94,7 +94,7 @@ type Topic struct {
 	FullyReplicated bool             // all replicas are in sync
 	Unsuitable      *problem.Problem // why the topic cannot hold the registry's state, or nil
 
-	// Recoveries grows with each recovery of the cluster's metadata, after which Progress may be outdated.
+	// Recoveries grows with each recovery of the cluster's metadata, after which Progress may have gone back.
 	Recoveries int32
 
 	// Mirror names the mirror that copies the topic, or would if its source had one. The registry is then read-only.

@@ -84,7 +84,7 @@ var OwnFiles = []OwnFile{
 	{Scrub, InLogDir, Cache, Text, "JSON and a CRC-32C: when the last scrub ended, where an unfinished one continues, and the known corrupt offsets"},
 	{Reserve, InLogDir, Cache, Binary, "no data; holds disk space for elections and deletions on a full disk; also in metadata.log.dir"},
 	{Socket, InLogDir, Temporary, Binary, "the Unix socket for HTTP requests, in the first directory only"},
-	{StoppedReplicas, InLogDir, State, Text, "the replicas that are ahead of the metadata, each with its last leader epoch"},
+	{StoppedReplicas, InLogDir, State, Text, "the replicas that a rollback of the metadata has stopped, each with its last leader epoch"},
 	{Truncations, InLogDir, State, Text, "upper limits for checkpoint entries; exists for a few seconds while many logs are truncated"},
 
 	{Diverged, InMetadataDir, State, Text, "why the node has stopped; the next startup removes it and waits for a recovery"},

@@ -201,7 +201,7 @@ func (m *Manager) explainState(r *PartitionReport, p topic.Partition, dir string
 	if reason := m.mu.uncleanable[dir][p]; reason != nil {
 		r.Due, r.Skip, r.Uncleanable = false, SkipUncleanable, reason.Error()
 	}
-	r.Last = m.mu.history[p]
+	r.Last = m.mu.lastOutcome[p]
 }
 
 // explainLimit adds details on the open transaction or young segment that determines the first uncleanable offset.

@@ -97,7 +97,7 @@ func (m *Manager) cleanRounds(ctx context.Context, cleaner *compaction.Cleaner, 
 		}
 		m.mu.Lock()
 		delete(m.mu.uncleanable[c.dir], p)
-		m.mu.history[p], m.mu.lastForced = sum, sum
+		m.mu.lastOutcome[p], m.mu.lastForced = sum, sum
 		m.mu.Unlock()
 		if from = out.EndOffset; from >= goal {
 			return sum, nil

@@ -78,7 +78,7 @@ type Manager struct {
 		pool        *pool // nil before Start
 		closed      bool
 		uncleanable map[string]map[topic.Partition]error // by directory
-		history     map[topic.Partition]*Outcome         // outcome of the last cleaning
+		lastOutcome map[topic.Partition]*Outcome         // outcome of the last cleaning
 		lastForced  *Outcome
 		totals      Totals
 		lastChoice  choice
@@ -110,7 +110,7 @@ func NewManager(o ManagerOptions) *Manager {
 	m.life, m.stop = context.WithCancel(context.Background())
 	m.mu.cfg = o.Config
 	m.mu.uncleanable = make(map[string]map[topic.Partition]error)
-	m.mu.history = make(map[topic.Partition]*Outcome)
+	m.mu.lastOutcome = make(map[topic.Partition]*Outcome)
 	return m
 }
 
@@ -215,7 +215,7 @@ func (m *Manager) Forget(dir string, partitions ...topic.Partition) error {
 	m.mu.Lock()
 	for _, p := range partitions {
 		delete(m.mu.uncleanable[dir], p)
-		delete(m.mu.history, p)
+		delete(m.mu.lastOutcome, p)
 	}
 	m.mu.Unlock()
 	return m.checkpoints.forget(dir, partitions...)
@@ -228,7 +228,7 @@ func (m *Manager) DirFailed(dir string, partitions ...topic.Partition) {
 	m.mu.Lock()
 	delete(m.mu.uncleanable, dir)
 	for _, p := range partitions {
-		delete(m.mu.history, p)
+		delete(m.mu.lastOutcome, p)
 	}
 	m.mu.Unlock()
 	for _, p := range partitions {

@@ -103,7 +103,7 @@ type Totals struct {
 	Removed                    Removed
 }
 
-// recordOutcome adds a cleaning to the totals and, unless it was aborted, to the partition's history.
+// recordOutcome adds a cleaning to the totals and, unless it was aborted, stores it as the partition's last.
 func (m *Manager) recordOutcome(p topic.Partition, out *Outcome, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,12 +111,12 @@ func (m *Manager) recordOutcome(p topic.Partition, out *Outcome, err error) {
 	switch {
 	case err == nil:
 		t.Cleanings++
-		m.mu.history[p] = out
+		m.mu.lastOutcome[p] = out
 	case errors.Is(err, context.Canceled):
 		t.Aborted++
 	default:
 		t.Failed++
-		m.mu.history[p] = out
+		m.mu.lastOutcome[p] = out
 	}
 	t.BytesRead += out.BytesRead
 	t.BytesWritten += out.BytesWritten

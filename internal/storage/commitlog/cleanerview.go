@@ -52,8 +52,8 @@ func (l *Log) CleanerView() *CleanerView {
 // Release allows the files of the view to be deleted. It must be called exactly once.
 func (v *CleanerView) Release() { v.log.pins.release() }
 
-// Outdated reports whether the log has been truncated since the view was taken.
-func (v *CleanerView) Outdated() bool {
+// Stale reports whether the log has been truncated since the view was taken.
+func (v *CleanerView) Stale() bool {
 	v.log.mu.Lock()
 	defer v.log.mu.Unlock()
 	return v.truncations != v.log.mu.truncations

@@ -199,7 +199,7 @@ func (s *CleanState) verify(fsys vfs.FS, dir string) ([]fs.FileInfo, bool) {
 	return logs, len(logs) > 0
 }
 
-// loadClean opens the log from o.CleanState. ok is false if there is none or it is outdated.
+// loadClean opens the log from o.CleanState. ok is false if there is none or it is stale.
 func (l *Log) loadClean(o *Options) (ok bool, err error) {
 	s := o.CleanState
 	if s == nil || !o.Clean || s.end < o.LogStartOffset || !o.TopicID.IsZero() && o.TopicID != s.topicID {

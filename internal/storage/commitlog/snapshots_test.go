@@ -162,7 +162,7 @@ func TestSnapshotsExchanged(t *testing.T) {
 	}
 }
 
-// After a crash, the snapshot from which recovery starts is outdated: its open transaction has ended. Records that were
+// After a crash, the snapshot from which recovery starts is stale: its open transaction has ended. Records that were
 // committed since must not become part of the next aborted transaction.
 func TestSnapshotOfAnEarlierTime(t *testing.T) {
 	for _, epoch := range []int16{0, 1} { // of the later transactions

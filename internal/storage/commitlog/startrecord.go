@@ -12,7 +12,7 @@ func (l *Log) recordStart() error {
 	return l.disk.OnStaleEpochs()
 }
 
-// maybeRecordStart is recordStart for a log that was just loaded, and whose leader epochs may have been outdated.
+// maybeRecordStart is recordStart for a log that was just loaded, and whose leader epochs may have been stale.
 func (l *Log) maybeRecordStart() {
 	o := l.offsets.Load()
 	if o.LogStart == 0 || o.LogStart != o.segments[0].BaseOffset() || len(l.epochs.Entries()) == 0 {

@@ -26,8 +26,8 @@ type Upload struct {
 // Release must be called exactly once.
 func (u *Upload) Release() { u.view.Release() }
 
-// Outdated reports whether the log has been truncated since NextUpload, so that the upload must not be committed.
-func (u *Upload) Outdated() bool { return u.view.Outdated() }
+// Stale reports whether the log has been truncated since NextUpload, so that the upload must not be committed.
+func (u *Upload) Stale() bool { return u.view.Stale() }
 
 // ErrNoLeaderEpoch means that a segment cannot be uploaded because its records have no leader epoch.
 var ErrNoLeaderEpoch = errors.New("its records have no leader epoch, as in message formats v0 and v1")

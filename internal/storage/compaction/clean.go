@@ -215,7 +215,7 @@ func (r *run) classifyError(err error) error {
 	switch {
 	case r.ctx.Err() != nil:
 		return r.ctx.Err()
-	case r.view.Outdated():
+	case r.view.Stale():
 		return errors.Join(commitlog.ErrSegmentsChanged, err)
 	case vfs.IsFull(err) && !known:
 		return &commitlog.DiskFullError{Partition: r.log.Partition(), Op: "clean", Err: err}

@@ -88,8 +88,8 @@ type dir struct {
 	nextDrop time.Time
 
 	starts startsFile
-	// startsOutdated is set by Load if the files of log start offsets disagree.
-	startsOutdated bool
+	// startsStale is set by Load if the files of log start offsets disagree.
+	startsStale bool
 }
 
 // failure returns why the directory is offline, or nil.

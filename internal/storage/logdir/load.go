@@ -262,7 +262,7 @@ func (l *loader) prepare(d *dir, found listing) (err error) {
 	if err := m.readTruncations(d, read); err != nil {
 		return err
 	}
-	if d.startsOutdated, err = m.resolveLogStarts(d, found.live, read, l.logConfigs(found)); err != nil {
+	if d.startsStale, err = m.resolveLogStarts(d, found.live, read, l.logConfigs(found)); err != nil {
 		return err
 	}
 	for _, path := range found.deleted {
@@ -581,7 +581,7 @@ func (m *Manager) correctCheckpoints(dirs []*dir) {
 			}
 		}
 		err := m.foldTruncations(d)
-		if err == nil && d.startsOutdated {
+		if err == nil && d.startsStale {
 			err = m.writeCheckpoint(d, logStarts)
 		}
 		if err != nil {

@@ -54,7 +54,7 @@ func (m *Manager) logStartRaised(d *dir, l *commitlog.Log) error {
 }
 
 // tieringSwitched stores the start offset of a log whose tiering was switched on or off. A tiered log starts at its stored
-// offset even if that is below its first segment, so an outdated entry would bring deleted records back after a crash.
+// offset even if that is below its first segment, so a stale entry would bring deleted records back after a crash.
 func (m *Manager) tieringSwitched(d *dir, l *commitlog.Log) {
 	err := m.storeLogStart(d, l, false)
 	if err != nil {
@@ -173,7 +173,7 @@ func (m *Manager) replaceLogStartsLocked(d *dir) (map[topic.Partition]int64, err
 
 // resolveLogStarts reads gregor-log-starts at startup and uses it to correct the entries of Kafka's checkpoint in read.
 // It reports whether the files must be rewritten.
-func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets, configOf func(topic string) commitlog.Config) (outdated bool, err error) {
+func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets, configOf func(topic string) commitlog.Config) (stale bool, err error) {
 	path := d.file(checkpoint.LogStarts)
 	table, err := checkpoint.ReadLogStarts(m.cfg.FS, path)
 	if vfs.FaultOf(err) == vfs.ProcessFault {
@@ -182,12 +182,12 @@ func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets, 
 	if err != nil {
 		m.logger.Error("log start offsets file is corrupt; rebuilding it from "+checkpoint.LogStartOffsets, "file", path, "err", err)
 	}
-	outdated = err != nil || table.Appended
+	stale = err != nil || table.Appended
 	d.starts.entries = table.Entries
 	if err != nil && table.Entries == nil {
 		d.starts.entries = make(map[topic.Partition]checkpoint.LogStart) // not nil, because the file exists
 	}
-	if info, err := m.cfg.FS.Stat(path); err == nil && !outdated {
+	if info, err := m.cfg.FS.Stat(path); err == nil && !stale {
 		d.starts.size = info.Size()
 	}
 	unused := len(table.Entries) // the entry of a deleted log must not apply to a new one with its name
@@ -213,9 +213,9 @@ func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets, 
 		if start != listed || stored && start == own.Offset { // a tiered log also needs an entry of 0
 			read[logStarts][p] = start
 		}
-		outdated = outdated || start != listed || start != own.Offset || start > 0 && own.TopicID != at.TopicID
+		stale = stale || start != listed || start != own.Offset || start > 0 && own.TopicID != at.TopicID
 	}
-	return outdated || unused > 0, nil
+	return stale || unused > 0, nil
 }
 
 // deleteAllRecords durably advances the log start offset to the log end offset. A crash while the segments are removed

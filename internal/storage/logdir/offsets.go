@@ -178,7 +178,7 @@ func (m *Manager) refreshCheckpoint(d *dir, k checkpointKind) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	changed, removed := m.registry.changes.Since(&d.refreshed[k])
-	entries, outdated := d.written[k], false
+	entries, stale := d.written[k], false
 	if entries == nil || removed || k == logStarts && len(changed) > 0 || d.failure() != nil {
 		err := m.writeCheckpointLocked(d, k)
 		if err != nil {
@@ -190,10 +190,10 @@ func (m *Manager) refreshCheckpoint(d *dir, k checkpointKind) error {
 		if m.registry.holds(d, l) {
 			old, listed := entries[l.Partition()]
 			offset := k.offsetOf(l)
-			entries[l.Partition()], outdated = offset, outdated || !listed || offset != old
+			entries[l.Partition()], stale = offset, stale || !listed || offset != old
 		}
 	}
-	if !outdated {
+	if !stale {
 		return nil
 	}
 	return m.storeCheckpointLocked(d, k, entries)

@@ -9,7 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// The file gregor-stopped-replicas lists the replicas whose logs were found to be ahead of the metadata, each with the
+// The file gregor-stopped-replicas lists the replicas that a rollback of the metadata has stopped, each with the
 // leader epoch of its last record. Later elections raise the epochs in the metadata, so a restart could not find them
 // again. The file has the format of an offset checkpoint, and exists only while there are such replicas. Every log
 // directory has the whole list, because logs move between them.
@@ -20,7 +20,7 @@ func (m *Manager) StoppedReplicas() map[topic.Partition]int64 {
 	for _, d := range m.dirs.online() {
 		list, err := checkpoint.ReadOffsets(m.cfg.FS, d.file(checkpoint.StoppedReplicas))
 		if err != nil {
-			m.logger.Error("cannot read the list of replicas that are ahead of the metadata", "file", d.file(checkpoint.StoppedReplicas), "err", err)
+			m.logger.Error("cannot read the list of replicas that a rollback of the metadata has stopped", "file", d.file(checkpoint.StoppedReplicas), "err", err)
 		}
 		maps.Copy(all, list)
 	}

@@ -18,9 +18,9 @@ type verification struct {
 	found    atomic.Bool // the copy was found at startup, and is not yet known to have only records of the live log
 
 	// The rest belongs to the goroutine that holds the partition's lock in mover.steps.
-	next     int64 // the logs are equal below this offset
-	end      int64 // the end of the copy when the comparison began, or 0 before that
-	outdated bool  // the live log was truncated without the copy
+	next  int64 // the logs are equal below this offset
+	end   int64 // the end of the copy when the comparison began, or 0 before that
+	stale bool  // the live log was truncated without the copy
 }
 
 // verificationOf returns the state of a future log, or nil if its move has ended.
@@ -54,7 +54,7 @@ func (v *mover) verify(ctx context.Context, live, future *commitlog.Log, state *
 
 // advance runs one step of the comparison.
 func (s *verification) advance(c *comparer) (done bool, err error) {
-	if s.outdated {
+	if s.stale {
 		return false, fmt.Errorf("%w, which was truncated", errCopyDiffers)
 	}
 	end := c.copied.Offsets().End
@@ -80,7 +80,7 @@ func (v *mover) followTruncation(live, future *commitlog.Log, truncate func(*com
 	case state == nil:
 		return nil
 	case state.found.Load():
-		state.outdated = state.outdated || o.End < future.Offsets().End || o.LocalStart() == o.End
+		state.stale = state.stale || o.End < future.Offsets().End || o.LocalStart() == o.End
 		return nil
 	}
 	state.next, state.end = min(state.next, o.End), 0

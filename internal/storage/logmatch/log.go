@@ -7,7 +7,7 @@ import (
 )
 
 // A Tail has the headers of the last batches that a log once had, in order. Compaction may since have removed the very last one, and
-// an earlier one can then still show a fork.
+// an earlier one can then still show a divergence.
 type Tail []record.Batch
 
 // Compare compares the tail with the batches of a log from the tail's first offset on. The result is Same only if the log has the last
@@ -40,13 +40,13 @@ type Relation int8
 const (
 	Undecided Relation = iota
 	Contains
-	Expired // they are below the log start offset
-	Short   // the log ends before them
-	Forked  // the log has other records in their place
+	Expired  // they are below the log start offset
+	Short    // the log ends before them
+	Diverged // the log has other records in their place
 )
 
 // IsLoss reports whether the records are known to be lost.
-func (r Relation) IsLoss() bool { return r == Short || r == Forked }
+func (r Relation) IsLoss() bool { return r == Short || r == Diverged }
 
 // A View is what the current leader of a log says about a batch that the log once had.
 type View struct {
@@ -65,7 +65,7 @@ func Relate(end int64, v View) Relation {
 	case end <= v.Start:
 		return Expired
 	case v.Batch == Different, EpochEndsBefore(v.EpochEnd, end):
-		return Forked
+		return Diverged
 	}
 	return Undecided
 }

@@ -109,7 +109,7 @@ func TestRelateAgainstAModel(t *testing.T) {
 		got, continues := logmatch.Relate(end, v), slices.ContainsFunc(l.batches, func(b modelBatch) bool { return b.serial == last.serial })
 		cleaned := slices.ContainsFunc(l.batches, func(b modelBatch) bool { return b.removed > 0 && b.first < end && b.first+b.size > last.first })
 		justified := map[logmatch.Relation]bool{
-			logmatch.Contains: continues, logmatch.Short: !continues, logmatch.Forked: !continues, logmatch.Expired: l.start >= end, logmatch.Undecided: cleaned,
+			logmatch.Contains: continues, logmatch.Short: !continues, logmatch.Diverged: !continues, logmatch.Expired: l.start >= end, logmatch.Undecided: cleaned,
 		}
 		seen[got] = true
 		if !justified[got] {

@@ -144,7 +144,7 @@ func (v Verifier) Check(state *State, gone func(int64) bool) (*Mismatch, error) 
 	return v.forgotten(state)
 }
 
-// markerSearchBytes limits how much findMarker reads per transaction. A marker that an outdated snapshot misses is
+// markerSearchBytes limits how much findMarker reads per transaction. A marker that a stale snapshot misses is
 // usually near the start, and the limit keeps a long open transaction from delaying startup.
 const markerSearchBytes = 4 << 20
 

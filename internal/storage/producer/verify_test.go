@@ -7,7 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// A snapshot is outdated if the previous one has a later epoch or batch of a producer.
+// A snapshot is stale if the previous one has a later epoch or batch of a producer.
 func TestKnowsProducer(t *testing.T) {
 	s := NewState(10)
 	add := func(epoch int16, last int64) *entry {

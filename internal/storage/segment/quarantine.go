@@ -32,7 +32,7 @@ func (s *Segment) verifiedFrame(f *openFile, start int64, size int) (frame, erro
 			return s.locate(f, start, 0)
 		}
 		fr, err := s.verifyRead(f, g, p, start, size)
-		if err != errOutdated {
+		if err != errStale {
 			return fr, err
 		}
 	}
@@ -77,7 +77,7 @@ func (s *Segment) verifyRead(f *openFile, g *verifyScope, p *verifyProgress, sta
 func (s *Segment) quarantineNear(f *openFile, offset int64, seen *corruptRanges) bool {
 	for g := s.health.scope.Load(); g != nil; g = s.health.scope.Load() {
 		_, err := s.verifyAt(f, g, nil, offset, 0, nil)
-		if err != errOutdated {
+		if err != errStale {
 			break
 		}
 	}

@@ -39,7 +39,7 @@ func (s *Segment) ScrubPart(c *ScrubCursor, size int64, pace func(bytes int) err
 	f := &openFile{File: uncachedFile{file, pagecache.Uncached(file, g.end)}}
 	seen := s.health.quarantine.Load()
 	sp, err := s.verifyAt(f, g, from, c.Offset, size, pace)
-	if err == errOutdated {
+	if err == errStale {
 		return false, nil
 	}
 	if err != nil {

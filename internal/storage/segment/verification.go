@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// errOutdated means that the scope or the quarantined ranges have changed during a verification, which must be repeated.
-var errOutdated = errors.New("segment changed during its verification")
+// errStale means that the scope or the quarantined ranges have changed during a verification, which must be repeated.
+var errStale = errors.New("segment changed during its verification")
 
 // A verification verifies a part of a .log file. It reads without a lock, and takes health.mu only to publish its result.
 // Two verifications of the same bytes therefore both do the work, but neither waits for the other.
@@ -58,7 +58,7 @@ func (v verification) run(offset, size int64) (sp span, found bool, err error) {
 			break
 		}
 		if err != nil && v.health.scope.Load() != v.scope {
-			err = errOutdated // the file may have been truncated
+			err = errStale // the file may have been truncated
 		}
 		if err != nil {
 			return span{}, false, err
@@ -92,7 +92,7 @@ func (v verification) publish(sp span, list []Damage) (found bool, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.scope.Load() != v.scope || h.quarantine.Load() != v.seen {
-		return false, errOutdated
+		return false, errStale
 	}
 	list = replaceRanges(h.list(), sp, list)
 	if !slices.EqualFunc(list, h.list(), sameRange) {
@@ -128,7 +128,7 @@ func (h *health) verifyAll(files *fileSet, f *openFile, pace func(int) error) (f
 		v := h.begin(files, f, g, pace)
 		_, found, err = v.run(math.MaxInt64, 0)
 		v.release()
-		if err != errOutdated {
+		if err != errStale {
 			return found || len(h.list()) > known, err
 		}
 	}

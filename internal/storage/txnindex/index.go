@@ -165,8 +165,8 @@ func (x *Index) resultOf(s *segment.Segment) (r *result, ok bool) {
 	if results := x.results.Load(); results != nil {
 		r = (*results)[s]
 	}
-	outdated := s.TxnsRecalled() && len(s.CorruptRanges()) > 0 // the summary is that of a healthy segment
-	return r, ok && !outdated && (r == nil || !r.stale)
+	stale := s.TxnsRecalled() && len(s.CorruptRanges()) > 0 // the summary is that of a healthy segment
+	return r, ok && !stale && (r == nil || !r.stale)
 }
 
 // copyOfResult returns a copy of the published result of s, which is never nil.
@@ -270,7 +270,7 @@ func (x *Index) endScan(log access, sc *scanner, i int, publish update, scanErr 
 	return x.publishScan(log.View(), sc, i, publish, scanErr)
 }
 
-// publishScan publishes the outcome of a scan. done is false if the scan is outdated, in which case its error is void too.
+// publishScan publishes the outcome of a scan. done is false if the scan is stale, in which case its error is void too.
 func (x *Index) publishScan(v View, sc *scanner, i int, publish update, scanErr error) (done bool, err error) {
 	n := len(sc.segments)
 	switch {

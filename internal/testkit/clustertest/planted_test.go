@@ -45,7 +45,7 @@ func TestPlantedInReplication(t *testing.T) {
 		{Name: "recovered records are not synced", Changes: [][3]string{{"../../storage/commitlog/load.go", "l.FlushDue(r.End); due {", "l.FlushDue(r.End); due && false {"}}},
 		{Name: "a request waits for a sync on a former leader", Changes: [][3]string{{"../../replica/flush.go", "if p.Tenure() != in {", "if false {"}}},
 		{Name: "tombstones are not kept", Changes: [][3]string{{"../../storage/cleaner/thread.go", "len(m.outOfSync(l.Partition())) > 0", "false"}}},
-		{Name: "an outdated ISR is trusted", Changes: [][3]string{{"../../broker/cleaner.go", "if len(lagging) == 0 &&", "if false &&"}}},
+		{Name: "a stale ISR is trusted", Changes: [][3]string{{"../../broker/cleaner.go", "if len(lagging) == 0 &&", "if false &&"}}},
 		{Name: "a follower keeps undecided transactions", Changes: [][3]string{{"../../replica/rejoin.go", "case len(l.undecided) > 0:", "case false:"}}},
 		{Name: "markers are not kept", Changes: [][3]string{{"../../storage/compaction/rewrite.go", " && !r.plan.KeepTombstones", ""}}},
 		{Name: "log of an earlier assignment is kept", Changes: [][3]string{{"../../replica/rejoin.go", "case l.newlyAdded && ", "case false && "}}},
@@ -55,7 +55,7 @@ func TestPlantedInReplication(t *testing.T) {
 func TestPlantedAbsence(t *testing.T) {
 	planted.Find(t, []planted.Fault{
 		{Name: "a trimmed metadata log goes unnoticed", Changes: [][3]string{{"../../broker/dircheck/checker.go", "e.Trimmed = q.Trimmed()", ""}}},
-		{Name: "logs outlive changes during startup", Changes: [][3]string{{"../../broker/metadata.go", "b.dirs.DeleteOutdatedLogs(b.logs, d.After)", ""}}},
+		{Name: "logs outlive changes during startup", Changes: [][3]string{{"../../broker/metadata.go", "b.dirs.DeleteStaleLogs(b.logs, d.After)", ""}}},
 	}, regexp.MustCompile(`--- FAIL: Test\w+`), "./replication", "-run", "TestReturnAfterMetadataLogIsTrimmed|TestTopicRecreatedWhileLogsLoad")
 }
 

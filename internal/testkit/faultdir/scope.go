@@ -171,7 +171,7 @@ func otherCluster(before, after []byte) bool {
 	return true
 }
 
-// silent reports whether a truncated or outdated .log file is still consistent with all other files. It must end at a
+// silent reports whether a truncated or stale .log file is still consistent with all other files. It must end at a
 // batch boundary, no index may point past its end, and gregor must not have recorded its size at a clean shutdown. If
 // another segment follows, the log must already have had gaps. If not, no file may attest a higher log end offset.
 func silent(f Fault, before, after *Tree) bool {

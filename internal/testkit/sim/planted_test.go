@@ -64,7 +64,7 @@ var tierPlants = []planted.Fault{
 var operatorPlants = []planted.Fault{
 	{Name: "diverged records truncated", Changes: [][3]string{{"../../replica/discard.go", "offset >= highWatermark && superseded", "true"}}},
 	{Name: "logs not compared", Changes: [][3]string{{"../../extension/bestlog/compare.go", "slices.MinFunc(candidates, c.rank)", "candidates[0]"}}},
-	{Name: "cluster ID taken for an identity", Changes: [][3]string{{"../../quorum/lineage/claim.go", `case x.ID != "" && x.ID == y.ID:`, "case true:"}}},
+	{Name: "cluster ID taken for an identity", Changes: [][3]string{{"../../quorum/lineage/summary.go", `case x.ID != "" && x.ID == y.ID:`, "case true:"}}},
 	{Name: "existing cluster forgotten", Changes: [][3]string{{"../../quorum/sighting.go", "others []neighbor) *sighting {", "others []neighbor) *sighting {\n\tlast = nil"}}},
 	{Name: "clone replaces its original", Changes: [][3]string{{"../../controller/duplicates.go", "case s.hasEnded(old, r, g.now):", "case true:"}}},
 	{Name: "metadata goes back unnoticed", Changes: [][3]string{
@@ -133,7 +133,7 @@ func TestPlantedInMirror(t *testing.T) {
 		{Name: "missed tombstones ignored", Changes: [][3]string{{fetch, "now-caughtUp > kept.Milliseconds()", "false"}}},
 		{Name: "colliding producers kept", Changes: [][3]string{{end, "mayIssue(p.ProducerID) &&", "false &&"}, {end, "promotion == 0 ||", "true ||"}}},
 		{Name: "promotion ignores lag", Changes: [][3]string{{"../../mirror/promote.go", "p.Obstacles = partitionObstacles(&s, before)", ""}}},
-		{Name: "outdated lag reported", Changes: [][3]string{{"../../mirror/status.go", "return s // the lag is unknown", ""}}},
+		{Name: "stale lag reported", Changes: [][3]string{{"../../mirror/status.go", "return s // the lag is unknown", ""}}},
 	}
 	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-profile=mirror")
 }
@@ -141,7 +141,7 @@ func TestPlantedInMirror(t *testing.T) {
 func TestPlantedInFeatures(t *testing.T) {
 	faults := []planted.Fault{
 		{Name: "backup splits transactions", Changes: [][3]string{{"../../backup/create/cut.go", "c.ends[p] = t.End", ""}}},
-		{Name: "group offsets come from the later backup", Changes: [][3]string{{"../../backup/archive/pointintime.go", "s.rewindGroups(earlier)", ""}}},
+		{Name: "group offsets come from the later backup", Changes: [][3]string{{"../../backup/archive/pointintime.go", "s.useEarlierOffsets(earlier)", ""}}},
 		{Name: "log starts are read after the cut", Changes: [][3]string{{"../../backup/create/cut.go", "c.align(tails, window)",
 			"c.align(tails, window)\n\tstarts, _ = r.offsets(ctx, list, source.Start)\n\tfor p, start := range starts {\n\t\tp.cutStart = &start\n\t}"}}},
 		{Name: "undelete aborts committed transactions", Changes: [][3]string{{"../../undelete/transactions.go", "Committed: committed}", "Committed: false}"}}},

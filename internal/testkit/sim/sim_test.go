@@ -37,7 +37,7 @@ func TestOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true}) }
 func TestTieredOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true, Tiered: true}) }
 
 // TestRegistry runs seeds with a leader of _schemas that is cut off, with damage to all its replicas, and with a recovery from an
-// outdated node. TestSeeds runs others with -profile=registry.
+// stale node. TestSeeds runs others with -profile=registry.
 func TestRegistry(t *testing.T) {
 	defer tuneCollector()()
 	for _, c := range []struct {

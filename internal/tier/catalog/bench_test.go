@@ -69,7 +69,7 @@ func BenchmarkPartition(b *testing.B) {
 		b.Run(fmt.Sprint("segments=", count), func(b *testing.B) {
 			c, list := NewMemory(), manySegments(orders(0), count)
 			must(b, c.AddFinished(b.Context(), list...))
-			v, h := viewOf(b, c, orders(0)), History{epochs(0, 0), int64(count) * 100}
+			v, h := viewOf(b, c, orders(0)), LogEpochs{epochs(0, 0), int64(count) * 100}
 			b.Run("lookup", func(b *testing.B) {
 				for i := 0; b.Loop(); i++ {
 					if _, found := v.Find(0, list[i*7919%count].End); !found || v.TieredEnd(h) != h.End-1 {

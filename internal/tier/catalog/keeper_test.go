@@ -82,7 +82,7 @@ func TestCheckpointsLimitTheLog(t *testing.T) {
 			}
 			wantSegments(t, c, live...)
 			want := viewOf(t, c.Catalog, orders(0))
-			for _, snapshot := range []vfs.FS{nil, disk, disk} { // none, an outdated one, and a current one
+			for _, snapshot := range []vfs.FS{nil, disk, disk} { // none, a stale one, and a current one
 				other := run(t, l, 1, snapshot)
 				got := viewOf(t, other.Catalog, orders(0))
 				if !reflect.DeepEqual(got.entries(), want.entries()) || *got.deleted != *want.deleted || len(other.Problems()) > 0 {

@@ -104,7 +104,7 @@ func FuzzReplay(f *testing.F) {
 		for _, v := range views {
 			for s := range v.All() {
 				must(t, validate(&s))
-				h := History{s.Epochs, s.End + 1}
+				h := LogEpochs{s.Epochs, s.End + 1}
 				if n := len(slices.Collect(v.Lineage(h, 0))); n > v.Len() {
 					t.Errorf("a lineage of %d among %d segments", n, v.Len())
 				}

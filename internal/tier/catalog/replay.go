@@ -135,7 +135,7 @@ func (c *Catalog) setReplay(r *replay) {
 
 var errNoLeader = errors.New("the partition has no leader")
 
-// assign runs one tailer for each leader of t. It stops the outdated ones first, so that a shard has one writer.
+// assign runs one tailer for each leader of t. It stops the stale ones first, so that a shard has one writer.
 func (c *Catalog) assign(ctx context.Context, r *replay, t Topic, tailers map[int32]*tailer) {
 	led := map[int32][]assignment{}
 	for i, l := range t.Leaders {

@@ -50,7 +50,7 @@ func (b *restatement) addSegment(v *View, e *entry) {
 
 // covers reports whether a finished segment has all records of e, and ends later.
 func (v *View) covers(e *entry) (covered bool) {
-	h := History{Epochs: e.epochs(new([1]checkpoint.EpochEntry)), End: e.end + 1}
+	h := LogEpochs{Epochs: e.epochs(new([1]checkpoint.EpochEntry)), End: e.end + 1}
 	v.segments.ascend(func(n *node) bool { return n.end > e.end }, func(other *entry) bool {
 		covered = other.start <= e.start && other.end > e.end && h.sharedEnd(other) == e.end
 		return !covered && other.start <= e.start

@@ -71,7 +71,7 @@ func (v *View) Highest(epoch int32) (int64, bool) {
 // Find returns a finished segment that has offset in the given leader epoch. If several have, it returns the one that
 // reaches farthest in that epoch.
 func (v *View) Find(epoch int32, offset int64) (remote.Segment, bool) {
-	e, _ := v.covering(offset, History{Epochs: []checkpoint.EpochEntry{{Epoch: epoch, StartOffset: offset}}, End: math.MaxInt64})
+	e, _ := v.covering(offset, LogEpochs{Epochs: []checkpoint.EpochEntry{{Epoch: epoch, StartOffset: offset}}, End: math.MaxInt64})
 	if e == nil {
 		return remote.Segment{}, false
 	}
@@ -80,7 +80,7 @@ func (v *View) Find(epoch int32, offset int64) (remote.Segment, bool) {
 
 // covering returns the finished segment that contains offset and agrees with h for the most offsets from there, and the
 // last of these offsets. Of equal segments it prefers one that ends there.
-func (v *View) covering(offset int64, h History) (best *entry, last int64) {
+func (v *View) covering(offset int64, h LogEpochs) (best *entry, last int64) {
 	v.segments.ascend(func(n *node) bool { return n.end >= offset }, func(e *entry) bool {
 		if e.start > offset {
 			return false
@@ -96,7 +96,7 @@ func (v *View) covering(offset int64, h History) (best *entry, last int64) {
 // TieredEnd returns the highest offset of the log that is in a finished segment, or -1. Records that an unclean election
 // has discarded do not count. Unlike in Kafka, deleted segments do not count either, because local retention relies on
 // the result after tiering was disabled and enabled again.
-func (v *View) TieredEnd(h History) int64 {
+func (v *View) TieredEnd(h LogEpochs) int64 {
 	end := int64(-1)
 	v.segments.descend(func(n *node) bool { return min(n.end, h.End-1) > end && n.first.start < h.End },
 		func(e *entry) { end = max(end, h.sharedEnd(e)) })
@@ -107,14 +107,14 @@ func (v *View) TieredEnd(h History) int64 {
 // offsets beyond the previous one. Consecutive segments may overlap, and have a gap if no segment has those offsets.
 //
 // After an unclean election, the only copy of some offsets can be in a segment that continues with discarded records.
-// Lineage includes such a segment, so a reader must stop at History.SharedEnd.
-func (v *View) Lineage(h History, from int64) iter.Seq[remote.Segment] {
+// Lineage includes such a segment, so a reader must stop at LogEpochs.SharedEnd.
+func (v *View) Lineage(h LogEpochs, from int64) iter.Seq[remote.Segment] {
 	return v.LineageSince(h, from, math.MinInt64)
 }
 
 // LineageSince is like Lineage, but considers only segments whose maximum timestamp is at least timestamp. It does not
 // visit the others.
-func (v *View) LineageSince(h History, from, timestamp int64) iter.Seq[remote.Segment] {
+func (v *View) LineageSince(h LogEpochs, from, timestamp int64) iter.Seq[remote.Segment] {
 	return func(yield func(remote.Segment) bool) {
 		for next := max(from, 0); ; {
 			var first *entry
@@ -139,5 +139,5 @@ func (v *View) LineageSince(h History, from, timestamp int64) iter.Seq[remote.Se
 	}
 }
 
-// InLineage is History.InLineage.
-func (v *View) InLineage(h History, s *remote.Segment) bool { return h.InLineage(s) }
+// InLineage is LogEpochs.InLineage.
+func (v *View) InLineage(h LogEpochs, s *remote.Segment) bool { return h.InLineage(s) }

@@ -56,7 +56,7 @@ func TestAddRejectsWhatStopsKafka(t *testing.T) {
 
 // The old leader uploaded epoch 0 up to offset 99. An unclean election then ended that epoch at 79 (KAFKA-15241).
 func TestUncleanElection(t *testing.T) {
-	c, h := NewMemory(), History{epochs(0, 0, 1, 80), 200}
+	c, h := NewMemory(), LogEpochs{epochs(0, 0, 1, 80), 200}
 	first, diverged, own := segmentOf(1, 0, 49), segmentOf(2, 50, 99), segmentOf(3, 80, 129, 1, 80)
 	must(t, c.AddFinished(t.Context(), first, diverged))
 	if v := viewOf(t, c, orders(0)); v.TieredEnd(h) != 79 || h.SharedEnd(&diverged) != 79 {
@@ -84,7 +84,7 @@ func TestUncleanElection(t *testing.T) {
 }
 
 func TestInLineage(t *testing.T) {
-	h := History{epochs(2, 10, 3, 20, 5, 30, 6, 30, 7, 40), 50}
+	h := LogEpochs{epochs(2, 10, 3, 20, 5, 30, 6, 30, 7, 40), 50}
 	f := func(want bool, end int64, pairs ...int64) {
 		t.Helper()
 		if s := segmentOf(1, pairs[1], end, pairs...); h.InLineage(&s) != want {
@@ -110,7 +110,7 @@ func TestInLineage(t *testing.T) {
 // not change.
 func TestViewsAgainstScan(t *testing.T) {
 	const span = 20_000
-	random, c, h := rand.New(rand.NewPCG(1, 2)), NewMemory(), History{epochs(0, 0, 2, span/2), span}
+	random, c, h := rand.New(rand.NewPCG(1, 2)), NewMemory(), LogEpochs{epochs(0, 0, 2, span/2), span}
 	var all []remote.Segment
 	var earlier *View
 	var earlierSegments []remote.Segment

@@ -1,7 +1,7 @@
 // Package divergence finds the remote segments of a partition that belong to different histories of its log.
 //
 // Leader epochs tell histories apart after an unclean election. They do not after a return to a disk snapshot, because
-// the cluster then uses epochs and offsets again. Such a fork shows in two segments that have different batches at the
+// the cluster then uses epochs and offsets again. Such a divergence shows in two segments that have different batches at the
 // same offset and epoch, or in an epoch that goes back between two uploads. The later upload continues the log.
 package divergence
 

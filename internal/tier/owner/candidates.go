@@ -24,9 +24,9 @@ func (v *verifier) checkCandidates(ctx context.Context) error {
 		if !v.contends(p) {
 			continue
 		}
-		result = roleContested.check(v.o.URL)
-		if p.Role == roleContested || !v.facts.mayLag(p.Metadata) { // otherwise the peer may be in this cluster
-			return cmp.Or(v.become(ctx, roleContested), result)
+		result = roleDiverged.check(v.o.URL)
+		if p.Role == roleDiverged || !v.facts.mayLag(p.Metadata) { // otherwise the peer may be in this cluster
+			return cmp.Or(v.become(ctx, roleDiverged), result)
 		}
 		result = v.facts.lacking(p.Metadata, result)
 	}
@@ -39,7 +39,7 @@ func (v *verifier) contends(p *peer) bool {
 	if !v.facts.lacks(p) || v.facts.registered(p) || v.listed.hasScanned(p) {
 		return false
 	}
-	return p.Role == roleContested || p.Role == roleCandidate && (p.Upload != upload{} || !v.promotion().IsZero())
+	return p.Role == roleDiverged || p.Role == roleCandidate && (p.Upload != upload{} || !v.promotion().IsZero())
 }
 
 // hasCurrentOwner reports whether an owner has seen this cluster's current controller epoch.

@@ -110,7 +110,7 @@ func (f *Facts) mayBeOriginal(p *peer) bool {
 
 const divergedRemedy = "so this cluster was rolled back to a snapshot or is a copy of another cluster; stop it if it is a copy"
 
-func errOutdated(url string) error {
+func errWentBack(url string) error {
 	return frozen(diverged, "%s has a backup of metadata that this cluster lacks, %s", url, divergedRemedy)
 }
 
@@ -120,11 +120,11 @@ func (r role) check(url string) error {
 	case roleCopy:
 		return &freeze{cause: diverged, isCopy: true,
 			text: fmt.Sprintf("this cluster was started from a copy of the data directories of a running cluster, which owns %s; stop this cluster", url)}
-	case roleContested:
+	case roleDiverged:
 		return frozen(diverged, "%s was used by another cluster that started from the same data directories, as a copy or before a rollback; "+
 			"stop the copy, and claim the tier on the cluster that stays", url)
-	case roleOutdated:
-		return errOutdated(url)
+	case roleWentBack:
+		return errWentBack(url)
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func TestCheckHistory(t *testing.T) {
 	f(roleOwner, ofACopy, "diverged")
 	f(roleCandidate, current, "")
 	f(roleCandidate, ofACopy, "")
-	for _, r := range []role{roleCopy, roleContested, roleOutdated} {
+	for _, r := range []role{roleCopy, roleDiverged, roleWentBack} {
 		f(r, current, "diverged")
 		f(r, ofACopy, "")
 	}

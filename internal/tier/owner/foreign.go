@@ -147,7 +147,7 @@ func (g *Gate) runScans(ctx context.Context, scans <-chan *scan) {
 				if err != nil && ctx.Err() == nil {
 					g.o.Logger.Warn("cannot record which uploads belong to a clone or a discarded history", "store", g.o.URL, "err", err)
 				}
-				return err == nil || IsContested(err) || errors.Is(err, errOtherCatalog)
+				return err == nil || MayHaveRival(err) || errors.Is(err, errOtherCatalog)
 			})
 		}
 	}

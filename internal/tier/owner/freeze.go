@@ -55,11 +55,11 @@ func frozen(c cause, format string, args ...any) error {
 func (f *freeze) Error() string { return ErrFrozen.Error() + ": " + f.text }
 func (f *freeze) Unwrap() error { return ErrFrozen }
 
-// IsContested reports whether an error of a Gate means that another history of the cluster may have used the tier. Segments
+// MayHaveRival reports whether an error of a Gate means that another history of the cluster may have used the tier. Segments
 // that the catalog lacks may then belong to that history.
-func IsContested(err error) bool { return HasRival(err) || causeOf(err) == lagging }
+func MayHaveRival(err error) bool { return HasRival(err) || causeOf(err) == lagging }
 
-// HasRival is like IsContested, but is false while a delay of this broker's metadata could explain the error.
+// HasRival is like MayHaveRival, but is false while a delay of this broker's metadata could explain the error.
 func HasRival(err error) bool { return causeOf(err) == diverged || causeOf(err) == replaced }
 
 func causeOf(err error) cause {

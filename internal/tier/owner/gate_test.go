@@ -46,15 +46,15 @@ func TestPermits(t *testing.T) {
 
 func TestProblemsAndRivals(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		f := func(c cause, wantDelay time.Duration, wantContested, wantRival bool) {
+		f := func(c cause, wantDelay time.Duration, wantPossible, wantRival bool) {
 			t.Helper()
 			err := frozen(c, "x")
 			early, due := status{err: err, since: time.Now().Add(1 - wantDelay)}, status{err: err, since: time.Now().Add(-wantDelay)}
 			if early.problems() != nil || len(due.problems()) != 1 || strings.Contains(due.problems()[0].Remedy, ClaimKey) {
 				t.Errorf("%s: got %v and then %v, want a problem without a claim after %v", describe(err), early.problems(), due.problems(), wantDelay)
 			}
-			if IsContested(err) != wantContested || HasRival(err) != wantRival || !errors.Is(err, ErrFrozen) {
-				t.Errorf("%s: got IsContested %t and HasRival %t, want %t and %t", describe(err), IsContested(err), HasRival(err), wantContested, wantRival)
+			if MayHaveRival(err) != wantPossible || HasRival(err) != wantRival || !errors.Is(err, ErrFrozen) {
+				t.Errorf("%s: got MayHaveRival %t and HasRival %t, want %t and %t", describe(err), MayHaveRival(err), HasRival(err), wantPossible, wantRival)
 			}
 		}
 		f(unverified, 30*time.Second, false, false)
@@ -234,7 +234,7 @@ func TestCopyCannotClaimByAcceptingAHold(t *testing.T) {
 			t.Errorf("%v: got %q with the cost %q", r, p.Remedy, p.Override.Cost)
 		}
 	}
-	f(roleOutdated, true)
-	f(roleContested, true)
+	f(roleWentBack, true)
+	f(roleDiverged, true)
 	f(roleCopy, false)
 }

@@ -115,9 +115,9 @@ func (v *verifier) checkTraces(ctx context.Context) error {
 	}
 	// A backup has no epoch checksum, so this cluster's log may grow past it. The finding is stored once a second check has
 	// shown that the broker does not merely lag.
-	err = v.facts.lacking(end, errOutdated(v.o.URL))
+	err = v.facts.lacking(end, errWentBack(v.o.URL))
 	if v.lacked == end && err != errLagging {
-		return v.enter(ctx, roleOutdated)
+		return v.enter(ctx, roleWentBack)
 	}
 	v.lacked = end
 	return err

@@ -24,5 +24,5 @@ func RanWithoutBackup(ctx context.Context, storage *remote.Storage, generation u
 		}
 		lastEpoch[p.Role] = max(lastEpoch[p.Role], p.Metadata.Epoch)
 	}
-	return max(lastEpoch[roleCandidate], lastEpoch[roleContested]) > lastEpoch[roleOwner], nil
+	return max(lastEpoch[roleCandidate], lastEpoch[roleDiverged]) > lastEpoch[roleOwner], nil
 }

@@ -23,9 +23,9 @@ type role string
 const (
 	roleCandidate role = "candidate" // it has neither deleted an object nor written a backup
 	roleOwner     role = "owner"
-	roleContested role = "contested" // it has met a candidate of another history
+	roleDiverged  role = "contested" // it has met a candidate of another history
 	roleCopy      role = "copy"      // it has seen the process running from whose data directories it was started
-	roleOutdated  role = "outdated"  // it has found a backup of metadata that it lacks
+	roleWentBack  role = "outdated"  // it has found a backup of metadata that it lacks
 )
 
 // A presence is what a broker process tells the other users of the tier.

@@ -161,7 +161,7 @@ func (r *runner) publish(err error, began time.Time) {
 		}
 		r.listener.StoreFailed()
 	}
-	s.rival = IsContested(s.err) || old.rival && (s.err != nil || !s.owner)
+	s.rival = MayHaveRival(s.err) || old.rival && (s.err != nil || !s.owner)
 	if s.rival != old.rival {
 		r.o.Cluster.RememberRival(s.rival)
 	}

@@ -85,7 +85,7 @@ func TestShutdown(t *testing.T) {
 	f("controlled", true, false, fencedFor(10*time.Second))
 	f("without its cluster", true, true, fencedFor(10*time.Second+1))
 	f("unmounted", false, false, func(b *broker) { b.unmount() })
-	f("outdated copy", false, false, func(b *broker) { b.put(peerOf(1, latest, roleOwner, current)) })
+	f("stale copy", false, false, func(b *broker) { b.put(peerOf(1, latest, roleOwner, current)) })
 	f("failing store", false, false, func(b *broker) {
 		b.store.Down()
 		b.recheck("owner")

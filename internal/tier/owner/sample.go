@@ -95,7 +95,7 @@ type place struct {
 
 const placeRemedy = "mount the folder or correct the bucket and prefix"
 
-// check rejects a place that is not the cluster's tier, or only an outdated or partial copy of it. A tier that has merely
+// check rejects a place that is not the cluster's tier, or only a stale or partial copy of it. A tier that has merely
 // lost some objects passes, because a freeze would not bring them back.
 func (p *place) check(keys keyring) error {
 	missing := slices.DeleteFunc(slices.Clone(p.samples), func(s sample) bool { return !errors.Is(s.err, remote.ErrMissing) })
@@ -107,7 +107,7 @@ func (p *place) check(keys keyring) error {
 	case !p.recorded && (most || p.expected || missing[0].ID == p.samples[0].ID):
 		return frozen(wrongPlace, "%s is not this cluster's tier, because it lacks the cluster's record and %v; %s", p.url, missing[0].Segment, placeRemedy)
 	case p.recorded && (p.moved || missing[0].EventTimestamp > p.newest || most && len(missing) > 2):
-		return frozen(wrongPlace, "%s is an outdated or partial copy of this cluster's tier, because it lacks %d of %d checked segments, such as %v; "+
+		return frozen(wrongPlace, "%s is a stale or partial copy of this cluster's tier, because it lacks %d of %d checked segments, such as %v; "+
 			"complete the copy, %s; if the cluster has deleted these records, run gregor tier rebuild",
 			p.url, len(missing), len(p.samples), missing[0].Segment, placeRemedy)
 	}

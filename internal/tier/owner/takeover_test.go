@@ -94,7 +94,7 @@ func TestRanWithoutBackup(t *testing.T) {
 	}
 	f("owner", false, peerOf(1, latest, roleOwner, current))
 	f("candidate", true, peerOf(1, latest, roleCandidate, current))
-	f("contested", true, peerOf(1, latest, roleContested, current))
+	f("diverged", true, peerOf(1, latest, roleDiverged, current))
 	f("copy", false, peerOf(1, latest, roleCopy, current))
 	f("candidate beside an owner", false, peerOf(2, former, roleCandidate, earlier))
 }

@@ -93,7 +93,7 @@ func TestFirstCheck(t *testing.T) {
 		f(name, want, previous(change))
 	}
 	partial("lost object", "owner", func(p *peer) { p.Newest = 3 })
-	partial("outdated copy", "wrongPlace", func(p *peer) { p.Newest = 2 })
+	partial("stale copy", "wrongPlace", func(p *peer) { p.Newest = 2 })
 	partial("partial copy at a new URL", "wrongPlace", func(p *peer) { p.Newest, p.URL = 3, "old" })
 	partial("accepted loss", "owner", func(p *peer) { p.Accepted = 3 })
 	deleted := func(b *broker) {
@@ -129,7 +129,7 @@ func TestFirstCheck(t *testing.T) {
 	f("idle candidate of a copy", "owner", rival(roleCandidate))
 	f("uploading candidate of a copy", "diverged", rival(roleCandidate).with(func(p *peer) { p.Upload = uploadOf(segmentOf(1)) }))
 	f("two candidates after a crash", "diverged", crashed(), rival(roleCandidate))
-	f("contested rival", "diverged", rival(roleContested))
+	f("diverged rival", "diverged", rival(roleDiverged))
 	f("rival that knows it is a copy", "candidate", crashed(), rival(roleCopy))
 	marked(rival(roleCandidate).scannedPrefix() + "1")
 	f("rival that an owner has recognized", "candidate", crashed(), rival(roleCandidate))
@@ -209,10 +209,10 @@ func TestCandidate(t *testing.T) {
 		b.store.Heal()
 		b.after(retryMax, "candidate")
 	})
-	f("stores that the tier is contested", func(b *broker, _ func()) {
+	f("stores that the clusters have diverged", func(b *broker, _ func()) {
 		b.put(peerOf(1, latest+1, roleCandidate, ofACopy))
 		b.recheck("diverged")
-		b.wantRole(roleContested)
+		b.wantRole(roleDiverged)
 	})
 	f("stores nothing while it may lag", func(b *broker, _ func()) {
 		b.put(peerOf(2, latest, roleCandidate, ahead))
@@ -231,7 +231,7 @@ func TestOwner(t *testing.T) {
 		})
 	}
 	f("continues beside a candidate of a copy, until that is an owner", func(b *broker) {
-		rival := peerOf(1, latest+1, roleContested, ofACopy)
+		rival := peerOf(1, latest+1, roleDiverged, ofACopy)
 		b.put(rival)
 		b.recheck("owner")
 		time.Sleep(time.Second)
@@ -268,7 +268,7 @@ func TestOwner(t *testing.T) {
 		b.put(peerOf(2, latest, roleOwner, ofACopy))
 		b.recheck("unverified")
 	})
-	f("verifies an outdated copy that has replaced the place", func(b *broker) {
+	f("verifies a stale copy that has replaced the place", func(b *broker) {
 		b.record(1)
 		b.put(peerOf(1, latest, roleOwner, current))
 		b.recheck("wrongPlace")
@@ -338,7 +338,7 @@ func TestLag(t *testing.T) {
 			b.confirms.Store(false)
 			b.after(time.Minute, "diverged")
 			if name == "backup" { // the log may grow past the backup
-				b.wantRole(roleOutdated)
+				b.wantRole(roleWentBack)
 			}
 		})
 	}

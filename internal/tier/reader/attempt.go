@@ -39,7 +39,7 @@ type attempt struct {
 	mode    mode
 	source  Source // zero in a recheck, which reads one segment
 	offsets *commitlog.Offsets
-	history catalog.History
+	history catalog.LogEpochs
 	view    *catalog.View
 }
 
@@ -51,7 +51,7 @@ func (r *Reader) begin(ctx context.Context, s Source, m mode) (*attempt, error) 
 // refresh takes a new snapshot. The view is taken last, so it has every segment that the log has deleted locally.
 func (a *attempt) refresh() (err error) {
 	a.offsets = a.source.Log.Offsets()
-	a.history = catalog.History{Epochs: a.source.Log.Epochs(), End: a.offsets.End}
+	a.history = catalog.LogEpochs{Epochs: a.source.Log.Epochs(), End: a.offsets.End}
 	a.view, err = a.catalog.Partition(a.source.Partition)
 	return err
 }

@@ -74,7 +74,7 @@ func (p *partition) rebuild(ctx context.Context) (err error) {
 	lacking := tier.LackingEpochs(p.log, p.epoch, segmentsOf(list))
 	epochs := slices.CompactFunc(slices.Concat(lacking, own), func(a, b checkpoint.EpochEntry) bool { return a.Epoch == b.Epoch })
 	o := p.log.Offsets()
-	x := extent{catalog.History{Epochs: epochs, End: o.End}, o.LogStart, o.LocalStart(), p.epoch}
+	x := extent{catalog.LogEpochs{Epochs: epochs, End: o.End}, o.LogStart, o.LocalStart(), p.epoch}
 	x.place(list)
 	if err := p.compare(ctx, list, x); err != nil {
 		return err

@@ -52,7 +52,7 @@ func segmentsOf(list []*candidate) (segments []remote.Segment) {
 
 // An extent describes the leader's log.
 type extent struct {
-	catalog.History
+	catalog.LogEpochs
 	logStart, localStart int64
 	leaderEpoch          int32
 }
@@ -100,11 +100,11 @@ func (x extent) choose(list []*candidate) ([]extension.SegmentConflict, []extens
 
 // skipDeadEnds skips the candidates whose history does not lead to the local log, because only rivals have the next offset.
 func (x extent) skipDeadEnds(list []*candidate) {
-	contested := slices.DeleteFunc(slices.Clone(list), func(c *candidate) bool {
+	withRivals := slices.DeleteFunc(slices.Clone(list), func(c *candidate) bool {
 		return c.trusted || len(c.rivals) == 0 || c.last+1 >= x.localStart
 	})
-	slices.SortFunc(contested, func(a, b *candidate) int { return cmp.Compare(b.last, a.last) })
-	for _, c := range contested {
+	slices.SortFunc(withRivals, func(a, b *candidate) int { return cmp.Compare(b.last, a.last) })
+	for _, c := range withRivals {
 		continues := func(next *candidate) bool { return next.skipped == "" && next.Start <= c.last+1 && next.last > c.last }
 		agrees := func(next *candidate) bool { return continues(next) && !slices.Contains(c.rivals, next) }
 		if slices.ContainsFunc(c.rivals, continues) && !slices.ContainsFunc(list, agrees) {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestChoose(t *testing.T) {
-	x := extent{catalog.History{Epochs: []checkpoint.EpochEntry{{Epoch: 1, StartOffset: 10}, {Epoch: 3, StartOffset: 30}}, End: 40}, 10, 30, 3}
+	x := extent{catalog.LogEpochs{Epochs: []checkpoint.EpochEntry{{Epoch: 1, StartOffset: 10}, {Epoch: 3, StartOffset: 30}}, End: 40}, 10, 30, 3}
 	s := func(epoch int32, start, end int64) *candidate {
 		return &candidate{Segment: remote.Segment{Start: start, End: end, Epochs: []checkpoint.EpochEntry{{Epoch: epoch, StartOffset: start}}}}
 	}

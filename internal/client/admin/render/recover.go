@@ -54,7 +54,7 @@ func RecoveryPlan(p *recoveryplan.Plan) string {
 // lostMetadata describes what the brokers' log directories show of metadata that their logs lack.
 func lostMetadata(nodes []recoveryplan.Node) (text string) {
 	for _, n := range nodes {
-		if n.DataAhead {
+		if n.SawNewerMetadata {
 			text += fmt.Sprintf("the log directories of node %d were used with newer metadata than it has; recent changes of configs, ACLs and users may be lost\n", n.ID)
 		}
 		if n.ShortenedTopics > 0 {

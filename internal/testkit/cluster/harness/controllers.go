@@ -165,7 +165,7 @@ func WantNoCorruption(t *testing.T, n *cluster.Node) {
 
 const (
 	FrequentRetention = " log.retention.check.interval.ms=5000 "
-	DataAhead         = "were used with newer metadata"
+	SawNewerMetadata  = "were used with newer metadata"
 	AppliedPath       = "/data/" + ownership.AppliedFile
 )
 

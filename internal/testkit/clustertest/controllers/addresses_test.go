@@ -35,21 +35,21 @@ func startInBackground(c *harness.TestCluster, settings string, ids ...int) (wai
 	}
 }
 
-// A new cluster waits for its names without flooding the log, and does not take outdated ones for its voters.
+// A new cluster waits for its names without flooding the log, and does not take stale ones for its voters.
 func TestNamesResolveLate(t *testing.T) {
 	t.Parallel()
-	for name, outdated := range map[string][3]int{"one address twice": {1, 3, 3}, "swapped addresses": {1, 3, 2}} {
+	for name, stale := range map[string][3]int{"one address twice": {1, 3, 3}, "swapped addresses": {1, 3, 2}} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := harness.New(t)
 				wait := startInBackground(c, harness.ThreeByName, 1, 2, 3)
 				time.Sleep(12 * time.Second)
 				c.Want("warnings of three nodes", len(c.Logged(0, "no such host")), 6)
-				for i, to := range outdated {
+				for i, to := range stale {
 					c.Resolve(i+1, to)
 				}
 				time.Sleep(10 * time.Second)
-				c.Want("nodes that name the outdated entry", len(c.Logged(0, "pod2:9093 reaches node 3")), 3)
+				c.Want("nodes that name the stale entry", len(c.Logged(0, "pod2:9093 reaches node 3")), 3)
 				c.Publish(1, 2, 3)
 				wait()
 				c.Want("voters", c.Voters(1), "[1 2 3]")
@@ -69,11 +69,11 @@ func TestControllerIsListedTwice(t *testing.T) {
 	})
 }
 
-// A follower connects while the name of its leader resolves to an outdated address.
+// A follower connects while the name of its leader resolves to a stale address.
 func TestOutdatedAddressOfPartitionLeader(t *testing.T) {
 	t.Parallel()
 	const otherBroker, blackHole = 1, 9
-	for name, outdated := range map[string]int{"another broker": otherBroker, "black hole": blackHole} {
+	for name, stale := range map[string]int{"another broker": otherBroker, "black hole": blackHole} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := harness.New(t)
@@ -83,7 +83,7 @@ func TestOutdatedAddressOfPartitionLeader(t *testing.T) {
 				c.CreateTopic("t", 2, 3)
 				c.Stop(3)
 				c.Partition(blackHole)
-				c.Resolve(2, outdated)
+				c.Resolve(2, stale)
 				c.Start(3)
 				time.Sleep(65 * time.Second)
 				c.Want("replicas in sync", c.FirstPartition(1, "t").ISR, "[2]")

@@ -109,7 +109,7 @@ func TestCopyDoesNotReplaceAStoppedBroker(t *testing.T) {
 		err := c.TryStartWith(otherServers+harness.BrokerOnly+" node.id=4", 5)
 		c.Want(fmt.Sprint("the remedy is in ", err), strings.Contains(fmt.Sprint(err), "set gregor.copy.name"), true)
 
-		// Neither an outdated list of controllers nor a new address alone indicates a copy.
+		// Neither a stale list of controllers nor a new address alone indicates a copy.
 		c.StartWith(otherServers+harness.BrokerOnly, 4)
 		c.WantHealth(1, true, "4 brokers, 3 voters")
 		c.Stop(4)

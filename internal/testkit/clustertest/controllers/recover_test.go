@@ -14,7 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// writeLate writes what outdated voters miss.
+// writeLate writes what stale voters miss.
 func writeLate(c *harness.TestCluster) {
 	time.Sleep(15 * time.Second)
 	c.Must(harness.TryCreate(c.Context(), c.ClientOf(2), harness.Assigned("late", 2, 3)))
@@ -75,8 +75,8 @@ func TestTakeOverUsesNewestMetadata(t *testing.T) {
 	})
 }
 
-// takeOverOutdated leaves the brokers 2 and 3 with metadata that the only voter lacks.
-func takeOverOutdated(c *harness.TestCluster) {
+// takeOverStale leaves the brokers 2 and 3 with metadata that the only voter lacks.
+func takeOverStale(c *harness.TestCluster) {
 	c.StartSeparate("")
 	c.Stop(1)
 	time.Sleep(15 * time.Second)
@@ -90,7 +90,7 @@ func takeOverOutdated(c *harness.TestCluster) {
 
 func TestBrokersKeepMetadataAfterOutdatedTakeOver(t *testing.T) {
 	harness.RunSupervised(t, func(c *harness.TestCluster) {
-		takeOverOutdated(c)
+		takeOverStale(c)
 		c.Node(2).Crash(nil)
 		c.StartWith(harness.RecoveryBroker, 2)
 		wantStops(c, 2, 2)
@@ -107,7 +107,7 @@ func TestBrokersKeepMetadataAfterOutdatedTakeOver(t *testing.T) {
 
 func TestOperatorDropsNewerMetadata(t *testing.T) {
 	harness.RunSupervised(t, func(c *harness.TestCluster) {
-		takeOverOutdated(c)
+		takeOverStale(c)
 		c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.Assigned("other", 1)))
 		c.WantRecovery(1, harness.ExecuteRecovery, "--from NODE")
 		c.Stop(3)

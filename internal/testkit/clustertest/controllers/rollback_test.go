@@ -47,7 +47,7 @@ func recoverUnlessSingle(c *harness.TestCluster) {
 		c.WantRecovery(1, recoveryplan.Request{}, "no responding node or replica is ahead")
 		return
 	}
-	c.WantHealth(1, false, harness.DataAhead)
+	c.WantHealth(1, false, harness.SawNewerMetadata)
 	c.RecoverAndSettle()
 }
 
@@ -78,7 +78,7 @@ func TestRewindOfSingleNodeKeepsDeletedTopic(t *testing.T) {
 		c.SetConfig(kmsg.ConfigResourceTypeBroker, "", "log.segment.bytes", "2000000")
 		restore()
 		c.Start(1)
-		c.WantHealth(1, false, harness.DataAhead)
+		c.WantHealth(1, false, harness.SawNewerMetadata)
 	})
 }
 

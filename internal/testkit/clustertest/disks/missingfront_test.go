@@ -79,7 +79,7 @@ func TestMissingFrontIsRepaired(t *testing.T) {
 	}
 }
 
-// Broker 5 looks as an earlier release leaves it: with outdated leader epochs, and without the marker.
+// Broker 5 looks as an earlier release leaves it: with stale leader epochs, and without the marker.
 func TestRetentionIsNoMissingFront(t *testing.T) {
 	withTwoBrokers(t, segmentPerSecond, func(c *harness.TestCluster) {
 		const epochs = "/data/t-0/leader-epoch-checkpoint"

@@ -263,9 +263,9 @@ func TestMissingFirstSegmentIsNotRetention(t *testing.T) {
 	})
 }
 
-// rewindMetadata leaves broker 4 with the records "first" and "last copy", the latter in a leader epoch that no node's
+// rollBackMetadata leaves broker 4 with the records "first" and "last copy", the latter in a leader epoch that no node's
 // metadata has. All nodes are stopped afterwards.
-func rewindMetadata(c *harness.TestCluster) {
+func rollBackMetadata(c *harness.TestCluster) {
 	const log = "/data/__cluster_metadata-0"
 	time.Sleep(time.Minute)
 	old := map[int]*vfs.Mem{}
@@ -289,7 +289,7 @@ func rewindMetadata(c *harness.TestCluster) {
 
 func TestReplicaAheadOfMetadataStaysStopped(t *testing.T) {
 	withTwoBrokers(t, uncleanElections, func(c *harness.TestCluster) {
-		rewindMetadata(c)
+		rollBackMetadata(c)
 		c.Start(1, 2, 3, 5)
 		c.Start(4)
 		c.AwaitHealth(4, "gregor cluster recover", time.Minute)
@@ -307,13 +307,13 @@ func TestReplicaAheadOfMetadataStaysStopped(t *testing.T) {
 	})
 }
 
-// Outdated metadata may have a retention that a user has since raised.
+// Stale metadata may have a retention that a user has since raised.
 func TestOutdatedRetentionDeletesNothing(t *testing.T) {
 	for _, policy := range []string{"delete", "compact,delete"} {
 		t.Run(policy, func(t *testing.T) {
 			harness.SkipInShortUnless(t, policy == "delete")
 			withTwoBrokers(t, uncleanElections+" log.retention.ms=600000", func(c *harness.TestCluster) {
-				rewindMetadata(c)
+				rollBackMetadata(c)
 				c.Start(1, 2, 3, 4, 5)
 				c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", policy)
 				time.Sleep(20 * time.Minute)

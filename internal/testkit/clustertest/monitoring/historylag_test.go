@@ -14,7 +14,7 @@ import (
 func wantHistoryLag(c *harness.TestCluster, operator *admin.Client, want timeseries.Lag) {
 	c.Helper()
 	time.Sleep(2 * timeseries.Interval)
-	source, err := operator.BrokerHistory(c.Context(), 1)
+	source, err := operator.BrokerTimeSeries(c.Context(), 1)
 	c.Must(err)
 	c.Want("lag in the history", source.Samples[len(source.Samples)-1].Lag, want)
 }

@@ -300,16 +300,16 @@ func TestWrongPlaceFreezesTier(t *testing.T) {
 			c.wantSettled("a", "b")
 		})
 	}
-	runOwning(t, 1, "outdated copy", func(c *owningCluster) {
+	runOwning(t, 1, "stale copy", func(c *owningCluster) {
 		c.begin("", "a")
-		outdated := c.copyVolume()
+		stale := c.copyVolume()
 		c.add("b")
-		c.mount(outdated)
+		c.mount(stale)
 		time.Sleep(time.Minute)
-		c.WantHealth(1, false, "outdated or partial copy")
+		c.WantHealth(1, false, "stale or partial copy")
 		c.boot("")
 		c.add("c")
-		c.WantHealth(1, false, "outdated or partial copy")
+		c.WantHealth(1, false, "stale or partial copy")
 		c.mount(c.volume)
 		time.Sleep(owner.Silence) // the tier has not recorded the shutdown
 		c.wantSettled("a", "b", "c")

@@ -70,9 +70,9 @@ func (r *run) cutPower(nodes ...*node) {
 // swapDisks takes some or all nodes down, at once or in turn, and restores or empties the disks of some of them. At least
 // one node keeps its disk.
 func (r *run) swapDisks() {
-	var outdated []*node
+	var stale []*node
 	if oneIn(r.rng, 4) {
-		outdated = r.nodes
+		stale = r.nodes
 		defer r.blockRandomPorts()()
 	}
 	down := shuffled(r.rng, r.nodes)
@@ -88,17 +88,17 @@ func (r *run) swapDisks() {
 	for _, n := range swapped {
 		pick(r.rng, []func(*node){r.restore, r.restore, r.empty})(n)
 	}
-	r.allowForLossOf(swapped, slices.Concat(outdated, down))
+	r.allowForLossOf(swapped, slices.Concat(stale, down))
 	r.startInAnyOrder(down...)
 }
 
 // allowForLossOf permits the remedies that a cluster needs if a voter has lost metadata, and if it forms a majority with
 // voters that have lost or missed metadata too.
-func (r *run) allowForLossOf(lost, outdated []*node) {
+func (r *run) allowForLossOf(lost, stale []*node) {
 	intact := without(r.voters, lost...)
-	if len(intact) < voterCount && len(without(intact, outdated...)) <= voterCount/2 {
+	if len(intact) < voterCount && len(without(intact, stale...)) <= voterCount/2 {
 		r.record("a majority of the voters may lack metadata")
-		r.allowed.recovery, r.allowed.rewound = true, time.Now()
+		r.allowed.recovery, r.allowed.wentBack = true, time.Now()
 	}
 }
 

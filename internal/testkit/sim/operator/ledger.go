@@ -124,7 +124,7 @@ func (l *ledger) waivePartition(p topic.Partition, all inventory) {
 	}
 }
 
-// waiveForks permits the cluster to set aside records of the partitions that have accepted writes under outdated metadata,
+// waiveForks permits the cluster to set aside records of the partitions that have accepted writes under stale metadata,
 // because it can serve only one branch of each.
 func (l *ledger) waiveForks(since time.Time, all inventory) {
 	forked := map[topic.Partition]bool{}

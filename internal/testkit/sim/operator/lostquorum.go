@@ -66,7 +66,7 @@ func (r *run) rebuildQuorum(lost []*node) {
 	}
 	survey := func() {
 		if slices.ContainsFunc(survivors, func(n *node) bool { return n.terminate == nil }) {
-			r.allowed.rewound = time.Now()
+			r.allowed.wentBack = time.Now()
 		}
 		r.recoverQuorum()
 	}
@@ -123,8 +123,8 @@ func (r *run) recoverQuorum() {
 		}
 		if err == nil && plan.Executed {
 			r.record("cluster recover")
-			if !r.allowed.rewound.IsZero() {
-				r.ledger.waiveForks(r.allowed.rewound, r.scanCluster())
+			if !r.allowed.wentBack.IsZero() {
+				r.ledger.waiveForks(r.allowed.wentBack, r.scanCluster())
 			}
 		}
 		if err == nil {
@@ -186,7 +186,7 @@ func (r *run) requestRecovery(n *node, from *int32) (*recoveryplan.Plan, error) 
 
 // takeOverAsOnlyVoter is the procedure with --take-over-as-only-voter.
 func (r *run) takeOverAsOnlyVoter(survivor *node, lost []*node) {
-	r.allowed.rewound = time.Now()
+	r.allowed.wentBack = time.Now()
 	restart := func(overrides ...string) func() {
 		return func() {
 			r.restartWith(survivor, overrides...)

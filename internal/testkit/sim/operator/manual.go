@@ -49,8 +49,8 @@ type remedies struct {
 	// clonedDirs are the directory IDs that running clones have and their originals do not.
 	clonedDirs []uuid.UUID
 
-	// rewound is when the operator gave the quorum metadata that may be outdated, or zero.
-	rewound time.Time
+	// wentBack is when the operator gave the quorum metadata that may be stale, or zero.
+	wentBack time.Time
 }
 
 // followManual starts all nodes, and applies the remedies of docs/recovery.md until the cluster works.

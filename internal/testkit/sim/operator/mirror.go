@@ -85,7 +85,7 @@ type leg struct {
 	recovered        bool      // the operator has run recover since the last audit
 
 	// The causes for which a partition may fail, since the mirror last caught up.
-	rewound   bool // the source may lack records that the target has
+	wentBack  bool // the source may lack records that the target has
 	corrupt   bool // a power loss may have left corrupt ranges in the only replicas of the target
 	recreated []string
 }
@@ -182,7 +182,7 @@ func (m *mirrorRun) runLeg(seed, number uint64, name string, episodes int) {
 		m.source.logger.Info("OPERATOR begins " + m.source.incident)
 	}
 	begin("creation")
-	diverged := m.rewound
+	diverged := m.wentBack
 	m.leg = leg{name: name, copies: map[topic.Partition]*watchedCopy{}, targetEpochs: map[epochKey]int32{}, sourceEpochs: map[epochKey]int32{}}
 	m.issueEarlyProducers()
 	if number > 0 {

@@ -178,8 +178,8 @@ func (m *mirrorRun) checkCause(p topic.Partition, reason string) {
 	}{
 		{"deleted the topic", slices.Contains(m.recreated, p.Topic)},
 		{"no record in common", m.name != firstMirror && m.deletedBefore(p) > 0},
-		{"was truncated", m.rewound},
-		{"was restored", m.rewound},
+		{"was truncated", m.wentBack},
+		{"was restored", m.wentBack},
 		{"are corrupt", m.corrupt},
 	} {
 		if cause.happened && strings.Contains(reason, cause.text) {

@@ -170,7 +170,7 @@ func (m *mirrorRun) catchUp() {
 		return err
 	})
 	m.auditCopy()
-	m.rewound, m.corrupt, m.recreated = false, false, nil
+	m.wentBack, m.corrupt, m.recreated = false, false, nil
 }
 
 // deleteKeptCopies deletes the copies of topics that the source has created again, unless the mirror must do that soon. It keeps them

@@ -139,11 +139,11 @@ func (m *mirrorRun) forgetLost(n *node, crash func()) {
 	}
 }
 
-// rewind must be called when the source is about to lose committed records.
-func (m *mirrorRun) rewind() {
+// expectRollback must be called when the source is about to lose committed records.
+func (m *mirrorRun) expectRollback() {
 	m.recordHistories(m.source)
 	m.load.forget()
-	m.rewound = true
+	m.wentBack = true
 }
 
 func (m *mirrorRun) emptyDisk(s *site) (end func()) {

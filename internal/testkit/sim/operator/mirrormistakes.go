@@ -40,7 +40,7 @@ var mirrorMistakes = []mirrorMistake{
 	{"recreated mirror", true, true, (*mirrorRun).recreateMirror},
 }
 
-// electUnclean makes an outdated replica the leader. Two nodes must keep running for the quorum, so the topic gets two replicas.
+// electUnclean makes a stale replica the leader. Two nodes must keep running for the quorum, so the topic gets two replicas.
 func (m *mirrorRun) electUnclean() {
 	s, name := m.source, pick(m.rng, m.topics)
 	if len(s.nodes) == 1 {
@@ -48,24 +48,24 @@ func (m *mirrorRun) electUnclean() {
 		return
 	}
 	order := shuffled(m.rng, s.nodes)
-	outdated, current := order[0], order[1]
+	stale, current := order[0], order[1]
 	s.reassign(name, order[:2])
 	s.setMinISR(name, 1)
-	stop(outdated)
+	stop(stale)
 	m.pass(2 * time.Second)
 	kill(current)
-	m.rewind()
+	m.expectRollback()
 	if name == tableTopic {
-		m.recordLostTombstones(current, outdated)
+		m.recordLostTombstones(current, stale)
 	}
-	start(outdated)
-	s.await("starting the outdated replica", time.Minute, func() error { return ready(outdated) })
-	s.await("electing the outdated replica", time.Minute, func() error {
+	start(stale)
+	s.await("starting the stale replica", time.Minute, func() error { return ready(stale) })
+	s.await("electing the stale replica", time.Minute, func() error {
 		s.elect(name, uncleanElection)
 		_, err := s.logStart(s.ctx, topic.Partition{Topic: name})
 		return err
 	})
-	m.record("source: unclean election", "topic", name, "leader", outdated)
+	m.record("source: unclean election", "topic", name, "leader", stale)
 	m.pass(upTo(m.rng, 4*time.Second))
 	start(current)
 	s.settle()
@@ -75,9 +75,9 @@ func (m *mirrorRun) electUnclean() {
 
 // recordLostTombstones records the keys whose tombstones an unclean election removes. The former leader may have compacted such a
 // key away already, so the replicas of the source itself disagree about it.
-func (m *mirrorRun) recordLostTombstones(current, outdated *node) {
+func (m *mirrorRun) recordLostTombstones(current, stale *node) {
 	logs := m.source.scanLogs(tablePartition)
-	kept := cmp.Or(logs[outdated.host], new(logView))
+	kept := cmp.Or(logs[stale.host], new(logView))
 	for _, e := range cmp.Or(logs[current.host], new(logView)).entries {
 		if e.kind == plainEntry && e.value == "" && e.offset >= kept.end {
 			m.disputedKeys = append(m.disputedKeys, e.key)
@@ -104,7 +104,7 @@ func (m *mirrorRun) restoreSource() {
 	m.pass(time.Second + upTo(m.rng, 3*time.Second))
 	m.recordSourceEpochs()
 	kill(s.nodes...)
-	m.rewind()
+	m.expectRollback()
 	heal := m.cutLinks(s.nodes, m.target.nodes)
 	m.record("source: restore all disks")
 	for n, disk := range snapshots {
@@ -234,7 +234,7 @@ func (m *mirrorRun) repeatCommands() {
 		}
 		for _, c := range resp.Comparisons {
 			p := topic.Partition{Topic: c.Topic, Partition: c.Partition}
-			if c.Difference != "" && !m.rewound {
+			if c.Difference != "" && !m.wentBack {
 				m.checkCause(p, c.Difference)
 			}
 		}

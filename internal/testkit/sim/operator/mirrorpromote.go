@@ -115,7 +115,7 @@ func (m *mirrorRun) auditPlanned(report *mirroring.Promotion, began time.Time, u
 			m.violate("%v was promoted at offset %d, although the source had acknowledged offset %d", p, ends[p], want-1)
 		}
 	}
-	m.rewound = underLoad || faults
+	m.wentBack = underLoad || faults
 	if underLoad {
 		return
 	}
@@ -162,7 +162,7 @@ func (m *mirrorRun) failOver() {
 		}
 	}
 	end()
-	m.rewound = true
+	m.wentBack = true
 }
 
 func (m *mirrorRun) loseSource() (end func()) {
@@ -280,7 +280,7 @@ func (s *site) hasWrites(p topic.Partition, writes []write, compacted bool) erro
 // prepareFailback lets the new source move on, and removes what the manual lists as conflicts. diverged says whether the former
 // source may have records that the promotion has not copied.
 func (m *mirrorRun) prepareFailback(diverged bool) {
-	m.rewound = diverged
+	m.wentBack = diverged
 	for _, name := range m.topics {
 		if m.target.topicID(name) != m.source.topicID(name) {
 			m.deleteTopic(m.target, name)

@@ -19,7 +19,7 @@ const (
 	watchInterval = 1500 * time.Millisecond
 	watchTimeout  = 300 * time.Millisecond
 
-	// zeroLagMax is how long a lag of zero may be outdated. An offset of the source counts as known for 15 seconds.
+	// zeroLagMax is how long a lag of zero may be stale. An offset of the source counts as known for 15 seconds.
 	zeroLagMax = 18 * time.Second
 )
 

@@ -54,7 +54,7 @@ func (r *run) auditRegistry() {
 		l.givenUp[g.name] = true
 	}
 	for _, g := range l.registrations() {
-		if r.mayBeUnaware() && g.sent.Before(r.allowed.rewound) && (slices.Contains(missing, g) || l.isPurged(g)) {
+		if r.mayBeUnaware() && g.sent.Before(r.allowed.wentBack) && (slices.Contains(missing, g) || l.isPurged(g)) {
 			l.ambiguous[g.id] = true // the registry may reach this ID only after the audit
 		}
 	}
@@ -67,9 +67,9 @@ func (r *run) mayBeLost(g registration) bool {
 	return r.schemas.damaged || r.ledger.waived[g.name] || r.ledger.destroyed[g.name] || r.mayBeUnaware()
 }
 
-// mayBeUnaware reports whether the cluster may have run on outdated metadata without knowing it. If _schemas is outdated too, the
+// mayBeUnaware reports whether the cluster may have run on stale metadata without knowing it. If _schemas is stale too, the
 // registry has no way to notice a loss.
-func (r *run) mayBeUnaware() bool { return !r.allowed.rewound.IsZero() }
+func (r *run) mayBeUnaware() bool { return !r.allowed.wentBack.IsZero() }
 
 // checkFindings checks the responses that have contradicted a registration since the last audit.
 func (r *run) checkFindings() {
@@ -80,7 +80,7 @@ func (r *run) checkFindings() {
 		case f.reused && l.ambiguous[f.id]:
 		case f.reused && r.mayBeUnaware():
 			l.ambiguous[f.id] = true
-			r.result.Counts["IDs reused while both the metadata and _schemas were outdated"]++
+			r.result.Counts["IDs reused while both the metadata and _schemas were stale"]++
 		case f.reused:
 			r.violate("an ID was reused: at %s, %v %s", f.at.Format("04:05.000"), f.registration, f.detail)
 		case !l.givenUp[f.name] && !accepted && !r.mayBeUnaware():

@@ -27,7 +27,7 @@ func (r *run) misconfigure(settings ...string) {
 func (r *run) mistypePrefix() { r.misconfigure("rsm.config.key.prefix=prdo/") }
 
 // unmount replaces the tier of some or all brokers with an empty folder, at a restart or while they run. The brokers may
-// share that folder. It can also hold an outdated copy of the tier, as after a move to another store.
+// share that folder. It can also hold a stale copy of the tier, as after a move to another store.
 func (r *run) unmount() {
 	nodes, shared := some(r.rng, r.brokers, len(r.brokers)), oneIn(r.rng, 2)
 	folder := storetest.New()

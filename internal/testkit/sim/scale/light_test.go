@@ -73,7 +73,7 @@ func startLight(ctx context.Context, c *largeCluster, env cluster.Env, settings 
 	b.lifecycle = lifecycle.Start(lifecycle.Options{
 		NodeID: r.ID, Epoch: epoch, Incarnation: r.IncarnationID, Timings: lifecycle.TimingsOf(settings), Logger: env.Logger,
 		Heartbeat: b.heartbeat, Register: register, Image: c.image, LeaderChanged: b.LeaderChanged, Contacts: new(liveness.Contacts),
-		Disks: func() lifecycle.Disks { return lifecycle.Disks{} }, Outdated: func() *suspension.Report { return nil },
+		Disks: func() lifecycle.Disks { return lifecycle.Disks{} }, Rollback: func() *suspension.Report { return nil },
 		Resign: func() {}, LeaseExtended: func() {}, QuorumHeard: time.Now,
 		CatchUp: func(context.Context) bool { return true }, FollowerSilence: func() time.Duration { return 0 },
 	})
