@@ -44,7 +44,7 @@
 //	settings, envconfig    the effective configuration; the variables of Kafka's container images
 //	dircheck               collects the inputs of package ownership, and applies its result
 //	quorumrecovery         the node's part in the recovery of a quorum
-//	rewind                 notices that the metadata has gone back
+//	rollback               notices that the metadata has gone back
 //	member, links          connections to the controllers, and to other brokers
 //	lifecycle              a broker's heartbeats and lease, and all failover timings
 //	applier                applies each metadata change, and stops waiting when a disk has stalled

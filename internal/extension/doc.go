@@ -16,5 +16,5 @@
 //	selfrepair             the disk reports, status and commands of self-repair
 //	mirroring, undeletion  the requests of gregor mirror and gregor topics undelete
 //	logview                the description of a partition or a record
-//	history                a broker's last hour of traffic, latency, lag and free space
+//	timeseries             a broker's last hour of traffic, latency, lag and free space
 package extension

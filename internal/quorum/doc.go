@@ -34,5 +34,6 @@
 //	metalog             the metadata log, its snapshots and quorum-state, in KRaft's formats
 //	lineage             the history ID, which keeps clusters with the same cluster ID apart
 //	suspension          the stored reports that the metadata has gone back
-//	rebuild, rebuilder  the plan to recover a lost quorum; its execution
+//	recoveryplan        the plan to recover a lost quorum
+//	recoverer           makes and executes that plan
 package quorum

@@ -14,6 +14,7 @@
 //	catalog, rebuild  replays and trims __remote_log_metadata; derives it again from the bucket
 //	reader, filler    reads remote records; replaces lost ones
 //	owner             the record of a tier's owner, which is checked before every change
-//	fork, discarded   finds segments of two histories; lists those of the losing one
+//	divergence        finds segments of two histories
+//	discarded         lists those of the losing one
 //	backup            stores the metadata and the group offsets in the bucket
 package tier
