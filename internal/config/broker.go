@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -55,17 +56,46 @@ func Default() *Broker {
 	return b
 }
 
-// With returns a copy of b with new dynamic values for the cluster and for this broker. It drops and reports invalid
-// entries, which another release may have stored. If the remaining values contradict each other, it keeps those
-// of b.
+// With returns a copy of b with new dynamic values for the cluster and for this broker. It drops and reports the entries that
+// are invalid or contradict other values, because another release has stored them or server.properties has changed since. All
+// other entries apply, because a broker that fell back to the default retention would delete records.
 func (b *Broker) With(cluster, node map[string]string) (*Broker, []error) {
 	var rejected []error
-	next := &Broker{static: b.static, tier: b.tier, tierErr: b.tierErr, ownsSchemas: b.ownsSchemas, cluster: keepValid(cluster, &rejected), node: keepValid(node, &rejected)}
-	next.resolveTopics()
-	if err := next.checkCombinations(); err != nil {
-		return b.withRestored(cluster[RestoredDefaultsKey]), append(rejected, err)
+	next := b.withUnchecked(keepValid(cluster, &rejected), keepValid(node, &rejected))
+	if next.checkCombinations() != nil {
+		next = next.withoutConflicts(&rejected)
 	}
 	return next.withRestored(cluster[RestoredDefaultsKey]), rejected
+}
+
+func (b *Broker) withUnchecked(cluster, node map[string]string) *Broker {
+	next := &Broker{static: b.static, tier: b.tier, tierErr: b.tierErr, ownsSchemas: b.ownsSchemas, cluster: cluster, node: node}
+	next.resolveTopics()
+	return next
+}
+
+// withoutConflicts adds the dynamic values of b to its static ones, one at a time, and leaves out those that break a rule. It
+// repeats that until nothing is added, because one value can make another valid.
+func (b *Broker) withoutConflicts(rejected *[]error) *Broker {
+	cluster, node := map[string]string{}, map[string]string{}
+	add := func(kept, values map[string]string) (conflicts []error) {
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			kept[name] = values[name]
+			if err := b.withUnchecked(cluster, node).checkCombinations(); err != nil {
+				delete(kept, name)
+				conflicts = append(conflicts, fmt.Errorf("%s: %w", name, err))
+			}
+		}
+		return conflicts
+	}
+	for {
+		before := len(cluster) + len(node)
+		conflicts := slices.Concat(add(node, b.node), add(cluster, b.cluster))
+		if len(cluster)+len(node) == before {
+			*rejected = append(*rejected, conflicts...)
+			return b.withUnchecked(cluster, node)
+		}
+	}
 }
 
 // WithOwn is like With, but replaces only this broker's values. ValidateDynamic must have accepted them.

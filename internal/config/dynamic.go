@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -33,12 +34,11 @@ func (b *Broker) ValidateDynamic(values map[string]string, node bool) error {
 			return err
 		}
 	}
-	next := &Broker{static: b.static, tier: b.tier, tierErr: b.tierErr, ownsSchemas: b.ownsSchemas, cluster: b.cluster, node: values}
 	if !node {
-		next.cluster, next.node = values, b.node
+		return b.withUnchecked(values, b.node).checkCombinations()
 	}
-	next.resolveTopics()
-	return next.checkCombinations()
+	next := b.withUnchecked(b.cluster, values)
+	return cmp.Or(next.checkCombinations(), next.checkCordoned(b.List(cordonedKey)))
 }
 
 // ValidateEachDynamic is the part of ValidateDynamic that does not depend on server.properties. It is all that a node

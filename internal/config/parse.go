@@ -166,10 +166,12 @@ func (b *Broker) CordonedDirs() []string {
 	})
 }
 
-func (b *Broker) checkCordoned() error {
+// checkCordoned rejects unknown directories, except those that are already stored, because a cordon outlasts a retired disk.
+func (b *Broker) checkCordoned(stored []string) error {
 	dirs := b.LogDirs()
 	for _, name := range b.List(cordonedKey) {
-		if name != "*" && !slices.ContainsFunc(dirs, func(dir string) bool { return sameDir(name, dir) }) {
+		known := name == "*" || slices.ContainsFunc(dirs, func(dir string) bool { return sameDir(name, dir) })
+		if !known && !slices.Contains(stored, name) {
 			return &ValueError{Key: cordonedKey, Value: name, Want: "directories from log.dirs (" + strings.Join(dirs, ", ") + "), or * for all"}
 		}
 	}
