@@ -76,6 +76,6 @@ func (b *Broker) watchIsolation(server *wire.Server) {
 	if !b.timings.Fast {
 		return
 	}
-	o := lifecycle.IsolationOptions{Manager: b.lifecycle, Standing: b.standing, FollowersSilent: b.replicas.FollowersSilent, Disconnect: server.DisconnectAll}
+	o := lifecycle.IsolationOptions{Manager: b.lifecycle, Standing: b.standing, FollowersSilent: b.replicas.FollowersSilent, Disconnect: server.DisconnectUnpinned}
 	b.started.Background("isolation watcher", func(ctx context.Context) { b.isolation.Run(ctx, o) })
 }

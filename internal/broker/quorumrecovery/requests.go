@@ -37,6 +37,7 @@ func (r *Node) serve(ctx context.Context, req *wire.Request, w *wire.Response) e
 	var result any
 	err := r.authorize(req)
 	if err == nil {
+		req.Pin() // the last node of a cluster is isolated, and disconnects its clients
 		r.audit(req)
 		result, err = r.Agent.Serve(ctx, req.Key, req.Body, r.maybeClient(req))
 	}

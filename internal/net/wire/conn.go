@@ -57,8 +57,9 @@ type Conn struct {
 	done   chan struct{}  // closed by the responder when it ends
 
 	software  atomic.Pointer[Software]
-	number    int64 // sequence number of the accept; set before the connection is served
-	displaced bool  // closed to make room for another connection; guarded by Server.mu
+	pinned    atomic.Bool // see Request.Pin
+	number    int64       // sequence number of the accept; set before the connection is served
+	displaced bool        // closed to make room for another connection; guarded by Server.mu
 
 	// Read by the reaper: the tick of the last read, whether a request is being handled, and whether a long frame is
 	// being read.

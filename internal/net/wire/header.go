@@ -47,6 +47,13 @@ func (r *Request) BeginWait() {
 	}
 }
 
+// Pin records that the client needs this very node, so that closing its connection would not lead it to a better one.
+func (r *Request) Pin() {
+	if r.Conn != nil {
+		r.Conn.pinned.Store(true)
+	}
+}
+
 // Flexible reports whether the body uses compact lengths and tags.
 func (r *Request) Flexible() bool { return flexible(r.Key, r.Version) }
 

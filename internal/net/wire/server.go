@@ -405,10 +405,18 @@ func (s *Server) Shutdown(ctx context.Context) error {
 
 // DisconnectAll closes all open connections, cancels their requests, and returns their number. The server continues to accept
 // new connections.
-func (s *Server) DisconnectAll() (closed int) {
+func (s *Server) DisconnectAll() (closed int) { return s.disconnect(true) }
+
+// DisconnectUnpinned is like DisconnectAll, but leaves the connections open on which Request.Pin was called.
+func (s *Server) DisconnectUnpinned() (closed int) { return s.disconnect(false) }
+
+func (s *Server) disconnect(pinnedToo bool) (closed int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.mu.conns {
+		if c.pinned.Load() && !pinnedToo {
+			continue
+		}
 		if c.nc.Close() == nil { // it was still open
 			closed++
 		}
