@@ -94,7 +94,7 @@ func reportError(cmd *cobra.Command, err error) {
 	if errors.Is(err, context.Canceled) || errors.As(err, new(reportedError)) {
 		return
 	}
-	lines := slices.Compact(strings.Split(rewordFlagGroup(err.Error()), "\n"))
+	lines := slices.Compact(strings.Split(rewordFlagGroup(admin.ErrorText(err)), "\n"))
 	text := "gregor: " + strings.Join(lines, "\n") + "\n"
 	if errors.As(err, new(usageError)) || !errors.As(err, new(runError)) {
 		usage := cmd.UseLine()

@@ -62,7 +62,7 @@ SIZE counts each partition once, and ON DISK counts all replicas. Sizes need Des
 			return write(c, render.TopicNames, names)
 		}
 		if sizesErr != nil {
-			fmt.Fprintln(c.cmd.ErrOrStderr(), "warning: some sizes are unknown:", human.PrintableLines(sizesErr.Error()))
+			fmt.Fprintln(c.cmd.ErrOrStderr(), "warning: some sizes are unknown:", human.PrintableLines(admin.ErrorText(sizesErr)))
 		}
 		return write(c, render.TopicSummaries, list)
 	})

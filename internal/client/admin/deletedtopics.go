@@ -152,7 +152,7 @@ func (c *Client) PurgeDelay(ctx context.Context) string {
 	case errors.Is(err, ErrNoUndelete), err == nil && l.Disabled != "":
 		return "this cluster has no grace period that --purge could end, so " + delay
 	case err != nil:
-		return fmt.Sprintf("cannot tell whether %s: %v", delay, err)
+		return fmt.Sprintf("cannot tell whether %s: %s", delay, contactFailure(err))
 	}
 	return ""
 }

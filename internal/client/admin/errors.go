@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -90,13 +91,25 @@ func (e unknownOutcomeError) Error() string {
 		"so check before you repeat it (" + contactFailure(e.error) + ")"
 }
 
-// contactFailure describes a failed request to one broker of a cluster that has accepted the client. franz-go blames the TLS
-// or SASL settings if a new connection closes, which also happens when the broker stops.
-func contactFailure(err error) string {
-	if errors.As(err, new(*kgo.ErrFirstReadEOF)) {
-		return "the broker closed the connection"
+// ErrorText returns the text of an error for a user. It replaces Go's words for a timeout. Once the cluster has accepted the
+// client, it also replaces franz-go's guess that a closed connection is due to the TLS or SASL settings.
+func ErrorText(err error) string {
+	text, late := err.Error(), context.DeadlineExceeded.Error()
+	closed, found := errors.AsType[*kgo.ErrFirstReadEOF](err)
+	if found && !errors.As(err, new(*ConnectError)) {
+		text = strings.ReplaceAll(text, closed.Error(), connectionClosed)
 	}
-	return err.Error()
+	return strings.NewReplacer("in time: "+late, "in time", late, "no response in time").Replace(text)
+}
+
+const connectionClosed = "the broker closed the connection"
+
+// contactFailure describes a failed request to one broker of a cluster that has accepted the client.
+func contactFailure(err error) string {
+	if errors.Is(err, io.EOF) {
+		return connectionClosed
+	}
+	return ErrorText(err)
 }
 
 // Advice returns what to do about a common error code, or "".

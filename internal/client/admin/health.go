@@ -89,7 +89,7 @@ func (s *clusterState) quorumProblems() (list []Problem) {
 	if s.quorumErr != nil {
 		p := newProblem(problem.NoController, "no active controller responds",
 			"without a majority of the voters, metadata cannot change and brokers may report stale state; start the voters that are down, or run gregor cluster recover if their disks are lost")
-		p.Detail = s.quorumErr.Error()
+		p.Detail = contactFailure(s.quorumErr)
 		return []Problem{p}
 	}
 	var now int64 // by the active controller's clock

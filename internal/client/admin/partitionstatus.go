@@ -154,7 +154,7 @@ func (reports serviceReports) status(name string, p *kmsg.MetadataResponseTopicP
 	case leader.doubt != "":
 		return StatusUnknown, fmt.Sprintf("broker %d cannot confirm that it is still the leader (%s)", p.Leader, human.Printable(leader.doubt))
 	case err != nil:
-		return StatusUnknown, fmt.Sprintf("the leader, broker %d, does not return the offsets (%v)", p.Leader, err)
+		return StatusUnknown, fmt.Sprintf("the leader, broker %d, does not return the offsets (%s)", p.Leader, contactFailure(err))
 	}
 	for _, follower := range p.ISR {
 		if failure := reports[follower].failure; failure != nil {

@@ -4,12 +4,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/advertised"
 	"github.com/gregor-kafka/gregor/internal/support/neterr"
@@ -46,13 +44,10 @@ func (p *brokerProbe) report(h *ProbedHealth) {
 }
 
 func (r *probeRun) describeError(err error) string {
-	switch {
-	case timedOut(err):
+	if timedOut(err) {
 		return fmt.Sprintf("no response within the probe's %v", r.timeout)
-	case errors.Is(err, io.EOF), errors.As(err, new(*kgo.ErrFirstReadEOF)):
-		return "the broker closed the connection"
 	}
-	return err.Error()
+	return contactFailure(err)
 }
 
 // cordoned reports whether the controller has rejected the topic because the broker takes no new replicas. Only the message

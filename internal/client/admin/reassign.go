@@ -65,7 +65,7 @@ func (c *Client) plan(ctx context.Context, compute func(*clusterState) ([]Move, 
 	}
 	plan := &ReassignmentPlan{brokers: s.brokerIDs()}
 	if s.storage, err = c.listDirs(ctx, plan.brokers, nil); err != nil {
-		plan.Warnings = []string{"the plan lacks some sizes and free space: " + strings.ReplaceAll(err.Error(), "\n", "; ")}
+		plan.Warnings = []string{"the plan lacks some sizes and free space: " + strings.ReplaceAll(ErrorText(err), "\n", "; ")}
 	}
 	s.quorum, s.quorumErr = c.describeQuorum(ctx)
 	moves, err := compute(s)

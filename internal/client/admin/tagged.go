@@ -3,7 +3,9 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,6 +35,8 @@ func (r taggedRequest) send(ctx context.Context, to promptBroker, response any) 
 		return r.unsupported
 	case err != nil && r.unanswered != nil:
 		return r.unanswered(err)
+	case errors.Is(err, io.EOF):
+		return fmt.Errorf("%s during a request about %s (%w); try again", connectionClosed, r.subject, err)
 	case err != nil:
 		return err
 	case resp.ErrorCode != 0:

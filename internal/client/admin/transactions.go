@@ -176,7 +176,7 @@ func (c *Client) FindHangingTransactions(ctx context.Context, warn func(string))
 	switch {
 	case err == nil:
 	case len(list) > 0:
-		warn("cannot tell whether further transactions hang: " + err.Error())
+		warn("cannot tell whether further transactions hang: " + ErrorText(err))
 	default:
 		return nil, fmt.Errorf("cannot tell whether transactions hang: %w", err)
 	}

@@ -76,7 +76,7 @@ func (c *Client) checkLeader(ctx context.Context, s *clusterState, broker int32)
 	const remedy = "fix its storage, or see docs/recovery.md#unavailable-partitions"
 	rejected, err := c.rejectedPartitions(ctx, s, broker)
 	if err != nil {
-		label := fmt.Sprintf("partitions that may be unavailable (their leader, broker %d, does not return their offsets: %v)", broker, err)
+		label := fmt.Sprintf("partitions that may be unavailable (their leader, broker %d, does not return their offsets: %s)", broker, contactFailure(err))
 		return s.partitionProblem(problem.PartitionsUnavailable, label, remedy, func(p kadm.PartitionDetail) bool { return p.Leader == broker })
 	}
 	label := fmt.Sprintf("unavailable partitions (their leader, broker %d, does not serve them; %s)", broker, remedy)

@@ -94,6 +94,6 @@ func (p *changePlan) addReaders(r *request, topic string) {
 	groups, incomplete, err := r.client.SummarizeGroups(r.ctx, admin.LagOptions{Topic: topic})
 	p.Facts = append(p.Facts, changeFact{Name: "Groups that read it", Value: previewGroups(groups)})
 	if err := cmp.Or(err, incomplete, r.client.CheckGroupVisibility(r.ctx)); err != nil {
-		p.Warnings = append(p.Warnings, "The list of groups may be incomplete: "+err.Error())
+		p.Warnings = append(p.Warnings, "The list of groups may be incomplete: "+admin.ErrorText(err))
 	}
 }

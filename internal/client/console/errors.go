@@ -60,7 +60,7 @@ func (r *request) fail(err error) {
 		return
 	}
 	status := statusOf(err)
-	r.respond(&page{template: "error", status: status, Title: errorTitle(status), Data: failure{err.Error(), admin.Advice(err)}})
+	r.respond(&page{template: "error", status: status, Title: errorTitle(status), Data: failure{admin.ErrorText(err), admin.Advice(err)}})
 }
 
 func errorTitle(status int) string {

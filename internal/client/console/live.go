@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
@@ -74,7 +75,7 @@ func (r *request) streamPage(h handler) error {
 			case r.ctx.Err() != nil:
 				return r.ctx.Err()
 			case err != nil:
-				due, err = time.Time{}, s.event("patch", "", patch{Freshness: &freshness{Stale: shorten(500, err.Error())}})
+				due, err = time.Time{}, s.event("patch", "", patch{Freshness: &freshness{Stale: shorten(500, admin.ErrorText(err))}})
 			case p != nil:
 				interval = min(cmp.Or(interval, liveIntervalMax), max(liveInterval, 10*took))
 				due, err = start.Add(interval), s.advance("", p.template,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 )
 
@@ -47,7 +48,7 @@ type page struct {
 // note adds an error that made the page incomplete. It does nothing if err is nil.
 func (p *page) note(what string, err error) {
 	if err != nil {
-		p.Notes = append(p.Notes, what+": "+err.Error())
+		p.Notes = append(p.Notes, what+": "+admin.ErrorText(err))
 	}
 }
 
