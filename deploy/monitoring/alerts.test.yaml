@@ -22,7 +22,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a}
             exp_annotations:
               summary: "Prometheus cannot scrape the node at a."
-              runbook: docs/runbook.md#gregornodedown
+              runbook: docs/problems.md#gregornodedown
       - {alertname: GregorNodeDown, eval_time: 59m, exp_alerts: []}
   - name: GregorClusterDown
     interval: 1m
@@ -41,7 +41,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c}
             exp_annotations:
               summary: "No node of the cluster reports metrics."
-              runbook: docs/runbook.md#gregorclusterdown
+              runbook: docs/problems.md#gregorclusterdown
       - {alertname: GregorClusterDown, eval_time: 59m, exp_alerts: []}
   - name: GregorClusterDown, for hours, on a target that had another cluster before
     interval: 1m
@@ -61,7 +61,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c}
             exp_annotations:
               summary: "No node of the cluster reports metrics."
-              runbook: docs/runbook.md#gregorclusterdown
+              runbook: docs/problems.md#gregorclusterdown
       - {alertname: GregorClusterDown, eval_time: 190m, exp_alerts: []}
   - name: GregorNodeNotReady
     interval: 1m
@@ -80,7 +80,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Node 1 is not ready."
-              runbook: docs/runbook.md#gregornodenotready
+              runbook: docs/problems.md#gregornodenotready
       - {alertname: GregorNodeNotReady, eval_time: 59m, exp_alerts: []}
   - name: GregorNodeNotReady, while it waits for the other nodes of a new cluster
     interval: 1m
@@ -97,7 +97,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a}
             exp_annotations:
               summary: "Node a is not ready."
-              runbook: docs/runbook.md#gregornodenotready
+              runbook: docs/problems.md#gregornodenotready
       - {alertname: GregorNodeNotReady, eval_time: 59m, exp_alerts: []}
   - name: GregorHealthError
     interval: 1m
@@ -120,7 +120,7 @@ tests:
           - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", kind: metadata}
             exp_annotations:
               summary: "Node 1 cannot do its work because of a problem of the kind metadata."
-              runbook: docs/runbook.md#gregorhealtherror
+              runbook: docs/problems.md#gregorhealtherror
       - {alertname: GregorHealthError, eval_time: 59m, exp_alerts: []}
   - name: GregorHealthWarning
     interval: 1m
@@ -141,7 +141,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", kind: security}
             exp_annotations:
               summary: "Node 1 reports a problem of the kind security."
-              runbook: docs/runbook.md#gregorhealthwarning
+              runbook: docs/problems.md#gregorhealthwarning
       - {alertname: GregorHealthWarning, eval_time: 59m, exp_alerts: []}
   - name: a problem with a code
     interval: 1m
@@ -159,7 +159,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", kind: mirror, code: mirror-failed}
             exp_annotations:
               summary: "Node 1 reports the problem mirror-failed."
-              runbook: docs/runbook.md#gregorhealthwarning
+              runbook: docs/problems.md#gregorhealthwarning
   - name: GregorQuorumLost
     interval: 1m
     input_series:
@@ -183,7 +183,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c}
             exp_annotations:
               summary: "No node knows of an active controller, so the metadata cannot change."
-              runbook: docs/runbook.md#gregorquorumlost
+              runbook: docs/problems.md#no-controller
       - {alertname: GregorQuorumLost, eval_time: 59m, exp_alerts: []}
   - name: GregorQuorumLost, the only survivor restarts and waits for the others
     interval: 1m
@@ -200,7 +200,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c}
             exp_annotations:
               summary: "No node knows of an active controller, so the metadata cannot change."
-              runbook: docs/runbook.md#gregorquorumlost
+              runbook: docs/problems.md#no-controller
       - {alertname: GregorQuorumLost, eval_time: 59m, exp_alerts: []}
   - name: GregorQuorumLost, a broker of an earlier version keeps reporting the last leader
     interval: 1m
@@ -229,7 +229,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c}
             exp_annotations:
               summary: "No node knows of an active controller, so the metadata cannot change."
-              runbook: docs/runbook.md#gregorquorumlost
+              runbook: docs/problems.md#no-controller
       - {alertname: GregorQuorumLost, eval_time: 59m, exp_alerts: []}
   - name: GregorSeveralActiveControllers
     interval: 1m
@@ -254,7 +254,7 @@ tests:
           - exp_labels: {severity: warning, cluster_id: c}
             exp_annotations:
               summary: "2 active controllers report the same cluster ID, so one can hide an outage of another."
-              runbook: docs/runbook.md#gregorseveralactivecontrollers
+              runbook: docs/problems.md#gregorseveralactivecontrollers
       - {alertname: GregorSeveralActiveControllers, eval_time: 59m, exp_alerts: []}
   - name: GregorVoterUnreachable, across a change of the active controller
     interval: 1m
@@ -277,7 +277,7 @@ tests:
           - exp_labels: {severity: warning, cluster_id: c, voter: "3"}
             exp_annotations:
               summary: "Voter 3 does not respond, so the quorum tolerates one failure less."
-              runbook: docs/runbook.md#gregorvoterunreachable
+              runbook: docs/problems.md#voter-lagging
       - {alertname: GregorVoterUnreachable, eval_time: 59m, exp_alerts: []}
   - name: GregorMetadataStale
     interval: 1m
@@ -294,7 +294,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Node 1 has no current metadata, and omits the metrics of its partitions and groups."
-              runbook: docs/runbook.md#gregormetadatastale
+              runbook: docs/problems.md#metadata-stale
       - {alertname: GregorMetadataStale, eval_time: 59m, exp_alerts: []}
   - name: GregorBrokerFenced
     interval: 1m
@@ -319,7 +319,7 @@ tests:
           - exp_labels: {severity: warning, cluster_id: c}
             exp_annotations:
               summary: "Fenced brokers: 2."
-              runbook: docs/runbook.md#gregorbrokerfenced
+              runbook: docs/problems.md#node-offline
       - {alertname: GregorBrokerFenced, eval_time: 59m, exp_alerts: []}
   - name: GregorOfflinePartitions
     interval: 1m
@@ -344,7 +344,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c}
             exp_annotations:
               summary: "Partitions without a leader: 2."
-              runbook: docs/runbook.md#gregorofflinepartitions
+              runbook: docs/problems.md#partitions-offline
       - {alertname: GregorOfflinePartitions, eval_time: 59m, exp_alerts: []}
   - name: GregorOfflinePartitions, the active controller is not scraped
     interval: 1m
@@ -365,7 +365,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c}
             exp_annotations:
               summary: "Partitions without a leader: 2."
-              runbook: docs/runbook.md#gregorofflinepartitions
+              runbook: docs/problems.md#partitions-offline
       - {alertname: GregorOfflinePartitions, eval_time: 59m, exp_alerts: []}
   - name: GregorUnderMinISR
     interval: 1m
@@ -388,7 +388,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c}
             exp_annotations:
               summary: "Partitions that reject writes with acks=all: 5."
-              runbook: docs/runbook.md#gregorunderminisr
+              runbook: docs/problems.md#writes-failing
       - {alertname: GregorUnderMinISR, eval_time: 59m, exp_alerts: []}
   - name: GregorUnderReplicatedPartitions
     interval: 1m
@@ -411,7 +411,7 @@ tests:
           - exp_labels: {severity: warning, cluster_id: c}
             exp_annotations:
               summary: "Under-replicated partitions: 5."
-              runbook: docs/runbook.md#gregorunderreplicatedpartitions
+              runbook: docs/problems.md#under-replicated
       - {alertname: GregorUnderReplicatedPartitions, eval_time: 59m, exp_alerts: []}
   - name: GregorUncleanLeaderElection
     interval: 1m
@@ -428,7 +428,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c}
             exp_annotations:
               summary: "An unclean leader election may have lost committed records."
-              runbook: docs/runbook.md#gregoruncleanleaderelection
+              runbook: docs/problems.md#gregoruncleanleaderelection
       - {alertname: GregorUncleanLeaderElection, eval_time: 59m, exp_alerts: []}
   - name: GregorUncleanLeaderElection, before the first scrape of a broker
     interval: 1m
@@ -447,7 +447,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c}
             exp_annotations:
               summary: "An unclean leader election may have lost committed records."
-              runbook: docs/runbook.md#gregoruncleanleaderelection
+              runbook: docs/problems.md#gregoruncleanleaderelection
       - {alertname: GregorUncleanLeaderElection, eval_time: 59m, exp_alerts: []}
   - name: GregorOfflineReplicas
     interval: 1m
@@ -466,7 +466,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Replicas without a usable log on node 1: 3."
-              runbook: docs/runbook.md#gregorofflinereplicas
+              runbook: docs/problems.md#replicas-offline
       - {alertname: GregorOfflineReplicas, eval_time: 59m, exp_alerts: []}
   - name: GregorDiskAlmostFull
     interval: 1m
@@ -485,7 +485,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data}
             exp_annotations:
               summary: "/data on node 1 has 5% free space."
-              runbook: docs/runbook.md#gregordiskalmostfull
+              runbook: docs/problems.md#gregordiskalmostfull
       - {alertname: GregorDiskAlmostFull, eval_time: 59m, exp_alerts: []}
   - name: GregorDiskFull
     interval: 1m
@@ -504,7 +504,7 @@ tests:
           - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data}
             exp_annotations:
               summary: "/data on node 1 is full and rejects writes."
-              runbook: docs/runbook.md#gregordiskfull
+              runbook: docs/problems.md#disk-full
       - {alertname: GregorDiskFull, eval_time: 59m, exp_alerts: []}
   - name: GregorDiskStalled
     interval: 1m
@@ -523,7 +523,7 @@ tests:
           - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data}
             exp_annotations:
               summary: "/data on node 1 does not respond."
-              runbook: docs/runbook.md#gregordiskstalled
+              runbook: docs/problems.md#disk-stalled
       - {alertname: GregorDiskStalled, eval_time: 59m, exp_alerts: []}
   - name: GregorLogDirectoryOffline
     interval: 1m
@@ -542,7 +542,7 @@ tests:
           - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data}
             exp_annotations:
               summary: "/data on node 1 has failed."
-              runbook: docs/runbook.md#gregorlogdirectoryoffline
+              runbook: docs/problems.md#disk-offline
       - {alertname: GregorLogDirectoryOffline, eval_time: 59m, exp_alerts: []}
   - name: GregorCorruptSegments
     interval: 1m
@@ -561,7 +561,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Corrupt ranges in the segments of node 1: 2."
-              runbook: docs/runbook.md#gregorcorruptsegments
+              runbook: docs/problems.md#records-corrupt
       - {alertname: GregorCorruptSegments, eval_time: 59m, exp_alerts: []}
   - name: GregorDataSetAside
     interval: 1m
@@ -580,7 +580,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Directories that node 1 has set aside: 2."
-              runbook: docs/runbook.md#gregordatasetaside
+              runbook: docs/problems.md#records-set-aside
       - {alertname: GregorDataSetAside, eval_time: 59m, exp_alerts: []}
   - name: GregorUndecidedTransactions
     interval: 1m
@@ -599,7 +599,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", topic: orders, partition: "3"}
             exp_annotations:
               summary: "A transaction marker in orders-3 on node 1 was lost to corruption."
-              runbook: docs/runbook.md#gregorundecidedtransactions
+              runbook: docs/problems.md#gregorundecidedtransactions
       - {alertname: GregorUndecidedTransactions, eval_time: 59m, exp_alerts: []}
   - name: GregorCompactionFailed
     interval: 1m
@@ -618,7 +618,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data}
             exp_annotations:
               summary: "Partitions that node 1 cannot compact: 1."
-              runbook: docs/runbook.md#gregorcompactionfailed
+              runbook: docs/problems.md#gregorcompactionfailed
       - {alertname: GregorCompactionFailed, eval_time: 59m, exp_alerts: []}
   - name: GregorTierStoreFailing
     interval: 1m
@@ -635,7 +635,7 @@ tests:
           - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Node 1 cannot write to its object store or read from it."
-              runbook: docs/runbook.md#gregortierstorefailing
+              runbook: docs/problems.md#tier-store-failing
       - {alertname: GregorTierStoreFailing, eval_time: 59m, exp_alerts: []}
   - name: GregorTierReadsFailing
     interval: 1m
@@ -652,7 +652,7 @@ tests:
           - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Partitions whose remote records node 1 cannot read: 1."
-              runbook: docs/runbook.md#gregortierreadsfailing
+              runbook: docs/problems.md#tier-reads-failing
       - {alertname: GregorTierReadsFailing, eval_time: 59m, exp_alerts: []}
   - name: GregorTierObjectsCorrupt
     interval: 1m
@@ -669,7 +669,7 @@ tests:
           - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Partitions in which node 1 has found corrupt or missing remote objects: 1."
-              runbook: docs/runbook.md#gregortierobjectscorrupt
+              runbook: docs/problems.md#tier-objects-corrupt
       - {alertname: GregorTierObjectsCorrupt, eval_time: 59m, exp_alerts: []}
   - name: GregorTierRequestsStalled
     interval: 1m
@@ -686,7 +686,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Uploads and deletions of objects that make no progress on node 1: 1."
-              runbook: docs/runbook.md#gregortierrequestsstalled
+              runbook: docs/problems.md#tier-requests-stalled
       - {alertname: GregorTierRequestsStalled, eval_time: 59m, exp_alerts: []}
   - name: GregorTierFrozen
     interval: 1m
@@ -703,7 +703,7 @@ tests:
           - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Node 1 cannot match its tier with its disks and metadata."
-              runbook: docs/runbook.md#gregortierfrozen
+              runbook: docs/problems.md#tier-frozen
       - {alertname: GregorTierFrozen, eval_time: 59m, exp_alerts: []}
   - name: GregorTierMetadataFailing
     interval: 1m
@@ -720,7 +720,7 @@ tests:
           - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Node 1 cannot create or read __remote_log_metadata."
-              runbook: docs/runbook.md#gregortiermetadatafailing
+              runbook: docs/problems.md#tier-metadata-failing
       - {alertname: GregorTierMetadataFailing, eval_time: 59m, exp_alerts: []}
   - name: GregorTierPartitionsFailing
     interval: 1m
@@ -739,7 +739,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Partitions whose uploads or remote deletions keep failing on node 1: 1."
-              runbook: docs/runbook.md#gregortierpartitionsfailing
+              runbook: docs/problems.md#tier-partitions-failing
       - {alertname: GregorTierPartitionsFailing, eval_time: 35m, exp_alerts: []}
       - {alertname: GregorTierPartitionsFailing, eval_time: 59m, exp_alerts: []}
   - name: GregorTierUploadsLagging
@@ -759,7 +759,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Partitions that node 1 writes faster than it uploads them: 1."
-              runbook: docs/runbook.md#gregortieruploadslagging
+              runbook: docs/problems.md#tier-uploads-lagging
       - {alertname: GregorTierUploadsLagging, eval_time: 35m, exp_alerts: []}
       - {alertname: GregorTierUploadsLagging, eval_time: 59m, exp_alerts: []}
   - name: GregorConsumerGroupStuck
@@ -793,7 +793,7 @@ tests:
           - exp_labels: {severity: warning, cluster_id: c, consumergroup: stuck, topic: orders}
             exp_annotations:
               summary: "Group stuck has members, but does not advance in topic orders."
-              runbook: docs/runbook.md#gregorconsumergroupstuck
+              runbook: docs/problems.md#gregorconsumergroupstuck
       - {alertname: GregorConsumerGroupStuck, eval_time: 59m, exp_alerts: []}
   - name: GregorConsumerLagUnknown
     interval: 1m
@@ -814,7 +814,7 @@ tests:
           - exp_labels: {severity: warning, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Node 1 cannot measure the lag of some groups that it coordinates."
-              runbook: docs/runbook.md#gregorconsumerlagunknown
+              runbook: docs/problems.md#gregorconsumerlagunknown
       - {alertname: GregorConsumerLagUnknown, eval_time: 59m, exp_alerts: []}
   - name: GregorLongTransaction
     interval: 1m
@@ -833,7 +833,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "A transaction that node 1 coordinates has been open for 16m 0s."
-              runbook: docs/runbook.md#gregorlongtransaction
+              runbook: docs/problems.md#gregorlongtransaction
       - {alertname: GregorLongTransaction, eval_time: 59m, exp_alerts: []}
   - name: GregorCertificateExpiresSoon
     interval: 1m
@@ -852,7 +852,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", listener: SSL}
             exp_annotations:
               summary: "The certificate of listener SSL on node 1 has expired or expires within 14 days."
-              runbook: docs/runbook.md#gregorcertificateexpiressoon
+              runbook: docs/problems.md#gregorcertificateexpiressoon
       - {alertname: GregorCertificateExpiresSoon, eval_time: 59m, exp_alerts: []}
   - name: GregorAuthenticationFailures
     interval: 1m
@@ -869,7 +869,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", listener: SSL}
             exp_annotations:
               summary: "Clients keep failing to authenticate on listener SSL of node 1."
-              runbook: docs/runbook.md#gregorauthenticationfailures
+              runbook: docs/problems.md#gregorauthenticationfailures
       - {alertname: GregorAuthenticationFailures, eval_time: 59m, exp_alerts: []}
   - name: GregorFileDescriptorsExhausted
     interval: 1m
@@ -886,7 +886,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Node 1 closes idle connections because it has too few file descriptors."
-              runbook: docs/runbook.md#gregorfiledescriptorsexhausted
+              runbook: docs/problems.md#gregorfiledescriptorsexhausted
       - {alertname: GregorFileDescriptorsExhausted, eval_time: 59m, exp_alerts: []}
   - name: GregorUnknownServerErrors, the first error
     interval: 1m
@@ -905,7 +905,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", request: Fetch, error: UNKNOWN_SERVER_ERROR}
             exp_annotations:
               summary: "Fetch requests to node 1 have failed for an unexpected reason."
-              runbook: docs/runbook.md#gregorunknownservererrors
+              runbook: docs/problems.md#gregorunknownservererrors
       - {alertname: GregorUnknownServerErrors, eval_time: 59m, exp_alerts: []}
   - name: GregorUnknownServerErrors, errors from before the first scrape do not count
     interval: 1m
@@ -922,7 +922,7 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", request: Fetch, error: UNKNOWN_SERVER_ERROR}
             exp_annotations:
               summary: "Fetch requests to node 1 have failed for an unexpected reason."
-              runbook: docs/runbook.md#gregorunknownservererrors
+              runbook: docs/problems.md#gregorunknownservererrors
       - {alertname: GregorUnknownServerErrors, eval_time: 59m, exp_alerts: []}
   - name: GregorMirrorFailed
     interval: 1m
@@ -941,7 +941,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c, mirror: m}
             exp_annotations:
               summary: "Partitions of mirror m have failed, and no longer follow the source."
-              runbook: docs/runbook.md#gregormirrorfailed
+              runbook: docs/problems.md#mirror-failed
       - {alertname: GregorMirrorFailed, eval_time: 59m, exp_alerts: []}
   - name: GregorMirrorLagUnknown
     interval: 1m
@@ -958,7 +958,7 @@ tests:
           - exp_labels: {severity: warning, cluster_id: c, mirror: m}
             exp_annotations:
               summary: "The lag of mirror m is unknown, so records may not be copied."
-              runbook: docs/runbook.md#gregormirrorlagunknown
+              runbook: docs/problems.md#mirror-stalled
       - {alertname: GregorMirrorLagUnknown, eval_time: 59m, exp_alerts: []}
   - name: GregorMirrorBehind
     interval: 1m
@@ -975,7 +975,7 @@ tests:
           - exp_labels: {severity: warning, cluster_id: c, mirror: m}
             exp_annotations:
               summary: "Mirror m is 10m 0s behind its source."
-              runbook: docs/runbook.md#gregormirrorbehind
+              runbook: docs/problems.md#mirror-behind
       - {alertname: GregorMirrorBehind, eval_time: 59m, exp_alerts: []}
   - name: GregorMirrorMissedRecords
     interval: 1m
@@ -998,7 +998,7 @@ tests:
           - exp_labels: {severity: critical, cluster_id: c, mirror: m}
             exp_annotations:
               summary: "The source of mirror m has deleted records before they were copied."
-              runbook: docs/runbook.md#gregormirrormissedrecords
+              runbook: docs/problems.md#mirror-missed-records
       - {alertname: GregorMirrorMissedRecords, eval_time: 172m, exp_alerts: []}
   - name: GregorMirrorGroupsNotCopied
     interval: 1m
@@ -1015,7 +1015,7 @@ tests:
           - exp_labels: {severity: warning, cluster_id: c, mirror: m}
             exp_annotations:
               summary: "Mirror m cannot copy the offsets of groups."
-              runbook: docs/runbook.md#gregormirrorgroupsnotcopied
+              runbook: docs/problems.md#mirror-groups-failing
       - {alertname: GregorMirrorGroupsNotCopied, eval_time: 59m, exp_alerts: []}
   - name: a pod that fails at a new address, beside a cluster with the same ID
     interval: 1m

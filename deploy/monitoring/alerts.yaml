@@ -1,4 +1,4 @@
-# Prometheus alert rules for gregor. docs/runbook.md explains each alert, and alerts.test.yaml has the unit tests.
+# Prometheus alert rules for gregor. docs/problems.md explains each alert, and alerts.test.yaml has the unit tests.
 #
 # Every rule joins with gregor_info. This adds the cluster and node IDs, and it leaves out Apache Kafka brokers that
 # report the same metric names. The rules therefore work with any job name and with several clusters. Clusters that share an
@@ -18,7 +18,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Prometheus cannot scrape the node at {{ $labels.instance }}."
-          runbook: docs/runbook.md#gregornodedown
+          runbook: docs/problems.md#gregornodedown
       # After the first hour, the alert continues for as long as a target is down or starting whose last cluster was this one.
       - alert: GregorClusterDown
         expr: |
@@ -38,7 +38,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No node of the cluster reports metrics."
-          runbook: docs/runbook.md#gregorclusterdown
+          runbook: docs/problems.md#gregorclusterdown
       # A node that waits for the others of a new cluster has neither gregor_ready nor gregor_info yet.
       - alert: GregorNodeNotReady
         expr: |
@@ -49,7 +49,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ or $labels.node_id $labels.instance }} is not ready."
-          runbook: docs/runbook.md#gregornodenotready
+          runbook: docs/problems.md#gregornodenotready
       # A node that is starting or has lost the controller is the subject of the other rules in this group. Earlier
       # releases report only the kind of a problem.
       - alert: GregorHealthError
@@ -63,7 +63,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.node_id }} cannot do its work because of {{ with $labels.code }}the problem {{ . }}{{ else }}a problem of the kind {{ $labels.kind }}{{ end }}."
-          runbook: docs/runbook.md#gregorhealtherror
+          runbook: docs/problems.md#gregorhealtherror
       - alert: GregorHealthWarning
         expr: |
           (
@@ -75,7 +75,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node_id }} reports {{ with $labels.code }}the problem {{ . }}{{ else }}a problem of the kind {{ $labels.kind }}{{ end }}."
-          runbook: docs/runbook.md#gregorhealthwarning
+          runbook: docs/problems.md#gregorhealthwarning
       # In earlier versions of gregor, a broker without a vote keeps reporting the last leader that it knew.
       - alert: GregorQuorumLost
         expr: |
@@ -88,7 +88,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No node knows of an active controller, so the metadata cannot change."
-          runbook: docs/runbook.md#gregorquorumlost
+          runbook: docs/problems.md#no-controller
       - alert: GregorSeveralActiveControllers
         expr: |
           sum by (namespace, cluster_id) (
@@ -99,7 +99,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} active controllers report the same cluster ID, so one can hide an outage of another."
-          runbook: docs/runbook.md#gregorseveralactivecontrollers
+          runbook: docs/problems.md#gregorseveralactivecontrollers
       - alert: GregorVoterUnreachable
         expr: |
           group by (namespace, cluster_id, voter) (
@@ -110,7 +110,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Voter {{ $labels.voter }} does not respond, so the quorum tolerates one failure less."
-          runbook: docs/runbook.md#gregorvoterunreachable
+          runbook: docs/problems.md#voter-lagging
       - alert: GregorMetadataStale
         expr: |
           (gregor_metadata_current == 0)
@@ -119,7 +119,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node_id }} has no current metadata, and omits the metrics of its partitions and groups."
-          runbook: docs/runbook.md#gregormetadatastale
+          runbook: docs/problems.md#metadata-stale
       # Any node with current metadata counts, because the active controller may be a Kafka node or may not be scraped.
       - alert: GregorBrokerFenced
         expr: |
@@ -132,7 +132,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Fenced brokers: {{ $value }}."
-          runbook: docs/runbook.md#gregorbrokerfenced
+          runbook: docs/problems.md#node-offline
   - name: gregor-replication
     rules:
       - alert: GregorOfflinePartitions
@@ -146,7 +146,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Partitions without a leader: {{ $value }}."
-          runbook: docs/runbook.md#gregorofflinepartitions
+          runbook: docs/problems.md#partitions-offline
       - alert: GregorUnderMinISR
         expr: |
           sum by (namespace, cluster_id) (
@@ -157,7 +157,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Partitions that reject writes with acks=all: {{ $value }}."
-          runbook: docs/runbook.md#gregorunderminisr
+          runbook: docs/problems.md#writes-failing
       - alert: GregorUnderReplicatedPartitions
         expr: |
           sum by (namespace, cluster_id) (
@@ -168,7 +168,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Under-replicated partitions: {{ $value }}."
-          runbook: docs/runbook.md#gregorunderreplicatedpartitions
+          runbook: docs/problems.md#under-replicated
       - alert: GregorUncleanLeaderElection
         expr: |
           max by (namespace, cluster_id) (
@@ -185,7 +185,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "An unclean leader election may have lost committed records."
-          runbook: docs/runbook.md#gregoruncleanleaderelection
+          runbook: docs/problems.md#gregoruncleanleaderelection
       - alert: GregorOfflineReplicas
         expr: |
           (kafka_server_replicamanager_offlinereplicacount > 0)
@@ -194,7 +194,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replicas without a usable log on node {{ $labels.node_id }}: {{ $value }}."
-          runbook: docs/runbook.md#gregorofflinereplicas
+          runbook: docs/problems.md#replicas-offline
   - name: gregor-storage
     rules:
       - alert: GregorDiskAlmostFull
@@ -205,7 +205,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.logdirectory }} on node {{ $labels.node_id }} has {{ $value | humanizePercentage }} free space."
-          runbook: docs/runbook.md#gregordiskalmostfull
+          runbook: docs/problems.md#gregordiskalmostfull
       - alert: GregorDiskFull
         expr: |
           (gregor_log_directory_full == 1)
@@ -214,7 +214,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.logdirectory }} on node {{ $labels.node_id }} is full and rejects writes."
-          runbook: docs/runbook.md#gregordiskfull
+          runbook: docs/problems.md#disk-full
       - alert: GregorDiskStalled
         expr: |
           (gregor_log_directory_stalled == 1)
@@ -223,7 +223,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.logdirectory }} on node {{ $labels.node_id }} does not respond."
-          runbook: docs/runbook.md#gregordiskstalled
+          runbook: docs/problems.md#disk-stalled
       - alert: GregorLogDirectoryOffline
         expr: |
           (kafka_log_logmanager_logdirectoryoffline == 1)
@@ -231,7 +231,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.logdirectory }} on node {{ $labels.node_id }} has failed."
-          runbook: docs/runbook.md#gregorlogdirectoryoffline
+          runbook: docs/problems.md#disk-offline
       - alert: GregorCorruptSegments
         expr: |
           (gregor_log_quarantined_stretches > 0)
@@ -240,7 +240,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Corrupt ranges in the segments of node {{ $labels.node_id }}: {{ $value }}."
-          runbook: docs/runbook.md#gregorcorruptsegments
+          runbook: docs/problems.md#records-corrupt
       - alert: GregorDataSetAside
         expr: |
           (gregor_set_aside_unserved_directories > 0)
@@ -249,7 +249,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Directories that node {{ $labels.node_id }} has set aside: {{ $value }}."
-          runbook: docs/runbook.md#gregordatasetaside
+          runbook: docs/problems.md#records-set-aside
       - alert: GregorUndecidedTransactions
         expr: |
           (gregor_log_undecided_transactions{topic!=""} > 0)
@@ -258,7 +258,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A transaction marker in {{ $labels.topic }}-{{ $labels.partition }} on node {{ $labels.node_id }} was lost to corruption."
-          runbook: docs/runbook.md#gregorundecidedtransactions
+          runbook: docs/problems.md#gregorundecidedtransactions
       - alert: GregorCompactionFailed
         expr: |
           (kafka_log_logcleanermanager_uncleanable_partitions_count > 0)
@@ -267,7 +267,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Partitions that node {{ $labels.node_id }} cannot compact: {{ $value }}."
-          runbook: docs/runbook.md#gregorcompactionfailed
+          runbook: docs/problems.md#gregorcompactionfailed
       - alert: GregorTierStoreFailing
         expr: |
           (gregor_tier_store_failing > 0)
@@ -276,7 +276,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.node_id }} cannot write to its object store or read from it."
-          runbook: docs/runbook.md#gregortierstorefailing
+          runbook: docs/problems.md#tier-store-failing
       - alert: GregorTierReadsFailing
         expr: |
           (gregor_tier_unreadable_partitions > 0 unless gregor_tier_store_failing > 0)
@@ -285,7 +285,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Partitions whose remote records node {{ $labels.node_id }} cannot read: {{ $value }}."
-          runbook: docs/runbook.md#gregortierreadsfailing
+          runbook: docs/problems.md#tier-reads-failing
       - alert: GregorTierObjectsCorrupt
         expr: |
           (gregor_tier_corrupt_partitions > 0)
@@ -294,7 +294,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Partitions in which node {{ $labels.node_id }} has found corrupt or missing remote objects: {{ $value }}."
-          runbook: docs/runbook.md#gregortierobjectscorrupt
+          runbook: docs/problems.md#tier-objects-corrupt
       - alert: GregorTierRequestsStalled
         expr: |
           (gregor_tier_stalled_requests > 0 unless gregor_tier_store_failing > 0)
@@ -303,7 +303,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Uploads and deletions of objects that make no progress on node {{ $labels.node_id }}: {{ $value }}."
-          runbook: docs/runbook.md#gregortierrequestsstalled
+          runbook: docs/problems.md#tier-requests-stalled
       - alert: GregorTierFrozen
         expr: |
           (gregor_tier_frozen > 0 unless gregor_tier_store_failing > 0)
@@ -312,7 +312,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.node_id }} cannot match its tier with its disks and metadata."
-          runbook: docs/runbook.md#gregortierfrozen
+          runbook: docs/problems.md#tier-frozen
       - alert: GregorTierMetadataFailing
         expr: |
           (gregor_tier_metadata_failing > 0)
@@ -321,7 +321,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.node_id }} cannot create or read __remote_log_metadata."
-          runbook: docs/runbook.md#gregortiermetadatafailing
+          runbook: docs/problems.md#tier-metadata-failing
       - alert: GregorTierPartitionsFailing
         expr: |
           (gregor_tier_failing_partitions > 0 unless gregor_tier_store_failing > 0)
@@ -330,7 +330,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Partitions whose uploads or remote deletions keep failing on node {{ $labels.node_id }}: {{ $value }}."
-          runbook: docs/runbook.md#gregortierpartitionsfailing
+          runbook: docs/problems.md#tier-partitions-failing
       - alert: GregorTierUploadsLagging
         expr: |
           (gregor_tier_lagging_partitions > 0 unless gregor_tier_store_failing > 0)
@@ -339,7 +339,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Partitions that node {{ $labels.node_id }} writes faster than it uploads them: {{ $value }}."
-          runbook: docs/runbook.md#gregortieruploadslagging
+          runbook: docs/problems.md#tier-uploads-lagging
   - name: gregor-clients
     rules:
       # A lag of 1 is ignored, because many clients do not commit past the marker of the last transaction.
@@ -357,7 +357,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.consumergroup }} has members, but does not advance in topic {{ $labels.topic }}."
-          runbook: docs/runbook.md#gregorconsumergroupstuck
+          runbook: docs/problems.md#gregorconsumergroupstuck
       - alert: GregorConsumerLagUnknown
         expr: |
           group by (namespace, cluster_id, node_id) (
@@ -371,7 +371,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node_id }} cannot measure the lag of some groups that it coordinates."
-          runbook: docs/runbook.md#gregorconsumerlagunknown
+          runbook: docs/problems.md#gregorconsumerlagunknown
       - alert: GregorLongTransaction
         expr: |
           (gregor_transaction_oldest_seconds > 900)
@@ -380,7 +380,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A transaction that node {{ $labels.node_id }} coordinates has been open for {{ $value | humanizeDuration }}."
-          runbook: docs/runbook.md#gregorlongtransaction
+          runbook: docs/problems.md#gregorlongtransaction
       - alert: GregorCertificateExpiresSoon
         expr: |
           (gregor_certificate_expiry_seconds < 14 * 86400)
@@ -389,7 +389,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of listener {{ $labels.listener }} on node {{ $labels.node_id }} has expired or expires within 14 days."
-          runbook: docs/runbook.md#gregorcertificateexpiressoon
+          runbook: docs/problems.md#gregorcertificateexpiressoon
       - alert: GregorAuthenticationFailures
         expr: |
           (rate(kafka_server_socket_server_metrics_failed_authentication_total[5m]) > 1)
@@ -398,7 +398,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Clients keep failing to authenticate on listener {{ $labels.listener }} of node {{ $labels.node_id }}."
-          runbook: docs/runbook.md#gregorauthenticationfailures
+          runbook: docs/problems.md#gregorauthenticationfailures
       - alert: GregorFileDescriptorsExhausted
         expr: |
           (increase(gregor_connections_displaced_total[15m]) > 0)
@@ -406,7 +406,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node_id }} closes idle connections because it has too few file descriptors."
-          runbook: docs/runbook.md#gregorfiledescriptorsexhausted
+          runbook: docs/problems.md#gregorfiledescriptorsexhausted
       - alert: GregorUnknownServerErrors
         expr: |
           (
@@ -422,7 +422,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.request }} requests to node {{ $labels.node_id }} have failed for an unexpected reason."
-          runbook: docs/runbook.md#gregorunknownservererrors
+          runbook: docs/problems.md#gregorunknownservererrors
   - name: gregor-mirroring
     rules:
       - alert: GregorMirrorFailed
@@ -434,7 +434,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Partitions of mirror {{ $labels.mirror }} have failed, and no longer follow the source."
-          runbook: docs/runbook.md#gregormirrorfailed
+          runbook: docs/problems.md#mirror-failed
       - alert: GregorMirrorLagUnknown
         expr: |
           sum by (namespace, cluster_id, mirror) (
@@ -444,7 +444,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The lag of mirror {{ $labels.mirror }} is unknown, so records may not be copied."
-          runbook: docs/runbook.md#gregormirrorlagunknown
+          runbook: docs/problems.md#mirror-stalled
       - alert: GregorMirrorBehind
         expr: |
           max by (namespace, cluster_id, mirror) (
@@ -454,7 +454,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source."
-          runbook: docs/runbook.md#gregormirrorbehind
+          runbook: docs/problems.md#mirror-behind
       # A partition's number moves with its leader, and is absent while it has none. The rule therefore compares the sum of
       # all nodes with the largest sum of the day that ended an hour ago. Records that an application has purged are only a notice.
       - alert: GregorMirrorMissedRecords
@@ -473,7 +473,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The source of mirror {{ $labels.mirror }} has deleted records before they were copied."
-          runbook: docs/runbook.md#gregormirrormissedrecords
+          runbook: docs/problems.md#mirror-missed-records
       - alert: GregorMirrorGroupsNotCopied
         expr: |
           max by (namespace, cluster_id, mirror) (
@@ -483,4 +483,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.mirror }} cannot copy the offsets of groups."
-          runbook: docs/runbook.md#gregormirrorgroupsnotcopied
+          runbook: docs/problems.md#mirror-groups-failing

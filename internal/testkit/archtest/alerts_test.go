@@ -14,21 +14,30 @@ func submatches(pattern, text string) (found []string) {
 	return slices.Compact(found)
 }
 
-func TestEveryAlertHasARunbookEntryAndAUnitTest(t *testing.T) {
+func TestEveryAlertHasAnEntryAndAUnitTest(t *testing.T) {
 	yaml := repositoryFiles(t, ".yaml")
 	rules := yaml["deploy/monitoring/alerts.yaml"]
 	alerts := submatches(`- alert: (\w+)`, rules)
 	if len(alerts) == 0 {
 		t.Fatal("found no alert")
 	}
-	if entries := submatches(`(?m)^### (\w+)$`, repositoryFiles(t, ".md")["docs/runbook.md"]); !slices.Equal(entries, alerts) {
-		t.Errorf("the runbook has %q, want %q", entries, alerts)
-	}
 	if tested := submatches(`- alertname: (\w+)`, yaml["deploy/monitoring/alerts.test.yaml"]); !slices.Equal(tested, alerts) {
 		t.Errorf("the unit tests fire %q, want %q", tested, alerts)
 	}
-	if links := submatches(`runbook: docs/runbook.md#(\w+)`, rules); !slices.EqualFunc(links, alerts, strings.EqualFold) {
-		t.Errorf("the rules link to %q, want %q", links, alerts)
+	entries := submatches(`(?m)^### (.+)$`, strings.ToLower(repositoryFiles(t, ".md")["docs/problems.md"]))
+	var ownEntries []string
+	for i, rule := range strings.Split(rules, "- alert: ")[1:] {
+		links := submatches(`runbook: docs/problems.md#([\w-]+)`, rule)
+		if len(links) != 1 || !slices.Contains(entries, links[0]) {
+			t.Errorf("%s links to %q, want one entry of docs/problems.md", alerts[i], links)
+		} else if strings.EqualFold(links[0], alerts[i]) {
+			ownEntries = append(ownEntries, links[0])
+		}
+	}
+	for _, entry := range entries {
+		if strings.HasPrefix(entry, "gregor") && !slices.Contains(ownEntries, entry) {
+			t.Errorf("docs/problems.md has the entry %s, but no alert of that name links to it", entry)
+		}
 	}
 }
 
