@@ -24,8 +24,8 @@ type Health struct {
 	Problems   []Problem `json:"problems,omitempty"` // causes come before their effects
 	Notices    []Problem `json:"notices,omitempty"`  // their messages are among Warnings too
 
-	// Warnings name settings that put data at risk, and groups whose offsets disagreed with the log. A user may have chosen
-	// either, so they do not make the cluster unhealthy.
+	// Warnings name settings that put data at risk, groups whose offsets disagreed with the log, and blocked self-repair.
+	// They do not make the cluster unhealthy.
 	Warnings []string `json:"warnings,omitempty"`
 
 	// Advice names the topics with which one failure loses records. It is not among Warnings, because scripts act on those
@@ -60,7 +60,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 		return nil, errBlind
 	}
 	notices, messages := noticesOf(s.storageProblems)
-	h.Notices, h.Warnings = notices, slices.Concat(s.hiddenWarnings(), messages, settings, groups)
+	h.Notices, h.Warnings = notices, slices.Concat(s.hiddenWarnings(), messages, settings, groups, s.blockedRepairs())
 	return h, nil
 }
 

@@ -99,3 +99,14 @@ func repairResponse[M any](tags *kmsg.Tags, failure error) (message M, _ error) 
 	}
 	return message, nil
 }
+
+// blockedRepairs returns a warning for each piece of work that self-repair cannot do without an operator.
+func (s *clusterState) blockedRepairs() (warnings []string) {
+	if s.repair == nil {
+		return nil
+	}
+	for _, reason := range s.repair.Blocked {
+		warnings = append(warnings, "self-repair is blocked: "+reason)
+	}
+	return warnings
+}
