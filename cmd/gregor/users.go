@@ -43,6 +43,10 @@ credential for the mechanism that it uses. The first user of a cluster comes fro
 		if err != nil || password == "" {
 			return nil, cmp.Or(err, errors.New("the password is empty"))
 		}
+		if file != "" && givesAwayPassword(c, password) {
+			return nil, usagef("%s has the password of --user, but here --password-file is the new password of %q; "+
+				"name another file, or pass the new password on standard input", file, c.args[0])
+		}
 		return c.client.SetPassword(c.ctx, c.args[0], security.Hide(password), mechanisms, iterations)
 	}))
 	beforeRun(add, func() error { return admin.CheckIterations(iterations) }) // before the password is typed
@@ -69,6 +73,14 @@ credential for the mechanism that it uses. The first user of a cluster comes fro
 		Example: "  gregor users list",
 	}, show(render.Users, func(c *call) ([]admin.Credential, error) { return c.client.ListUsers(c.ctx, c.args...) }))
 	return f.Command
+}
+
+// givesAwayPassword reports whether "users add" would give the password of --user to another user. That mistake is easy,
+// because --password-file belongs to --user in all other commands.
+func givesAwayPassword(c *call, password string) bool {
+	own := c.brokers.Properties
+	forAnother := c.cmd.Flag("user").Changed && c.args[0] != own[admin.UserKey]
+	return forAnother && password == own[admin.PasswordKey]
 }
 
 type mechanismFlag []scram.Mechanism
