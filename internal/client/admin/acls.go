@@ -145,6 +145,9 @@ func (c *Client) AddACLs(ctx context.Context, bindings []acl.Binding) (failures 
 	for i, r := range resp.Results {
 		failures = errors.Join(failures, aclError(bindings[i], responseError(r.ErrorCode, r.ErrorMessage)))
 	}
+	if failures == nil && len(bindings) > 0 {
+		c.awaitACL(ctx, bindings[len(bindings)-1], true)
+	}
 	return failures
 }
 
@@ -159,6 +162,9 @@ func (c *Client) RemoveACL(ctx context.Context, b acl.Binding) error {
 		if r := resp.Results[i]; len(r.MatchingACLs) == 0 {
 			err = cmp.Or(responseError(r.ErrorCode, r.ErrorMessage), errNoACL)
 		}
+	}
+	if err == nil {
+		c.awaitACL(ctx, b, false)
 	}
 	return aclError(b, err)
 }

@@ -176,7 +176,11 @@ func (c *Client) PlanQuotas(ctx context.Context, entity QuotaEntity, set []Quota
 
 // AlterQuotas applies a plan.
 func (c *Client) AlterQuotas(ctx context.Context, plan *QuotaPlan) error {
-	return c.alterQuotas(ctx, plan, false)
+	err := c.alterQuotas(ctx, plan, false)
+	if err == nil {
+		c.awaitQuotas(ctx, plan)
+	}
+	return err
 }
 
 func (c *Client) alterQuotas(ctx context.Context, plan *QuotaPlan, validateOnly bool) error {

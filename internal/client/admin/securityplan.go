@@ -30,8 +30,8 @@ func (c *Client) PreviewAddACLs(ctx context.Context, bindings []acl.Binding) (li
 	return list, nil
 }
 
-// AwaitACL waits briefly until all brokers have applied the creation or the removal of an ACL.
-func (c *Client) AwaitACL(ctx context.Context, b acl.Binding, exists bool) {
+// awaitACL waits briefly until all brokers have applied the creation or the removal of an ACL.
+func (c *Client) awaitACL(ctx context.Context, b acl.Binding, exists bool) {
 	c.awaitPropagation(ctx, func(ctx context.Context, broker kmsg.Requestor) (bool, error) {
 		req := kmsg.DescribeACLsRequest{
 			ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: &b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Kind),
@@ -45,21 +45,23 @@ func (c *Client) AwaitACL(ctx context.Context, b acl.Binding, exists bool) {
 	})
 }
 
-// AwaitCredential waits briefly until all brokers have applied the creation or the removal of a SCRAM credential.
-func (c *Client) AwaitCredential(ctx context.Context, user string, m scram.Mechanism, exists bool) {
+// awaitCredentials waits briefly until all brokers have applied the creation or the removal of a user's credentials.
+// The protocol does not show whether a broker has a changed password.
+func (c *Client) awaitCredentials(ctx context.Context, user string, mechanisms []scram.Mechanism, exists bool) {
 	c.awaitPropagation(ctx, func(ctx context.Context, broker kmsg.Requestor) (bool, error) {
 		req := kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: user}}}
 		resp, err := req.RequestWith(ctx, broker)
 		if err != nil {
 			return false, err
 		}
-		found := false
+		found := map[int8]bool{}
 		for _, result := range resp.Results {
 			for _, info := range result.CredentialInfos {
-				found = found || info.Mechanism == int8(m)
+				found[info.Mechanism] = true
 			}
 		}
-		return found == exists, responseError(resp.ErrorCode, resp.ErrorMessage)
+		pending := slices.ContainsFunc(mechanisms, func(m scram.Mechanism) bool { return found[int8(m)] != exists })
+		return !pending, responseError(resp.ErrorCode, resp.ErrorMessage)
 	})
 }
 
@@ -73,8 +75,8 @@ func (c *Client) EntityQuotas(ctx context.Context, entity QuotaEntity) ([]Quota,
 	return c.describeQuotas(ctx, entity, true)
 }
 
-// AwaitQuotas waits briefly until all brokers describe the result of a plan that was applied.
-func (c *Client) AwaitQuotas(ctx context.Context, plan *QuotaPlan) {
+// awaitQuotas waits briefly until all brokers describe the result of a plan that was applied.
+func (c *Client) awaitQuotas(ctx context.Context, plan *QuotaPlan) {
 	c.awaitPropagation(ctx, func(ctx context.Context, broker kmsg.Requestor) (bool, error) {
 		req := kmsg.DescribeClientQuotasRequest{Strict: true}
 		for _, part := range plan.entity {

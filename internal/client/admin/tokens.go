@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
@@ -71,6 +72,7 @@ func (c *Client) CreateToken(ctx context.Context, o TokenOptions) (*Token, error
 	if err != nil {
 		return nil, tokenError(err)
 	}
+	c.awaitToken(ctx, t, true)
 	return new(newToken(t, true)), nil
 }
 
@@ -113,7 +115,24 @@ func (c *Client) changeExpiry(ctx context.Context, id string, period time.Durati
 	if t.ExpiryTimestamp, err = change(ctx, t.HMAC, period); err != nil {
 		return nil, tokenError(err)
 	}
+	c.awaitToken(ctx, *t, period >= 0)
 	return new(newToken(*t, false)), nil
+}
+
+// awaitToken waits briefly until all brokers have a token with its new expiry time, or have removed it.
+func (c *Client) awaitToken(ctx context.Context, t kadm.DelegationToken, exists bool) {
+	c.awaitPropagation(ctx, func(ctx context.Context, broker kmsg.Requestor) (bool, error) {
+		resp, err := new(kmsg.DescribeDelegationTokenRequest).RequestWith(ctx, broker)
+		if err != nil {
+			return false, err
+		}
+		for _, described := range resp.TokenDetails {
+			if described.TokenID == t.TokenID {
+				return described.ExpiryTimestamp == t.ExpiryTimestamp.UnixMilli(), nil
+			}
+		}
+		return !exists, responseError(resp.ErrorCode, nil)
+	})
 }
 
 func (c *Client) token(ctx context.Context, id string) (*kadm.DelegationToken, error) {

@@ -69,6 +69,7 @@ func (c *Client) SetPassword(ctx context.Context, user string, password security
 		}
 		set = append(set, Credential{user, m.String(), iterations})
 	}
+	c.awaitCredentials(ctx, user, mechanisms, true)
 	return set, nil
 }
 
@@ -87,6 +88,7 @@ func (c *Client) RemoveUser(ctx context.Context, user string, mechanisms []scram
 	if removed == nil {
 		return nil, noCredentialError(user, mechanisms)
 	}
+	c.awaitCredentials(ctx, user, mechanisms, false)
 	return removed, nil
 }
 

@@ -91,9 +91,6 @@ func planQuotas(r *request, in changeInput, _ any) (*changePlan, error) {
 	plan.Command = r.setAndRemoveCommand("gregor quotas set", "gregor quotas remove", args, settings, remove)
 	plan.apply = func(ctx context.Context) (changeResult, error) {
 		err := r.client.AlterQuotas(ctx, validated)
-		if err == nil {
-			r.client.AwaitQuotas(ctx, validated)
-		}
 		return changeResult{"Changed the quotas of " + entity.String() + ".", "quotas", "Open the quotas"}, err
 	}
 	return plan, nil

@@ -132,7 +132,6 @@ func aclPlan(r *request, list []acl.Binding, changes []admin.Change, add bool) *
 					return changeResult{}, err
 				}
 			}
-			r.client.AwaitACL(ctx, list[len(list)-1], add)
 			return changeResult{done + " " + plural(int64(len(list)), "ACL") + ".", urlOf("acls", "q", b.Principal), "Open the ACLs"}, nil
 		},
 	}

@@ -44,7 +44,6 @@ func TestChangeACLs(t *testing.T) {
 		const name = " <b>\n\u202e\\n"
 		read.Principal, read.Name = security.User(name), name
 		f.must(f.admin.AddACL(f.Context(), read))
-		f.admin.AwaitACL(f.Context(), read, true)
 		target := urlOf("remove-acl", "principal", read.Principal, "host", read.Host, "operation", read.Operation, "permission", read.Permission,
 			"resourceType", read.Type, "resourceName", read.Name, "patternType", read.Kind)
 		form = f.page(target).changeInputs()

@@ -229,7 +229,6 @@ func TestOnlyPruneDeletes(t *testing.T) {
 		f.must(err)
 		literalStar := acl.Binding{Pattern: acl.Pattern{Type: acl.Group, Kind: acl.Literal, Name: "a*"}, Principal: "User:a", Host: "*", Operation: acl.Read, Permission: acl.Deny}
 		f.must(f.client.AddACL(f.Context(), literalStar))
-		f.client.AwaitACL(f.Context(), literalStar, true)
 		throttle, err := f.client.PlanConfigs(f.Context(), admin.ConfigResource{Kind: admin.TopicConfigs, Name: "orders"},
 			[]admin.ConfigEdit{{Key: "leader.replication.throttled.replicas", Op: kmsg.IncrementalAlterConfigOpSet, Value: "*"}}, false)
 		f.must(err)

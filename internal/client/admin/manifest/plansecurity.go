@@ -34,9 +34,6 @@ func (p *planner) users(ctx context.Context) error {
 		if known && !listed[credentialID{c.User, c.Mechanism}] && p.prunes(Users) {
 			p.prune(Users, c.User, c.Mechanism, func(ctx context.Context) error {
 				_, err := p.client.RemoveUser(ctx, c.User, []scram.Mechanism{m})
-				if err == nil {
-					p.client.AwaitCredential(ctx, c.User, m, false)
-				}
 				return err
 			})
 		}
@@ -63,9 +60,6 @@ func (p *planner) credential(u userSpec, m scram.Mechanism, old int32) {
 	}
 	p.do(func(ctx context.Context) error {
 		_, err := p.client.SetPassword(ctx, u.name, u.password, []scram.Mechanism{m}, iterations)
-		if err == nil {
-			p.client.AwaitCredential(ctx, u.name, m, true)
-		}
 		return err
 	}, change)
 }
@@ -95,25 +89,13 @@ func (p *planner) acls(ctx context.Context) error {
 		listed[a.Binding] = true
 	}
 	if added != nil {
-		p.do(func(ctx context.Context) error {
-			err := p.client.AddACLs(ctx, added)
-			if err == nil {
-				p.client.AwaitACL(ctx, added[len(added)-1], true)
-			}
-			return err
-		}, changes...)
+		p.do(func(ctx context.Context) error { return p.client.AddACLs(ctx, added) }, changes...)
 	}
 	// The ACLs on the cluster go last, because the user may need them to remove the others.
 	slices.SortStableFunc(existing, func(a, b admin.ACL) int { return cmp.Compare(rankOf(a), rankOf(b)) })
 	for _, a := range existing {
 		if _, expressible := exportACL(a.Binding); expressible && !listed[a.Binding] && p.prunes(ACLs) {
-			p.prune(ACLs, a.Binding.String(), "", func(ctx context.Context) error {
-				err := p.client.RemoveACL(ctx, a.Binding)
-				if err == nil {
-					p.client.AwaitACL(ctx, a.Binding, false)
-				}
-				return err
-			})
+			p.prune(ACLs, a.Binding.String(), "", func(ctx context.Context) error { return p.client.RemoveACL(ctx, a.Binding) })
 		}
 	}
 	return nil
@@ -174,13 +156,7 @@ func (p *planner) quotas(ctx context.Context) error {
 }
 
 func (p *planner) alterQuotas(plan *admin.QuotaPlan) func(context.Context) error {
-	return func(ctx context.Context) error {
-		err := p.client.AlterQuotas(ctx, plan)
-		if err == nil {
-			p.client.AwaitQuotas(ctx, plan)
-		}
-		return err
-	}
+	return func(ctx context.Context) error { return p.client.AlterQuotas(ctx, plan) }
 }
 
 func entityOf(q admin.Quota) (entity admin.QuotaEntity) {
