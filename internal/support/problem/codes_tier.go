@@ -70,10 +70,11 @@ var (
 	// | the message says | remedy |
 	// |---|---|
 	// | `is not this cluster's tier`, `is not shared with the brokers` | Mount the folder, or give all brokers the right URL. |
-	// | `is an outdated or partial copy` | Complete the copy. If the segments were deleted on purpose, run `gregor tier rebuild`, and claim the tier if it stays frozen. |
+	// | `is a stale or partial copy` | Complete the copy. If the segments were deleted on purpose, run `gregor tier rebuild`, and claim the tier if it stays frozen. |
 	// | `this cluster was replaced`, `was started from a copy` | Stop this cluster. |
 	// | `metadata that this broker has not received` | Wait until the broker reaches the active controller. |
 	// | `was rolled back to a snapshot or is a copy`, `started from the same data directories` | Stop any copy, and claim the tier on the cluster that stays. |
+	// | `is the tier of another cluster that has the topic` | Give a restored or promoted cluster a prefix of its own. |
 	// | `cannot write to` | Enlarge the store, or shorten retention. If health prints a `gregor.tier.claim`, deletions need it. |
 	// | `cannot verify` | Make the store available. Exclude `gregor-state/` from lifecycle rules that archive objects. |
 	// | `would write plain text`, `key pair` | Give all brokers the tier's encryption keys. |
