@@ -20,6 +20,8 @@ func (b *Broker) isHeld(code problem.Code, topic string) bool {
 	case problem.MetadataStale:
 		return !b.metadataCurrent()
 	case problem.MetadataWentBack:
+		return b.rollback.Concerns(topic) && b.rollback.AwaitsRecovery()
+	case problem.RetentionWentBack:
 		return b.rollback.Concerns(topic)
 	case problem.StateUnreadable:
 		return b.stored.Problems() != nil

@@ -52,6 +52,7 @@ var rules = []struct {
 	{problem.ReadOnly, Expire | Compact | RemoveCopy | Purge},
 	{problem.MetadataStale, DeleteRemote | RemoveCopy},
 	{problem.MetadataWentBack, all},
+	{problem.RetentionWentBack, all &^ IssueIDs}, // after the recovery, the registry skips the IDs that may be in use
 	{problem.StateUnreadable, Purge | IssueIDs},
 	{problem.VotersLostMetadata, IssueIDs},
 	{problem.TierFrozen, IssueIDs},
@@ -93,10 +94,16 @@ func (p Permit) Check(a Action) error {
 	return nil
 }
 
-// StoppedByRollback describes what stops while the metadata has gone back for a topic, or for AnyTopic.
-func StoppedByRollback(topic string) string {
-	if topic == AnyTopic {
-		return all.String()
+// StoppedBy describes what a problem stops if it concerns a topic, or AnyTopic.
+func StoppedBy(code problem.Code, topic string) string {
+	var stops Action
+	for _, r := range rules {
+		if r.code == code {
+			stops = r.stops
+		}
 	}
-	return fmt.Sprintf("in topic %s: %v; in the cluster: %v", topic, ofTopic, all&^ofTopic)
+	if topic == AnyTopic {
+		return stops.String()
+	}
+	return fmt.Sprintf("in topic %s: %v; in the cluster: %v", topic, stops&ofTopic, stops&^ofTopic)
 }

@@ -28,6 +28,7 @@ func TestEachProblemWithEachAction(t *testing.T) {
 	f(problem.ReadOnly, "xx..xx..")
 	f(problem.MetadataStale, "...xx...")
 	f(problem.MetadataWentBack, "xxxxxxxx")
+	f(problem.RetentionWentBack, "xxxxxxx.")
 	f(problem.StateUnreadable, ".....x.x")
 	f(problem.VotersLostMetadata, ".......x")
 	f(problem.TierFrozen, ".......x")

@@ -20,20 +20,20 @@ func (tr *Tracker) Holds() (list []hold.Hold) {
 	for _, p := range tr.Problems() {
 		if p.Code == problem.MetadataWentBack {
 			h := hold.New(p.Code, p.Cause, p.Cause)
-			h.Blocks, h.Remedy = hold.StoppedByRollback(hold.AnyTopic), p.Remedy
+			h.Blocks, h.Remedy = hold.StoppedBy(h.Code, hold.AnyTopic), p.Remedy
 			list = append(list, h)
 		}
 	}
 	for _, name := range tr.opts.Replicas.StoppedTopics() {
 		h := hold.New(problem.MetadataWentBack, "a replica is newer than the cluster metadata, and has stopped to keep its records", name)
-		h.Topic, h.Blocks, h.Remedy = name, hold.StoppedByRollback(name), "run gregor cluster recover"
+		h.Topic, h.Blocks, h.Remedy = name, hold.StoppedBy(h.Code, name), "run gregor cluster recover"
 		list = append(list, h)
 	}
 	for name, lost := range s.rollback.Shortened {
 		current := ownership.RetentionOf(tr.opts.Settings.Now(), s.image.TopicConfigs(name))
 		command := fmt.Sprintf("gregor configs set topic:%s %s", name, strings.Join(lost.ShortenedBy(current), " "))
 		h := hold.New(problem.RetentionWentBack, "the metadata has gone back to settings that delete more records", command)
-		h.Topic, h.Blocks = name, hold.StoppedByRollback(name)
+		h.Topic, h.Blocks = name, hold.StoppedBy(h.Code, name)
 		if lost.Tiered && !current.Tiered { // tiering has its own procedure for giving up remote records
 			h.Remedy = "run " + command
 		} else {

@@ -28,6 +28,15 @@ func (tr *Tracker) Concerns(topic string) bool {
 	return shortened || isStopped || s.concernsAll(stopped) || others.Concerns(topic)
 }
 
+// AwaitsRecovery reports whether any broker has found a rollback that only a quorum recovery ends. Lost settings outlast that recovery.
+func (tr *Tracker) AwaitsRecovery() bool {
+	s := tr.latest.Load()
+	if s == nil {
+		return false
+	}
+	return s.rollback.NeedsRecovery() || len(tr.opts.Replicas.StoppedTopics()) > 0 || tr.otherReports().AwaitsRecovery()
+}
+
 // concernsAll reports whether the settings of any topic may be lost. A stopped replica shows only lost elections, if the log
 // directories know which settings they were last used with.
 func (s *appliedState) concernsAll(stopped []string) bool {

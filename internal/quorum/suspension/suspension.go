@@ -72,6 +72,7 @@ type Reports struct {
 	Brokers   []*metadata.Broker
 	topics    map[string]bool
 	unlimited bool // some report concerns all topics
+	stopped   bool // some report names a stopped replica
 }
 
 // OfOthers returns the reports of all registered brokers except self. It ignores the report of a broker that has since been
@@ -87,10 +88,14 @@ func OfOthers(img *metadata.Image, self int32) *Reports {
 		r.unlimited = r.unlimited || !strings.Contains(topics, limit)
 		for name := range strings.SplitSeq(topics, ",") {
 			r.topics[name] = true
+			r.stopped = r.stopped || name != limit && strings.HasPrefix(name, limit)
 		}
 	}
 	return r
 }
+
+// AwaitsRecovery reports whether some report may be about more than lost settings.
+func (r *Reports) AwaitsRecovery() bool { return r.unlimited || r.stopped }
 
 // Names reports whether the settings of a topic are known to have gone back.
 func (r *Reports) Names(topic string) bool { return r.topics[topic] }
