@@ -49,7 +49,7 @@ type Options struct {
 
 	// Environment lists variables as "NAME=value", usually those of os.Environ. If it is not nil, the broker reads its
 	// configuration as the Kafka container images of Apache, Bitnami and Confluent do, like gregor serve --env. The
-	// variables override ConfigFile, and Set and the other fields override them. See docs/environment.md in the
+	// variables override ConfigFile, and Set and the other fields override them. See docs/container.md#environment-variables in the
 	// repository.
 	Environment []string
 

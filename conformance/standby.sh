@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The procedures of docs/disaster-recovery.md, with a real Kafka as the primary and the applications of java/backup; sourced by run.
+# The procedures of docs/mirroring.md, with a real Kafka as the primary and the applications of java/backup; sourced by run.
 
 # shellcheck source=/dev/null
 . ./backup/applications.sh

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2153 # LOG is set by lib.sh
 # The Windows build under Wine: Go tests, and gregor.exe with Linux clients; sourced by run. The Go tests
-# need LONG=1. Wine is not Windows: docs/platforms.md says what this suite cannot show.
+# need LONG=1. Wine is not Windows: docs/install.md#macos-and-windows says what this suite cannot show.
 
 windows_packages=(./vfs ./internal/support/winfs ./internal/support/neterr ./internal/storage/checkpoint ./internal/storage/segment ./internal/storage/commitlog . ./gregortest ./record ./segment)
 

@@ -6,7 +6,7 @@
 #
 # Compose builds the image from this clone. Set GREGOR_TAG to use an image that is already loaded.
 # On a host without IPv6, set GREGOR_LOOPBACK=127.0.0.1.
-# compose.cluster.yaml has three nodes, and docs/environment.md explains the variables.
+# compose.cluster.yaml has three nodes, and docs/container.md#environment-variables explains the variables.
 name: gregor
 
 services:

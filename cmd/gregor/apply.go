@@ -26,7 +26,7 @@ func applyCommand() *cobra.Command {
 	cmd := adminCommand(&cobra.Command{
 		Use: "apply -f FILE", Short: "Make the topics, users, ACLs, quotas and schemas of a cluster match a YAML file", Args: cobra.NoArgs,
 		Long: `Make the topics, users, ACLs, quotas and schemas of a cluster match a YAML file, and print the differences.
-"gregor export" writes such a file, and docs/apply.md describes it:
+"gregor export" writes such a file, and docs/configuration.md#apply-a-file describes it:
 
   topics:
     orders: {partitions: 6, replicas: 3, configs: {retention.ms: 604800000}}

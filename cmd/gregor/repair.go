@@ -46,7 +46,7 @@ backup that --from names. Otherwise it lists their offsets as lost, and never as
 bytes move to .aside files in the partition's directory. If the command is interrupted, run it again.
 
 A running gregor cluster repairs corrupt batches from its other replicas by itself. For the replicas of a lost
-broker, see "gregor cluster repair" instead. docs/repair.md has the details.`,
+broker, see "gregor cluster repair" instead. docs/rescue.md#repair-a-log-directory has the details.`,
 		Example: `  gregor repair gregor-data
   gregor repair /disk1/kafka /disk2/kafka --from /mnt/broker2 --execute
   gregor repair gregor-data --from s3://backups/prod --execute`,

@@ -59,7 +59,7 @@ names the flag that overrides the check: --take-over-as-only-voter, --accept-met
 
 --read-only serves the data directories of stopped brokers, or snapshots of them, and changes no byte in them. It
 needs no quorum and no metadata log. With the directories of several brokers, it serves the best replica of each
-partition (docs/read-only.md).
+partition (docs/rescue.md#read-a-dead-brokers-disk).
 
 --cluster N runs a new cluster of N nodes in this process, for testing. Node i keeps its data in the
 subdirectory i of the data directory. The nodes listen on consecutive ports. To add nodes to an existing
@@ -85,13 +85,13 @@ files. Its URL takes these parameters, after ? and separated by &:
   ca-file=FILE        trusts these PEM certificates instead of the system's
 
 --apply creates and alters topics, users, ACLs and quotas as "gregor apply" does, at each startup. The node is
-not ready until that has succeeded (docs/apply.md).
+not ready until that has succeeded (docs/configuration.md#apply-a-file).
 
---env reads the KAFKA_* variables of Kafka's container images (docs/environment.md), and prints the lines
+--env reads the KAFKA_* variables of Kafka's container images (docs/container.md#environment-variables), and prints the lines
 of Kafka's log that Testcontainers modules wait for to standard output.
 
 For tests in any language, --ephemeral runs a broker that leaves nothing behind, and --ready-file reports
-its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/systemd.md).`,
+its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/install.md#run-under-systemd).`,
 		Args: cobra.MaximumNArgs(1),
 		Example: `  gregor serve
   gregor serve --dev

@@ -38,7 +38,7 @@ Only settings that the lost cluster had delete records. The command lists the re
 
 With several nodes, each gets a subdirectory of --data, as for "gregor serve --cluster". Move each one to its
 node. They are small, because the records stay in the tier. --data must be empty. If the command is interrupted,
-run it again; it does not copy a segment twice. See docs/tier-recovery.md.`,
+run it again; it does not copy a segment twice. See docs/rescue.md.`,
 		Example: `  gregor tier restore --tier s3://logs/prod --dry-run
   gregor tier restore --tier s3://logs/prod --to s3://logs/drill --data drill --nodes 1
   gregor tier restore --config server.properties --take-over --data restored`,

@@ -28,7 +28,7 @@ const (
 	repairBusyInterval = 250 * time.Millisecond
 )
 
-// A Repairer runs self-repair while its Controller is the active one. See docs/self-repair.md.
+// A Repairer runs self-repair while its Controller is the active one. See docs/cluster.md#self-repair.
 //
 // Each step has three parts. A repairWatch observes the cluster, package balance schedules moves if necessary, and a repairEdit
 // turns both into records. Only the last part is a decision on the Controller's goroutine, so planning delays no request.

@@ -8,8 +8,8 @@
 //
 //	Standalone  runs raft without a network, and is the leader when Start returns
 //	OnlyVoter   is also the leader when Start returns, but accepts observers and further voters
-//	Voter       takes part in elections; without a vote it is a learner (docs/decisions/0022)
-//	Observer    does not run raft; replicates with Kafka's Fetch and FetchSnapshot (docs/decisions/0021)
+//	Voter       takes part in elections; without a vote it is a learner (docs/decisions/0001)
+//	Observer    does not run raft; replicates with Kafka's Fetch and FetchSnapshot (docs/decisions/0020)
 //
 // In the first two modes, Read applies the whole log. In the other two, it applies only the snapshot, because the
 // leader decides how much of the log is committed. Voters talk raft's protocol on connections that begin with a Hello.

@@ -17,7 +17,7 @@ import (
 const learnersMax = 32
 
 // learners tracks the controllers that receive the log but have no vote. Each runs raft as a follower that is in no
-// configuration, so that it can vote as soon as it stores the entry that adds it (docs/decisions/0022).
+// configuration, so that it can vote as soon as it stores the entry that adds it (docs/decisions/0001).
 type learners struct {
 	mu     sync.Mutex
 	voters map[Identity]VoterInfo

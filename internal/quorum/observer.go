@@ -28,7 +28,7 @@ type Source interface {
 const observerWait = 500 * time.Millisecond
 
 // An observer replicates the metadata log from the leader and applies the committed batches. It does not run raft and
-// has no vote. It corresponds to Kafka's KafkaRaftClient on a node that is not a voter (docs/decisions/0021).
+// has no vote. It corresponds to Kafka's KafkaRaftClient on a node that is not a voter (docs/decisions/0020).
 type observer struct {
 	q *Quorum
 	// leader is never nil, and its epoch never decreases. The observer's goroutine replaces it only after it has

@@ -14,7 +14,7 @@ import (
 // A raft index has a meaning only on one voter, because Kafka stores none and each voter counts from the start of its
 // own log. Every request that refers to an entry therefore also carries the entry's position, which is its end offset
 // and epoch. This file adds the positions, and translate.go converts them to the receiver's indexes
-// (docs/decisions/0014).
+// (docs/decisions/0001).
 //
 // raft's messages cannot be extended, so a position follows the sender's address in one of their fields.
 //

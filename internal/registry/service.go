@@ -152,7 +152,7 @@ func (s *Service) Status() host.Status {
 	status.Problems = append(status.Problems, s.levelProblems(t, v)...)
 	if skipped := v.state.Skipped(); len(skipped) > 0 {
 		status.Problems = append(status.Problems, problem.RegistryRecordsIgnored.New(fmt.Sprintf("records of %s that the schema registry has ignored: %d, the last at %s", topic.Schemas, len(skipped), skipped[len(skipped)-1]),
-			"check them with gregor consume (docs/schema-registry.md#skipped-records)"))
+			"check them with gregor consume (docs/problems.md#registry-records-ignored)"))
 	}
 	return status
 }

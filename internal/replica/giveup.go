@@ -94,7 +94,7 @@ func checkNoMarkerIn(ctx context.Context, log *commitlog.Log, first, end int64) 
 }
 
 var errMarkerMayBeLost = errors.New("a transaction may have ended in these offsets; if none is still open, stop the broker and run gregor repair, " +
-	"which writes its marker (docs/repair.md#transactions)")
+	"which writes its marker (docs/rescue.md#transactions)")
 
 // checkNextMarkers requires a readable marker for each transaction that is open at an offset: the one in abortedAt, or else a COMMIT.
 // It reads the log from its start.

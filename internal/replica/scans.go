@@ -14,7 +14,7 @@ import (
 
 // Some reads must first scan a whole segment, for example to verify its transaction index. A request does not do that
 // itself, because its other partitions would wait. A worker repeats the read instead, which leaves the result of the scan
-// in the log, and then wakes the partition's fetches (docs/decisions/0046).
+// in the log, and then wakes the partition's fetches (docs/decisions/0008).
 
 const (
 	// scanWorkers limits the concurrent scans of a broker.

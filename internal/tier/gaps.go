@@ -204,7 +204,7 @@ func (m *Manager) untieredProblems(partitions []*partition) []problem.Problem {
 				fmt.Sprintf("topic %s has remote segments, but neither remote.storage.enable=true nor remote.log.delete.on.disable=true; "+
 					"the objects are kept in case metadata was lost", p.id.Topic),
 				fmt.Sprintf("delete them with `gregor configs set topic %s remote.log.delete.on.disable=true`, "+
-					`or see "Lost tiering config" in docs/tier-recovery.md before you switch tiering on`, p.id.Topic))}
+					`or see "Lost tiering config" in docs/rescue.md before you switch tiering on`, p.id.Topic))}
 		}
 	}
 	return nil

@@ -1,4 +1,4 @@
-// Package undelete is a broker's part in the grace period of deleted topics (docs/undelete.md). A Keeper makes the broker's logs
+// Package undelete is a broker's part in the grace period of deleted topics (docs/backup.md#undelete-a-topic). A Keeper makes the broker's logs
 // follow the controller's list of deleted topics, asks the controller to shorten that list when time or disk space runs out,
 // and serves the commands that list, undelete and purge those topics.
 //

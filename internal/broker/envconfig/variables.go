@@ -114,7 +114,7 @@ func whyIgnored(name string) (config.Severity, string) {
 	case "KAFKA_JMX_PORT":
 		return config.SeverityWarning, "gregor has no JMX; set KAFKA_GREGOR_HTTP_LISTENER=:9404 for Prometheus metrics"
 	case "KAFKA_CREATE_TOPICS", "KAFKA_CREATE_TOPICS_SEPARATOR":
-		return config.SeverityWarning, "list the topics in a YAML file, and name it in GREGOR_APPLY (docs/apply.md)"
+		return config.SeverityWarning, "list the topics in a YAML file, and name it in GREGOR_APPLY (docs/configuration.md#apply-a-file)"
 	}
 	name = strings.TrimPrefix(strings.TrimPrefix(name, "KAFKA_"), "CFG_")
 	switch {

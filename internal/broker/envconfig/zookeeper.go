@@ -33,7 +33,7 @@ func (t *translation) replaceZooKeeper() {
 	}
 	if key := t.signOfSeveralBrokers(); key != "" {
 		t.fail(source+", "+t.sourceOf(key), "gregor does not use ZooKeeper, and %s=%s suggests a cluster of several brokers, which would become separate clusters. "+
-			"Give each broker a controller listener and %s (docs/environment.md). If this is the only broker, set %s=broker,controller",
+			"Give each broker a controller listener and %s (docs/container.md#environment-variables). If this is the only broker, set %s=broker,controller",
 			key, t.value(key), t.variableOf(votersKey), t.variableOf("process.roles"))
 		return
 	}

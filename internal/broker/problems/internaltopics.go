@@ -17,9 +17,9 @@ func LogInternalTopics(c *config.Broker, d *metadata.Delta, logger *slog.Logger)
 		switch {
 		case before == nil || c.InternalTopic(t.Name) == nil:
 		case after == nil || after.ID != before.ID:
-			logger.Warn("an internal topic was deleted; see docs/internal-topics.md", "topic", t.Name, "held", t.Holds)
+			logger.Warn("an internal topic was deleted; see docs/cluster.md#internal-topics", "topic", t.Name, "held", t.Holds)
 		case len(after.Partitions) > len(before.Partitions):
-			logger.Warn("partitions were added to an internal topic, so most of its records are no longer found; see docs/internal-topics.md",
+			logger.Warn("partitions were added to an internal topic, so most of its records are no longer found; see docs/cluster.md#internal-topics",
 				"topic", t.Name, "holds", t.Holds, "before", len(before.Partitions), "after", len(after.Partitions))
 		}
 		if slices.Contains(d.Configs, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}) {

@@ -40,7 +40,7 @@ func (c *Client) protectionWarnings(ctx context.Context, s *clusterState) (list 
 		configured, err := strconv.Atoi(settings[key])
 		if err == nil && counts[name] > configured {
 			list = append(list, fmt.Sprintf("%s has %d partitions, but %s is %d. If partitions were added, most of its earlier records are no longer found: "+
-				"see docs/internal-topics.md, and set the key to %[2]d on all brokers", name, counts[name], key, configured))
+				"see docs/cluster.md#internal-topics, and set the key to %[2]d on all brokers", name, counts[name], key, configured))
 		}
 	}
 	return list

@@ -106,7 +106,7 @@ type consumerModel struct {
 	incarnations int
 }
 
-// TestConsumerModel runs clients of both protocols with shared batches and failing appends (docs/decisions/0025). No
+// TestConsumerModel runs clients of both protocols with shared batches and failing appends (docs/decisions/0024). No
 // partition may have two consumers, the state in memory must equal a replay of the full log and of the compacted log,
 // and eventually every partition must be consumed.
 func TestConsumerModel(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 )
 
 // An epochGroup holds what consumer, share and streams groups have in common. Unlike the rest of a shard's state, these
-// groups are ahead of the log while their records are being written (docs/decisions/0025). Responses and timers wait
+// groups are ahead of the log while their records are being written (docs/decisions/0024). Responses and timers wait
 // for the commit.
 //
 // Its methods are defaults: the group stores offsets, and rejects the classic protocol.

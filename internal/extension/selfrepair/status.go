@@ -1,6 +1,6 @@
 // Package selfrepair defines the messages of self-repair: the disk reports that brokers send to the active controller,
 // and the status and the commands of `gregor cluster repair`. They travel in a tagged field of Kafka's requests and
-// responses, which Apache Kafka ignores. Package controller makes the decisions. See docs/self-repair.md.
+// responses, which Apache Kafka ignores. Package controller makes the decisions. See docs/cluster.md#self-repair.
 package selfrepair
 
 import (

@@ -174,7 +174,7 @@ func (v *View) hideOthers(d *Dir, names []string) error {
 		}
 	}
 	v.warnOf(listed, problem.ReadOnlyUnserved, fmt.Sprintf("directories in %s are not served, because they are deleted, stray or unfinished copies, or have no segment: %d", d.Path, len(listed)),
-		`see "Deleted and stray partitions" in docs/read-only.md`)
+		`see "Deleted and stray partitions" in docs/rescue.md`)
 	return nil
 }
 

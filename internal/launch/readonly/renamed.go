@@ -36,7 +36,7 @@ func (v *View) followRenames(context.Context) error {
 	}
 	if len(renamed) > 0 {
 		v.report(problem.ReadOnlyRenamed, "replicas count under the name that an undelete has given their topic",
-			`see "Renamed topics" in docs/read-only.md`, renamed)
+			`see "Renamed topics" in docs/rescue.md`, renamed)
 	}
 	return nil
 }

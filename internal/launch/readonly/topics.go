@@ -97,13 +97,13 @@ func (v *View) chooseTopics(context.Context) error {
 	}
 	v.describeTopics()
 	if v.MetadataDir == "" && v.topics[topic.RemoteLogMetadata] != nil {
-		v.warn(problem.ReadOnlyLocal, "the cluster used tiered storage, but without its metadata only the local records are served", "see docs/tier-recovery.md")
+		v.warn(problem.ReadOnlyLocal, "the cluster used tiered storage, but without its metadata only the local records are served", "see docs/rescue.md")
 	}
-	v.warnOf(implausible, problem.ReadOnlyUnserved, "directories are not served, because their partition numbers are implausible", `see "Deleted and stray partitions" in docs/read-only.md`)
+	v.warnOf(implausible, problem.ReadOnlyUnserved, "directories are not served, because their partition numbers are implausible", `see "Deleted and stray partitions" in docs/rescue.md`)
 	v.warnOf(v.ofOtherTopics, problem.ReadOnlyUnserved, fmt.Sprintf("replicas are not served, because they belong to another topic with the same name: %d", len(v.ofOtherTopics)),
-		`see "Topics with the same name" in docs/read-only.md`)
+		`see "Topics with the same name" in docs/rescue.md`)
 	v.warnOf(sharedID, problem.ReadOnlyMetadata, "topics have the same topic ID, and are served separately because they may be copies of directories",
-		`if an undelete has renamed them, see "Renamed topics" in docs/read-only.md`)
+		`if an undelete has renamed them, see "Renamed topics" in docs/rescue.md`)
 	v.warnOf(unlisted, problem.ReadOnlyMetadata, "topics are served that were deleted before the metadata log ends or created after it, so their configs and partition counts are unknown",
 		"if they were created later, add the directory of a node with newer metadata")
 	return nil

@@ -69,7 +69,7 @@ func Open(ctx context.Context, o Options) (*View, error) {
 	}
 	v.fs = overlay.New(overlay.Options{Base: o.FS, MemoryMax: changesInMemoryMax, TempFS: o.FS, TempDir: o.TempDir})
 	v.report(problem.ReadOnly, "this broker is read-only, and forgets the offsets that groups commit when it stops",
-		"to keep the data, mirror it or back it up (docs/read-only.md)", nil)
+		"to keep the data, mirror it or back it up (docs/rescue.md#read-a-dead-brokers-disk)", nil)
 	v.logger.Info("reading the data directories; what recovery changes, it changes only in memory or in a temporary file", "dirs", o.Dirs)
 	steps := []func(context.Context) error{
 		v.listDirs, v.identifyCluster, v.readMetadata, v.followRenames, v.chooseTopics, v.loadLogs, v.chooseReplicas, v.writeImage, v.configure,

@@ -65,7 +65,7 @@ func Conflict(img *metadata.Image, mirror string, t *SourceTopic, adopt bool) er
 		return fmt.Errorf("the local topic belongs to mirror %s", own.Mirror)
 	case local.ID != t.ID && t.Name == topic.Schemas:
 		return errors.New("a schema registry on this cluster has used its own topic of that name; keep it with --exclude _schemas, " +
-			"or delete it together with its schemas (docs/internal-topics.md)")
+			"or delete it together with its schemas (docs/cluster.md#internal-topics)")
 	case local.ID != t.ID:
 		return errors.New("an unrelated local topic has the same name; delete that one, or use --exclude")
 	case !adopt:

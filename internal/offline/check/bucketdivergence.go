@@ -24,7 +24,7 @@ func (b *bucketRun) checkHistories(ctx context.Context, p *remotePartition, foun
 	for _, l := range p.listed {
 		r := p.results[l.Segment.ID]
 		if foreign.Has(l.Segment.ID) {
-			found.note(l.Objects[0].Key, -1, l.Segment.Start, "belongs to a discarded history, and is neither used nor deleted (docs/tier-recovery.md)")
+			found.note(l.Objects[0].Key, -1, l.Segment.Start, "belongs to a discarded history, and is neither used nor deleted (docs/rescue.md)")
 		} else if r != nil && r.described && r.err == nil && !r.damaged() {
 			segments = append(segments, &r.segment)
 		}
@@ -34,7 +34,7 @@ func (b *bucketRun) checkHistories(ctx context.Context, p *remotePartition, foun
 		found.note(e.Object, -1, e.Start, "changed during the check (%v), so overlapping segments were not compared; repeat the check", e.Err)
 		return nil
 	}
-	const remedy = "move the objects of the discarded history out of the tier (docs/tier-recovery.md)"
+	const remedy = "move the objects of the discarded history out of the tier (docs/rescue.md)"
 	for _, c := range result.Conflicts {
 		if c.Rollback {
 			found.damage(b.storage.Object(c.Earlier), -1, c.Offset, "%v; %s", c, remedy)

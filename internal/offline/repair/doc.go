@@ -1,6 +1,6 @@
 // Package repair makes corrupt log directories usable for gregor and for Apache Kafka; it implements `gregor repair`.
 // Kafka truncates a log at its first corrupt batch and does not know gregor's quarantine, so corrupt bytes must leave
-// the segments. docs/decisions/0062 has the reasons for the design.
+// the segments. docs/decisions/0061 has the reasons for the design.
 //
 // # Stages
 //

@@ -19,7 +19,7 @@
 //	bootstrap configuration       00000000000000000000-0000000000.checkpoint, currentVoters
 //
 // An anchor is a raft index that is stored in the files, in the tagged field RaftIndex of a LeaderChangeMessage or a
-// snapshot header. The leader encodes each entry once, and all voters store the same bytes (docs/decisions/0014).
+// snapshot header. The leader encodes each entry once, and all voters store the same bytes (docs/decisions/0001).
 //
 // # Files in __cluster_metadata-0
 //

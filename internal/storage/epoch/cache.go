@@ -23,7 +23,7 @@ import (
 // it again in the batches.
 //
 // The current leader's epoch gets no entry until a batch is written in it. Until then it starts at the log end, and
-// only the cluster metadata stores it (docs/decisions/0010).
+// only the cluster metadata stores it (docs/decisions/0007).
 //
 // Invariant: epochs and start offsets are both strictly increasing.
 type Cache struct {

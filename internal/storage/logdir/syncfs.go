@@ -9,7 +9,7 @@ import (
 )
 
 // A fileSystem is the file system of a log directory, if one call can make all of its files durable and reports every
-// failed write (docs/decisions/0004).
+// failed write (docs/decisions/0009).
 type fileSystem interface {
 	// holds reports whether a partition's directory is on this file system. It may be a symbolic link or a mount point.
 	holds(dir string) bool

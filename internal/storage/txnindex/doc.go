@@ -24,7 +24,7 @@
 //	they disagree, or are corrupt     every batch is read, and the index is rebuilt by Resolve
 //
 // Later segments are consulted only for transactions that are still open at the end of the segment that is read.
-// A fetch avoids the scan of a large segment with LookAhead, and leaves it to VerifyWanted (docs/decisions/0046).
+// A fetch avoids the scan of a large segment with LookAhead, and leaves it to VerifyWanted (docs/decisions/0008).
 // If that is not possible, its ScanPolicy rejects the scan, and a worker repeats the lookup.
 //
 // # Rules

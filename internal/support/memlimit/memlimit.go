@@ -16,7 +16,7 @@ const heapPercent = 80
 // environment takes precedence. Apply is meant for a process that runs a broker and nothing else.
 //
 // GOGC is left at Go's default, because the hot paths allocate so little that a higher value saves no CPU
-// (docs/decisions/0003).
+// (docs/decisions/0049).
 func Apply() {
 	offHeap.Lock()
 	defer offHeap.Unlock()

@@ -19,7 +19,8 @@ var (
 	notInAnchor  = regexp.MustCompile(`[^\pL\pN_ -]`)
 
 	// A decision may be cited by its number alone, as in docs/decisions/0007.
-	citedPage      = regexp.MustCompile(`(?:^|[^\w/]|\./)(docs/(?:decisions/\d{4}|[\w/-]+\.md))`)
+	citedPage      = regexp.MustCompile(`(?:^|[^\w/]|\./)(docs/(?:decisions/\d{4}|[\w/-]+\.md))(#[\w-]+)?`)
+	citedHeading   = regexp.MustCompile(`"([A-Z][^"\\\n]*)\\?" in (docs/[\w/-]+\.md)`)
 	repositoryPath = regexp.MustCompile(`^(internal|cmd|bench|conformance|examples|docs|\.ci)/[\w./-]+$`)
 	qualifiedName  = regexp.MustCompile(`^([a-z]+)((?:\.[A-Z]\w*)(?:\.\w+)*)$`)
 )
@@ -91,12 +92,23 @@ func TestMarkdownLinks(t *testing.T) {
 	}
 }
 
-// Every page that a comment, help text or message in the Go source cites exists.
+// Every page and heading exists that the Go source cites, or that the messages and alerts of a release cite.
 func TestCitedPagesExist(t *testing.T) {
-	for name, source := range repositoryFiles(t, ".go") {
+	released, err := os.ReadFile("testdata/cited.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages, sources := repositoryFiles(t, ".md"), repositoryFiles(t, ".go")
+	sources["a release"] = string(released)
+	for name, source := range sources {
 		for _, m := range citedPage.FindAllStringSubmatch(source, -1) {
-			if !existsInRepository(m[1] + "*") {
-				t.Errorf("%s cites %s, which does not exist", name, m[1])
+			if !existsInRepository(m[1]+"*") || m[2] != "" && !slices.Contains(anchors(pages[m[1]]), m[2][1:]) {
+				t.Errorf("%s cites %s%s, which does not exist", name, m[1], m[2])
+			}
+		}
+		for _, m := range citedHeading.FindAllStringSubmatch(source, -1) {
+			if !strings.Contains(pages[m[2]], "# "+m[1]+"\n") {
+				t.Errorf("%s cites the heading %q, which %s does not have", name, m[1], m[2])
 			}
 		}
 	}

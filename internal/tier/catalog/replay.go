@@ -200,7 +200,7 @@ func (c *Catalog) Problems() (list []problem.Problem) {
 		return list
 	}
 	if err := r.misplaced.Load(); err != nil {
-		list = append(list, problem.TierMetadataFailing.New(fmt.Sprintf("tiered storage is unavailable: %v", *err), "see docs/internal-topics.md"))
+		list = append(list, problem.TierMetadataFailing.New(fmt.Sprintf("tiered storage is unavailable: %v", *err), "see docs/cluster.md#internal-topics"))
 	}
 	first, count := "", 0
 	for _, s := range r.shards {

@@ -255,7 +255,7 @@ func (s *status) problems() []problem.Problem {
 	if s.err == nil || errors.Is(s.err, errUnused) || time.Since(s.since) < delay {
 		return nil
 	}
-	remedy, override := "see docs/tier-recovery.md", problem.Override{Token: s.token}
+	remedy, override := "see docs/rescue.md", problem.Override{Token: s.token}
 	if s.token != "" {
 		condition, command := causeOf(s.err).claimIf(), "run"
 		// gregor holds accept --all must not let a copy delete the remote records of its original.

@@ -31,7 +31,7 @@ func TierRebuild(r *admin.TierRebuild) string {
 	for _, p := range r.Partitions {
 		added, known, expired = added+p.Added, known+p.Known, expired+p.Expired
 		if len(p.Missing) > 0 && p.Skipped["discarded"] > 0 {
-			fmt.Fprintf(&b, "%s-%d lacks offsets and has discarded segments; see \"Discarded uploads\" in docs/tier-recovery.md\n", human.Printable(p.Topic), p.Partition)
+			fmt.Fprintf(&b, "%s-%d lacks offsets and has discarded segments; see \"Discarded uploads\" in docs/rescue.md\n", human.Printable(p.Topic), p.Partition)
 		}
 		for _, c := range p.Conflicts {
 			fmt.Fprintf(&b, "conflict in %s-%d: %s or %s\n", human.Printable(p.Topic), p.Partition, conflictingSegment(c[0]), conflictingSegment(c[1]))

@@ -136,7 +136,7 @@ func (c check) replay(ctx context.Context, brokers admin.Brokers, level string) 
 		return nil, err
 	}
 	for _, skipped := range state.Skipped() {
-		c.note("record", "gregor would skip the record at "+skipped, "see docs/schema-registry.md#skipped-records")
+		c.note("record", "gregor would skip the record at "+skipped, "see docs/problems.md#registry-records-ignored")
 	}
 	if loss := state.Loss(extension.RegistryProgress{}); loss != "" {
 		c.problem("topic", fmt.Sprintf("gregor would accept no changes, because %s may have lost schemas: %s", topic.Schemas, loss), remedyCopy)
