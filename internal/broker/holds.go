@@ -41,10 +41,11 @@ func (b *Broker) serveHolds(ctx context.Context, caller security.Caller, r hold.
 	for i := range list {
 		h := &list[i]
 		h.Nodes = []int32{b.NodeID()}
+		losesSchemaIDs := len(schemas) > 0 && h.Topic == topic.Schemas && h.Code != problem.DiskLost
 		switch {
 		case b.isReadOnly():
 			h.Accept, h.Cost, h.Remedy = nil, "", "this broker is read-only (gregor serve --read-only)"
-		case len(schemas) > 0 && h.Topic == topic.Schemas && h.Code != problem.DiskLost && len(r.Accept) > 0:
+		case losesSchemaIDs && len(r.Accept) > 0:
 			h.Accept, h.Remedy = nil, "accept the registry's hold "+schemas[0].ID+" first, so that it skips the lost IDs"
 		}
 	}

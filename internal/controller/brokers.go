@@ -67,7 +67,8 @@ func (s *sessions) register(img *metadata.Image, r Registration, g decisionConte
 		same.Fenced, same.InControlledShutdown = old.Fenced, old.InControlledShutdown
 		return []metadata.Record{same}, old.Epoch, nil // the earlier metadata.version could not store the directories
 	}
-	if old != nil && s.valid(old, g.now) && !old.InControlledShutdown && isOther(old, r) {
+	inUse := old != nil && s.valid(old, g.now) && !old.InControlledShutdown
+	if inUse && isOther(old, r) {
 		return nil, -1, reject(DuplicateBrokerRegistration, "another broker with id %d is registered and has sent a heartbeat within the last %v; check that node.id is unique", r.ID, s.timeout)
 	}
 	delete(s.known, r.ID)
@@ -86,7 +87,8 @@ func (s *partitionChanges) afterRestart(t *metadata.Topic, p *metadata.Partition
 	dir := implicitDirectory(p, r)
 	inELR := unclean && slices.Contains(p.ELR, r.ID)
 	givesUp := slices.Equal(p.Replicas, []int32{r.ID}) && hasOnlyNewDisks(s.img.Broker(r.ID), r) && s.rules(t.Name).Unclean
-	if !isInSync(p, r.ID) && dir == nil && !inELR && !givesUp {
+	losesRole := isInSync(p, r.ID) || inELR
+	if !losesRole && dir == nil && !givesUp {
 		return nil
 	}
 	c := s.of(t, p).without(r.ID)
@@ -159,12 +161,13 @@ func (s *partitionChanges) afterStandaloneRestart(t *metadata.Topic, p *metadata
 	dir := implicitDirectory(p, r)
 	c := s.of(t, p)
 	c.moved, c.movedOn = dir, r.ID
+	electable := func() bool { return c.rules.Unclean || slices.Contains(p.ISR, r.ID) || slices.Contains(p.ELR, r.ID) }
 	switch serves := s.after.Serves(at); {
 	case !replica:
 		return nil
 	case !serves && isInSync(p, r.ID):
 		return c.without(r.ID)
-	case serves && p.Leader == metadata.NoLeader && (c.rules.Unclean || slices.Contains(p.ISR, r.ID) || slices.Contains(p.ELR, r.ID)):
+	case serves && p.Leader == metadata.NoLeader && electable():
 		c.first = r.ID
 		return c
 	case serves && p.Leader == r.ID && !clean:
@@ -253,7 +256,9 @@ func checkForeignDirs(img *metadata.Image, r Registration, dirs map[uuid.UUID]bo
 // implicitDirectory returns the broker's only log directory if the metadata has no directory for its replica yet.
 // Otherwise it returns nil. A replica whose directory is gone keeps that assignment and stays offline.
 func implicitDirectory(p *metadata.Partition, r Registration) *uuid.UUID {
-	if dir, replica := p.Directory(r.ID); !replica || len(r.LogDirs) != 1 || !dir.IsZero() && dir != uuid.Unassigned {
+	dir, replica := p.Directory(r.ID)
+	assigned := !dir.IsZero() && dir != uuid.Unassigned
+	if !replica || len(r.LogDirs) != 1 || assigned {
 		return nil
 	}
 	return &r.LogDirs[0]

@@ -77,7 +77,8 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 	for _, t := range deleted {
 		grace, err := undeletestate.Grace(img, img.TopicConfigs(t.Name))
 		partitions += len(t.Partitions)
-		if err != nil || !mayUndelete(img, t) || kept == deletedTopicsMax || g.checkRoom(t.Name, partitions) != nil {
+		qualifies := err == nil && mayUndelete(img, t)
+		if !qualifies || kept == deletedTopicsMax || g.checkRoom(t.Name, partitions) != nil {
 			r.deleted(t)
 			continue
 		}

@@ -150,7 +150,8 @@ func (c *partitionChange) giveUpLostDisk() {
 	b := c.set.broker(c.replicas[0])
 	// A single node reports no logs, but announces mirroring like every gregor broker.
 	runsGregor := reportsLogs(b) || b != nil && slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == mirrorstate.Announce().Name })
-	if len(c.replicas) == 1 && runsGregor && len(b.LogDirs) > 0 && !b.Serves(c.directory(b.ID)) {
+	hasOnlyOtherDisks := runsGregor && len(b.LogDirs) > 0 && !b.Serves(c.directory(b.ID))
+	if len(c.replicas) == 1 && hasOnlyOtherDisks {
 		c.moved, c.movedOn, c.recovery = &b.LogDirs[0], b.ID, metadata.Recovering
 	}
 }

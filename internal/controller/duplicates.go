@@ -59,7 +59,9 @@ func (c *Controller) registerWhenDecided(ctx context.Context, r Registration, re
 // A known copy waits for a whole session even if the original stops, so that it does not overtake a restart.
 func (s *sessions) checkCopy(img *metadata.Image, r *Registration, g decisionContext) error {
 	old := img.Broker(r.ID)
-	if s == nil || r.Standalone || old == nil || old.IncarnationID == r.IncarnationID || isOther(old, *r) {
+	newProcess := old != nil && old.IncarnationID != r.IncarnationID
+	clustered := s != nil && !r.Standalone
+	if !clustered || !newProcess || isOther(old, *r) {
 		return nil
 	}
 	s.enterEpoch(img, g)

@@ -63,7 +63,8 @@ func allowsUncleanElection(img *metadata.Image, id int32, rules *Rules) bool {
 	rulesOf := rules.Topics(img)
 	for t, n := range img.PartitionsOf(id) {
 		p := t.Partitions[n]
-		if p.Leader == id && len(p.Replicas) > len(p.ISR) && !hasOtherActive(img, p, id) && rulesOf(t.Name).Unclean {
+		onlyStaleSuccessors := p.Leader == id && len(p.Replicas) > len(p.ISR) && !hasOtherActive(img, p, id)
+		if onlyStaleSuccessors && rulesOf(t.Name).Unclean {
 			return true
 		}
 	}

@@ -52,7 +52,9 @@ func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) (HeartbeatRespo
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, HeartbeatResponse, error) {
 		h := h
 		c.surveyAt(img, g).recordHeartbeat(img, &h, g.now.Add(c.opts.SessionTimeout))
-		if b := img.Broker(h.Broker); b != nil && b.Fenced && c.opts.Liveness.Holds(b) && !needed(img, b.ID, &g.Rules) {
+		b := img.Broker(h.Broker)
+		flapping := b != nil && b.Fenced && c.opts.Liveness.Holds(b)
+		if flapping && !needed(img, b.ID, &g.Rules) {
 			h.WantFence = true
 		}
 		defer c.completeFailovers(img, g.now)

@@ -68,7 +68,8 @@ func (s *logSurvey) recordHeartbeat(img *metadata.Image, h *Heartbeat, expires t
 		s.survivors[b.ID] = true
 	}
 	delete(s.starting, b.ID)
-	if b.Fenced && h.WantFence && !h.WantShutdown && !h.Unwritable {
+	notReadyYet := h.WantFence && !h.WantShutdown && !h.Unwritable
+	if b.Fenced && notReadyYet {
 		s.starting[b.ID] = expires
 	}
 }

@@ -47,6 +47,7 @@ type mirrorDecision struct {
 
 func (d *mirrorDecision) decide(c *mirrorstate.Change) error {
 	exists := d.mirror != nil && d.mirror.Created == c.Created
+	endsMirror := c.Delete != nil || c.Promote != nil && c.Promote.Close
 	switch {
 	case c.Create != nil && exists, c.Delete != nil && d.mirror == nil:
 		return nil // a retry
@@ -56,7 +57,7 @@ func (d *mirrorDecision) decide(c *mirrorstate.Change) error {
 		return fmt.Errorf("mirror %.80q does not exist", d.name)
 	case c.Drill != nil:
 		return d.changeDrill(c.Drill)
-	case d.mirror.Drill != nil && (c.Delete != nil || c.Promote != nil && c.Promote.Close):
+	case d.mirror.Drill != nil && endsMirror:
 		return mirrorstate.DrillError(d.name)
 	case c.Alter != nil:
 		return d.alter(c.Alter)
@@ -199,8 +200,9 @@ func (d *mirrorDecision) followAbsences(absences []mirrorstate.Absence) {
 	oldest := mirrorstate.OldestPresent(d.img, d.name)
 	for i, a := range absences {
 		t, s := d.ownTopic(a.TopicID)
+		followsSource := s != nil && s.State == mirroring.Mirroring && !d.mirror.Paused
 		switch {
-		case s == nil || s.State != mirroring.Mirroring || d.mirror.Paused || slices.Contains(due, t):
+		case !followsSource || slices.Contains(due, t):
 		case a.Returned:
 			s.Gone = 0
 			d.store(mirrorstate.TopicKey(t.ID), s)

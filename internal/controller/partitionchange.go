@@ -191,8 +191,9 @@ func (c *partitionChange) lastKnownLeader(after *metadata.Partition) []int32 {
 // elect such a replica, the partition stays without a leader until the logs have been compared.
 func (c *partitionChange) elect(after *metadata.Partition) (leader int32, unclean bool) {
 	leader, unclean = c.electAsKafka(after)
+	knownComplete := !unclean && !hasUnverifiedISR(c.before)
 	switch elected := leader != metadata.NoLeader; {
-	case elected && (!unclean && !hasUnverifiedISR(c.before) || !c.comparesLog(leader)):
+	case elected && (knownComplete || !c.comparesLog(leader)):
 		return leader, unclean
 	case c.mayLead(c.best):
 		return c.best, true
@@ -210,7 +211,8 @@ func (c *partitionChange) comparesLog(id int32) bool {
 // no other clean election is possible.
 func (c *partitionChange) electAsKafka(after *metadata.Partition) (leader int32, unclean bool) {
 	clean := func(id int32) bool {
-		return (slices.Contains(after.ISR, id) || len(after.ISR) == 0 && slices.Contains(after.ELR, id)) && c.mayLead(id)
+		hasAllCommitted := slices.Contains(after.ISR, id) || len(after.ISR) == 0 && slices.Contains(after.ELR, id)
+		return hasAllCommitted && c.mayLead(id)
 	}
 	healthy := func(id int32) bool { return clean(id) && !slices.Contains(c.set.impaired, id) }
 	first := c.first
@@ -226,7 +228,8 @@ func (c *partitionChange) electAsKafka(after *metadata.Partition) (leader int32,
 	if i := slices.IndexFunc(after.Replicas, clean); i >= 0 {
 		return after.Replicas[i], false
 	}
-	if last := c.lastKnown; c.set.elr && len(after.ISR) == 0 && len(after.ELR) == 0 && len(last) == 1 && c.mayLead(last[0]) {
+	noneEligible := c.set.elr && len(after.ISR) == 0 && len(after.ELR) == 0
+	if last := c.lastKnown; noneEligible && len(last) == 1 && c.mayLead(last[0]) {
 		return last[0], true
 	}
 	if i := slices.IndexFunc(after.Replicas, c.mayLead); c.election == electUnclean && i >= 0 {
@@ -270,7 +273,9 @@ func (c *partitionChange) directories() []uuid.UUID {
 // checkRoles returns an error unless the leader is in the ISR, and the ISR and the ELR are separate sets of replicas.
 func checkRoles(p *metadata.Partition) error {
 	strangers := exclude(slices.Concat(p.ISR, p.ELR), p.Replicas)
-	if len(strangers) > 0 || len(exclude(p.ELR, p.ISR)) < len(p.ELR) || p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, p.Leader) {
+	overlap := len(exclude(p.ELR, p.ISR)) < len(p.ELR)
+	leaderOutsideISR := p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, p.Leader)
+	if len(strangers) > 0 || overlap || leaderOutsideISR {
 		return fmt.Errorf("a partition has the replicas %v, the leader %d, the ISR %v and the ELR %v", p.Replicas, p.Leader, p.ISR, p.ELR)
 	}
 	return nil

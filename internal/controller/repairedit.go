@@ -44,8 +44,10 @@ func (e *repairEdit) change(m *repairMove, c *partitionChange) {
 func (e *repairEdit) start(m repairMove) bool {
 	t, p := m.find(e.img)
 	target := e.img.Broker(m.To)
-	if p == nil || !slices.Equal(p.Replicas, m.Before) || !mayRepair(p, m.Reason, m.From) || !target.Active() || target.Cordoned() ||
-		m.Reason == selfrepair.AbsentBroker && e.img.Broker(m.From).Active() {
+	movable := p != nil && slices.Equal(p.Replicas, m.Before) && mayRepair(p, m.Reason, m.From)
+	targetAccepts := target.Active() && !target.Cordoned()
+	sourceReturned := m.Reason == selfrepair.AbsentBroker && e.img.Broker(m.From).Active()
+	if !movable || !targetAccepts || sourceReturned {
 		return false
 	}
 	c := e.changes.of(t, p)

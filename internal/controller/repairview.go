@@ -228,7 +228,10 @@ func (w *repairWatch) observeBroker(v *repairView, b *metadata.Broker, now time.
 		v.waiting = append(v.waiting, fmt.Sprintf("broker %d has not reported its disks yet", b.ID))
 	}
 	_, avoided := w.avoid[b.ID]
-	if !avoided && !b.Cordoned() && (report == nil && active >= reportWait || report != nil && now.Sub(report.received) <= reportAgeMax) {
+	neverReports := report == nil && active >= reportWait
+	reportedRecently := report != nil && now.Sub(report.received) <= reportAgeMax
+	accepts := !avoided && !b.Cordoned()
+	if accepts && (neverReports || reportedRecently) {
 		v.targets = append(v.targets, b.ID)
 	}
 	if isFull(v.disks(b.ID, nil), v.DiskPercent) {

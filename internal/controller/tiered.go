@@ -14,7 +14,9 @@ func topicSets(img *metadata.Image, name, key string) bool {
 // Its broker has crashed or has returned to a snapshot. With ELR, the unclean election that follows has the same effect.
 func (c *partitionChange) verifyOnlyReplica(t *metadata.Topic) {
 	b := c.set.broker(c.lost)
-	if !c.set.elr && len(c.replicas) == 1 && reportsLogs(b) && b.Serves(c.directory(b.ID)) && topicSets(c.set.img, t.Name, tieredKey) {
+	staysInISR := !c.set.elr && len(c.replicas) == 1
+	canVerify := staysInISR && reportsLogs(b) && b.Serves(c.directory(b.ID))
+	if canVerify && topicSets(c.set.img, t.Name, tieredKey) {
 		c.recovery = metadata.Recovering
 	}
 }

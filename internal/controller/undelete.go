@@ -201,7 +201,10 @@ func (k *keptLogs) partition(n int32, p *undeletestate.Partition, epoch int32) (
 			dir = onlyDirectory(b)
 		}
 		r.Directories = append(r.Directories, dir)
-		if id == leader || slices.Contains(intact, id) || log != nil && slices.Contains(p.Complete, id) && compareLogs(log, logOf(leader)) == 0 {
+		matchesLeader := func() bool {
+			return log != nil && slices.Contains(p.Complete, id) && compareLogs(log, logOf(leader)) == 0
+		}
+		if id == leader || slices.Contains(intact, id) || matchesLeader() {
 			r.ISR = append(r.ISR, id)
 		}
 	}

@@ -90,15 +90,18 @@ func (l *link) confirmDeleted(ctx context.Context, v *mirrorView, names []string
 
 // isDeletedAt reports whether the source has no topic with the copy's name, or another one.
 func (t *topicView) isDeletedAt(theirs *source.Topic) bool {
-	return errors.Is(theirs.Err, source.ErrUnknownTopic) || theirs.Err == nil && !t.state.OwnID && !theirs.ID.IsZero() && theirs.ID != t.ID
+	otherID := !t.state.OwnID && !theirs.ID.IsZero() && theirs.ID != t.ID
+	return errors.Is(theirs.Err, source.ErrUnknownTopic) || theirs.Err == nil && otherID
 }
 
 // followStart deletes the records below the source's log start offset whose delay has passed, and those that the copy's own
 // retention has expired too. It returns the new state.Partition.Starts, or nil if they need not be stored.
 func (l *link) followStart(p partitionView, hosted *replica.Partition, s replica.MirrorStatus, now time.Time) *mirrorstate.Starts {
 	own, stored := offsetsOf(hosted).LogStart, p.own().Starts
-	known := s.Verified && s.SourceStart >= 0 && own >= 0 && !l.remote.Load().md.IsRescue()
-	if !known || !p.policy.FollowsStart || own >= s.SourceStart && len(stored) == 0 {
+	hasBothStarts := s.SourceStart >= 0 && own >= 0
+	known := s.Verified && hasBothStarts && !l.remote.Load().md.IsRescue()
+	nothingToDelete := own >= s.SourceStart && len(stored) == 0
+	if !known || !p.policy.FollowsStart || nothingToDelete {
 		return nil
 	}
 	starts := stored.Observe(own, s.SourceStart, p.policy, now)

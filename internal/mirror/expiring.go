@@ -16,7 +16,8 @@ func retainedFrom(p *replica.Partition, configs map[string]string) int64 {
 	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
 	log, _, errLog := p.LeaderLog()
 	o := offsetsOf(p)
-	if err != nil || errLog != nil || ms < 0 || !log.Config().Delete {
+	hasTimeLimit := err == nil && ms >= 0
+	if !hasTimeLimit || errLog != nil || !log.Config().Delete {
 		return o.LogStart
 	}
 	kept, found, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(time.Now().UnixMilli()-ms, 0), Isolation: commitlog.ReadLogEnd})

@@ -21,7 +21,9 @@ import (
 func wouldAdopt(img *metadata.Image, mirror string, t *source.Topic) bool {
 	local := img.Topic(t.Name)
 	own := mirrorstate.TopicOf(img, local)
-	return local != nil && local.ID == t.ID && !own.ReadOnly() && (own == nil || own.Mirror != mirror)
+	sameTopic := local != nil && local.ID == t.ID
+	ofThisMirror := own != nil && own.Mirror == mirror
+	return sameTopic && !own.ReadOnly() && !ofThisMirror
 }
 
 // checkFailback checks the partitions that this broker leads and that a mirror would take over.
@@ -111,14 +113,17 @@ func checkAdoption(p *replica.Partition, configs map[string]string) error {
 			"times out (gregor transactions list)", p.ID(), open[0].ProducerID)
 	}
 	c, policy := log.Config(), configs["cleanup.policy"]
-	if strings.Contains(policy, "delete") && !c.Delete || strings.Contains(policy, "compact") && !c.Compact {
+	addsDeletion := strings.Contains(policy, "delete") && !c.Delete
+	addsCompaction := strings.Contains(policy, "compact") && !c.Compact
+	if addsDeletion || addsCompaction {
 		return fmt.Errorf("topic %s has cleanup.policy=%.40s at the source, so the failback would delete records that this cluster keeps; "+
 			"make the two policies equal", p.ID().Topic, policy)
 	}
 	for i, key := range []string{"retention.ms", "retention.bytes"} {
 		own := []int64{c.RetentionMs, c.RetentionBytes}[i]
 		theirs, err := strconv.ParseInt(configs[key], 10, 64)
-		if err == nil && c.Delete && theirs >= 0 && (own < 0 || theirs < own) {
+		keepsLess := theirs >= 0 && (own < 0 || theirs < own)
+		if err == nil && c.Delete && keepsLess {
 			return fmt.Errorf("topic %s has %s=%d here, but %d at the source, so the failback would delete older records; "+
 				"make the two equal", p.ID().Topic, key, own, theirs)
 		}

@@ -120,7 +120,8 @@ func (l *link) recoversItself(p partitionView) bool {
 // recoverEmpty begins the recovery of the failed partitions that have no record to protect.
 func (l *link) recoverEmpty(v *mirrorView) (done bool) {
 	empty := func(p partitionView) bool {
-		if v.Paused || p.state.State != mirroring.Mirroring || p.own().Failure == "" || p.own().Recovering {
+		active := !v.Paused && p.state.State == mirroring.Mirroring
+		if !active || p.own().Failure == "" || p.own().Recovering {
 			return false
 		}
 		return l.recoversItself(p)

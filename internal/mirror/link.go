@@ -258,12 +258,17 @@ func (l *link) assign() {
 		if err == errNotPolled && watches(p) && r.err == nil {
 			l.polls.notify()
 		}
-		if err != nil || v.Paused || p.state.State != mirroring.Mirroring || p.own().Failure != "" {
+		if err != nil || v.Paused || !p.followsSource() {
 			hosted.Mirror(nil)
 			continue
 		}
 		hosted.Mirror(&replica.MirrorOrder{Source: &l.source, Broker: at.Leader, Epoch: at.Epoch, CaughtUp: p.own().CaughtUp})
 	}
+}
+
+// followsSource reports whether the partition's topic is being mirrored, and the partition has not failed.
+func (p partitionView) followsSource() bool {
+	return p.state.State == mirroring.Mirroring && p.own().Failure == ""
 }
 
 // commit is Manager.commit for this mirror.

@@ -264,7 +264,8 @@ func mayCatchUp(s *mirroring.Mirror, ends map[topic.Partition]int64) (behind boo
 				return false
 			}
 			behind = behind || !pending && p.State == mirroring.Mirroring // its leader has not noticed a deletion yet
-			behind = behind || pending && (!p.Verified || p.HighWatermark < end)
+			incomplete := !p.Verified || p.HighWatermark < end
+			behind = behind || pending && incomplete
 		}
 	}
 	return behind || slices.ContainsFunc(s.Risks, func(r mirroring.Risk) bool { return r.Code == string(problem.MirrorTombstonesLate) })

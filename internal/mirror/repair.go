@@ -147,8 +147,9 @@ const fromSource = -1
 // repairFrom returns the broker with whose log a replica must compare its own. ok is false if the replica has nothing to do now.
 func (p partitionView) repairFrom(self int32) (broker int32, ok bool) {
 	r, at := p.own().Repair, p.Partitions[p.index]
+	requested := r.End != 0 && compacts(p.configs)
 	switch {
-	case r.End == 0 || !compacts(p.configs) || !slices.Contains(at.ISR, self) || p.own().Recovering:
+	case !requested || !slices.Contains(at.ISR, self) || p.own().Recovering:
 		return 0, false
 	case !r.Awaits(self): // a reassignment may have removed the last replica that was not done
 		return self, at.Leader == self && !slices.ContainsFunc(at.Replicas, r.Awaits)

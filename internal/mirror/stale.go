@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -27,7 +26,8 @@ func (l *link) precedesCopy(v *mirrorView, md *source.Metadata) bool {
 	return slices.ContainsFunc(v.led, func(p partitionView) bool {
 		hosted := l.hosted(p)
 		at, err := (&remote{md: md}).locate(v, p)
-		if err != nil || hosted == nil || at.Epoch < 0 || p.state.State != mirroring.Mirroring || p.own().Failure != "" {
+		located := err == nil && hosted != nil && at.Epoch >= 0
+		if !located || !p.followsSource() {
 			return false
 		}
 		log, _, err := hosted.LeaderLog()

@@ -152,12 +152,14 @@ func (l *link) copyStatus(v *mirrorView, r *remote, p partitionView, o *commitlo
 		return s
 	}
 	stopped := !v.Paused && !l.advances(copied, now)
-	stale := !isRecent(end.at, now.UnixMilli()) || r.err != nil || s.SourceEnd < s.LogEnd || stopped && s.SourceEnd == s.LogEnd
+	endMayHaveMoved := s.SourceEnd < s.LogEnd || stopped && s.SourceEnd == s.LogEnd
+	stale := !isRecent(end.at, now.UnixMilli()) || r.err != nil || endMayHaveMoved
 	if s.State == mirroring.Failed || !s.Verified && stale {
 		return s // the lag is unknown
 	}
 	lag := lagOf(&s, copied, now)
-	if *lag.Records == 0 && (end.at < r.confirmedSince || !isRecent(end.at, now.UnixMilli()) || s.SourceEnd < s.HighWatermark) {
+	endConfirmed := end.at >= r.confirmedSince && isRecent(end.at, now.UnixMilli()) && s.SourceEnd >= s.HighWatermark
+	if *lag.Records == 0 && !endConfirmed {
 		s.Reason = cmp.Or(s.Reason, "the source has not confirmed its end offset")
 		return s
 	}

@@ -101,7 +101,8 @@ func FindRollback(stored []*Applied, topics map[string]bool, img *metadata.Image
 	}
 	history := lineage.Of(img).ID
 	for _, a := range stored {
-		if a.ClusterID != img.ClusterID || a.History != "" && history != "" && a.History != history {
+		foreign := a.History != "" && history != "" && a.History != history
+		if a.ClusterID != img.ClusterID || foreign {
 			continue // the positions of a cluster that formed separately are not comparable
 		}
 		if !log.Includes(&metalog.Extent{Committed: a.Position}) || img.NextProducerID < a.NextProducerID {

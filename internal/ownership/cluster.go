@@ -16,10 +16,11 @@ func (p *partitions) inCluster(at logdir.FoundPartition, cautious logdir.Decisio
 	t := p.image.Topic(at.Partition.Topic)
 	data := p.image.Partition(at.Partition)
 	_, known := p.held[at.TopicID]
+	deletionTrimmed := func() bool { return p.trimmed && p.wasDeleted(at, t) && known }
 	switch {
 	case cautious.Action == logdir.RenameToStray || p.matches(at, t, cautious):
 		return cautious
-	case cautious.Action == logdir.Skip && p.trimmed && p.wasDeleted(at, t) && known:
+	case cautious.Action == logdir.Skip && deletionTrimmed():
 		return stray(discard.TopicAbsent, "its topic id %s has left the cluster metadata", at.TopicID)
 	case data != nil && p.othersServe(data):
 		return decision(logdir.RenameToStray, "the directory cannot be matched to topic id %s, and the leader, node %d, does not depend on this replica", t.ID, data.Leader)

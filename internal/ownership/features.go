@@ -37,7 +37,8 @@ func (v *Result) checkTiered(e *Inputs, allowed bool) {
 		return
 	}
 	problem := "tiered storage is not configured on this broker, but these topics have remote.storage.enable=true: " + strings.Join(slices.Sorted(maps.Keys(tiered)), ", ")
-	if !allowed && (!e.Mode.Shared() || e.RemoteIndexCache != "" || len(e.StartsBelowSegments) > 0) {
+	mayLackRecords := !e.Mode.Shared() || e.RemoteIndexCache != "" || len(e.StartsBelowSegments) > 0
+	if !allowed && mayLackRecords {
 		v.Errors = append(v.Errors, fmt.Errorf("%w: %s. Records that exist only in the remote store would be missing. Name the store "+
 			"with --tier, or with remote.log.storage.system.enable=true and the rsm.config.* keys that Kafka used. To lose their remote records permanently, start with %s",
 			ErrRejected, problem, localOnlyFlag))

@@ -155,7 +155,8 @@ func (p *partitions) unknownName(at logdir.FoundPartition) logdir.Decision {
 func (p *partitions) otherID(at logdir.FoundPartition, t *metadata.Topic, corrupt bool) logdir.Decision {
 	other := p.image.TopicByID(at.TopicID)
 	others := p.byID[partitionID{t.ID, at.Partition.Partition}]
-	alone := p.byName[at.Partition] <= 1 && (others.count == 0 || others.count == 1 && others.first == at.Path) // or it had the id at the last shutdown
+	noOtherHasID := others.count == 0 || others.count == 1 && others.first == at.Path // or it had the id at the last shutdown
+	alone := p.byName[at.Partition] <= 1 && noOtherHasID
 	rewrite := func(reason string) logdir.Decision {
 		return logdir.Decision{Action: logdir.RewriteTopicID, TopicID: t.ID, Reason: reason}
 	}

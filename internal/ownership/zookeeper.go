@@ -51,7 +51,8 @@ func unmigratedDir(e *Inputs) string {
 	later := slices.ContainsFunc(e.Logs.Dirs, func(d logdir.FoundDir) bool {
 		return d.HasMeta || slices.ContainsFunc(d.Partitions, func(at logdir.FoundPartition) bool { return !at.TopicID.IsZero() })
 	})
-	if e.Metadata.Empty && len(e.OtherMetadata) == 0 && !later && len(e.Checkpointed) > 0 {
+	noMetadata := e.Metadata.Empty && len(e.OtherMetadata) == 0
+	if noMetadata && !later && len(e.Checkpointed) > 0 {
 		return e.Checkpointed[0].Path
 	}
 	return ""

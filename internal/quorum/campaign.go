@@ -183,7 +183,9 @@ func (c *campaign) poll(ctx context.Context, voter raft.ServerAddress, results c
 // raft would obey even if it had just voted for another candidate.
 func (c *campaign) stand() {
 	q := c.w.t.q
-	if time.Since(c.yielded) < c.patience() || !c.isCurrent() || q.closed.Load() || q.unwritable() != nil || !c.forgetLeader() {
+	wanted := time.Since(c.yielded) >= c.patience() && c.isCurrent()
+	mayStand := wanted && !q.closed.Load() && q.unwritable() == nil
+	if !mayStand || !c.forgetLeader() {
 		return
 	}
 	c.stood.Store(new(time.Now()))

@@ -62,7 +62,9 @@ func (q *Quorum) Fetch(ctx context.Context, r FetchRequest) (FetchResponse, erro
 		changed, elected := q.machine.changed.next(), q.LeaderChanged()
 		a, err := q.fetchNow(&r, q.snapshots.Newest().End)
 		searching := r.Replica.NodeID < 0 && a.Leader.ID != q.opts.NodeID && !a.Leader.supersedes(r.Epoch)
-		if !searching && (err != nil || len(a.Batches) > 0 || a.Diverging != nil || a.Snapshot != nil || a.HighWatermark > r.HighWatermark) {
+		hasData := len(a.Batches) > 0 || a.Diverging != nil || a.Snapshot != nil
+		hasNews := err != nil || hasData || a.HighWatermark > r.HighWatermark
+		if !searching && hasNews {
 			return a, err
 		}
 		select {

@@ -15,7 +15,12 @@ import (
 
 // Leads reports whether this node may propose records. A standalone node always may.
 func (q *Quorum) Leads() bool {
-	return q.mode == mode.Standalone || q.leads.Load() && !q.suspended.Load() && q.announcedLeader().Epoch <= q.state.Epoch()
+	return q.mode == mode.Standalone || q.leadsNewestEpoch()
+}
+
+// leadsNewestEpoch reports whether this node is the active leader, and has heard of no later one.
+func (q *Quorum) leadsNewestEpoch() bool {
+	return q.leads.Load() && !q.suspended.Load() && q.announcedLeader().Epoch <= q.state.Epoch()
 }
 
 // ConfirmLeadership returns ErrNotLeader unless a majority of the voters still follows this node. Leads does not show that, because

@@ -71,7 +71,8 @@ func (q *Quorum) setInitialVoters() error {
 	}
 	records, err := q.store.FormattedRecords()
 	restored := q.Image().Feature(metadata.MetadataVersion)
-	if err == nil && !versionBelow(records, metadata.Level3_9IV0) && (restored == 0 || restored >= metadata.Level3_9IV0) {
+	restoredTooOld := restored != 0 && restored < metadata.Level3_9IV0
+	if err == nil && !versionBelow(records, metadata.Level3_9IV0) && !restoredTooOld {
 		q.log.SetInitialVoters(q.staticVoterInfos())
 	}
 	return err

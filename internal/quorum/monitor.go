@@ -74,7 +74,8 @@ func (m *monitor) hasOtherVoters() bool {
 func (m *monitor) checkLeadership() {
 	q, timeout := m.q, m.q.opts.peers.FetchTimeout
 	why := q.unfitToLead(publisherTimeouts * timeout)
-	if why == nil || !m.hasOtherVoters() || time.Now().Before(m.nextTransfer) || !q.raftLeadsIn(q.raft.CurrentTerm()) {
+	transferDue := why != nil && m.hasOtherVoters() && !time.Now().Before(m.nextTransfer)
+	if !transferDue || !q.raftLeadsIn(q.raft.CurrentTerm()) {
 		return
 	}
 	q.abdicate(why)

@@ -258,7 +258,8 @@ func (t *networkTransport) RequestPreVote(_ raft.ServerID, target raft.ServerAdd
 		if err == nil {
 			err = t.sendPreVote(target, args, resp)
 		}
-		if err == nil && (resp.Granted || resp.Term > args.Term) || !q.sleep(jittered(q.opts.peers.ElectionTimeout)) {
+		decided := err == nil && (resp.Granted || resp.Term > args.Term)
+		if decided || !q.sleep(jittered(q.opts.peers.ElectionTimeout)) {
 			return err
 		}
 		if t.preVote.Load() != args || q.raft.State() != raft.Candidate || q.raft.CurrentTerm() >= args.Term {
@@ -284,7 +285,10 @@ func (t *networkTransport) RequestVote(id raft.ServerID, target raft.ServerAddre
 	round := t.preVote.Load() // raft's next round begins with another pre-vote
 	for q := t.q; ; {
 		err := retryStale(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
-		if !errors.Is(err, os.ErrDeadlineExceeded) || q.raft.State() != raft.Candidate || q.raft.CurrentTerm() != args.Term || t.preVote.Load() != round {
+		electionLasts := func() bool {
+			return q.raft.State() == raft.Candidate && q.raft.CurrentTerm() == args.Term && t.preVote.Load() == round
+		}
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !electionLasts() {
 			return err
 		}
 	}

@@ -209,7 +209,8 @@ func (t *timedReader) Read(b []byte) (int, error) {
 func (q *Quorum) admitCandidate(from *raft.RPCHeader, index, term uint64) {
 	voters := q.log.VoterIDs()
 	known := slices.ContainsFunc(voters, func(id int32) bool { return metalog.AddressOf(id) == raft.ServerAddress(from.ID) })
-	if !known && len(voters) > 0 && !q.log.Has(index, term) && index > q.snapshots.Newest().Index {
+	unlisted := !known && len(voters) > 0
+	if unlisted && !q.log.Has(index, term) && index > q.snapshots.Newest().Index {
 		from.ID = []byte(metalog.AddressOf(voters[0]))
 	}
 }

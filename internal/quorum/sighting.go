@@ -80,8 +80,9 @@ func nextSighting(own lineage.Summary, end lineage.Position, last *sighting, oth
 		replaced = replaced || last != nil && n.address == last.Address
 	}
 	stillForeign := last != nil && last.Foreign && lineage.Compare(own, last.Summary) != nil
+	foreignMayRun := anyForeign || !replaced
 	switch {
-	case stillForeign && !ownLeader && (anyForeign || !replaced):
+	case stillForeign && !ownLeader && foreignMayRun:
 		return last
 	case rival != nil && !ownLeader:
 		return rival

@@ -89,7 +89,8 @@ func (q *Quorum) awaitCaughtUp(ctx context.Context, voter raft.ServerAddress, te
 		if req.PrevLogTerm, err = q.termOf(req.PrevLogEntry); err == nil {
 			err = q.network.appendRetryingStale(voter, req, resp)
 		}
-		if err != nil || resp.Success || resp.Term > term || retry.Wait(ctx) != nil {
+		decided := err != nil || resp.Success || resp.Term > term
+		if decided || retry.Wait(ctx) != nil {
 			return err == nil && resp.Success
 		}
 	}
@@ -192,7 +193,8 @@ func (q *Quorum) handOver() {
 	if q.link == nil {
 		return
 	}
-	if q.raft != nil && q.raft.State() == raft.Leader && q.store.Err() == nil && !q.log.IsOnlyVoter() {
+	leads := q.raft != nil && q.raft.State() == raft.Leader
+	if leads && q.store.Err() == nil && !q.log.IsOnlyVoter() {
 		if err := q.transferLeadership(); err != nil {
 			q.opts.Logger.Info("cannot transfer the quorum leadership at shutdown; the other voters will elect a leader after controller.quorum.fetch.timeout.ms", "err", err)
 		}

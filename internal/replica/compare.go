@@ -74,7 +74,9 @@ func (l *servedLog) has(ctx context.Context, e *discard.Entry, formerReplica boo
 			return false // it is no uncommitted tail: the log has a gap there, or other records
 		}
 	}
-	return lastGone <= lastShared && (lastShared >= 0 || formerReplica || e.Empty()) && missing.compactedIn(ctx, l)
+	goneAreExplained := lastGone <= lastShared
+	isSameLog := lastShared >= 0 || formerReplica || e.Empty()
+	return goneAreExplained && isSameLog && missing.compactedIn(ctx, l)
 }
 
 // readLocal returns a servedLog.read for a log of this broker.

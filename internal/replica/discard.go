@@ -16,7 +16,9 @@ import (
 // latest unclean election. That is so if the leader's log has a later epoch from the time of the clean elections.
 func (f *fetcher) wasSuperseded(w *followedPartition) (bool, error) {
 	before, id := w.p.leaderless.Load(), w.p.ID()
-	if before == nil || !before.CleanSince(w.LastEpoch) || w.p.State().assigned.CleanSince(w.LastEpoch) || metadata.RecoveredSince(w.LeaderEpoch, w.LastEpoch) {
+	wasClean := before != nil && before.CleanSince(w.LastEpoch)
+	uncleanSince := wasClean && !w.p.State().assigned.CleanSince(w.LastEpoch)
+	if !uncleanSince || metadata.RecoveredSince(w.LeaderEpoch, w.LastEpoch) {
 		return false, nil
 	}
 	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, before.LeaderEpoch)
@@ -45,7 +47,8 @@ func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View, supe
 	mp := p.State().assigned
 	reason := tailReason(offset, v.HW, superseded || mp.CleanSince(log.LastRecordEpoch()))
 	interrupted := func(e *discard.Entry) bool {
-		return e.ID() == p.ID() && e.Reason == discard.Diverged && e.Start <= offset && v.End <= e.End
+		coversTail := e.Start <= offset && v.End <= e.End
+		return e.ID() == p.ID() && e.Reason == discard.Diverged && coversTail
 	}
 	if reason == discard.Uncommitted && slices.ContainsFunc(p.topic.manager.o.Logs.SetAsideEntries(), interrupted) {
 		reason = discard.Diverged // the attempt before a crash has already lowered the high watermark
@@ -65,7 +68,10 @@ func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View, supe
 func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leaderStart int64, v *View) (done bool, err error) {
 	m, mp, c := p.topic.manager, p.State().assigned, log.Config()
 	wentBack := p.retentionWentBack()
-	if v.LogStart >= min(v.End, leaderStart) || slices.Contains(mp.ISR, m.o.NodeID) || mp.CleanSince(log.LastRecordEpoch()) && !wentBack {
+	losesNothing := v.LogStart >= min(v.End, leaderStart)
+	inSync := slices.Contains(mp.ISR, m.o.NodeID)
+	deletedOnPurpose := func() bool { return mp.CleanSince(log.LastRecordEpoch()) && !wentBack }
+	if losesNothing || inSync || deletedOnPurpose() {
 		return false, nil
 	}
 	if t := p.topic.mirror.Load(); t.ReadOnly() && !t.Adopted && !wentBack {
@@ -95,7 +101,8 @@ func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
 	if log.Size() == 0 && !t.Lost {
 		t.Reason = discard.Derived
 	}
-	if t.Reason == discard.Diverged && !t.Lost && p.topic.mirror.Load().ReadOnly() && hasNoRecords(log) {
+	divergedMirror := t.Reason == discard.Diverged && !t.Lost && p.topic.mirror.Load().ReadOnly()
+	if divergedMirror && hasNoRecords(log) {
 		t.Reason = discard.Retention // its segments have only records below the log start offset
 	}
 	defer p.enterEpoch(log, p.State()) // a truncation drops the epoch of a mirror's leader

@@ -179,7 +179,7 @@ func (m *Manager) brokersChanged(d *metadata.Delta) {
 	var changed []int32
 	for _, id := range d.Brokers {
 		before, after := d.Before.Broker(id), d.After.Broker(id)
-		if before == nil || after != nil && before.Epoch == after.Epoch && before.Fenced == after.Fenced && before.Active() == after.Active() {
+		if before == nil || after != nil && sameFencing(before, after) {
 			continue
 		}
 		changed = append(changed, id)
@@ -196,6 +196,11 @@ func (m *Manager) brokersChanged(d *metadata.Delta) {
 			p.recheckWatermarks()
 		}
 	})
+}
+
+// sameFencing reports whether two registrations of a broker are equal in all that a leader's watermarks and ISR depend on.
+func sameFencing(before, after *metadata.Broker) bool {
+	return before.Epoch == after.Epoch && before.Fenced == after.Fenced && before.Active() == after.Active()
 }
 
 // recheckWatermarks advances the leader's high watermark if possible, and wakes all requests that wait on the partition.

@@ -133,7 +133,8 @@ func newFetcher(m *Manager, key fetcherKey) *fetcher {
 func (f *fetcher) change(c followChange) {
 	f.mu.Lock()
 	f.mu.changes = append(f.mu.changes, c)
-	if !c.remove && c.epoch > 0 && f.mu.cancelRound != nil && f.source == nil {
+	followsElection := !c.remove && c.epoch > 0
+	if followsElection && f.mu.cancelRound != nil && f.source == nil {
 		f.mu.cancelRound()
 	}
 	f.mu.Unlock()

@@ -62,7 +62,7 @@ func (fs *fetchers) wantedLocked(p *Partition) (key fetcherKey, epoch int32, ok 
 		return key, 0, false
 	case order != nil:
 		return fetcherKey{leader: order.Broker, source: order.Source}, order.Epoch, true
-	case fs.m.o.Follow.Leader == nil || s.Removed || s.Leading || s.Leader < 0 || s.Leader == self || fs.isLeaving(s) || s.withdrawn(self):
+	case fs.m.o.Follow.Leader == nil, !s.hasLeaderToFollow(), s.Leader == self, fs.isLeaving(s), s.withdrawn(self):
 		return key, 0, false
 	}
 	return fs.keyOf(p, s), s.LeaderEpoch, true
@@ -73,7 +73,8 @@ func (fs *fetchers) wantedLocked(p *Partition) (key fetcherKey, epoch int32, ok 
 func (fs *fetchers) isLeaving(s *PartitionState) bool {
 	o := &fs.m.o
 	b := fs.m.Image().Broker(o.NodeID)
-	return b != nil && b.InControlledShutdown && b.Epoch == o.Follow.BrokerEpoch() && !slices.Contains(s.ISR, o.NodeID)
+	shuttingDown := b != nil && b.InControlledShutdown && b.Epoch == o.Follow.BrokerEpoch()
+	return shuttingDown && !slices.Contains(s.ISR, o.NodeID)
 }
 
 func (fs *fetchers) leaveLocked(p *Partition, f *runningFetcher) {

@@ -22,8 +22,9 @@ func (p *Partition) asFollower(in *fetchState, f func(log *commitlog.Log, v *Vie
 	p.follows.Lock()
 	defer p.follows.Unlock()
 	log, s, err := p.hosted()
+	followsInEpoch := !s.Removed && !s.Leading && s.LeaderEpoch == in.LeaderEpoch
 	switch {
-	case s.Removed || s.Leading || s.LeaderEpoch != in.LeaderEpoch || p.assignment.Load() != in.assignment:
+	case !followsInEpoch || p.assignment.Load() != in.assignment:
 		return errNotFollowing
 	case err != nil:
 		return err
@@ -138,7 +139,8 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 		w.HW = log.Offsets().HighWatermark
 		start := FollowerLogStart(a.LogStart, &w)
 		_, full := errors.AsType[*commitlog.DiskFullError](err) // the deletion is the remedy
-		if (err == nil || full) && start > w.LogStart && !p.keepsFront(f, a.LogStart) {
+		mayDelete := err == nil || full
+		if mayDelete && start > w.LogStart && !p.keepsFront(f, a.LogStart) {
 			err = errors.Join(err, log.IncrementLogStart(start))
 		}
 		f.setPosition(o.End, log.LatestEpoch())

@@ -98,7 +98,9 @@ func (s *PartitionState) Fetched(f FollowerFetch, v *View) (changed bool, err er
 	if r == nil {
 		return false, ErrNotLeaderOrFollower
 	}
-	if b := v.Brokers.Broker(f.ID); f.BrokerEpoch != NoBrokerEpoch && b != nil && !b.Fenced && f.BrokerEpoch < b.Epoch {
+	b := v.Brokers.Broker(f.ID)
+	unfenced := b != nil && !b.Fenced
+	if f.BrokerEpoch != NoBrokerEpoch && unfenced && f.BrokerEpoch < b.Epoch {
 		return false, ErrNotLeaderOrFollower
 	}
 	r.CaughtUpMs, r.idle = r.lastCaughtUpMs(), nil
@@ -133,7 +135,8 @@ func (r *ReplicaState) caughtUp(v *View) bool {
 func (s *PartitionState) eligible(r *ReplicaState, brokers Brokers) bool {
 	b := brokers.Broker(r.ID)
 	dir, _ := s.assigned.Directory(r.ID)
-	return b.Active() && b.Serves(dir) && (r.BrokerEpoch == NoBrokerEpoch || r.BrokerEpoch == b.Epoch)
+	online := b.Active() && b.Serves(dir)
+	return online && (r.BrokerEpoch == NoBrokerEpoch || r.BrokerEpoch == b.Epoch)
 }
 
 // minLogEnd returns the lowest log end offset among the replicas that the high watermark waits for. Besides the ISR, those are the
@@ -142,17 +145,23 @@ func (s *PartitionState) minLogEnd(v *View) int64 {
 	l, isr, end := s.leadership, s.MaximalISR(), v.End
 	for i := range l.followers {
 		r := &l.followers[i]
-		if slices.Contains(isr, r.ID) || r.caughtUp(v) && r.lastCaughtUpMs() >= r.interruptedMs && s.eligible(r, v.Brokers) {
+		if slices.Contains(isr, r.ID) || s.isAboutToJoin(r, v) {
 			end = min(end, r.LogEnd)
 		}
 	}
 	return end
 }
 
+// isAboutToJoin reports whether a follower has caught up since its last interruption, and may join the ISR.
+func (s *PartitionState) isAboutToJoin(r *ReplicaState, v *View) bool {
+	return r.caughtUp(v) && r.lastCaughtUpMs() >= r.interruptedMs && s.eligible(r, v.Brokers)
+}
+
 // Next returns the state that results from new metadata. It returns s itself if the metadata is unchanged or has an
 // older epoch. s is nil for the partition's first metadata.
 func (s *PartitionState) Next(p *metadata.Partition, local int32, v *View) *PartitionState {
-	if s != nil && (p.PartitionEpoch < s.PartitionEpoch || p.LeaderEpoch < s.LeaderEpoch || s.equal(p)) {
+	stale := s != nil && (p.PartitionEpoch < s.PartitionEpoch || p.LeaderEpoch < s.LeaderEpoch)
+	if stale || s != nil && s.equal(p) {
 		return s
 	}
 	next := &PartitionState{

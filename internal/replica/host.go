@@ -105,7 +105,8 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 // Serving log would then hide the newer records, and assign their offsets again.
 func (m *Manager) mayBeSuperseded(log *commitlog.Log, mp *metadata.Partition) bool {
 	dir, _ := mp.Directory(m.o.NodeID)
-	if dir == uuid.Lost || !m.isOnlyReplicaWithoutDisk(mp) || m.o.OnUsedDisk == nil || !m.o.OnUsedDisk(log.Partition()) {
+	diskMissing := dir != uuid.Lost && m.isOnlyReplicaWithoutDisk(mp)
+	if !diskMissing || m.o.OnUsedDisk == nil || !m.o.OnUsedDisk(log.Partition()) {
 		return false
 	}
 	last := max(log.LatestEpoch(), 0)
@@ -119,7 +120,8 @@ func (p *Partition) Withheld() bool { return p.superseded && p.log.Load() == nil
 func (m *Manager) hostOnNewDisk(p *Partition, mp *metadata.Partition) error {
 	lost, _ := p.State().assigned.Directory(m.o.NodeID)
 	dir, _ := mp.Directory(m.o.NodeID)
-	if dir == lost || p.deferred != nil || mp.Leader != m.o.NodeID || mp.RecoveryState != metadata.Recovering {
+	electedUncleanly := mp.Leader == m.o.NodeID && mp.RecoveryState == metadata.Recovering
+	if dir == lost || p.deferred != nil || !electedUncleanly {
 		return nil
 	}
 	log, err := m.o.Logs.Create(p.ID(), p.TopicID(), m.o.LogConfig(p.topic.Name), dir, false)

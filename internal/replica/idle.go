@@ -87,7 +87,8 @@ func (p *Partition) knowsPosition(follower int32, f *FetchPartition) bool {
 	defer p.progress.Unlock()
 	s := p.State()
 	r := s.follower(follower)
-	return r != nil && r.idle != nil && r.idle == f.session.follower && r.LogEnd == f.Offset && slices.Contains(s.ISR, follower)
+	sameSession := r != nil && r.idle != nil && r.idle == f.session.follower
+	return sameSession && r.LogEnd == f.Offset && slices.Contains(s.ISR, follower)
 }
 
 func (e *sessionEntry) setIdle(idle bool) {

@@ -43,7 +43,7 @@ func (s *PartitionState) ExpandISR(id int32, v *View) *PartitionState {
 	switch {
 	case r == nil || s.Pending != nil || slices.Contains(s.ISR, id):
 		return nil
-	case r.LogEnd < v.HW || r.LogEnd < s.leadership.epochStart || r.LogStart < v.LogStart && !v.Suspended:
+	case s.lacksCommitted(r, v) || r.LogStart < v.LogStart && !v.Suspended:
 		return nil
 	case !s.EnoughInSync(v.MinISR) && r.LogEnd == v.HW && !r.caughtUp(v):
 		// The high watermark stands still, so a follower that cannot append also has it. That follower would commit nothing,
@@ -53,6 +53,11 @@ func (s *PartitionState) ExpandISR(id int32, v *View) *PartitionState {
 		return nil
 	}
 	return s.propose(append(slices.Clone(s.ISR), id), true, v)
+}
+
+// lacksCommitted reports whether a follower lacks records that this leader or an earlier one may have committed.
+func (s *PartitionState) lacksCommitted(r *ReplicaState, v *View) bool {
+	return r.LogEnd < v.HW || r.LogEnd < s.leadership.epochStart
 }
 
 // ShrinkISR returns a state in which the removal of lagging followers from the ISR is pending, or nil if none lags.

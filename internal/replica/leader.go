@@ -32,7 +32,10 @@ func (p *Partition) onFollowerFetch(f FollowerFetch, epoch int32, end int64) err
 func (p *Partition) recordFetch(log *commitlog.Log, s *PartitionState, f FollowerFetch, end int64) (low, changed bool, c *ISRChange, err error) {
 	p.followers.Lock()
 	defer p.followers.Unlock()
-	if r := s.follower(f.ID); r != nil && (r.idle != nil && r.idle != f.idle || r.LogEnd != f.Offset && p.topic.manager.o.RackAware) {
+	r := s.follower(f.ID)
+	otherSession := r != nil && r.idle != nil && r.idle != f.idle
+	affectsSelection := r != nil && r.LogEnd != f.Offset && p.topic.manager.o.RackAware
+	if otherSession || affectsSelection {
 		defer p.markChanged() // another session must record its position again, or the preferred replica may change
 	}
 	v := p.view(s, log, log.Offsets())

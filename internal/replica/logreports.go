@@ -69,7 +69,8 @@ func logPosition(o *commitlog.Offsets, epochs []checkpoint.EpochEntry, corrupt [
 		}
 	}
 	empty := p.End <= o.LogStart
-	if incomplete || empty && (p.Damaged || len(epochs) == 0 || p.End == 0) {
+	endShowsNothing := p.Damaged || len(epochs) == 0 || p.End == 0
+	if incomplete || empty && endShowsNothing {
 		p.End = 0
 		return p
 	}

@@ -119,7 +119,8 @@ func (p *Partition) Mirror(o *MirrorOrder) {
 // mirrorOrder returns nil unless a partition in state s must be fetched from a source.
 func (p *Partition) mirrorOrder(s *PartitionState) *MirrorOrder {
 	c, t := p.mirror.Load(), p.topic.mirror.Load()
-	if c == nil || t == nil || t.State != mirroring.Mirroring || !s.Leading {
+	copying := t != nil && t.State == mirroring.Mirroring
+	if c == nil || !copying || !s.Leading {
 		return nil
 	}
 	return c.order.Load()

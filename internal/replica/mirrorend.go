@@ -107,7 +107,8 @@ func hasNoRecords(log *commitlog.Log) bool {
 			return len(log.Quarantine()) == 0
 		}
 		b, err := batchAt(log, next, commitlog.ReadLogEnd, nil)
-		if err != nil || b == nil || b.Magic() < 2 || !b.IsControl() && b.Count() > 0 {
+		readable := err == nil && b != nil && b.Magic() >= 2
+		if !readable || !b.IsControl() && b.Count() > 0 {
 			return false
 		}
 		next = b.NextOffset()
@@ -226,7 +227,8 @@ func endingMarkers(producers []commitlog.ProducerInfo, mayIssue func(int64) bool
 	}
 	for _, p := range producers {
 		open := p.TxnStartOffset >= 0
-		clears := mayIssue(p.ProducerID) && (open || p.ProducerEpoch != 0 || p.LastSequence >= 0 || p.CoordinatorEpoch > 0)
+		hasState := p.ProducerEpoch != 0 || p.LastSequence >= 0 || p.CoordinatorEpoch > 0
+		clears := mayIssue(p.ProducerID) && (open || hasState)
 		if open || clears && p.ProducerEpoch == 0 {
 			add(p.ProducerID, min(p.ProducerEpoch, math.MaxInt16-1)+1, max(p.CoordinatorEpoch, 0))
 		}

@@ -285,7 +285,9 @@ func (f *fetcher) prepareGaps(w *followedPartition, records []byte, caughtUp, so
 // isUnproven reports whether a failback has taken over the log, and nothing has shown yet that it is a prefix of the source's.
 func (p *Partition) isUnproven(order *MirrorOrder) bool {
 	t := p.topic.mirror.Load()
-	return t != nil && t.Adopted && order != nil && order.CaughtUp.Time == 0 && p.MirrorStatus().Contact == 0
+	adopted := t != nil && t.Adopted
+	neverCaughtUp := order != nil && order.CaughtUp.Time == 0
+	return adopted && neverCaughtUp && p.MirrorStatus().Contact == 0
 }
 
 var errUnproven = incomplete("this log is from before the failback, and the source's has no record in common with it by which to compare them")

@@ -254,8 +254,14 @@ func (o *Obsolete) Removal() (_ compaction.Removal, found bool) {
 		first, end = o.at.logStart, max(end, offset)
 	}
 	return compaction.Removal{First: first, End: end, Obsolete: func(r *record.Reader) bool {
-		return o.absent[r.Offset/64]&(1<<(r.Offset%64)) != 0 || len(o.deleted) > 0 && !r.Key.IsNull() && r.Offset < o.deleted[digestOfKey(r)]
+		absent := o.absent[r.Offset/64]&(1<<(r.Offset%64)) != 0
+		return absent || o.hasLaterDeletion(r)
 	}}, first < end
+}
+
+// hasLaterDeletion reports whether the key of the current record was deleted at a later offset.
+func (o *Obsolete) hasLaterDeletion(r *record.Reader) bool {
+	return len(o.deleted) > 0 && !r.Key.IsNull() && r.Offset < o.deleted[digestOfKey(r)]
 }
 
 // HasSuccessors reports whether the replica has committed all records in favor of which the reference has removed others. The source
@@ -263,5 +269,6 @@ func (o *Obsolete) Removal() (_ compaction.Removal, found bool) {
 func (p *Partition) HasSuccessors(o *Obsolete) bool {
 	committed, s := o.log.Offsets().HighWatermark, p.State()
 	inSync := slices.Contains(s.ISR, p.topic.manager.o.NodeID)
-	return inSync && committed >= o.at.highWatermark && (!s.Leading || committed >= min(p.MirrorStatus().compactedAt, p.MirrorStatus().SourceEnd))
+	reachedReference := inSync && committed >= o.at.highWatermark
+	return reachedReference && (!s.Leading || committed >= min(p.MirrorStatus().compactedAt, p.MirrorStatus().SourceEnd))
 }

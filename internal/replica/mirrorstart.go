@@ -22,7 +22,8 @@ import (
 func (f *fetcher) skipDeleted(w *followedPartition, log *commitlog.Log, start int64, lost bool) error {
 	o := log.Offsets()
 	empty := o.LogStart == o.End
-	if lost && !empty && (log.Config().Compact || len(openTransactions(log)) > 0) {
+	leavesHole := lost && !empty
+	if leavesHole && (log.Config().Compact || len(openTransactions(log)) > 0) {
 		return incomplete("the source has lost the offsets %d to %d before they were copied, and they may have had tombstones or transaction "+
 			"markers for earlier records", o.End, start-1)
 	}

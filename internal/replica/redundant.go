@@ -93,7 +93,8 @@ func (p *Partition) checkRoomToCopy() error {
 	entries := m.o.Logs.SetAsideEntries()
 	for _, e := range entries {
 		_, compared := (*tried)[e.Path]
-		if e.ID() == p.ID() && isFormerReplica(e) && e.Comparable() && !compared && m.shortOfSpace(entries)[filepath.Dir(e.Path)] {
+		mayBeRedundant := e.ID() == p.ID() && isFormerReplica(e) && e.Comparable()
+		if mayBeRedundant && !compared && m.shortOfSpace(entries)[filepath.Dir(e.Path)] {
 			return errAwaitsComparison
 		}
 	}
@@ -105,7 +106,8 @@ func (p *Partition) checkRoomToCopy() error {
 func (s *sweeper) isRedundant(ctx context.Context, e *discard.Entry, last comparison, spaceNeeded bool) bool {
 	img := s.m.Image()
 	mp := img.Partition(e.ID())
-	if mp == nil || !e.Comparable() || mp.Leader == metadata.NoLeader || !spaceNeeded && !isFullyReplicated(mp) {
+	canCompare := mp != nil && e.Comparable() && mp.Leader != metadata.NoLeader
+	if !canCompare || !spaceNeeded && !isFullyReplicated(mp) {
 		return false
 	}
 	if last.first.IsZero() || last.partitionEpoch != mp.PartitionEpoch {

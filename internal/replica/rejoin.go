@@ -132,7 +132,8 @@ var errAwaitsRepair = errors.New("waiting for corrupt segments to be repaired fr
 func (f *fetcher) confirmLeader(w *followedPartition) error {
 	w.leaderLacksLost = false
 	log, s, err := w.p.hosted()
-	if err != nil || len(log.Quarantine()) == 0 && !log.HasPendingGaps() || isReliedOn(s.assigned, f.m.o.NodeID) {
+	hasHoles := err == nil && (len(log.Quarantine()) != 0 || log.HasPendingGaps())
+	if !hasHoles || isReliedOn(s.assigned, f.m.o.NodeID) {
 		return nil // startFollowing reports the error
 	}
 	id := w.p.ID()

@@ -161,7 +161,8 @@ func (m *Manager) repair(ctx context.Context, p *Partition, base int64) error {
 	}
 	compacted := log.Config().Compact
 	err = m.o.Logs.Repair(p.ID(), base, mergeSources(others, compacted))
-	if !compacted || len(others) == 1 || !errors.Is(err, commitlog.ErrNotRepaired) || errors.Is(err, commitlog.ErrGap) {
+	mergeRejected := errors.Is(err, commitlog.ErrNotRepaired) && !errors.Is(err, commitlog.ErrGap)
+	if !compacted || len(others) == 1 || !mergeRejected {
 		return err
 	}
 	for _, source := range others { // the replica with the most records is less compacted than this one
@@ -207,7 +208,9 @@ func (p *Partition) lostEverywhere(log *commitlog.Log, err error) (end int64, lo
 	})
 	img := p.topic.manager.Image()
 	mayHaveIt := func(r ReplicaState) bool {
-		return img.Broker(r.ID) != nil && (r.LogEnd < 0 || r.LogEnd >= corrupt.End && !noGoodCopy)
+		endUnknown := r.LogEnd < 0
+		assumedCopy := r.LogEnd >= corrupt.End && !noGoodCopy
+		return img.Broker(r.ID) != nil && (endUnknown || assumedCopy)
 	}
 	p.followers.Lock()
 	defer p.followers.Unlock()

@@ -19,7 +19,10 @@ import (
 // The mirror's leader checks the committed records.
 func (f *fetcher) mayHaveReusedEpochs(w *followedPartition) bool {
 	log := w.p.log.Load()
-	return w.LastEpoch >= 0 && (f.isFromBeforeRecovery(w) || w.p.topic.mirror.Load() != nil && log != nil && w.Offset > log.Offsets().HighWatermark)
+	uncommittedMirror := func() bool {
+		return w.p.topic.mirror.Load() != nil && log != nil && w.Offset > log.Offsets().HighWatermark
+	}
+	return w.LastEpoch >= 0 && (f.isFromBeforeRecovery(w) || uncommittedMirror())
 }
 
 func (f *fetcher) isFromBeforeRecovery(w *followedPartition) bool {

@@ -76,7 +76,8 @@ func (s *sweeper) hasExpired(ctx context.Context, e *discard.Entry) bool {
 		m.copyAges.Store(e.Path, age)
 	}
 	c := m.o.LogConfig(e.Topic)
-	return c.Delete && c.RetentionMs >= 0 && time.Since(age.(copyAge).newest).Milliseconds() > c.RetentionMs && m.MayExpire(e.Topic)
+	pastRetention := c.Delete && c.RetentionMs >= 0 && time.Since(age.(copyAge).newest).Milliseconds() > c.RetentionMs
+	return pastRetention && m.MayExpire(e.Topic)
 }
 
 // NeedsOperator reports whether e may have committed records that the cluster lacks, and whose loss the topic's settings do not
@@ -94,6 +95,7 @@ func (m *Manager) NeedsOperator(e *discard.Entry) bool {
 	stored, known := m.copyAges.Load(e.Path)
 	age, _ := stored.(copyAge)
 	mp, c := m.Image().Partition(e.ID()), m.o.LogConfig(e.Topic)
-	passedOn := known && mp != nil && mp.CleanSince(age.lastEpoch) && isFullyReplicated(mp)
+	electedCleanly := known && mp != nil && mp.CleanSince(age.lastEpoch)
+	passedOn := electedCleanly && isFullyReplicated(mp)
 	return !passedOn || !c.Compact || time.Since(age.newest).Milliseconds() <= c.DeleteRetentionMs
 }

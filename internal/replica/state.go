@@ -162,7 +162,8 @@ func (s *PartitionState) LowWatermark(v *View) int64 {
 	}
 	for _, r := range s.leadership.followers {
 		b := v.Brokers.Broker(r.ID)
-		if b != nil && !b.Fenced && !s.withdrawn(r.ID) || s.mayBeElected(r.ID) {
+		online := b != nil && !b.Fenced && !s.withdrawn(r.ID)
+		if online || s.mayBeElected(r.ID) {
 			low = min(low, r.LogStart)
 		}
 	}
@@ -203,4 +204,9 @@ func (s *PartitionState) CheckOffsets(v *View) error {
 func (s *PartitionState) equal(p *metadata.Partition) bool {
 	return s.Leader == p.Leader && s.LeaderEpoch == p.LeaderEpoch && s.PartitionEpoch == p.PartitionEpoch &&
 		s.assigned.PartitionEpoch == p.PartitionEpoch && slices.Equal(s.Replicas(), p.Replicas) && slices.Equal(s.ISR, p.ISR)
+}
+
+// hasLeaderToFollow reports whether the replica is a follower of a partition that has a leader.
+func (s *PartitionState) hasLeaderToFollow() bool {
+	return !s.Removed && !s.Leading && s.Leader >= 0
 }

@@ -43,10 +43,12 @@ func tierCheckFor(mp *metadata.Partition, l newLeaderLog) int32 {
 // setTierCheck must run before the state s replaces old. The caller must hold p.mu.
 func (p *Partition) setTierCheck(old, s *PartitionState) {
 	m, log := p.topic.manager, p.log.Load()
-	if old != nil && !old.Leading && !s.Leading && s.Leader != metadata.NoLeader {
+	staysFollower := old != nil && !old.Leading && !s.Leading
+	if staysFollower && s.Leader != metadata.NoLeader {
 		p.tierCheck.Store(checkNothing) // the log follows that of another leader
 	}
-	if !m.o.LeadersAwaitTier || !s.Leading || old != nil && old.Leading && s.LeaderEpoch-old.LeaderEpoch <= 1 {
+	ledUntilNow := old != nil && old.Leading && s.LeaderEpoch-old.LeaderEpoch <= 1
+	if !m.o.LeadersAwaitTier || !s.Leading || ledUntilNow {
 		return
 	}
 	check := checkNothing

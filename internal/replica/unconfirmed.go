@@ -110,7 +110,9 @@ func (p *Partition) holdUnconfirmed(old, s *PartitionState) {
 	if p.unconfirmed.Swap(nil) != nil {
 		m.unconfirmed.Delete(p)
 	}
-	if !s.Leading || !m.o.ConfirmTransactions || log == nil || p.loaded == nil && log.LastGapEnd() == 0 || p.topic.mirror.Load().ReadOnly() {
+	confirms := s.Leading && m.o.ConfirmTransactions && log != nil
+	mayLackMarkers := confirms && (p.loaded != nil || log.LastGapEnd() != 0)
+	if !mayLackMarkers || p.topic.mirror.Load().ReadOnly() {
 		return
 	}
 	set := &unconfirmedSet{deadline: time.Now().Add(confirmationWait)}

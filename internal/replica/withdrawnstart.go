@@ -54,7 +54,7 @@ func (m *Manager) adoptLogStartsOf(ctx context.Context, broker int32, partitions
 // Any other log has to be compared by a fetcher first.
 func (p *Partition) mayAdoptStart(log *commitlog.Log, s *PartitionState) bool {
 	m := p.topic.manager
-	if s.Removed || s.Leading || s.Leader < 0 || !s.withdrawn(m.o.NodeID) || log.Size() == 0 {
+	if !s.hasLeaderToFollow() || !s.withdrawn(m.o.NodeID) || log.Size() == 0 {
 		return false
 	}
 	last := log.LastRecordEpoch()

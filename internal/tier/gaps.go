@@ -67,7 +67,8 @@ func (m *Manager) compare(p *partition, t *tenure, log *commitlog.Log) error {
 func (p *partition) lostTiering(log *commitlog.Log, view *catalog.View) bool {
 	c := log.Config()
 	finished, _ := view.Finished()
-	return finished > 0 && !c.Tiered && !c.DeleteOnDisable && !p.switchedOff.Load()
+	onPurpose := func() bool { return c.DeleteOnDisable || p.switchedOff.Load() }
+	return finished > 0 && !c.Tiered && !onPurpose()
 }
 
 func (m *Manager) skippable(p *partition, x *extent, view *catalog.View, g gap, found time.Time) (gap, reason) {
@@ -94,7 +95,8 @@ func (m *Manager) skipGap(p *partition, t *tenure, log *commitlog.Log) error {
 	}
 	stored, err := m.unrecorded(ctx, view, 1, g.end, func(seg *remote.Segment) bool {
 		_, last, live := x.shared(seg)
-		return live && last >= g.start || seg.End >= g.start && log.LacksRemoteEpochs()
+		fillsGap := live && last >= g.start
+		return fillsGap || seg.End >= g.start && log.LacksRemoteEpochs()
 	})
 	if err == nil {
 		err = m.o.Gate.CheckDeletion(ctx) // the listing must be that of this cluster's tier

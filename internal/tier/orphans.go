@@ -95,7 +95,8 @@ func (m *Manager) findOrphans(views []*catalog.View, complete bool) {
 		}
 	}
 	for id, p := range m.orphans {
-		if t := p.tenure.Load(); found[p] == nil && complete && (!p.orphan.active.Load() || time.Since(t.began) > m.Settings().Interval) {
+		gone := found[p] == nil && complete
+		if t := p.tenure.Load(); gone && (!p.orphan.active.Load() || time.Since(t.began) > m.Settings().Interval) {
 			p.resign()
 			delete(m.orphans, id)
 		}
@@ -211,7 +212,8 @@ func (m *Manager) orphanProblems(partitions []*partition) []problem.Problem {
 	var r lossReport
 	for _, p := range partitions {
 		t := p.tenure.Load()
-		if p.orphan == nil || p.orphan.reason() != noReason || t == nil || time.Since(t.began) < m.Settings().rounds(2) {
+		unexplained := p.orphan != nil && p.orphan.reason() == noReason
+		if !unexplained || t == nil || time.Since(t.began) < m.Settings().rounds(2) {
 			continue // this broker's metadata may only lag
 		}
 		r.add(p, t.began, fmt.Sprintf("topic %s with ID %v is not in the metadata, which does not record its deletion", p.id.Topic, p.id.TopicID))

@@ -318,7 +318,8 @@ func (m *Manager) policy(p *partition, t *tenure, log *commitlog.Log) (*policy, 
 	if time.Since(t.began) >= s.rounds(2) { // gives the former leader time to end its upload
 		rules.abandonedBefore = now.Add(-s.grace()).UnixMilli()
 	}
-	if !c.Tiered && (c.DeleteOnDisable || p.switchedOff.Load()) && !asksForTiering(m.o.Cluster.Image(), p.id.Topic) {
+	disabledOnPurpose := !c.Tiered && (c.DeleteOnDisable || p.switchedOff.Load())
+	if disabledOnPurpose && !asksForTiering(m.o.Cluster.Image(), p.id.Topic) {
 		rules.dropAll = switchedOff
 	}
 	if running := t.get().uploading; running != nil {

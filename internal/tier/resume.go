@@ -85,7 +85,8 @@ func (m *Manager) resume(p *partition, t *tenure, view *catalog.View, waived boo
 	defer cancel()
 	waits, search := p.replica.AwaitsTier()
 	own := endOf(log, waits)
-	if !waived && (search || waits && own.tierEnd(slices.Collect(view.Unfinished())) != nil) {
+	unfinishedHasMore := func() bool { return waits && own.tierEnd(slices.Collect(view.Unfinished())) != nil }
+	if !waived && (search || unfinishedHasMore()) {
 		view, err = m.searchOrSkip(ctx, p, t, log, view, own)
 		if err != nil {
 			return err
@@ -94,6 +95,7 @@ func (m *Manager) resume(p *partition, t *tenure, view *catalog.View, waived boo
 	var next *commitlog.Continuation
 	top := own.tierEnd(finishedSegments(view.All()))
 	deleted, hasDeleted := view.LastDeleted()
+	waitsWithEmptyLog := waits && own.logStart == own.end
 	switch {
 	case top != nil && lastEpoch(top) > t.epoch:
 		if waits && !waived {
@@ -104,7 +106,7 @@ func (m *Manager) resume(p *partition, t *tenure, view *catalog.View, waived boo
 		if err != nil {
 			return err
 		}
-	case waits && hasDeleted && own.logStart == own.end && deleted.End >= own.end: // all remote records have expired
+	case waitsWithEmptyLog && hasDeleted && deleted.End >= own.end: // all remote records have expired
 		next = &commitlog.Continuation{RemoteState: emptyState(deleted.End+1, deleted.End+1), Redundant: true}
 	}
 	if next != nil {

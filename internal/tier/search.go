@@ -99,7 +99,9 @@ func (m *Manager) awaitCatalog(p *partition, t *tenure) (*catalog.View, error) {
 func (m *Manager) servesWithoutCatalog(p *partition, t *tenure, cause error) bool {
 	waits, mustSearch := p.replica.AwaitsTier()
 	log, err := p.replica.Log()
-	if err != nil || !waits || p.replica.LostLog() || t.search.tierAhead || time.Since(t.began) < catalogPatience {
+	mayLackRecords := func() bool { return p.replica.LostLog() || t.search.tierAhead }
+	waiting := err == nil && waits
+	if !waiting || mayLackRecords() || time.Since(t.began) < catalogPatience {
 		return false
 	}
 	own := endOf(log, waits)

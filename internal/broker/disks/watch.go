@@ -211,7 +211,8 @@ func (w *Watch) check(dirs []logdir.Status, metadataStalled bool, busyAfter *met
 			writable = true
 		}
 	}
-	next.unwritable = next.unwritable || metadataStalled || !writable && len(next.problems) > 0
+	noDiskLeft := !writable && len(next.problems) > 0
+	next.unwritable = next.unwritable || metadataStalled || noDiskLeft
 	if w.applyOverdue(busyAfter) && next.stalled {
 		next.frozen = busyAfter
 	}

@@ -113,7 +113,8 @@ func (w *withdrawals) pass(ctx context.Context) {
 	if !w.retryAt.IsZero() && time.Now().After(w.retryAt) {
 		w.forgetRejected()
 	}
-	if self == nil || img == w.image && condition == w.condition && len(offline)+w.offline == 0 {
+	unchanged := img == w.image && condition == w.condition && len(offline)+w.offline == 0
+	if self == nil || unchanged {
 		return
 	}
 	if condition != w.condition {
@@ -142,7 +143,8 @@ func (w *withdrawals) forgetRejected() {
 func (w *withdrawals) due(img *metadata.Image, self *metadata.Broker, condition *diskCondition, offline map[topic.Partition]error) []reassignedReplica {
 	var leaders, followers []reassignedReplica
 	healthy := !condition.unwritable && len(condition.problems)+len(offline)+len(w.sent) == 0
-	if w.resigned == nil || len(w.resigned) > 0 && !condition.unwritable && len(condition.problems) == 0 {
+	disksWork := !condition.unwritable && len(condition.problems) == 0
+	if w.resigned == nil || len(w.resigned) > 0 && disksWork {
 		w.resigned = map[replicaID]bool{}
 	}
 	if healthy && img.ReplicaCounts(self.ID).Lost == 0 {

@@ -97,7 +97,8 @@ func (k *controllerRegistrar) step(ctx context.Context) error {
 	defer cancel()
 	leader, own := k.quorum.Leader(), k.quorum.OwnVoterInfo()
 	listed, _ := k.quorum.VoterInfo(own.NodeID)
-	settled := k.votes && k.quorum.IsActiveVoter() && leader.Address != "" && (listed.Equal(own) || k.quorum.KRaftVersion() == 0)
+	voting := k.votes && k.quorum.IsActiveVoter() && leader.Address != ""
+	settled := voting && (listed.Equal(own) || k.quorum.KRaftVersion() == 0)
 	leader = k.target(leader, own.NodeID)
 	if !settled {
 		if err := k.announce(ctx, leader, own); err != nil {
@@ -150,10 +151,11 @@ func (k *controllerRegistrar) announce(ctx context.Context, leader quorum.Leader
 	k.known, k.votes = true, votes
 	lost, listed := k.quorum.VoterInfo(own.NodeID)
 	replaces := listed && !lost.DirectoryID.IsZero() && lost.Identity != own.Identity
+	inheritsVote := replaces && k.mayReplace && lost.Address() == own.Address()
 	switch {
 	case votes:
 		k.wantsVote.Store(false)
-	case replaces && k.mayReplace && lost.Address() == own.Address() && k.isRegistered(k.quorum.Image(), own.NodeID): // so the log is current
+	case inheritsVote && k.isRegistered(k.quorum.Image(), own.NodeID): // so the log is current
 		k.wantsVote.Store(true)
 	}
 	if !k.wantsVote.Load() {

@@ -25,7 +25,8 @@ func (r *Node) takesOver(o metalog.Options) bool {
 		return r.config.Bool(dircheck.TakeOverKey)
 	}
 	own, err := metalog.ReadCopy(o)
-	if err == nil && len(otherVoters(own.Inspection, o.NodeID)) == 0 && (r.order == nil || own.Voters == nil) {
+	stillAlone := err == nil && len(otherVoters(own.Inspection, o.NodeID)) == 0
+	if stillAlone && (r.order == nil || own.Voters == nil) {
 		return true
 	}
 	r.opts.Logger.Warn("ignoring --take-over-as-only-voter, because this node has already taken over; remove the flag")

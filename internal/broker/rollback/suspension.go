@@ -25,7 +25,8 @@ func (tr *Tracker) Concerns(topic string) bool {
 	}
 	_, shortened := s.rollback.Shortened[topic]
 	_, isStopped := slices.BinarySearch(stopped, topic)
-	return shortened || isStopped || s.concernsAll(stopped) || others.Concerns(topic)
+	foundHere := shortened || isStopped || s.concernsAll(stopped)
+	return foundHere || others.Concerns(topic)
 }
 
 // AwaitsRecovery reports whether any broker has found a rollback that only a quorum recovery ends. Lost settings outlast that recovery.

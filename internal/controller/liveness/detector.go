@@ -155,7 +155,9 @@ func (d *detector) judge(img *metadata.Image, b *metadata.Broker, now time.Time)
 		}
 		return Verdict{Stopped, now.Sub(e.stopped)}, true
 	}
-	if due, ok := d.due(b, now); ok && !now.Before(due) && d.othersOutlast(img, b) && d.peersConfirmSilence(img, b, now) {
+	due, ok := d.due(b, now)
+	overdue := ok && !now.Before(due)
+	if overdue && d.othersOutlast(img, b) && d.peersConfirmSilence(img, b, now) {
 		return Verdict{Silent, now.Sub(e.alive)}, true
 	}
 	return Verdict{}, false

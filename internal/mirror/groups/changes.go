@@ -129,7 +129,8 @@ func (r *round) findChanges(g *groupState) {
 // the group follows the source again, and the others after the delay. Until then they must not be ahead of a truncated log.
 func (r *round) findOrphanChanges(g *groupState, u *use) {
 	t, orphans := r.topics[u.topic], u.orphans()
-	lacks := u.read && !r.rescue && !u.local.Active && len(orphans) > 0
+	sourceIsComplete := u.read && !r.rescue
+	lacks := sourceIsComplete && !u.local.Active && len(orphans) > 0
 	if lacks && r.deletes && !u.resets {
 		u.trackMissing(orphans, r.began)
 	}
@@ -214,7 +215,8 @@ func (r *round) dropReplaced(ctx context.Context, groups []*groupState) {
 			t = now.Topics[name]
 		}
 		errs[name] = t.Err
-		r.replaced[name] = errors.Is(t.Err, source.ErrUnknownTopic) || t.Err == nil && !t.ID.IsZero() && t.ID != r.topics[name].ID && !r.hasOwnID(name)
+		otherID := t.Err == nil && !t.ID.IsZero() && t.ID != r.topics[name].ID
+		r.replaced[name] = errors.Is(t.Err, source.ErrUnknownTopic) || otherID && !r.hasOwnID(name)
 	}
 	for _, g := range groups {
 		for _, u := range g.uses {
@@ -259,7 +261,9 @@ func (r *round) lower(ctx context.Context, groups []*groupState) {
 				continue
 			}
 			c.Offset, c.epoch = min(c.Offset, p.Offset), p.LeaderEpoch
-			if s := c.stored; s == nil || s.Offset != c.Offset || s.Metadata != c.Metadata || s.LeaderEpoch != c.epoch && !g.share {
+			s := c.stored
+			sameCommit := s != nil && s.Offset == c.Offset && s.Metadata == c.Metadata
+			if !sameCommit || s.LeaderEpoch != c.epoch && !g.share {
 				kept = append(kept, c)
 			}
 		}

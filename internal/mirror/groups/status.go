@@ -26,7 +26,9 @@ func (r *round) result(before mirroring.Groups) mirroring.Groups {
 		}
 		// A group that exists only on this cluster was not taken over from anybody.
 		_, reported := slices.BinarySearch(before.TakenOver, g.id)
-		if (g.takenOver || g.has(func(u *use) bool { return !u.follows })) && (g.listed || g.local.Marked || reported) {
+		usedHere := g.takenOver || g.has(func(u *use) bool { return !u.follows })
+		fromSource := g.listed || g.local.Marked || reported
+		if usedHere && fromSource {
 			status.TakenOver = append(status.TakenOver, g.id)
 		}
 		problems = append(append(problems, r.offsetProblems(g)...), g.useProblems()...)

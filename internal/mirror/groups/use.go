@@ -113,7 +113,9 @@ func (u *use) decide(since int64, share bool) {
 		moved := known && u.now.Source != last.Source && u.now.Partitions >= last.Partitions             // an expiry is no move
 		unused := !last.active && last.Local == u.now.Local
 		overtaken := d.behind && (moved || last.Overtaken)
-		u.resets = !u.local.Active && (moved && unused || overtaken && !d.ahead)
+		onlySourceUsed := moved && unused
+		movesOnlyForward := overtaken && !d.ahead
+		u.resets = !u.local.Active && (onlySourceUsed || movesOnlyForward)
 		u.now.Overtaken = overtaken && !u.resets
 	}
 	u.follows = u.follows || u.resets

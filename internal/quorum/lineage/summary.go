@@ -23,7 +23,8 @@ var ErrForeign = errors.New("the metadata belongs to another cluster that has th
 // Compare returns an error if two nodes with the same cluster ID belong to clusters that formed separately. It is
 // symmetric. Different cluster IDs are left to the checks of Kafka's protocol.
 func Compare(own, other Summary) error {
-	if own.ClusterID != other.ClusterID || !own.Formed || !other.Formed || related(own, other) {
+	bothFormed := own.Formed && other.Formed
+	if own.ClusterID != other.ClusterID || !bothFormed || related(own, other) {
 		return nil
 	}
 	return fmt.Errorf("%w (%v here, %v there)", ErrForeign, own.History, other.History)
@@ -54,7 +55,8 @@ var ErrUnformed = errors.New("the node has not received the cluster's metadata y
 // a node without committed metadata, which may be forming a new cluster, unless both logs begin with the same batch.
 func Follow(own, other Summary) error {
 	sameOrigin := own.History.Origin != "" && own.History.Origin == other.History.Origin
-	if own.ClusterID == other.ClusterID && own.Formed && !other.Formed && !sameOrigin {
+	mayFormAnother := !other.Formed && !sameOrigin
+	if own.ClusterID == other.ClusterID && own.Formed && mayFormAnother {
 		return ErrUnformed
 	}
 	return Compare(own, other)
@@ -69,7 +71,8 @@ func Lacks(own Summary, end Position, other Summary) bool {
 	case !own.Formed && Follow(other, own) != nil:
 		return true
 	}
-	return own.ClusterID == other.ClusterID && other.History.ID != "" && Compare(own, other) == nil && end.Before(other.Committed)
+	sameHistory := own.ClusterID == other.ClusterID && other.History.ID != "" && Compare(own, other) == nil
+	return sameHistory && end.Before(other.Committed)
 }
 
 // A Scan finds what is committed in a log without the help of a leader. A leader writes nothing but no-ops until its

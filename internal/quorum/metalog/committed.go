@@ -79,9 +79,11 @@ func (s *Store) loadCommitted() {
 	l, committed := s.Log, s.Snapshots.Newest().End
 	stored, leader := s.readCommitted(), l.leadership()
 	end := l.EndOfEpoch(stored.Epoch, committed)
+	commitsAlone := !s.mode.Shared() && !s.opts.TakeOver
+	observesGregor := s.mode == mode.Observer && leader.gregor && !slices.Contains(leader.voters, l.nodeID)
 	switch {
 	// gregor's leaders send only committed batches to a node without a vote.
-	case !s.mode.Shared() && !s.opts.TakeOver, s.mode == mode.Observer && leader.gregor && !slices.Contains(leader.voters, l.nodeID):
+	case commitsAlone, observesGregor:
 		committed = l.EndOfEpoch(math.MaxInt32, committed)
 	case committed.Before(stored.OffsetAndEpoch) && end.Epoch == stored.Epoch && !l.Ancestry().Excludes(stored):
 		committed = OffsetAndEpoch{min(end.Offset, stored.Offset), end.Epoch}

@@ -140,7 +140,8 @@ func Replace(o Options, snapshot []byte) error {
 		return err
 	}
 	reason := discard.Redundant
-	if readErr != nil || !next.Supersedes(&old.Extent) || old.Inspection.Torn > 0 && len(old.Inspection.EndOffsets) > 0 {
+	superseded := readErr == nil && next.Supersedes(&old.Extent)
+	if !superseded || old.Inspection.Torn > 0 && len(old.Inspection.EndOffsets) > 0 {
 		reason = discard.Diverged
 	}
 	if reason.SetsAside() {
@@ -180,7 +181,9 @@ func writeReceived(o Options, end OffsetAndEpoch, snapshot []byte) error {
 	}
 	list, err := o.FS.ReadDir(dir)
 	for _, e := range list {
-		if e.Name() == checkpoint.QuorumState && !votedAlone(o) || e.Name() != name && strings.HasSuffix(e.Name(), checkpoint.ReceivedSuffix) {
+		namesOtherVoters := e.Name() == checkpoint.QuorumState && !votedAlone(o)
+		otherSnapshot := e.Name() != name && strings.HasSuffix(e.Name(), checkpoint.ReceivedSuffix)
+		if namesOtherVoters || otherSnapshot {
 			err = errors.Join(err, o.FS.Remove(filepath.Join(dir, e.Name())))
 		}
 	}

@@ -161,7 +161,8 @@ func (s *Store) checkSnapshot(loaded loadedSnapshot) (snapshot, error) {
 // keepOnlyVoter keeps this node as the only voter if it was that before, and neither the configuration nor the log
 // names any voter. This happens when a standalone node becomes the first controller of a cluster.
 func (s *Store) keepOnlyVoter(before []int32) {
-	if len(s.Log.static.Servers) == 0 && s.opts.Mode != mode.Observer && s.Log.Voters() == nil && slices.Equal(before, []int32{s.opts.NodeID}) {
+	needsVoters := len(s.Log.static.Servers) == 0 && s.opts.Mode != mode.Observer && s.Log.Voters() == nil
+	if needsVoters && slices.Equal(before, []int32{s.opts.NodeID}) {
 		s.Log.static = configurationOf(before)
 	}
 }

@@ -223,7 +223,8 @@ func (a *Agent) accept(order *Order) error {
 	a.storing <- struct{}{}
 	defer func() { <-a.storing }()
 	o := a.host.Log()
-	if order.Node != o.NodeID || order.ClusterID == "" || o.ClusterID != "" && order.ClusterID != o.ClusterID {
+	wrongCluster := order.ClusterID == "" || o.ClusterID != "" && order.ClusterID != o.ClusterID
+	if order.Node != o.NodeID || wrongCluster {
 		return fmt.Errorf("the recovery is for node %d of cluster %s, but this is node %d of cluster %s", order.Node, order.ClusterID, o.NodeID, o.ClusterID)
 	}
 	done, err := a.checkOrder(order)

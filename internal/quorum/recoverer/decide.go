@@ -36,10 +36,14 @@ func decide(s *survey, from *int32) *recoveryplan.Plan {
 		}
 		losesBatches := !source.Log.IncludesAll(&r.Log)
 		// Other brokers fetch the snapshot from the new leader, unless the old one can still send them something else.
-		if r.State == recoveryplan.Stopped || newQuorum && (r.Controller || losesBatches || s.leader() != nil) {
+		needsOrder := r.Controller || losesBatches || s.leader() != nil
+		stopped := r.State == recoveryplan.Stopped
+		if stopped || newQuorum && needsOrder {
 			p.Restart = append(p.Restart, r.ID)
 		}
-		if newQuorum && !source.Log.Supersedes(&r.Log) || !newQuorum && r.State == recoveryplan.Stopped {
+		otherBranch := newQuorum && !source.Log.Supersedes(&r.Log)
+		yieldsToQuorum := !newQuorum && stopped
+		if otherBranch || yieldsToQuorum {
 			p.SetAside = append(p.SetAside, r.ID)
 		}
 	}

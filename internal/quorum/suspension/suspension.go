@@ -81,7 +81,8 @@ func OfOthers(img *metadata.Image, self int32) *Reports {
 	r := &Reports{topics: map[string]bool{}}
 	for _, b := range img.Brokers() {
 		epoch, topics, found := strings.Cut(img.Configs(resource)[keyOf(b.ID)], ":")
-		if !found || b.ID == self || !b.Fenced && epoch != strconv.FormatInt(b.Epoch, 10) {
+		leftOver := found && !b.Fenced && epoch != strconv.FormatInt(b.Epoch, 10)
+		if !found || b.ID == self || leftOver {
 			continue
 		}
 		r.Brokers = append(r.Brokers, b)

@@ -143,7 +143,8 @@ func (m *Manager) clean(cleaner *compaction.Cleaner, c *cleaning) (*Outcome, err
 		err = m.saveCheckpoint(c, result.EndOffset)
 	}
 	out := newOutcome(c, &result, before, c.log.Size(), m.now(), err)
-	if err != nil && (err == hold.ErrHeld || m.states.isAborted(&c.task) || c.ctx.Err() != nil) {
+	interrupted := func() bool { return err == hold.ErrHeld || m.states.isAborted(&c.task) || c.ctx.Err() != nil }
+	if err != nil && interrupted() {
 		err = context.Canceled
 	}
 	m.recordOutcome(p, out, err)

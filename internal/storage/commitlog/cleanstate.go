@@ -148,9 +148,12 @@ type loadedFiles struct {
 // not rely on the modification time of the directory alone, because that may be coarse.
 func (l *Log) isAsLoadedLocked(now *CleanState) bool {
 	loaded, o := l.mu.loadedFiles, l.offsets.Load()
-	return loaded != nil && loaded.dirModified == now.dirModified && l.mu.truncations == 0 && l.mu.losses == nil && l.txns.Recorded().IsEmpty() &&
-		slices.Equal(loaded.epochs, now.epochs) && slices.Equal(loaded.segments, o.segments) &&
-		(&CleanState{files: loaded.files}).describes(o, l.mu.snapshots.Offsets)
+	if loaded == nil || loaded.dirModified != now.dirModified {
+		return false
+	}
+	undisturbed := l.mu.truncations == 0 && l.mu.losses == nil && l.txns.Recorded().IsEmpty()
+	sameContents := slices.Equal(loaded.epochs, now.epochs) && slices.Equal(loaded.segments, o.segments)
+	return undisturbed && sameContents && (&CleanState{files: loaded.files}).describes(o, l.mu.snapshots.Offsets)
 }
 
 // describes reports whether the listed files are exactly the given segments and snapshots.
@@ -202,7 +205,8 @@ func (s *CleanState) verify(fsys vfs.FS, dir string) ([]fs.FileInfo, bool) {
 // loadClean opens the log from o.CleanState. ok is false if there is none or it is stale.
 func (l *Log) loadClean(o *Options) (ok bool, err error) {
 	s := o.CleanState
-	if s == nil || !o.Clean || s.end < o.LogStartOffset || !o.TopicID.IsZero() && o.TopicID != s.topicID {
+	usable := s != nil && o.Clean && s.end >= o.LogStartOffset
+	if !usable || !o.TopicID.IsZero() && o.TopicID != s.topicID {
 		return false, nil
 	}
 	logs, ok := s.verify(l.fs, o.Dir)

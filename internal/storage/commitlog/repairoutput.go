@@ -112,8 +112,11 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 			return err
 		}
 	}
+	copiedCompacted := m.source != nil && m.compacted && count > 0
+	larger := d.Size > 0 && size > d.Size
+	hasMoreRecords := func() bool { return !mayHaveGrown || count > recordsIn(old, d) }
 	switch {
-	case m.source != nil && m.compacted && count > 0 && d.Size > 0 && size > d.Size && (!mayHaveGrown || count > recordsIn(old, d)): // their tombstones may already be gone here
+	case copiedCompacted && larger && hasMoreRecords(): // their tombstones may already be gone here
 		return fmt.Errorf("%w: it has records that compaction has removed from this replica", ErrNotRepaired)
 	case complete:
 		m.repaired = append(m.repaired, d)
@@ -126,7 +129,8 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 // givesUp reports whether a batch only covers the offsets of a range whose loss was accepted, so that the corrupt bytes are still all
 // that is left of its records.
 func givesUp(b record.Batch, d segment.Damage) bool {
-	return b.Count() == 0 && b.MaxTimestamp() < 0 && b.ProducerID() < 0 && d.Size != int64(b.Size())
+	isFiller := b.Count() == 0 && b.MaxTimestamp() < 0 && b.ProducerID() < 0
+	return isFiller && d.Size != int64(b.Size())
 }
 
 // pieces yields what replaces the offsets [first, end).

@@ -111,7 +111,8 @@ func (l *Log) replaceable(v *CleanerView, cleaned, old []*segment.Segment) error
 	}
 	o := l.offsets.Load()
 	i := slices.Index(o.segments, old[0])
-	if l.mu.truncations != v.truncations || i < 0 || i+len(old) >= len(o.segments) || !slices.Equal(o.segments[i:i+len(old)], old) {
+	stillSealed := i >= 0 && i+len(old) < len(o.segments) && slices.Equal(o.segments[i:i+len(old)], old)
+	if l.mu.truncations != v.truncations || !stillSealed {
 		return fmt.Errorf("%v: %w", l.partition, ErrSegmentsChanged)
 	}
 	if cleaned[0].BaseOffset() != old[0].BaseOffset() || cleaned[len(cleaned)-1].BaseOffset() >= o.segments[i+len(old)].BaseOffset() {

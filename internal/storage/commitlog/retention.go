@@ -17,7 +17,8 @@ func expired(segments []retentionInfo, c *Config, logStart, highWatermark int64,
 	deletable := func(s retentionInfo) bool {
 		return s.end <= highWatermark && !(s.last && s.size == 0)
 	}
-	for count < len(segments) && !segments[count].last && segments[count].end <= logStart && deletable(segments[count]) {
+	belowStart := func(s retentionInfo) bool { return !s.last && s.end <= logStart }
+	for count < len(segments) && belowStart(segments[count]) && deletable(segments[count]) {
 		count, reason = count+1, "log start offset"
 	}
 	if !c.Delete {

@@ -74,7 +74,9 @@ func (l *Log) ConfirmExpired(now time.Time) {
 // pastTimeLimit reports whether an age exceeds retention.ms, or local.retention.ms in a tiered log.
 func (c *Config) pastTimeLimit(ageMs int64) bool {
 	localMs, _ := c.LocalRetention()
-	return c.RetentionMs >= 0 && ageMs > c.RetentionMs || c.Tiered && localMs >= 0 && ageMs > localMs
+	pastTotal := c.RetentionMs >= 0 && ageMs > c.RetentionMs
+	pastLocal := c.Tiered && localMs >= 0 && ageMs > localMs
+	return pastTotal || pastLocal
 }
 
 // retentionInfosWith describes the segments for one check. Unless the log is tiered, it calls timestamp only for the

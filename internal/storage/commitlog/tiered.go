@@ -85,7 +85,8 @@ func (l *Log) AddRemoteEpochs(entries []checkpoint.EpochEntry) error {
 // epoch that both have starts where earlier says.
 func withEarlierEpochs(earlier, later []checkpoint.EpochEntry, limit int64) []checkpoint.EpochEntry {
 	kept := slices.DeleteFunc(slices.Clone(earlier), func(e checkpoint.EpochEntry) bool {
-		return e.StartOffset >= limit || len(later) > 0 && (e.Epoch > later[0].Epoch || e.StartOffset >= later[0].StartOffset)
+		overlapsLater := len(later) > 0 && (e.Epoch > later[0].Epoch || e.StartOffset >= later[0].StartOffset)
+		return e.StartOffset >= limit || overlapsLater
 	})
 	return slices.CompactFunc(append(kept, later...), func(a, b checkpoint.EpochEntry) bool { return a.Epoch == b.Epoch })
 }

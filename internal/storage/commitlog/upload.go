@@ -63,7 +63,9 @@ func (l *Log) NextUpload(from int64, now time.Time) (*Upload, error) {
 // dueSegment returns the position of the segment that NextUpload returns, or -1.
 func (l *Log) dueSegment(o *Offsets, from int64, now time.Time) (int, error) {
 	c, i := l.config.Load(), max(0, o.floor(max(from, o.LogStart)))
-	if !c.Tiered || c.CopyDisabled || i+1 == len(o.segments) || o.segments[i+1].BaseOffset() > o.LastStable {
+	uploads := c.Tiered && !c.CopyDisabled
+	isActive := i+1 == len(o.segments)
+	if !uploads || isActive || o.segments[i+1].BaseOffset() > o.LastStable {
 		return -1, nil
 	}
 	lagMs, lagBytes := c.copyLag()

@@ -97,7 +97,9 @@ func (m *Manager) postponeDeletion(e entry, cause error) {
 	e.dir.park(p, e.log.Dir(), fmt.Errorf("%w: %w", errDeleting, cause))
 	var retry func()
 	retry = func() {
-		if l, ok := e.dir.parked(p); ok && errors.Is(l.err, errDeleting) && e.dir.failure() == nil && isTemporary(m.Delete(p)) {
+		l, ok := e.dir.parked(p)
+		stillDue := ok && errors.Is(l.err, errDeleting) && e.dir.failure() == nil
+		if stillDue && isTemporary(m.Delete(p)) {
 			m.deleteLater(deleteRetryInterval, retry)
 		}
 	}

@@ -392,8 +392,8 @@ func (l *loader) options(d *dir, p topic.Partition, id uuid.UUID) commitlog.Opti
 // log of another topic, and files whose contents do not match their names.
 func isCorruptLog(err error) bool {
 	fault := vfs.FaultOf(err)
-	return (fault == vfs.ValueFault || fault == vfs.FileFault) && !errors.Is(err, commitlog.ErrStopped) ||
-		errors.Is(err, record.ErrCorrupt) || errors.Is(err, commitlog.ErrInconsistentTopicID)
+	badFile := (fault == vfs.ValueFault || fault == vfs.FileFault) && !errors.Is(err, commitlog.ErrStopped)
+	return badFile || errors.Is(err, record.ErrCorrupt) || errors.Is(err, commitlog.ErrInconsistentTopicID)
 }
 
 // foundOffset returns a partition's checkpoint entry from startup, or -1 if it had none.

@@ -156,7 +156,9 @@ func (m *Manager) replaceLogStartsLocked(d *dir) (map[topic.Partition]int64, err
 		offsets[p] = start.Offset
 	}
 	same := func(a, b checkpoint.LogStart) bool { return a.Offset == b.Offset && a.TopicID == b.TopicID }
-	if f.entries == nil && len(entries) == 0 || f.size > 0 && f.appended == 0 && maps.EqualFunc(f.entries, entries, same) {
+	needsNoFile := f.entries == nil && len(entries) == 0
+	current := f.size > 0 && f.appended == 0 && maps.EqualFunc(f.entries, entries, same)
+	if needsNoFile || current {
 		return offsets, nil
 	}
 	if err := d.failure(); err != nil { // its logs may already have been removed from the registry
@@ -213,7 +215,9 @@ func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets, 
 		if start != listed || stored && start == own.Offset { // a tiered log also needs an entry of 0
 			read[logStarts][p] = start
 		}
-		stale = stale || start != listed || start != own.Offset || start > 0 && own.TopicID != at.TopicID
+		filesDisagree := start != listed || start != own.Offset
+		otherTopic := start > 0 && own.TopicID != at.TopicID
+		stale = stale || filesDisagree || otherTopic
 	}
 	return stale || unused > 0, nil
 }

@@ -179,7 +179,9 @@ func (m *Manager) lostDirectoryID() (id uuid.UUID) {
 // which may be a replacement disk.
 func (d *dir) hasLostID() bool {
 	meta := &d.found.Meta
-	return d.holdsLogs && d.found.HasMeta && meta.DirectoryID.IsZero() && (meta.Version > 0 || meta.NodeID == checkpoint.NoNode)
+	fromZooKeeper := meta.Version <= 0 && meta.NodeID != checkpoint.NoNode
+	lacksID := d.found.HasMeta && meta.DirectoryID.IsZero()
+	return d.holdsLogs && lacksID && !fromZooKeeper
 }
 
 // beforeKRaft reports whether a directory has never been used by a KRaft broker.

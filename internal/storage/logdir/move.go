@@ -66,7 +66,8 @@ func (v *mover) promote(p topic.Partition, verified *commitlog.Log) (*commitlog.
 	defer leave()
 	future, moving := v.registry.future(p)
 	live, ok := v.registry.entry(p)
-	if !moving || !ok || future.log != verified || future.log.Offsets().End != live.log.Offsets().End {
+	sameMove := moving && ok && future.log == verified
+	if !sameMove || future.log.Offsets().End != live.log.Offsets().End {
 		return nil, nil
 	}
 	if err := v.nameCopy(p, live, future); err != nil {

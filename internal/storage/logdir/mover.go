@@ -299,8 +299,12 @@ func appendCopied(to *commitlog.Log, set []byte) error {
 // align brings start, end and high watermark of a copy in line with the live log.
 func align(from, to *commitlog.Log) error {
 	live, copied := from.Offsets(), to.Offsets()
+	needsRestart := func() bool {
+		return copied.End < live.LocalStart() || to.RestartIncomplete() && !from.RestartIncomplete()
+	}
+	hasRemoteRecords := live.LogStart < live.LocalStart()
 	switch {
-	case live.LogStart < live.LocalStart() && (copied.End < live.LocalStart() || to.RestartIncomplete() && !from.RestartIncomplete()):
+	case hasRemoteRecords && needsRestart():
 		r, err := from.RemoteState()
 		if err != nil {
 			return err

@@ -67,7 +67,8 @@ func isDeletedSegment(path string, _ []fs.DirEntry) bool {
 // that a segment is missing, truncated or overwritten.
 func (r *reclaimer) isRebuildableIndex(path string, _ []fs.DirEntry) bool {
 	base, kind, suffix, ok := segment.ParseName(filepath.Base(path))
-	if !ok || kind != segment.IndexFile || suffix != "" || r.sizeOf(path) == 0 {
+	isOffsetIndex := ok && kind == segment.IndexFile && suffix == ""
+	if !isOffsetIndex || r.sizeOf(path) == 0 {
 		return false
 	}
 	_, intact := r.segmentEnd(filepath.Dir(path), base)
@@ -109,7 +110,8 @@ func (r *reclaimer) isRebuildableEpochs(path string, siblings []fs.DirEntry) boo
 		}
 	}
 	hasLosses := slices.ContainsFunc(siblings, func(e fs.DirEntry) bool { return e.Name() == checkpoint.Losses })
-	if err != nil || len(epochs) == 0 || len(bases) == 0 || hasLosses || bases[0] != epochs[0].StartOffset {
+	beginTogether := len(epochs) != 0 && len(bases) != 0 && bases[0] == epochs[0].StartOffset
+	if err != nil || hasLosses || !beginTogether {
 		return false
 	}
 	end, intact := r.segmentEnd(filepath.Dir(path), bases[len(bases)-1])
@@ -132,7 +134,8 @@ func (r *reclaimer) remove(path string) {
 // another hard link stays as it is, because that link may be a backup and keeps the blocks in use anyway.
 func (r *reclaimer) empty(path string) {
 	info, err := r.fs.Stat(path)
-	if err != nil || info.Size() == 0 || r.onHost && !hasOneLink(path) {
+	hasBytes := err == nil && info.Size() != 0
+	if !hasBytes || r.onHost && !hasOneLink(path) {
 		return
 	}
 	f, err := r.fs.OpenFile(path, os.O_RDWR, 0)

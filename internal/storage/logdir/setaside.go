@@ -151,7 +151,8 @@ func (m *Manager) renameAside(d *dir, p topic.Partition, path string, reason dis
 	finish(renamed)
 	other, parked := d.parked(p)
 	live, _ := m.registry.entry(p)
-	if renamed != "" && live.dir != d && (!parked || other.path == path) {
+	ownsEntries := live.dir != d && (!parked || other.path == path)
+	if renamed != "" && ownsEntries {
 		d.unpark(p)
 		d.markGone(p)
 	}

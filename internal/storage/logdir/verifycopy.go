@@ -130,7 +130,8 @@ func (v *mover) withdraw(p topic.Partition) error {
 	future, _ := v.registry.future(p)
 	state := v.verificationOf(future.log)
 	live, ok := v.registry.entry(p)
-	if state == nil || ok && !state.found.Load() && len(live.log.Quarantine()) == 0 {
+	liveHasAll := func() bool { return ok && !state.found.Load() && len(live.log.Quarantine()) == 0 }
+	if state == nil || liveHasAll() {
 		return v.cancel(p)
 	}
 	return v.setAsideFuture(p, "the future log of a canceled move may have records that the log lacks")

@@ -19,7 +19,8 @@ const (
 // Compare compares two batches that contain the same offset. It reads only their headers, and either may be nil. compacted says
 // whether the log may have been compacted, for the batches that do not show that themselves.
 func Compare(a, b record.Batch, compacted bool) Likeness {
-	if a != nil && b != nil && a.Magic() == b.Magic() && a.LeaderEpoch() != b.LeaderEpoch() {
+	sameFormat := a != nil && b != nil && a.Magic() == b.Magic()
+	if sameFormat && a.LeaderEpoch() != b.LeaderEpoch() {
 		return Different
 	}
 	return compareHeaders(a, b, compacted)

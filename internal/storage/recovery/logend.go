@@ -87,7 +87,9 @@ var endRules = []endRule{
 	// Two of these three are enough: the last batch, the recovery point and the newest snapshot.
 	{"the log ended elsewhere at the clean shutdown", false, func(o loneOffset) bool {
 		point, snapshot := o.offsets[fromRecoveryPoint], o.offsets[fromSnapshot]
-		return o.clean && (o.intact && o.foundBy(fromRecoveryPoint, fromSnapshot) || point == snapshot && point > 0)
+		batchAgrees := o.intact && o.foundBy(fromRecoveryPoint, fromSnapshot)
+		filesAgree := point == snapshot && point > 0
+		return o.clean && (batchAgrees || filesAgree)
 	}},
 	// A recovery point is written after a sync, so no crash can lose the batches below it.
 	{"the file ends exactly at the high watermark or at a snapshot", false, func(o loneOffset) bool {
@@ -102,13 +104,18 @@ var endRules = []endRule{
 	}},
 	// A shutdown leaves a snapshot without a segment, so being alone is not enough to reject a snapshot.
 	{"the file ends exactly at a checkpoint below the snapshot", false, func(o loneOffset) bool {
-		return o.source == fromSnapshot && o.intact && o.found > 0 && o.foundBy(fromHighWatermark, fromRecoveryPoint)
+		return o.isSnapshotOfIntactLog() && o.foundBy(fromHighWatermark, fromRecoveryPoint)
 	}},
 	{"the clean shutdown wrote a recovery point below the snapshot", false, func(o loneOffset) bool {
-		return o.source == fromSnapshot && o.intact && o.found > 0 && o.clean && o.offsets[fromRecoveryPoint] > 0
+		return o.isSnapshotOfIntactLog() && o.clean && o.offsets[fromRecoveryPoint] > 0
 	}},
 	// After a power failure there is often just one source, because the checkpoints are written at different intervals.
 	{"nothing contradicts it", true, func(loneOffset) bool { return true }},
+}
+
+// isSnapshotOfIntactLog reports whether the offset is that of a snapshot, and the log ends with a whole batch.
+func (o loneOffset) isSnapshotOfIntactLog() bool {
+	return o.source == fromSnapshot && o.intact && o.found > 0
 }
 
 // rule returns the first rule that applies.

@@ -113,7 +113,8 @@ func (s *scanner) findCleanEnd(last *segment.Segment) (end int64, intact bool, e
 	}
 	indexed, err := last.IndexedEnd(max(end, last.BaseOffset()), math.MaxInt64)
 	s.end.offsets[fromIndex] = indexed
-	if err != nil || whole && !known && indexed == 0 {
+	uncontradicted := whole && !known && indexed == 0
+	if err != nil || uncontradicted {
 		return end, last.Size() > 0, err
 	}
 	if end, intact, err = last.VerifyEnd(math.MaxInt64); err != nil {

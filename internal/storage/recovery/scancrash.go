@@ -131,7 +131,8 @@ func (c *crashScan) continuesAt(i int, found int64, corrupt bool) (bool, error) 
 		}
 	}
 	base := c.segments[i].base
-	return (corrupt || !c.isUnsyncedTail(max(found, c.logStart), base)) && c.reaches(base, found, c.intact && !corrupt), nil
+	lacksOnlyUnsynced := !corrupt && c.isUnsyncedTail(max(found, c.logStart), base)
+	return !lacksOnlyUnsynced && c.reaches(base, found, c.intact && !corrupt), nil
 }
 
 // readGap determines whether the offsets between the end of previous and the next base offset are lost.
@@ -139,7 +140,8 @@ func (c *crashScan) readGap(previous *segmentInfo, base int64) error {
 	// Above the recovery point, a gap is data that had not reached the disk when later segments had. That does not hold
 	// for a compacted log, nor for a gap so large that it made a roll or a split start the segment at a later offset.
 	torn := previous.verified != nil && previous.verified.tornTail > 0
-	if torn || !c.options.Compact && base > c.recoveryPoint() && base-previous.base <= maxSegmentOffsets {
+	unwritten := !c.options.Compact && base > c.recoveryPoint() && base-previous.base <= maxSegmentOffsets
+	if torn || unwritten {
 		c.lose(c.found, base, ErrLost)
 	}
 	previous.EnableQuarantine(base)

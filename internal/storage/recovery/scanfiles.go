@@ -135,7 +135,9 @@ func (s *scanner) findShortened() error {
 			return err
 		}
 		// Compaction leaves empty segments, so there a single index could be a stray file.
-		if offsets > 0 && times > 0 || (offsets > 0 || times > 0) && !s.options.Compact {
+		bothIndexes := offsets > 0 && times > 0
+		anyIndex := offsets > 0 || times > 0
+		if bothIndexes || anyIndex && !s.options.Compact {
 			s.lose(seg.base, s.nextBase(seg.base), fmt.Errorf("%w: %s is empty", ErrLost, s.logPath(seg.base)))
 		}
 	}

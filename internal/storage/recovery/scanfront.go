@@ -13,7 +13,9 @@ import (
 func (s *scanner) missingFront() (base int64, missing bool) {
 	o := s.options
 	wasTiered := o.LogStartKnown && o.LogStart == 0 // no other log has such an entry
-	if !o.EpochsShowStart || o.Tiered || wasTiered || o.SizesAtShutdown != nil || s.firstEpoch < 0 || len(s.segments) == 0 {
+	epochsShowStart := o.EpochsShowStart && !o.Tiered && !wasTiered
+	hasBothStarts := s.firstEpoch >= 0 && len(s.segments) != 0
+	if !epochsShowStart || o.SizesAtShutdown != nil || !hasBothStarts {
 		return 0, false
 	}
 	start, first := max(s.firstEpoch, s.logStart), s.segments[0].base

@@ -58,7 +58,8 @@ func (s *scanner) dropUnverifiedSnapshots(match func(offset int64) bool) {
 func (s *scanner) isStraySnapshot(offset, newest, end int64) bool {
 	i := s.search(offset)
 	atBase := i < len(s.segments) && s.segments[i].base == offset
-	return offset > end || !atBase && (offset != newest || i < len(s.segments))
+	fromShutdown := offset == newest && i >= len(s.segments)
+	return offset > end || !atBase && !fromShutdown
 }
 
 // newestSnapshot returns the offset of the newest trusted or rebuilt snapshot, or -1.

@@ -62,7 +62,8 @@ func (sp *splitter) copy(s *segment.Segment) error {
 		return err
 	}
 	for at, err := range s.Batches(0, s.Size()) {
-		if errors.Is(err, record.ErrCorrupt) || err == nil && (at.Batch.Verify() != nil || at.Batch.LastOffset() <= sp.last) {
+		invalid := err == nil && (at.Batch.Verify() != nil || at.Batch.LastOffset() <= sp.last)
+		if errors.Is(err, record.ErrCorrupt) || invalid {
 			break
 		}
 		if err == nil {

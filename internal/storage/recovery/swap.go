@@ -60,7 +60,8 @@ func endOfSwap(o *Options, base int64) (int64, error) {
 func (p *Plan) planSwap(s *interruptedSwap, dir *listing) {
 	replaced := slices.DeleteFunc(slices.Clone(dir.names), func(name string) bool {
 		base, _, suffix, ok := segment.ParseName(name)
-		return !ok || suffix != "" || base < s.first || base >= s.end
+		inRange := base >= s.first && base < s.end
+		return !ok || suffix != "" || !inRange
 	})
 	// The .swap files go first, because only the .cleaned files mark them as incomplete.
 	p.addFiles(RemoveFiles, slices.Concat(s.incomplete, dir.cleaned), "the output of an interrupted compaction or split is incomplete")

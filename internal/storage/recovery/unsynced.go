@@ -40,7 +40,8 @@ func (s *scanner) lose(first, end int64, cause error) {
 // findUnwritten checks whether a corrupt range of a segment is a write that a power loss has interrupted.
 func (s *segmentScan) findUnwritten(d segment.Damage) error {
 	endsFile := d.Position+d.Size == s.size
-	if !s.mayBeUnsynced(max(d.First, s.logStart)) || !endsFile && (d.First == d.End || s.cannotSplit) {
+	removable := endsFile || d.First != d.End && !s.cannotSplit
+	if !s.mayBeUnsynced(max(d.First, s.logStart)) || !removable {
 		return nil
 	}
 	unwritten, err := s.seg.LooksUnwritten(d, segment.AssumeTorn)

@@ -17,7 +17,7 @@ func TestPlantedInHealth(t *testing.T) {
 	find("TestFullDiskGivesUp", "the last in-sync replica is withdrawn",
 		change("controller/withdrawal.go", "return id != broker && ", "return id == broker || "))
 	find("TestFullDiskGivesUp", "the high watermark waits for a withdrawn follower",
-		change("replica/followers.go", "b.Serves(dir) && ", "(b.Serves(dir) || true) && "))
+		change("replica/followers.go", "b.Serves(dir)", "(b.Serves(dir) || true)"))
 	find("TestFullDiskGivesUp", "new partitions are placed on a full disk",
 		change("controller/withdrawal.go", "if known.impaired() {", "if known.impaired() && false {"))
 	find("TestStalledDisk", "a stall is not detected",

@@ -167,7 +167,9 @@ func (b *Backup) Supersedes(other *Backup) bool {
 func Current(all []*Backup) []*Backup {
 	return slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool {
 		return slices.ContainsFunc(all, func(other *Backup) bool {
-			return other.Supersedes(b) && (other.Started || !b.Started) || !b.Started && other.Started && b.Supersedes(other)
+			replaced := other.Supersedes(b) && (other.Started || !b.Started)
+			addsNothing := !b.Started && other.Started && b.Supersedes(other)
+			return replaced || addsNothing
 		})
 	})
 }

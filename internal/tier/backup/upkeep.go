@@ -99,7 +99,9 @@ func reencryptCopy(ctx context.Context, objects *remote.Storage, name string, v 
 func (w *Writer) predecessor(ctx context.Context, img *metadata.Image) (p previous, _ error) {
 	all, err := Find(ctx, w.o.Storage)
 	for _, b := range all {
-		if b.Source == w.source || b.ClusterID != img.ClusterID || b.Image == nil || !b.Started || slices.Contains(b.Replaces, ID(w.source.Generation)) {
+		otherGeneration := b.Source != w.source && b.ClusterID == img.ClusterID
+		hasRun := b.Image != nil && b.Started
+		if !otherGeneration || !hasRun || slices.Contains(b.Replaces, ID(w.source.Generation)) {
 			continue
 		}
 		same := b.History == lineage.Of(img).ID

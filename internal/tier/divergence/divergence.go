@@ -107,7 +107,8 @@ func compare(ctx context.Context, storage *remote.Storage, a, b *remote.Segment)
 		return c, c.Rollback, err
 	}
 	elapsedMs := b.EventTimestamp - a.EventTimestamp
-	c.Rollback = epochAt(b, b.End) <= epochAt(a, a.End) && (elapsedMs > clockSkewMs || elapsedMs > 0 && a.BrokerID == b.BrokerID)
+	certainlyLater := elapsedMs > clockSkewMs || elapsedMs > 0 && a.BrokerID == b.BrokerID
+	c.Rollback = epochAt(b, b.End) <= epochAt(a, a.End) && certainlyLater
 	return c, true, nil
 }
 
@@ -118,7 +119,8 @@ func resolve(segments []*remote.Segment, conflicts []Conflict) Result {
 		c := &conflicts[i]
 		epoch := epochAt(c.Earlier, c.Offset)
 		continuation := slices.DeleteFunc(slices.Clone(segments), func(s *remote.Segment) bool {
-			return s != c.Earlier && (s.End < c.Offset || s.EventTimestamp >= c.Later.EventTimestamp || epochAt(s, s.End) < epoch)
+			continues := s.End >= c.Offset && s.EventTimestamp < c.Later.EventTimestamp && epochAt(s, s.End) >= epoch
+			return s != c.Earlier && !continues
 		})
 		// An election gives the later segment a higher epoch than all that were uploaded before it.
 		c.Rollback = c.Rollback || slices.ContainsFunc(continuation, func(s *remote.Segment) bool {

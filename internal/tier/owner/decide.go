@@ -77,7 +77,8 @@ func (f *Facts) lacks(p *peer) bool {
 	if b == nil {
 		return f.lacksPoint(p.Metadata) || f.mayLag(p.Metadata)
 	}
-	return f.lacksPoint(p.Metadata) || b.Epoch < p.epoch || b.Epoch == p.epoch && b.IncarnationID != p.incarnation
+	unknownRegistration := b.Epoch < p.epoch || b.Epoch == p.epoch && b.IncarnationID != p.incarnation
+	return f.lacksPoint(p.Metadata) || unknownRegistration
 }
 
 // mayLag reports whether a point can be in a part of this broker's metadata log that it has not applied yet.

@@ -80,7 +80,8 @@ var errCandidate = frozen(unverified, "after a crash, deletions and backups wait
 
 func (s *status) permits(a Access) error {
 	if a == Expire {
-		if s.failure != nil && !s.rival && causeOf(s.err) == unverified && time.Since(s.failingSince) >= unverifiedDelay {
+		onlyOutage := s.failure != nil && !s.rival && causeOf(s.err) == unverified
+		if onlyOutage && time.Since(s.failingSince) >= unverifiedDelay {
 			return nil
 		}
 		a = Destroy

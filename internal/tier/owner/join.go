@@ -33,7 +33,8 @@ func (v *verifier) join(ctx context.Context) error {
 		return errNoMember
 	}
 	views, err := v.o.Catalog.Partitions()
-	if err != nil && (time.Since(v.began) < catalogPatience || len(views) == 0 && !hasOwner(v.peers)) {
+	tierIsUnknown := len(views) == 0 && !hasOwner(v.peers)
+	if err != nil && (time.Since(v.began) < catalogPatience || tierIsUnknown) {
 		return errNoCatalog
 	}
 	err = v.checkTraces(ctx)
@@ -149,8 +150,8 @@ func checkVacant(f *Facts, others []backup.Metadata, url string) error {
 func (v *verifier) checkUploads(ctx context.Context) error {
 	for _, p := range v.peers {
 		seg := p.Upload.segment()
-		if v.owned || p.generation != v.self.generation || p.Metadata.Epoch == v.facts.Image.Epoch ||
-			v.facts.lacks(p) || seg.ID.IsZero() {
+		fromEarlierRun := !v.owned && p.generation == v.self.generation && p.Metadata.Epoch != v.facts.Image.Epoch
+		if !fromEarlierRun || v.facts.lacks(p) || seg.ID.IsZero() {
 			continue
 		}
 		state, err := v.stateOf(ctx, &seg)

@@ -156,12 +156,14 @@ func (r *runner) publish(err error, began time.Time) {
 	if err != nil && !errors.Is(err, ErrFrozen) {
 		s.failure, s.err, s.owner = err, old.err, old.owner
 		s.failingSince = cmp.Or(old.failingSince, began)
-		if causeOf(old.err) == unverified && (old.err != nil || !v.joined || v.joins != old.joins) {
+		stillVerified := old.err == nil && v.joined && v.joins == old.joins
+		if causeOf(old.err) == unverified && !stillVerified {
 			s.err = frozen(unverified, "this broker cannot verify %s: %v; check the store, the network and the credentials", r.o.URL, err)
 		}
 		r.listener.StoreFailed()
 	}
-	s.rival = MayHaveRival(s.err) || old.rival && (s.err != nil || !s.owner)
+	ownsTier := s.err == nil && s.owner
+	s.rival = MayHaveRival(s.err) || old.rival && !ownsTier
 	if s.rival != old.rival {
 		r.o.Cluster.RememberRival(s.rival)
 	}
@@ -183,7 +185,9 @@ func (r *runner) publish(err error, began time.Time) {
 	}
 	r.status.Store(s)
 	close(old.replaced)
-	if s.err == nil && (old.err != nil || s.owner != old.owner || s.joins != old.joins) || c == deletesOnly && c != causeOf(old.err) {
+	changed := old.err != nil || s.owner != old.owner || s.joins != old.joins
+	deletionsBegin := c == deletesOnly && c != causeOf(old.err)
+	if s.err == nil && changed || deletionsBegin {
 		r.listener.GateOpened()
 	}
 }

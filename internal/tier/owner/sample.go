@@ -100,13 +100,16 @@ const placeRemedy = "mount the folder or correct the bucket and prefix"
 func (p *place) check(keys keyring) error {
 	missing := slices.DeleteFunc(slices.Clone(p.samples), func(s sample) bool { return !errors.Is(s.err, remote.ErrMissing) })
 	most := 2*len(missing) > len(p.samples)
+	looksWrong := func() bool { return most || p.expected || missing[0].ID == p.samples[0].ID }
+	looksStale := func() bool { return p.moved || missing[0].EventTimestamp > p.newest }
+	looksPartial := most && len(missing) > 2
 	switch {
 	case len(p.samples) == 0 && p.expected && !p.recorded:
 		return frozen(wrongPlace, "%s is not this cluster's tier, because it lacks the cluster's record in %s; %s", p.url, Directory, placeRemedy)
 	case len(missing) == 0:
-	case !p.recorded && (most || p.expected || missing[0].ID == p.samples[0].ID):
+	case !p.recorded && looksWrong():
 		return frozen(wrongPlace, "%s is not this cluster's tier, because it lacks the cluster's record and %v; %s", p.url, missing[0].Segment, placeRemedy)
-	case p.recorded && (p.moved || missing[0].EventTimestamp > p.newest || most && len(missing) > 2):
+	case p.recorded && (looksStale() || looksPartial):
 		return frozen(wrongPlace, "%s is a stale or partial copy of this cluster's tier, because it lacks %d of %d checked segments, such as %v; "+
 			"complete the copy, %s; if the cluster has deleted these records, run gregor tier rebuild",
 			p.url, len(missing), len(p.samples), missing[0].Segment, placeRemedy)

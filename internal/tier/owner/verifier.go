@@ -327,8 +327,9 @@ func (v *verifier) promote(ctx context.Context) error {
 	}
 	var keys []string
 	for _, p := range v.peers {
-		ended := p.node == v.o.NodeID && p.epoch <= v.self.epoch || p.watched() || v.facts.Image.Broker(p.node) == nil
-		if ended && !p.removed && !v.facts.lacks(p) && p.Metadata.Offset <= v.own.Metadata.Offset {
+		ownPredecessor := p.node == v.o.NodeID && p.epoch <= v.self.epoch
+		ended := ownPredecessor || p.watched() || v.facts.Image.Broker(p.node) == nil
+		if ended && !p.removed && v.supersedes(p) {
 			keys, p.removed = append(keys, v.bucket.key(p.name())), true
 		}
 		p.silentSince = time.Time{}
@@ -339,6 +340,11 @@ func (v *verifier) promote(ctx context.Context) error {
 		_ = v.bucket.store.Delete(ctx, keys...) // the next process tries again
 	}
 	return nil
+}
+
+// supersedes reports whether this broker's presence shows all the metadata that a peer's does.
+func (v *verifier) supersedes(p *peer) bool {
+	return !v.facts.lacks(p) && p.Metadata.Offset <= v.own.Metadata.Offset
 }
 
 // release records a clean shutdown, which spares a takeover and the next process their wait.

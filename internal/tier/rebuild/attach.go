@@ -154,7 +154,8 @@ func (p *partition) count(list []*candidate) (added []remote.Segment) {
 			p.result.Skipped[c.skipped]++
 		default:
 			added = append(added, c.Segment)
-			if config.Delete && config.RetentionMs >= 0 && c.MaxTimestamp >= 0 && now-c.MaxTimestamp > config.RetentionMs {
+			expiresByTime := config.Delete && config.RetentionMs >= 0
+			if expiresByTime && c.MaxTimestamp >= 0 && now-c.MaxTimestamp > config.RetentionMs {
 				p.result.Expired++
 			}
 		}
@@ -182,7 +183,8 @@ func (p *partition) attach(ctx context.Context, segments []remote.Segment) error
 // unchanged returns an error unless the log on which the choice of segments rests is still the partition's log.
 func (p *partition) unchanged() error {
 	epoch, leads := p.replica.LeaderEpoch()
-	if !leads || epoch != p.epoch || !p.log.Tiered() || p.Cluster.Holds().Stops(hold.DeleteRemote, hold.AnyTopic) {
+	stillLeads := leads && epoch == p.epoch
+	if !stillLeads || !p.log.Tiered() || p.Cluster.Holds().Stops(hold.DeleteRemote, hold.AnyTopic) {
 		return errChanged
 	}
 	return nil
