@@ -30,6 +30,9 @@ type partitionKey struct {
 }
 
 // An outage is one leader epoch in which a partition has no leader.
+//
+// Invariant: reports has at most one entry for each broker, and all were made in this leader epoch. No leader can have
+// changed a log since its report.
 type outage struct {
 	first   *metadata.Partition // its state when the survey first saw it
 	since   time.Time           // when the last replica began to report

@@ -75,6 +75,9 @@ func (s *partitionChanges) of(t *metadata.Topic, p *metadata.Partition) *partiti
 
 // A partitionChange is the target state of a partition. It is the only place that derives the resulting leader, ISR and
 // ELR. (Kafka class PartitionChangeBuilder.)
+//
+// Invariant: the resulting leader is in the ISR, and the ISR and the ELR are separate sets of replicas, provided that this
+// was so before the change. See checkRoles.
 type partitionChange struct {
 	set    *partitionChanges
 	before *metadata.Partition

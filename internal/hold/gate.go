@@ -78,6 +78,8 @@ func (g Gate) Permit(a Action, topic string) Permit {
 func (g Gate) Stops(a Action, topic string) bool { return g.Permit(a, topic).Check(a) != nil }
 
 // A Permit shows that no hold stops an action. The zero value permits nothing.
+//
+// Invariant: outside tests and benchmarks, a Permit covers only the action for which a Gate has granted it.
 type Permit struct{ actions Action }
 
 // Unchecked returns the permit of tests and benchmarks, which have logs but no broker.

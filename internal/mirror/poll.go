@@ -17,6 +17,9 @@ import (
 )
 
 // A remote is what this broker has last read about the source. It is immutable.
+//
+// Invariant: a failed poll keeps md, and contact advances only for a response of the expected cluster. So an outage looks
+// neither like a deletion nor like a recent contact.
 type remote struct {
 	md      *source.Metadata // nil before the first success
 	contact int64            // of md

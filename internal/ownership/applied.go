@@ -36,6 +36,8 @@ type Applied struct {
 // A Rollback is what remains to be done after the metadata has gone back. It is zero if nothing does, and is never modified.
 type Rollback struct {
 	// RecoveryEpoch is the quorum epoch that a recovery has to reach, or 0 if none is needed.
+	//
+	// Invariant: Remaining clears it and NextProducerID together, and only for an image that has reached this epoch.
 	RecoveryEpoch int32 `json:"recoveryEpoch,omitempty"`
 	// NextProducerID is that of the lost metadata. It is set with RecoveryEpoch.
 	NextProducerID int64 `json:"nextProducerId,omitempty"`

@@ -37,6 +37,8 @@ type Partition struct {
 	// published.
 	deferred *deferredLog
 	// rollback is set while the replica is stopped because its log has a leader epoch that the metadata has lost.
+	//
+	// Invariant: only a recovery that has raised the leader epoch clears it, so no leader can reuse an epoch of this log.
 	rollback atomic.Pointer[rollbackError]
 	// mirror is nil unless this broker leads a mirrored partition.
 	mirror atomic.Pointer[mirrorCopy]

@@ -67,6 +67,8 @@ func (m *Manager) StoppedTopics() []string {
 }
 
 // stoppedTopics counts the stopped replicas of each topic.
+//
+// Invariant: names has the sorted keys of replicas, and no count is zero. A published list is never modified.
 type stoppedTopics struct {
 	names atomic.Pointer[[]string]
 

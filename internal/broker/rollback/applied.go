@@ -80,6 +80,9 @@ type Tracker struct {
 }
 
 // An appliedState is the state after one metadata change.
+//
+// Invariant: problems and encode are derived from this rollback and this image, and none of the fields changes. So health
+// checks and the stored file describe the same state.
 type appliedState struct {
 	rollback ownership.Rollback
 	image    *metadata.Image

@@ -78,6 +78,8 @@ func Lacks(own Summary, end Position, other Summary) bool {
 // A Scan finds what is committed in a log without the help of a leader. A leader writes nothing but no-ops until its
 // whole log is committed, and it waits for the commit of the bootstrap records and of the history ID. So any later change
 // shows that these are committed.
+//
+// Invariant: Formed and History describe only the batches before the last change, which may be uncommitted.
 type Scan struct {
 	Formed  bool
 	History History

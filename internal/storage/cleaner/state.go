@@ -38,7 +38,9 @@ type states struct {
 	known map[topic.Partition]*state // idle logs have no entry
 }
 
-// A state has a task, pauses, or both. If it has both, the task was aborted but has not ended yet.
+// A state has a task, pauses, or both.
+//
+// Invariant: no task begins while the state exists. If it has both, the task was aborted but has not ended yet.
 type state struct {
 	task   *task
 	pauses int

@@ -112,6 +112,8 @@ type Log struct {
 		needsIndexFiles bool // the active segment lacks them; see unlockRolled
 		recreated       bool // see Recreated
 		// truncations increases whenever syncs and views that started earlier become invalid.
+		//
+		// Invariant: a sync, a compaction or a repair takes effect only if truncations is the same as when it began.
 		truncations uint32
 		producers   *producer.State
 		snapshots   producer.Snapshots

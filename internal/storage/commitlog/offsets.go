@@ -77,6 +77,8 @@ type offsets struct {
 	atomic.Pointer[Offsets]
 
 	// recoveryPoint is the offset below which everything is known to be on disk.
+	//
+	// Invariant: after begin, only synced raises it, and only truncated lowers it.
 	recoveryPoint atomic.Int64
 
 	onStable func() // see Log.NotifyUploads

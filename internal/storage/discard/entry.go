@@ -14,6 +14,8 @@ import (
 )
 
 // An Entry is a directory that is set aside.
+//
+// Invariant: an Entry that could not be listed completely is neither Empty nor Comparable, so it never counts as redundant.
 type Entry struct {
 	Note
 	Path    string

@@ -57,6 +57,9 @@ const (
 )
 
 // A status is the immutable result of a check.
+//
+// Invariant: once rival is set, only a status of an owner without a freeze clears it. An outage of the store therefore
+// cannot let retention resume while another history may use the tier.
 type status struct {
 	err   error     // a *freeze, or nil
 	since time.Time // of its cause
