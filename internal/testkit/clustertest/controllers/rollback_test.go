@@ -44,7 +44,7 @@ func onClusterAndSingleNode(t *testing.T, test func(*harness.TestCluster)) {
 func recoverUnlessSingle(c *harness.TestCluster) {
 	c.Helper()
 	if len(c.IDs()) == 1 {
-		c.WantRecovery(1, recoveryplan.Request{}, "no responding node or replica is ahead")
+		c.WantRecovery(1, recoveryplan.Request{}, "no responding node or replica has seen newer metadata")
 		return
 	}
 	c.WantHealth(1, false, harness.SawNewerMetadata)
