@@ -35,7 +35,7 @@
 //   - Done functions run in log order.
 //   - A step does not see the writes of earlier steps in the same batch. A state machine that needs to has three options.
 //     It can run the step exclusively (Event.Exclusive). It can allow only one write per key at a time, as package txn
-//     does (docs/decisions/0024). Or it can apply the change immediately and provide Write.Undo, as consumer groups do
+//     does. Or it can apply the change immediately and provide Write.Undo, as consumer groups do
 //     (docs/decisions/0024).
 //   - A shard has a goroutine only while it has work. Deadlines use timers, so an idle shard costs only its memory.
 //   - The queue holds one event per waiting request, or per transaction in another broker's request. Each connection

@@ -20,7 +20,7 @@ type Share struct {
 	withoutHeap int64 // applies if there is no heap limit; 0: no limit
 }
 
-// This table divides the memory of a broker (docs/operations.md#memory). The fractions add up to 1.
+// This table divides the memory of a broker (docs/internals/resources.md). The fractions add up to 1.
 var (
 	requestsShare        = Share{8, 16 * mebibyte, 0, wire.DefaultBufferBytes}
 	responsesShare       = Share{8, 16 * mebibyte, 0, wire.DefaultResponseBytes}

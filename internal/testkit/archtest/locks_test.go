@@ -251,7 +251,7 @@ func (s *slowness) underLockIn(p *checked, body ast.Node, held []string) (found 
 			return
 		}
 		f, ok := call.Fun.(*ast.SelectorExpr)
-		if !ok {
+		if !ok || len(call.Args) > 0 { // vfs.FS.Lock takes a file name, and is no mutex
 			return
 		}
 		switch f.Sel.Name {

@@ -42,5 +42,5 @@
 // At every tick, when all goroutines are blocked, the checker tests the invariants on all brokers (checker.go).
 //
 // A seed determines the faults but not the goroutine schedule, so a failure may need several runs to reproduce.
-// docs/decisions/0023 has the details, and lists where the simulated faults differ from real ones.
+// docs/decisions/0023 has the reasons, and docs/internals/test-exceptions.md lists where the simulated faults differ from real ones.
 package sim
