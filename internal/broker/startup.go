@@ -221,10 +221,14 @@ func (b *Broker) rollbackOptions() rollback.Options {
 func (b *Broker) checkRollback(ctx context.Context, c *config.Broker) error {
 	b.rollback.Start(b.rollbackOptions())
 	// A recovery ends the hold on remote segments and deleted topics, which the lost metadata may have needed.
-	if b.isReadOnly() || c.Tier() != nil || len(undeletestate.Topics(b.quorum.Image())) > 0 {
-		return nil
+	needsOperator := c.Tier() != nil || len(undeletestate.Topics(b.quorum.Image())) > 0
+	if !needsOperator && !b.isReadOnly() {
+		if err := b.recovery.RecoverSingleNode(ctx); err != nil {
+			return err
+		}
 	}
-	return b.recovery.RecoverSingleNode(ctx)
+	b.rollback.LogProblems()
+	return nil
 }
 
 func (b *Broker) serve(_ context.Context, c *config.Broker) error {

@@ -36,9 +36,6 @@ var ErrRestart = errors.New("the node must restart")
 // startup removes the file, so that the one after it compares the logs again.
 const divergedFile = checkpoint.Diverged
 
-const divergedRemedy = "run gregor cluster recover, which shows the node with the newest metadata; if the voters were started on the wrong disks, " +
-	"correct that and restart this node; see \"Lost quorum\" in docs/recovery.md"
-
 // Options are the parts of a node that a recovery uses.
 type Options struct {
 	FS       vfs.FS
@@ -187,11 +184,11 @@ func (r *Node) Complete(ctx context.Context, s Startup) error {
 	if r.diverged == "" || !r.opts.Mode.Clustered() {
 		return nil
 	}
-	why := problem.VotersLostMetadata.New(r.diverged, divergedRemedy)
-	r.opts.Logger.Error("this node has stopped to keep its metadata, and waits for a recovery", "err", r.diverged, "remedy", divergedRemedy)
+	why := problem.VotersLostMetadata.New(r.diverged, recoverer.StoppedRemedy)
+	r.opts.Logger.Warn("this node has stopped to keep its metadata, and waits for a recovery", "err", r.diverged)
 	r.UseLocalUsers()
 	r.stopped.Store(&why)
-	announced := []problem.Problem{problem.VotersLostMetadata.New("stopped until a recovery: "+r.diverged, divergedRemedy)}
+	announced := []problem.Problem{problem.VotersLostMetadata.New("stopped until a recovery: "+r.diverged, recoverer.StoppedRemedy)}
 	s.Announce(func() []problem.Problem { return announced })
 	if r.config.Bool("gregor.accept.metadata.loss") && !r.takeOver {
 		r.Agent.AcceptLoss(ctx)
@@ -222,7 +219,7 @@ func (r *Node) QuorumFailed(err error) {
 			r.opts.Fail(fmt.Errorf("%w; this node cannot wait for gregor cluster recover until its disk is writable: %w", err, saveErr))
 			return
 		}
-		r.requestRestart(fmt.Errorf("%w; %w and wait for gregor cluster recover", err, ErrRestart))
+		r.requestRestart(fmt.Errorf("%w; %w and wait for a recovery", err, ErrRestart))
 	default:
 		r.opts.Fail(fmt.Errorf("the metadata log failed: %w", err))
 	}
@@ -237,7 +234,7 @@ func (r *Node) requestRestart(why error) {
 
 // Restart implements recoverer.Host.
 func (r *Node) Restart() {
-	why := fmt.Errorf("%w to complete gregor cluster recover", ErrRestart)
+	why := fmt.Errorf("%w to complete a recovery", ErrRestart)
 	r.requestRestart(why)
 	if q := r.quorum.Load(); q != nil {
 		q.Halt(why)

@@ -101,7 +101,7 @@ func (r *Node) RecoverSingleNode(ctx context.Context) error {
 	if r.opts.Mode.Clustered() || r.order != nil || !r.opts.Rollback.Current().NeedsRecovery() {
 		return nil
 	}
-	p, err := r.Agent.Recover(ctx, recoveryplan.Request{Execute: true}, "this single node recovers by itself; repeat recent changes of configs, ACLs and users")
+	p, err := r.Agent.Recover(ctx, recoveryplan.Request{Execute: true}, "the metadata has gone back, and this single node recovers by itself; repeat recent changes of configs, ACLs and users")
 	if err == nil && !p.Executed {
 		err = errors.New(p.Refusal)
 	}

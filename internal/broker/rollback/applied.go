@@ -133,7 +133,9 @@ func (tr *Tracker) Start(o Options) {
 	r.Uncompared = r.Uncompared || len(stored) == 0
 	tr.opts.Settings.UpdateLostTiering(img, r)
 	tr.setApplied(img, r)
-	tr.handleRollback()
+	if r.NeedsRecovery() {
+		tr.opts.Started.Background("producer ID skipping", tr.skipProducerIDs)
+	}
 }
 
 func readApplied(fsys vfs.FS, dir string) (*ownership.Applied, error) {

@@ -121,6 +121,7 @@ func (n *node) options() Options {
 
 func (n *node) start() {
 	n.Start(n.options())
+	n.LogProblems()
 	synctest.Wait()
 }
 

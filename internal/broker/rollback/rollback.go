@@ -61,13 +61,10 @@ func describeRollback(r ownership.Rollback, img *metadata.Image, c *config.Broke
 	return append(list, problem.RetentionWentBack.New(cause, fmt.Sprintf("to keep the records, run: %s; to give them up, run gregor holds accept; %s", strings.Join(commands, "; "), rollbackManual)))
 }
 
-// handleRollback logs what the startup has found, and starts to skip the producer IDs that have been used.
-func (tr *Tracker) handleRollback() {
+// LogProblems logs what Start has found, with the remedies. The caller first tries to recover without an operator.
+func (tr *Tracker) LogProblems() {
 	for _, p := range tr.Problems() {
 		tr.opts.Logger.Error("the cluster metadata has gone back", "err", p.String())
-	}
-	if tr.Current().NeedsRecovery() {
-		tr.opts.Started.Background("producer ID skipping", tr.skipProducerIDs)
 	}
 }
 

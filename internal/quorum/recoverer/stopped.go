@@ -15,6 +15,13 @@ import (
 // stoppedBackoffMax is long, because a survey makes every node read its metadata log.
 const stoppedBackoffMax = 5 * time.Minute
 
+// stoppedPatience is how long a stopped node lets the other nodes start before its log asks for an operator.
+const stoppedPatience = 30 * time.Second
+
+// StoppedRemedy says what to do about a node that has stopped to keep its metadata.
+const StoppedRemedy = "run gregor cluster recover, which shows the node with the newest metadata; if the voters were started on the wrong disks, " +
+	`correct that and restart this node; see "The voters have lost metadata" in docs/recovery.md`
+
 const unattendedCause = "the voters have lost metadata, and have not been used since"
 
 // recoveredAbove reports whether a recovery has put this leader above all epochs of a stopped node. Only then may that
@@ -95,12 +102,17 @@ func (s *survey) checkReplicasSurvive(newest *metadata.Image) error {
 }
 
 func (a *Agent) keepTrying(ctx context.Context, failure string, try func(context.Context) error) {
+	logger, began := a.host.Log().Logger, time.Now()
 	for delay := retryBackoff; ; delay = min(2*delay, stoppedBackoffMax) {
 		err := try(ctx)
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		a.host.Log().Logger.Warn(failure+", so this node keeps waiting; run gregor cluster recover", "err", err)
+		if time.Since(began) < stoppedPatience {
+			logger.Warn(failure+" yet; retrying", "err", err)
+		} else {
+			logger.Error(failure+", so this node keeps waiting", "err", err, "remedy", StoppedRemedy)
+		}
 		if backoff.Sleep(ctx, delay) != nil {
 			return
 		}
