@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -61,25 +61,43 @@ func recoverAt(ctx context.Context, settings *kgo.Client, address string, r reco
 // ConnectForStatus is like Connect, but does not wait for brokers that have stopped until a recovery. They respond only to Recover, so
 // it requests a survey if the first response is late. Without the permission for that, it waits like Connect.
 func ConnectForStatus(ctx context.Context, b Brokers) (*Client, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	cause := make(chan error, 1)
 	survey := time.AfterFunc(reachTimeout, func() {
-		if plan, err := b.Recover(ctx, recoveryplan.Request{}); err == nil && awaitsRecovery(plan) {
-			cancel(errAwaitsRecovery)
+		plan, err := b.Recover(ctx, recoveryplan.Request{})
+		if err != nil {
+			return
+		}
+		switch stopped, serving := stoppedAndServing(plan); {
+		case len(stopped) == 0:
+		case len(serving) == 0:
+			cause <- fmt.Errorf("no broker serves clients, because nodes %w", errAwaitsRecovery)
+			cancel()
+		default: // Connect may still reach a serving broker
+			cause <- fmt.Errorf("no response from %s: the brokers %v are running, but the nodes %v %w",
+				strings.Join(b.Addresses, ", "), serving, stopped, errAwaitsRecovery)
 		}
 	})
 	defer survey.Stop()
 	c, err := Connect(ctx, b)
-	if err != nil && context.Cause(ctx) == errAwaitsRecovery {
-		return nil, &ConnectError{errAwaitsRecovery}
+	if err != nil && len(cause) > 0 {
+		return nil, &ConnectError{<-cause}
 	}
 	return c, err
 }
 
-var errAwaitsRecovery = fmt.Errorf("no broker serves clients, because nodes have stopped to keep metadata that the voters have lost [%s]\n"+
+var errAwaitsRecovery = fmt.Errorf("have stopped to keep metadata that the voters have lost [%s]\n"+
 	"run `gregor cluster recover`, which shows the node with the newest metadata, and changes nothing without --execute", problem.VotersLostMetadata)
 
-func awaitsRecovery(p *recoveryplan.Plan) bool {
-	return slices.ContainsFunc(p.Nodes, func(n recoveryplan.Node) bool { return n.State == recoveryplan.Stopped }) &&
-		!slices.ContainsFunc(p.Nodes, func(n recoveryplan.Node) bool { return n.Broker && n.State == recoveryplan.Running })
+// stoppedAndServing returns the nodes that wait for a recovery, and the brokers that are running.
+func stoppedAndServing(p *recoveryplan.Plan) (stopped, serving []int32) {
+	for _, n := range p.Nodes {
+		if n.State == recoveryplan.Stopped {
+			stopped = append(stopped, n.ID)
+		} else if n.Broker && n.State == recoveryplan.Running {
+			serving = append(serving, n.ID)
+		}
+	}
+	return stopped, serving
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
@@ -39,6 +40,16 @@ func wantStops(c *harness.TestCluster, times int, nodes ...int) {
 	for _, id := range nodes {
 		c.Want(fmt.Sprint("stops of node ", id), strings.Count(c.Node(id).Logged(), harness.StoppedForRecovery), times)
 	}
+}
+
+// askingForRecovery returns the nodes whose logs tell the operator to recover the quorum.
+func askingForRecovery(c *harness.TestCluster) (nodes []int) {
+	for _, id := range c.IDs() {
+		if strings.Contains(c.Node(id).Logged(), "run gregor cluster recover") {
+			nodes = append(nodes, id)
+		}
+	}
+	return nodes
 }
 
 func metadataSetAside(c *harness.TestCluster, node int) (count int) {
@@ -237,6 +248,7 @@ func TestUnusedRestoredVotersRecoverUnattended(t *testing.T) {
 		wantRecovered(c)
 		c.Want("logs set aside", []int{metadataSetAside(c, 5), metadataSetAside(c, 6)}, "[0 0]")
 		c.WantHealth(1, true, "")
+		c.Want("nodes that ask for a recovery", askingForRecovery(c), "[]")
 	})
 }
 
@@ -258,5 +270,11 @@ func TestNodeOutsideTheISRDoesNotRecoverUnattended(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.WantHealth(1, false, "stopped until a recovery")
 		c.Want("the reason is logged", strings.Contains(c.Node(3).Logged(), "t-0 may be on older disks"), true)
+		c.Want("nodes that ask for a recovery", askingForRecovery(c), "[3]")
+
+		_, err := admin.ConnectForStatus(c.Context(), admin.Brokers{Addresses: []string{cluster.Addr(3)}, Dial: c.Dial})
+		if want := "the brokers [1 2] are running, but the nodes [3] have stopped"; !strings.Contains(fmt.Sprint(err), want) {
+			c.Errorf("got %v from the stopped node, want %q", err, want)
+		}
 	})
 }

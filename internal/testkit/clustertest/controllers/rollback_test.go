@@ -62,6 +62,7 @@ func TestRewindOfSingleNodeSkipsSchemaIDs(t *testing.T) {
 		c.Start(1)
 		time.Sleep(10 * time.Second)
 		c.WantHealth(1, true, "repeat recent changes")
+		c.Want("nodes that ask for a recovery", askingForRecovery(nodes), "[]")
 		c.WantSchema(2, 2, 1)
 		c.Register(1, 3, 100_002)
 	})
@@ -79,6 +80,7 @@ func TestRewindOfSingleNodeKeepsDeletedTopic(t *testing.T) {
 		restore()
 		c.Start(1)
 		c.WantHealth(1, false, harness.SawNewerMetadata)
+		c.Want("nodes that ask for a recovery", askingForRecovery(c), "[1]")
 	})
 }
 
