@@ -18,7 +18,7 @@ func tierKeysCommand() *cobra.Command {
 it before you remove a key pair from the brokers.
 
 The command reads every manifest, but no records. It needs no broker and no key, and never writes. With --config
-it also lists the configured key pairs that no object needs. See docs/rescue.md.`,
+it also lists the configured key pairs that no object needs. See docs/tiered-storage.md.`,
 		Example: "  gregor tier keys --tier s3://logs/prod\n  gregor tier keys --config server.properties -o json",
 	}
 	bucket := addBucketFlags(cmd)

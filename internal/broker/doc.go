@@ -32,8 +32,9 @@
 // # Metadata changes
 //
 // The quorum passes each delta first to the authorizer and the quotas, and then to Broker.apply. That applies it in this
-// order: dynamic broker configs, topic configs, tiered storage, partitions (which notify the coordinators), and deleted
-// topics to the group and share coordinators. A proposal on this node completes only after all of that, unless a disk
+// order: dynamic broker configs, topic configs, tiered storage, partitions (which notify the coordinators), deleted
+// topics to the group and share coordinators, and then the registry, mirrors and undelete.
+// A proposal on this node completes only after all of that, unless a disk
 // has stalled (see package applier).
 //
 // # Subpackages

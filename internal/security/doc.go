@@ -1,6 +1,6 @@
 // Package security is the folder of TLS, authentication and authorization. Principals and secrets are in support/security.
 //
-//	tlsconf, certs  TLS from Kafka's ssl.* keys; certificates for tests
+//	tlsconf, certs  TLS from Kafka's ssl.* keys; the certificates of gregor certs
 //	sasl, scram     the SASL mechanisms; SCRAM credentials
 //	acl             the authorizer
 //	clientauth      applies the security settings of a client properties file

@@ -5,14 +5,14 @@
 //
 //   - An upload has a COPY_SEGMENT_STARTED record before its first object. If it never finishes, the leader deletes its
 //     objects after a grace period.
-//   - A segment is deleted only after the log start offset has passed it on all in-sync replicas. It has a
+//   - A segment is deleted only after the log start offset has passed it on all in-sync and eligible replicas. It has a
 //     DELETE_SEGMENT_STARTED record before its first object is removed, and any later leader completes the deletion.
 //   - Only segments in this cluster's catalog are ever deleted, so clusters can share a bucket.
 //
 // # Subpackages
 //
 //	catalog, rebuild  replays and trims __remote_log_metadata; derives it again from the bucket
-//	reader, filler    reads remote records; replaces lost ones
+//	reader, filler    reads remote records; covers lost offsets with empty segments
 //	owner             the record of a tier's owner, which is checked before every change
 //	divergence        finds segments of two histories
 //	discarded         lists those of the losing one

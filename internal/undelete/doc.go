@@ -2,5 +2,5 @@
 // follow the controller's list of deleted topics, asks the controller to shorten that list when time or disk space runs out,
 // and serves the commands that list, undelete and purge those topics.
 //
-// The controller makes all decisions. Package state has what it stores.
+// The controller makes all decisions. Package undeletestate has what it stores.
 package undelete
