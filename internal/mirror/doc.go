@@ -1,11 +1,11 @@
 // Package mirror keeps read-only copies of another cluster's topics, with equal offsets. docs/decisions/0058-mirroring.md explains
 // the design.
 //
-//	state    what the metadata log stores, and the changes that the controller applies
-//	source   the client for the other cluster
-//	groups   copies the offsets and configs of groups
-//	access   copies ACLs and quotas
-//	replica  fetches the batches and appends them (internal/replica/mirror.go)
+//	metadata/mirrorstate  what the metadata log stores, and the changes that the controller applies
+//	source                the client for the other cluster
+//	mirror/groups         copies the offsets and configs of groups
+//	mirror/access         copies ACLs and quotas
+//	replica               fetches the batches and appends them (internal/replica/mirror.go)
 //
 // Every broker has a Manager, with one link for each mirror. A link has these tasks, each on its own goroutine:
 //

@@ -1,4 +1,4 @@
-// Package rpc contains every Kafka request that a node sends to another node. Package api is its counterpart: it serves
+// Package rpc contains the Kafka requests that a node sends to other nodes. Package api is its counterpart: it serves
 // inbound requests, and this package never calls it.
 //
 //	to a partition leader     Leader               Fetch and ListOffsets of a follower
