@@ -66,7 +66,11 @@ const (
 // before the brokers have applied it, so the next command of a script could otherwise see the old state. The change is
 // already committed, so a broker that is slow or unreachable delays the caller by propagationTimeout but is not an error.
 func (c *Client) awaitPropagation(ctx context.Context, visible func(context.Context, kmsg.Requestor) (bool, error)) {
-	ctx, cancel := context.WithTimeout(ctx, propagationTimeout)
+	limit := propagationTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/4) // the caller may have more changes to make
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	ids, _ := c.onlineBrokers(ctx)
 	c.eachBroker(ids, func(_ int, broker kmsg.Requestor) {
