@@ -63,7 +63,7 @@ func (b *Broker) With(cluster, node map[string]string) (*Broker, []error) {
 	var rejected []error
 	next := b.withUnchecked(keepValid(cluster, &rejected), keepValid(node, &rejected))
 	if next.checkCombinations() != nil {
-		next = next.withoutConflicts(&rejected)
+		next = next.withoutConflicts(b, &rejected)
 	}
 	return next.withRestored(cluster[RestoredDefaultsKey]), rejected
 }
@@ -75,8 +75,9 @@ func (b *Broker) withUnchecked(cluster, node map[string]string) *Broker {
 }
 
 // withoutConflicts adds the dynamic values of b to its static ones, one at a time, and leaves out those that break a rule. It
-// repeats that until nothing is added, because one value can make another valid.
-func (b *Broker) withoutConflicts(rejected *[]error) *Broker {
+// repeats that until nothing is added, because one value can make another valid. A key whose value is left out keeps the one
+// that it has in previous, if that still fits.
+func (b *Broker) withoutConflicts(previous *Broker, rejected *[]error) *Broker {
 	cluster, node := map[string]string{}, map[string]string{}
 	add := func(kept, values map[string]string) (conflicts []error) {
 		for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -93,9 +94,22 @@ func (b *Broker) withoutConflicts(rejected *[]error) *Broker {
 		conflicts := slices.Concat(add(node, b.node), add(cluster, b.cluster))
 		if len(cluster)+len(node) == before {
 			*rejected = append(*rejected, conflicts...)
+			add(node, replacedValues(previous.node, b.node, node))
+			add(cluster, replacedValues(previous.cluster, b.cluster, cluster))
 			return b.withUnchecked(cluster, node)
 		}
 	}
+}
+
+// replacedValues returns the previous values of the keys that are wanted but were not kept.
+func replacedValues(previous, wanted, kept map[string]string) map[string]string {
+	values := maps.Clone(previous)
+	maps.DeleteFunc(values, func(name, _ string) bool {
+		_, isWanted := wanted[name]
+		_, isKept := kept[name]
+		return !isWanted || isKept
+	})
+	return values
 }
 
 // WithOwn is like With, but replaces only this broker's values. ValidateDynamic must have accepted them.

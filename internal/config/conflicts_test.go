@@ -37,3 +37,12 @@ func TestCordonOfARetiredDiskIsHarmless(t *testing.T) {
 		t.Error("accepted a new cordon of an unknown directory")
 	}
 }
+
+func TestConflictingUpdateKeepsTheValueInEffect(t *testing.T) {
+	const key = "log.cleaner.min.compaction.lag.ms"
+	b, _ := mustParse(t, "log.cleaner.max.compaction.lag.ms=5000").With(map[string]string{key: "1000"}, nil)
+	b, rejected := b.With(map[string]string{key: "7000"}, nil)
+	if got := b.Long(key); got != 1000 || len(rejected) != 1 {
+		t.Errorf("got %d and %v, want 1000 and one error", got, rejected)
+	}
+}
