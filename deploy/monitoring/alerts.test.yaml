@@ -413,6 +413,27 @@ tests:
               summary: "Under-replicated partitions: 5."
               runbook: docs/problems.md#under-replicated
       - {alertname: GregorUnderReplicatedPartitions, eval_time: 59m, exp_alerts: []}
+  - name: GregorSelfRepairBlocked, across a change of the active controller
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_info{job="j", instance="b", cluster_id="c", node_id="2"}'
+        values: 1x60
+      - series: 'gregor_self_repair_blocked{job="j", instance="a"}'
+        values: 0x19 1x9 0x30
+      - series: 'gregor_self_repair_blocked{job="j", instance="b"}'
+        values: 0x29 1x9 0x20
+    alert_rule_test:
+      - {alertname: GregorSelfRepairBlocked, eval_time: 34m, exp_alerts: []}
+      - alertname: GregorSelfRepairBlocked
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: c}
+            exp_annotations:
+              summary: "Self-repair has work that it cannot do."
+              runbook: docs/problems.md#gregorselfrepairblocked
+      - {alertname: GregorSelfRepairBlocked, eval_time: 59m, exp_alerts: []}
   - name: GregorUncleanLeaderElection
     interval: 1m
     input_series:

@@ -169,6 +169,17 @@ groups:
         annotations:
           summary: "Under-replicated partitions: {{ $value }}."
           runbook: docs/problems.md#under-replicated
+      - alert: GregorSelfRepairBlocked
+        expr: |
+          max by (namespace, cluster_id) (
+            gregor_self_repair_blocked
+            * on (job, instance) group_left (cluster_id) gregor_info
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Self-repair has work that it cannot do."
+          runbook: docs/problems.md#gregorselfrepairblocked
       - alert: GregorUncleanLeaderElection
         expr: |
           max by (namespace, cluster_id) (
