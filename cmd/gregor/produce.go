@@ -78,9 +78,6 @@ limits the size of a record, up to 128 MiB. -o prints how many records were sent
 			return err
 		}
 		result, err := produce(cmd, o, &flags)
-		if records.IsInvalid(err) { // the client library drops the broker's reason
-			err = fmt.Errorf("%w\na compacted topic needs keys, and a topic with schema validation needs --value-schema or --key-schema", err)
-		}
 		if result == nil {
 			return err
 		}

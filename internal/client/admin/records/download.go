@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -51,7 +52,7 @@ var decodedFields = []string{
 
 // part returns the key or the value, which may be shown in a decoded form. It returns that form if the caller encodes it, and
 // otherwise the original bytes.
-func (f fields) part(name string, form *unlabeled, encodes bool) ([]byte, error) {
+func (p *Parser) part(f fields, name string, form *unlabeled, encodes bool) ([]byte, error) {
 	encoding := string(bytes.Trim(f[name+"Encoding"], `"`))
 	decoded := encoding == encodingDecoded || encoding == encodingJSON && f[name+"Schema"] != nil
 	if encodes && decoded {
@@ -64,11 +65,19 @@ func (f fields) part(name string, form *unlabeled, encodes bool) ([]byte, error)
 		return f.data(name, form)
 	}
 	data, err := decodeData(f[name+"Bytes"], encodingBase64)
+	plainJSON := encoding == encodingJSON && json.Valid(data) // only then can an edit be detected without a decoder
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("field %q: %w", name+"Bytes", err)
-	case encoding == encodingJSON && json.Valid(data) && !bytes.Equal(appendCompact(nil, data), appendCompact(nil, f[name])):
+	case plainJSON && !bytes.Equal(appendCompact(nil, data), appendCompact(nil, f[name])):
 		return nil, fmt.Errorf("field %q differs from the original in %q: to send the edited data, remove %[2]q", name, name+"Bytes")
+	case !plainJSON && p.Notify != nil && !slices.Contains(p.toldBytes, name):
+		p.toldBytes = append(p.toldBytes, name)
+		advice := fmt.Sprintf("remove %q", name+"Bytes")
+		if decoded {
+			advice = "add --" + name + "-schema"
+		}
+		p.Notify(fmt.Sprintf("sending the original bytes in %q, so any edit of %q is ignored; to send edits, %s", name+"Bytes", name, advice))
 	}
 	return data, nil
 }

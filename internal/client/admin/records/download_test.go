@@ -39,3 +39,24 @@ func TestNewestFirstInputIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestIgnoredEditsAreReportedOnce(t *testing.T) {
+	for line, want := range map[string]string{
+		`{"value":2,"valueEncoding":"decoded","valueBytes":"Ag=="}`:                    "add --value-schema",
+		`{"value":2,"valueEncoding":"json","valueSchema":"s","valueBytes":"AAAAAAEx"}`: "add --value-schema",
+		`{"key":2,"keyEncoding":"decoded","keyBytes":"Ag==","value":null}`:             "add --key-schema",
+		`{"value":"x","valueEncoding":"text","valueBytes":"/w=="}`:                     `remove "valueBytes"`,
+		`{"value":1,"valueEncoding":"json","valueBytes":"IDE="}`:                       "",
+	} {
+		var notices string
+		p := &Parser{Input: JSON, Notify: func(notice string) { notices += notice }}
+		for range 2 {
+			if _, err := p.parseJSON([]byte(line)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, advice, _ := strings.Cut(notices, "to send edits, "); advice != want {
+			t.Errorf("%s: got the notices %q, want the advice %q", line, notices, want)
+		}
+	}
+}

@@ -46,7 +46,8 @@ type Parser struct {
 	EncodesKey, EncodesValue bool
 
 	order      sourceOrder
-	toldBase64 bool // Notify has received the warning about unlabeled base64
+	toldBase64 bool     // Notify has received the warning about unlabeled base64
+	toldBytes  []string // the parts, "key" or "value", for which Notify has learned that edits are ignored
 }
 
 // ParseHeaders parses headers of the form name=value.

@@ -106,10 +106,10 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 		p.Notify("the offsets in the input decrease, so records are written in another order than they had; in the console, download them oldest first")
 	}
 	r, form := &kgo.Record{}, &unlabeled{base64: p.Input == Base64JSON}
-	if r.Key, err = f.part("key", form, p.EncodesKey); err != nil {
+	if r.Key, err = p.part(f, "key", form, p.EncodesKey); err != nil {
 		return nil, err
 	}
-	if r.Value, err = f.part("value", form, p.EncodesValue); err != nil {
+	if r.Value, err = p.part(f, "value", form, p.EncodesValue); err != nil {
 		return nil, err
 	}
 	if r.Headers, err = parseJSONHeaders(f["headers"], form); err != nil {

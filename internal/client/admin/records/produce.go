@@ -91,7 +91,7 @@ func Produce(ctx context.Context, o ProduceOptions, records iter.Seq2[*kgo.Recor
 		rejection = admin.NewClient(s.client).ExplainPolicyViolation(ctx, o.Topic, rejection)
 	}
 	if rejection != nil {
-		rejection = fmt.Errorf("topic %s did not accept %s: %w", o.Topic, human.Count(result.Rejected, "record"), rejection)
+		rejection = fmt.Errorf("topic %s did not accept %s: %w", o.Topic, human.Count(result.Rejected, "record"), explainInvalid(rejection))
 	}
 	if result.Unacknowledged > 0 {
 		if errors.Is(err, context.Canceled) {
@@ -144,7 +144,7 @@ func (s *sender) supervise(ctx context.Context, finished <-chan error) error {
 		case waited >= noticeDelay && !late:
 			s.say("waiting for %s", what)
 		case rejection != nil && rejectedFor >= noticeDelay && !rejected: // the input may never end
-			s.say("topic %s did not accept a record, continuing: %v", s.o.Topic, rejection)
+			s.say("topic %s did not accept a record, continuing: %v", s.o.Topic, explainInvalid(rejection))
 			rejected = true
 		}
 		late = waited >= noticeDelay
@@ -281,5 +281,10 @@ func CompressionCodec(name string) (kgo.CompressionCodec, error) {
 	return kgo.NoCompression(), fmt.Errorf("compression %q: want none, gzip, snappy, lz4 or zstd", name)
 }
 
-// IsInvalid reports whether an error of Produce means that the broker has rejected a record as invalid.
-func IsInvalid(err error) bool { return errors.Is(err, kerr.InvalidRecord) }
+// explainInvalid adds the possible causes to INVALID_RECORD, because the client library drops the broker's reason.
+func explainInvalid(err error) error {
+	if !errors.Is(err, kerr.InvalidRecord) {
+		return err
+	}
+	return fmt.Errorf("%w\na compacted topic needs keys, and a topic with schema validation needs --value-schema or --key-schema", err)
+}

@@ -27,10 +27,10 @@ type fixture struct {
 	brokers admin.Brokers
 }
 
-func withBroker(t *testing.T, test func(*fixture)) {
+func withBroker(t *testing.T, test func(*fixture), options ...gregortest.Option) {
 	bubble.Test(t, func(t *testing.T) {
-		c := gregortest.NewCluster(t, 1, gregortest.Set("num.partitions=2"), gregortest.Set("message.max.bytes=1000"),
-			gregortest.Set("offsets.topic.num.partitions=1"), gregortest.Set("transaction.state.log.num.partitions=1"))
+		c := gregortest.NewCluster(t, 1, append(options, gregortest.Set("num.partitions=2"), gregortest.Set("message.max.bytes=1000"),
+			gregortest.Set("offsets.topic.num.partitions=1"), gregortest.Set("transaction.state.log.num.partitions=1"))...)
 		test(&fixture{t, c.Node(1), admin.Brokers{Addresses: c.Addrs(), Dial: c.Dial}})
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 )
@@ -286,6 +287,18 @@ func TestProduceEndsWhileInputIsBlocked(t *testing.T) {
 		f.wantMatch("notices", &notices, "cannot reach broker 1")
 		f.wantMatch("notices", &notices, "waiting for acknowledgements from topic t")
 	})
+}
+
+func TestInvalidRecordIsExplainedBeforeInputEnds(t *testing.T) {
+	withBroker(t, func(f *fixture) {
+		var notices transcript
+		_, err := records.Produce(f.Context(), f.produceOptions("t", &notices), func(send func(*kgo.Record, error) bool) {
+			send(kgo.StringRecord("no key"), nil)
+			time.Sleep(time.Minute)
+		})
+		f.wantMatch("notices", &notices, "continuing: INVALID_RECORD.*\na compacted topic needs keys")
+		f.wantMatch("error", err, "INVALID_RECORD.*\na compacted topic needs keys")
+	}, gregortest.Set("log.cleanup.policy=compact"))
 }
 
 // valueMatches returns a filter for the records whose value matches a regular expression.
