@@ -65,6 +65,8 @@ type ConsumeOptions struct {
 
 	OnCorrupt func(CorruptRange) // optional; called for each range that is skipped
 	Notify    func(string)       // optional; called on any goroutine with a line about a wait or a position
+
+	onLeaders func(map[topic.Partition]int32) // optional; called on any goroutine with the leaders of the selected partitions
 }
 
 // Consume passes the records of each fetch to deliver, until it reaches a limit in the options or ctx ends. Neither is an
@@ -101,9 +103,10 @@ func consume(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) 
 	}
 	defer c.close()
 	logs, err := await(ctx, c.session, "the offsets of "+o.subject(), c.locate)
-	if err == nil {
-		err = c.checkPositions(logs)
+	if err != nil {
+		return c.withUnavailable(err)
 	}
+	err = c.checkPositions(logs)
 	found := o.spans(logs)
 	switch {
 	case err != nil:
@@ -154,6 +157,7 @@ type consumer struct {
 func newConsumer(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) error) (c *consumer, err error) {
 	c = &consumer{session: newSession(ctx, o.Brokers, o.Timeout, o.Notify), o: o, deliver: deliver,
 		next: map[topic.Partition]int64{}, ends: map[topic.Partition]int64{}}
+	c.o.onLeaders = c.setLeaders
 	// CORRUPT_MESSAGE is retriable, so the client would retry a corrupt offset forever unless it returns such errors.
 	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.KeepRetryableFetchErrors(), kgo.FetchMaxWait(fetchWaitMax), kgo.FetchMaxBytes(fetchSizeMax)}
 	if o.ReadCommitted {
@@ -200,7 +204,7 @@ func (c *consumer) locate(ctx context.Context) (logs, error) {
 	if c.o.Group == "" || c.o.To != nil || c.o.From.MayBeOutside(time.Now()) {
 		return c.o.locate(ctx, c.client)
 	}
-	list, err := c.o.partitions(ctx, c.admin())
+	list, err := retry(ctx, func() ([]topic.Partition, error) { return c.o.partitions(ctx, c.admin()) })
 	found := logs{}
 	for _, p := range list {
 		found[p] = logOffsets{}

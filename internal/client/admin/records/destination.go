@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
@@ -40,7 +41,7 @@ func findDestination(ctx context.Context, client *kgo.Client, name string) (d de
 		case unknown && time.Since(requested) > creationMax:
 			return d, explained{fmt.Sprintf("topic %s does not exist, and the broker did not create it (auto.create.topics.enable)\n"+
 				"To create it, run: gregor topics create %[1]s", name), err}
-		case !kerr.IsRetriable(err):
+		case ctx.Err() != nil, !unknown && !admin.Recoverable(err):
 			return d, fmt.Errorf("topic %s: %w", name, err)
 		}
 		_ = backoff.Sleep(ctx, delay)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -16,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -74,7 +74,7 @@ func (o ConsumeOptions) subject() string {
 }
 
 // partitions returns the selected partitions. A pattern never matches an internal topic.
-func (o ConsumeOptions) partitions(ctx context.Context, adm *kadm.Client) (list []topic.Partition, _ error) {
+func (o ConsumeOptions) partitions(ctx context.Context, adm *kadm.Client) ([]topic.Partition, error) {
 	names := o.Topics
 	if o.Pattern != nil {
 		names = nil
@@ -83,6 +83,7 @@ func (o ConsumeOptions) partitions(ctx context.Context, adm *kadm.Client) (list 
 	if err != nil {
 		return nil, err
 	}
+	leaders := map[topic.Partition]int32{}
 	for _, t := range m.Topics.Sorted() {
 		switch {
 		case o.Pattern != nil && (t.IsInternal || !topic.IsRegular(t.Topic) || !o.Pattern.MatchString(t.Topic) || t.Err != nil):
@@ -94,13 +95,16 @@ func (o ConsumeOptions) partitions(ctx context.Context, adm *kadm.Client) (list 
 		case o.Pattern == nil && o.Partitions != nil && int(slices.Max(o.Partitions)) >= len(t.Partitions):
 			return nil, noPartitionError(t.Topic, slices.Max(o.Partitions), len(t.Partitions))
 		}
-		for p := range t.Partitions {
+		for p, detail := range t.Partitions {
 			if o.Partitions == nil || slices.Contains(o.Partitions, p) {
-				list = append(list, topic.Partition{Topic: t.Topic, Partition: p})
+				leaders[topic.Partition{Topic: t.Topic, Partition: p}] = detail.Leader
 			}
 		}
 	}
-	return list, nil
+	if o.onLeaders != nil {
+		o.onLeaders(leaders)
+	}
+	return slices.SortedFunc(maps.Keys(leaders), topic.Partition.Compare), nil
 }
 
 func unknownTopicError(ctx context.Context, adm *kadm.Client, name string) error {
@@ -112,23 +116,16 @@ func unknownTopicError(ctx context.Context, adm *kadm.Client, name string) error
 	return explained{text, kerr.UnknownTopicOrPartition}
 }
 
-// locate returns the offsets of each selected partition. It waits for partitions that have no leader.
+// locate returns the offsets of each selected partition. It waits for partitions that have no leader, and for brokers that fail.
 func (o ConsumeOptions) locate(ctx context.Context, client *kgo.Client) (logs, error) {
 	adm := kadm.NewClient(client)
-	for {
+	return retry(ctx, func() (logs, error) {
 		list, err := o.partitions(ctx, adm)
-		var found logs
-		if err == nil {
-			found, err = o.offsets(ctx, adm, list)
-		}
-		if !kerr.IsRetriable(err) || unknownTopic(err) {
-			return found, err
-		}
-		_ = backoff.Sleep(ctx, tick)
-		if ctx.Err() != nil {
+		if err != nil {
 			return nil, err
 		}
-	}
+		return o.offsets(ctx, adm, list)
+	})
 }
 
 // offsets requests what o.From and o.To need in the given partitions. A failure in another partition of their topics is no

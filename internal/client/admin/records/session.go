@@ -4,16 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 const (
@@ -54,7 +59,8 @@ type session struct {
 	mu           sync.Mutex // held while notify runs
 	notify       func(string)
 	clients      []*kgo.Client
-	unreachable  map[int32]bool // by broker ID; each was reported once
+	unreachable  map[int32]bool            // by broker ID; each was reported once
+	leaders      map[topic.Partition]int32 // of the selected partitions, in the latest metadata
 	lastResponse time.Time
 }
 
@@ -137,6 +143,35 @@ func (s *session) observe(broker kgo.BrokerMetadata, err error) {
 	}
 }
 
+func (s *session) setLeaders(leaders map[topic.Partition]int32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.leaders = leaders
+}
+
+// withUnavailable adds to a timeout the partitions that have no reachable leader. It returns other errors unchanged.
+func (s *session) withUnavailable(err error) error {
+	const namesMax = 10
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var names []string
+	for _, p := range slices.SortedFunc(maps.Keys(s.leaders), topic.Partition.Compare) {
+		switch leader := s.leaders[p]; {
+		case leader < 0:
+			names = append(names, fmt.Sprintf("%v (no leader)", p))
+		case s.unreachable[leader]:
+			names = append(names, fmt.Sprintf("%v (leader %d is unreachable)", p, leader))
+		}
+	}
+	if len(names) == 0 || !errors.As(err, new(timeoutError)) {
+		return err
+	}
+	if more := len(names) - namesMax; more > 0 {
+		names = append(names[:namesMax], fmt.Sprintf("and %d more", more))
+	}
+	return errors.Join(err, explained{"unavailable partitions: " + strings.Join(names, ", "), kerr.LeaderNotAvailable})
+}
+
 // silence returns the time since any broker last responded.
 func (s *session) silence() time.Duration {
 	s.mu.Lock()
@@ -153,6 +188,20 @@ func await[T any](ctx context.Context, s *session, what string, work func(contex
 		err = timeoutError{s.timeout, what}
 	}
 	return result, err
+}
+
+// retry repeats work until ctx ends, while its error may go away when a broker returns or a leader is elected.
+func retry[T any](ctx context.Context, work func() (T, error)) (T, error) {
+	for {
+		result, err := work()
+		if err == nil || !admin.Recoverable(err) {
+			return result, err
+		}
+		_ = backoff.Sleep(ctx, tick)
+		if ctx.Err() != nil {
+			return result, err
+		}
+	}
 }
 
 var errExpired = errors.New("no response in time")

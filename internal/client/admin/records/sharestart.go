@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // topicCheckMax limits the wait for one broker while a member looks for a topic that another broker does not know.
@@ -23,7 +24,9 @@ const topicCheckMax = time.Second
 func (m *shareMember) findStart(ctx context.Context) (start admin.ShareStart, err error) {
 	began, told := time.Now(), false
 	for ctx.Err() == nil {
-		_, err = ConsumeOptions{Topics: m.o.Topics}.partitions(ctx, m.admin())
+		_, err = retry(ctx, func() ([]topic.Partition, error) {
+			return ConsumeOptions{Topics: m.o.Topics}.partitions(ctx, m.admin())
+		})
 		if err == nil {
 			start, err = admin.NewClient(m.client).PrepareShareGroup(ctx, m.o.Group, m.o.Topics, m.o.From)
 		}

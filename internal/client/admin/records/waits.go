@@ -116,7 +116,7 @@ func (c *consumer) idleResult(ctx context.Context) error {
 		c.say("no record has arrived for %v; stopping after %s", c.o.IdleTimeout, human.Count(c.count, "record"))
 		return nil
 	}
-	return timeoutError{c.o.IdleTimeout, what}
+	return c.withUnavailable(timeoutError{c.o.IdleTimeout, what})
 }
 
 // checkBounded handles the wait for records that should exist.

@@ -1,0 +1,25 @@
+package records_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin/records"
+)
+
+func TestConsumeNamesUnavailablePartitions(t *testing.T) {
+	withQueue(t, 3, func(f *fixture, c *gregortest.Cluster) {
+		f.mustProduce(0, "a")
+		c.Node(2).Kill()
+		c.Node(3).Kill()
+		// The remaining broker is isolated, and closes its connections during the wait.
+		o := records.ConsumeOptions{Brokers: f.brokers, Topics: []string{"t"}, To: new(admin.End()), Timeout: time.Minute}
+		err := records.Consume(f.Context(), o, func([]*kgo.Record) error { return nil })
+		f.wantMatch("error", err, `^timed out .*\nunavailable partitions: (t-\d \(leader [23] is unreachable\)(, )?){2}$`)
+		f.wantMatch("advice", admin.Advice(err), "gregor cluster health")
+	})
+}
