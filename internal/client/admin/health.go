@@ -111,7 +111,8 @@ func (s *clusterState) laggingVoterRemedy(voter memberState) string {
 		return o.ReplicaID == voter.ReplicaID && o.LastFetchTimestamp > voter.LastFetchTimestamp
 	}
 	if slices.ContainsFunc(s.quorum.Observers, isSuccessor) {
-		return fmt.Sprintf("it runs with another metadata disk; if the old one is lost, run gregor cluster remove-voter %[1]d and then gregor cluster add-voter %[1]d", voter.ReplicaID)
+		return fmt.Sprintf("it runs with another metadata disk; wait a minute, because it usually regains its vote by itself; "+
+			"if it does not and the old disk is lost, run gregor cluster remove-voter %[1]d and then gregor cluster add-voter %[1]d", voter.ReplicaID)
 	}
 	return "start it, or check its network and its metadata disk"
 }
