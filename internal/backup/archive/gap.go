@@ -11,6 +11,18 @@ import (
 // NoSchemas is the warning of a backup or restore that leaves out _schemas.
 const NoSchemas = "no schemas are included; copy them with their IDs before a restored cluster registers any, or its records may be decoded wrongly"
 
+// The notes about access begin with these texts. Backups store them, so they must not change.
+const (
+	NoPasswords = "a backup has no passwords"
+	NoACLs      = "the backup has no ACLs"
+	NoQuotas    = "the backup has no quotas"
+)
+
+// IsAccessNote reports whether a note is about users, ACLs or quotas, which concern only the restore of a cluster.
+func IsAccessNote(note string) bool {
+	return strings.HasPrefix(note, NoPasswords) || strings.HasPrefix(note, NoACLs) || strings.HasPrefix(note, NoQuotas)
+}
+
 // A Gap is something that a backup lacks.
 type Gap struct {
 	Missing

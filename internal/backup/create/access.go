@@ -28,7 +28,7 @@ func (r *run) addNote(note string) {
 // readACLs also records the names of the SCRAM users, whose credentials no client can read.
 func (r *run) readACLs(ctx context.Context) (list []archive.ACL) {
 	if r.SkipACLs {
-		r.addNote("the backup has no ACLs, because it was taken with --skip acls")
+		r.addNote(archive.NoACLs + ", because it was taken with --skip acls")
 		return nil
 	}
 	var bindings []acl.Binding
@@ -49,14 +49,14 @@ func (r *run) readACLs(ctx context.Context) (list []archive.ACL) {
 	}
 	users, _ := r.Cluster.ScramUsers(ctx) // the manual says that no backup has credentials
 	if len(users) > 0 {
-		r.addNote("a backup has no passwords; after a restore, create the SCRAM users again: " + abbreviate(users))
+		r.addNote(archive.NoPasswords + "; after restoring a cluster, create the SCRAM users again: " + abbreviate(users))
 	}
 	return list
 }
 
 func (r *run) readQuotas(ctx context.Context) (list []archive.Quota) {
 	if r.SkipQuotas {
-		r.addNote("the backup has no quotas, because it was taken with --skip quotas")
+		r.addNote(archive.NoQuotas + ", because it was taken with --skip quotas")
 		return nil
 	}
 	err := r.retry(ctx, func() error {

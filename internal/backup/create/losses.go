@@ -297,7 +297,7 @@ func (r *run) addSurprises(m *archive.Manifest) {
 		m.Notes = append(m.Notes, "the cluster has been restored since backup "+previous.ID+"; if it is only a drill, delete this backup")
 	}
 	if len(previous.ACLs) > 0 && len(m.ACLs) == 0 && !r.SkipACLs {
-		m.Notes = append(m.Notes, fmt.Sprintf("the backup has no ACLs, but backup %s has %d", previous.ID, len(previous.ACLs)))
+		m.Notes = append(m.Notes, fmt.Sprintf(archive.NoACLs+", but backup %s has %d", previous.ID, len(previous.ACLs)))
 	}
 }
 
