@@ -85,6 +85,22 @@ func TestMirrorDrillAsJSON(t *testing.T) {
 	}
 }
 
+func TestMirrorPlansOfAMigration(t *testing.T) {
+	source, target := mirrorBroker(t), mirrorBroker(t)
+	t.Setenv("GREGOR_BROKER", target.Addr())
+	mustRun(t, "a\nb\nc\n", "produce orders -b "+source.Addr())
+	mustRun(t, "", "groups reset billing orders --to 1 --execute -b "+source.Addr())
+	for _, flag := range []string{" --dry-run", ""} {
+		expect(t, "mirror create old --topics .* --from "+source.Addr()+flag, 0, "follows the source after 1d0h")
+	}
+	awaitOutput(t, "mirror describe old", `(?s)lag: +0 records.*1 group, copied`)
+	mustRun(t, "", "consume orders --group billing --to-end")
+	got := mustRun(t, "", "mirror promote old --execute")
+	if strings.Count(got, "would skip") != 1 || !strings.Contains(got, "needs nothing if it has moved") {
+		t.Errorf("got\n%swant one conditional warning about the idle group", got)
+	}
+}
+
 func TestMirrorCutover(t *testing.T) {
 	source, target := mirrorBroker(t), mirrorBroker(t)
 	t.Setenv("GREGOR_BROKER", target.Addr())

@@ -38,6 +38,9 @@ func (m *Manager) create(ctx context.Context, c command, existing *link, resp *m
 		return err
 	}
 	plan, err := m.plan(ctx, c, existing)
+	if plan != nil {
+		plan.DelayMs = c.Definition.DelayMs
+	}
 	resp.Plan = plan
 	if err != nil || !c.Execute {
 		return err

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,6 +136,7 @@ func (c *Client) DefineMirror(ctx context.Context, action mirroring.Action, name
 	if plan == nil {
 		return nil, err
 	}
+	d.DelayMs, plan.DelayMs = cmp.Or(plan.DelayMs, d.DelayMs), nil // the result has it once
 	return &MirrorPlan{name, d, *plan, execute && err == nil && len(plan.Problems) == 0}, err
 }
 

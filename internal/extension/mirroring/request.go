@@ -119,6 +119,7 @@ type Plan struct {
 	SourceBrokers   int            `json:"sourceBrokers"`
 	Topics          []PlannedTopic `json:"topics"`
 	Groups          *int           `json:"groups"`
+	DelayMs         *int64         `json:"delayMs,omitempty"` // that of the Definition, after the broker has applied the default
 
 	Problems []string `json:"problems,omitempty"` // with any of these, Execute fails
 	Warnings []string `json:"warnings,omitempty"`

@@ -101,10 +101,14 @@ func (g *groupState) useProblems() (list []mirroring.GroupProblem) {
 			p.Cause = "it is in use on both clusters, and " + repeats + "; stop its members on one of them"
 		case d.behind:
 			p.Cause = "it was used on this cluster, and " + repeats + "; delete it here to copy the source's offsets"
-		case d.ahead && !u.local.Active:
-			p.Notice = !g.running // otherwise the application has not moved
+		case d.ahead && g.running:
+			p.Notice = false // the application has not moved
 			p.Cause = fmt.Sprintf("it was used on this cluster, so its consumers at the source would skip %d records of topic %s; "+
-				"unless they have moved, delete it here to copy the source's offsets", d.skipped, u.topic)
+				"delete it here to copy the source's offsets", d.skipped, u.topic)
+		case d.ahead && !u.local.Active: // without members on either cluster, a move and a trial look the same
+			p.Notice = true
+			p.Cause = fmt.Sprintf("it was last used on this cluster, and needs nothing if it has moved; "+
+				"if that was only a trial, it would skip %d records of topic %s, so reset it to the source's offsets", d.skipped, u.topic)
 		default:
 			continue
 		}

@@ -22,7 +22,11 @@ func MirrorPromotion(p *admin.MirrorPromotion) string {
 		}) + "\n"
 	}
 	text += partitionRemarks(p.Topics) + promotionTransactions(p, partitions) + expiringRecords(p.Topics)
-	text += "group offsets: " + groupSync(p.Groups) + "\n" + groupRemarks(p.Groups)
+	groups := p.Groups
+	groups.Problems = slices.DeleteFunc(slices.Clone(groups.Problems), func(found mirroring.GroupProblem) bool {
+		return slices.Contains(p.Warnings, found.String()) || slices.Contains(p.Obstacles, found.String())
+	})
+	text += "group offsets: " + groupSync(groups) + "\n" + groupRemarks(groups)
 	warnings := p.Warnings
 	if p.Done { // the promotion has ended the mirror's problems, so their remedies would mislead
 		warnings = slices.DeleteFunc(slices.Clone(warnings), func(w string) bool { return strings.HasPrefix(w, "mirror "+p.Name+": ") })
