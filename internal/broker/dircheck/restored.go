@@ -71,6 +71,11 @@ func (k *Checker) moveRestored(from, to string) error {
 	if err := vfs.MkdirAll(k.FS, filepath.Join(to, filepath.Base(log)), 0o755); err != nil {
 		return err
 	}
+	targetLock, err := k.lockDir(to) // holding both locks proves that the paths are different directories
+	if err != nil {
+		return fmt.Errorf("%w; if both paths lead to one directory, spell them alike", err)
+	}
+	defer targetLock.Close()
 	for _, name := range names {
 		data, err := vfs.ReadFile(k.FS, filepath.Join(from, name), metalog.CheckpointSizeMax)
 		if err == nil {

@@ -3,6 +3,8 @@ package dircheck
 import (
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -17,14 +19,18 @@ import (
 // restoredDisk returns a disk on which a restore has written /b.
 func restoredDisk(t *testing.T, complete bool) *vfs.Mem {
 	fsys := vfs.NewMem()
+	writeRestored(t, fsys, "/b", complete)
+	return fsys
+}
+
+func writeRestored(t *testing.T, fsys vfs.FS, dir string, complete bool) {
 	img, _, err := metadata.NewImage("c").Apply(quorum.DefaultRecords(), 9, metalog.RestoredEpoch)
 	if err == nil {
-		err = errors.Join(metalog.WriteRestored(fsys, "/b", img, 1), checkpoint.WriteRestoreNote(fsys, "/b", checkpoint.RestoreNote{Complete: complete}))
+		err = errors.Join(metalog.WriteRestored(fsys, dir, img, 1), checkpoint.WriteRestoreNote(fsys, dir, checkpoint.RestoreNote{Complete: complete}))
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fsys
 }
 
 func adopt(t *testing.T, fsys vfs.FS, settings string) error {
@@ -71,5 +77,21 @@ func TestRestoredMetadataStays(t *testing.T) {
 	err := adopt(t, restoredDisk(t, false), "log.dirs=/b metadata.log.dir=/a")
 	if err == nil || !strings.Contains(err.Error(), "interrupted") {
 		t.Errorf("got %v, want the interrupted restore to be rejected", err)
+	}
+}
+
+func TestRestoredMetadataIsNotMovedOntoItself(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeRestored(t, vfs.OS, "data", true)
+	absolute, _ := filepath.Abs("data")
+	names := []string{absolute}
+	if os.Symlink("data", "link") == nil { // Windows may not permit it
+		names = append(names, "link")
+	}
+	for _, name := range names {
+		err := (&Checker{FS: vfs.OS}).moveRestored("data", name)
+		if !errors.Is(err, vfs.ErrLocked) || !metalog.IsRestored(vfs.OS, "data") {
+			t.Fatalf("%s: got %v, and the metadata exists: %t", name, err, metalog.IsRestored(vfs.OS, "data"))
+		}
 	}
 }
