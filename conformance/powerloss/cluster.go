@@ -3,7 +3,7 @@
 package main
 
 import (
-	"errors"
+	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/testkit/loopdisk"
 )
 
 // newAddress returns the cell's next port. The program has its own network namespace, so all ports are free.
@@ -22,7 +24,7 @@ func (r *run) newAddress() string {
 
 // A node is a broker and controller with its own disk.
 type node struct {
-	disk
+	loopdisk.Disk
 	address string
 	argv    []string
 	log     string
@@ -59,14 +61,14 @@ func (r *run) createNodes() error {
 	}
 	for i, controller := range controllers {
 		name := fmt.Sprint("node", i+1)
-		d, err := newDisk(filepath.Join(r.images, r.folder()+"-"+name), r.filesystem)
+		d, err := loopdisk.New(filepath.Join(r.images, r.folder()+"-"+name), r.filesystem, 2<<30)
 		if err != nil {
 			return err
 		}
 		config := filepath.Join(r.dir, name+".properties")
-		n := &node{disk: d, address: r.newAddress(), argv: []string{r.gregor, "serve", "--config", config}, log: filepath.Join(r.dir, name+".log")}
+		n := &node{Disk: d, address: r.newAddress(), argv: []string{r.gregor, "serve", "--config", config}, log: filepath.Join(r.dir, name+".log")}
 		r.cluster = append(r.cluster, n)
-		settings := append(brokerSettings(r.cell), fmt.Sprint("node.id=", i+1), "log.dirs="+filepath.Join(d.dir, "data"))
+		settings := append(brokerSettings(r.cell), fmt.Sprint("node.id=", i+1), "log.dirs="+d.LogDir())
 		listeners := "listeners=PLAINTEXT://" + n.address
 		if r.broker == kafka || r.nodes() > 1 { // a single gregor node usually has no controller listener
 			listeners += ",CONTROLLER://" + controller
@@ -121,20 +123,18 @@ func (n *node) stop(signal syscall.Signal) {
 }
 
 // cutPower cuts the power of the nodes for a time, and reports whether their disks have lost data.
-// The nodes are frozen first, so that none sees an I/O error. They are killed only at the end, because a machine
-// without power does not close its connections.
 func cutPower(nodes []*node, outage time.Duration) (bool, error) {
+	var processes []*os.Process
+	for _, n := range nodes {
+		processes = append(processes, n.process.Process)
+	}
+	if err := loopdisk.Freeze(processes...); err != nil {
+		return false, err
+	}
 	var lost int64
 	for _, n := range nodes {
-		n.process.Process.Signal(syscall.SIGSTOP)
-	}
-	for _, n := range nodes {
-		var status syscall.WaitStatus
-		if _, err := syscall.Wait4(n.process.Process.Pid, &status, syscall.WUNTRACED, nil); err != nil || !status.Stopped() {
-			return false, errors.Join(fmt.Errorf("the node at %s has exited before the power loss", n.address), err)
-		}
 		lost += n.logSize()
-		if err := n.disk.cutPower(); err != nil {
+		if err := n.CutPower(); err != nil {
 			return false, err
 		}
 	}
@@ -143,10 +143,7 @@ func cutPower(nodes []*node, outage time.Duration) (bool, error) {
 		n.stop(syscall.SIGKILL)
 	}
 	for _, n := range nodes {
-		if err := n.unmount(); err != nil {
-			return false, fmt.Errorf("unmounting %s: %w", n.dir, err)
-		}
-		if err := n.mount(); err != nil {
+		if err := n.RestorePower(); err != nil {
 			return false, err
 		}
 		lost -= n.logSize()
@@ -166,4 +163,21 @@ func each(nodes []*node, f func(*node) error) error {
 // health runs gregor cluster health through each node. The command works with Kafka too.
 func (r *run) health() error {
 	return each(r.cluster, func(n *node) error { return command(r.gregor, "cluster", "health", "-b", n.address) })
+}
+
+func command(name string, args ...string) error {
+	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s %s: %w: %s", filepath.Base(name), args[0], err, out)
+	}
+	return nil
+}
+
+// logSize counts the bytes in the segments of the topic plain. It leaves zeros out, because a file can keep its size
+// without its data.
+func (n *node) logSize() (size int64) {
+	for _, path := range n.Segments(plain + "-*") {
+		data, _ := os.ReadFile(path)
+		size += int64(len(data) - bytes.Count(data, []byte{0}))
+	}
+	return size
 }

@@ -95,9 +95,9 @@ func (r *run) cleanUp() {
 	for _, n := range r.cluster {
 		n.stop(syscall.SIGKILL)
 		// The copy is for the analysis of a failure. It is small without the disk reserve.
-		command("tar", "-cSzf", strings.TrimSuffix(n.log, ".log")+".tar.gz", "--exclude=*reserve*", "-C", n.dir, "data")
-		if err := errors.Join(n.unmount(), os.Remove(n.image)); err != nil {
-			log.Printf("%v: removing %s: %v", r.cell, n.image, err)
+		command("tar", "-cSzf", strings.TrimSuffix(n.log, ".log")+".tar.gz", "--exclude=*reserve*", "-C", n.Dir, "data")
+		if err := errors.Join(n.Unmount(), os.Remove(n.Image)); err != nil {
+			log.Printf("%v: removing %s: %v", r.cell, n.Image, err)
 		}
 	}
 	log.Printf("%v: finished", r.cell)
@@ -177,7 +177,7 @@ func (r *run) startLoad() error {
 // includes the internal topics, so a coordinator can be ahead of the partitions or behind them.
 func (r *run) writeBack() error {
 	r.history.enter(afterWriteback)
-	if err := each(r.cluster, (*node).writeBackAll); err != nil {
+	if err := each(r.cluster, (*node).WriteBackAll); err != nil {
 		return err
 	}
 	type event struct {
@@ -195,8 +195,8 @@ func (r *run) writeBack() error {
 	for _, n := range r.cluster {
 		for _, topic := range append([]string{"__consumer_offsets", "__transaction_state", "__share_group_state"}, topics...) {
 			events = append(events,
-				event{time.Duration(random.Int64N(int64(unsyncedTime))), func() error { return n.writeBack(topic + "-1") }},
-				event{unsyncedTime - time.Duration(random.Int64N(int64(time.Second))), func() error { return n.writeBack(topic + "-2") }})
+				event{time.Duration(random.Int64N(int64(unsyncedTime))), func() error { return n.WriteBack(topic + "-1") }},
+				event{unsyncedTime - time.Duration(random.Int64N(int64(time.Second))), func() error { return n.WriteBack(topic + "-2") }})
 		}
 	}
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
@@ -309,7 +309,7 @@ func (r *run) checkDirectories() {
 	}
 	stops.Wait()
 	for _, n := range r.cluster {
-		if err := command(r.gregor, "check", "--quiet", filepath.Join(n.dir, "data")); err != nil {
+		if err := command(r.gregor, "check", "--quiet", n.LogDir()); err != nil {
 			r.findings.add(unhealthy, "%v", err)
 		}
 	}
