@@ -25,7 +25,10 @@ var programs embed.FS
 // libraries are the names of the clients, and of their consumer groups.
 var libraries = []string{"java", "librdkafka", "franz-go"}
 
-const shareGroup = "share-group"
+const (
+	shareGroup = "share-group"
+	java       = "java -Xmx256m -XX:+UseSerialGC"
+)
 
 // A client is an idempotent producer, a transactional producer and the consumers of one library. It decides nothing: the
 // harness chooses the records, and the ledger checks them. The sequence number of a record is in the header "seq".
@@ -34,10 +37,12 @@ type client interface {
 	send(ctx context.Context, m message)
 	// transact writes the records in one transaction and ends it. After an error, the next call uses a new producer.
 	transact(ctx context.Context, messages []message, plan outcome) outcome
+	// transacted logs the outcome of a transaction.
+	transacted(txn int64, o outcome)
 	// consume closes the member of the consumer group if there is one, and starts another.
-	consume(ctx context.Context)
+	consume()
 	// share starts a member of the share group.
-	share(ctx context.Context)
+	share()
 }
 
 // A reporter passes the events of one client to the ledger, and logs acknowledgements and errors.
@@ -47,13 +52,21 @@ type reporter struct {
 	log     *log.Logger
 }
 
+// newReporter opens a log that stays open until the program exits.
+func (r *run) newReporter(library string) (reporter, error) {
+	output, err := r.openLog(library)
+	return reporter{r, library, log.New(output, "", log.Ltime|log.Lmicroseconds)}, err
+}
+
 func (r reporter) acknowledged(p partition, offset, seq int64) {
 	r.ledger.acknowledge(p, seq, time.Now())
 	r.log.Println("acked", p, offset, seq)
 }
 
+func (r reporter) transacted(txn int64, o outcome) { r.log.Println("transaction", txn, o) }
+
 func (r reporter) rejected(reason any) {
-	r.abort(failf("the idempotent producer of %s has given up: %v", r.library, reason))
+	r.abort(failf("the %s client has given up: %v", r.library, reason))
 }
 
 // A program is a client in another process. Its arguments are the bootstrap servers, the CA's file, the user, the
@@ -80,7 +93,7 @@ type program struct {
 	ready    chan struct{}
 }
 
-func startProgram(ctx context.Context, r reporter, interpreter, file string) (client, error) {
+func startProgram(ctx context.Context, r reporter, interpreter, file string) (*program, error) {
 	source, err := programs.ReadFile("clients/" + file)
 	if err != nil {
 		return nil, err
@@ -102,18 +115,22 @@ func startProgram(ctx context.Context, r reporter, interpreter, file string) (cl
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	p := &program{r, log.New(in, "", 0), make(chan outcome, 1), make(chan struct{})}
+	p := &program{r, log.New(in, "", 0), make(chan outcome, 1), make(chan struct{}, 1)}
 	r.background(ctx, func() error {
 		p.readEvents(out)
 		return fmt.Errorf("the %s client has exited (%v); see %[1]s.log", r.library, cmd.Wait())
 	})
+	return p, p.awaitReady(ctx)
+}
+
+func (p *program) awaitReady(ctx context.Context) error {
 	select {
 	case <-p.ready:
-		return p, nil
+		return nil
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return context.Cause(ctx)
 	case <-time.After(5 * time.Minute):
-		return nil, fmt.Errorf("the %s client has not started within five minutes", r.library)
+		return fmt.Errorf("the %s client is not ready after five minutes", p.library)
 	}
 }
 
@@ -128,7 +145,7 @@ func (p *program) readEvents(out io.Reader) {
 		fields, _ := fmt.Sscan(rest, &r.topic, &r.index, &r.offset, &r.seq, &r.checksum)
 		switch {
 		case event == "ready":
-			close(p.ready)
+			p.ready <- struct{}{}
 		case event == "acked" && fields == 4:
 			p.acknowledged(r.partition, r.offset, r.seq)
 		case event == "rejected":
@@ -152,8 +169,8 @@ func (p *program) write(command string, m message) {
 }
 
 func (p *program) send(_ context.Context, m message) { p.write("send", m) }
-func (p *program) consume(context.Context)           { p.commands.Println("consume") }
-func (p *program) share(context.Context)             { p.commands.Println("share", plainTopic) }
+func (p *program) consume()                          { p.commands.Println("consume") }
+func (p *program) share()                            { p.commands.Println("share", plainTopic) }
 
 func (p *program) transact(ctx context.Context, messages []message, plan outcome) outcome {
 	for _, m := range messages {
@@ -171,13 +188,14 @@ func (p *program) transact(ctx context.Context, messages []message, plan outcome
 // franz is the client of franz-go, which runs in this process.
 type franz struct {
 	reporter
+	life                    context.Context // all connections end with it
 	producer, transactional *kgo.Client
 	leave                   func() // closes the member of the consumer group
 }
 
 func startFranz(ctx context.Context, r reporter) (client, error) {
 	producer, err := r.main.client(appUser, kgo.UnknownTopicRetries(-1), kgo.WithContext(ctx))
-	return &franz{reporter: r, producer: producer, leave: func() {}}, err
+	return &franz{reporter: r, life: ctx, producer: producer, leave: func() {}}, err
 }
 
 func (m message) record() *kgo.Record {
@@ -217,7 +235,7 @@ func (f *franz) transact(ctx context.Context, messages []message, plan outcome) 
 
 func (f *franz) tryTransaction(ctx context.Context, messages []message, plan outcome) (_ outcome, err error) {
 	if f.transactional == nil {
-		if f.transactional, err = f.main.client(appUser, kgo.TransactionalID(f.library), kgo.WithContext(ctx)); err != nil {
+		if f.transactional, err = f.main.client(appUser, kgo.TransactionalID(f.library), kgo.WithContext(f.life)); err != nil {
 			return aborted, err
 		}
 	}
@@ -238,10 +256,10 @@ func (f *franz) tryTransaction(ctx context.Context, messages []message, plan out
 	return plan, err
 }
 
-func (f *franz) consume(ctx context.Context) {
+func (f *franz) consume() {
 	f.leave()
 	// An eager balancer and blocked rebalances keep records of an earlier assignment from arriving after the next one.
-	f.leave = f.poll(ctx, func(r record) { f.ledger.consume(f.library, r) }, kgo.ConsumerGroup(f.library), kgo.ConsumeTopics(loadTopics...),
+	f.leave = f.poll(func(r record) { f.ledger.consume(f.library, r) }, kgo.ConsumerGroup(f.library), kgo.ConsumeTopics(loadTopics...),
 		kgo.Balancers(kgo.RangeBalancer()), kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
 			for topic, indexes := range assigned {
@@ -252,18 +270,18 @@ func (f *franz) consume(ctx context.Context) {
 		}))
 }
 
-func (f *franz) share(ctx context.Context) {
-	f.poll(ctx, f.ledger.share, kgo.ShareGroup(shareGroup), kgo.ConsumeTopics(plainTopic))
+func (f *franz) share() {
+	f.poll(f.ledger.share, kgo.ShareGroup(shareGroup), kgo.ConsumeTopics(plainTopic))
 }
 
-// poll runs a consumer until ctx ends or stop is called.
-func (f *franz) poll(ctx context.Context, receive func(record), options ...kgo.Opt) (stop func()) {
-	consumer, err := f.main.client(appUser, append(options, kgo.WithContext(ctx), kgo.FetchMaxBytes(4<<20))...)
+// poll runs a consumer until the client ends or stop is called.
+func (f *franz) poll(receive func(record), options ...kgo.Opt) (stop func()) {
+	consumer, err := f.main.client(appUser, append(options, kgo.WithContext(f.life), kgo.FetchMaxBytes(4<<20))...)
 	if err != nil {
 		f.abort(err)
 		return func() {}
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(f.life)
 	var polling sync.WaitGroup
 	polling.Go(func() {
 		defer consumer.Close()

@@ -12,6 +12,7 @@ import (
 	"log"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -23,6 +24,7 @@ import (
 	"github.com/gregor-kafka/gregor/bench/internal/memgroup"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
+	"github.com/gregor-kafka/gregor/internal/testkit/loopdisk"
 )
 
 // The clients of the load authenticate as appUser, who has ACLs. The commands and the audits use the super user.
@@ -31,6 +33,8 @@ const (
 	appUser   = "app"
 	password  = "longrun"
 )
+
+const diskSize = 32 << 30 // the images are sparse
 
 const nodeProperties = `node.id=%d
 log.dirs=%s
@@ -67,7 +71,7 @@ const (
 	portsPerNode
 )
 
-// A cluster is the main one, the mirror, or the one that is restored from the backup.
+// A cluster is the main one, the standby, or the one that is restored from the backup.
 type cluster struct {
 	*run
 	name  string
@@ -80,7 +84,8 @@ type node struct {
 	name, data string
 	port       int
 	binary     string
-	settings   []string // in addition to nodeProperties
+	settings   []string      // in addition to nodeProperties
+	disk       loopdisk.Disk // has the directory data; zero until it is mounted
 	group      *memgroup.Group
 	process    atomic.Pointer[process] // nil while the node is meant to be down
 }
@@ -96,7 +101,7 @@ func (r *run) newCluster(name string, size, others int, binary string, settings 
 	c := &cluster{run: r, name: name}
 	for i := range size {
 		n := &node{cluster: c, id: int32(i + 1), name: fmt.Sprint(name, i+1), port: *port + (others+i)*portsPerNode, binary: binary}
-		n.data, n.settings = r.path("data", n.name), append(strings.Fields(*settingsFlag), settings...)
+		n.data, n.settings = r.path("data", n.name, "data"), append(strings.Fields(*settingsFlag), settings...)
 		c.nodes = append(c.nodes, n)
 	}
 	return c
@@ -220,11 +225,29 @@ func (n *node) stop(signal syscall.Signal) error {
 	return nil
 }
 
-func (c *cluster) start(ctx context.Context) error {
+func (c *cluster) createDisks(context.Context) error {
 	for _, n := range c.nodes {
-		if err := n.start(); err != nil {
+		disk, err := loopdisk.New(filepath.Dir(n.data), "ext4", diskSize)
+		if err != nil {
 			return err
 		}
+		n.disk = disk
+	}
+	return nil
+}
+
+func each(nodes []*node, f func(*node) error) error {
+	for _, n := range nodes {
+		if err := f(n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *cluster) start(ctx context.Context) error {
+	if err := each(c.nodes, (*node).start); err != nil {
+		return err
 	}
 	return c.awaitHealth(ctx)
 }
@@ -232,10 +255,14 @@ func (c *cluster) start(ctx context.Context) error {
 func (c *cluster) close() {
 	for _, n := range c.nodes {
 		n.stop(syscall.SIGKILL)
-		if n.group == nil {
-			continue
+		var err error
+		if n.disk.Dir != "" {
+			err = n.disk.Unmount()
 		}
-		if err := n.group.Remove(); err != nil {
+		if n.group != nil {
+			err = errors.Join(err, n.group.Remove())
+		}
+		if err != nil {
 			log.Print(err)
 		}
 	}
@@ -265,6 +292,11 @@ func (c *cluster) command(ctx context.Context, args ...string) (stdout []byte, _
 func (c *cluster) do(ctx context.Context, args ...string) error {
 	_, err := c.command(ctx, args...)
 	return err
+}
+
+// step returns a command as a step for inTurn.
+func (c *cluster) step(args ...string) func(context.Context) error {
+	return func(ctx context.Context) error { return c.do(ctx, args...) }
 }
 
 // script runs commands until one fails.

@@ -19,9 +19,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/testkit/loopdisk"
 )
 
-const defaultFaults = "kill,restart,pause,controller,empty,flip,reassign"
+const defaultFaults = "kill,restart,pause,pause-all,pause-standby,power,controller,empty,flip,reassign"
 
 var faults = map[string]func(*run, context.Context) error{
 	"kill": func(r *run, ctx context.Context) error {
@@ -30,15 +31,18 @@ var faults = map[string]func(*run, context.Context) error{
 	"restart": func(r *run, ctx context.Context) error {
 		return r.restart(ctx, "SIGTERM", r.victim(), syscall.SIGTERM, nil)
 	},
-	"pause":      func(r *run, ctx context.Context) error { return r.pause(ctx, r.main.nodes[r.random.IntN(3)]) },
-	"controller": (*run).killController,
-	"empty":      (*run).emptyDisk,
-	"flip":       (*run).flipBit,
-	"reassign":   (*run).reassign,
-	"lose":       (*run).loseRecords,
+	"pause":         func(r *run, ctx context.Context) error { return r.pause(ctx, r.main.nodes[r.random.IntN(3)]) },
+	"pause-all":     (*run).pauseAll,
+	"pause-standby": func(r *run, ctx context.Context) error { return suspend(ctx, r.seconds(4, 60), r.standby.nodes...) },
+	"power":         (*run).cutNode,
+	"controller":    (*run).killController,
+	"empty":         (*run).emptyDisk,
+	"flip":          (*run).flipBit,
+	"reassign":      (*run).reassign,
+	"lose":          (*run).loseRecords,
 }
 
-// survivor returns the node that no fault restarts. Restarts would hide a leak of memory, threads or descriptors.
+// survivor returns the node that runs throughout the fault phase. Restarts would hide a leak of memory, threads or descriptors.
 func (r *run) survivor() *node { return r.main.nodes[*seed%3] }
 
 // victim returns one of the other nodes.
@@ -88,12 +92,30 @@ func (r *run) restart(ctx context.Context, name string, n *node, signal syscall.
 // pause stops a node for long enough that it is fenced.
 func (r *run) pause(ctx context.Context, n *node) error {
 	length := r.seconds(4, 12)
-	return r.inject(ctx, fmt.Sprintf("SIGSTOP of %s for %v", n.name, length), func() error {
-		p := n.process.Load()
-		err := p.Signal(syscall.SIGSTOP)
-		backoff.Sleep(ctx, length)
-		return errors.Join(err, p.Signal(syscall.SIGCONT))
-	})
+	return r.inject(ctx, fmt.Sprintf("SIGSTOP of %s for %v", n.name, length), func() error { return suspend(ctx, length, n) })
+}
+
+// pauseAll stops all nodes at once, as a suspended host does. The pause can outlast the sessions of brokers and consumers.
+func (r *run) pauseAll(ctx context.Context) error {
+	length := r.seconds(4, 50)
+	return r.inject(ctx, fmt.Sprint("SIGSTOP of all nodes for ", length), func() error { return suspend(ctx, length, r.main.nodes...) })
+}
+
+func suspend(ctx context.Context, length time.Duration, nodes ...*node) error {
+	if err := freeze(nodes); err != nil {
+		return err
+	}
+	backoff.Sleep(ctx, length)
+	return each(nodes, func(n *node) error { return n.process.Load().Signal(syscall.SIGCONT) })
+}
+
+func freeze(nodes []*node) error {
+	var processes []*os.Process
+	for _, n := range nodes {
+		log.Print("freezing ", n.name)
+		processes = append(processes, n.process.Load().Process)
+	}
+	return loopdisk.Freeze(processes...)
 }
 
 // killController first pauses the survivor while that is the active controller, so that another node is elected.
@@ -125,12 +147,16 @@ func (r *run) killController(ctx context.Context) error {
 	return fmt.Errorf("%s is still the active controller after five pauses", r.survivor().name)
 }
 
-// emptyDisk ends with an audit of the rebuilt node's replicas.
 func (r *run) emptyDisk(ctx context.Context) error {
 	n := r.victim()
 	if err := r.restart(ctx, "emptied disk", n, syscall.SIGKILL, func() error { return os.RemoveAll(n.data) }); err != nil {
 		return err
 	}
+	return r.auditReplicas(ctx, n)
+}
+
+// auditReplicas makes a node of the healthy cluster a leader in each topic, so that the audit reads its replicas.
+func (r *run) auditReplicas(ctx context.Context, n *node) error {
 	for _, topic := range loadTopics {
 		if err := r.lead(ctx, n, partition{topic, 0}); err != nil {
 			return err

@@ -43,14 +43,20 @@ type stream struct {
 	txns    *transactions // nil unless the producer is transactional
 
 	// The ledger's mutex guards these fields.
-	sent    int64 // the next number to send
-	acked   int64 // one more than the highest number that was acknowledged, or committed in a transaction
-	count   int64 // acknowledged records
-	lastAck time.Time
-	cursors map[string]*cursor // by consumer group
-	shared  int64              // the share group has received all lower numbers
-	backlog map[int64]bool     // the higher numbers that the share group has received
+	sent     int64              // the next number to send
+	acked    int64              // one more than the highest number that was acknowledged, or committed in a transaction
+	count    int64              // acknowledged records
+	lastAck  time.Time          // zero from a restart of the producer until its first acknowledgement
+	unsynced span               // the numbers that no replica had on disk after a power loss of all nodes
+	cursors  map[string]*cursor // by consumer group
+	shared   int64              // the share group has received all lower numbers
+	backlog  map[int64]bool     // the higher numbers that the share group has received
 }
+
+// A span is the half-open range [from, to) of sequence numbers.
+type span struct{ from, to int64 }
+
+func (s span) has(seq int64) bool { return s.from <= seq && seq < s.to }
 
 // A cursor is the position of one consumer in a stream.
 type cursor struct {
@@ -58,6 +64,7 @@ type cursor struct {
 	assigned    bool  // the partition was assigned again, so the consumer may repeat records
 	replay      int64 // while the consumer repeats records, one more than the offset of the last one; otherwise 0
 	committed   int64 // the group is known to have committed this offset
+	reassigned  span  // the numbers that the group may skip, because it had read lost records at their offsets
 }
 
 type outcome string
@@ -108,6 +115,7 @@ type ledger struct {
 	violated   int
 	failedTxns int
 	repeated   int64 // records that a group received again after an assignment
+	forfeited  int64 // acknowledged records in the unsynced spans of the streams without transactions
 }
 
 func newLedger(stallLimit time.Duration) *ledger {
@@ -189,7 +197,7 @@ func (l *ledger) acknowledge(p partition, seq int64, now time.Time) {
 
 // endGap records a stall if the previous acknowledgement is too long ago. The caller holds mu.
 func (l *ledger) endGap(s *stream, now time.Time) {
-	if s.library != "" && now.Sub(s.lastAck) > l.stallLimit {
+	if s.library != "" && !s.lastAck.IsZero() && now.Sub(s.lastAck) > l.stallLimit {
 		l.stalls = append(l.stalls, stall{fmt.Sprint(s.library, " on ", s.partition), period{s.lastAck, now}})
 	}
 	s.lastAck = now
@@ -202,6 +210,39 @@ func (l *ledger) endOpenGaps(now time.Time) {
 	for _, s := range l.streams {
 		if s.sent > s.acked {
 			l.endGap(s, now)
+		}
+	}
+}
+
+// resume returns the next number of a stream whose producer starts. The time without a producer is no stall.
+func (l *ledger) resume(s *stream) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s.lastAck = time.Time{}
+	return s.sent
+}
+
+// forfeit accepts what a power loss of all nodes may cost without durable mode. kept has the end of the longest copy of
+// each partition on the disks. No client may be running.
+func (l *ledger) forfeit(kept logEnds) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for p, end := range kept {
+		s := l.streams[p]
+		s.unsynced = span{end.seq, s.sent}
+		if s.txns == nil {
+			l.forfeited += max(0, s.acked-end.seq)
+			s.acked = s.sent
+		}
+		for group, c := range s.cursors {
+			if c.offset <= end.offset {
+				continue
+			}
+			if group == "librdkafka" { // the other libraries detect the truncation
+				c.reassigned = span{s.sent, s.sent + c.offset - end.offset}
+			}
+			// A group whose offset is past the log end starts again at the earliest record.
+			c.seq, c.offset, c.committed = end.seq, end.offset, 0
 		}
 	}
 }
@@ -259,6 +300,9 @@ func (l *ledger) advance(reader string, s *stream, c *cursor, r record, removed 
 		return
 	}
 	for seq := max(c.seq, removed); seq < r.seq; seq++ {
+		if s.unsynced.has(seq) || c.reassigned.has(seq) {
+			continue
+		}
 		if s.txns == nil || !s.txns.agree(seq/transactionSize, aborted) {
 			l.violate("%s: record %d of %v is lost; offset %d has record %d", reader, seq, r.partition, r.offset, r.seq)
 			break
@@ -346,7 +390,7 @@ func (l *ledger) share(r record) {
 		l.violate("%s: record %d of %v was not delivered", shareGroup, s.shared, r.partition)
 		s.backlog[s.shared] = true
 	}
-	for ; s.backlog[s.shared]; s.shared++ {
+	for ; s.backlog[s.shared] || s.unsynced.has(s.shared); s.shared++ {
 		delete(s.backlog, s.shared)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -21,9 +22,9 @@ const (
 	txnTopic       = "load.transactional"
 	compactedTopic = "load.compacted"
 	tieredTopic    = "load.tiered"
-	validatedTopic = "load.validated" // has records only after the upgrade
-	bulkTopic      = "load.bulk"      // is tiered, and has full-size segments
-	undeletedTopic = "undeleted"      // appUser has no permission on it
+	validatedTopic = "load.validated"
+	bulkTopic      = "load.bulk" // is tiered, and has full-size segments
+	undeletedTopic = "undeleted" // appUser has no permission on it
 
 	smallSize   = 200
 	bulkSize    = 16 << 10
@@ -33,7 +34,10 @@ const (
 	deliveryLimit = 3 * time.Minute
 )
 
-var loadTopics = []string{plainTopic, txnTopic, compactedTopic, tieredTopic, validatedTopic, bulkTopic}
+var (
+	smallTopics = []string{plainTopic, txnTopic, compactedTopic, tieredTopic, validatedTopic}
+	loadTopics  = append(slices.Clone(smallTopics), bulkTopic)
+)
 
 // addStreams gives each library its own partitions.
 func (l *ledger) addStreams() {
@@ -65,6 +69,9 @@ func (r *run) createTopics(ctx context.Context) error {
 		}
 		return args
 	}
+	if err := os.WriteFile(r.path("value.avsc"), []byte(`"bytes"`), 0o644); err != nil {
+		return err
+	}
 	ms := retention.Milliseconds()
 	roll := fmt.Sprint("segment.ms=", ms/10)
 	tier := fmt.Sprint("remote.storage.enable=true local.retention.ms=", ms/5)
@@ -72,7 +79,11 @@ func (r *run) createTopics(ctx context.Context) error {
 		create(plainTopic, 3, roll), create(txnTopic, 6, roll), create(validatedTopic, 3, roll),
 		create(compactedTopic, 3, roll, fmt.Sprint("cleanup.policy=compact min.cleanable.dirty.ratio=0.1 min.compaction.lag.ms=", ms/2)),
 		create(tieredTopic, 3, roll, tier), create(bulkTopic, 1, tier), create(undeletedTopic, 1),
+		create(inputTopic, inputPartitions), create(resultsTopic, 3),
+		[]string{"schemas", "register", validatedTopic + "-value", r.path("value.avsc")},
+		[]string{"configs", "set", "topic:" + validatedTopic, "confluent.value.schema.validation=true", "gregor.schema.validation=payload"},
 		[]string{"users", "add", appUser, "--password-file", r.path("password")},
+		[]string{"acls", "add", appUser, "all", "topic:streams.*"},
 		[]string{"acls", "add", appUser, "read,write", "topic:load.*"},
 		[]string{"acls", "add", appUser, "read", "group:*"},
 		[]string{"acls", "add", appUser, "write", "transactional-id:*"},
@@ -81,17 +92,17 @@ func (r *run) createTopics(ctx context.Context) error {
 }
 
 // startLoad returns when every consumer has received records of every producer.
-func (r *run) startLoad(ctx context.Context) error {
+func (r *run) startLoad(ctx context.Context, topics []string) error {
+	ctx, r.killClients = context.WithCancel(ctx)
 	for _, library := range libraries {
-		output, err := r.openLog(library) // stays open until the program exits
+		to, err := r.newReporter(library)
 		if err != nil {
 			return err
 		}
-		to := reporter{r, library, log.New(output, "", log.Ltime|log.Lmicroseconds)}
 		var c client
 		switch library {
 		case "java":
-			c, err = startProgram(ctx, to, "java -Xmx256m -XX:+UseSerialGC", "Client.java")
+			c, err = startProgram(ctx, to, java, "Client.java")
 		case "librdkafka":
 			c, err = startProgram(ctx, to, *python, "client.py")
 		default:
@@ -102,14 +113,12 @@ func (r *run) startLoad(ctx context.Context) error {
 		}
 		r.clients[library] = c
 		log.Printf("the %s client has started", library)
-		c.consume(ctx)
+		c.consume()
 		if library != "librdkafka" {
-			c.share(ctx)
+			c.share()
 		}
-		streams := r.ledger.selected(func(s *stream) bool { return s.library == library && s.txns != nil })
-		r.producers.Go(func() { r.transact(ctx, c, to.log, streams) })
 	}
-	return r.produceTo(ctx, plainTopic, compactedTopic, tieredTopic, bulkTopic)
+	return r.produceTo(ctx, topics)
 }
 
 // selected returns streams in a fixed order.
@@ -119,14 +128,19 @@ func (l *ledger) selected(keep func(*stream) bool) []*stream {
 	return list
 }
 
-// produceTo starts the idempotent producers of topics, and waits until their records and the transactions arrive.
-func (r *run) produceTo(ctx context.Context, topics ...string) error {
+// produceTo starts the producers of topics, which must include txnTopic, and waits until their records arrive.
+func (r *run) produceTo(ctx context.Context, topics []string) error {
+	r.draining.Store(false)
 	ends := map[partition]int64{}
-	for _, s := range r.ledger.selected(func(s *stream) bool { return s.txns != nil || slices.Contains(topics, s.topic) }) {
-		ends[s.partition] = 1
+	for _, s := range r.ledger.selected(func(s *stream) bool { return slices.Contains(topics, s.topic) }) {
+		ends[s.partition] = r.ledger.resume(s) + 1
 		if s.txns == nil {
 			r.producers.Go(func() { r.produce(ctx, s) })
 		}
+	}
+	for library, c := range r.clients {
+		streams := r.ledger.selected(func(s *stream) bool { return s.library == library && s.txns != nil })
+		r.producers.Go(func() { r.transact(ctx, c, streams) })
 	}
 	return r.awaitDelivery(ctx, ends)
 }
@@ -147,7 +161,7 @@ func (r *run) produce(ctx context.Context, s *stream) {
 }
 
 // transact runs transactions until the load ends. The last one is a commit, so that none stays open or unresolved.
-func (r *run) transact(ctx context.Context, c client, acks *log.Logger, streams []*stream) {
+func (r *run) transact(ctx context.Context, c client, streams []*stream) {
 	for backoff.Sleep(ctx, 300*time.Millisecond) == nil {
 		txn, messages := r.ledger.begin(streams, time.Now())
 		o := c.transact(ctx, messages, planned(txn))
@@ -155,7 +169,7 @@ func (r *run) transact(ctx context.Context, c client, acks *log.Logger, streams 
 			return
 		}
 		r.ledger.end(streams, txn, o, time.Now())
-		acks.Println("transaction", txn, o)
+		c.transacted(txn, o)
 		if o == committed && r.draining.Load() {
 			return
 		}
@@ -181,8 +195,14 @@ func (r *run) stopLoad(ctx context.Context) error {
 // audit reads partitions from their start, except those of the given topics, and checks that they have every record that
 // was acknowledged before the call. The groups cannot show that, because they read each record right after it was written.
 func (c *cluster) audit(ctx context.Context, except ...string) error {
-	reader, ends := "the audit of the cluster "+c.name, c.ledger.acknowledged()
+	ends := c.ledger.acknowledged()
 	maps.DeleteFunc(ends, func(p partition, _ int64) bool { return slices.Contains(except, p.topic) })
+	return c.auditUpTo(ctx, ends)
+}
+
+// auditUpTo checks that partitions have the records below the given numbers. It empties ends.
+func (c *cluster) auditUpTo(ctx context.Context, ends map[partition]int64) error {
+	reader := "the audit of the cluster " + c.name
 	cursors, starts := map[partition]*cursor{}, map[string]map[int32]kgo.Offset{}
 	for p := range ends {
 		if starts[p.topic] == nil {
@@ -214,7 +234,7 @@ func (c *cluster) audit(ctx context.Context, except ...string) error {
 			at := cursors[p]
 			for _, r := range fetched.Records {
 				expired := p.topic != undeletedTopic && mayHaveExpired(at, fetched.LogStartOffset, time.Since(r.Timestamp), *retention)
-				if c.ledger.reread(reader, at, recordOf(r), expired) {
+				if c.ledger.reread(reader, at, recordOf(r), expired) && c == c.main {
 					c.shortened[p.topic] = true
 				}
 				count, progress = count+1, time.Now()

@@ -1,8 +1,9 @@
 //go:build linux
 
-// Command longrun runs three nodes for hours under the load of verifying Java, librdkafka and franz-go clients. It starts them
-// on the previous release, upgrades them one at a time, and then injects a fault every few minutes. At the end it promotes
-// a mirror, restores a backup, and reads both. docs/internals/testing.md states the checks.
+// Command longrun runs three nodes and a standby for hours under the load of verifying Java, librdkafka, franz-go and Kafka
+// Streams clients. It starts them on the previous release, upgrades them one at a time, and then injects a fault every few
+// minutes. At the end it restores a backup, cuts the power of the three nodes, and lets the standby take over.
+// docs/internals/testing.md states the checks. The program needs root, because it mounts the nodes' disks.
 //
 // run.sh builds the releases, installs the clients, and passes its arguments on:
 //
@@ -65,15 +66,17 @@ var (
 
 // A run is the state of the program. Fields without a comment on concurrency belong to the goroutine of the phases.
 type run struct {
-	dir, binary            string
-	tls                    *tls.Config
-	commands               *log.Logger
-	main, mirror, restored *cluster
-	admin                  *kadm.Client
-	ledger                 *ledger
-	clients                map[string]client // complete before the idempotent producers start
-	random                 *rand.Rand
-	abort                  context.CancelCauseFunc // ends the run; any goroutine may call it
+	dir, binary             string
+	tls                     *tls.Config
+	commands                *log.Logger
+	main, standby, restored *cluster
+	admin                   *kadm.Client
+	ledger                  *ledger
+	clients                 map[string]client // complete before the idempotent producers start
+	killClients             context.CancelFunc
+	application             *application
+	random                  *rand.Rand
+	abort                   context.CancelCauseFunc // ends the run; any goroutine may call it
 
 	tasks, producers sync.WaitGroup
 	draining         atomic.Bool  // the producers are to stop
@@ -83,6 +86,9 @@ type run struct {
 	loaded                  time.Time // when all clients were running
 	faultPhase              period
 	injections              []injection
+	unsynced                map[*cluster]int64  // the records that power losses of single nodes have taken from their disks
+	replaced                int                 // consumers so far
+	synced                  map[partition]int64 // the acknowledged records at the writeback before the last power loss
 	injected                map[string]int
 	shortened               map[string]bool // the topics in which an audit has seen retention or compaction
 	uploaded, fullSegment   atomic.Bool     // the tier has had a segment, and one of full size
@@ -126,6 +132,8 @@ func checkFlags() error {
 	switch {
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
+	case os.Geteuid() != 0:
+		return errors.New("the run needs root, because it mounts loop devices")
 	case (*archive == "") == (*binaryFlag == "") || *previous == "":
 		return errors.New("pass -previous, and either -archive or -binary; bench/longrun/run.sh builds them")
 	case min(*duration, *interval, *stallLimit, *stallWindow) <= 0 || *memoryMiB <= 0:
@@ -150,7 +158,7 @@ func newRun() (*run, error) {
 		return nil, err
 	}
 	r := &run{binary: *binaryFlag, ledger: newLedger(*stallLimit), random: rand.New(rand.NewPCG(*seed, 0)),
-		clients: map[string]client{}, injected: map[string]int{}, shortened: map[string]bool{}}
+		clients: map[string]client{}, injected: map[string]int{}, shortened: map[string]bool{}, unsynced: map[*cluster]int64{}}
 	r.ledger.addStreams()
 	if r.dir, err = os.MkdirTemp(parent, "longrun"); err != nil {
 		return nil, err
@@ -183,9 +191,12 @@ func newRun() (*run, error) {
 		log.Printf("%s: %s", binary, version)
 	}
 	r.main = r.newCluster("main", 3, 0, *previous, "gregor.tier=file://"+r.path("data", "tier"))
-	r.mirror = r.newCluster("mirror", 1, 3, r.binary, "gregor.mirror.secrets.dirs="+r.path("secrets"))
+	r.standby = r.newCluster("standby", 1, 3, *previous, "gregor.mirror.secrets.dirs="+r.path("secrets"))
+	for _, n := range slices.Concat(r.main.nodes, r.standby.nodes) {
+		n.settings = append(n.settings, "gregor.registry.listener="+n.address(registryPort), "gregor.registry.tls=true")
+	}
 	r.restored = r.newCluster("restored", 1, 4, r.binary)
-	log.Printf("the run is in %s; no fault restarts %s", r.dir, r.survivor().name)
+	log.Printf("the run is in %s; the fault phase does not restart %s", r.dir, r.survivor().name)
 	client, err := r.main.client(adminUser, kgo.MetadataMinAge(time.Second))
 	r.admin = kadm.NewClient(client)
 	return r, err
@@ -221,8 +232,12 @@ func (r *run) execute(ctx context.Context) (results []result) {
 		name string
 		run  func(context.Context) error
 	}{
-		{"previous release", r.begin}, {"rolling upgrade", r.upgrade}, {"registry and mirror", r.addFeatures}, {"faults", r.injectFaults},
-		{"final audit", r.finish}, {"promoted mirror", r.promoteMirror}, {"restored backup", r.restoreBackup}, {"shutdown", r.shutDown},
+		{"previous release", r.begin}, {"rolling upgrade", r.upgrade},
+		{"first power losses of whole clusters", r.cutClusters}, {"faults", r.injectFaults}, {"last power losses of whole clusters", r.cutClusters},
+		{"final audit", r.finish}, {"restored backup", r.restoreBackup}, {"promotion of the Streams applications", r.promote},
+		{"power loss with default settings, and failover", r.loseSite}, {"return of the main cluster", r.restoreSite},
+		{"health of the main cluster", r.main.step("cluster", "health", "--probe")},
+		{"health of the standby", r.standby.step("cluster", "health", "--probe")}, {"shutdown", r.shutDown},
 	} {
 		if err != nil {
 			results = append(results, result{status: notJudged, check: phase.name, detail: "not reached"})
@@ -247,7 +262,7 @@ func (r *run) execute(ctx context.Context) (results []result) {
 	r.ledger.endOpenGaps(ended)
 	r.abort(errors.New("the run has ended"))
 	r.main.close()
-	r.mirror.close()
+	r.standby.close()
 	r.restored.close()
 	r.tasks.Wait()
 	return append(results, r.results(ended, err == nil)...)
@@ -294,6 +309,9 @@ func (r *run) results(ended time.Time, complete bool) []result {
 		happened(fmt.Sprintf("periodic backup (%d complete with the last, %d incomplete)", r.backups, r.partialBackups), r.backups > 1, short(residentBytes)),
 		happened("upload to the tier", r.uploaded.Load(), short(diskBytes)),
 		happened("roll and upload of a full-size segment", r.fullSegment.Load(), short(diskBytes)))
+	results = append(results, exercised("unsynced records that single nodes lost and copied again", r.unsynced[r.main], r.injected["power"] == 0),
+		exercised("unsynced records that the standby lost and copied again", r.unsynced[r.standby], false),
+		exercised("acknowledged records that no disk had after the last power loss", l.forfeited, false))
 	for _, topic := range loadTopics {
 		results = append(results, happened("retention or compaction of "+topic, r.shortened[topic], short(diskBytes)))
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,27 +19,28 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
-const mirrorName = "longrun"
-
 func (r *run) backupDir() string { return r.path("data", "backups") }
 
-// begin starts the previous release and the load.
+// begin starts the load, the standby and the backups on the previous release.
 func (r *run) begin(ctx context.Context) error {
-	if err := r.main.start(ctx); err != nil {
-		return err
-	}
-	if err := r.createTopics(ctx); err != nil {
-		return err
-	}
-	if err := r.main.awaitHealth(ctx); err != nil {
-		return err
-	}
-	if err := r.startLoad(ctx); err != nil {
+	err := inTurn(ctx, r.main.createDisks, r.main.start, r.createTopics, r.main.awaitHealth, r.startApplication,
+		func(ctx context.Context) error { return r.startLoad(ctx, loadTopics) })
+	if err != nil {
 		return err
 	}
 	r.loaded = time.Now()
+	if err := r.startStandby(ctx); err != nil {
+		return err
+	}
 	backoff.Sleep(ctx, *interval)
-	return r.main.audit(ctx)
+	return inTurn(ctx, r.createBackup, r.main.auditAll)
+}
+
+func (c *cluster) auditAll(ctx context.Context) error {
+	if err := c.audit(ctx); err != nil {
+		return err
+	}
+	return c.auditResults(ctx)
 }
 
 func (r *run) upgrade(ctx context.Context) error {
@@ -57,39 +57,7 @@ func (r *run) upgrade(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.main.audit(ctx)
-}
-
-// addFeatures turns on what the previous release lacks. The registry needs a second rolling restart, because all nodes
-// must be upgraded first.
-func (r *run) addFeatures(ctx context.Context) error {
-	for _, n := range r.main.nodes {
-		n.settings = append(n.settings, "gregor.registry.listener="+n.address(registryPort), "gregor.registry.tls=true")
-		if err := r.restart(ctx, "restart for the registry", n, syscall.SIGTERM, nil); err != nil {
-			return err
-		}
-	}
-	if err := os.WriteFile(r.path("value.avsc"), []byte(`"bytes"`), 0o644); err != nil {
-		return err
-	}
-	err := r.main.script(ctx, []string{"schemas", "register", validatedTopic + "-value", r.path("value.avsc")},
-		[]string{"configs", "set", "topic:" + validatedTopic, "confluent.value.schema.validation=true", "gregor.schema.validation=payload"})
-	if err != nil {
-		return err
-	}
-	if err := r.produceTo(ctx, validatedTopic); err != nil {
-		return err
-	}
-	if err := r.mirror.start(ctx); err != nil {
-		return err
-	}
-	err = r.mirror.do(ctx, "mirror", "create", mirrorName, "--from", strings.Join(r.main.servers(), ","), "--from-config", r.adminConfig(),
-		"--topics", `load\..*|_schemas`, "--delay", "10s") // with the default delay, the copy would grow for a day
-	if err != nil {
-		return err
-	}
-	// Retention begins after the first copy, because the mirror would otherwise miss the records that expire during it.
-	if err := r.mirror.audit(ctx); err != nil {
+	if err := inTurn(ctx, r.main.auditAll, r.upgradeStandby); err != nil {
 		return err
 	}
 	return r.setRetention(ctx, retention.Milliseconds())
@@ -115,14 +83,14 @@ func (r *run) injectFaults(ctx context.Context) error {
 		}
 	}()
 	var pending []string
-	for round := 0; time.Since(r.faultPhase.from) < *duration; round++ {
+	for round := 1; time.Since(r.faultPhase.from) < *duration; round++ {
 		if len(pending) == 0 {
 			pending = strings.Split(*faultsFlag, ",")
 			r.random.Shuffle(len(pending), func(i, j int) { pending[i], pending[j] = pending[j], pending[i] })
 		}
 		began := time.Now()
-		if err := r.round(ctx, pending[0], libraries[round%len(libraries)]); err != nil {
-			return fmt.Errorf("fault %d (%s): %w", round+1, pending[0], err)
+		if err := r.round(ctx, faults[pending[0]]); err != nil {
+			return fmt.Errorf("fault %d (%s): %w", round, pending[0], err)
 		}
 		r.injected[pending[0]]++
 		pending = pending[1:]
@@ -133,21 +101,23 @@ func (r *run) injectFaults(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// round injects a fault while a topic is deleted, checks the cluster, and replaces the consumer of one library.
-func (r *run) round(ctx context.Context, fault, library string) error {
+// round injects a fault while a topic is deleted, checks both clusters, and replaces one consumer.
+func (r *run) round(ctx context.Context, fault func(*run, context.Context) error) error {
 	return inTurn(ctx,
 		r.fillUndeleted,
-		func(ctx context.Context) error { return r.main.do(ctx, "topics", "delete", undeletedTopic) },
-		func(ctx context.Context) error { return faults[fault](r, ctx) },
-		func(ctx context.Context) error { return r.main.do(ctx, "topics", "undelete", undeletedTopic) },
+		r.main.step("topics", "delete", undeletedTopic),
+		func(ctx context.Context) error { return fault(r, ctx) },
+		r.main.step("topics", "undelete", undeletedTopic),
 		func(ctx context.Context) error { return r.awaitDelivery(ctx, r.ledger.acknowledged()) },
 		func(ctx context.Context) error { return r.main.audit(ctx, bulkTopic) },
 		func(ctx context.Context) error { return r.expectRejection(ctx, validatedTopic, kerr.InvalidRecord) },
 		func(ctx context.Context) error {
 			return r.expectRejection(ctx, undeletedTopic, kerr.TopicAuthorizationFailed)
 		},
-		func(ctx context.Context) error { return r.replaceConsumer(ctx, library) },
-		r.mirror.awaitHealth,
+		r.main.auditResults,
+		r.recordCommits,
+		r.checkStandby,
+		r.replaceConsumer,
 		r.main.awaitHealth)
 }
 
@@ -199,27 +169,41 @@ func (r *run) expectRejection(ctx context.Context, topic string, want error) err
 	return nil
 }
 
-// replaceConsumer makes a group resume from its committed offsets.
-func (r *run) replaceConsumer(ctx context.Context, group string) error {
-	err := await(ctx, "the offsets of the group "+group, time.Minute, func() error {
-		offsets, err := r.admin.FetchOffsets(ctx, group)
-		offsets.Each(func(o kadm.OffsetResponse) {
-			if o.Err == nil {
-				r.ledger.commit(group, partition{o.Topic, o.Partition}, o.At)
-			}
-		})
-		return errors.Join(err, offsets.Error())
-	})
-	if err == nil {
-		r.clients[group].consume(ctx)
+// replaceConsumer makes the next group resume from its committed offsets. The Streams applications take a turn too.
+func (r *run) replaceConsumer(ctx context.Context) error {
+	turn := r.replaced % (len(libraries) + 1)
+	r.replaced++
+	if turn == len(libraries) {
+		return inTurn(ctx, r.application.stop, r.main.runApplication)
 	}
-	return err
+	r.clients[libraries[turn]].consume()
+	return nil
+}
+
+// recordCommits passes the groups' offsets to the ledger.
+func (r *run) recordCommits(ctx context.Context) error {
+	return await(ctx, "the offsets of the groups", time.Minute, func() (all error) {
+		for _, group := range libraries {
+			offsets, err := r.admin.FetchOffsets(ctx, group)
+			offsets.Each(func(o kadm.OffsetResponse) {
+				if o.Err == nil {
+					r.ledger.commit(group, partition{o.Topic, o.Partition}, o.At)
+				}
+			})
+			all = errors.Join(all, err, offsets.Error())
+		}
+		return all
+	})
+}
+
+func (r *run) createBackup(ctx context.Context) error {
+	return r.main.do(ctx, "backup", "create", r.backupDir(), "--exclude", undeletedTopic, "--timeout", "20m")
 }
 
 // backUp takes a backup, prunes and verifies. A backup may be partial only if it overlaps with an injection.
 func (r *run) backUp(ctx context.Context) error {
 	before := r.disturbances.Load()
-	err := r.main.do(ctx, "backup", "create", r.backupDir(), "--exclude", undeletedTopic, "--timeout", "20m")
+	err := r.createBackup(ctx)
 	if err != nil && (before%2 == 1 || r.disturbances.Load() != before) {
 		log.Printf("a backup during an injection is incomplete: %v", err)
 		r.partialBackups++
@@ -238,22 +222,7 @@ func (r *run) finish(ctx context.Context) error {
 	if err := r.setRetention(ctx, -1); err != nil {
 		return err
 	}
-	if err := r.stopLoad(ctx); err != nil {
-		return err
-	}
-	return r.main.audit(ctx)
-}
-
-func (r *run) promoteMirror(ctx context.Context) error {
-	err := await(ctx, "the plan of the promotion", deliveryLimit, func() error { return r.mirror.do(ctx, "mirror", "promote", mirrorName) })
-	if err != nil {
-		return err
-	}
-	err = r.mirror.script(ctx, []string{"mirror", "verify", mirrorName, "--timeout", "20m"}, []string{"mirror", "promote", mirrorName, "--execute", "--timeout", "5m"})
-	if err != nil {
-		return err
-	}
-	return r.mirror.checkCopy(ctx)
+	return inTurn(ctx, r.stopLoad, r.main.auditAll, r.application.stop, r.recordCommits)
 }
 
 func (r *run) restoreBackup(ctx context.Context) error {
@@ -263,17 +232,19 @@ func (r *run) restoreBackup(ctx context.Context) error {
 	if err := r.main.do(ctx, "backup", "restore", r.backupDir(), "--data", r.restored.nodes[0].data, "--nodes", "1", "--keep-all"); err != nil {
 		return err
 	}
-	if err := r.restored.start(ctx); err != nil {
-		return err
-	}
-	return r.restored.checkCopy(ctx)
+	return inTurn(ctx, r.restored.start, r.restored.checkCopy, r.restored.checkWritable)
 }
 
-// checkCopy checks that a cluster has the records and the group offsets of the main one, and that it accepts a record.
+// checkCopy checks that a cluster has the records and the group offsets of the main one.
 func (c *cluster) checkCopy(ctx context.Context) error {
 	if err := c.audit(ctx, undeletedTopic); err != nil {
 		return err
 	}
+	return inTurn(ctx, c.auditResults, c.checkOffsets)
+}
+
+// checkOffsets checks that no group is before the offsets that recordCommits has seen.
+func (c *cluster) checkOffsets(ctx context.Context) error {
 	client, err := c.client(adminUser)
 	if err != nil {
 		return err
@@ -294,12 +265,16 @@ func (c *cluster) checkCopy(ctx context.Context) error {
 			}
 		}
 	}
+	return nil
+}
+
+func (c *cluster) checkWritable(ctx context.Context) error {
 	return c.produceOnce(ctx, adminUser, &kgo.Record{Topic: plainTopic, Value: []byte("writable")})
 }
 
 // shutDown stops all nodes cleanly, and checks their directories.
 func (r *run) shutDown(ctx context.Context) error {
-	nodes := slices.Concat(r.restored.nodes, r.mirror.nodes, r.main.nodes)
+	nodes := slices.Concat(r.restored.nodes, r.standby.nodes, r.main.nodes)
 	for _, n := range nodes {
 		if err := n.stop(syscall.SIGTERM); err != nil {
 			return err

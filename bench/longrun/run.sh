@@ -4,7 +4,7 @@
 # folder for the builds and the clients. The exit status is that of bench/longrun, or 2 if the preparation fails.
 set -uo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
-export WORK=${WORK:-$root/conformance/.work} KAFKA=${KAFKA:-4.4.0}
+export WORK=${WORK:-$root/conformance/.work} KAFKA=${KAFKA:-4.4.0} PREVIOUS_RELEASE=${PREVIOUS_RELEASE:-0.4}
 # shellcheck source=conformance/ledger/previous.sh
 . "$root/conformance/ledger/previous.sh"
 own=$WORK/longrun-tools
@@ -15,13 +15,20 @@ build_archive() {
     ARCHIVE=$(echo "$own"/dist/*.tar.gz)
 }
 
+fetch_streams() {
+  mvn -q -B -f "$root/conformance/java/groups/pom.xml" -Dkafka.version="$KAFKA" dependency:copy-dependencies \
+    -DoutputDirectory="$own/streams-$KAFKA" -DincludeArtifactIds=kafka-streams,rocksdbjni
+}
+
 prepare() {
   mkdir -p "$own" && pushd "$root/conformance" && build_previous && popd && build_archive && "$root/bench/kafka.sh" &&
-    python3 -m venv "$own/venv" && "$own/venv/bin/pip" install -q --disable-pip-version-check confluent-kafka==2.16.2 &&
+    fetch_streams && python3 -m venv "$own/venv" && "$own/venv/bin/pip" install -q --disable-pip-version-check confluent-kafka==2.16.2 &&
     go -C "$root" build -o "$own/longrun" ./bench/longrun
 }
 
 prepare >&2 || exit 2
 # With only these jars, Java starts much sooner.
-CLASSPATH=$(printf %s: "$WORK/java-$KAFKA"/{kafka-clients,slf4j-api,lz4-java,snappy-java}-*.jar)
-CLASSPATH=${CLASSPATH%:} exec "$own/longrun" -archive "$ARCHIVE" -previous "$PREVIOUS" -python "$own/venv/bin/python" "$@"
+CLASSPATH=$(printf %s: "$WORK/java-$KAFKA"/{kafka-clients,jackson-{core,databind,annotations},slf4j-api,log4j,lz4-java,snappy-java}-*.jar)
+# The mount namespace frees the nodes' disks, however the program ends.
+CLASSPATH="$CLASSPATH$own/streams-$KAFKA/*" LOG4J_CONFIGURATION_FILE=$root/bench/longrun/clients/log4j2.properties \
+  exec unshare --mount "$own/longrun" -archive "$ARCHIVE" -previous "$PREVIOUS" -python "$own/venv/bin/python" "$@"

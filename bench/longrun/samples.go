@@ -39,7 +39,7 @@ type subject struct {
 
 func (r *run) subjects() []subject {
 	list := []subject{{name: "verifier", pid: os.Getpid}, {name: "tier", dir: r.path("data", "tier")}, {name: "backups", dir: r.backupDir()}}
-	for _, n := range append([]*node{r.mirror.nodes[0]}, r.main.nodes...) {
+	for _, n := range append([]*node{r.standby.nodes[0]}, r.main.nodes...) {
 		list = append(list, subject{n.name, n.pid, n.data, n.cluster == r.main && n != r.survivor()})
 	}
 	return list
