@@ -66,7 +66,7 @@ registry-limits: build ## each limit of the schema registry with 32 clients, in 
 soak: build ## three nodes under a fault that must not cause a failover (FAULT=cpu, pause, disk or network; DURATION=10m SEED=1)
 	go run ./bench/soak -fault='$(FAULT)' -time=$(or $(DURATION),10m) -seed=$(or $(SEED),1)
 
-longrun: ## an upgrade and 90 minutes of faults under verifying clients; needs 30 GB (SEED=1 LONGRUN_FLAGS='-trial -duration 6m'; -h lists all)
+longrun: ## an upgrade and 90 minutes of faults under verifying clients; needs root and 30 GB (SEED=1 LONGRUN_FLAGS='-trial -duration 6m'; -h lists all)
 	bench/longrun/run.sh -seed=$(or $(SEED),1) $(LONGRUN_FLAGS)
 
 planted: ## builds with each fault that is planted in the source, and wants a test to fail; takes hours (ONEIN=20 for a sample)
