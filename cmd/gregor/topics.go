@@ -82,7 +82,7 @@ func addTopicsDescribe(f *adminFamily) {
 		Long: `Show the config overrides of topics, and the leader, ISR, offsets, size and status of each partition.
 
 The status is ok, under-replicated, under-min-isr (writes with acks=all are rejected), offline (no leader),
-impaired (the leader reports that some reads or writes fail) or unknown (the leader or an in-sync replica does
+impaired (a replica reports that some reads or writes fail) or unknown (the leader or an in-sync replica does
 not respond, or the leader has no contact with the controller). A warning has the reason for the last two.`,
 		Example: "  gregor topics describe orders\n  gregor topics describe --unhealthy",
 	}, show(render.Topics, func(c *call) ([]admin.Topic, error) {

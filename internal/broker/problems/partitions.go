@@ -24,11 +24,14 @@ type Leaderships struct {
 // Obstacle says why clients cannot write to a partition or read all of it, or returns "". Users who may describe only the
 // topic see the text, so it names no path.
 func (l *Leaderships) Obstacle(p *replica.Partition) string {
-	if !p.State().Leading {
-		return ""
-	}
-	if dir, ok := l.Logs.DirectoryID(p.ID()); ok && l.Disks.Blocks(dir) {
+	dir, hosted := l.Logs.DirectoryID(p.ID())
+	switch blocked, leading := hosted && l.Disks.Blocks(dir), p.State().Leading; {
+	case blocked && leading:
 		return "the leader's disk is full or has stalled"
+	case blocked:
+		return fmt.Sprintf("the disk of the follower on broker %d is full or has stalled", l.Logs.NodeID())
+	case !leading:
+		return ""
 	}
 	if obstacle := p.CommitObstacle(); obstacle != "" {
 		return "writes with acks=all fail, because " + obstacle

@@ -26,7 +26,7 @@ const (
 	StatusOK              PartitionStatus = "ok"
 	StatusUnderReplicated PartitionStatus = "under-replicated"
 	StatusUnknown         PartitionStatus = "unknown"       // the brokers do not confirm what the metadata says
-	StatusImpaired        PartitionStatus = "impaired"      // the leader reports that some reads or writes fail
+	StatusImpaired        PartitionStatus = "impaired"      // an in-sync replica reports that some reads or writes fail
 	StatusUnderMinISR     PartitionStatus = "under-min-isr" // writes with acks=all are rejected
 	StatusOffline         PartitionStatus = "offline"
 )
@@ -44,10 +44,11 @@ func metadataStatus(p *kmsg.MetadataResponseTopicPartition, minISR int) Partitio
 	return StatusUnderReplicated
 }
 
-// A serviceReport is one broker's response about the partitions that it leads according to the metadata.
+// A serviceReport is one broker's response about the partitions that it leads or follows according to the metadata.
 type serviceReport struct {
-	ListedOffsets       // the high watermarks
-	failure       error // why the broker has not responded
+	ListedOffsets               // the high watermarks
+	followed      ListedOffsets // of the partitions that it follows in sync
+	failure       error         // why the broker has not responded
 }
 
 // serviceReports has a report for each broker that is in an ISR. Metadata alone cannot show that a partition works, because
@@ -57,17 +58,21 @@ type serviceReports map[int32]*serviceReport
 // openingAttempts limits the requests for partitions that a leader rejects, as it does while it is still opening them.
 const openingAttempts = 10
 
-// askLeaders returns the reports for some partitions. Only ctx limits its time.
-func (c *Client) askLeaders(ctx context.Context, topics []kmsg.MetadataResponseTopic) serviceReports {
-	led := map[int32][]topic.Partition{}
+// askReplicas returns the reports for some partitions. Only ctx limits its time.
+func (c *Client) askReplicas(ctx context.Context, topics []kmsg.MetadataResponseTopic) serviceReports {
+	led, followed := map[int32][]topic.Partition{}, map[int32][]topic.Partition{}
 	reports := serviceReports{}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			if p.Leader < 0 {
 				continue
 			}
-			led[p.Leader] = append(led[p.Leader], topic.Partition{Topic: *t.Topic, Partition: p.Partition})
+			name := topic.Partition{Topic: *t.Topic, Partition: p.Partition}
+			led[p.Leader] = append(led[p.Leader], name)
 			for _, id := range append(slices.Clip(p.ISR), p.Leader) {
+				if id != p.Leader {
+					followed[id] = append(followed[id], name)
+				}
 				if reports[id] == nil {
 					reports[id] = &serviceReport{}
 				}
@@ -77,7 +82,7 @@ func (c *Client) askLeaders(ctx context.Context, topics []kmsg.MetadataResponseT
 	var requests sync.WaitGroup
 	for id, report := range reports {
 		requests.Go(func() {
-			report.fill(ctx, c.promptBroker(id), led[id])
+			report.fill(ctx, c.promptBroker(id), led[id], followed[id])
 			report.failure = cmp.Or(c.outage.brokers[id], report.failure)
 		})
 	}
@@ -91,16 +96,16 @@ func (c *Client) statusOf(ctx context.Context, detail kadm.PartitionDetail) (_ P
 	defer cancel()
 	p := kmsg.MetadataResponseTopicPartition{Partition: detail.Partition, Leader: detail.Leader, Replicas: detail.Replicas, ISR: detail.ISR}
 	t := kmsg.MetadataResponseTopic{Topic: &detail.Topic, Partitions: []kmsg.MetadataResponseTopicPartition{p}}
-	return c.askLeaders(ctx, []kmsg.MetadataResponseTopic{t}).status(detail.Topic, &p, 0)
+	return c.askReplicas(ctx, []kmsg.MetadataResponseTopic{t}).status(detail.Topic, &p, 0)
 }
 
-func (r *serviceReport) fill(ctx context.Context, broker kmsg.Requestor, led []topic.Partition) {
-	if len(led) == 0 {
-		_, r.failure = ping(ctx, broker)
-		return
-	}
+func (r *serviceReport) fill(ctx context.Context, broker kmsg.Requestor, led, followed []topic.Partition) {
 	q := OffsetQuery{Timestamp: LatestTimestamp, Service: true}
 	r.ListedOffsets, r.failure = ListOffsets(ctx, broker.Request, q, led...)
+	if r.failure == nil {
+		// A leader notices a follower's full disk only after the next write has failed.
+		r.followed, r.failure = ListOffsets(ctx, broker.Request, OffsetQuery{Timestamp: LatestTimestamp, AnyReplica: true, Service: true}, followed...)
+	}
 	for attempt := 1; r.failure == nil && attempt < openingAttempts; attempt++ {
 		rejected := slices.DeleteFunc(slices.Collect(maps.Keys(r.Errors)), func(p topic.Partition) bool {
 			return r.obstacles[p] != "" || !isAny(r.Errors[p], kerr.NotLeaderForPartition, kerr.UnknownTopicOrPartition, kerr.OffsetNotAvailable)
@@ -159,6 +164,9 @@ func (reports serviceReports) status(name string, p *kmsg.MetadataResponseTopicP
 	for _, follower := range p.ISR {
 		if failure := reports[follower].failure; failure != nil {
 			return StatusUnknown, fmt.Sprintf("the in-sync replica on broker %d does not respond (%v)", follower, failure)
+		}
+		if obstacle := reports[follower].followed.obstacles[id]; obstacle != "" {
+			return StatusImpaired, human.Printable(obstacle)
 		}
 	}
 	return claimed, ""

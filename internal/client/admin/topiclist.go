@@ -119,7 +119,7 @@ func (c *Client) measureTopics(ctx context.Context, withStarts bool) (list []Top
 			starts, offsetsErr = c.offsetsFromLeaders(limited, leaderTableOf(m.Topics), EarliestTimestamp, false)
 		})
 	}
-	reports := c.askLeaders(limited, m.Topics)
+	reports := c.askReplicas(limited, m.Topics)
 	sizing.Wait()
 	replicas := make(map[string][]*Replica, len(m.Topics))
 	for i := range l.replicas {

@@ -102,3 +102,15 @@ func TestStatusOnFullDisk(t *testing.T) {
 		c.WantStatus(c.Operator(1), "t", admin.StatusImpaired, "the leader's disk is full")
 	})
 }
+
+// A follower that min.insync.replicas requires stays in the ISR of an idle partition, although the next write will fail.
+func TestStatusOnFullDiskOfFollower(t *testing.T) {
+	harness.WithSmallDisks(t, 3, "", func(c *harness.SmallCluster) {
+		c.CreateTopic("pair", 1, 2)
+		c.AwaitTopic("pair", 1, 2)
+		c.Disks[2].Fill(c.Node(2).Disk)
+		time.Sleep(5 * time.Second)
+		c.WantStatus(c.Operator(1), "pair", admin.StatusImpaired, "the disk of the follower on broker 2 is full")
+		c.WantStatus(c.Operator(1), "t", admin.StatusUnderReplicated, "")
+	})
+}
