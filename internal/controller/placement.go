@@ -106,7 +106,45 @@ func (p *placer) choose(first, count, factor int) ([][]int32, error) {
 		assignments[n] = p.stripe(p.next+first+n, factor)
 	}
 	p.next += count
+	// A broker may have received followers before its last turn as the leader, so they are chosen again.
+	for n := 0; n < evenPassesMax*count && !p.even(); n++ {
+		p.replaceFollowers(assignments[n%count])
+	}
 	return assignments, nil
+}
+
+// evenPassesMax limits the attempts to even out replicas, because racks of different sizes may not allow it.
+const evenPassesMax = 8
+
+// even reports whether the replica counts of the active brokers differ by at most one.
+func (p *placer) even() bool {
+	active, byPlaced := p.candidates[:p.active], func(a, b candidate) int { return a.placed - b.placed }
+	return slices.MaxFunc(active, byPlaced).placed-slices.MinFunc(active, byPlaced).placed <= 1
+}
+
+// replaceFollowers moves each follower of a placed partition to the best broker. It also moves to an equally good one,
+// which may be able to pass a replica of another partition on.
+func (p *placer) replaceFollowers(replicas []int32) {
+	s := p.stripeOf(replicas)
+	for i := 1; i < len(replicas); i++ {
+		at := slices.IndexFunc(p.candidates, func(c candidate) bool { return c.id == replicas[i] })
+		p.candidates[at].placed--
+		s.inRack[p.candidates[at].rack]--
+		s.used[at], s.from = false, at+1
+		replicas[i] = p.use(&s, p.follower(&s))
+	}
+}
+
+// stripeOf returns the stripe of a partition that has the given replicas.
+func (p *placer) stripeOf(replicas []int32) stripe {
+	s := stripe{used: make([]bool, len(p.candidates)), inRack: make([]int, p.racks)}
+	for at, c := range p.candidates {
+		if slices.Contains(replicas, c.id) {
+			s.used[at] = true
+			s.inRack[c.rack]++
+		}
+	}
+	return s
 }
 
 // stripe places one partition. turn selects its leader, and the followers are chosen one at a time. After each round
@@ -135,13 +173,9 @@ func (p *placer) count(t *metadata.Topic) {
 
 // extend returns the replicas of a partition followed by as many active brokers as it needs to reach factor, or all that there are.
 func (p *placer) extend(replicas []int32, factor int) []int32 {
-	s := stripe{used: make([]bool, len(p.candidates)), inRack: make([]int, p.racks)}
-	for at, t := range p.candidates {
-		has := slices.Contains(replicas, t.id)
-		s.used[at] = has || at >= p.active
-		if has {
-			s.inRack[t.rack]++
-		}
+	s := p.stripeOf(replicas)
+	for at := p.active; at < len(s.used); at++ {
+		s.used[at] = true
 	}
 	replicas = slices.Clone(replicas)
 	for at := p.follower(&s); at >= 0 && len(replicas) < factor; at = p.follower(&s) {

@@ -95,8 +95,32 @@ func TestPlacementOnMoreBrokersThanRacks(t *testing.T) {
 			t.Fatal(err)
 		}
 		l := checkPlacement(t, img, assignments, 3)
-		if a, b := spread(l.leads, img.Brokers()), spread(l.has, img.Brokers()); a > 0 || b > 2 {
+		if a, b := spread(l.leads, img.Brokers()), spread(l.has, img.Brokers()); a > 0 || b > 0 {
 			t.Errorf("seed %d: leaders %v, replicas %v", seed, l.leads, l.has)
+		}
+	}
+}
+
+// On racks of equal size, the replica counts differ by at most one, for a new topic and for added partitions.
+func TestPlacementIsEven(t *testing.T) {
+	for racks := 1; racks <= 4; racks++ {
+		var names []string
+		for range 12 / racks {
+			names = append(names, []string{"a", "b", "c", "d"}[:racks]...)
+			img, brokers := racked(t, names), len(names)
+			for factor := 1; factor <= min(brokers, 4); factor++ {
+				for _, count := range []int{2, 3, 5, 10, brokers, 2 * brokers, 3 * brokers} {
+					for first := range 3*brokers + 1 {
+						assignments, err := newPlacer(img, rand.New(rand.NewPCG(1, 1))).choose(first, count, factor)
+						if err != nil {
+							t.Fatal(err)
+						}
+						if l := checkPlacement(t, img, assignments, factor); max(spread(l.has, img.Brokers()), spread(l.leads, img.Brokers())) > 1 {
+							t.Errorf("%d racks, %d partitions after %d, factor %d: got %+v", racks, count, first, factor, l)
+						}
+					}
+				}
+			}
 		}
 	}
 }
