@@ -52,11 +52,11 @@ func TestAlterReplicaLogDirs(t *testing.T) {
 	}
 	f(home, "orders", nil) // cancels the move, or moves the replica back
 	awaitOnly(t, s, "orders", home)
-	other := "/other"
-	if homeOf(t, s, long) == other {
-		other = "/data"
+	for _, dir := range []string{"/data", "/other", "/nowhere"} {
+		f(dir, long, kerr.InvalidTopicException)
+		f(dir, long[:214], kerr.InvalidTopicException)
 	}
-	f(other, long, kerr.InvalidTopicException)
+	f("/data", long[:213], kerr.UnknownTopicOrPartition)
 	if err := s.Logs.Fail(home, errors.New("disk on fire")); err != nil {
 		t.Fatal(err)
 	}

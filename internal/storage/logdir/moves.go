@@ -18,8 +18,11 @@ func (m *Manager) Future(p topic.Partition) *commitlog.Log {
 // which to create it, and returns ErrUnknownPartition.
 //
 // Move returns ErrNoDirectory if the target is unknown or offline, ErrCordoned if the target accepts no new logs, and
-// ErrMayExist if the partition may be in an offline directory.
+// ErrMayExist if the partition may be in an offline directory. As in Kafka, ErrNameTooLong precedes all of them.
 func (m *Manager) Move(p topic.Partition, path string) error {
+	if err := checkMovable(p); err != nil {
+		return err
+	}
 	defer m.partitionLocks.lock(p)()
 	target := m.dirs.onlineAt(path)
 	leave, err := m.enter(append(m.dirsOf([]topic.Partition{p}), target)...)

@@ -19,6 +19,7 @@ const (
 	remoteIndexName = checkpoint.RemoteIndexCache  // Kafka's cache for tiered storage
 
 	nameLengthMax = 255
+	idLength      = 32 // of the random ID before a suffix
 )
 
 // A dirKind classifies a subdirectory of a log directory.
@@ -63,15 +64,19 @@ func classify(name string) (dirKind, topic.Partition) {
 	return kind, p
 }
 
-// futureName returns a name for the future log of p. It returns an error instead of truncating a name that is too long.
+// checkMovable returns ErrNameTooLong if p cannot have a future log, whose name must contain the whole topic name.
+func checkMovable(p topic.Partition) error {
+	if length := len(p.String()) + len(".") + idLength + len(checkpoint.FutureDirSuffix); length > nameLengthMax {
+		return fmt.Errorf("%v: %w: %d bytes", p, ErrNameTooLong, length)
+	}
+	return nil
+}
+
+// futureName returns a name for the future log of p, and the error of checkMovable.
 func futureName(source io.Reader, p topic.Partition) (string, error) {
 	var id [16]byte
 	random.Fill(source, id[:])
-	name := p.String() + "." + hex.EncodeToString(id[:]) + checkpoint.FutureDirSuffix
-	if len(name) > nameLengthMax {
-		return "", fmt.Errorf("%v: %w: %d bytes", p, ErrNameTooLong, len(name))
-	}
-	return name, nil
+	return p.String() + "." + hex.EncodeToString(id[:]) + checkpoint.FutureDirSuffix, checkMovable(p)
 }
 
 // retiredName returns a unique -delete or -stray name for the directory of p. It truncates the topic name to fit
@@ -84,7 +89,6 @@ func retiredName(source io.Reader, p topic.Partition, suffix string) string {
 
 // retiredPrefix returns the part of a retiredName before the random ID.
 func retiredPrefix(p topic.Partition, suffix string) string {
-	const idLength = 32
 	number := "-" + strconv.Itoa(int(p.Partition)) + "."
 	return p.Topic[:min(len(p.Topic), nameLengthMax-len(number)-idLength-len(suffix))] + number
 }
