@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -97,13 +98,17 @@ func (a *alteration) keys() (list []string) {
 }
 
 // result returns the error code and message of the change. An invalid broker config is reported as INVALID_REQUEST,
-// unless the client sent the request directly to a controller.
+// unless the client sent the request directly to a controller or only the cluster cannot support the value.
 func (a *alteration) result() (int16, *string) {
 	c := errcode.Of(a.err)
-	if a.Resource.Type == metadata.ResourceBroker && c == kerr.InvalidConfig.Code && !a.Direct {
+	if a.Resource.Type == metadata.ResourceBroker && c == kerr.InvalidConfig.Code && !a.Direct && !isUnsupportedConfig(a.err) {
 		c = kerr.InvalidRequest.Code
 	}
 	return c, errcode.Message(a.err)
+}
+
+func isUnsupportedConfig(err error) bool {
+	return errors.As(err, new(controller.UnsupportedConfigError))
 }
 
 // checkAlterable rejects invalid resource names. On a broker listener it also rejects the IDs of other brokers, because

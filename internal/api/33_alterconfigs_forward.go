@@ -97,6 +97,9 @@ func (s *Server) alterLocalConfigs(r *Request) (local localConfigChanges) {
 		if err = s.checkOwnID(a.Resource.Name); err == nil {
 			configs, err = s.Rules.CheckConfig(s.Metadata(), a.AlterConfig)
 		}
+		if isUnsupportedConfig(err) {
+			return true, err
+		}
 		if err != nil {
 			return true, errcode.New(kerr.InvalidRequest, err.Error())
 		}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"maps"
+	"math"
 	"strconv"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // alter sends an IncrementalAlterConfigs request for one resource. Each change consists of a key, an operation and a
@@ -144,4 +146,37 @@ func TestDescribeAlterRoundTrip(t *testing.T) {
 	if got := roundTrip[kmsg.AlterConfigsResponse](t, s, 2, req).Resources[0]; got.ErrorCode != 0 {
 		t.Errorf("error %d %s", got.ErrorCode, textOf(got.ErrorMessage))
 	}
+}
+
+// An invalid broker config gets INVALID_REQUEST, but one that only the feature levels forbid gets INVALID_CONFIG.
+func TestConfigsThatFeaturesForbid(t *testing.T) {
+	n := StartBroker(t, vfs.NewMem(), "log.dirs=/data")
+	n.Commit(&metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: metadata.Level4_3IV0 - 1},
+		&metadata.FeatureLevelRecord{Name: metadata.ELRVersion, FeatureLevel: 1})
+	f := func(want *kerr.Error, changes ...string) {
+		t.Helper()
+		alter(t, n.API, metadata.ResourceBroker, n.API.ownResource().Name, want.Code, changes...)
+	}
+	for _, op := range []string{"0", "1", "2", "3"} {
+		f(kerr.InvalidConfig, "cordoned.log.dirs", op, "*")
+	}
+	f(kerr.InvalidConfig, "cordoned.log.dirs", "0", "")
+	f(kerr.InvalidRequest, "cordoned.log.dirs", "0", "/nowhere")
+	f(kerr.InvalidConfig, "min.insync.replicas", "0", "1")
+	f(kerr.InvalidRequest, "min.insync.replicas", "0", "x")
+}
+
+func TestConfigValueFitsInString(t *testing.T) {
+	const key, kind = "leader.replication.throttled.replicas", metadata.ResourceTopic
+	n := StartBroker(t, vfs.NewMem(), "log.dirs=/data")
+	longest := "10:1000"
+	for i := 10000; len(longest) < math.MaxInt16; i++ {
+		longest += "," + strconv.Itoa(i) + ":1"
+	}
+	createTopic(t, n.API, newTestTopic("t", 1, key, longest+"0"), kerr.InvalidConfig.Code)
+	createTopic(t, n.API, newTestTopic("t", 1, key, longest), 0)
+	alter(t, n.API, kind, "t", kerr.InvalidConfig.Code, key, "2", "0:2")
+	n.Commit(&metadata.ConfigRecord{ResourceType: kind, ResourceName: "t", Name: key, Value: new(longest + ",0:2,0:3")}) // by an earlier release
+	alter(t, n.API, kind, "t", 0, "segment.ms", "0", "5000")
+	alter(t, n.API, kind, "t", 0, key, "3", "0:3")
 }

@@ -175,9 +175,12 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 			return nil, err
 		}
 	}
-	if err := cmp.Or(keepRepairState(r, before, after), checkCordonSupported(img, r.Resource, after, touched), checkCordoned(r, before, after),
-		rules.validate(r.Resource, after), checkTopicChange(img, r.Resource, before, after), checkMinISR(img, r.Resource, after)); err != nil {
+	if err := cmp.Or(keepRepairState(r, before, after), checkCordoned(r, before, after),
+		rules.validate(r.Resource, after), checkTopicChange(img, r.Resource, before, after)); err != nil {
 		return nil, err
+	}
+	if err := cmp.Or(checkCordonSupported(img, r.Resource, after, touched), checkMinISR(img, r.Resource, after), checkValueSizes(before, after)); err != nil {
+		return nil, UnsupportedConfigError{err}
 	}
 	if r.Replace {
 		for key := range before {
@@ -185,6 +188,22 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 		}
 	}
 	return configRecords(r.Resource, before, after, touched), nil
+}
+
+// An UnsupportedConfigError rejects a valid config that the cluster's feature levels or its metadata records do not allow.
+type UnsupportedConfigError struct{ error }
+
+// Unwrap returns the *Error.
+func (e UnsupportedConfigError) Unwrap() error { return e.error }
+
+// checkValueSizes rejects values that neither Kafka nor its clients could read. Such a value that is already stored may shrink.
+func checkValueSizes(before, after map[string]string) error {
+	for _, key := range slices.Sorted(maps.Keys(after)) {
+		if size := len(after[key]); size > max(textMax, len(before[key])) {
+			return reject(InvalidConfig, "the value of %s has %d bytes: want at most %d", key, size, textMax)
+		}
+	}
+	return nil
 }
 
 // applyChange changes one key of after.
@@ -255,7 +274,9 @@ const CordonedKey = "cordoned.log.dirs"
 // checkCordonSupported rejects a cordon that the metadata.version cannot store in the broker's registration, because the
 // controller would keep placing replicas there. A value that is already stored can be removed, and blocks no other key.
 func checkCordonSupported(img *metadata.Image, r metadata.ConfigResource, after map[string]string, touched map[string]bool) error {
-	cordons := r.Type == metadata.ResourceBroker && touched[CordonedKey] && len(splitList(after[CordonedKey])) > 0
+	_, stored := img.Configs(r)[CordonedKey]
+	removes := stored && len(splitList(after[CordonedKey])) == 0
+	cordons := r.Type == metadata.ResourceBroker && touched[CordonedKey] && !removes
 	if level := img.Feature(metadata.MetadataVersion); cordons && !metadata.SupportsCordonedDirs(level) {
 		return reject(InvalidConfig, "%s cannot be set because it requires %s >= 4.3-IV0 (%d), but the cluster has %d; upgrade the feature first",
 			CordonedKey, metadata.MetadataVersion, metadata.Level4_3IV0, level)

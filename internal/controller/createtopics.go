@@ -221,7 +221,7 @@ func newTopicConfigs(t NewTopic, rules *Rules) (map[string]string, error) {
 		slices.Sort(null)
 		return nil, reject(InvalidConfig, "configs without a value: %s", strings.Join(null, ","))
 	}
-	if err := rules.validate(metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}, configs); err != nil {
+	if err := cmp.Or(rules.validate(topicResource(t.Name), configs), checkValueSizes(nil, configs)); err != nil {
 		return nil, err
 	}
 	return configs, nil

@@ -59,6 +59,7 @@ func TestCordonNeedsMetadataVersion(t *testing.T) {
 		want       Kind
 	}{
 		{metadata.Level4_3IV0 - 1, CordonedKey, "*", InvalidConfig},
+		{metadata.Level4_3IV0 - 1, CordonedKey, "", InvalidConfig},
 		{metadata.Level4_3IV0, CordonedKey, "/a", ""},
 		// An earlier release has stored values at any level.
 		{metadata.Level4_3IV0 - 1, CordonedKey, "/a", InvalidConfig},

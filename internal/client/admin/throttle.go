@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -127,6 +128,8 @@ func (c *Client) planThrottle(ctx context.Context, w throttledWork) ([]ThrottleC
 		switch broker, _ := t.Resource.node(); {
 		case isSet && t.Old == nil:
 			t.Kept = "the broker hides its value, so it could not be restored"
+		case t.isList() && len(t.Value) > math.MaxInt16 && (!isSet || *t.Old == ""):
+			t.Value = "*" // the list would not fit in a config
 		case t.isList() && isSet:
 			listed := config.SplitList(*t.Old)
 			t.Value = strings.Join(slices.DeleteFunc(config.SplitList(t.Value), func(entry string) bool { return slices.Contains(listed, entry) }), ",")

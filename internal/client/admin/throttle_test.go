@@ -215,3 +215,18 @@ func TestThrottleOfBrokerThatGoesDown(t *testing.T) {
 		m.said(f, fmt.Sprintf("gregor configs set broker:%d %s=8000", follower, followerRate))
 	})
 }
+
+func TestThrottleOfMoreReplicasThanAConfigHolds(t *testing.T) {
+	withSlowCluster(t, 2, func(f *fixture) {
+		plan := f.planSlowMove("t").plan
+		for move := plan.Moves[0]; len(plan.Moves) < 6000; {
+			move.Partition.Partition++
+			plan.Moves = append(plan.Moves, move)
+		}
+		f.must(f.admin.PlanAlterThrottle(f.Context(), plan, 100))
+		list := plan.Throttles[len(plan.Throttles)-1]
+		f.equal(list.Key+"="+list.Value, leaderList+"=*")
+		f.configs("set topic:t %s+=%s", list.Key, list.Value)
+		f.equal(len(f.throttles()), 1)
+	})
+}
