@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -30,7 +31,7 @@ func (s *Server) findCoordinator(ctx context.Context, r *Request, req *kmsg.Find
 	create := func(name string) { once.Do(func() { s.ensureTopic(ctx, name) }) }
 	if r.Version < 4 {
 		c := s.coordinatorOf(r, req.CoordinatorType, req.CoordinatorKey, create)
-		resp.ErrorCode, resp.ErrorMessage = c.ErrorCode, c.ErrorMessage
+		resp.ErrorCode, resp.ErrorMessage = c.ErrorCode, cmp.Or(c.ErrorMessage, new(successText))
 		resp.NodeID, resp.Host, resp.Port = c.NodeID, c.Host, c.Port
 		return resp, nil
 	}

@@ -23,8 +23,12 @@ func (s *Server) updateFeatures(ctx context.Context, _ *Request, req *kmsg.Updat
 	err := s.changeFeatures(ctx, req)
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	resp.ErrorCode, resp.ErrorMessage = errcode.Of(err), errcode.Message(err)
+	var message *string // an error's text is not repeated for each feature
+	if err == nil {
+		message = new(successText)
+	}
 	for _, u := range req.FeatureUpdates {
-		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature, ErrorCode: resp.ErrorCode})
+		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature, ErrorCode: resp.ErrorCode, ErrorMessage: message})
 	}
 	return resp, nil
 }

@@ -38,7 +38,7 @@ func table() []spec {
 			acl: aclRule{inHandler: "Describe on each group and topic"},
 		},
 		{
-			key: kmsg.FindCoordinator, min: 0, max: 6, handler: decoded((*Server).findCoordinator), waits: true,
+			key: kmsg.FindCoordinator, min: 0, max: 6, handler: decoded((*Server).findCoordinator), waits: true, emptyMessages: true,
 			acl: aclRule{inHandler: "Describe on each group or transactional ID; ClusterAction on the cluster for a share coordinator"},
 		},
 		{
@@ -120,11 +120,11 @@ func table() []spec {
 			},
 		},
 		{
-			key: kmsg.DescribeACLs, min: 0, max: 3, handler: decoded((*Server).describeACLs), route: everywhere,
+			key: kmsg.DescribeACLs, min: 0, max: 3, handler: decoded((*Server).describeACLs), route: everywhere, emptyMessages: true,
 			acl: aclRule{request: onCluster(acl.Describe)},
 		},
 		{
-			key: kmsg.CreateACLs, min: 0, max: 3, handler: decoded((*Server).createACLs), route: forwarded,
+			key: kmsg.CreateACLs, min: 0, max: 3, handler: decoded((*Server).createACLs), route: forwarded, emptyMessages: true,
 			acl: aclRule{request: onCluster(acl.Alter), items: "Creations", results: "Results"},
 		},
 		{
@@ -132,7 +132,7 @@ func table() []spec {
 			acl: aclRule{request: onCluster(acl.Alter), items: "Filters", results: "Results"},
 		},
 		{
-			key: kmsg.DescribeConfigs, min: 0, max: 4, handler: decoded((*Server).describeConfigs), route: everywhere,
+			key: kmsg.DescribeConfigs, min: 0, max: 4, handler: decoded((*Server).describeConfigs), route: everywhere, emptyMessages: true,
 			acl: aclRule{each: permission{acl.DescribeConfigs, configResource}, items: "Resources"},
 		},
 		{
@@ -196,7 +196,7 @@ func table() []spec {
 			acl: aclRule{request: onGroup(acl.Delete), each: permission{acl.Read, acl.Topic}, items: "Topics"},
 		},
 		{
-			key: kmsg.DescribeClientQuotas, min: 0, max: 1, handler: decoded((*Server).describeClientQuotas),
+			key: kmsg.DescribeClientQuotas, min: 0, max: 1, handler: decoded((*Server).describeClientQuotas), emptyMessages: true,
 			acl: aclRule{request: onCluster(acl.DescribeConfigs)},
 		},
 		{
@@ -204,7 +204,7 @@ func table() []spec {
 			acl: aclRule{request: onCluster(acl.AlterConfigs), items: "Entries"},
 		},
 		{
-			key: kmsg.DescribeUserSCRAMCredentials, min: 0, max: 0, handler: decoded((*Server).describeUserSCRAM), route: everywhere,
+			key: kmsg.DescribeUserSCRAMCredentials, min: 0, max: 0, handler: decoded((*Server).describeUserSCRAM), route: everywhere, emptyMessages: true,
 			acl: aclRule{request: onCluster(acl.Describe), items: "Users", results: "Results", echo: true},
 		},
 		{
@@ -212,7 +212,7 @@ func table() []spec {
 			acl: aclRule{inHandler: "Alter on the cluster"},
 		},
 		{
-			key: kmsg.DescribeQuorum, min: 0, max: 2, handler: decoded((*Server).describeQuorum), route: forwarded,
+			key: kmsg.DescribeQuorum, min: 0, max: 2, handler: decoded((*Server).describeQuorum), route: forwarded, emptyMessages: true,
 			acl: aclRule{request: onCluster(acl.Describe)},
 		},
 		{
@@ -231,7 +231,7 @@ func table() []spec {
 			},
 		},
 		{
-			key: kmsg.UnregisterBroker, min: 0, max: 0, handler: decoded((*Server).unregisterBroker), route: forwarded,
+			key: kmsg.UnregisterBroker, min: 0, max: 0, handler: decoded((*Server).unregisterBroker), route: forwarded, emptyMessages: true,
 			acl: aclRule{request: onCluster(acl.Alter)},
 		},
 		{
@@ -338,7 +338,7 @@ func table() []spec {
 			acl: aclRule{request: onCluster(acl.ClusterAction), items: "Topics"},
 		},
 		{
-			key: kmsg.UnregisterController, min: 0, max: 0, handler: decoded((*Server).unregisterController), route: forwarded,
+			key: kmsg.UnregisterController, min: 0, max: 0, handler: decoded((*Server).unregisterController), route: forwarded, emptyMessages: true,
 			acl: aclRule{request: onCluster(acl.Alter)},
 		},
 
@@ -376,7 +376,7 @@ func table() []spec {
 			acl: aclRule{request: onCluster(acl.ClusterAction)},
 		},
 		{
-			key: kmsg.ControllerRegistration, min: 0, max: 0, handler: decoded((*Server).controllerRegistration), route: controllersOnly,
+			key: kmsg.ControllerRegistration, min: 0, max: 0, handler: decoded((*Server).controllerRegistration), route: controllersOnly, emptyMessages: true,
 			acl: aclRule{request: onCluster(acl.ClusterAction)},
 		},
 		{

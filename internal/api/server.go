@@ -359,6 +359,9 @@ func (s *Server) serveDecoded(ctx context.Context, a *api, r *Request, w *wire.R
 		return err
 	}
 	a.codes.count(structOf(resp), a.stats)
+	if a.emptyMessages {
+		a.codes.setEmptyMessages(structOf(resp))
+	}
 	resp.SetVersion(r.Version)
 	s.throttle(r, resp)
 	if err := s.reserveEncoded(r, w, a.size.of(structOf(resp))); err != nil {

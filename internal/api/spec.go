@@ -27,6 +27,7 @@ type spec struct {
 	interBrokerSince int16 // the first version that only brokers send; it needs ClusterAction instead of acl
 	groupMember      bool  // waits for the other members of a group, and is subject to the limit on large members
 	tokenAPI         bool  // manages delegation tokens; see tokenRequestsForbidden
+	emptyMessages    bool  // the error message of a success is empty instead of null, as in Kafka
 
 	// waits means that the handler spends its time waiting for a coordinator or for replicas. That time does not count
 	// toward the request_percentage quota, because Kafka spends it on other threads. Forwarded APIs always wait.

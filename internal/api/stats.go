@@ -125,8 +125,9 @@ func errorName(code int16) string {
 // codeFields locates the error codes in a response struct: its own ErrorCode field, and those in nested slices of
 // structs.
 type codeFields struct {
-	code   int // index of ErrorCode, or -1
-	slices []codeSlice
+	code    int   // index of ErrorCode, or -1
+	message field // ErrorMessage
+	slices  []codeSlice
 }
 
 type codeSlice struct {
@@ -136,7 +137,7 @@ type codeSlice struct {
 
 // findCodes locates the error codes in a kmsg struct. It returns nil if there are none.
 func findCodes(t reflect.Type) *codeFields {
-	found := &codeFields{code: -1}
+	found := &codeFields{code: -1, message: findErrorFields(t).message}
 	for i := range t.NumField() {
 		f := t.Field(i)
 		switch {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -239,12 +240,16 @@ func kafkaErrors(err error) (k, inGroup *kerr.Error) {
 	return kerr.UnknownServerError, kerr.UnknownServerError
 }
 
-// Message returns the value for the ErrorMessage field of a response, or nil if err is nil.
+// Message returns the value for the ErrorMessage field of a response, or nil if err is nil. It truncates a text that
+// exceeds the protocol's limit for strings, which can happen if it quotes the request.
 func Message(err error) *string {
 	if err == nil {
 		return nil
 	}
 	text := err.Error()
+	if len(text) > math.MaxInt16 {
+		text = strings.ToValidUTF8(text[:math.MaxInt16], "")
+	}
 	return &text
 }
 
