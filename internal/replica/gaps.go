@@ -21,16 +21,23 @@ func (p *Partition) acceptGaps() {
 	}
 }
 
-// cutMirrorAtHole truncates the log of a mirror's leader at its first hole. The hole may have had an ABORT marker, so consumers
-// must not read past it, even while the source is unreachable. The caller must hold p.follows.
-func (p *Partition) cutMirrorAtHole(s *PartitionState) error {
+// cutLeaderAtHole sets aside what follows the first hole of a leader's log, if the partition has other copies. The new leader epoch
+// then begins at the hole, so a replica that returns with the lost records diverges there. In a mirror, the hole may also have had an
+// ABORT marker, so consumers must not read past it while the source is unreachable. The caller must hold p.follows.
+func (p *Partition) cutLeaderAtHole(s *PartitionState) error {
 	log := p.log.Load()
-	if log == nil || !s.Leading || !p.topic.mirror.Load().ReadOnly() {
+	if log == nil || !s.Leading || p.rollback.Load() != nil {
 		return nil
 	}
 	offset, found := log.FirstHole()
-	if !found {
+	switch {
+	case !found:
 		return nil
+	case p.topic.mirror.Load().ReadOnly(): // it fetches the offsets again
+	case len(s.assigned.Replicas) == 1:
+		return nil
+	default:
+		log.ExtendGapsToEnd()
 	}
 	defer p.enterEpoch(log, s) // a truncation drops it
 	return p.topic.manager.o.Logs.Truncate(p.ID(), discard.Truncation{Offset: offset, Reason: discard.Unsynced, Detail: holeReason})

@@ -140,7 +140,7 @@ func (f *fetcher) startMirrored(w *followedPartition) error {
 		if w.p.MirrorStatus().Failure != nil {
 			return errNotFollowing
 		}
-		if err := w.p.cutMirrorAtHole(s); err != nil { // in case that failed at the election
+		if err := w.p.cutLeaderAtHole(s); err != nil { // in case that failed at the election
 			return err
 		}
 		if err := log.ForgetGaps(); err != nil {

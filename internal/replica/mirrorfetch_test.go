@@ -268,10 +268,10 @@ func TestRestoreFailsOnBatchesThatDoNotFit(t *testing.T) {
 }
 
 // A power loss has taken offset 1 of a log that ends at 3.
-func TestOnlyTheLeaderOfAMirrorTruncatesAtAHole(t *testing.T) {
-	f := func(mirrored bool, leader int32, wantEnd int64) {
+func TestLeaderWithOtherCopiesTruncatesAtAHole(t *testing.T) {
+	f := func(mirrored bool, leader int32, wantEnd, wantEpochEnd int64, others ...int32) {
 		t.Helper()
-		fsys, replicas := vfs.NewMem(), []int32{testNode}
+		fsys, replicas := vfs.NewMem(), append(others, testNode)
 		openTestManager(t, fsys, nil).create("t", 1, metadata.NoLeader, replicas, replicas)
 		fsys = fsys.Kill()
 		for base, text := range map[int64]string{0: "1a", 2: "_ _ 1c"} {
@@ -291,10 +291,16 @@ func TestOnlyTheLeaderOfAMirrorTruncatesAtAHole(t *testing.T) {
 		if got := b.partition("t").log.Load().Offsets().End; got != wantEnd {
 			t.Errorf("mirrored %t, leader %d: got the log end %d, want %d", mirrored, leader, got, wantEnd)
 		}
+		_, got := b.partition("t").log.Load().EpochEndOffset(1)
+		if got != wantEpochEnd {
+			t.Errorf("mirrored %t, leader %d of %v: got the epoch end %d, want %d", mirrored, leader, replicas, got, wantEpochEnd)
+		}
 	}
-	f(true, testNode, 1)
-	f(true, metadata.NoLeader, 3)
-	f(false, testNode, 3)
+	f(true, testNode, 1, 1)
+	f(true, metadata.NoLeader, 3, 3)
+	f(false, testNode, 3, 3)
+	f(false, testNode, 3, 1, testNode+1)
+	f(false, metadata.NoLeader, 3, 3, testNode+1)
 }
 
 func TestMirrorRecovery(t *testing.T) {

@@ -411,8 +411,8 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	if invariant.Enabled() {
 		invariant.Assert(s.checkAfter(old))
 	}
-	if err := p.cutMirrorAtHole(s); err != nil {
-		p.topic.manager.o.Logger.Warn("cannot truncate a mirrored log at the records that a power loss has taken", "partition", p.ID(), "err", err)
+	if err := p.cutLeaderAtHole(s); err != nil {
+		p.topic.manager.o.Logger.Warn("cannot truncate the leader's log at the records that a power loss has taken", "partition", p.ID(), "err", err)
 	}
 	p.setTierCheck(old, s)
 	p.enterEpoch(p.log.Load(), s)

@@ -14,7 +14,8 @@ import (
 // until the replica has a role, and gregor-losses lists it for that time:
 //
 //	a follower   truncates its log at FirstHole, calls ForgetGaps, and fetches the records again
-//	a leader     calls ContinueAt, which accepts the gaps, and writes an empty batch over the one at the log end
+//	a leader     calls ContinueAt, which accepts the gaps, and writes an empty batch over the one at the log end;
+//	             if there are other replicas, it first calls ExtendGapsToEnd and truncates its log at FirstHole
 //
 //	+-----------+       +---------+
 //	|  batches  | hole  | batches |  tail  :
@@ -128,6 +129,20 @@ func (l *Log) ForgetGaps() error {
 		return l.stepError("write "+checkpoint.Losses, err)
 	}
 	return nil
+}
+
+// ExtendGapsToEnd makes the pending gaps of a log with holes reach its end. ContinueAt then skips the offsets that a truncation at
+// FirstHole removes. That truncation stores the gaps.
+func (l *Log) ExtendGapsToEnd() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	old := l.gaps.Load()
+	if old == nil || len(old.holes) == 0 || old.tail.End > 0 {
+		return
+	}
+	g, first := *old, old.holes[len(old.holes)-1].End
+	g.tail = checkpoint.Loss{First: first, End: max(l.offsets.Load().End, first+1)}
+	l.gaps.Store(&g)
 }
 
 // ContinueAt prepares the log of a new leader. It accepts the pending gaps, and extends the log past them and at least to

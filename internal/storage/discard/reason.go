@@ -18,7 +18,7 @@ const (
 	Unmatched     Reason = "unmatched"      // the cluster metadata does not explain the directory
 	Skipped       Reason = "skipped"        // the same, but the directory keeps its name, because the metadata may be incomplete
 	Rebuilt       Reason = "rebuilt"        // the replica is copied from its leader again
-	Unsynced      Reason = "unsynced"       // it follows unsynced records that a power loss has taken, and is fetched again
+	Unsynced      Reason = "unsynced"       // it follows unsynced records that a power loss has taken
 	Reassigned    Reason = "reassigned"     // the partition now belongs to other brokers
 	TopicDeleted  Reason = "topic-deleted"  // a user deleted its topic while the node was down
 	TopicAbsent   Reason = "topic-absent"   // its topic has left the metadata, but the directory may have been put back on purpose
