@@ -35,7 +35,8 @@ def produce(producer: Any, words: list[str], on_delivery: Any = None) -> None:
 
 def delivered(seq: str, error: object, message: Any) -> None:
     if error is None:
-        emit("acked", message.topic(), message.partition(), message.offset(), seq)
+        offset = message.offset()  # unknown if the request timed out, and the success of the next batch acknowledged this one
+        emit("acked", message.topic(), message.partition(), -1 if offset is None else offset, seq)
     else:
         emit("rejected", error)
 
