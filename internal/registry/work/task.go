@@ -79,12 +79,24 @@ func (t *Task) reserve() error {
 		return fmt.Errorf("%w: the work needs more than %d MiB of memory; give the broker more, or raise gregor.request.max.memory.bytes",
 			schema.ErrLimit, limits.Large/int64(limits.Turns)>>20)
 	}
-	all := t.counter().Add(bytes + reserveUnit - t.reserved)
-	t.reserved = bytes + reserveUnit
-	if !t.hasTurn && all > limits.Small {
-		return errNeedsTurn
+	return t.growTo(bytes + reserveUnit)
+}
+
+// growTo raises the task's reservation. A task without a turn must leave half of its own size free, so that larger tasks cannot
+// force smaller ones to wait for a turn.
+func (t *Task) growTo(bytes int64) error {
+	for {
+		before := t.counter().Load()
+		after := before + bytes - t.reserved
+		if !t.hasTurn && after+bytes/2 > t.pool.limits.Small {
+			return errNeedsTurn
+		}
+		stored := t.counter().CompareAndSwap(before, after)
+		if stored {
+			t.reserved = bytes
+			return nil
+		}
 	}
-	return nil
 }
 
 func (t *Task) counter() *atomic.Int64 {
