@@ -154,11 +154,19 @@ func (v *verifier) transact() string {
 	await("a transaction", func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
+		// After a failed commit, the client begins no transaction until it has aborted that one.
+		if err := v.transactional.EndTransaction(ctx, kgo.TryAbort); err != nil {
+			return err
+		}
 		if err := v.transactional.BeginTransaction(); err != nil {
 			return err
 		}
 		err := v.transactional.ProduceSync(ctx, &kgo.Record{Topic: "payments"}).FirstErr()
-		return errors.Join(err, v.transactional.EndTransaction(ctx, err == nil))
+		err = errors.Join(err, v.transactional.EndTransaction(ctx, err == nil))
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "a transaction has failed:", err)
+		}
+		return err
 	})
 	return ""
 }
