@@ -29,16 +29,20 @@ chart_tools() {
   CGO_ENABLED=0 go build -o "$WORK/chart" ./chart # also runs in a pod
 }
 
-# chart_images builds the image, and with LONG=1 also the chart and the image of the previous release.
-chart_images() {
-  local source=$WORK/source-$PREVIOUS_RELEASE
-  go -C ../tools/release run ./image/mkimage -fast -version dev "$GREGOR" "$WORK/image.tar" || return 1
-  [ -n "${LONG:-}" ] && [ ! -e "$source/image.tar" ] || return 0
+# previous_image keeps the source of the release too, for its chart.
+previous_image() {
+  local source=$WORK/releases/$PREVIOUS_RELEASE
+  [ ! -e "$source.tar" ] || return 0
   build_previous && mkdir -p "$source" && git -C .. archive "$(previous_commit)" | tar -x -C "$source" &&
-    go -C "$source/tools/release" run ./image/mkimage -fast -version previous "$PREVIOUS" "$source/image.tar"
+    go -C "$source/tools/release" run ./image/mkimage -fast -version "release-$PREVIOUS_RELEASE" "$PREVIOUS" "$source.tar"
+}
+
+chart_images() {
+  go -C ../tools/release run ./image/mkimage -fast -version dev "$GREGOR" "$WORK/image.tar" || return 1
+  [ -z "${LONG:-}" ] || { from_release 0.3 previous_image && from_release 0.4 previous_image; }
 }
 
 check "Kubernetes, helm and the other tools are installed" chart_tools
 check "the images are built" chart_images
 LIMIT=5400 GREGOR=$GREGOR PYTHONPATH=$WORK/kubernetes-validate counted "$WORK/chart" -checkout .. -tools "$KUBERNETES_TOOLS" \
-  -archive "$WORK/image.tar" -previous "$WORK/source-$PREVIOUS_RELEASE" -kubeconfig "${CHART_KUBECONFIG:-}" -image "${CHART_IMAGE:-}" -run "${CHECKS:-}"
+  -archive "$WORK/image.tar" -releases "$WORK/releases" -kubeconfig "${CHART_KUBECONFIG:-}" -image "${CHART_IMAGE:-}" -run "${CHECKS:-}"

@@ -198,7 +198,7 @@ tiered_mixed() {
 }
 
 tiered_suite() {
-  local part failed POLL=0.5
+  local part release failed POLL=0.5
   next() { [ "$FAILED" -gt "$failed" ] || check "tiered, $part: $1" "${@:2}"; } # each step builds on the earlier ones
   rm -rf "$TIERED" && mkdir -p "$TIERED" || return 1
   choose_parts s3 restore previous in-place mixed metadata retention || return
@@ -207,7 +207,7 @@ tiered_suite() {
     case $part in
       s3) tiered_s3 ;;
       restore) with_store tiered_restore ;;
-      previous) with_store tiered_previous ;;
+      previous) for release in 0.4 ${LONG:+0.3}; do from_release "$release" with_store tiered_previous; done ;;
       retention) tiered_retention ;;
       in-place) tiered_in_place ;;
       mixed) tiered_mixed ;;

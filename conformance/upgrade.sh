@@ -55,14 +55,6 @@ upgrade_with() { # static|dynamic
   trio_end >>"$LOG" 2>&1
 }
 
-# from_release RELEASE CMD... keeps the choice of the release from later suites.
-from_release() {
-  local PREVIOUS=${PREVIOUS:-}
-  [ "$1" = "$PREVIOUS_RELEASE" ] || PREVIOUS=
-  local PREVIOUS_RELEASE=$1
-  "${@:2}"
-}
-
 for release in 0.3 0.4; do
   has_part "$release" || continue
   for quorum_kind in ${QUORUMS:-static dynamic}; do from_release "$release" upgrade_with "$quorum_kind"; done

@@ -16,7 +16,7 @@ import (
 
 // options are the flags of the command.
 type options struct {
-	checkout, tools, archive, previous string
+	checkout, tools, archive, releases string
 	kubeconfig, image                  string
 	long                               bool
 }
@@ -55,11 +55,11 @@ func (k *kubernetes) start() (err error) {
 	}
 	node := exec.Command(filepath.Join(k.checkout, "conformance/chart/node.sh"), k.state, k.archive)
 	if k.long {
-		previous := filepath.Join(k.state, "previous.tar") // node.sh needs different names
-		if err := os.Symlink(filepath.Join(k.previous, "image.tar"), previous); err != nil {
+		images, err := filepath.Glob(filepath.Join(k.releases, "*.tar"))
+		if err != nil {
 			return err
 		}
-		node.Args = append(node.Args, previous)
+		node.Args = append(node.Args, images...)
 	}
 	node.Env, node.Stderr = append(os.Environ(), "TOOLS="+k.tools, "CONTROLLER_MANAGER="+k.controllerManager), os.Stderr
 	input, inputErr := node.StdinPipe()

@@ -251,7 +251,7 @@ in_node() {
   start_containerd
   retry kubectl get --raw /readyz
   start_components
-  { storage_class local true 60 && storage_class small false 3 200m; } | kubectl create --filename - >/dev/null
+  { storage_class local true 80 && storage_class small false 3 200m; } | kubectl create --filename - >/dev/null
   retry kubectl wait --for=condition=Ready node/node
   echo >started
   while true; do wait || true; sleep 1; done # process 1 reaps orphans

@@ -5,6 +5,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"strings"
 )
 
@@ -157,18 +158,20 @@ func securityChanges(c *cluster) {
 	c.startVerifier().do(finishCommand)
 }
 
-func upgradeFromPrevious(c *cluster) {
+func upgradeFrom(c *cluster, release string) {
 	c.createSecrets()
-	c.install(c.previous+"/"+chartPath, securedValues, "--set-string image.tag=previous")
+	c.install(filepath.Join(c.releases, release, chartPath), securedValues, "--set-string image.tag=release-"+release)
 	c.settle(3)
 	v := c.startVerifier()
 	c.upgrade("--set image.tag=dev")
-	c.sh("kubectl get configmap gregor") // for the pods that are not updated yet
+	if release == "0.3" {
+		c.sh("kubectl get configmap gregor") // the pods of that release mount it until they are updated
+	}
 	c.settle(3)
 	contains(c.sh("kubectl get statefulset gregor -o yaml"), "await_stop")
 	v.do(progressCommand)
 
-	c.upgrade("--set image.tag=previous,minReadySeconds=0")
+	c.upgrade("--set minReadySeconds=0,image.tag=release-" + release)
 	contains(c.fails("kubectl get configmap gregor"), "NotFound")
 	c.settle(3)
 	v.do(progressCommand)

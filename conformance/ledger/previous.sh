@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # build_previous sets PREVIOUS to the binary of the previous release, which it builds from git unless PREVIOUS is set.
 
-PREVIOUS_RELEASE=${PREVIOUS_RELEASE:-0.3}
+PREVIOUS_RELEASE=${PREVIOUS_RELEASE:-0.4}
 
 # previous_commit prints the commit of PREVIOUS_RELEASE, which is a release without a tag or any revision of git.
 previous_commit() {
@@ -19,4 +19,12 @@ build_previous() {
   git cat-file -e "$(previous_commit)" || { echo "this checkout lacks release $PREVIOUS_RELEASE; fetch the history, or set PREVIOUS to its binary"; return 1; }
   mkdir -p "$PREVIOUS.source" && git -C .. archive "$(previous_commit)" | tar -x -C "$PREVIOUS.source" &&
     CGO_ENABLED=0 go -C "$PREVIOUS.source" build -buildvcs=false -o "$PREVIOUS" ./cmd/gregor && rm -r "$PREVIOUS.source"
+}
+
+# from_release RELEASE CMD... keeps the choice of the release from later suites.
+from_release() {
+  local PREVIOUS=${PREVIOUS:-}
+  [ "$1" = "$PREVIOUS_RELEASE" ] || PREVIOUS=
+  local PREVIOUS_RELEASE=$1
+  "${@:2}"
 }

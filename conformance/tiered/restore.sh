@@ -61,7 +61,8 @@ tiered_restore() {
 }
 
 tiered_previous() {
-  next "the previous release is available" build_previous
+  rm -rf "$TIERED"/{upgraded,abandoned}*
+  next "release ${PREVIOUS_RELEASE:?} is available" build_previous
   next "it tiers a topic" fills_archive "${PREVIOUS:-}" upgraded
   next "its bucket passes the check" tier_command check upgraded
   next "its bucket is restored into another one" restores_copy upgraded
