@@ -38,7 +38,7 @@ fuzz: ## a minute for every decoder (FUZZTIME=10m for longer)
 	.ci/fuzz $(or $(FUZZTIME),60s)
 
 crash: ## 10,000 random crash points
-	GREGOR_CRASH_POINTS=10000 go test -run=Crash -count=1 ./internal/storage/segment ./internal/storage/commitlog ./internal/storage/logdir
+	GREGOR_CRASH_POINTS=10000 go test -run=Crash -count=1 -timeout=24h ./internal/storage/segment ./internal/storage/commitlog ./internal/storage/logdir
 
 models: ## random histories of a log that is compacted, against a model (CHECKS=15000); rare faults take thousands
 	go test ./internal/storage/compaction -run='^TestModel$$' -count=1 -timeout=24h -rapid.checks=$(or $(CHECKS),15000)
