@@ -13,14 +13,15 @@ func ReleasedTierTime() time.Time { return time.Date(2026, time.December, 28, 6,
 // released describes the files, and has the program that writes them.
 type ReleasedSet struct {
 	Commit string
-	// Format is 1 for a release with one node, 2 for one with clusters, transactions and users, and 3 for one with tiers,
-	// share groups, streams groups and profiles.
+	// Format is 1 for a release with one node, 2 for one with clusters, transactions and users, 3 for one with tiers,
+	// share groups, streams groups and profiles, and 4 for one with schemas, mirrors, backups and undelete.
 	Format int
 	Nodes  int
 
 	Killed        bool // all nodes ended with kill -9 instead of a clean shutdown
 	DynamicVoters bool // the cluster formed with controller.quorum.bootstrap.servers
-	Encrypted     bool // the tier is encrypted and compressed
+	Encrypted     bool // the tier is encrypted and compressed, and the backups are encrypted
+	RolledBack    bool // the node has only a few topics, and an earlier copy has replaced its metadata log
 }
 
 // Name returns the name of the set for Unpack.
@@ -31,6 +32,9 @@ func (s ReleasedSet) Name() string {
 	}
 	if s.Killed {
 		end = "killed"
+	}
+	if s.RolledBack {
+		end = "rolled-back"
 	}
 	return "gregor-" + s.Commit + "-" + nodes + "-" + end
 }
@@ -48,5 +52,13 @@ func ReleasedSets() []ReleasedSet {
 		{Commit: "0bcc617a", Format: 3, Nodes: 1, Killed: true},
 		{Commit: "0bcc617a", Format: 3, Nodes: 3, DynamicVoters: true},
 		{Commit: "0bcc617a", Format: 3, Nodes: 3, Killed: true, Encrypted: true},
+		{Commit: "2044bd9f", Format: 4, Nodes: 1},
+		{Commit: "2044bd9f", Format: 4, Nodes: 1, Killed: true, Encrypted: true},
+		{Commit: "2044bd9f", Format: 4, Nodes: 3, Encrypted: true},
+		{Commit: "2044bd9f", Format: 4, Nodes: 3, Killed: true, DynamicVoters: true},
+		{Commit: "e4819d6", Format: 1, Nodes: 1, RolledBack: true},
+		{Commit: "83f9575", Format: 2, Nodes: 1, RolledBack: true},
+		{Commit: "0bcc617a", Format: 3, Nodes: 1, RolledBack: true},
+		{Commit: "2044bd9f", Format: 4, Nodes: 1, RolledBack: true},
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"reflect"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
 )
 
@@ -21,32 +23,53 @@ type Failer interface {
 	Fatalf(format string, args ...any)
 }
 
-// A Client uses only Kafka's protocol, so the same code runs against a released binary and against the current broker.
+// A Client uses only the network, so the same code runs against a released binary and against the current broker.
 // Its methods report failures to the Failer.
 type Client struct {
-	ctx     context.Context
-	fail    Failer
-	set     golden.ReleasedSet
-	options []kgo.Opt
-	kafka   *kgo.Client
-	admin   *kadm.Client
+	ctx    context.Context
+	fail   Failer
+	set    golden.ReleasedSet
+	seed   string
+	dial   Dialer
+	kafka  *kgo.Client
+	admin  *kadm.Client
+	gregor *admin.Client // see operator
 }
 
-// NewClient returns a client for the nodes of a set. The options must name a seed broker.
-func NewClient(ctx context.Context, fail Failer, set golden.ReleasedSet, options ...kgo.Opt) *Client {
-	c := &Client{ctx: ctx, fail: fail, set: set, options: options}
+// A Dialer connects to a node.
+type Dialer = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// NewClient returns a client for the nodes of a set. The seed is a node's PLAINTEXT listener.
+func NewClient(ctx context.Context, fail Failer, set golden.ReleasedSet, seed string, dial Dialer) *Client {
+	c := &Client{ctx: ctx, fail: fail, set: set, seed: seed, dial: dial}
 	c.kafka = c.open()
 	c.admin = kadm.NewClient(c.kafka)
 	return c
 }
 
 // Close closes the client's connections.
-func (c *Client) Close() { c.kafka.Close() }
+func (c *Client) Close() {
+	c.kafka.Close()
+	if c.gregor != nil {
+		c.gregor.Close()
+		c.gregor = nil
+	}
+}
+
+// operator returns the client of gregor's own commands. It connects on first use.
+func (c *Client) operator() *admin.Client {
+	if c.gregor == nil {
+		var err error
+		c.gregor, err = admin.Connect(c.ctx, admin.Brokers{Addresses: []string{c.seed}, Dial: c.dial})
+		c.must(err)
+	}
+	return c.gregor
+}
 
 // open returns another franz-go client, which the caller closes.
 func (c *Client) open(options ...kgo.Opt) *kgo.Client {
 	defaults := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(50 * time.Millisecond), kgo.DisableClientMetrics()}
-	kafka, err := kgo.NewClient(slices.Concat(defaults, c.options, options)...)
+	kafka, err := kgo.NewClient(slices.Concat(defaults, []kgo.Opt{kgo.SeedBrokers(c.seed), kgo.Dialer(c.dial)}, options)...)
 	c.must(err)
 	return kafka
 }
@@ -57,7 +80,7 @@ func (c *Client) must(err error) {
 	}
 }
 
-const awaitTimeout = 30 * time.Second
+const awaitTimeout = 2 * time.Minute
 
 // await calls try until it returns nil.
 func (c *Client) await(what string, try func() error) {

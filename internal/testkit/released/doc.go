@@ -16,6 +16,11 @@
 //	tier.key, tier.pub  a key pair that was generated for this set and protects nothing else
 //	profiles            a directory of profiles, in which WorkDir replaces the generator's directory
 //	profiles.json       what "gregor profiles list --json" printed
+//	node9               the source of the mirrors, with node9.properties (from format 4 on, like the entries below)
+//	backups             a complete backup and an incremental, partial one
+//	backups.json        what "gregor backup list --json" printed
+//
+// A rolled back set has no profiles, mirrors or backups.
 //
 // # Adding a release
 //
@@ -26,6 +31,7 @@
 //	go run ./internal/testkit/released/generate COMMIT ../old/gregor
 //
 // A change to the lines that Observe returns for an existing format requires the same for that format's release.
+// Package archtest has the names that a release has published; see TestReleasedAPI and TestReleasedNames there.
 package released
 
 // WorkDir stands for the directory that a set was unpacked to, in files that hold absolute paths.

@@ -5,13 +5,12 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/broker"
@@ -25,6 +24,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
 	"github.com/gregor-kafka/gregor/internal/testkit/machine"
+	"github.com/gregor-kafka/gregor/schemaregistry"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -36,6 +36,11 @@ type fixture struct {
 	served   []string
 	settings map[int]map[string]string // by node
 	restored bool
+}
+
+// filledSets returns the sets that use every feature of their release, from a format on.
+func filledSets(format int) []golden.ReleasedSet {
+	return slices.DeleteFunc(golden.ReleasedSets(), func(s golden.ReleasedSet) bool { return s.RolledBack || s.Format < format })
 }
 
 // runSet runs a subtest in virtual time.
@@ -51,19 +56,22 @@ func runSet(t *testing.T, name string, set golden.ReleasedSet, test func(*fixtur
 			f.Must(err)
 			time.Sleep(time.Until(written.Add(time.Minute)))
 			f.served = strings.Split(f.read(f.files, "/served.txt"), "\n")
-			f.unpack(f.TierFS, "tier/")
 			keys := t.TempDir() // a broker reads keys from the host's file system
 			golden.UnpackIf(t, vfs.OS, keys, set.Name(), func(name string) bool { return strings.HasPrefix(name, "tier.") })
-			for id := 1; id <= set.Nodes; id++ {
+			for _, id := range NodeIDs(set) {
 				f.configure(id, keys)
 			}
+			tierParent := path.Dir(strings.TrimPrefix(f.tierURL(), "file://"))
+			golden.UnpackIf(t, f.TierFS, tierParent, set.Name(), func(name string) bool { return strings.HasPrefix(name, "tier/") })
 			test(f)
 		})
 	})
 }
 
 func launch(ctx context.Context, env cluster.Env) (cluster.Broker, error) {
-	return gregor.Start(ctx, gregor.Options{Set: env.Settings, FS: env.FS, TierFS: env.TierFS, Network: loopback{env.Network}, Logger: env.Logger})
+	o := gregor.Options{Set: env.Settings, FS: env.FS, TierFS: env.TierFS, Network: loopback{env.Network}, Logger: env.Logger}
+	schemaregistry.Listen("")(&o)
+	return gregor.Start(ctx, o)
 }
 
 // loopback lets the nodes keep the loopback addresses that the release stored, although each has its own host.
@@ -136,7 +144,7 @@ func (f *fixture) start() *Client {
 	}
 	f.Start(f.IDs()...)
 	time.Sleep(15 * time.Second)
-	c := NewClient(f.Context(), f, f.set, kgo.SeedBrokers(f.listener(1, "PLAINTEXT")), kgo.Dialer(f.dial))
+	c := NewClient(f.Context(), f, f.set, f.listener(1, "PLAINTEXT"), f.dial)
 	f.Cleanup(c.Close)
 	return c
 }
@@ -157,6 +165,14 @@ func without(facts, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(facts), func(fact string) bool { return slices.Contains(others, fact) })
 }
 
+// restoredCommits returns the group offsets with a prefix as a restore writes them, which is without leader epochs.
+func restoredCommits(served []string, prefix string) (list []string) {
+	for _, commit := range withPrefix(served, prefix) {
+		list = append(list, strings.Replace(commit, "epoch=0", "epoch=-1", 1))
+	}
+	return list
+}
+
 func (f *fixture) wantFacts(when string, got, want []string) {
 	f.Helper()
 	if !slices.Equal(got, want) {
@@ -174,7 +190,7 @@ func (f *fixture) wantIncluded(when string, got, want []string) {
 // corruptPartitions returns the directories that the generator has corrupted or planted.
 func (f *fixture) corruptPartitions() []string {
 	switch {
-	case f.restored:
+	case f.restored, f.set.RolledBack:
 		return nil
 	case f.set.Format == 1:
 		return []string{CorruptTopic + "-0"}
@@ -187,7 +203,7 @@ func (f *fixture) checkDirs() {
 	f.Helper()
 	var findings []check.Finding
 	var partitions []string
-	for _, id := range f.IDs() {
+	for _, id := range f.IDs()[:f.set.Nodes] {
 		report, err := check.Dirs(f.Context(), strings.Split(f.settings[id]["log.dirs"], ","), check.Options{FS: f.Node(id).Disk})
 		f.Must(err)
 		for _, finding := range report.Findings {
@@ -202,7 +218,7 @@ func (f *fixture) checkDirs() {
 	}
 }
 
-// wantLossReported requires that "gregor cluster health" reports the generator's corruption, and no other problem.
+// wantLossReported requires that "gregor cluster health" reports the generator's losses, and no other problem.
 func (f *fixture) wantLossReported() {
 	f.Helper()
 	operator, err := admin.Connect(f.Context(), admin.Brokers{Addresses: []string{f.listener(1, "PLAINTEXT")}, Dial: f.dial})
@@ -214,8 +230,20 @@ func (f *fixture) wantLossReported() {
 	if f.set.Format >= 2 {
 		want = []string{SkippedPartition, "not repaired yet: 3, the first is offsets 1-1 of " + CorruptTopic + "-0"}
 	}
-	if !slices.EqualFunc(health.Problems, want, func(p admin.Problem, text string) bool { return strings.Contains(p.Cause, text) }) {
-		f.Errorf("health: got %v, want problems with %q", health.Problems, want)
+	if f.set.Format >= 4 {
+		want = append(slices.Repeat([]string{copyPrefix + "recovered-0"}, f.set.Nodes), copyPrefix+"failed-0", want[1])
+	}
+	var got []string
+	for _, p := range health.Problems {
+		if i := slices.IndexFunc(want, func(text string) bool { return strings.Contains(p.Cause, text) }); i >= 0 {
+			p.Cause = want[i]
+		}
+		got = append(got, p.Cause)
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		f.Errorf("health: got %q, want problems with %q", got, want)
 	}
 }
 
@@ -229,6 +257,8 @@ func (f *fixture) wantSkippedPartitionKept() {
 		f.Errorf("%s has changed", name)
 	}
 }
+
+func (f *fixture) tierURL() string { return f.settings[1]["gregor.tier"] }
 
 // tier opens a tier with the settings of node 1.
 func (f *fixture) tier(url string) *restore.Bucket {
@@ -254,18 +284,25 @@ func (f *fixture) checkTier(tier *restore.Bucket) {
 // restore runs "gregor tier restore", and configures the nodes for its result. An empty target means a take-over.
 func (f *fixture) restore(target string) {
 	f.Helper()
-	disk := vfs.NewMem()
-	o := restore.Options{Source: *f.tier("file:///tier"), FS: disk, Dir: "/restored", Random: random.Host("restore"), Now: time.Now}
+	o := restore.Options{Source: *f.tier(f.tierURL())}
 	if target != "" {
 		o.Target = f.tier(target)
 	}
+	f.restoreWith(o, target)
+}
+
+// restoreWith gives the cluster's nodes the directories of a restore, and another tier unless target is empty.
+func (f *fixture) restoreWith(o restore.Options, target string) {
+	f.Helper()
+	disk := vfs.NewMem()
+	o.FS, o.Dir, o.Random, o.Now = disk, "/restored", random.Host("restore"), time.Now
 	report, err := restore.Run(f.Context(), o)
 	f.Must(err)
 	if slices.ContainsFunc(report.Missing, func(m restore.Missing) bool { return m.Topic == TieredTopic }) || len(report.Nodes) != f.set.Nodes {
 		f.Fatalf("restore: got the nodes %v and the missing ranges %v", report.Nodes, report.Missing)
 	}
 	var voters []string
-	for _, id := range f.IDs() {
+	for _, id := range f.IDs()[:f.set.Nodes] {
 		voters = append(voters, fmt.Sprintf("%d@%s", id, f.listener(id, "CONTROLLER")))
 	}
 	for _, node := range report.Nodes {

@@ -16,6 +16,17 @@ func (c *Client) commit(group, topic string, partition int32, offset int64) {
 	c.await("committing an offset of "+group, func() error { return c.admin.CommitAllOffsets(c.ctx, group, offsets) })
 }
 
+// awaitCommit waits until a group has an offset for partition 0 of a topic.
+func (c *Client) awaitCommit(group, topic string, offset int64) {
+	c.await("the offset of "+group, func() error {
+		offsets, err := c.admin.FetchOffsets(c.ctx, group)
+		if o, _ := offsets.Lookup(topic, 0); err == nil && o.At != offset {
+			return fmt.Errorf("got %+v for %s, want %d", o, topic, offset)
+		}
+		return err
+	})
+}
+
 func (c *Client) writeClassicGroups() {
 	c.commit("deleted", codecsTopic, 0, 1)
 	c.setConfig(kmsg.ConfigResourceTypeTopic, "__consumer_offsets", "internal.segment.bytes", "4096")

@@ -31,6 +31,11 @@ func (c *Client) Observe() []string {
 		c.observeConfigs(&f, "group "+shareGroup, kmsg.ConfigResourceTypeGroupConfig, shareGroup, kmsg.ConfigSourceGroupConfig)
 		c.observeConfigs(&f, "client-metrics "+subscription, kmsg.ConfigResourceTypeClientMetrics, subscription, kmsg.ConfigSourceClientMetricsConfig)
 	}
+	if c.set.Format >= 4 {
+		c.observeSchemas(&f)
+		c.observeMirrors(&f)
+		c.observeKept(&f)
+	}
 	slices.Sort(f)
 	return f
 }
@@ -56,8 +61,8 @@ func (c *Client) observeTopics(f *facts) {
 	f.add("cluster id=%s", text(metadata.ClusterID))
 	for _, t := range metadata.Topics {
 		name := *t.Topic
-		if strings.HasPrefix(name, "__") {
-			continue // their contents are observed as groups, transactions and tiered records
+		if strings.HasPrefix(name, "__") || name == schemasTopic {
+			continue // their contents are observed as groups, transactions, schemas and tiered records
 		}
 		f.add("topic %s id=%x partitions=%d", name, t.TopicID, len(t.Partitions))
 		c.observeConfigs(f, "topic "+name, kmsg.ConfigResourceTypeTopic, name, kmsg.ConfigSourceDynamicTopicConfig)

@@ -16,26 +16,27 @@ import (
 
 // The current code serves all that the release served, continues its clients' work, and keeps both across a restart.
 func TestReleasedDirectoriesOpen(t *testing.T) {
-	for _, set := range golden.ReleasedSets() {
+	for _, set := range filledSets(1) {
 		runSet(t, set.Name(), set, func(f *fixture) {
 			f.unpackNodes()
 			f.checkDirs()
 			c := f.start()
-			f.wantFacts("after the upgrade", c.Observe(), f.served)
+			f.wantFacts("after the upgrade", without(c.Observe(), newlyCopied()), f.served)
 			f.wantLossReported()
 
 			c.resume()
 			time.Sleep(70 * time.Second) // past the delayed deletion of files
-			if set.Format >= 3 && set.Nodes == 1 {
-				time.Sleep(15 * time.Minute) // past the sweep of unfinished uploads, which is slow to simulate in a cluster
+			if set.Nodes == 1 && (set.Format == 3 || set.Format > 3 && set.Killed) {
+				time.Sleep(15 * time.Minute) // past the sweep of unfinished uploads, which is slow to simulate with several nodes
 			}
 			resumed := c.Observe()
-			f.wantIncluded("after new writes", resumed, withPrefix(f.served, "record ", "corrupt ", "topic ", "config ", "commit ", "acl ", "user ", "quota "))
+			f.wantIncluded("after new writes", resumed, withPrefix(f.served, "record ", "corrupt ", "topic ", "config ", "commit ", "acl ", "user ", "quota ",
+				"schema ", "registry ", "mirror ", "set-aside "))
 			f.stop(c)
 			f.checkDirs()
 			f.wantSkippedPartitionKept()
 			if set.Format >= 3 {
-				f.checkTier(f.tier("file:///tier"))
+				f.checkTier(f.tier(f.tierURL()))
 			}
 
 			c = f.start()
@@ -45,23 +46,26 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 	}
 }
 
+// newlyCopied returns the configs that mirrors add to their topics after the upgrade, because 0.4 left out empty values.
+func newlyCopied() (f facts) {
+	for _, name := range mirrorNames() {
+		f.add(`config topic %s gregor.compaction.strategy.header=""`, copyPrefix+name)
+	}
+	return f
+}
+
 // A cluster is restored from nothing but the release's tier, with everything that the backup promises.
 func TestReleasedTiersRestore(t *testing.T) {
-	for _, set := range golden.ReleasedSets() {
-		if set.Format < 3 {
-			continue
-		}
+	for _, set := range filledSets(3) {
 		for name, target := range map[string]string{"take-over": "", "copy": "file:///copy"} {
 			runSet(t, set.Name()+"/"+name, set, func(f *fixture) {
-				f.checkTier(f.tier("file:///tier"))
+				f.checkTier(f.tier(f.tierURL()))
 				f.restore(target)
 				c := f.start()
 				want := withPrefix(f.served, "cluster ", "topic ", "config topic ", "config cluster ", "config group ", "config client-metrics ",
-					"acl ", "quota ", "feature group.", "feature transaction.", "feature share.", "feature streams.",
+					"acl ", "quota ", "schema ", "registry ", "feature group.", "feature transaction.", "feature share.", "feature streams.",
 					"offsets "+TieredTopic, "record "+TieredTopic, "read_committed "+TieredTopic, "lookup "+TieredTopic)
-				for _, commit := range withPrefix(f.served, "commit archive ") {
-					want = append(want, strings.Replace(commit, "epoch=0", "epoch=-1", 1)) // a backup has no leader epochs of offsets
-				}
+				want = append(want, restoredCommits(f.served, "commit archive ")...)
 				f.wantIncluded("after the restore", c.Observe(), want)
 				if set.Encrypted {
 					c.wantUsers()
@@ -80,10 +84,7 @@ func TestReleasedTiersRestore(t *testing.T) {
 }
 
 func TestReleasedProfilesOpen(t *testing.T) {
-	for _, set := range golden.ReleasedSets() {
-		if set.Format < 3 {
-			continue
-		}
+	for _, set := range filledSets(3) {
 		root := t.TempDir()
 		golden.UnpackIf(t, vfs.OS, root, set.Name(), func(name string) bool { return strings.HasPrefix(name, "profiles") })
 		relocate := func(name string) []byte {

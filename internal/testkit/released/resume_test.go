@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"maps"
+	"net/http"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,6 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // resume continues the work of the release's clients. That verifies the stored state that no request describes.
@@ -26,20 +30,25 @@ func (c *Client) resume() {
 		c.resumeShareGroup()
 		c.resumeStreamsGroup()
 	}
+	if c.set.Format >= 4 {
+		c.resumeSerializers()
+		c.resumeMirrors()
+		c.undelete()
+	}
 	c.appendEverywhere()
 	c.createTopic("new", 1)
 	c.commit("simple", "new", 0, 0)
 }
 
-// appendEverywhere writes to each partition, and requires the record at the previous log end.
+// appendEverywhere writes to each partition except those of mirrors, and requires the record at the previous log end.
 func (c *Client) appendEverywhere() {
 	for _, t := range call[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{}).Topics {
-		if strings.HasPrefix(*t.Topic, "__") {
+		if strings.HasPrefix(*t.Topic, "_") || strings.HasPrefix(*t.Topic, copyPrefix) {
 			continue
 		}
 		for _, p := range t.Partitions {
 			end := c.listOffset(*t.Topic, p.Partition, latest, uncommitted)
-			r := &kgo.Record{Topic: *t.Topic, Partition: p.Partition, Key: []byte("appended"), Value: []byte("later")}
+			r := &kgo.Record{Topic: *t.Topic, Partition: p.Partition, Key: []byte("appended"), Value: []byte(validValue)}
 			c.produce(c.kafka, r)
 			if r.Offset != end {
 				c.fail.Fatalf("%s-%d: got offset %d for a new record, want %d", r.Topic, r.Partition, r.Offset, end)
@@ -133,4 +142,75 @@ func (c *Client) wantAccess(mechanism sasl.Mechanism, topic string, want error) 
 	if !errors.Is(err, want) {
 		c.fail.Fatalf("describing %s with %s: got %v, want %v", topic, mechanism.Name(), err, want)
 	}
+}
+
+func (c *Client) wantRejected(topic string, want error) {
+	kafka := c.open()
+	defer kafka.Close()
+	err := kafka.ProduceSync(c.ctx, &kgo.Record{Topic: topic, Value: []byte(validValue[:6])}).FirstErr()
+	if !errors.Is(err, want) {
+		c.fail.Fatalf("producing to %s: got %v, want %v", topic, err, want)
+	}
+}
+
+// resumeSerializers registers the stored schemas again, which must add no version. The stored rules apply, and no ID is reused.
+func (c *Client) resumeSerializers() {
+	end := c.listOffset(schemasTopic, 0, latest, uncommitted)
+	for _, s := range liveSchemas() {
+		c.registry("POST", "/subjects/"+s.Subject, s, http.StatusOK)
+		c.register(s)
+	}
+	if now := c.listOffset(schemasTopic, 0, latest, uncommitted); now != end {
+		c.fail.Fatalf("registering the stored schemas again has added %d records", now-end)
+	}
+	fresh := schema{Subject: "new", Text: `"float"`}
+	c.registry("POST", "/subjects/order-avro/versions", fresh, http.StatusConflict)
+	c.registry("POST", "/subjects/frozen/versions", fresh, http.StatusUnprocessableEntity)
+	c.registry("DELETE", "/subjects/money-json", nil, http.StatusUnprocessableEntity)
+	fresh = c.register(fresh)
+	if fresh.ID <= highestSchemaID {
+		c.fail.Fatalf("got the schema ID %d, although the release has used %d", fresh.ID, highestSchemaID)
+	}
+	c.wantRejected(validatedTopic, kerr.InvalidRecord)
+}
+
+// resumeMirrors verifies that each mirror acts as its state says, and takes it to its next state.
+func (c *Client) resumeMirrors() {
+	source := c.source()
+	defer source.Close()
+	c.produceEach(c.kafka, copyPrefix+"promoted", 0, 1)
+	c.produceEach(c.kafka, copyPrefix+"failed-over", 0, 1)
+	c.wantRejected(copyPrefix+"failed", kerr.PolicyViolation)
+
+	_, err := c.operator().Promote(c.ctx, mirroring.Drill, "recovered", "", nil)
+	c.must(err)
+	c.produceEach(c.kafka, copyPrefix+"recovered", 0, 2)
+	_, err = c.operator().EndDrill(c.ctx, "recovered", true, nil)
+	c.must(err)
+	c.must(c.operator().PauseMirror(c.ctx, "paused", false))
+
+	for _, name := range []string{"running", "paused", "recovered"} {
+		c.wantRejected(copyPrefix+name, kerr.PolicyViolation)
+		source.produceEach(source.kafka, copyPrefix+name, 0, 1)
+		c.awaitCopy(source, name)
+		v, err := c.operator().VerifyMirror(c.ctx, name, "", nil)
+		if err != nil || !v.Equal() {
+			c.fail.Fatalf("verifying the mirror %s: got %+v and %v", name, v, err)
+		}
+	}
+	source.commit(followerGroup, copyPrefix+"recovered", 0, 4)
+	c.awaitCommit(followerGroup, copyPrefix+"recovered", 4)
+}
+
+// undelete brings back a topic that the release has deleted, with its records and group offsets.
+func (c *Client) undelete() {
+	t, err := c.operator().FindDeletedTopic(c.ctx, deletedTopic, uuid.UUID{})
+	c.must(err)
+	_, err = c.operator().UndeleteTopic(c.ctx, t, deletedTopic, false)
+	c.must(err)
+	records, _ := c.read(deletedTopic, 0, committed)
+	if len(records) != 3 {
+		c.fail.Fatalf("got %d undeleted records, want 3", len(records))
+	}
+	c.awaitCommit(deletedTopicGroup, deletedTopic, 2)
 }

@@ -1,30 +1,15 @@
 package released
 
 import (
-	"net"
-	"strconv"
-
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// The distances of a node's other ports from its PLAINTEXT port. The last digit of each port is the node's ID.
-const (
-	SASLPortOffset       = 10
-	ControllerPortOffset = 20
-)
-
 // requestAs sends one request to the SASL listener of node 1.
 func (c *Client) requestAs(mechanism sasl.Mechanism, req kmsg.Request) (kmsg.Response, error) {
-	var address string
-	for _, b := range call[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).Brokers {
-		if b.NodeID == 1 {
-			address = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)+SASLPortOffset))
-		}
-	}
-	kafka := c.open(kgo.SeedBrokers(address), kgo.SASL(mechanism))
+	kafka := c.open(kgo.SeedBrokers(c.address(1, SASLPortOffset)), kgo.SASL(mechanism))
 	defer kafka.Close()
 	return kafka.SeedBrokers()[0].Request(c.ctx, req)
 }

@@ -77,6 +77,9 @@ func (c *Client) Write() {
 	if c.set.Format >= 3 {
 		c.writeTiered()
 	}
+	if c.set.Format >= 4 {
+		c.writeSchemas()
+	}
 }
 
 // WriteAfterRestart stores the remaining data. It is in a later leader epoch, and after the last clean shutdown.

@@ -58,7 +58,9 @@ func (g *generator) corruptBatch(path string, offset int64) {
 
 // requireOwnFiles verifies that the release has written a metadata snapshot, and its records of the corruption.
 func (g *generator) requireOwnFiles() {
-	if g.set.Format >= 2 {
+	if g.set.RolledBack {
+		g.find(released.ForgottenTopic + "-0*/*.log")
+	} else if g.set.Format >= 2 {
 		g.find("__cluster_metadata-0/*.checkpoint")
 		g.find(released.CorruptTopic + "-1/gregor-losses")
 		g.find(released.CorruptTopic + "-2/gregor-transactions")

@@ -1,5 +1,5 @@
-// Command generate writes the sets of one release with that release's binary; see package released. It must run in the
-// root of the repository, and uses loopback ports from 25000 to 25999.
+// Command generate writes the sets of one release with that release's binary; see package released. It must run on Linux in the
+// root of the repository, and uses loopback ports from 25000 to 26999.
 //
 //	generate COMMIT BINARY
 //
@@ -15,8 +15,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
 	"github.com/gregor-kafka/gregor/internal/testkit/released"
@@ -53,6 +51,8 @@ type generator struct {
 	dir      string // the working directory of the nodes, which becomes the archive
 	logs     string // the directory for their output
 	nodes    []*node
+	ctx      context.Context
+	client   *released.Client // of the running nodes
 }
 
 // Fatalf kills the nodes and exits. It keeps their files for diagnosis.
@@ -80,21 +80,15 @@ func (g *generator) run() {
 	g.dir = filepath.Join(g.logs, "set")
 	g.must(os.Mkdir(g.dir, 0o755))
 	g.configure()
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 14*time.Minute)
 	defer cancel()
+	g.ctx = ctx
 
-	g.start()
-	c := g.client(ctx)
-	c.Write()
-	c.Close()
-	g.shutDown()
-	g.corrupt()
-
-	g.start()
-	c = g.client(ctx)
-	c.WriteAfterRestart()
-	served := settled(c)
-	c.Close()
+	write := g.fill
+	if g.set.RolledBack {
+		write = g.rollBack
+	}
+	served := settled(write())
 	if g.set.Killed {
 		g.end(os.Kill)
 	} else {
@@ -103,16 +97,12 @@ func (g *generator) run() {
 
 	g.writeFile("served.txt", strings.Join(served, "\n"))
 	g.writeFile("written.txt", time.Now().UTC().Format(time.RFC3339))
-	if g.set.Format >= 3 {
+	if g.set.Format >= 3 && !g.set.RolledBack {
 		g.writeProfiles()
 	}
 	g.requireOwnFiles()
 	g.pack(filepath.Join(setsDir, g.set.Name()+".tar.gz"))
 	g.must(os.RemoveAll(g.logs))
-}
-
-func (g *generator) client(ctx context.Context) *released.Client {
-	return released.NewClient(ctx, g, g.set, kgo.SeedBrokers(g.address(1, 0)))
 }
 
 // settled returns the state once it has stayed the same for longer than the delay of the tier's backup.

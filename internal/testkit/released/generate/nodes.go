@@ -50,6 +50,13 @@ group.share.max.session.timeout.ms=1800000
 group.streams.session.timeout.ms=1800000
 group.streams.max.session.timeout.ms=1800000
 `
+	format4Settings = `gregor.disk.reserve.bytes=65536
+gregor.undelete.grace.ms=3600000
+gregor.registry.anonymous=true
+`
+	sourceSettings = format1Settings + format4Settings + `transaction.state.log.num.partitions=1
+metadata.max.idle.interval.ms=0
+`
 	encryptionSettings = `rsm.config.compression.enabled=true
 rsm.config.encryption.enabled=true
 rsm.config.encryption.key.pair.id=test
@@ -65,7 +72,11 @@ func (g *generator) address(node, portOffset int) string {
 
 // configure writes the properties of all nodes, and the tier's keys.
 func (g *generator) configure() {
-	shared := strings.Join([]string{format1Settings, format2Settings, format3Settings}[:g.set.Format], "")
+	shared := strings.Join([]string{format1Settings, format2Settings, format3Settings, format4Settings}[:g.set.Format], "")
+	if g.set.Format >= 4 {
+		// The tier stores its absolute path, so this one is the same on every machine.
+		shared = strings.Replace(shared, "file://./", "file:///proc/self/cwd/", 1)
+	}
 	if g.set.Encrypted {
 		shared += encryptionSettings
 		g.writeKeys()
@@ -81,8 +92,19 @@ func (g *generator) configure() {
 		if g.set.Nodes > 1 {
 			listeners += ",CONTROLLER://" + g.address(id, released.ControllerPortOffset)
 		}
-		g.writeFile(fmt.Sprintf("node%d.properties", id), fmt.Sprintf("node.id=%d\nlog.dirs=node%[1]d/a,node%[1]d/b\nlisteners=%s\n%s", id, listeners, shared))
+		settings := shared
+		if g.set.Format >= 4 {
+			settings += "gregor.registry.listener=" + g.address(id, released.RegistryPortOffset) + "\n"
+		}
+		g.writeProperties(id, listeners, settings)
 	}
+	for _, id := range released.NodeIDs(g.set)[g.set.Nodes:] {
+		g.writeProperties(id, "PLAINTEXT://"+g.address(id, 0), sourceSettings)
+	}
+}
+
+func (g *generator) writeProperties(id int, listeners, settings string) {
+	g.writeFile(fmt.Sprintf("node%d.properties", id), fmt.Sprintf("node.id=%d\nlog.dirs=node%[1]d/a,node%[1]d/b\nlisteners=%s\n%s", id, listeners, settings))
 }
 
 func (g *generator) quorumSetting() string {
@@ -117,20 +139,22 @@ func (g *generator) command(args ...string) *exec.Cmd {
 
 // A node is a running process.
 type node struct {
+	id      int
 	process *os.Process
 	exited  chan struct{}
 	err     error // valid once exited is closed
 }
 
-// start starts all nodes, and waits until they listen.
-func (g *generator) start() {
-	for id := 1; id <= g.set.Nodes; id++ {
+// start starts all nodes, and waits until they serve. The client is closed when they end.
+func (g *generator) start(flags ...string) *released.Client {
+	for _, id := range released.NodeIDs(g.set) {
 		output, err := os.OpenFile(filepath.Join(g.logs, fmt.Sprintf("node%d.log", id)), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 		g.must(err)
 		cmd := g.command("serve", "--config", fmt.Sprintf("node%d.properties", id))
+		cmd.Args = append(cmd.Args, flags...)
 		cmd.Stdout, cmd.Stderr = output, output
 		g.must(cmd.Start())
-		n := &node{process: cmd.Process, exited: make(chan struct{})}
+		n := &node{id: id, process: cmd.Process, exited: make(chan struct{})}
 		g.nodes = append(g.nodes, n)
 		go func() {
 			n.err = cmd.Wait()
@@ -138,21 +162,24 @@ func (g *generator) start() {
 		}()
 		g.must(output.Close())
 	}
-	for i, n := range g.nodes {
-		g.awaitListener(i+1, n)
+	for _, n := range g.nodes {
+		g.awaitListener(n)
 	}
+	g.client = released.NewClient(g.ctx, g, g.set, g.address(1, 0), new(net.Dialer).DialContext)
+	g.client.AwaitNodes()
+	return g.client
 }
 
-func (g *generator) awaitListener(id int, n *node) {
+func (g *generator) awaitListener(n *node) {
 	for timeout := time.After(time.Minute); ; {
 		select {
 		case <-n.exited:
-			g.Fatalf("node %d exited at startup: %v", id, n.err)
+			g.Fatalf("node %d exited at startup: %v", n.id, n.err)
 		case <-timeout:
-			g.Fatalf("node %d does not listen", id)
+			g.Fatalf("node %d does not listen", n.id)
 		case <-time.After(100 * time.Millisecond):
 		}
-		if conn, err := net.Dial("tcp", g.address(id, 0)); err == nil {
+		if conn, err := net.Dial("tcp", g.address(n.id, 0)); err == nil {
 			g.must(conn.Close())
 			return
 		}
@@ -161,8 +188,11 @@ func (g *generator) awaitListener(id int, n *node) {
 
 // end sends a signal to all nodes at once, and returns them when they have exited.
 func (g *generator) end(signal os.Signal) []*node {
+	if g.client != nil {
+		g.client.Close()
+	}
 	nodes := g.nodes
-	g.nodes = nil
+	g.nodes, g.client = nil, nil
 	for _, n := range nodes {
 		_ = n.process.Signal(signal) // fails only if the node has exited already
 	}
@@ -173,26 +203,19 @@ func (g *generator) end(signal os.Signal) []*node {
 }
 
 func (g *generator) shutDown() {
-	for i, n := range g.end(os.Interrupt) {
+	for _, n := range g.end(os.Interrupt) {
 		if n.err != nil {
-			g.Fatalf("node %d did not shut down cleanly: %v", i+1, n.err)
+			g.Fatalf("node %d did not shut down cleanly: %v", n.id, n.err)
 		}
 	}
 }
 
 func (g *generator) writeProfiles() {
-	run := func(args ...string) string {
-		output, err := g.command(args...).Output()
-		if err != nil {
-			g.Fatalf("gregor %s: %v", strings.Join(args, " "), err)
-		}
-		return string(output)
-	}
 	g.writeFile("client.properties", "client.id=profile\n")
-	run("profiles", "add", "local", "--broker", g.address(1, 0))
-	run("profiles", "add", "prod.eu-1", "--broker", g.address(2, 0)+","+g.address(3, 0), "--command-config", "client.properties")
-	run("profiles", "use", "prod.eu-1")
-	g.writeFile("profiles.json", strings.ReplaceAll(run("profiles", "list", "--json"), g.dir, released.WorkDir))
+	g.output(0, "profiles", "add", "local", "--broker", g.address(1, 0))
+	g.output(0, "profiles", "add", "prod.eu-1", "--broker", g.address(2, 0)+","+g.address(3, 0), "--command-config", "client.properties")
+	g.output(0, "profiles", "use", "prod.eu-1")
+	g.writeFile("profiles.json", strings.ReplaceAll(g.output(0, "profiles", "list", "--json"), g.dir, released.WorkDir))
 	const withPath = "profiles/prod.eu-1.properties"
 	g.writeFile(withPath, strings.ReplaceAll(string(g.readFile(g.path(withPath))), g.dir, released.WorkDir))
 }
