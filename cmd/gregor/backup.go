@@ -249,7 +249,9 @@ func (k keepWithin) Set(text string) error {
 	if !ok || age == 0 {
 		return errors.New("want a duration above 0 in hours, days or weeks, such as 36h, 30d or 8w")
 	}
-	k.policy.KeepWithin, k.policy.MaybeMonths = age, strings.TrimLeft(text, "0123456789") == "m"
+	const monthsMax = 120 // a larger number can only mean minutes
+	k.policy.KeepWithin = age
+	k.policy.MaybeMonths = strings.TrimLeft(text, "0123456789") == "m" && age <= monthsMax*time.Minute
 	return nil
 }
 
