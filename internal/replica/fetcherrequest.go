@@ -68,6 +68,9 @@ func (f *fetcher) queueStarts() {
 	if woken || now >= f.agenda.dueMs {
 		f.agenda.touchWaiting()
 	}
+	if slices.ContainsFunc(f.agenda.touched, func(w *followedPartition) bool { return f.retriesLogStart(w, now) }) {
+		f.session.failed() // this session would not repeat the leader's log start offset
+	}
 	if f.session.epoch == InitialEpoch {
 		f.touchAll()
 	}
@@ -80,6 +83,16 @@ func (f *fetcher) queueStarts() {
 			f.steps.queue(step{w: w, kind: stepStart})
 		}
 	}
+}
+
+// retriesLogStart reports whether a partition that could not store its log start offset resumes without having left the session.
+func (f *fetcher) retriesLogStart(w *followedPartition, nowMs int64) bool {
+	if w.pace.busy || w.phase != phaseNew || nowMs < w.WaitUntilMs {
+		return false
+	}
+	_, known := f.session.known[w.p.PartitionID()]
+	log := w.p.log.Load()
+	return known && log != nil && log.ConfirmedLogStart() < log.Offsets().LogStart
 }
 
 // prepare builds the next request. If no partition is ready, it waits and returns false.

@@ -143,6 +143,9 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 		if mayDelete && start > w.LogStart && !p.keepsFront(f, a.LogStart) {
 			err = errors.Join(err, log.IncrementLogStart(start))
 		}
+		if mayDelete && a.LogStart > log.ConfirmedLogStart() {
+			err = errors.Join(err, log.ConfirmLogStart()) // an error makes the fetcher try again
+		}
 		f.setPosition(o.End, log.LatestEpoch())
 		return err
 	})

@@ -100,10 +100,10 @@ func (p *Partition) ID() topic.Partition { return p.topic.partition(p.index) }
 // PartitionID returns the partition's topic ID and number.
 func (p *Partition) PartitionID() PartitionID { return PartitionID{p.topic.ID, p.index} }
 
-// logStart returns the log start offset, or -1 if there is no log.
+// logStart returns the log start offset that a follower may report, or -1 if there is no log.
 func (p *Partition) logStart() int64 {
 	if log := p.log.Load(); log != nil {
-		return log.Offsets().LogStart
+		return log.ConfirmedLogStart()
 	}
 	return -1
 }

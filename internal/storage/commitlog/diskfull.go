@@ -21,7 +21,7 @@ type Disk struct {
 	RollSeed uint64
 
 	// OnLogStart, if not nil, stores the log start after IncrementLogStart or retention has raised it, because the files of
-	// the log do not show it. It must not take locks of the log. The calling method returns its error.
+	// the log do not show it. It must not take locks of the log. The calling method returns its error, unless the disk is full.
 	OnLogStart func(*Log) error
 
 	// EpochsShowStart is true while the leader epochs of all logs are known to have been written before their old segments

@@ -133,6 +133,8 @@ type Log struct {
 	// truncation may lower it, and it returns to 0 when tiering is switched off.
 	uploaded atomic.Int64
 
+	staleStart atomic.Pointer[int64] // see ConfirmedLogStart; nil unless storing the log start offset has failed
+
 	gaps atomic.Pointer[gaps] // nil for none; changed under mu
 
 	localLimit atomic.Pointer[func(wanted int64) int64] // see LimitLocalRetention

@@ -9,27 +9,61 @@ import (
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // IncrementLogStart raises the log start offset, at most to the high watermark. The next DeleteOldSegments deletes the
-// segments that are entirely below it.
+// segments that are entirely below it. It succeeds on a full disk, because it is the remedy; see ConfirmedLogStart.
 func (l *Log) IncrementLogStart(offset int64) error {
 	if err := l.prepare(); err != nil {
 		return err
 	}
+	before := l.offsets.Load().LogStart
 	if err := l.raiseLogStart(offset); err != nil {
 		return err
 	}
 	// Store it even if another call raised it, because that call may not have finished storing it, or may have failed.
-	return l.storeLogStart()
+	return l.storeRaisedStart(before)
 }
 
-func (l *Log) storeLogStart() error {
+// storeRaisedStart is like storeLogStart, but only logs that the disk is full.
+func (l *Log) storeRaisedStart(before int64) error {
+	err := l.storeLogStart(before)
+	if vfs.IsFull(err) {
+		l.logger.Warn("cannot store the log start offset because the disk is full; DeleteRecords fails until space is freed", "partition", l.partition, "err", err)
+		return nil
+	}
+	return err
+}
+
+// storeLogStart stores the log start offset, which has been raised from before.
+func (l *Log) storeLogStart(before int64) error {
 	if l.disk.OnLogStart == nil {
 		return nil
 	}
+	stale := l.staleStart.Load()
 	if err := l.disk.OnLogStart(l); err != nil {
+		l.staleStart.Store(new(min(before, l.ConfirmedLogStart())))
 		return l.stepError("store the log start offset", err)
+	}
+	l.staleStart.CompareAndSwap(stale, nil) // a concurrent call may have failed with a higher offset
+	return nil
+}
+
+// ConfirmedLogStart returns the log start offset, or the previous one if it could not be stored. A crash can bring back the
+// records between them, so their deletion must not be acknowledged. It takes no lock.
+func (l *Log) ConfirmedLogStart() int64 {
+	start := l.offsets.Load().LogStart
+	if stale := l.staleStart.Load(); stale != nil {
+		return min(start, *stale)
+	}
+	return start
+}
+
+// ConfirmLogStart stores the log start offset if the last attempt has failed.
+func (l *Log) ConfirmLogStart() error {
+	if stale := l.staleStart.Load(); stale != nil {
+		return l.storeLogStart(*stale)
 	}
 	return nil
 }
@@ -133,7 +167,7 @@ func (l *Log) DeleteOldSegments(permit hold.Permit, now time.Time) (int, error) 
 		return 0, l.fail("delete segments", err)
 	}
 	if !c.Tiered { // after a crash, a stored offset below the first segment would indicate remote records
-		err = l.storeLogStart()
+		err = l.storeRaisedStart(o.LogStart)
 	}
 	if err := l.retire(dir, gone); err != nil {
 		return 0, l.fail("delete segments", err)

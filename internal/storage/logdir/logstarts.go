@@ -45,12 +45,7 @@ func (f *startsFile) offset(p topic.Partition) int64 {
 // logStartRaised stores a log start offset. Like a record, it survives a process crash immediately. It survives a power
 // failure immediately if flush.messages is set, and otherwise after a background sync or SyncLogStarts.
 func (m *Manager) logStartRaised(d *dir, l *commitlog.Log) error {
-	err := m.storeLogStart(d, l, l.Config().FlushMessages != math.MaxInt64)
-	if vfs.IsFull(err) { // deleting records is the remedy for a full disk, so it must not fail
-		m.logger.Warn("cannot store the log start offset because the disk is full; deleted records reappear if the broker crashes before space is freed", "partition", l.Partition(), "err", err)
-		return nil
-	}
-	return err
+	return m.storeLogStart(d, l, l.Config().FlushMessages != math.MaxInt64)
 }
 
 // tieringSwitched stores the start offset of a log whose tiering was switched on or off. A tiered log starts at its stored
@@ -63,13 +58,20 @@ func (m *Manager) tieringSwitched(d *dir, l *commitlog.Log) {
 }
 
 // SyncLogStarts makes the log start offsets of the partitions durable, with one sync per directory. It returns an error
-// for each partition whose directory failed to sync.
+// for each partition whose offset cannot be written or synced.
 func (m *Manager) SyncLogStarts(partitions []topic.Partition) map[topic.Partition]error {
 	results := make(map[*dir]error)
 	failed := make(map[topic.Partition]error)
 	for _, p := range partitions {
 		e, ok := m.registry.entry(p)
-		if !ok || e.dir.starts.offset(p) == 0 {
+		if !ok {
+			continue
+		}
+		if err := e.log.ConfirmLogStart(); err != nil {
+			failed[p] = err
+			continue
+		}
+		if e.dir.starts.offset(p) == 0 {
 			continue
 		}
 		if _, synced := results[e.dir]; !synced {
