@@ -146,6 +146,10 @@ func (l *link) answer(ctx context.Context, c command, resp *mirroring.Response) 
 		groups, err := l.answerDrill(ctx, c.Local.Drill)
 		resp.DrillGroups = groups
 		return err
+	case c.Local.LowerGroups != nil:
+		others, err := l.groups.Lower(ctx, c.Local.LowerGroups)
+		resp.Mirrors = []mirroring.Mirror{{Groups: mirroring.Groups{Unserved: others}}}
+		return err
 	case c.Local.SyncGroups:
 		resp.Mirrors = []mirroring.Mirror{{Groups: l.groups.Sync(ctx)}}
 	case c.Action == mirroring.Verify:

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
@@ -90,6 +91,29 @@ func position(p *replica.Partition, offset int64) (int64, int32) {
 		return offset, -1
 	}
 	return offset, log.EpochForOffset(offset - 1)
+}
+
+// lowerGroups has each broker lower the copied offsets of its groups to the given ends. It fails unless that has covered all groups.
+func (l *link) lowerGroups(ctx context.Context, ends []mirroring.Position) error {
+	img, _, _ := l.m.current()
+	if len(ends) == 0 || img.Topic(topic.ConsumerOffsets) == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	var parts []mirroring.Groups
+	for _, a := range l.m.askAll(ctx, mirroring.Request{Name: l.name}, mirroring.Query{LowerGroups: ends}) {
+		if a.err != nil {
+			return fmt.Errorf("cannot lower the offsets of groups on broker %d: %w", a.broker, a.err)
+		}
+		for _, m := range a.Mirrors {
+			parts = append(parts, m.Groups)
+		}
+	}
+	if shard, found := unserved(parts); found {
+		return fmt.Errorf("cannot lower the offsets of groups, because %s-%d has no coordinator", topic.ConsumerOffsets, shard)
+	}
+	return nil
 }
 
 // offsetsCopied reports whether a round has copied the offsets of all groups that follow the source.

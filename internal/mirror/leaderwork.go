@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -84,24 +85,61 @@ func (l *link) promoteLed() (done bool) {
 	})
 }
 
-// recoverLed sets aside what the source lacks, in the partitions for which an operator has asked for that.
+// recoverLed sets aside what the source lacks, in the partitions for which an operator has asked for that. It lowers the offsets of
+// groups first, because a failover can follow at any moment.
 func (l *link) recoverLed() (done bool) {
 	v := l.view.Load()
-	recovering := func(p partitionView) bool { return p.state.State == mirroring.Mirroring && p.own().Recovering }
-	readers := l.newReaders()
-	defer readers.close()
-	return l.recoverEmpty(v) && l.changeEach(v, recovering, func(p partitionView, hosted *replica.Partition, c *mirrorstate.PartitionChange) error {
-		keep, whole, err := l.planRecovery(l.ctx, readers, v, p)
-		if err != nil {
+	if !l.recoverEmpty(v) {
+		return false
+	}
+	cuts, ends := l.planCuts(v)
+	errGroups := l.lowerGroups(l.ctx, ends)
+	return l.changeEach(v, partitionView.isRecovering, func(p partitionView, hosted *replica.Partition, c *mirrorstate.PartitionChange) error {
+		cut := cuts[p.id()]
+		if err := cmp.Or(cut.err, errGroups); err != nil {
 			return err
 		}
-		err = awaitingFollowers(hosted.SetAsideMirrored(c.LeaderEpoch, keep, whole, p.own().Failure))
 		c.Recovered = true
 		if !p.own().CopyAgain || p.state.Adopted { // otherwise the same records are copied again
-			c.Kept = &keep
+			c.Kept = &cut.keep
 		}
-		return err
+		return awaitingFollowers(hosted.SetAsideMirrored(c.LeaderEpoch, cut.keep, cut.whole, p.own().Failure))
 	})
+}
+
+func (p partitionView) isRecovering() bool {
+	return p.state.State == mirroring.Mirroring && p.own().Recovering
+}
+
+// A plannedCut is the result of planRecovery.
+type plannedCut struct {
+	keep  int64
+	whole bool
+	err   error
+}
+
+// planCuts plans the recovery of each led partition that is recovering. It also returns where the planned logs will end.
+func (l *link) planCuts(v *mirrorView) (cuts map[topic.Partition]plannedCut, ends []mirroring.Position) {
+	readers := l.newReaders()
+	defer readers.close()
+	partitions := slices.DeleteFunc(slices.Clone(v.led), func(p partitionView) bool { return !p.isRecovering() })
+	planned := make([]plannedCut, len(partitions))
+	l.m.pool.Each(len(partitions), func(i int) {
+		c := &planned[i]
+		c.keep, c.whole, c.err = l.planRecovery(l.ctx, readers, v, partitions[i])
+	})
+	cuts = map[topic.Partition]plannedCut{}
+	for i, p := range partitions {
+		c, end := planned[i], mirroring.Position{Topic: p.Name, Partition: p.index, LeaderEpoch: -1}
+		if !c.whole {
+			end.Offset = c.keep
+		}
+		if c.err == nil {
+			ends = append(ends, end)
+		}
+		cuts[p.id()] = c
+	}
+	return cuts, ends
 }
 
 // awaitingFollowers turns the result of a truncation into an error, unless all replicas have followed it.

@@ -180,15 +180,15 @@ func (l *link) awaitRecoveries(ctx context.Context, c command) error {
 	}
 	if l.awaitView(ctx, func(v *mirrorView) bool { return !slices.ContainsFunc(pending(v, c), isRecovering) }) {
 		l.m.awaitBrokers(ctx, l.name)
-		l.moveGroupsBack(ctx)
+		l.copyGroupsNow(ctx)
 		return nil
 	}
 	return fmt.Errorf("the recovery has begun, but is not complete; gregor mirror describe %s shows what it waits for", l.name)
 }
 
-// moveGroupsBack copies the offsets of groups at once, because they may be past the end of a recovered log, and a failover cannot
-// correct them. That is possible when the partitions are being fetched again. After a timeout, the periodic copy does it.
-func (l *link) moveGroupsBack(ctx context.Context) {
+// copyGroupsNow copies the offsets of groups at once, because a recovery may have lowered them to 0. That is possible when the
+// partitions are being fetched again. After a timeout, the periodic copy does it.
+func (l *link) copyGroupsNow(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	_ = backoff.Retry(ctx, backoff.Exponential(catchUpPause, time.Second), func() bool { return l.view.Load().Paused || offsetsCopied(l.syncAllGroups(ctx)) })

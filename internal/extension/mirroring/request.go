@@ -75,6 +75,8 @@ type Query struct {
 	SyncGroups bool       `json:"syncGroups,omitempty"` // copy the offsets of groups now, and report the result
 	Positions  []Position `json:"positions,omitempty"`  // see Response.Positions
 
+	LowerGroups []Position `json:"lowerGroups,omitempty"` // lower the copied offsets of groups to these, and report Groups.Unserved
+
 	Drill *DrillQuery `json:"drill,omitempty"` // see Response.DrillGroups
 }
 

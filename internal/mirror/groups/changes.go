@@ -164,20 +164,28 @@ func (r *round) findShareChanges(ctx context.Context, g *groupState) {
 		if len(u.local.Offsets) == 0 || !u.read && len(u.source) == 0 {
 			continue
 		}
-		keys := make([]sharestate.Key, len(u.local.Offsets))
-		for i, o := range u.local.Offsets {
-			keys[i] = sharestate.Key{Group: g.id, TopicID: r.topics[u.topic].ID, Partition: o.Partition}
-		}
-		u.local.Offsets = nil
-		for i, o := range r.o.Groups.ShareOffsets(ctx, keys) {
-			if o.Err != nil && u.local.TakenOver {
-				u.fail(o.Err)
-			} else if o.Err == nil && o.Start >= 0 {
-				u.local.Offsets = append(u.local.Offsets, group.PartitionOffset{Partition: keys[i].Partition, Offset: o.Start})
-			}
+		err := r.readShareStarts(ctx, g, u)
+		if err != nil && u.local.TakenOver {
+			u.fail(err)
 		}
 	}
 	r.findChanges(g)
+}
+
+// readShareStarts replaces the local offsets of a share group with the start offsets that can be read.
+func (r *round) readShareStarts(ctx context.Context, g *groupState, u *use) (err error) {
+	keys := make([]sharestate.Key, len(u.local.Offsets))
+	for i, o := range u.local.Offsets {
+		keys[i] = sharestate.Key{Group: g.id, TopicID: r.topics[u.topic].ID, Partition: o.Partition}
+	}
+	u.local.Offsets = nil
+	for i, o := range r.o.Groups.ShareOffsets(ctx, keys) {
+		err = cmp.Or(err, o.Err)
+		if o.Err == nil && o.Start >= 0 {
+			u.local.Offsets = append(u.local.Offsets, group.PartitionOffset{Partition: keys[i].Partition, Offset: o.Start})
+		}
+	}
+	return err
 }
 
 // topicsToConfirm returns the topics in which the round is about to change, store or report something.
@@ -364,7 +372,7 @@ func (r *round) writeShareGroup(ctx context.Context, g *groupState) group.CopyRe
 	for _, c := range g.changes {
 		switch t := img.TopicByID(r.topics[c.Topic].ID); {
 		case t == nil:
-		case len(g.use(c.Topic).source) == 0:
+		case c.Offset < 0 && len(g.use(c.Topic).source) == 0:
 			deleted = append(deleted, t)
 		default:
 			resets = append(resets, group.ShareReset{Topic: t, Partition: c.Partition, Offset: c.Offset})
