@@ -43,6 +43,7 @@ type DirectoryReports struct {
 	wake   chan struct{} // capacity 1
 	cancel context.CancelFunc
 	ended  sync.WaitGroup
+	warned string // the last warning since all reports have succeeded; belongs to run
 
 	// mu guards the pending reports: at most one for each partition and each directory.
 	mu      sync.Mutex
@@ -114,6 +115,7 @@ func (r *DirectoryReports) run(ctx context.Context) {
 		if backoff.Retry(ctx, backoff.Fixed(reportBackoff), func() bool { return r.report(ctx) }) != nil {
 			return
 		}
+		r.warned = ""
 	}
 }
 
@@ -122,9 +124,10 @@ func (r *DirectoryReports) report(ctx context.Context) bool {
 	return r.reportOffline(ctx) && r.reportCordoned(ctx) && r.reportAssigned(ctx)
 }
 
-// warn logs a failed report, unless shutdown interrupted it.
+// warn logs a failed report, unless it is a retry or shutdown interrupted it.
 func (r *DirectoryReports) warn(ctx context.Context, message string, args ...any) {
-	if !errors.Is(ctx.Err(), context.Canceled) {
+	if message != r.warned && !errors.Is(ctx.Err(), context.Canceled) {
+		r.warned = message
 		r.opts.Logger.Warn(message, args...)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -143,6 +144,29 @@ func TestDirectoryReports(t *testing.T) {
 		want := []controller.DirectoryAssignment{{TopicID: topicID, Directory: other}}
 		if c.failure() != nil || !slices.Equal(c.assigned, want) {
 			t.Errorf("got %v, reported %v, want %v", c.failure(), c.assigned, want)
+		}
+	})
+}
+
+func TestFailedReportIsLoggedOncePerOutage(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var logged strings.Builder
+		c := &flakyController{}
+		r := StartReports(ReportOptions{Controller: c, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		for range 2 {
+			c.mu.Lock()
+			c.hears = false
+			c.mu.Unlock()
+			r.Cordon(nil)
+			pass(time.Minute)
+			c.restore()
+			pass(time.Minute)
+		}
+		if err := r.Close(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if got := strings.Count(logged.String(), "cannot report"); got != 2 {
+			t.Errorf("got %d warnings in two outages, want 2", got)
 		}
 	})
 }
