@@ -17,3 +17,9 @@ var _ = declare(Entry{
 	Codec:   "int64",
 	Purpose: "the offset at which the winner of a best-log election continues, so that it reuses no offset",
 })
+
+var _ = declare(Entry{
+	Kind: StoredTag, In: "PartitionRecord", Number: 26491,
+	Codec:   "int32 array",
+	Purpose: "the first and last leader epoch of earlier series of clean elections",
+})

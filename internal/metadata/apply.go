@@ -210,7 +210,7 @@ func newPartition(r *PartitionRecord) *Partition {
 		Replicas: r.Replicas, Directories: r.Directories, ISR: r.ISR, RemovingReplicas: r.RemovingReplicas, AddingReplicas: r.AddingReplicas,
 		ELR: r.EligibleLeaderReplicas, LastKnownELR: r.LastKnownELR,
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch, RecoveryState: r.LeaderRecoveryState,
-		CleanEpochs: r.CleanEpochs, UsedOffsets: r.UsedOffsets,
+		CleanEpochs: r.CleanEpochs, CleanRanges: r.CleanRanges, UsedOffsets: r.UsedOffsets,
 	}
 	if slices.Equal(p.ISR, p.Replicas) {
 		p.ISR = p.Replicas // share the slice in the usual case; both are read only

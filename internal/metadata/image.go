@@ -81,6 +81,10 @@ type Partition struct {
 	// counts them as it applies changes. Kafka's snapshots do not have the count, so it restarts at zero with them.
 	CleanEpochs int32
 
+	// CleanRanges keeps what CleanEpochs showed before the latest unclean elections. It has pairs of a first and a last
+	// leader epoch, between which all elections were clean.
+	CleanRanges []int32
+
 	// UsedOffsets is an offset below which no leader may append records. An election sets it if the winner's log ends below
 	// offsets that another replica has seen. It is 0 otherwise, and never decreases.
 	UsedOffsets int64

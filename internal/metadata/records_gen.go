@@ -309,6 +309,7 @@ type PartitionRecord struct {
 	LastKnownELR           []int32     // from version 2, nil is null
 	CleanEpochs            int32
 	UsedOffsets            int64
+	CleanRanges            []int32 // nil is null
 }
 
 // NewPartitionRecord returns a record with Kafka's defaults.
@@ -372,6 +373,11 @@ func (r *PartitionRecord) appendTo(b []byte, version int16) []byte {
 		body = appendInt64(body, r.UsedOffsets)
 		tags.end(26490, body)
 	}
+	if r.CleanRanges != nil {
+		body := tags.begin()
+		body = appendArray(body, r.CleanRanges, true, appendInt32)
+		tags.end(26491, body)
+	}
 	return tags.appendTo(b)
 }
 
@@ -404,6 +410,8 @@ func (r *PartitionRecord) decode(d *decoder, version int16) {
 			r.CleanEpochs = d.readInt32()
 		case 26490:
 			r.UsedOffsets = d.readInt64()
+		case 26491:
+			r.CleanRanges = readArray(d, true, (*decoder).readInt32)
 		}
 	}
 }

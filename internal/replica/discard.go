@@ -12,17 +12,16 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// wasSuperseded reports whether a cleanly elected leader had already replaced the follower's diverging records before the
-// latest unclean election. That is so if the leader's log has a later epoch from the time of the clean elections.
+// wasSuperseded reports whether a cleanly elected leader had already replaced the follower's diverging records before an
+// unclean election. That is so if the leader's log has a later epoch from the time of the clean elections.
 func (f *fetcher) wasSuperseded(w *followedPartition) (bool, error) {
-	before, id := w.p.leaderless.Load(), w.p.ID()
-	wasClean := before != nil && before.CleanSince(w.LastEpoch)
-	uncleanSince := wasClean && !w.p.State().assigned.CleanSince(w.LastEpoch)
-	if !uncleanSince || metadata.RecoveredSince(w.LeaderEpoch, w.LastEpoch) {
+	last, ok := w.p.State().assigned.CleanUntil(w.LastEpoch)
+	if !ok || metadata.RecoveredSince(w.LeaderEpoch, w.LastEpoch) {
 		return false, nil
 	}
-	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, before.LeaderEpoch)
-	return w.LastEpoch < theirs.Epoch && theirs.Epoch < before.LeaderEpoch, err // a leader without such epochs repeats the requested one
+	id := w.p.ID()
+	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, last)
+	return w.LastEpoch < theirs.Epoch && theirs.Epoch < last, err // a leader without such epochs repeats the requested one
 }
 
 // tailReason returns why a follower removes the records from offset on, which its leader lacks. superseded means that a cleanly

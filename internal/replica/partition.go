@@ -75,9 +75,6 @@ type Partition struct {
 	// follows.
 	beingAdded bool
 
-	// leaderless is the latest assignment in which the partition had no leader, or nil. See fetcher.wasSuperseded.
-	leaderless atomic.Pointer[metadata.Partition]
-
 	// mu is held for reading during an append and while a follower's fetch is recorded. It is held for writing while
 	// state is replaced, except to propose an ISR change. It is locked before the log's mutex.
 	mu    sync.RWMutex
@@ -419,9 +416,6 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	p.state.Store(s)
 	if old != nil && old.Leading {
 		p.recordLeaderChange(old, s)
-	}
-	if s.assigned != nil && s.assigned.Leader == metadata.NoLeader {
-		p.leaderless.Store(s.assigned)
 	}
 	p.acceptGaps()
 	p.writeMissedMarkers()

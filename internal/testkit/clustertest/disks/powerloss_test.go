@@ -193,30 +193,49 @@ func TestElectionRespectsKnownOffsets(t *testing.T) {
 }
 
 // Node 1 stops with a record that only it has, and a clean election replaces that record. A later power loss makes the next
-// election unclean, but the record is still known never to have been committed.
+// election unclean, but the record is still known never to have been committed, whenever the node returns.
 func TestUncommittedTailOfAStoppedNodeAfterPowerLoss(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		c := harness.Start(t, 3, "min.insync.replicas=2")
-		c.CreateTopic("t", 1, 2, 3)
-		produceKeys(c, "a")
-		time.Sleep(time.Second)
-		client := c.FastClient(kgo.DefaultProduceTopic("t"), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
-		c.Must(client.Ping(c.Context()))
-		c.Link(1, 2).Cut()
-		c.Link(1, 3).Cut()
-		c.Must(client.ProduceSync(c.Context(), kgo.StringRecord("uncommitted")).FirstErr())
-		client.Close()
-		c.Kill(1)
-		c.Link(1, 2).Heal()
-		c.Link(1, 3).Heal()
-		c.Want("offset after the failover", produceKeys(c, "b"), 1)
-		writeBack(c, 2, 3)
-		cutPower(c, 2, 3)
-		c.Start(1, 2, 3)
-		c.AwaitISR(1, "t", 3, time.Minute)
-		c.WantValues("t", "a", "b")
-		wantSetAside(c)
-		c.WantHealth(1, true, "")
-	})
+	for missed := range 3 {
+		t.Run(fmt.Sprintf("%d missed elections", missed), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := startWithReplacedTail(t)
+				for range missed {
+					cutPower(c, 2, 3)
+					c.Start(2, 3)
+					c.AwaitISR(2, "t", 2, 2*time.Minute)
+				}
+				if missed == 0 {
+					cutPower(c, 2, 3)
+					c.Start(1, 2, 3)
+				} else {
+					c.Start(1)
+				}
+				c.AwaitISR(1, "t", 3, time.Minute)
+				c.WantValues("t", "a", "b")
+				wantSetAside(c)
+				c.WantHealth(1, true, "")
+			})
+		})
+	}
+}
+
+// startWithReplacedTail returns a cluster whose node 1 is down, and has an uncommitted record where the others have "b".
+func startWithReplacedTail(t *testing.T) *harness.TestCluster {
+	c := harness.Start(t, 3, "min.insync.replicas=2")
+	c.CreateTopic("t", 1, 2, 3)
+	produceKeys(c, "a")
+	time.Sleep(time.Second)
+	client := c.FastClient(kgo.DefaultProduceTopic("t"), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	c.Must(client.Ping(c.Context()))
+	c.Link(1, 2).Cut()
+	c.Link(1, 3).Cut()
+	c.Must(client.ProduceSync(c.Context(), kgo.StringRecord("uncommitted")).FirstErr())
+	client.Close()
+	c.Kill(1)
+	c.Link(1, 2).Heal()
+	c.Link(1, 3).Heal()
+	c.Want("offset after the failover", produceKeys(c, "b"), 1)
+	writeBack(c, 2, 3)
+	return c
 }
