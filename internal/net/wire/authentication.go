@@ -70,11 +70,11 @@ type Step struct {
 // ErrSessionExpired is returned by a Session whose client did not re-authenticate in time (KIP-368).
 var ErrSessionExpired = errors.New("the SASL session expired and the client did not re-authenticate (connections.max.reauth.ms)")
 
-// admit authenticates the client and reports whether that succeeded.
-func (c *Conn) admit() bool {
+// admit authenticates the client and counts the result.
+func (c *Conn) admit() error {
 	c.req.Caller = security.Caller{Principal: security.Anonymous, Addr: c.addr}
 	if c.security == nil {
-		return true
+		return nil
 	}
 	c.req.Protocol, c.req.Listener, c.req.Conn = c.security.Protocol, c.listener, c
 	t := &transport{Conn: c.nc, pending: c.pending}
@@ -84,11 +84,11 @@ func (c *Conn) admit() bool {
 	}
 	if err != nil {
 		c.recordAuthFailure(err)
-		return false
+		return err
 	}
 	c.pending, t.pending, t.reader = nil, nil, c
 	c.security.Auths.Successful.Add(1)
-	return true
+	return nil
 }
 
 func (c *Conn) authenticate(t *transport) error {

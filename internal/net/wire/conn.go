@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -99,7 +100,8 @@ func (c *Conn) State() any { return c.state }
 // serve runs until the connection ends.
 func (c *Conn) serve() {
 	var err error
-	if c.admit() {
+	authErr := c.admit()
+	if authErr == nil {
 		err = c.loop()
 	}
 	if c.reauth.missed.Load() {
@@ -112,6 +114,10 @@ func (c *Conn) serve() {
 	if c.queue != nil {
 		close(c.queue)
 		<-c.done
+	}
+	unserved := !c.hadRequest.Load() && (c.ctx.Err() != nil || c.server.closing.Load())
+	if unserved || errors.Is(cmp.Or(authErr, err), ErrStarting) {
+		c.reset()
 	}
 	c.cancel()
 	c.stream.Close()
@@ -127,6 +133,16 @@ func (c *Conn) serve() {
 			c.server.cfg.Logger.Info("connection closed", "client", c.nc.RemoteAddr(), "listener", c.listener, "count", count, "err", err)
 		}
 	}
+}
+
+// reset ends a connection that the server cannot serve now with a TCP reset, and reports whether it was still open. All
+// clients retry after a reset. franz-go takes an orderly close before the first response for a wrong security protocol, and
+// fails the records that it has buffered.
+func (c *Conn) reset() bool {
+	if tcp := socketOf(c.nc); tcp != nil {
+		tcp.SetLinger(0)
+	}
+	return c.nc.Close() == nil
 }
 
 // ErrStarting is the error with which a Handler closes a connection because it cannot serve yet. It is not logged.

@@ -403,7 +403,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// DisconnectAll closes all open connections, cancels their requests, and returns their number. The server continues to accept
+// DisconnectAll resets all open connections, cancels their requests, and returns their number. The server continues to accept
 // new connections.
 func (s *Server) DisconnectAll() (closed int) { return s.disconnect(true) }
 
@@ -417,7 +417,7 @@ func (s *Server) disconnect(pinnedToo bool) (closed int) {
 		if c.pinned.Load() && !pinnedToo {
 			continue
 		}
-		if c.nc.Close() == nil { // it was still open
+		if c.reset() {
 			closed++
 		}
 		c.cancel()
