@@ -27,6 +27,7 @@ const (
 	backupInterval = 20 * time.Second // at most
 	backupTimeout  = time.Minute
 	burstDuration  = 300 * time.Millisecond // covers a backup's first two attempts to choose its end
+	distantDelay   = 400 * time.Millisecond // about one transaction
 	slowBackupRate = 20_000                 // bytes per second; the processor purges records during such a backup
 )
 
@@ -35,6 +36,7 @@ type backups struct {
 	repository *archive.Repository
 	done       chan struct{}
 	list       []backup // those that are complete and have all topics
+	distant    string   // the address of a broker that gets the requests for offsets late, or empty
 }
 
 // A backup is a complete backup, and what was acknowledged before it began.
@@ -44,13 +46,17 @@ type backup struct {
 	schemas map[int32]string
 }
 
-// startBackups takes backups until ctx ends, which interrupts the last one.
-func (s *simulation) startBackups(ctx context.Context) {
+func newBackups() *backups {
 	repository, err := archive.Open(archive.Options{URL: "s3://backups", Store: storetest.New()})
 	if err != nil {
 		panic("BUG: " + err.Error())
 	}
-	s.backups = &backups{repository: repository, done: make(chan struct{})}
+	return &backups{repository: repository, done: make(chan struct{})}
+}
+
+// startBackups takes backups until ctx ends, which interrupts the last one.
+func (s *simulation) startBackups(ctx context.Context) {
+	s.backups = newBackups()
 	rng := s.fork()
 	s.running.Go(func() {
 		defer close(s.backups.done)
@@ -78,12 +84,16 @@ func (s *simulation) burstTransactions() {
 type backupConn struct {
 	net.Conn
 	beforeCut func()
+	distant   bool
 }
 
 // Write implements net.Conn. It relies on each request being written in a single call.
 func (c *backupConn) Write(b []byte) (int, error) {
 	if len(b) > 8 && kmsg.Key(binary.BigEndian.Uint16(b[4:])) == kmsg.ListGroups {
 		c.beforeCut()
+	}
+	if len(b) > 8 && kmsg.Key(binary.BigEndian.Uint16(b[4:])) == kmsg.ListOffsets && c.distant {
+		time.Sleep(distantDelay)
 	}
 	return c.Conn.Write(b)
 }
@@ -100,13 +110,14 @@ func (s *simulation) backUp(ctx context.Context, bytesPerSecond int64) (b backup
 	for p := range int32(partitions) {
 		b.ends[p] = s.checker.known(p)
 	}
+	distant := s.backups.distant
 	burst := sync.OnceFunc(func() { s.running.Go(s.burstTransactions) })
 	cluster := source.New(source.Options{Bootstrap: s.addresses(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		nc, err := s.clients.Dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		return &backupConn{nc, burst}, nil
+		return &backupConn{nc, burst, address == distant}, nil
 	}})
 	defer cluster.Close()
 	b.Result, err = create.Run(ctx, create.Options{Cluster: cluster, Repository: s.backups.repository, BytesPerSecond: bytesPerSecond, Patience: faultMax})

@@ -3,7 +3,6 @@
 //
 //	make sim PROFILE=ordinary COUNT=10000
 //	go test ./internal/testkit/sim -run TestSeeds -profile ordinary -first 4711 -seeds 1 -count 20 -history
-//	go test ./internal/testkit/sim -run TestPlanted -planted -timeout 0
 //
 // A run draws its settings (plan.go), and builds a cluster or grows one from a single node (growth.go). Clients then
 // produce and consume (clients.go), share partitions in a group (groups.go), write in transactions (transactions.go)
@@ -43,4 +42,6 @@
 //
 // A seed determines the faults but not the goroutine schedule, so a failure may need several runs to reproduce.
 // docs/decisions/0023 has the reasons, and docs/internals/test-exceptions.md lists where the simulated faults differ from real ones.
+//
+// The profile "races" has other phases, which time each crash or late request by the state of the cluster (races.go).
 package sim

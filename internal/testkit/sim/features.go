@@ -26,7 +26,7 @@ type featurePlan struct {
 
 // drawFeaturePlan has a random stream of its own, so that it does not change the seeds without these features.
 func drawFeaturePlan(seed uint64, o Options, grows bool) featurePlan {
-	if o.Focused || o.Status {
+	if o.Focused || o.Status || o.Races {
 		return featurePlan{}
 	}
 	rng, oneIn := rand.New(rand.NewPCG(seed, 2)), featureSeeds

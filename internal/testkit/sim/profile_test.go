@@ -17,6 +17,7 @@ var profiles = map[string]Options{
 	"tiered":          {Tiered: true},
 	"focused":         {Focused: true},
 	"powercut":        {PowerCut: true},
+	"races":           {Races: true},
 	"status":          {Status: true},
 	"operator":        {Operator: true},
 	"operator-tiered": {Operator: true, Tiered: true},

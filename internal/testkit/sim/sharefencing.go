@@ -18,7 +18,7 @@ const deposeTimeout = 15 * time.Second
 func (s *simulation) deposeShareLeader() bool {
 	img, _ := s.metadata.image()
 	t, coordinator := img.Topic(txnTopic), img.Topic(topic.ShareGroupState).Partitions[0].Leader
-	active := slices.IndexFunc(s.nodes, func(n *node) bool { return n.broker() != nil && n.broker().Quorum().Leads() })
+	active := slices.IndexFunc(s.nodes, (*node).isActiveController)
 	if active < 0 || s.nodes[active].id == coordinator {
 		return true
 	}

@@ -56,6 +56,7 @@ type Options struct {
 	Tiered  bool // use tiered storage
 	Focused bool // use tiered storage, and only the clients and phases that concern it (focused.go)
 	Status  bool // only check what is reported during and after lasting faults (status.go)
+	Races   bool // only inject faults at chosen moments (races.go)
 
 	// PowerCut runs only the power loss without syncs (powercut.go), on a new cluster.
 	PowerCut bool
@@ -155,14 +156,14 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	s.ctx, end = context.WithCancel(context.Background())
 	began := time.Now()
 	s.plan, s.clients = drawPlan(s.rng), s.network.AddHost("clients")
-	if o.Focused {
+	if o.Focused || o.Races { // self-repair would move the replicas of a race, and compaction would outrun its backups
 		s.plan.focus()
 	} else if o.Status {
 		s.plan.checkStatus(s.rng)
 	}
 	s.plan.flush = s.plan.flush && !o.PowerCut
 	s.checker = newChecker(s.plan.lagMax, history)
-	if !o.Status {
+	if !o.Status && !o.Races {
 		s.plan.tier = drawTierPlan(seed, o)
 	}
 	if s.plan.tier.enabled {
@@ -178,6 +179,8 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	switch {
 	case s.plan.status:
 		s.runStatus()
+	case o.Races:
+		s.runRaces()
 	case s.plan.focused:
 		s.runFocused(&r)
 	case o.PowerCut:

@@ -62,6 +62,16 @@ func TestMirrorSeeds(t *testing.T) {
 	}
 }
 
+// TestRaceSeeds runs few seeds. TestSeeds runs more with -profile=races.
+func TestRaceSeeds(t *testing.T) {
+	for seed := range min(seedCount(), 3) {
+		r := runSeed(t, *first+seed, Options{Races: true}, nil)
+		if r.Violation != "" || r.Faults["crash of a candidate"] == 0 {
+			t.Errorf("seed %d: got violation %q after %v, want none after the crash of a candidate", *first+seed, r.Violation, r.Faults)
+		}
+	}
+}
+
 // TestUndeleteSeeds runs few seeds. TestSeeds runs more with -profile=undelete.
 func TestUndeleteSeeds(t *testing.T) {
 	defer tuneCollector()()
@@ -171,7 +181,7 @@ func (s *totals) report(t *testing.T, o Options) {
 	if o.Status && s.Faults[statusChecked] == 0 {
 		t.Error("no fault caused an outage")
 	}
-	if o.Operator || o.Registry || o.Mirror || o.Undelete || o.Status || o.PowerCut {
+	if o.Operator || o.Registry || o.Mirror || o.Undelete || o.Status || o.PowerCut || o.Races {
 		fmt.Fprintf(t.Output(), "%s%v of virtual time, %d records acknowledged\n%s\n", &b, s.Virtual.Round(time.Second), s.Acknowledged, s.progress())
 		return
 	}

@@ -37,6 +37,7 @@ type transactor struct {
 func (c *client) transact(busy context.Context, s *simulation) {
 	ctx, x := s.ctx, &transactor{client: c, s: s, id: transactionalID(c.partition), committed: map[int64]bool{}}
 	for x.init(ctx) && busy.Err() == nil {
+		x.checkOffset(ctx)
 		for busy.Err() == nil && x.runOne(ctx) {
 			select {
 			case <-time.After(upTo(c.rng, 2*produceInterval)):
@@ -58,6 +59,17 @@ func (x *transactor) init(ctx context.Context) bool {
 		x.checker.violate("%s cannot get a producer epoch: error code %d", x.id, resp.ErrorCode)
 	}
 	return ok
+}
+
+// checkOffset checks that the group's offset is not that of an aborted transaction. The next commit would hide that.
+func (x *transactor) checkOffset(ctx context.Context) {
+	if x.number == 0 {
+		return
+	}
+	offset, ok := x.client.committed(ctx, txnTopic)
+	if _, requested := x.committed[offset]; ok && offset >= 0 && !requested {
+		x.checker.violate("the group has the offset of transaction %d of %s, which was aborted", offset, x.id)
+	}
 }
 
 // runOne runs one transaction, and reports whether the producer can continue. If not, the caller initializes a new
