@@ -69,5 +69,5 @@ soak: build ## three nodes under a fault that must not cause a failover (FAULT=c
 longrun: ## an upgrade and 90 minutes of faults under verifying clients; needs root and 30 GB (SEED=1 LONGRUN_FLAGS='-trial -duration 6m'; -h lists all)
 	bench/longrun/run.sh -seed=$(or $(SEED),1) $(LONGRUN_FLAGS)
 
-planted: ## builds with each fault that is planted in the source, and wants a test to fail; takes hours (ONEIN=20 for a sample)
-	go test -v -timeout=0 -run=TestPlanted $$(grep -rl --include='*_test.go' 'planted.Find(' . | xargs -n1 dirname | sort -u) -planted -planted.onein=$(or $(ONEIN),1)
+planted: ## turns on each fault that is planted in the source, and wants a test to fail (ONEIN=20 for a sample)
+	go test -v -vet=off -timeout=0 -run=TestPlanted $$(grep -rl --include='*_test.go' 'planted\.Find' . | xargs -n1 dirname | sort -u) -planted -planted.onein=$(or $(ONEIN),1)

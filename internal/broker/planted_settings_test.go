@@ -10,5 +10,5 @@ import (
 func TestPlantedSettings(t *testing.T) {
 	planted.Find(t, []planted.Fault{
 		{Name: "fetchers copied at startup", Changes: [][3]string{{"followers.go", `b.replicas.SetFetchers(c.Int("num.replica.fetchers"))`, ""}}},
-	}, regexp.MustCompile(`\S+ is accepted and ignored[^\n]*`), "-run=TestDynamicKeys/num.replica.fetchers")
+	}, regexp.MustCompile(`\S+ is accepted and ignored[^\n]*`), "-test.run=TestDynamicKeys/num.replica.fetchers")
 }

@@ -12,5 +12,5 @@ func TestPlantedUpkeepFaults(t *testing.T) {
 		{Name: "internal topics keep their replicas", Changes: [][3]string{{"internaltopics.go", "c.replicas = place.extend(p.Replicas, factor)", ""}}},
 		{Name: "transactions keep min.insync.replicas=1", Changes: [][3]string{{"internaltopics.go", "if current >= value ||", "if current > 0 ||"}}},
 		{Name: "the cluster stays without min.insync.replicas", Changes: [][3]string{{"features.go", "if len(values) == 0 ||", "if true ||"}}},
-	}, regexp.MustCompile(`--- FAIL: \w+`), "-run=^TestInternalTopics|^TestClusterMinISR")
+	}, regexp.MustCompile(`--- FAIL: \w+`), "-test.run=^TestInternalTopics|^TestClusterMinISR")
 }

@@ -12,5 +12,5 @@ func TestPlanted(t *testing.T) {
 		{Name: "promotion ignores lag", Changes: [][3]string{{"promote.go", "p.Obstacles = partitionObstacles(&s, before)", ""}}},
 		{Name: "stale lag reported", Changes: [][3]string{{"status.go", "return s // the lag is unknown", ""}}},
 		{Name: "empty batches expire", Changes: [][3]string{{"expiring.go", "b.Count() > 0", "true"}}},
-	}, regexp.MustCompile(`(promote|status|expiring)_test.go:\d+: .*`), "-run=TestPromotionObstacles|TestLag|TestExpiring")
+	}, regexp.MustCompile(`(promote|status|expiring)_test.go:\d+: .*`), "-test.run=TestPromotionObstacles|TestLag|TestExpiring")
 }

@@ -48,5 +48,5 @@ func TestFormattedClusterGetsMinISR(t *testing.T) {
 func TestPlantedBootstrapFaults(t *testing.T) {
 	planted.Find(t, []planted.Fault{
 		{Name: "formatted without min.insync.replicas", Changes: [][3]string{{"bootstrap.go", "slices.Concat(records, q.opts.WithELR)", "slices.Clone(records)"}}},
-	}, regexp.MustCompile(`--- FAIL: \w+`), "-run=^TestFormattedClusterGetsMinISR")
+	}, regexp.MustCompile(`--- FAIL: \w+`), "-test.run=^TestFormattedClusterGetsMinISR")
 }

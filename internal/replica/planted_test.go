@@ -13,5 +13,5 @@ func TestPlanted(t *testing.T) {
 		{Name: "deletion skips eligible replicas", Changes: [][3]string{{"state.go", " || slices.Contains(s.assigned.ELR, id)", ""}}},
 		{Name: "deletion does not wait for the metadata", Changes: [][3]string{{"state.go", " || slices.Contains(s.assigned.ISR, id)", ""}}},
 		{Name: "the leader ignores the metadata of its own change", Changes: [][3]string{{"state.go", "s.assigned.PartitionEpoch == p.PartitionEpoch && ", ""}}},
-	}, regexp.MustCompile(`testdata/state/low-watermark:\d+`), "-run=TestScripts")
+	}, regexp.MustCompile(`testdata/state/low-watermark:\d+`), "-test.run=TestScripts")
 }

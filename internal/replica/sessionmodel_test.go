@@ -268,5 +268,5 @@ func TestPlantedLostWakeups(t *testing.T) {
 		lose("log start", "wakeups.go", "after.LogStart != before.LogStart || ", ""),
 		lose("failure", "wakeups.go", "(*Partition)(o).wakeFetches()", ""),
 		lose("leader", "partition.go", "p.wakeAll()", "p.produces.WakeAll()"),
-	}, regexp.MustCompile(`the session differs from a full fetch.*`), "-run=TestSessionEqualsFullFetch")
+	}, regexp.MustCompile(`the session differs from a full fetch.*`), "-test.run=TestSessionEqualsFullFetch")
 }

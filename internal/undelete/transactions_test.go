@@ -44,5 +44,5 @@ func TestRecordOutcome(t *testing.T) {
 
 func TestPlanted(t *testing.T) {
 	fault := planted.Fault{Name: "undelete aborts committed transactions", Changes: [][3]string{{"transactions.go", "Committed: committed}", "Committed: false}"}}}
-	planted.Find(t, []planted.Fault{fault}, regexp.MustCompile(`wrong outcome`), "-run=TestRecordOutcome")
+	planted.Find(t, []planted.Fault{fault}, regexp.MustCompile(`wrong outcome`), "-test.run=TestRecordOutcome")
 }

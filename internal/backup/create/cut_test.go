@@ -52,7 +52,7 @@ func TestCutAlign(t *testing.T) {
 
 func TestPlanted(t *testing.T) {
 	fault := planted.Fault{Name: "backup splits transactions", Changes: [][3]string{{"cut.go", "c.ends[p] = t.End", ""}}}
-	planted.Find(t, []planted.Fault{fault}, regexp.MustCompile(`got a=10 .*, want a=8`), "-run=TestCutAlign")
+	planted.Find(t, []planted.Fault{fault}, regexp.MustCompile(`got a=10 .*, want a=8`), "-test.run=TestCutAlign")
 }
 
 // The observation begins at offset 10 of __consumer_offsets, and the cut is at offset 20.

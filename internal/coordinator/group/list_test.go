@@ -45,5 +45,5 @@ func TestListWhileAPartitionMoves(t *testing.T) {
 func TestPlantedInList(t *testing.T) {
 	planted.Find(t, []planted.Fault{
 		{Name: "a moved partition fails the list", Changes: [][3]string{{"coordinator.go", "err := c.runtime.ListingError(p, err); ", ""}}},
-	}, regexp.MustCompile(`List returns .*`), "-run=TestListWhileAPartitionMoves")
+	}, regexp.MustCompile(`List returns .*`), "-test.run=TestListWhileAPartitionMoves")
 }

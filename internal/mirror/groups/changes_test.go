@@ -32,5 +32,5 @@ func TestChangesOfNewGroup(t *testing.T) {
 
 func TestPlanted(t *testing.T) {
 	fault := planted.Fault{Name: "share groups not mirrored", Changes: [][3]string{{"changes.go", "r.findShareChanges(ctx, g)", ""}}}
-	planted.Find(t, []planted.Fault{fault}, regexp.MustCompile(`share group true, .*`), "-run=TestChangesOfNewGroup")
+	planted.Find(t, []planted.Fault{fault}, regexp.MustCompile(`share group true, .*`), "-test.run=TestChangesOfNewGroup")
 }

@@ -18,5 +18,5 @@ func TestPlanted(t *testing.T) {
 		in("only the shortest prefix counts", "index.go", "range p.lengths {", "range p.lengths[:min(1, len(p.lengths))] {"),
 		in("Delete does not imply Describe", "index.go", " b.Operation == Delete,", ""),
 		in("a cached decision survives an ACL change", "index.go", "next.generation++", ""),
-	}, regexp.MustCompile(`failed after \d+ tests`), "-run=TestIndexIsTheList", "-rapid.nofailfile", "-rapid.shrinktime=0")
+	}, regexp.MustCompile(`failed after \d+ tests`), "-test.run=TestIndexIsTheList", "-rapid.nofailfile", "-rapid.shrinktime=0")
 }

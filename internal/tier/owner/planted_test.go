@@ -15,5 +15,5 @@ func TestPlanted(t *testing.T) {
 		{Name: "running original ignored", Changes: [][3]string{{"decide.go", "return !p.Stopped &&", "return false &&"}}},
 		{Name: "owner of another history ignored", Changes: [][3]string{{"decide.go", "lacks && p.Role == roleOwner", "false"}}},
 		{Name: "plain text in an encrypted tier", Changes: [][3]string{{"decide.go", "errPlainText(url string) error {", "errPlainText(url string) error {\n\treturn nil"}}},
-	}, regexp.MustCompile(`--- FAIL: Test\w+`), "-failfast", "-skip=TestPlanted")
+	}, regexp.MustCompile(`--- FAIL: Test\w+`), "-test.skip=TestPlanted")
 }

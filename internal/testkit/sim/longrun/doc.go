@@ -3,7 +3,6 @@
 //
 //	make sim PROFILE=timers COUNT=2
 //	go test ./internal/testkit/sim/longrun -v -run TestSeeds -first 7 -nodes 3 -duration 26h
-//	go test ./internal/testkit/sim/longrun -run TestPlanted -planted -timeout 0
 //
 // A run writes old records and restarts the nodes, so that those records are unverified. It then probes the cluster with
 // writes and reads, rarely while the disks are idle and often while a background task uses them. No probe may fail or
