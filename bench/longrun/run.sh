@@ -4,7 +4,7 @@
 # folder for the builds and the clients. The exit status is that of bench/longrun, or 2 if the preparation fails.
 set -uo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
-export WORK=${WORK:-$root/conformance/.work} KAFKA=${KAFKA:-4.4.0} PREVIOUS_RELEASE=${PREVIOUS_RELEASE:-0.4}
+export WORK=${WORK:-$root/conformance/.work} KAFKA=${KAFKA:-4.4.0}
 # shellcheck source=conformance/ledger/previous.sh
 . "$root/conformance/ledger/previous.sh"
 own=$WORK/longrun-tools
