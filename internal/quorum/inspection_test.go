@@ -372,6 +372,9 @@ func TestRemovedTopicsDuringWrite(t *testing.T) {
 		q := mustOpen(t, options(fsys, dir))
 		defer mustClose(t, q)
 		proposeTopics(t, q, 1, 3)
+		for range 10 { // more than one buffer of the reader
+			mustPropose(t, q, &metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: "large", Value: new(strings.Repeat("x", 30_000))})
+		}
 		mustPropose(t, q, &metadata.RemoveTopicRecord{TopicID: metatest.TopicID(1)})
 		defer metatest.Hang(fsys, logSuffix)()
 		go tryPropose(q, &metadata.RemoveTopicRecord{TopicID: metatest.TopicID(2)})
