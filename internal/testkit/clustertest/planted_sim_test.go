@@ -127,7 +127,7 @@ var tierPlants = []planted.Fault{
 	{Name: "log start becomes the local start", Seed: 1, Symptom: `(lacks committed records|has raised its log start)`, Changes: [][3]string{
 		{"../../tier/retention.go", "out := plan{logStart: p.logStart}", "out := plan{logStart: p.localStart}"},
 	}},
-	{Name: "restarted follower forgets the log start", Seed: 4, Changes: [][3]string{
+	{Name: "restarted follower forgets the log start", Seed: 62, Symptom: `has moved back`, Changes: [][3]string{
 		{"../../replica/tieredstart.go", "r.LogStart = max(r.LogStart, v.LogStart)", "r.LogStart = 0"},
 	}},
 	{Name: "retention by time too early", Seed: 5, Symptom: `has raised its log start`, Changes: [][3]string{
@@ -210,7 +210,7 @@ var powerCutPlants = []planted.Fault{
 	{Name: "compacted log copied again", Seed: 1, Symptom: `delete.retention.ms is so short`, Changes: [][3]string{
 		{"../../replica/rejoin.go", " && l.deleteRetentionMs < unsyncedMax.Milliseconds()", ""},
 	}},
-	{Name: "winner reuses offsets", Seed: 7, Symptom: `has assigned offset`, Changes: [][3]string{
+	{Name: "winner reuses offsets", Seed: 46, Symptom: `has assigned offset`, Changes: [][3]string{
 		{"../../extension/bestlog/decide.go", "d.Used = c.committed", ""},
 	}},
 	{Name: "emptied log loses its epoch", Seed: 10, Symptom: `cut-emptied`, Changes: [][3]string{
@@ -265,7 +265,7 @@ var featurePlants = []planted.Fault{
 	}},
 	{Name: "log starts are read after the cut", Seed: 42, Symptom: `the processor misses input`, Changes: [][3]string{{"../../backup/create/cut.go", "c.align(tails, window)",
 		"c.align(tails, window)\n\tstarts, _ = r.offsets(ctx, list, source.Start)\n\tfor p, start := range starts {\n\t\tp.cutStart = &start\n\t}"}}},
-	{Name: "undelete aborts committed transactions", Seed: 48, Changes: [][3]string{
+	{Name: "undelete aborts committed transactions", Seed: 69, Symptom: `transaction .* is lost`, Changes: [][3]string{
 		{"../../undelete/transactions.go", "Committed: committed}", "Committed: false}"},
 	}},
 	{Name: "share groups not mirrored", Seed: 11, Symptom: `the share group has the start offsets`, Changes: [][3]string{
@@ -282,6 +282,9 @@ var schedulePlants = []planted.Fault{
 var timerPlants = []planted.Fault{
 	{Name: "scrubber sleeps under a lock", Changes: [][3]string{{"../../storage/segment/verification.go", "p.r.pace = pace",
 		"if pace != nil { p.r.pace = func(n int) error { h.mu.Lock(); defer h.mu.Unlock(); return pace(n) } }"}}},
+}
+
+var clusterTimerPlants = []planted.Fault{
 	{Name: "writes wait for the sync of a sealed segment", Changes: [][3]string{{"../../storage/commitlog/log.go",
 		"IncrementHighWatermark(offset int64) bool {", "IncrementHighWatermark(offset int64) bool { l.flush.await()"}}},
 }
@@ -304,5 +307,6 @@ func simulatorGroups() []planted.Group {
 		group(featurePlants, run, "-profile=features"),
 		group(schedulePlants, "-test.run=TestFastFailoverLosesNoMore"),
 		{Faults: timerPlants, Symptom: regexp.MustCompile(`stall: .*`), Dir: "../sim/longrun", Args: []string{run}},
+		{Faults: clusterTimerPlants, Symptom: regexp.MustCompile(`stall: .*`), Dir: "../sim/longrun", Args: []string{run, "-nodes=3"}},
 	}
 }

@@ -43,8 +43,9 @@ func clusterGroups() (groups []planted.Group) {
 		change("controller/withdrawal.go", "return id != broker && ", "return false && "))
 	find("disks", health, "TestFullDiskGivesUp", "the last in-sync replica is withdrawn",
 		change("controller/withdrawal.go", "return id != broker && ", "return id == broker || "))
-	find("disks", health, "TestFullDiskGivesUp", "the high watermark waits for a withdrawn follower",
-		change("replica/followers.go", "b.Serves(dir)", "(b.Serves(dir) || true)"))
+	find("disks", health, "TestOfflineFollower", "the high watermark waits for an offline follower",
+		change("replica/followers.go", "b.Serves(dir)", "(b.Serves(dir) || true)"),
+		change("replica/followers.go", " && r.lastCaughtUpMs() >= r.interruptedMs", ""))
 	find("disks", health, "TestFullDiskGivesUp", "new partitions are placed on a full disk",
 		change("controller/withdrawal.go", "if known.impaired() {", "if known.impaired() && false {"))
 	find("disks", health, "TestStalledDisk", "a stall is not detected",
@@ -64,7 +65,7 @@ func clusterGroups() (groups []planted.Group) {
 		change("api/interrupted.go", "case ctx.Value(reroutableKey{}) != nil && ", "case false && "),
 		change("api/forward.go", "ctx, cancel := withGrace(ctx)", "ctx, cancel := context.WithCancel(ctx)"))
 
-	find("disks", data, "TestFlushMessages", "followers skip their syncs",
+	find("disks", data, "TestFlushMessagesSyncsEach", "followers skip their syncs",
 		change("replica/flush.go", "return log.FlushTo(w.Offset)", "return log.Failed()"))
 	find("disks", data, "TestFlushMessages", "high watermark passes unflushed records",
 		change("replica/flush.go", "return min(replicated, synced)\n", "return replicated\n"))

@@ -105,6 +105,10 @@ type simulation struct {
 	// Each value sent to skipPause ends one transactor's pause between two transactions. Any goroutine may use it.
 	skipPause chan struct{}
 
+	// A transactor that finds a channel in holdEnd waits for it to be closed before it ends its transaction.
+	// Any goroutine may use it.
+	holdEnd chan chan struct{}
+
 	// leadersKnown is closed when a focused run is healthy after its last fault.
 	leadersKnown chan struct{}
 
@@ -151,7 +155,7 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	}
 	s := &simulation{rng: rand.New(rand.NewPCG(seed, 0)), streams: random.NewSeeded(seed), logger: history, metadata: newMetadataWatch()}
 	s.faults, s.cuts, s.targets = map[string]int{}, map[*memnet.Link]int{}, map[topic.Partition]int{}
-	s.skipPause = make(chan struct{})
+	s.skipPause, s.holdEnd = make(chan struct{}), make(chan chan struct{}, 1)
 	var end context.CancelFunc
 	s.ctx, end = context.WithCancel(context.Background())
 	began := time.Now()

@@ -93,6 +93,11 @@ func (x *transactor) runOne(ctx context.Context) bool {
 		return false
 	}
 	end := &kmsg.EndTxnRequest{TransactionalID: x.id, ProducerID: x.producer.ID, ProducerEpoch: x.producer.Epoch, Commit: x.rng.IntN(4) > 0}
+	select {
+	case released := <-x.s.holdEnd:
+		<-released
+	default:
+	}
 	resp, ok := retry(ctx, x.client, end, 5, func(r *kmsg.EndTxnResponse) int16 { return r.ErrorCode })
 	if end.Commit {
 		x.committed[x.number] = ok

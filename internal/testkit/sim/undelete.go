@@ -2,6 +2,8 @@ package sim
 
 import (
 	"context"
+	"errors"
+	"sync"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
@@ -19,12 +21,15 @@ func (s *simulation) undelete() bool {
 	t := img.Topic(pick(s.rng, []string{txnTopic, txnTopic, tableTopic}))
 	f, b := s.draw([]fault{{killed, 1, (*injection).kill}, {stopped, 1, (*injection).stop}})
 	downBefore, downAfter := s.rng.IntN(4) == 0, s.rng.IntN(3) == 0
+	release := s.holdTransaction()
+	defer release()
 	if downBefore {
 		s.inject("down at a deletion: "+f.name, f, b)
 	}
 	if !s.operate("deleting a topic", b.other, deleteRequest(t.Name)) {
 		return false
 	}
+	s.after(tick, release) // when the coordinator knows of the deletion
 	if downAfter && !downBefore {
 		s.inject("down after a deletion: "+f.name, f, b)
 	}
@@ -46,4 +51,17 @@ func (s *simulation) undelete() bool {
 	began := time.Now()
 	return undeleted && s.await("replication after an undelete", recoveryTimeout, s.healthyWith(t.Name)) &&
 		s.await("service after an undelete", serviceTimeout, func() error { return s.checker.allServedSince(began) })
+}
+
+// holdTransaction waits until a transaction has written everything, and keeps it from ending until release is called.
+func (s *simulation) holdTransaction() (release func()) {
+	released := make(chan struct{})
+	s.holdEnd <- released
+	s.await("a transaction before a deletion", recoveryTimeout, func() error {
+		if len(s.holdEnd) > 0 {
+			return errors.New("none is about to end")
+		}
+		return nil
+	})
+	return sync.OnceFunc(func() { close(released) })
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -40,6 +41,36 @@ func TestFlushMessagesSurvivesPowerLossEverywhere(t *testing.T) {
 			time.Sleep(time.Second) // followers report their log ends to the new leader
 			c.WantValues("t", want...)
 		}
+	})
+}
+
+// An election of the best log would hide a follower that has not synced, so this test reads the disks.
+func TestFlushMessagesSyncsEachReplica(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3, "log.flush.interval.messages=1")
+		c.CreateTopic("t", 1, 2, 3)
+		c.Produce("t", "first")
+		c.Produce("t", "second")
+		for _, id := range c.IDs() {
+			b, err := vfs.ReadFile(c.Node(id).Disk.CrashClone(nil), "/data/t-0/00000000000000000000.log", 1<<26)
+			if !strings.Contains(string(b), "second") {
+				t.Errorf("node %d has not synced an acknowledged record (error: %v)", id, err)
+			}
+		}
+	})
+}
+
+// The high watermark does not wait for replica.lag.time.max.ms when one log directory of a follower has failed.
+func TestOfflineFollowerIsNotAwaited(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3, "log.dirs=/a,/b", "metadata.log.dir=/meta")
+		c.CreateTopic("t", 1, 2, 3)
+		c.Produce("t", "first")
+		time.Sleep(2 * time.Second) // until the controller knows the directory
+		c.Node(3).FailDisk(syscall.EIO, func(op vfs.Op) bool { return strings.Contains(op.Name, "/t-0") })
+		c.ProduceWithin("t", "second", 5*time.Second)
 	})
 }
 
@@ -84,9 +115,15 @@ func TestHangingSyncDoesNotOutlastLeadership(t *testing.T) {
 		c := harness.Start(t, 3, "log.flush.interval.messages=1", "gregor.disk.stall.timeout.ms=2000")
 		c.CreateTopic("t", 1, 2, 3)
 		c.Produce("t", "first")
-		c.Node(1).HangDisk(cluster.SyncOf("/t-0/00000000000000000000.log"))
-		began := time.Now()
+		c.CreateTopic("u", 1, 2, 3) // for acks=1, whose retries may store a record twice
+		c.Produce("u", "first")
+		t0, u0 := cluster.SyncOf("/t-0/00000000000000000000.log"), cluster.SyncOf("/u-0/00000000000000000000.log")
+		c.Node(1).HangDisk(func(op vfs.Op) bool { return t0(op) || u0(op) })
+		began, done := time.Now(), make(chan error, 1)
+		leaderOnly := c.FastClient(kgo.DefaultProduceTopic("u"), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+		leaderOnly.Produce(t.Context(), kgo.StringRecord("second"), func(_ *kgo.Record, err error) { done <- err })
 		c.Produce("t", "second")
+		c.Must(<-done)
 		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("the record was acknowledged after %v of virtual time, want it soon after the stall timeout", took)
 		}
