@@ -91,6 +91,8 @@ var ordinaryPlants = []planted.Fault{
 
 // racePlants show only if a crash or a late request comes at the right moment.
 var racePlants = []planted.Fault{
+	{Name: "log starts are read after the cut", Seed: 42, Symptom: `the processor misses input`, Changes: [][3]string{{"../../backup/create/cut.go", "c.align(tails, window)",
+		"c.align(tails, window)\n\tstarts, _ = r.offsets(ctx, list, source.Start)\n\tfor p, start := range starts {\n\t\tp.cutStart = &start\n\t}"}}},
 	{Name: "followers do not flush", Seed: 16, Symptom: `(is lost|lacks committed records)`, Changes: [][3]string{
 		{"../../replica/flush.go", "return log.FlushTo(w.Offset)", "return log.Failed()"},
 	}},
@@ -130,7 +132,7 @@ var tierPlants = []planted.Fault{
 	{Name: "restarted follower forgets the log start", Seed: 62, Symptom: `has moved back`, Changes: [][3]string{
 		{"../../replica/tieredstart.go", "r.LogStart = max(r.LogStart, v.LogStart)", "r.LogStart = 0"},
 	}},
-	{Name: "retention by time too early", Seed: 5, Symptom: `has raised its log start`, Changes: [][3]string{
+	{Name: "retention by time too early", Seed: 10, Symptom: `has raised its log start`, Changes: [][3]string{
 		{"../../tier/retention.go", "newest(seg) > p.retentionMs", "newest(seg) > p.retentionMs/2"},
 	}},
 	{Name: "retention by size too early", Seed: 1, Symptom: `but retention.bytes is`, Changes: [][3]string{
@@ -263,8 +265,6 @@ var featurePlants = []planted.Fault{
 	{Name: "group offsets come from the later backup", Seed: 42, Symptom: `the processor misses input`, Changes: [][3]string{
 		{"../../backup/archive/pointintime.go", "s.useEarlierOffsets(earlier)", ""},
 	}},
-	{Name: "log starts are read after the cut", Seed: 42, Symptom: `the processor misses input`, Changes: [][3]string{{"../../backup/create/cut.go", "c.align(tails, window)",
-		"c.align(tails, window)\n\tstarts, _ = r.offsets(ctx, list, source.Start)\n\tfor p, start := range starts {\n\t\tp.cutStart = &start\n\t}"}}},
 	{Name: "undelete aborts committed transactions", Seed: 69, Symptom: `transaction .* is lost`, Changes: [][3]string{
 		{"../../undelete/transactions.go", "Committed: committed}", "Committed: false}"},
 	}},

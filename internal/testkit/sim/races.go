@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -30,7 +31,7 @@ func (s *simulation) runRaces() {
 	}
 	for _, phase := range []func(*injection) bool{
 		(*injection).backUpBetweenMarkers, (*injection).repeatISRChanges, (*injection).crashCandidate, (*injection).fetchInEarlierEpoch,
-		(*injection).restartWithoutLeader,
+		(*injection).restartWithoutLeader, (*injection).backUpDuringPurges,
 	} {
 		if !s.awaitTransaction() || !phase(&injection{simulation: s, duration: time.Hour}) || !s.endRace() {
 			return
@@ -86,6 +87,30 @@ func (b *injection) backUpBetweenMarkers() bool {
 		}
 	}
 	return true
+}
+
+// backUpDuringPurges takes backups that a processor outruns. Each must report that it is incomplete, or miss no input.
+func (b *injection) backUpDuringPurges() bool {
+	ok := b.createWorkTopic()
+	processing, stop := context.WithCancel(b.ctx)
+	defer stop()
+	b.startClient(0, func(c *client) { c.runProcessor(processing) })
+	for i := 0; i < 2 && ok; i++ {
+		img, _ := b.metadata.image()
+		b.backups.distant = b.nodes[img.Topic(workTopic).Partitions[inputPartition].Leader-1].address()
+		var taken backup
+		ok = b.insist("a backup during purges", 5*backupTimeout, func(ctx context.Context) (err error) {
+			taken, err = b.backUp(ctx, 0)
+			if taken.Result == nil {
+				return err
+			}
+			return nil
+		})
+		if ok && taken.State == archive.Complete {
+			b.auditProcessor([]backup{taken})
+		}
+	}
+	return ok
 }
 
 // repeatISRChanges has a follower leave an ISR, return and leave again. It then delivers the leader's requests again.
