@@ -38,7 +38,8 @@ func TestUnservedConnectionsAreReset(t *testing.T) {
 				if protocol != "PLAINTEXT" {
 					cfg.Security, trust = tlsSecurity(t)
 				}
-				if l := cfg.Security["PLAINTEXT"]; protocol == "SASL_SSL" {
+				if protocol == "SASL_SSL" {
+					l := cfg.Security["PLAINTEXT"]
 					l.Protocol, l.FrameMax = security.SASLSSL, 100
 					l.NewSession = func(Request) Session { return heldSession{cfg.Handler} }
 				}
