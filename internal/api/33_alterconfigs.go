@@ -98,7 +98,7 @@ func (a *alteration) keys() (list []string) {
 }
 
 // result returns the error code and message of the change. An invalid broker config is reported as INVALID_REQUEST,
-// unless the client sent the request directly to a controller or only the cluster cannot support the value.
+// unless the client sent the request directly to a controller or the change is unsupported.
 func (a *alteration) result() (int16, *string) {
 	c := errcode.Of(a.err)
 	if a.Resource.Type == metadata.ResourceBroker && c == kerr.InvalidConfig.Code && !a.Direct && !isUnsupportedConfig(a.err) {

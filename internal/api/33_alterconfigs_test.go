@@ -180,3 +180,12 @@ func TestConfigValueFitsInString(t *testing.T) {
 	alter(t, n.API, kind, "t", 0, "segment.ms", "0", "5000")
 	alter(t, n.API, kind, "t", 0, key, "3", "0:3")
 }
+
+func TestListOperationOnOtherBrokerConfig(t *testing.T) {
+	n := StartBroker(t, vfs.NewMem(), "log.dirs=/data")
+	for _, key := range []string{"log.retention.ms", "no.such"} {
+		for _, op := range []string{"2", "3"} {
+			alter(t, n.API, metadata.ResourceBroker, n.API.ownResource().Name, kerr.InvalidConfig.Code, key, op, "1")
+		}
+	}
+}

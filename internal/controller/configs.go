@@ -190,7 +190,8 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 	return configRecords(r.Resource, before, after, touched), nil
 }
 
-// An UnsupportedConfigError rejects a valid config that the cluster's feature levels or its metadata records do not allow.
+// An UnsupportedConfigError rejects a change that the key's type, the feature levels or the metadata records do not allow,
+// although the value is valid.
 type UnsupportedConfigError struct{ error }
 
 // Unwrap returns the *Error.
@@ -222,7 +223,7 @@ func applyChange(after map[string]string, r metadata.ConfigResource, c ConfigCha
 	}
 	current, isList := rules.ListConfig(r, c.Key)
 	if !isList {
-		return reject(InvalidConfig, "key %s is not a list, so it can only be set or deleted", c.Key)
+		return UnsupportedConfigError{reject(InvalidConfig, "key %s is not a list, so it can only be set or deleted", c.Key)}
 	}
 	if set, ok := after[c.Key]; ok {
 		current = set
