@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/security"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
 	"github.com/gregor-kafka/gregor/internal/testkit/race"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -42,6 +43,10 @@ func TestNoAllocationPerPartition(t *testing.T) {
 	if race.Enabled {
 		t.Skip("sync.Pool drops things on purpose under the race detector")
 	}
+	bubble.Test(t, checkAllocationsPerPartition) // in real time, a slow run also counts the broker's periodic work
+}
+
+func checkAllocationsPerPartition(t *testing.T) {
 	const partitions = 100
 	n := startNode(t, vfs.OS, t.TempDir())
 	var list []*metadata.PartitionRecord
