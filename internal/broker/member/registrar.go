@@ -71,8 +71,18 @@ func (m *Member) WantsVote() bool { return m.registrar != nil && m.registrar.wan
 // unregisteredWarnInterval is how long the registration may fail before a warning is logged, and between two warnings.
 const unregisteredWarnInterval = 15 * time.Second
 
+// unregisteredWarning suggests a recovery only if no leader is known, because one beside a working quorum splits the cluster.
+func unregisteredWarning(leader int32) string {
+	const text = "this controller cannot join a working quorum; "
+	if leader >= 0 {
+		return text + "the active controller rejects it or does not respond"
+	}
+	return text + "if a majority of the voters is permanently lost, run gregor cluster recover, or see --take-over-as-only-voter"
+}
+
 func (k *controllerRegistrar) run(ctx context.Context) {
-	for since := time.Now(); ; {
+	var since time.Time // of the first failure or the last warning; zero after a success
+	for {
 		delay := registrarBackoff
 		err := k.step(ctx)
 		if err != nil {
@@ -80,11 +90,13 @@ func (k *controllerRegistrar) run(ctx context.Context) {
 		}
 		switch {
 		case err == nil, k.kafka.running(): // Kafka's quorum may be working, so a takeover is no remedy
-			delay, since = periodic.Delay(registrarInterval), time.Now()
+			delay, since = periodic.Delay(registrarInterval), time.Time{}
+		case since.IsZero(): // the last success can be long ago, if the process was paused
+			since = time.Now()
 		case time.Since(since) > unregisteredWarnInterval && ctx.Err() == nil:
 			since = time.Now()
-			k.logger.Warn("this controller cannot join a working quorum; if a majority of the voters is permanently lost, run gregor cluster recover, or see --take-over-as-only-voter",
-				"voters", k.quorum.Voters(), "leader", k.quorum.Leader().ID, "err", err)
+			leader := k.quorum.Leader().ID
+			k.logger.Warn(unregisteredWarning(leader), "voters", k.quorum.Voters(), "leader", leader, "err", err)
 		}
 		if backoff.Sleep(ctx, delay) != nil {
 			return

@@ -109,6 +109,6 @@ func TestLogOfFailures(t *testing.T) {
 		c.Start(3)
 		want(2*time.Second, "unclean shutdown detected", "log recovery completed", "voter is reachable again")
 		c.KillNow(2, 3) // together, so that neither is fenced and node 1 keeps following node 2
-		want(30*time.Second, `WARN msg="no response to heartbeats`, `WARN msg="this controller cannot join a working quorum`, `WARN msg="replica fetch from the leader failed`)
+		want(30*time.Second, `WARN msg="no response to heartbeats`, `WARN msg="this controller cannot join a working quorum; if a majority`, `WARN msg="replica fetch from the leader failed`)
 	})
 }
