@@ -1,6 +1,7 @@
 package records_test
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -14,8 +15,10 @@ import (
 func TestConsumeNamesUnavailablePartitions(t *testing.T) {
 	withQueue(t, 3, func(f *fixture, c *gregortest.Cluster) {
 		f.mustProduce(0, "a")
-		c.Node(2).Kill()
-		c.Node(3).Kill()
+		var kills sync.WaitGroup // Kill takes long enough for a failover, so the nodes must go together
+		kills.Go(c.Node(2).Kill)
+		kills.Go(c.Node(3).Kill)
+		kills.Wait()
 		// The remaining broker is isolated, and closes its connections during the wait.
 		o := records.ConsumeOptions{Brokers: f.brokers, Topics: []string{"t"}, To: new(admin.End()), Timeout: time.Minute}
 		err := records.Consume(f.Context(), o, func([]*kgo.Record) error { return nil })
