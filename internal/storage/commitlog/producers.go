@@ -33,16 +33,11 @@ func (l *Log) expiryCutoff(now time.Time) int64 {
 }
 
 // resetProducersLocked rebuilds the producer state after a truncation to next. ongoing are the transactions that are
-// known to continue after a corrupt range.
+// known to continue after a corrupt range. An empty state is rebuilt too, because the truncation may have removed the
+// marker of a producer that has expired or was forgotten.
 func (l *Log) resetProducersLocked(next *Offsets, ongoing []segment.OpenTxn) error {
-	empty := l.mu.producers.Len() == 0
 	if err := l.mu.snapshots.RemoveIf(func(offset int64) bool { return offset > next.End }); err != nil {
 		return err
-	}
-	if empty {
-		l.mu.producers = producer.NewState(next.End)
-		l.offsets.publish(l.offsets.next(), l.mu.producers)
-		return nil
 	}
 	return l.rebuildProducersLocked(next, ongoing)
 }

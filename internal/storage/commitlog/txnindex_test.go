@@ -5,6 +5,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -219,6 +220,28 @@ func TestAppendAfterMarkerWithCorruptOffset(t *testing.T) {
 		mustMark(t, l, marker(9, 0, true, 0))
 		if got, corrupt := committedReader(t, l); !slices.Equal(got, []string{"3:kept0", "11:kept0"}) {
 			t.Errorf("bit %d: read %v, corrupt %v", bit, got, corrupt)
+		}
+	}
+}
+
+// The log no longer knows any producer when a truncation removes a COMMIT marker. The leader's marker is an ABORT.
+func TestTruncationReopensTxnOfForgottenProducer(t *testing.T) {
+	for name, forget := range map[string]func(*Log){
+		"expired":  func(l *Log) { l.SetProducerIDExpiration(time.Hour); l.ExpireProducers(testTime.AddDate(100, 0, 0)) },
+		"promoted": func(l *Log) { must(t, l.ForgetProducers(1000, func(int64) bool { return true })) },
+	} {
+		l := openTxn(t)
+		mustMark(t, l, marker(1, 0, false, 0))
+		l.SetHighWatermark(4)
+		forget(l)
+		if l.NumProducers() != 0 {
+			t.Fatalf("%s: the producer is still known", name)
+		}
+		must(t, l.TruncateTo(3))
+		mustMark(t, l, marker(1, 0, true, 0))
+		l.SetHighWatermark(4)
+		if got, corrupt := committedReader(t, l); fmt.Sprint(got, corrupt) != "[0:before0 2:behind0] []" {
+			t.Errorf("%s: read %v, corrupt %v", name, got, corrupt)
 		}
 	}
 }

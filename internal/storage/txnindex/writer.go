@@ -123,9 +123,6 @@ func (x *Index) DirRenamed() { x.generation.Add(1) }
 // outcome is known only from a marker that will be removed. It returns the transactions that are known to continue
 // after a corrupt range, which the new producer state must keep open.
 func (x *Index) PrepareTruncation(v View, offset int64) (ongoing []segment.OpenTxn, err error) {
-	if v.Producers.Len() == 0 {
-		return nil, nil
-	}
 	sc, last := x.newScanner(v), segment.Floor(v.Segments, offset)
 	after := Input{End: math.MaxInt64, Recorded: sc.recorded}
 	for i, s := range v.Segments[:last+1] {
