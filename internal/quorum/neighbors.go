@@ -74,6 +74,12 @@ func (q *Quorum) isCopy(ctx context.Context, caller Identity, address string) bo
 	return len(found) > 0 && found[0].runsAs(voter.Identity) && found[0].facts.Address != address
 }
 
+// IsRunning reports whether a voter responds at its address with its own directory.
+func (q *Quorum) IsRunning(ctx context.Context, voter VoterInfo) bool {
+	found := q.neighbors(ctx, []string{voter.Address()})
+	return len(found) > 0 && found[0].runsAs(voter.Identity)
+}
+
 // requestNeighbor returns nil if no gregor controller responds at address.
 func (f *Bootstrap) requestNeighbor(ctx context.Context, address string) *neighbor {
 	response, facts, err := f.requestWithFacts(ctx, address, IdentityKey)

@@ -75,7 +75,7 @@ const unregisteredWarnInterval = 15 * time.Second
 func unregisteredWarning(leader int32) string {
 	const text = "this controller cannot join a working quorum; "
 	if leader >= 0 {
-		return text + "the active controller rejects it or does not respond"
+		return text + "it knows an active controller, but cannot register or become a voter there"
 	}
 	return text + "if a majority of the voters is permanently lost, run gregor cluster recover, or see --take-over-as-only-voter"
 }
@@ -174,6 +174,10 @@ func (k *controllerRegistrar) announce(ctx context.Context, leader quorum.Leader
 		return nil
 	}
 	if replaces {
+		running := k.quorum.IsRunning(ctx, lost)
+		if running {
+			return fmt.Errorf("%v is still running at %s; stop it, or give this controller its own node.id", lost.Identity, lost.Address())
+		}
 		if err := k.source.RemoveVoter(ctx, leader.Address, lost.Identity); err != nil {
 			return err
 		}

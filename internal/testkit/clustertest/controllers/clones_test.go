@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
@@ -107,5 +108,29 @@ func TestReplacedBrokerStopsLeading(t *testing.T) {
 		c.AwaitHealth(1, "", 15*time.Second)
 		c.AwaitLeader(1, "t", 1, 15*time.Second)
 		c.Want("the records", c.Values(c.ClientOf(3), "t"), []string{"a", "b"})
+	})
+}
+
+// A voter's former disk starts at another address. It must not take the vote from the voter that is running.
+func TestAutoJoinLeavesRunningVoter(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const file = harness.ThreeServers + " controller.quorum.auto.join.enable=true"
+		c := harness.New(t)
+		c.StartWith(file, 1, 2, 3)
+		c.Stop(3)
+		c.Node(4).Disk = c.Node(3).Disk.CrashClone(nil)
+		c.Node(3).ReplaceDisk()
+		c.StartWith(file, 3)
+		from := len(c.Captured.String())
+		c.Configure(strings.Fields(harness.BothRoles+" "+file+" node.id=3 initial.broker.registration.timeout.ms=20000"), 4)
+		c.Want("the former disk is rejected", c.TryStart(4) != nil, true)
+		isOwn := func(v kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
+			return v.ReplicaDirectoryID == directoryID(c, 3)
+		}
+		c.Want("the running disk votes", slices.ContainsFunc(c.Quorum(1).CurrentVoters, isOwn), true)
+		c.Want("the reason is logged", c.Logged(from, "is still running at n3:9093") != nil, true)
+		time.Sleep(10 * time.Second)
+		c.WantHealth(1, true, "")
 	})
 }
