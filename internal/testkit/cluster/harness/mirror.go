@@ -443,16 +443,15 @@ func (s *Site) StoreOffset(group, name string, partition int32, offset int64) {
 	})
 }
 
-func (s *Site) StoredOffsets(group string) (list []kadm.OffsetResponse) {
+func (s *Site) StoredOffsets(group string) []kadm.OffsetResponse {
 	s.Helper()
-	s.Admin(func(a *kadm.Client) {
-		found, err := a.FetchOffsets(s.Context(), group)
-		if err != kerr.GroupIDNotFound {
-			s.Must(err)
-		}
-		list = found.Sorted()
-	})
-	return list
+	client := s.Kafka(kgo.SeedBrokers(cluster.Addr(s.Running()))) // FindCoordinator fails if it picks a seed that is down
+	defer client.Close()
+	found, err := kadm.NewClient(client).FetchOffsets(s.Context(), group)
+	if err != kerr.GroupIDNotFound {
+		s.Must(err)
+	}
+	return found.Sorted()
 }
 
 // HoldOffset stores an offset of partition 0 in a transaction, which stays open until commit is called.
