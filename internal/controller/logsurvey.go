@@ -146,9 +146,10 @@ func (s *logSurvey) replicas(img *metadata.Image, t *metadata.Topic, n int32, no
 		online := b != nil && b.Serves(dir)
 		r := bestlog.Replica{
 			Broker: id, MayLead: online && b.Active(), Adding: slices.Contains(p.AddingReplicas, id),
-			Complete:    slices.Contains(complete, id),
-			WasComplete: online && dir == earlierDir && slices.Contains(wasComplete, id),
-			LastLeader:  online && slices.Contains(lastLeader, id),
+			Complete:       slices.Contains(complete, id),
+			WasComplete:    online && dir == earlierDir && slices.Contains(wasComplete, id),
+			LastLeader:     online && slices.Contains(lastLeader, id),
+			PreferLowStart: metadata.RecoveredSince(p.LeaderEpoch, p.LeaderEpoch-1),
 		}
 		r.State, r.Log = s.stateOf(b, o.reportOf(id), now)
 		list = append(list, r)

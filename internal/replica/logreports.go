@@ -29,11 +29,8 @@ func (m *Manager) LeaderlessLogs() []bestlog.Report {
 			reports[i].Offline = true
 			return
 		}
-		position := PositionOf(log)
-		if epoch := reports[i].LeaderEpoch; metadata.RecoveredSince(epoch, epoch-1) {
-			position.SetStart(log.Offsets().LogStart)
-		}
-		reports[i].Position = position
+		reports[i].Position = PositionOf(log)
+		reports[i].SetStart(log.Offsets().LogStart)
 	})
 	return reports
 }

@@ -30,6 +30,10 @@ type Replica struct {
 	Complete    bool // it has all committed records, according to the ISR or the ELR
 	WasComplete bool // it had them before an unclean shutdown, and is still in the same log directory
 	LastLeader  bool // it led last, and is still in the same log directory; Kafka would elect it
+
+	// PreferLowStart makes a lower log start offset the better log. It is set on all replicas when records are rescued, and after a
+	// recovery, whose discarded metadata may have had a shorter retention.
+	PreferLowStart bool
 }
 
 // Replicas are all replicas of a partition, in the order of the assignment.
@@ -109,22 +113,38 @@ func (c *comparison) rank(a, b Replica) int {
 		return order
 	case a.Log.End == 0:
 		return cmp.Compare(b.Log.HighWatermark, a.Log.HighWatermark)
-	case a.Log.Damaged == b.Log.Damaged:
+	case a.Log.Damaged == b.Log.Damaged && a.PreferLowStart:
 		return cmp.Compare(a.Log.start(), b.Log.start())
+	case a.Log.Damaged == b.Log.Damaged:
+		return 0
 	case a.Log.Damaged:
 		return 1
 	}
 	return -1
 }
 
-// best returns the replica with the best log among those that may lead. Of equal ones it returns the first, which keeps the
-// leaders balanced.
+// best returns the replica with the best log among those that may lead. Of equal ones it returns the first that would not bring
+// deleted records back, which keeps the leaders balanced.
 func (c *comparison) best() (_ Replica, found bool) {
 	candidates := c.logs.where(func(r Replica) bool { return r.MayLead })
 	if len(candidates) == 0 {
 		return Replica{}, false
 	}
-	return slices.MinFunc(candidates, c.rank), true
+	start := c.replicatedStart()
+	return slices.MinFunc(candidates, func(a, b Replica) int {
+		return cmp.Or(c.rank(a, b), cmp.Compare(min(b.Log.start(), start), min(a.Log.start(), start)))
+	}), true
+}
+
+// replicatedStart returns the lowest log start offset of the intact logs that were in the ISR or the ELR, or 0 if there is none.
+// DeleteRecords waits for those replicas, so the offset covers every acknowledged request.
+func (c *comparison) replicatedStart() int64 {
+	awaited := c.logs.where(func(r Replica) bool { return (r.Complete || r.WasComplete || r.LastLeader) && c.intact(r) })
+	if len(awaited) == 0 {
+		return 0
+	}
+	lowest := slices.MinFunc(awaited, func(a, b Replica) int { return cmp.Compare(a.Log.start(), b.Log.start()) })
+	return lowest.Log.start()
 }
 
 // intact reports whether a reported log shows no sign of a lost disk, directory or file.

@@ -16,7 +16,7 @@ func parse(text string) (list Replicas) {
 		r := Replica{Broker: int32(i + 1)}
 		flags := map[string]*bool{
 			"last": &r.LastLeader, "complete": &r.Complete, "was": &r.WasComplete, "adding": &r.Adding,
-			"durable": &r.Log.Durable, "damaged": &r.Log.Damaged, "fenced": &r.MayLead,
+			"durable": &r.Log.Durable, "damaged": &r.Log.Damaged, "fenced": &r.MayLead, "rescue": &r.PreferLowStart,
 		}
 		numbers := map[string]*int64{"hw": &r.Log.HighWatermark, "from": &r.Log.EpochStart, "corrupt": &r.Log.Corrupt, "first": &r.Log.CorruptStart, "below": &r.Log.CorruptEnd}
 		fields := strings.Fields(words)
@@ -59,6 +59,27 @@ func TestRanking(t *testing.T) {
 	f("0@150 corrupt=2 first=5 below=145 hw=140; 0@140", 1, 1, 10)
 	f("0@150 corrupt=9 first=5 below=145; 0@150 corrupt=5 first=140 below=145; 0@140", 2, 1, 5, 10)
 	f("0@150 corrupt=2 first=140 below=145 hw=140; 0@140", 1, 2, 10)
+}
+
+func TestEqualLogsKeepDeletedRecordsDeleted(t *testing.T) {
+	f := func(replicas string, best int32, starts ...int64) {
+		t.Helper()
+		list := parse(replicas)
+		for i, start := range starts {
+			list[i].Log.SetStart(start)
+		}
+		if d := Decide(list, false); d.Best != best || !d.Due(0) {
+			t.Errorf("%s with the starts %v: got %+v, want %d at once", replicas, starts, d, best)
+		}
+	}
+	f("0@90; 0@90; 0@90 last", 2, 0, 50, 50)
+	f("0@90; 0@90; 0@90 last", 1, 50, 70, 50)
+	f("0@90; 0@90 was; 0@90 last", 2, 0, 50, 70)
+	f("0@90; 0@90; 0@90 last damaged", 1, 0, 50, 50)
+	f("0@90; 0@90 last fenced", 1, 0, 50)
+	f("0@90 fenced; 0@90 last", 2, 0, 50)
+	f("0@91; 0@90 last", 1, 0, 50)
+	f("0@90 last rescue; 0@90 rescue", 2, 50, 0)
 }
 
 func TestWinnerContinuesAboveAllHighWatermarks(t *testing.T) {

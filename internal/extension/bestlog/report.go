@@ -23,9 +23,8 @@ type Position struct {
 	Durable bool // flush.messages is 1
 }
 
-// SetStart adds the log start offset for the election that follows a recovery, because the discarded metadata may have had a
-// shorter retention. In other elections, a lower start would only bring deleted records back. The layout of a Report is
-// fixed, so the offset uses CorruptStart, which no release reads unless the log has corrupt offsets.
+// SetStart adds the log start offset. The layout of a Report is fixed, so the offset uses CorruptStart, which no earlier
+// release reads unless the log has corrupt offsets.
 func (p *Position) SetStart(offset int64) {
 	if p.Corrupt == 0 {
 		p.CorruptStart = offset

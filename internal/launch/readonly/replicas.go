@@ -83,7 +83,7 @@ func best(replicas []*Replica) *Replica {
 		var list bestlog.Replicas
 		for i, r := range replicas {
 			if r.err == nil && (r.readErr == nil || tolerant) {
-				list = append(list, bestlog.Replica{Broker: int32(i), State: bestlog.Reported, Log: r.Position, MayLead: true})
+				list = append(list, bestlog.Replica{Broker: int32(i), State: bestlog.Reported, Log: r.Position, MayLead: true, PreferLowStart: true})
 			}
 		}
 		if len(list) > 0 {
