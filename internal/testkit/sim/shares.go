@@ -145,11 +145,18 @@ func (sc *shareConsumer) exchange(ctx context.Context) {
 		} else {
 			served = sc.fetch(ctx, sc.decide(false))
 		}
-		if !served {
+		if !served || sc.needsMetadata() {
 			sc.close(ctx)
 			sc.nextNode()
 		}
 	}
+}
+
+// needsMetadata reports whether only a metadata refresh would make a real consumer leave its node. Without fast failover, an
+// isolated leader keeps its connections and returns empty responses, as in Kafka.
+func (sc *shareConsumer) needsMetadata() bool {
+	id := sc.s.nodes[sc.at].id
+	return sc.s.avoided.Load() == id && sc.s.plan.slow.has(id)
 }
 
 // decide chooses an acknowledgement for most of the held records.
