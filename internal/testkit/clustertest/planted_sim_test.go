@@ -154,7 +154,7 @@ var operatorPlants = []planted.Fault{
 		{"../../replica/discard.go", "offset >= highWatermark && superseded", "true"},
 	}},
 	{Name: "logs not compared", Seed: 1, Symptom: `the best log is not served`, Changes: [][3]string{
-		{"../../extension/bestlog/compare.go", "slices.MinFunc(candidates, c.rank)", "candidates[0]"},
+		{"../../extension/bestlog/compare.go", "slices.MinFunc(candidates, func", "slices.MinFunc(candidates[:1], func"},
 	}},
 	{Name: "cluster ID taken for an identity", Seed: 30, Symptom: `volumes of an earlier cluster`, Changes: [][3]string{
 		{"../../quorum/lineage/summary.go", `case x.ID != "" && x.ID == y.ID:`, "case true:"},
