@@ -123,6 +123,9 @@ func hostDelay(samples []sample, p period) (longest time.Duration) {
 // A resource levels off if its median in the last third of the fault phase exceeds that in the middle third by at most
 // growthLimit and its slack. The first third is the warm-up.
 //
+// Descriptors alternate between two levels, because each audit opens all segments for one to two minutes. Their median can be
+// at either level, so the limit applies to both their lower and their upper quartile.
+//
 // The memory, threads and descriptors of a node that faults restart depend on how it last started, so its medians are not
 // comparable. Its last median is compared with its largest earlier sample instead.
 type resource struct {
@@ -154,6 +157,38 @@ var resources = [...]resource{
 	diskBytes:      {"disk", 1 << 20, segmentBytes / 2}, // retention removes whole segments
 }
 
+// A quantile is a position in a sorted list.
+type quantile struct {
+	name    string
+	percent int
+}
+
+var (
+	lowerQuartile = quantile{"lower quartile", 25}
+	median        = quantile{"median", 50}
+	upperQuartile = quantile{"upper quartile", 75}
+	peak          = quantile{"peak", 100}
+)
+
+// of returns 0 for an empty list.
+func (q quantile) of(sorted []int64) int64 {
+	if len(sorted) == 0 {
+		return 0
+	}
+	return sorted[min(len(sorted)*q.percent/100, len(sorted)-1)]
+}
+
+// sortedValues returns the known values of one resource of one subject between two times.
+func sortedValues(samples []sample, subject string, index int, from, to time.Time) (values []int64) {
+	for _, s := range samples {
+		if s.subject == subject && s.values[index] >= 0 && !s.at.Before(from) && s.at.Before(to) {
+			values = append(values, s.values[index])
+		}
+	}
+	slices.Sort(values)
+	return values
+}
+
 // levelsOff judges one resource of one subject. tooShort is the reason why the run is too short for it, or "".
 func levelsOff(samples []sample, subject string, restarted bool, index int, phase period, tooShort string) result {
 	res, third := resources[index], phase.length()/3
@@ -161,39 +196,35 @@ func levelsOff(samples []sample, subject string, restarted bool, index int, phas
 	if res.unit > 1 {
 		r.check += " (MiB)"
 	}
-	var medians [2]int64
-	enough := true
-	for i := range medians {
-		from := phase.from.Add(time.Duration(i+1) * third)
-		var values []int64
-		for _, s := range samples {
-			if s.subject == subject && s.values[index] >= 0 && !s.at.Before(from) && s.at.Before(from.Add(third)) {
-				values = append(values, s.values[index])
-			}
-		}
-		enough = enough && len(values) > int(third/sampleInterval/2)
-		if len(values) > 0 {
-			slices.Sort(values)
-			medians[i] = values[len(values)/2]
-		}
+	lastFrom := phase.to.Add(-third)
+	middle := sortedValues(samples, subject, index, lastFrom.Add(-third), lastFrom)
+	last := sortedValues(samples, subject, index, lastFrom, phase.to)
+	enough := min(len(middle), len(last)) > int(third/sampleInterval/2)
+
+	var details []string
+	grows := false
+	compare := func(earlier []int64, before, after quantile) {
+		base, value := before.of(earlier), after.of(last)
+		limit := base + int64(growthLimit*float64(base)) + res.slack
+		grows = grows || value > limit
+		details = append(details, fmt.Sprintf("%s %d, then %s %d, limit %d", before.name, base/res.unit, after.name, value/res.unit, limit/res.unit))
 	}
-	base, basis := medians[0], "median"
-	if restarted && index != diskBytes {
-		basis = "peak"
-		for _, s := range samples {
-			if s.subject == subject && s.at.Before(phase.to.Add(-third)) {
-				base = max(base, s.values[index])
-			}
-		}
+	switch {
+	case restarted && index != diskBytes:
+		compare(sortedValues(samples, subject, index, time.Time{}, lastFrom), peak, median)
+	case index == descriptors:
+		compare(middle, lowerQuartile, lowerQuartile)
+		compare(middle, upperQuartile, upperQuartile)
+	default:
+		compare(middle, median, median)
 	}
-	limit := base + int64(growthLimit*float64(base)) + res.slack
-	r.detail = fmt.Sprintf("%s %d, then median %d, limit %d", basis, base/res.unit, medians[1]/res.unit, limit/res.unit)
+	r.detail = strings.Join(details, "; ")
 	switch {
 	case tooShort != "":
 		r.detail, r.needsLongRun = r.detail+"; "+tooShort, true
 	case !enough:
 		r.detail += "; half of the samples are missing"
-	case medians[1] > limit:
+	case grows:
 		r.status = failed
 	default:
 		r.status = passed

@@ -30,6 +30,13 @@ func TestStallRule(t *testing.T) {
 
 func TestLevelsOff(t *testing.T) {
 	const mib = 1 << 20
+	// audited returns descriptors that each audit raises for some seconds, and for another number of seconds in the last third.
+	audited := func(second, atFirst, atLast int64) int64 {
+		if second < 3600 && second%180 < atFirst || second >= 3600 && second%180 < atLast {
+			return 300
+		}
+		return 120
+	}
 	for _, test := range []struct {
 		name           string
 		index, minutes int
@@ -39,6 +46,8 @@ func TestLevelsOff(t *testing.T) {
 		{"warm-up", residentBytes, 90, func(s int64) int64 { return min(s, 1500) * mib }, passed},
 		{"leak of 1 MiB a minute", residentBytes, 90, func(s int64) int64 { return 50*mib + s*mib/60 }, failed},
 		{"leak of a descriptor a minute", descriptors, 90, func(s int64) int64 { return 80 + s/60 }, failed},
+		{"longer audits", descriptors, 90, func(s int64) int64 { return audited(s, 80, 100) }, passed},
+		{"leak and shorter audits", descriptors, 90, func(s int64) int64 { return audited(s, 100, 80) + s/30 }, failed},
 		{"restarts", descriptors, 90, func(s int64) int64 { return 300 - s/1800%2*150 }, passed},
 		{"no restarts", descriptors, 90, func(s int64) int64 { return 300 - s/1800%2*150 }, failed},
 		{"restarts with growth", descriptors, 90, func(s int64) int64 { return 100 + s/10 }, failed},
