@@ -131,7 +131,7 @@ func listening(ts *testscript.TestScript, neg bool, args []string) {
 			ts.Fatalf("%s still accepts connections", args[0])
 		case neg || err == nil:
 			return
-		case !strings.Contains(err.Error(), "refused") || time.Now().After(deadline):
+		case time.Now().After(deadline):
 			ts.Fatalf("cannot connect: %v", err)
 		}
 		time.Sleep(5 * time.Millisecond) // the broker is a separate process that is still starting
