@@ -113,7 +113,11 @@ func TestCordonIsInEffectAtOnce(t *testing.T) {
 				t.Errorf("reassignment after operation %d: got %v, want %v", op, err, want)
 			}
 		}
-		cordon(kadm.SetConfig, kerr.InvalidReplicaAssignment)
-		cordon(kadm.DeleteConfig, nil)
+		for range 10 { // an early response races with the broker's heartbeat, and does not always win
+			cordon(kadm.SetConfig, kerr.InvalidReplicaAssignment)
+			cordon(kadm.DeleteConfig, nil)
+			c.Must(c.Reassign(controller, "t", []int32{controller}))
+			time.Sleep(5 * time.Second)
+		}
 	})
 }
