@@ -173,8 +173,12 @@ func (n *node) kill() {
 	}
 }
 
-// healthy returns what is missing for full redundancy according to this node's metadata. All nodes must be running.
+// healthy returns what is missing for full redundancy according to this node. All nodes must be running.
 func (n *node) healthy(all []*node) error {
+	// A disk counts as stalled until a probe succeeds. Its replicas can catch up before that, and are then withdrawn.
+	if n.broker().API().Stalled() {
+		return errors.New("its disk still counts as stalled")
+	}
 	q := n.broker().Quorum()
 	if q.Image().NumTopics() == 0 || q.Leader().ID < 0 {
 		return errors.New("its metadata has no topics, or it knows no controller")
