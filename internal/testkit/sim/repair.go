@@ -1,10 +1,12 @@
 package sim
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -38,6 +40,27 @@ func (s *simulation) repair() bool {
 	}
 	s.heal()
 	return s.await("the return of node "+b.node.Name+" after a repair", recoveryTimeout, s.healthy)
+}
+
+// repairEnded returns an error while self-repair has work left. A node whose replicas were replaced counts as new when it
+// returns, and gets its share some seconds after the cluster has become healthy.
+func (s *simulation) repairEnded() error {
+	if !s.plan.repairs {
+		return nil
+	}
+	img, _ := s.metadata.image()
+	stored := img.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})[selfrepair.StateKey]
+	var state struct {
+		Known []int32           `json:"known"`
+		Plan  *selfrepair.Cause `json:"plan"`
+	}
+	if err := json.Unmarshal([]byte(stored), &state); err != nil {
+		return fmt.Errorf("the state of self-repair: %w", err)
+	}
+	if state.Plan != nil || len(state.Known) < len(s.nodes) {
+		return fmt.Errorf("self-repair has not ended: %s", stored)
+	}
+	return nil
 }
 
 // keepsInSyncReplicas returns a check that no ISR shrinks, except from more than the replication factor down to it.

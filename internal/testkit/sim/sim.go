@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -387,8 +388,8 @@ func (s *simulation) healthy() error {
 	return nil
 }
 
-// settled is like healthy, but also requires that all transactions have ended and that the replicas of each partition
-// have the same offsets.
+// settled is like healthy, but also requires that self-repair and all transactions have ended, and that the replicas of
+// each partition have the same offsets.
 func (s *simulation) settled() error {
 	if err := s.healthy(); err != nil {
 		return err
@@ -404,7 +405,7 @@ func (s *simulation) settled() error {
 			}
 		}
 	}
-	return s.tierSettled()
+	return cmp.Or(s.repairEnded(), s.tierSettled())
 }
 
 func (s *simulation) others(n *node) []*node {
