@@ -74,7 +74,8 @@ func Produce(ctx context.Context, o ProduceOptions, records iter.Seq2[*kgo.Recor
 		return nil, err
 	}
 	if o.OnConnect != nil {
-		o.OnConnect(s.client.Opts())
+		// Two options cannot be shared between goroutines: kgo.NewClient calls batchLimit, and writes to the list of codecs.
+		o.OnConnect(append(slices.Clone(s.client.Opts()), kgo.ProducerBatchMaxBytes(batchSizeDefault), kgo.ProducerBatchCompression()))
 	}
 	sending, stop := context.WithCancel(ctx)
 	defer stop()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -244,6 +245,32 @@ func TestProduceSizes(t *testing.T) {
 		var values transcript
 		f.must(records.Consume(f.Context(), records.ConsumeOptions{Brokers: f.brokers, Topics: []string{"t"}, To: new(admin.End()), Tail: 3}, values.values))
 		f.wantMatch("order", &values, "^first x+ last$")
+	})
+}
+
+// The race detector fails this test if the options refer to state of the producer, or if the clients modify them.
+func TestProduceSharesItsConnectionOptions(t *testing.T) {
+	withBroker(t, func(f *fixture) {
+		const clients = 4
+		pinged := make(chan error, clients)
+		o := f.produceOptions("t", new(transcript))
+		o.OnConnect = func(opts []kgo.Opt) {
+			for range clients {
+				go func() {
+					client, err := kgo.NewClient(slices.Concat(opts, []kgo.Opt{kgo.WithContext(f.Context())})...)
+					if err == nil {
+						err = client.Ping(f.Context())
+						client.Close()
+					}
+					pinged <- err
+				}()
+			}
+		}
+		_, err := records.Produce(f.Context(), o, new(records.Parser).Records(strings.NewReader("a")))
+		f.must(err)
+		for range clients {
+			f.must(<-pinged)
+		}
 	})
 }
 
