@@ -51,13 +51,20 @@ func (s *simulation) repairEnded() error {
 	img, _ := s.metadata.image()
 	stored := img.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})[selfrepair.StateKey]
 	var state struct {
-		Known []int32           `json:"known"`
-		Plan  *selfrepair.Cause `json:"plan"`
+		Known     []int32            `json:"known"`
+		Cancelled []selfrepair.Cause `json:"cancelled"`
+		Plan      *selfrepair.Cause  `json:"plan"`
 	}
 	if err := json.Unmarshal([]byte(stored), &state); err != nil {
 		return fmt.Errorf("the state of self-repair: %w", err)
 	}
-	if state.Plan != nil || len(state.Known) < len(s.nodes) {
+	done := state.Known
+	for _, c := range state.Cancelled { // the faults that reassign partitions can cancel a plan
+		if c.Reason == selfrepair.NewBroker {
+			done = append(done, c.Brokers...)
+		}
+	}
+	if state.Plan != nil || slices.ContainsFunc(s.nodes, func(n *node) bool { return !slices.Contains(done, n.id) }) {
 		return fmt.Errorf("self-repair has not ended: %s", stored)
 	}
 	return nil
