@@ -94,7 +94,8 @@ func (s *fakeSource) exchange(broker int32, conn net.Conn) error {
 	if err := binary.Read(conn, binary.BigEndian, &h); err != nil {
 		return err
 	}
-	body, err := io.ReadAll(io.LimitReader(conn, int64(h.Size)-10))
+	body := make([]byte, h.Size-10)
+	_, err := io.ReadFull(conn, body)
 	req, tags := kmsg.RequestForKey(h.Key), 0
 	req.SetVersion(h.Version)
 	if req.IsFlexible() {
