@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -47,7 +48,7 @@ type history struct {
 	logs    *logdir.Manager
 	cleaner *cleaner.Manager
 	log     *commitlog.Log
-	output  bytes.Buffer // warnings and errors
+	output  logText // warnings and errors
 
 	written []written // the batches below the log end, including deleted ones
 	floor   int64     // lowest offset for a truncation, because compaction has seen the earlier ones as committed
@@ -81,6 +82,31 @@ func (h *history) must(err error) {
 	}
 }
 
+// A logText collects log lines, which background tasks write too.
+type logText struct {
+	mu   sync.Mutex
+	text string
+}
+
+func (l *logText) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.text += string(b)
+	return len(b), nil
+}
+
+func (l *logText) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text
+}
+
+func (l *logText) reset(text string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.text = text
+}
+
 func (h *history) start() {
 	logger := slog.New(slog.NewTextHandler(&h.output, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	h.cleaner = cleaner.NewManager(cleaner.ManagerOptions{FS: h.disk, Logger: logger, Config: cleaner.Config{
@@ -110,14 +136,14 @@ func (h *history) caughtUp() {
 
 // kill ends the process. What it logs while its operations fail is dropped.
 func (h *history) kill() {
-	n := h.output.Len()
+	logged := h.output.String()
 	h.disk = h.disk.Kill()
 	h.cleaner.Close()
 	if h.logs != nil {
 		_ = h.logs.Close(h.Context()) // every operation fails
 	}
 	synctest.Wait()
-	h.output.Truncate(n)
+	h.output.reset(logged)
 }
 
 func (h *history) stop() {
@@ -271,7 +297,7 @@ func (h *history) operate() error {
 
 // operateUntilKilled kills the process at a random file operation.
 func (h *history) operateUntilKilled() {
-	dying, left, logged := h.disk, int32(1+h.rng.IntN(12)), -1
+	dying, left, logged := h.disk, int32(1+h.rng.IntN(12)), ""
 	survivor := make(chan *vfs.Mem, 1)
 	var count atomic.Int32
 	dying.SetHook(func(op vfs.Op) error {
@@ -281,7 +307,7 @@ func (h *history) operateUntilKilled() {
 		return nil
 	})
 	for len(survivor) == 0 {
-		logged = h.output.Len()
+		logged = h.output.String()
 		err := h.operate()
 		synctest.Wait()
 		if len(survivor) == 0 {
@@ -292,7 +318,7 @@ func (h *history) operateUntilKilled() {
 	h.trace("killed during that")
 	h.kill()
 	h.disk = <-survivor
-	h.output.Truncate(logged)
+	h.output.reset(logged)
 }
 
 func (h *history) step() {
