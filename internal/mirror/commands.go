@@ -146,6 +146,8 @@ func (l *link) answer(ctx context.Context, c command, resp *mirroring.Response) 
 		groups, err := l.answerDrill(ctx, c.Local.Drill)
 		resp.DrillGroups = groups
 		return err
+	case c.Local.AwaitDrill:
+		return l.awaitDrill(ctx)
 	case c.Local.LowerGroups != nil:
 		others, err := l.groups.Lower(ctx, c.Local.LowerGroups)
 		resp.Mirrors = []mirroring.Mirror{{Groups: mirroring.Groups{Unserved: others}}}

@@ -40,8 +40,36 @@ func (l *link) checkNoDrill(c command) error {
 	return nil
 }
 
+// takeDrillTurn waits until this broker serves no other action Drill.
+func (l *link) takeDrillTurn(ctx context.Context) (release func(), _ error) {
+	select {
+	case l.drillTurn <- struct{}{}:
+		return func() { <-l.drillTurn }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("an earlier drill command has not ended: %w", ctx.Err())
+	}
+}
+
+// awaitDrill answers mirroring.Query.AwaitDrill.
+func (l *link) awaitDrill(ctx context.Context) error {
+	release, err := l.takeDrillTurn(ctx)
+	if err != nil {
+		return err
+	}
+	release()
+	if l.view.Load().Drill != nil {
+		l.m.awaitBrokers(ctx, l.name) // so that the sender sees the drill
+	}
+	return nil
+}
+
 // drill serves the action Drill. Its plan is that of a failover.
 func (l *link) drill(ctx context.Context, c command) (*mirroring.Promotion, error) {
+	release, err := l.takeDrillTurn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	v := l.view.Load()
 	drill := *cmp.Or(v.Drill, &mirrorstate.Drill{Since: l.m.o.Now().UnixMilli(), Topics: c.Topics})
 	switch {
@@ -51,7 +79,7 @@ func (l *link) drill(ctx context.Context, c command) (*mirroring.Promotion, erro
 		return nil, fmt.Errorf("mirror %s is not copying any of these topics", l.name)
 	}
 	begin := mirrorstate.DrillChange{Drill: drill, Begin: true}
-	_, err := l.commit(ctx, mirrorstate.Change{Drill: &begin, ValidateOnly: true})
+	_, err = l.commit(ctx, mirrorstate.Change{Drill: &begin, ValidateOnly: true})
 	if err == nil {
 		err = l.checkNoReaders(ctx, c)
 	}
@@ -147,10 +175,17 @@ func (l *link) keepDrill(ctx context.Context, c command) (_ *mirroring.Promotion
 
 // endDrill serves the action EndDrill. Once the end is stored, the brokers complete it without the command.
 func (l *link) endDrill(ctx context.Context, c command) (*mirroring.DrillEnd, error) {
-	v := l.view.Load()
 	if c.pattern != nil {
 		return nil, errors.New("a drill ends in all its topics")
 	}
+	if l.view.Load().Drill == nil { // a command that the operator has interrupted may still begin one
+		for _, a := range l.m.askAll(ctx, mirroring.Request{Name: l.name}, mirroring.Query{AwaitDrill: true}) {
+			if a.err != nil {
+				return nil, fmt.Errorf("cannot tell whether broker %d is beginning a drill; repeat the command: %w", a.broker, a.err)
+			}
+		}
+	}
+	v := l.view.Load()
 	e := &mirroring.DrillEnd{
 		Restored: v.namesWhere(func(t *topicView) bool { return t.state.Restorable() }),
 		Deleted:  v.namesWhere(func(t *topicView) bool { return t.state.InDrill() && t.state.Drill.Created }),

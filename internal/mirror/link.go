@@ -49,6 +49,8 @@ type link struct {
 
 	polls, reports, promotions, recoveries, drills, discoveries, accessSyncs signal
 
+	drillTurn chan struct{} // capacity 1; full while this broker serves the action Drill
+
 	discovery  discovery
 	repairs    repairs
 	trends     trends
@@ -67,7 +69,7 @@ func (m *Manager) newLink(v *mirrorView) *link {
 	l := &link{
 		m: m, name: v.name, started: time.Now(), logger: m.o.Logger.With("mirror", v.name), cluster: source.New(m.sourceOptions(v.name, &v.Definition)),
 		polls: newSignal(), reports: newSignal(), promotions: newSignal(), recoveries: newSignal(), discoveries: newSignal(),
-		drills: newSignal(),
+		drills: newSignal(), drillTurn: make(chan struct{}, 1),
 	}
 	l.ctx, l.cancel = context.WithCancel(m.ctx)
 	l.remote.Store(&remote{})

@@ -78,6 +78,9 @@ type Query struct {
 	LowerGroups []Position `json:"lowerGroups,omitempty"` // lower the copied offsets of groups to these, and report Groups.Unserved
 
 	Drill *DrillQuery `json:"drill,omitempty"` // see Response.DrillGroups
+
+	// AwaitDrill delays the response while the broker is serving the action Drill.
+	AwaitDrill bool `json:"awaitDrill,omitempty"`
 }
 
 // A Position is an offset in a partition.

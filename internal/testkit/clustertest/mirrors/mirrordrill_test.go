@@ -225,3 +225,27 @@ func TestDrillRejectsReadersOfTheCopy(t *testing.T) {
 		b.Mirror(mirroring.Drill)
 	})
 }
+
+// A broker continues a command that the operator has interrupted, and the checks before a drill wait for a silent source.
+func TestEndOfDrillWaitsForItsBeginning(t *testing.T) {
+	harness.WithSites(t, 1, 3, func(a, b *harness.Site) {
+		a.Create("t", 1)
+		a.Write("t", "1")
+		b.MirrorFrom(a, nil)
+		for _, endsAt := range b.Nodes {
+			b.AwaitCaughtUp()
+			heal := b.CutFrom(a)
+			time.Sleep(1500 * time.Millisecond)
+			began := make(chan string, 1)
+			go func() { began <- b.TryMirror(mirroring.Request{Action: mirroring.Drill, Execute: true}).Error }()
+			time.Sleep(500 * time.Millisecond)
+			b.Want("responses to the first command", len(began), 0)
+			b.Want("restored", endDrill(&harness.Site{TestCluster: b.TestCluster, Nodes: []int{endsAt}}).Restored, "[t]")
+			b.Want("error of the first command", <-began, "")
+			heal()
+		}
+		a.Write("t", "2")
+		b.AwaitCaughtUp()
+		b.WantCopyOf(a, "t")
+	})
+}
