@@ -43,9 +43,11 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 			return err
 		}
 	}
+	if err := f.setAsideFilledTail(w); err != nil || w.LastEpoch < 0 {
+		return err
+	}
 	offset := w.Offset - 1
-	sent := RequestedPartition{PartitionID: w.p.PartitionID(), Offset: offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: -1}
-	set, err := fetchOnce(f.ctx, f.leader, f.self(), sent, 1)
+	set, err := f.fetchAt(w, offset, 1)
 	if err != nil || len(set) == 0 {
 		return ignoreUnavailable(err)
 	}
@@ -62,6 +64,12 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 		return w.p.truncate(log, discard.Truncation{Fully: true, Reason: discard.Diverged,
 			Detail: fmt.Sprintf("the leader has another record at offset %d, because leader epochs were reused before a recovery or a restore", offset)})
 	})
+}
+
+// fetchAt returns the leader's batches from an offset on, including the uncommitted ones.
+func (f *fetcher) fetchAt(w *followedPartition, offset int64, maxBytes int) ([]byte, error) {
+	sent := RequestedPartition{PartitionID: w.p.PartitionID(), Offset: offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: -1}
+	return fetchOnce(f.ctx, f.leader, f.self(), sent, maxBytes)
 }
 
 // ignoreUnavailable drops the errors which mean that a batch no longer exists to be compared.

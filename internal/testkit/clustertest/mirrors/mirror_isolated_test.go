@@ -1,8 +1,11 @@
 package mirrors
 
 import (
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -131,4 +134,49 @@ func TestMirrorFailsIfAllSourceBrokersAreRestored(t *testing.T) {
 		target.AwaitFailure("restored")
 		target.Want("the failed copy", target.Committed("t"), "a b")
 	})
+}
+
+// The former leader of a copy has fetched records that the source deletes before the next leader can. That one fills their offsets
+// in the same leader epoch.
+func TestFormerMirrorLeaderFollowsSkippedOffsets(t *testing.T) {
+	for _, policy := range []string{"delete", "compact,delete"} {
+		for _, endsInGap := range []bool{false, true} {
+			t.Run(fmt.Sprint(policy, " ends in the gap ", endsInGap), func(t *testing.T) {
+				harness.WithSites(t, 1, 3, func(source, target *harness.Site) {
+					source.Create("t", 1, "cleanup.policy="+policy)
+					source.Write("t", "a=1")
+					producer := source.Transact("p", "t", nil, "open=1")
+					target.MirrorFrom(source, nil)
+					target.AwaitCaughtUp()
+					former, others := target.SplitAtLeader()
+					reconnect := others.CutFrom(source)
+					_, _, heal := target.IsolateLeader()
+					source.Must(producer.EndTransaction(source.Context(), kgo.TryCommit))
+					time.Sleep(time.Second)
+					source.Write("t", "b=1")
+					time.Sleep(time.Second)
+					resume := func() {}
+					if endsInGap {
+						resume = former.CutFrom(source)
+					}
+					source.Write("t", "c=1")
+					source.Write("t", "d=1")
+					time.Sleep(time.Second)
+					source.Must(source.DeleteBefore("t", 5))
+					reconnect()
+					others.AwaitCaughtUp()
+					heal()
+					resume()
+					target.AwaitISR(others.Running(), "t", 3, time.Minute)
+					for _, node := range target.Nodes {
+						target.LeadWith("t", int32(node))
+						target.AwaitCaughtUp()
+						target.Want("records", target.Committed("t"), "a=1 d=1")
+					}
+					target.Want("directories set aside", setAside(target), 1)
+					target.WantHealth(1, true, "deleted the offsets 2 to 4 before they were copied")
+				})
+			})
+		}
+	}
 }
