@@ -253,8 +253,8 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 	if err == nil {
 		err = s.checkFetch(req, f.LeaderEpoch)
 	}
-	if err == nil && req.Follower != nil && hasHole(log) {
-		err = ErrNotLeaderOrFollower // a follower must not pass offsets that the mirror will fetch again
+	if err == nil && hasHole(log) && (req.Follower != nil || !s.Leading) {
+		err = ErrNotLeaderOrFollower // the client must not pass offsets that this replica will fetch again
 	}
 	if err == nil && f.LastFetchedEpoch >= 0 {
 		err = p.checkDivergence(log, f)

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -37,6 +39,14 @@ func cutPower(c *harness.TestCluster, ids ...int) {
 	for _, id := range ids {
 		c.Node(id).Crash(nil)
 	}
+}
+
+// tearAt makes the batch at a position in the first segment of t-0 look unwritten.
+func tearAt(c *harness.TestCluster, id int, position int64) {
+	f, err := c.Node(id).Disk.OpenFile(firstSegment, os.O_RDWR, 0)
+	c.Must(err)
+	_, err = f.WriteAt(make([]byte, 40), position)
+	c.Must(err)
 }
 
 // createCompacted creates topic t on all nodes.
@@ -128,10 +138,7 @@ func TestReplicaFetchesOnlyWhatPowerLossTook(t *testing.T) {
 				}
 				cutPower(c, 3)
 				if hole {
-					f, err := c.Node(3).Disk.OpenFile(firstSegment, os.O_RDWR, 0)
-					c.Must(err)
-					_, err = f.WriteAt(make([]byte, 40), synced.Size())
-					c.Must(err)
+					tearAt(c, 3, synced.Size())
 				}
 				c.Start(3)
 				c.AwaitISR(1, "t", 3, time.Minute)
@@ -238,4 +245,27 @@ func startWithReplacedTail(t *testing.T) *harness.TestCluster {
 	c.Want("offset after the failover", produceKeys(c, "b"), 1)
 	writeBack(c, 2, 3)
 	return c
+}
+
+// The follower keeps its hole for as long as it cannot reach its leader.
+func TestFollowerWithHoleSendsConsumersToLeader(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.StartDedicated(t, 1, "")
+		c.CreateTopic("t", 1, 2, 3)
+		produceKeys(c, "a")
+		before, err := c.Node(3).Disk.Stat(firstSegment)
+		c.Must(err)
+		produceKeys(c, "b", "c")
+		writeBack(c, 3)
+		cutPower(c, 3)
+		tearAt(c, 3, before.Size())
+		c.Link(3, 1).Cut()
+		c.Start(3)
+		resp := harness.Request[*kmsg.FetchResponse](c, 3, 9092, 12, harness.FetchRequest(harness.T0, 1))
+		c.WantCode("fetching the lost offset", resp.Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
+		c.Link(3, 1).Heal()
+		c.AwaitISR(1, "t", 3, time.Minute)
+		c.Want("batches of node 3", c.Batches(3, harness.T0), c.Batches(1, harness.T0))
+	})
 }
