@@ -333,7 +333,7 @@ func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]Requ
 		kind = stepTieredStart
 	case kind == stepAppend && f.throttles(w):
 		f.quota.Charge(len(a.Records))
-	case kind == stepTruncate:
+	case kind == stepTruncate, kind == stepStart:
 		f.session.failed() // the leader will not resend watermarks that we could not use yet
 	}
 	s := step{w: w, kind: kind, response: *a}
@@ -368,7 +368,7 @@ func (f *fetcher) do(s *step) {
 			err = w.p.truncateDiverging(&w.fetchState, *a.Diverging, a.LogStart, superseded)
 		}
 		f.recordResult(w, err)
-		if w.phase == phaseFetching && f.mayHaveReusedEpochs(w) {
+		if w.phase == phaseFetching && (w.uncompared || f.mayHaveReusedEpochs(w)) {
 			w.reset(0)
 		}
 	case stepRestart:

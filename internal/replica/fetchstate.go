@@ -36,7 +36,8 @@ type fetchState struct {
 	LastEpoch   int32 // leader epoch of the record before Offset, or -1 if unknown
 	WaitUntilMs int64 // the partition is not fetched before this time
 
-	comparing bool // Offset is that of the log's last record, which is to be compared with a source's
+	comparing  bool // Offset is that of the log's last record, which is to be compared with a source's
+	uncompared bool // the leader's log was too short for compareWithLeader
 
 	responded        bool  // a response has been applied
 	firstLeaderStart int64 // the log start offset in the first one
@@ -76,9 +77,9 @@ const (
 	stepTieredStart                   // continue after the records in remote storage
 	stepWait                          // back off, then fetch again
 	stepFail                          // wait for new metadata
+	stepStart                         // check the log, and find the first fetch offset
 
 	// These steps do not follow from a response.
-	stepStart        // check the log, and find the first fetch offset
 	stepTieredFinish // restart the log with the remote state that was loaded
 	stepSync         // sync the log, as flush.messages requires
 )
@@ -90,6 +91,8 @@ func (f *fetchState) stepFor(fetchEpoch int32, fetchOffset int64, err error, div
 		return stepIgnore
 	case err == nil && diverging:
 		return stepTruncate
+	case err == nil && f.uncompared: // the log of a copy's leader has grown in the same leader epoch
+		return stepStart
 	case err == nil:
 		return stepAppend
 	case errors.Is(err, commitlog.ErrOffsetOutOfRange):

@@ -35,6 +35,7 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 	id := w.p.ID()
 	common, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, w.LastEpoch)
 	if err != nil || common.Epoch != w.LastEpoch || common.End < w.Offset {
+		w.uncompared = true
 		return err // the follower truncates first, and then compares again
 	}
 	if f.isFromBeforeRecovery(w) {

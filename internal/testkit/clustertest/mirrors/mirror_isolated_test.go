@@ -180,3 +180,36 @@ func TestFormerMirrorLeaderFollowsSkippedOffsets(t *testing.T) {
 		}
 	}
 }
+
+// The new leader fills the offsets at some point while the former one, on a slow link, checks its log and sends its first fetch.
+func TestFormerMirrorLeaderRejoinsWhileOffsetsAreSkipped(t *testing.T) {
+	const latency = 200 * time.Millisecond
+	for after := time.Duration(0); after < 4*latency; after += latency {
+		t.Run(after.String(), func(t *testing.T) {
+			harness.WithSites(t, 1, 3, func(source, target *harness.Site) {
+				source.Create("t", 1)
+				source.Write("t", "a")
+				target.MirrorFrom(source, nil)
+				target.AwaitCaughtUp()
+				former, others := target.SplitAtLeader()
+				reconnect := others.CutFrom(source)
+				_, _, heal := target.IsolateLeader()
+				source.Write("t", "b")
+				source.Write("t", "c")
+				time.Sleep(time.Second)
+				source.Must(source.DeleteBefore("t", 2))
+				for _, node := range others.Nodes {
+					target.Link(former.Nodes[0], node).SetDelay(func() time.Duration { return latency })
+				}
+				target.Kill(former.Nodes...) // it forgets its own leader epoch, which would cause a truncation
+				heal()
+				target.Start(former.Nodes...)
+				time.Sleep(after)
+				reconnect()
+				target.AwaitISR(others.Running(), "t", 3, time.Minute)
+				time.Sleep(5 * time.Second)
+				target.Want("batches of the former leader", target.Batches(former.Nodes[0], harness.T0), target.Batches(others.Running(), harness.T0))
+			})
+		})
+	}
+}
