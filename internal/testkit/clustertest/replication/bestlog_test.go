@@ -202,6 +202,15 @@ func TestBestLogInUncleanElections(t *testing.T) {
 			_, err := kadm.NewClient(c.ClientOf(1)).ElectLeaders(c.Context(), kadm.ElectLiveReplica, nil)
 			c.Must(err)
 		},
+		"request before a fenced broker has found the new controller": func(c *harness.TestCluster) {
+			c.Link(2, 9).Cut()
+			c.AwaitFenced(1, 2, true, time.Minute)
+			c.Kill(9)
+			c.Start(9)
+			time.AfterFunc(2*time.Second, c.Link(2, 9).Heal)
+			_, err := kadm.NewClient(c.ClientOf(1)).ElectLeaders(c.Context(), kadm.ElectLiveReplica, nil)
+			c.Must(err)
+		},
 		"config": func(c *harness.TestCluster) {
 			c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true")
 		},
