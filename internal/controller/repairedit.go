@@ -6,6 +6,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A repairEdit builds the records of one decision of self-repair. It depends only on its inputs.
@@ -159,9 +160,9 @@ func (e *repairEdit) endMoves(check func(*repairMove, *metadata.Topic, *metadata
 		if !ended {
 			return false
 		}
-		end := endedMove{repairMove: m, givenUp: givenUp}
+		end := endedMove{repairMove: m, givenUp: givenUp, partition: topic.Partition{Topic: uuid.UUID(m.Topic).String(), Partition: m.Partition}}
 		if t != nil {
-			end.partition = topic.Partition{Topic: t.Name, Partition: m.Partition}
+			end.partition.Topic = t.Name
 		}
 		if plan := e.state.Plan; givenUp == "" && plan != nil && plan.Reason == m.Reason {
 			plan.Done, plan.DoneBytes = plan.Done+1, plan.DoneBytes+m.Size
