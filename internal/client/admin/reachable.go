@@ -49,10 +49,10 @@ func (c *Client) step(ctx context.Context, limit time.Duration) (context.Context
 
 // A contact is an address to which franz-go may send requests.
 type contact struct {
-	id      int32 // -1 for a bootstrap server
+	id      int32 // -1 unless it is an online broker
 	address string
-	broker  promptBroker
-	err     error // nil if it has responded
+	broker  kmsg.Requestor // nil if franz-go may not know the address
+	err     error          // nil if it has responded
 }
 
 // reachable returns a Client for one query. It finds the brokers that hang, and makes every request to them
@@ -71,7 +71,7 @@ func (c *Client) reachable(ctx context.Context) (_ *Client, release func(), _ er
 	view.outage = outage{online: s.brokerIDs(), brokers: map[int32]error{}, coordinators: offlineCoordinators(leaderTableOf(m.Topics), topic.ConsumerOffsets, "groups")}
 	var responding []string
 	failures := map[string]error{}
-	for _, to := range checkContacts(ctx, c.contacts(s)) {
+	for _, to := range c.checkContacts(ctx, c.contacts(s)) {
 		failure, _ := errors.AsType[unreachableError](to.err)
 		view.outage.hanging = view.outage.hanging || failure.hangs()
 		switch {
@@ -146,33 +146,69 @@ func (c *Client) contacts(s *clusterState) (list []contact) {
 	return list
 }
 
-// checkContacts sends a small request to all contacts at once, and returns them with the results within reachTimeout.
-func checkContacts(ctx context.Context, list []contact) []contact {
+// checkContacts sends a small request to all contacts at once, and returns them with the results within reachTimeout. It adds the
+// brokers that the responses name, because franz-go learns of a fenced broker from any broker whose metadata is stale.
+func (c *Client) checkContacts(ctx context.Context, list []contact) []contact {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	results := make([]chan error, len(list))
-	for i, to := range list {
-		results[i] = make(chan error, 1)
-		go func() { // may outlast ctx, which franz-go ignores while it sets up a connection
-			_, err := ping(ctx, to.broker)
-			results[i] <- err
-		}()
+	type result struct {
+		index int
+		resp  *kmsg.MetadataResponse
+		err   error
+	}
+	results, finished := make(chan result), map[int]error{}
+	for started := 0; len(finished) < len(list) && ctx.Err() == nil; {
+		for ; started < len(list); started++ {
+			go func(i int, to contact) { // may outlast ctx, which franz-go ignores while it sets up a connection
+				resp, err := c.pingContact(ctx, to)
+				select {
+				case results <- result{i, resp, err}:
+				case <-ctx.Done():
+				}
+			}(started, list[started])
+		}
+		select {
+		case r := <-results:
+			finished[r.index] = r.err
+			if r.err == nil {
+				list = withBrokersOf(r.resp, list)
+			}
+		case <-ctx.Done():
+		}
 	}
 	for i := range list {
-		to := &list[i]
-		select {
-		case to.err = <-results[i]:
-		case <-ctx.Done():
-			to.err = ctx.Err()
-			if len(results[i]) > 0 { // both cases were ready
-				to.err = <-results[i]
-			}
+		err, ok := finished[i]
+		if !ok {
+			err = ctx.Err()
 		}
-		if to.err != nil {
-			to.err = unreachableError{to.address, to.err}
+		if err != nil {
+			list[i].err = unreachableError{list[i].address, err}
 		}
 	}
 	return list
+}
+
+// withBrokersOf appends the brokers of m that list lacks.
+func withBrokersOf(m *kmsg.MetadataResponse, list []contact) []contact {
+	for _, b := range brokersOf(m) {
+		address := addressOf(b)
+		if !slices.ContainsFunc(list, func(to contact) bool { return to.address == address }) {
+			list = append(list, contact{id: -1, address: address})
+		}
+	}
+	return list
+}
+
+func (c *Client) pingContact(ctx context.Context, to contact) (*kmsg.MetadataResponse, error) {
+	if to.broker != nil {
+		return ping(ctx, to.broker)
+	}
+	spare, release, err := c.spareConnection(to.address)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return ping(ctx, spare)
 }
 
 // An unreachableError says why a query continues without a broker. It does not wrap its cause, because franz-go does not

@@ -114,3 +114,25 @@ func TestStatusOnFullDiskOfFollower(t *testing.T) {
 		c.WantStatus(c.Operator(1), "t", admin.StatusUnderReplicated, "")
 	})
 }
+
+// Broker 2 is online, but has not learned that broker 3 is fenced. franz-go chooses the brokers for its requests at random.
+func TestQueryAvoidsBrokerThatOnlyStaleMetadataNames(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.StartDedicated(t, 1, "gregor.fast.failover.enable=false")
+		c.CreateTopic("t", 1)
+		c.Partition(3)
+		defer c.Network.Heal()
+		time.Sleep(6 * time.Second)
+		c.Link(4, 2).Cut()
+		c.AwaitFenced(1, 3, true, time.Minute)
+		c.Want("brokers according to nodes 1 and 2", []int{c.LiveBrokers(1), c.LiveBrokers(2)}, []int{2, 3})
+		var queries sync.WaitGroup
+		for range 50 {
+			time.Sleep(time.Millisecond) // the clock seeds that choice
+			client := c.Operator(1)
+			queries.Go(func() { c.WantStatus(client, "t", admin.StatusOK, "") })
+		}
+		queries.Wait()
+	})
+}
