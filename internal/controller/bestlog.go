@@ -134,7 +134,7 @@ func (c *Controller) electBestLogs() {
 const reportPollInterval = 100 * time.Millisecond
 
 // awaitLogReports waits until the running brokers have reported their logs of some partitions, or of all if partitions is nil.
-// It gives up after bestlog.ShortWait.
+// It gives up after bestlog.ShortWait. A new controller also waits for fenced brokers, which may not have found it yet.
 func (c *Controller) awaitLogReports(ctx context.Context, partitions []topic.Partition) error {
 	for range bestlog.ShortWait / reportPollInterval {
 		pending, err := decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, bool, error) {
@@ -142,9 +142,11 @@ func (c *Controller) awaitLogReports(ctx context.Context, partitions []topic.Par
 			if list == nil {
 				list = ElectUnclean.candidates(img)
 			}
+			isNew := survey == c.survey && g.now.Sub(survey.began) < bestlog.ShortWait
 			return nil, slices.ContainsFunc(list, func(at topic.Partition) bool {
 				d, waited := survey.uncleanDecision(img, at, g.now)
-				return d.Best != bestlog.NoBroker && !d.Due(waited)
+				moreMayReport := !d.Due(waited) || isNew && len(d.Awaited) > 0
+				return d.Best != bestlog.NoBroker && moreMayReport
 			}), nil
 		})
 		if err != nil || !pending {

@@ -172,8 +172,6 @@ func (s *logSurvey) stateOf(b *metadata.Broker, report *logReport, now time.Time
 		return bestlog.Silent, unknown
 	case now.Before(s.starting[b.ID]):
 		return bestlog.Starting, unknown
-	case s.isInherited(b) && now.Sub(s.began) < bestlog.ShortWait: // it may not have found this controller yet
-		return bestlog.Silent, unknown
 	}
 	return bestlog.Down, unknown
 }

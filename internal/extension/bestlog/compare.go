@@ -11,7 +11,7 @@ type State string
 // The states of a replica.
 const (
 	Reported     State = "reported"
-	Silent       State = "silent"       // its broker may be running, but has not reported yet
+	Silent       State = "silent"       // its broker is unfenced, but has not reported yet
 	Starting     State = "starting"     // its broker is loading its logs
 	Down         State = "down"         // its broker is fenced or shutting down
 	Offline      State = "offline"      // its broker cannot use the log
