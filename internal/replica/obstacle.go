@@ -23,8 +23,8 @@ func (p *Partition) CommitObstacle() string {
 	if !s.EnoughInSync(minISR) {
 		return fmt.Sprintf("the ISR is smaller than min.insync.replicas=%d", minISR)
 	}
-	if o.HighWatermark == o.End {
-		return ""
+	if o.HighWatermark == o.End && s.LeaderEpoch == 0 {
+		return "" // the followers of many new partitions need time to create their logs
 	}
 	v := p.fullView(log, o)
 	v.LagTimeMaxMs = commitDelayMax.Milliseconds()

@@ -136,3 +136,21 @@ func TestQueryAvoidsBrokerThatOnlyStaleMetadataNames(t *testing.T) {
 		queries.Wait()
 	})
 }
+
+// No write has reached the new leader yet, but the next one would wait for broker 3.
+func TestStatusOfIdleLeaderThatAFollowerCannotReach(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.StartDedicated(t, 1, "")
+		c.CreateTopic("t", 1, 2, 3)
+		c.Produce("t", "a")
+		time.Sleep(time.Second)
+		c.Link(3, 2).Cut()
+		c.Stop(1)
+		time.Sleep(3 * time.Second)
+		c.WantStatus(c.Operator(2), "t", admin.StatusImpaired, "broker 3 has not fetched from the new leader")
+		c.Link(3, 2).Heal()
+		time.Sleep(10 * time.Second)
+		c.WantStatus(c.Operator(2), "t", admin.StatusUnderReplicated, "")
+	})
+}
