@@ -72,9 +72,12 @@ func (l *lease) tick(now, fetched time.Time) {
 	case l.waited >= l.t.Session:
 		l.extendLocked(now.Add(l.t.Lease))
 	case l.heldAt(now):
-		// The follower has last heard from this broker some time before its fetch arrived. The limit reaches the tick at which
-		// the session has passed, so that writes do not wait in between.
-		l.extendLocked(earlier(fetched.Add(l.t.Lease-l.interval()), l.renewed.Add(l.t.Session+l.interval())))
+		limit := l.renewed.Add(l.t.Session)
+		if l.waited+2*l.interval() >= l.t.Session { // writes must not wait for the tick at which the first case applies
+			limit = limit.Add(l.interval())
+		}
+		// The follower has last heard from this broker some time before its fetch arrived.
+		l.extendLocked(earlier(fetched.Add(l.t.Lease-l.interval()), limit))
 	}
 }
 

@@ -142,3 +142,18 @@ func TestLeaseWhenCutOff(t *testing.T) {
 		l.want(true, time.Minute, "as the last node")
 	})
 }
+
+// Without early fencing, a follower's fetch before the pause could extend the lease beyond the session.
+func TestLeaseOfPausedBrokerEndsWithItsSession(t *testing.T) {
+	const session = 9 * time.Second
+	for pausedAfter := time.Duration(0); pausedAfter < 8*time.Second; pausedAfter += time.Second {
+		renewed := time.Unix(1, 0)
+		l := newLease(Timings{Session: session, Lease: session}, renewed)
+		for d := l.interval(); d <= pausedAfter; d += l.interval() {
+			l.tick(renewed.Add(d), renewed.Add(d))
+		}
+		if l.heldAt(renewed.Add(session)) {
+			t.Errorf("paused %v after the last heartbeat: the lease outlasts the session", pausedAfter)
+		}
+	}
+}
