@@ -200,6 +200,7 @@ func (l *offsetLister) appendHosted(ctx context.Context, b []byte, p *replica.Pa
 	}
 	lookup := replica.Lookup{
 		Timestamp: q.Timestamp, Isolation: l.isolation, LeaderEpoch: q.CurrentLeaderEpoch, AnyReplica: l.req.ReplicaID == debugReplica,
+		ForStatus: l.service.Obstacle != nil,
 	}
 	switch {
 	case l.r.Version == 0:

@@ -18,6 +18,7 @@ type Lookup struct {
 	Isolation   commitlog.Isolation
 	LeaderEpoch int32 // the client's current leader epoch, or NoEpoch
 	AnyReplica  bool  // a follower may respond too; for debugging
+	ForStatus   bool  // the client takes a result as proof that the partition works
 }
 
 // noOffset is the result when no offset matches.
@@ -117,6 +118,9 @@ func (p *Partition) forLookup(q Lookup) (*commitlog.Log, *PartitionState, error)
 func (p *Partition) checkOffsets(log *commitlog.Log, s *PartitionState, q Lookup) error {
 	if s.leadership == nil || q.Isolation == commitlog.ReadLogEnd {
 		return nil
+	}
+	if q.ForStatus && p.awaitsFirstFetch(s) {
+		return ErrOffsetNotAvailable
 	}
 	return s.CheckOffsets(&View{HW: log.Offsets().HighWatermark}) // a full view would read the clock
 }

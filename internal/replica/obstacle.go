@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -23,8 +24,8 @@ func (p *Partition) CommitObstacle() string {
 	if !s.EnoughInSync(minISR) {
 		return fmt.Sprintf("the ISR is smaller than min.insync.replicas=%d", minISR)
 	}
-	if o.HighWatermark == o.End && s.LeaderEpoch == 0 {
-		return "" // the followers of many new partitions need time to create their logs
+	if o.HighWatermark == o.End && !p.awaitsFirstFetch(s) {
+		return ""
 	}
 	v := p.fullView(log, o)
 	v.LagTimeMaxMs = commitDelayMax.Milliseconds()
@@ -41,4 +42,15 @@ func (p *Partition) CommitObstacle() string {
 		}
 	}
 	return ""
+}
+
+// awaitsFirstFetch reports whether an in-sync follower has not fetched since this leader's election, so that it is unknown whether
+// a write would be committed. A new partition does not count, because its followers may have thousands of logs to create.
+func (p *Partition) awaitsFirstFetch(s *PartitionState) bool {
+	p.progress.Lock()
+	defer p.progress.Unlock()
+	return s.LeaderEpoch > 0 && slices.ContainsFunc(s.ISR, func(id int32) bool {
+		r := s.follower(id)
+		return r != nil && r.LogEnd < 0
+	})
 }
