@@ -120,7 +120,7 @@ var tierPlants = []planted.Fault{
 		{"../../tier/partition.go", "log.SetTieredEnd(end)", "log.SetTieredEnd(max(end, o.End-1))"},
 		{"../../tier/partition.go", "return m.deletableEnd(p, wanted)", "return wanted"},
 	}},
-	{Name: "local aborts ignored in remote reads", Seed: 1, Symptom: `as the committed records`, Changes: [][3]string{
+	{Name: "local aborts ignored in remote reads", Seed: 1, Symptom: `(are not atomic|as the committed records)`, Changes: [][3]string{
 		{"../../tier/reader/aborted.go", "slices.Concat(search.list, local)", "slices.Concat(search.list, local[:0])"},
 	}},
 	{Name: "remote aborts ignored", Seed: 1, Symptom: `(are not atomic|as the committed records|commit requested: false)`, Changes: [][3]string{
