@@ -44,6 +44,7 @@ type UnconfirmedTransaction struct {
 	Partition *Partition
 	Idle      time.Duration // the producer has not written for at least this long
 	Gap       bool          // offsets were lost after the transaction's first one
+	Intact    bool          // there is no such gap, and the log was loaded after a clean shutdown
 
 	idleSince time.Time // zero if unknown
 	set       *unconfirmedSet
@@ -118,6 +119,7 @@ func (p *Partition) holdUnconfirmed(old, s *PartitionState) {
 	set := &unconfirmedSet{deadline: time.Now().Add(confirmationWait)}
 	for _, info := range producersInTransaction(log) {
 		u := &UnconfirmedTransaction{ProducerInfo: info, Partition: p, Gap: info.TxnStartOffset < log.LastGapEnd(), set: set, admitted: make(chan struct{})}
+		u.Intact = !u.Gap && log.RecoveredEnd() == 0
 		u.admit = sync.OnceFunc(func() { close(u.admitted) })
 		wasLoaded := p.loaded != nil && slices.ContainsFunc(p.loaded.open, u.isSame)
 		if wasLoaded && slices.Contains(p.loaded.open, info) {
@@ -199,7 +201,7 @@ func (p *Partition) checkConfirmed(set []byte, o *AppendOptions) error {
 	switch u := unconfirmed.find(b.ProducerID()); {
 	case o.IfUnconfirmed && (u == nil || !u.IsOpen()):
 		return ErrTransactionResolved
-	case o.IfUnconfirmed && u.isAdmitted() && !producer.ParseMarker(b).Abort:
+	case o.IfUnconfirmed && u.isAdmitted() && o.TransactionVersion < 2 && !producer.ParseMarker(b).Abort:
 		return ErrTransactionResolved // the coordinator's own COMMIT is not held back, so the next transaction can begin at any time
 	case u == nil || o.IfUnconfirmed || u.isAdmitted():
 		return nil

@@ -29,7 +29,8 @@ const inquiryTimeout = 2 * time.Second
 const roundsPerWarning = 120
 
 // A Resolver asks the transaction coordinators about the unconfirmed transactions of the partitions that this broker
-// leads. It aborts those that no coordinator will end, and commits those with the status txn.Committed (docs/decisions/0024).
+// leads. It commits those with the status txn.Committed or txn.Completed, and aborts the others that no coordinator will end
+// (docs/decisions/0024).
 type Resolver struct {
 	Writer   *Writer
 	Metadata func() *metadata.Image
@@ -92,15 +93,24 @@ func (r *Resolver) resolve(ctx context.Context, list []replica.UnconfirmedTransa
 			u.Release()
 		case status == txn.Unknowable, status == txn.Unavailable && unknowable[i] && u.IsOverdue():
 			u.Admit() // its coordinator may be one that cannot tell until it is upgraded or repaired
-		case status == txn.NotFound || status == txn.Abandoned || status == txn.Committed:
-			// The marker keeps the producer's epoch, because only a coordinator may fence a producer.
-			ending, entries = append(ending, u), append(entries, Entry{u.Partition.ID(), coordinator.Marker{
-				ProducerID: u.ProducerID, ProducerEpoch: u.ProducerEpoch, CoordinatorEpoch: max(u.CoordinatorEpoch, 0),
-				Commit: status == txn.Committed, IfUnconfirmed: true,
-			}})
+		case status == txn.NotFound || status == txn.Abandoned || status >= txn.Committed:
+			ending, entries = append(ending, u), append(entries, Entry{u.Partition.ID(), markerFor(u, status)})
 		}
 	}
 	r.end(ctx, ending, entries)
+}
+
+// markerFor returns the marker that ends a transaction. Only a coordinator may fence a producer, so the marker keeps the
+// producer's epoch unless the commit has already bumped it.
+func markerFor(u replica.UnconfirmedTransaction, status txn.Status) coordinator.Marker {
+	m := coordinator.Marker{
+		ProducerID: u.ProducerID, ProducerEpoch: u.ProducerEpoch, CoordinatorEpoch: max(u.CoordinatorEpoch, 0),
+		Commit: status >= txn.Committed, IfUnconfirmed: true,
+	}
+	if status == txn.Completed {
+		m.ProducerEpoch, m.TransactionVersion = u.ProducerEpoch+1, 2
+	}
+	return m
 }
 
 // newInquiries returns the inquiry for each leader of __transaction_state, which is -1 for the partitions that have none.
@@ -113,7 +123,8 @@ func newInquiries(img *metadata.Image, list []replica.UnconfirmedTransaction) ma
 	for i, u := range list {
 		p := u.Partition.ID()
 		open[i] = txn.OpenTransaction{
-			Topic: p.Topic, Partition: p.Partition, ProducerID: u.ProducerID, ProducerEpoch: u.ProducerEpoch, IdleMs: u.Idle.Milliseconds(), Gap: u.Gap,
+			Topic: p.Topic, Partition: p.Partition, ProducerID: u.ProducerID, ProducerEpoch: u.ProducerEpoch,
+			IdleMs: u.Idle.Milliseconds(), Gap: u.Gap, Intact: u.Intact,
 		}
 	}
 	inquiries := map[int32]*txn.Inquiry{}

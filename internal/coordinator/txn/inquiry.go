@@ -25,6 +25,7 @@ type OpenTransaction struct {
 	ProducerEpoch int16  `json:"producerEpoch"`
 	IdleMs        int64  `json:"idleMs"` // the producer has not written to the partition for at least this long
 	Gap           bool   `json:"gap"`    // the partition has lost offsets since the transaction began
+	Intact        bool   `json:"intact"` // there is no such gap, and the log was loaded after a clean shutdown
 }
 
 // Where returns the partition in which the transaction is open.
@@ -36,7 +37,7 @@ func (o OpenTransaction) Where() topic.Partition {
 // The values are sent between brokers.
 type Status int8
 
-// The statuses. Only the shard that has the producer ID returns one of the last three.
+// The statuses. Only the shard that has the producer ID returns one of the last four.
 const (
 	NotFound    Status = iota // the shards are loaded, and none has the producer ID
 	Unknowable                // a shard has skipped corrupt offsets, or its broker does not serve inquiries
@@ -44,6 +45,7 @@ const (
 	Abandoned                 // the coordinator will not end the transaction, or not with its true outcome
 	Tracked                   // the coordinator will end the transaction
 	Committed                 // likewise, but its COMMIT would also cover what the producer writes until then
+	Completed                 // a commit of transaction version 2 is complete, although the partition has not got its marker
 )
 
 // All returns the same status for every transaction of q.
@@ -119,6 +121,8 @@ func (s *shard) inquire(step *coordinator.Step, list []OpenTransaction, byProduc
 			if _, changed := e.learn(o, step.NowMs()); changed {
 				next, _ = next.learn(o, step.NowMs())
 				learned, found[i] = true, Unavailable // until that is committed
+			} else if o.Intact && e.loadedCommit == (Producer{o.ProducerID, o.ProducerEpoch + 1}) {
+				found[i] = Completed
 			} else {
 				beganLater := e.began.After(asked.Add(-time.Duration(o.IdleMs) * time.Millisecond))
 				found[i] = e.statusOf(o, beganLater && (o.Gap || !e.mayResume))

@@ -34,6 +34,9 @@ func TestInquiry(t *testing.T) {
 	open := func(name string, epoch int16) OpenTransaction {
 		return OpenTransaction{Topic: name, ProducerID: 100, ProducerEpoch: epoch}
 	}
+	intact := func(epoch int16) OpenTransaction {
+		return OpenTransaction{Topic: "b", ProducerID: 100, ProducerEpoch: epoch, Intact: true}
+	}
 	for _, test := range []struct {
 		name    string
 		tail    Tail
@@ -58,6 +61,11 @@ func TestInquiry(t *testing.T) {
 		{"forgotten, or its COMMIT is lost", afterCrash, CompleteCommit, 0, open("b", 5), Tracked},
 		{"forgotten, or its ABORT is lost", afterCrash, CompleteAbort, 0, open("b", 5), Abandoned},
 		{"lost marker, version 2", afterGap, CompleteCommit, 2, open("b", 4), Abandoned},
+		{"unwritten COMMIT", Tail{}, CompleteCommit, 2, intact(4), Completed},
+		{"unwritten ABORT", Tail{}, CompleteAbort, 2, intact(4), Abandoned},
+		{"before the last commit", Tail{}, CompleteCommit, 2, intact(3), Abandoned},
+		{"after the last commit", Tail{}, CompleteCommit, 2, intact(5), Abandoned},
+		{"fenced before a commit of version 1", Tail{}, CompleteCommit, 0, intact(4), Abandoned},
 		{"committing", afterCrash, PrepareCommit, 0, open("b", 5), Committed},
 		{"committing, version 2", afterGap, PrepareCommit, 2, open("b", 4), Tracked},
 		{"aborting", afterGap, PrepareAbort, 0, open("b", 5), Tracked},

@@ -32,6 +32,9 @@ type entry struct {
 	began          time.Time     // when this shard began the transaction, on the monotonic clock; zero if it may be older
 	mayResume      bool          // what began then may be the rest of a transaction whose start was lost
 	changed        chan struct{} // closed when the next write completes; nil if no request is waiting
+	// loadedCommit is the producer, with its bumped epoch, of the last complete commit of transaction version 2 that was
+	// replayed. Kafka can complete a commit without its markers while it shuts down.
+	loadedCommit Producer
 }
 
 // A result is the reply of a step. If err is ErrConcurrent, wait is closed when a retry may succeed.
@@ -64,6 +67,9 @@ func (s *shard) Replay(r coordinator.Replayed) error {
 		e.Transaction = x
 	default:
 		s.ids[x.ID] = &entry{Transaction: x}
+	}
+	if x.State == CompleteCommit && x.version >= 2 {
+		s.ids[x.ID].loadedCommit = x.Producer
 	}
 	return nil
 }
