@@ -16,7 +16,7 @@ const quorumSourcesMax = 3
 // statusStep returns the context for the requests of a status query, which run concurrently. Together with the time that
 // reachable has spent on brokers that hang, the query then ends within five seconds.
 func (c *Client) statusStep(ctx context.Context) (context.Context, context.CancelFunc) {
-	if len(c.outage.brokers) > 0 {
+	if len(c.outage.brokers) > 0 || c.outage.hanging {
 		return context.WithTimeout(ctx, promptTimeout)
 	}
 	return context.WithTimeout(ctx, surveyTimeout)

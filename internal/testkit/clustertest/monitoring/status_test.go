@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 func TestStatusWithoutQuorum(t *testing.T) {
@@ -156,5 +157,31 @@ func TestStatusOfIdleLeaderThatAFollowerCannotReach(t *testing.T) {
 		c.Link(3, 2).Heal()
 		time.Sleep(10 * time.Second)
 		c.WantStatus(c.Operator(2), "t", admin.StatusUnderReplicated, "")
+	})
+}
+
+// The query first waits for a broker that is not online, and then for the quorum, which the other two cannot form.
+func TestHealthCountsTheWaitForAFencedBroker(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3)
+		c.CreateTopic("t", 1, 2)
+		client, err := admin.Connect(c.Context(), admin.Brokers{Addresses: []string{cluster.Addr(1), cluster.Addr(3)}, Dial: c.Dial})
+		c.Must(err)
+		defer client.Close()
+		c.Partition(3)
+		defer c.Network.Heal()
+		c.AwaitFenced(1, 3, true, time.Minute)
+		release := c.Node(2).HangDisk(func(op vfs.Op) bool { return op.Kind == vfs.OpSync })
+		defer release()
+		c.Link(1, 2).Cut()
+		c.Link(2, 1).Cut()
+		time.Sleep(10 * time.Second)
+		began := time.Now()
+		h, err := client.Health(c.Context())
+		c.Must(err)
+		if took := time.Since(began); h.Healthy() || took > 5*time.Second {
+			t.Errorf("got the problems %v after %v, want some within 5s", h.Problems, took)
+		}
 	})
 }
