@@ -71,7 +71,8 @@ func (s *scanner) listMissing() {
 	for _, base := range slices.Compact(bases) {
 		_, certain := o.SizesAtShutdown[base]
 		// The .deleted files of a segment that existed at the shutdown are those that compaction had replaced.
-		if dir := s.original; !dir.inTransition(base) || certain && len(dir.swaps) == 0 {
+		existed := certain || o.Clean && s.original.wasReplaced(base)
+		if dir := s.original; !dir.inTransition(base) || existed && len(dir.swaps) == 0 {
 			s.missing = append(s.missing, missingFile{base, certain, dir.has(base, segment.IndexFile) && dir.has(base, segment.TimeIndexFile)})
 		}
 	}

@@ -24,8 +24,8 @@ func (s *scanner) missingFront() (base int64, missing bool) {
 	}
 	// Kafka writes the leader epochs in the background, so a crash can leave them older than the .deleted files.
 	retired := func(name string) bool { return start <= baseOf(name) && baseOf(name) < first }
-	replaced := func(name string) bool { return retired(name) && s.original.wasReplaced(baseOf(name)) }
-	if slices.ContainsFunc(s.original.deleted, retired) && !slices.ContainsFunc(s.original.deleted, replaced) {
+	replaced := func(name string) bool { return baseOf(name) < first && s.original.wasReplaced(baseOf(name)) }
+	if !o.Clean && slices.ContainsFunc(s.original.deleted, retired) && !slices.ContainsFunc(s.original.deleted, replaced) {
 		return 0, false
 	}
 	if start == s.logStart { // a stored log start offset can lie inside a batch, for which a repair needs room

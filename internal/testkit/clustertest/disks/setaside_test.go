@@ -263,6 +263,31 @@ func TestMissingFirstSegmentIsNotRetention(t *testing.T) {
 	})
 }
 
+// Compaction leaves .deleted files with the name of the first segment, which do not explain why that segment is missing.
+func TestMissingFirstSegmentSoonAfterCompaction(t *testing.T) {
+	const segment = "/data/t-0/00000000000000000000"
+	kinds := []string{".log", ".index", ".timeindex"}
+	for _, lost := range [][]string{kinds, kinds[:1]} {
+		t.Run(strings.Join(lost, ""), func(t *testing.T) {
+			withTwoBrokers(t, "log.roll.ms=1000", func(c *harness.TestCluster) {
+				time.Sleep(2 * time.Second)
+				c.Produce("t", "second")
+				for _, kind := range kinds {
+					c.Must(vfs.WriteFileAtomic(c.Node(4).Disk, segment+kind+".deleted", nil))
+				}
+				c.Stop(5)
+				c.Stop(4)
+				for _, kind := range lost {
+					c.Must(c.Node(4).Disk.Remove(segment + kind))
+				}
+				c.Start(4, 5)
+				time.Sleep(10 * time.Minute)
+				c.WantValues("t", "first", "second")
+			})
+		})
+	}
+}
+
 // rollBackMetadata leaves broker 4 with the records "first" and "last copy", the latter in a leader epoch that no node's
 // metadata has. All nodes are stopped afterwards.
 func rollBackMetadata(c *harness.TestCluster) {
