@@ -172,7 +172,10 @@ func (l *Log) appendValidLocked(v *record.Validated, leaderEpoch int32, o Append
 func (l *Log) admitLocked(batch record.Batch, o AppendOptions) (b producer.BatchInfo, duplicate bool, err error) {
 	producers := l.mu.producers
 	if o.Origin == record.Client {
-		b, duplicate = producers.Duplicate(batch)
+		b, duplicate, err = producers.FindRetried(batch, l.offsets.Load().segments)
+		if err != nil {
+			return b, false, &StepError{l.partition, "append", err}
+		}
 		if batch.ProducerID() >= o.NewProducersFrom {
 			err = producers.CheckFirst(batch)
 		}

@@ -75,7 +75,7 @@ func DecodeSnapshot(b []byte, end int64) (*State, error) {
 	if entries := b[snapshotHeaderSize:]; n < 0 || n*snapshotEntrySize > int64(len(entries)) {
 		return nil, fmt.Errorf("%d entries do not fit in %d bytes", n, len(entries))
 	}
-	s := NewState(end)
+	s := &State{End: end, snapshotEnd: end}
 	for i := range n {
 		p := decodeProducer(b[snapshotHeaderSize+i*snapshotEntrySize:])
 		if s.producers[p.id] != nil {

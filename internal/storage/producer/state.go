@@ -38,6 +38,9 @@ type State struct {
 	// guards are indexed by producer ID, with one for each epoch. Snapshots do not store them.
 	guards map[int64][]*VerificationGuard
 
+	// snapshotEnd is the offset of the snapshot from which the state was loaded. It is 0 without one, and after loadRecent.
+	snapshotEnd int64
+
 	// End is the first offset that the state does not cover.
 	End int64
 }
@@ -114,10 +117,13 @@ func (p *entry) lastSequence() int32 {
 	return p.batches[p.newest].LastSequence
 }
 
+// batch returns the element of the ring that is age batches older than the newest.
+func (p *entry) batch(age int8) *BatchInfo { return &p.batches[(p.newest-age+batchesKept)%batchesKept] }
+
 // find returns the remembered batch with exactly these sequences.
 func (p *entry) find(first, last int32) (BatchInfo, bool) {
 	for i := range p.count {
-		b := p.batches[(p.newest-i+batchesKept)%batchesKept]
+		b := *p.batch(i)
 		if b.LastSequence == last && b.firstSequence() == first {
 			return b, true
 		}
@@ -377,7 +383,7 @@ func (s *State) IsOpen(producerID, first int64) bool {
 
 // Clone returns a copy without file positions, for another copy of the log.
 func (s *State) Clone() *State {
-	c := NewState(s.End)
+	c := &State{End: s.End, snapshotEnd: s.snapshotEnd}
 	for _, p := range s.producers {
 		other := *p
 		other.txn = segment.Place{Offset: p.txn.Offset}
@@ -415,6 +421,5 @@ func (s *State) Lacks(b record.Batch, cutoffMs int64) bool {
 		return true
 	}
 	_, known := s.Duplicate(b)
-	oldest := p.batches[(p.newest-p.count+1+batchesKept)%batchesKept]
-	return !known && oldest.LastOffset < b.LastOffset()
+	return !known && p.batch(p.count-1).LastOffset < b.LastOffset()
 }

@@ -1,0 +1,101 @@
+package producer
+
+import (
+	"math"
+
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+)
+
+// recentBytes is how much of the log before a snapshot loadRecent reads. The batches that were in flight at a shutdown are
+// at the end of the log, and clients limit a batch to about 1 MiB by default.
+const recentBytes = 16 << 20
+
+// FindRetried is like Duplicate, but also looks in the log if b would otherwise be rejected for its sequence.
+func (s *State) FindRetried(b record.Batch, segments []*segment.Segment) (first BatchInfo, found bool, err error) {
+	first, found = s.Duplicate(b)
+	if found || s.snapshotEnd == 0 {
+		return first, found, nil
+	}
+	if p := s.producers[b.ProducerID()]; p != nil && p.count < batchesKept && p.epoch == b.ProducerEpoch() && p.checkSequence(b) != nil {
+		err = s.loadRecent(segments)
+		first, found = s.Duplicate(b)
+	}
+	return first, found, err
+}
+
+// loadRecent adds the batches that the state's snapshot has left out. A snapshot has only the last batch of each producer,
+// but the producer can also retry the four before it.
+func (s *State) loadRecent(segments []*segment.Segment) error {
+	from, err := offsetBefore(segments, s.snapshotEnd, recentBytes)
+	if err != nil {
+		return err
+	}
+	recent := NewState(from)
+	if err := recent.ReplayTo(segments, nil, s.snapshotEnd); err != nil {
+		return err
+	}
+	for id, r := range recent.producers {
+		if p := s.producers[id]; p != nil && p.epoch == r.epoch {
+			for age := range r.count {
+				p.addOldest(*r.batch(age))
+			}
+		}
+	}
+	s.snapshotEnd = 0
+	return nil
+}
+
+// addOldest adds b if there is room, and if it directly precedes the known batches. After a gap, the producer may have
+// started its sequences again, and a new batch could then be taken for a retry.
+func (p *entry) addOldest(b BatchInfo) {
+	if p.count == 0 || p.count == batchesKept {
+		return
+	}
+	if next := p.batch(p.count - 1); b.LastOffset < next.FirstOffset() && (b.LastSequence+1)&math.MaxInt32 == next.firstSequence() {
+		*p.batch(p.count) = b
+		p.count++
+	}
+}
+
+// offsetBefore returns the lowest offset from which the segments have at most size bytes up to end.
+func offsetBefore(segments []*segment.Segment, end, size int64) (int64, error) {
+	for i := segment.Floor(segments, end-1); i >= 0; i-- {
+		in := segments[i]
+		position, err := positionOf(in, end)
+		if err != nil {
+			return 0, err
+		}
+		if position > size {
+			return offsetAt(in, position-size, end)
+		}
+		end, size = in.BaseOffset(), size-position
+	}
+	return end, nil
+}
+
+// offsetAt returns the lowest offset up to end whose batch starts at or after a position.
+func offsetAt(in *segment.Segment, position, end int64) (int64, error) {
+	for low := in.BaseOffset(); low < end; {
+		middle := low + (end-low)/2
+		found, err := positionOf(in, middle)
+		switch {
+		case err != nil:
+			return 0, err
+		case found < position:
+			low = middle + 1
+		default:
+			end = middle
+		}
+	}
+	return end, nil
+}
+
+// positionOf returns the position of the batch with an offset, or the segment's size if it finds none.
+func positionOf(in *segment.Segment, offset int64) (int64, error) {
+	found, ok, err := in.Translate(offset, 0)
+	if !ok {
+		return in.Size(), segment.IgnoreCorrupt(err)
+	}
+	return found.Position, nil
+}
