@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"net"
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/support/neterr"
@@ -65,5 +66,24 @@ func TestUnservedConnectionsAreReset(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestConnectionAcceptedDuringShutdownIsReset(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	c := dial(t, ln.Addr().String())
+	accepted, err := ln.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := NewServer(Config{})
+	s.Shutdown(t.Context())
+	s.open("PLAINTEXT", accepted)
+	if _, _, err := readResponse(c); errors.Is(err, io.EOF) || !neterr.Broken(err) {
+		t.Errorf("got %v, want a reset", err)
 	}
 }

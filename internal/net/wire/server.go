@@ -179,9 +179,12 @@ func (s *Server) open(name string, nc net.Conn) {
 		return
 	}
 	if err := s.add(c); err != nil {
-		if err == errDescriptors {
+		switch err {
+		case errClosing:
+			c.reset()
+		case errDescriptors:
 			s.warnOfDescriptors("rejecting new connections", err)
-		} else if err != errClosing {
+		default:
 			s.cfg.Logger.Warn("connection rejected", "client", nc.RemoteAddr(), "listener", name, "err", err)
 		}
 		c.cancel()
