@@ -365,6 +365,13 @@ func (l *link) addOutcome(ctx context.Context, c command, p *mirroring.Promotion
 	for _, t := range l.describe(ctx, c, mirroring.Describe).Topics {
 		after[t.Name] = t
 	}
+	p.Topics = slices.DeleteFunc(p.Topics, func(t mirroring.Topic) bool {
+		_, exists := after[t.Name]
+		if !exists {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("the copy of topic %s was deleted while this command ran, so it is not promoted", t.Name))
+		}
+		return !exists
+	})
 	for i := range p.Topics {
 		t, now := &p.Topics[i], after[p.Topics[i].Name]
 		t.State = now.State

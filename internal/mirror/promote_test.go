@@ -105,6 +105,10 @@ func TestPromotionCommands(t *testing.T) {
 	row("planned", completes, promote, ofT+",planned:true,close:true}", "state:promoted...promotedAt:5,markers:2...done:true")
 	row("some topics", completes, mirroring.Request{Action: mirroring.Promote, Execute: true, Topics: "t"}, ofT+",planned:true}", "done:true")
 	row("failover", both(sourceDown, completes), failover, ofT+",close:true}", "done:true")
+	deleted := func(f *fixture) {
+		f.onChange = func(mirrorstate.Change) { f.apply(&metadata.RemoveTopicRecord{TopicID: idT}) }
+	}
+	row("deleted meanwhile", deleted, failover, ofT, "topics:[]...the copy of topic t was deleted while this command ran...done:true")
 	row("not complete in time", unchanged, failover, ofT, "done:false")
 	row("repeated", both(sourceDown, both(failedOver, closed)), promote, "promote:{topics:null", "lag:{records:null...lag:{records:null...done:true")
 	row("only closing remains", both(sourceDown, failedOver), mirroring.Request{Action: mirroring.Promote}, "", "cannot reach the source...done:true")

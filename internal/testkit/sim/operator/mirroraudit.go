@@ -54,6 +54,9 @@ func (m *mirrorRun) auditDisks(p topic.Partition) {
 func (m *mirrorRun) auditServed(p topic.Partition) error {
 	c := m.copyOf(p)
 	v, err := m.target.read(m.target.ctx, p, -1)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		maps.DeleteFunc(c.served, func(e entry, _ bool) bool { return m.isDropped(p, e) })
+	}
 	if err != nil && len(c.served) == 0 {
 		return nil // the mirror may not have created the partition yet
 	}
@@ -77,12 +80,17 @@ func (m *mirrorRun) auditServed(p topic.Partition) error {
 	return m.auditCommitted(p)
 }
 
+// isDropped reports whether the source deleted the topic of an entry more than the delay ago.
+func (m *mirrorRun) isDropped(p topic.Partition, e entry) bool {
+	return slices.ContainsFunc(m.dropped, func(d droppedTopic) bool {
+		return d.name == p.Topic && e.time <= d.ended.UnixMilli() && time.Since(d.began) > m.delay
+	})
+}
+
 // mayDisappear reports whether a deletion at the source or compaction accounts for an entry that the copy v lacks.
 func (m *mirrorRun) mayDisappear(p topic.Partition, e entry, v *logView) bool {
 	due := time.Now().Add(-m.delay)
-	if slices.ContainsFunc(m.dropped, func(d droppedTopic) bool {
-		return d.name == p.Topic && e.time <= d.ended.UnixMilli() && d.began.Before(due)
-	}) {
+	if m.isDropped(p, e) {
 		return true
 	}
 	if p != tablePartition {
