@@ -22,16 +22,16 @@ func (l *Log) verifyEpochs(o *Offsets) error {
 	if ok, err := l.epochs.Verify(epochRange(o)); ok || err != nil {
 		return err
 	}
-	return l.rebuildEpochs(o)
+	return l.rebuildEpochs(o, nil)
 }
 
 func epochRange(o *Offsets) epoch.Range {
 	return epoch.Range{Segments: o.segments, LogStart: o.LocalStart(), End: o.End}
 }
 
-// rebuildEpochs derives the leader epoch cache from all batches.
-func (l *Log) rebuildEpochs(o *Offsets) error {
-	entries, err := l.epochs.Scan(epochRange(o))
+// rebuildEpochs derives the leader epoch cache from all batches. repaired is passed to epoch.Cache.Scan.
+func (l *Log) rebuildEpochs(o *Offsets, repaired []int32) error {
+	entries, err := l.epochs.Scan(epochRange(o), repaired)
 	if err == nil {
 		l.replaceEpochs(o, entries)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -92,4 +93,27 @@ func flipEpoch(t *testing.T, mem *vfs.Mem, i, bit int) {
 	binary.BigEndian.PutUint32(epoch, binary.BigEndian.Uint32(epoch)^1<<bit)
 	_, err = f.WriteAt(epoch, at+12)
 	must(t, err)
+}
+
+// The checkpoint cannot know the epochs of records that this replica lacked, so it must not overrule a repaired batch.
+func TestRepairAddsEpochsOfSingleBatches(t *testing.T) {
+	mem := vfs.NewMem()
+	l, err := Open(testOptions(mem))
+	must(t, err)
+	defer l.Abandon()
+	var sizes []int64
+	for _, epoch := range []int32{2, 2, 2, 2, 6, 6} {
+		_, err := l.AppendAsLeader(spec{tag: "a"}.build(t), epoch, AppendOptions{})
+		must(t, err)
+		sizes = append(sizes, l.Offsets().active().Size())
+	}
+	overwrite(t, mem, logName(0), sizes[2]-1, []byte("x"))
+	overwrite(t, mem, logName(0), sizes[3]-1, []byte("x"))
+	l.Offsets().active().EnableQuarantine(l.Offsets().End)
+	must(t, l.Roll())
+	must(t, l.Scrub(nil))
+	must(t, l.Repair(0, func(offset int64) ([]byte, error) {
+		return record.GapBatch(offset, offset, int32(offset)+1, -1), nil
+	}))
+	wantEpochs(t, l.epochs, 2, 0, 3, 2, 4, 3, 6, 4)
 }

@@ -90,8 +90,8 @@ func (l *Log) repair(base int64, m segmentRepair, beforeSwap []func() error) err
 	}
 	if err == nil {
 		err = l.finishRepair(base, &m, replay)
-		if err == nil && m.epochs {
-			err = l.rebuildEpochs(l.offsets.Load())
+		if err == nil && len(m.epochs) > 0 {
+			err = l.rebuildEpochs(l.offsets.Load(), m.epochs)
 			l.SyncEpochs()
 		}
 		return err

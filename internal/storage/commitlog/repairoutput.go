@@ -35,7 +35,7 @@ type segmentRepair struct {
 	repaired, incomplete []segment.Damage // the old ranges, by whether some of their offsets stay lost
 
 	producers bool           // the repair affects the producer state or the outcome of transactions
-	epochs    bool           // the leader epoch cache does not describe a repaired batch
+	epochs    []int32        // of the repaired batches that the leader epoch cache does not describe
 	obsolete  []UndecidedTxn // entries of gregor-transactions that the repair makes obsolete
 }
 
@@ -105,7 +105,9 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 			_, hasHorizon := p.batch.DeleteHorizon()
 			mayHaveGrown = mayHaveGrown || hasHorizon
 			m.producers = m.producers || !p.replayed && m.log.changesProducers(p.batch)
-			m.epochs = m.epochs || m.log.lacksEpochOf(p.batch)
+			if m.log.lacksEpochOf(p.batch) && !slices.Contains(m.epochs, p.batch.LeaderEpoch()) {
+				m.epochs = append(m.epochs, p.batch.LeaderEpoch())
+			}
 			err = m.add(p.batch)
 		}
 		if err != nil {

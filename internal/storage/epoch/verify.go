@@ -76,8 +76,9 @@ func epochOf(b record.Batch) int32 {
 	return b.LeaderEpoch()
 }
 
-// Scan derives the entries from all batches at or after the log start offset. It does not change the cache.
-func (c *Cache) Scan(o Range) ([]checkpoint.EpochEntry, error) {
+// Scan derives the entries from all batches at or after the log start offset. It does not change the cache. repaired
+// are the epochs of batches that a repair has just put back, of which the file may know nothing.
+func (c *Cache) Scan(o Range, repaired []int32) ([]checkpoint.EpochEntry, error) {
 	var w epochWalk
 	for _, s := range o.Segments[max(0, segment.Floor(o.Segments, o.LogStart)):] {
 		if err := w.segment(s, o.LogStart, o.End); err != nil {
@@ -90,7 +91,7 @@ func (c *Cache) Scan(o Range) ([]checkpoint.EpochEntry, error) {
 	if !checkpoint.HasAllEntries(err) {
 		file = nil
 	}
-	return epochsOfRuns(w.runs, file, c.entered.Load()), nil
+	return epochsOfRuns(w.runs, file, repaired, c.entered.Load()), nil
 }
 
 // An epochRun is a sequence of count consecutive batches with the same leader epoch.
@@ -126,8 +127,8 @@ func (w *epochWalk) segment(s *segment.Segment, start, end int64) error {
 
 // epochsOfRuns returns the start of each epoch. No checksum covers the epoch of a batch, so a run of a single batch is
 // suspect. It gets the epoch from the file instead, provided that this fits its neighbors, if its own epoch contradicts
-// the neighbors or the leader's epoch or is below the file's last epoch.
-func epochsOfRuns(runs []epochRun, file []checkpoint.EpochEntry, leader int32) (entries []checkpoint.EpochEntry) {
+// the neighbors or the leader's epoch, or is below the file's last epoch and does not come from a repair.
+func epochsOfRuns(runs []epochRun, file []checkpoint.EpochEntry, repaired []int32, leader int32) (entries []checkpoint.EpochEntry) {
 	if leader < 0 {
 		leader = math.MaxInt32
 	}
@@ -144,8 +145,9 @@ func epochsOfRuns(runs []epochRun, file []checkpoint.EpochEntry, leader int32) (
 		} else if n > 0 {
 			known = file[n-1].Epoch
 		}
+		fileKnows := len(file) > 0 && r.Epoch < file[len(file)-1].Epoch && !slices.Contains(repaired, r.Epoch)
 		switch {
-		case r.count == 1 && fits(known) && (!fits(r.Epoch) || r.Epoch < file[len(file)-1].Epoch):
+		case r.count == 1 && fits(known) && (!fits(r.Epoch) || fileKnows):
 			r.Epoch = known
 		case r.Epoch < before || r.Epoch > leader || r.count == 1 && r.Epoch != known && !fits(r.Epoch):
 			continue
