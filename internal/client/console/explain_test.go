@@ -225,6 +225,8 @@ func TestExplainPredictsRemoval(t *testing.T) {
 			if e := f.explain(0, "not-replicated", "high-watermark"); !e.Latest.IsZero() || e.Summary != "Retention is due, but waits for the high watermark." {
 				f.Fatalf("got %+v", e)
 			}
+			// The follower returns just after a retention check, so that the next one cannot precede the prediction.
+			time.Sleep(time.Until(f.detail().Log.Retention.Next.Earliest) + lifetimeMargin)
 			f.cluster.Node(stopped).Start()
 			for f.detail().HighWatermark == 0 {
 				time.Sleep(200 * time.Millisecond)
