@@ -14,7 +14,7 @@ const isolatedTimeout = time.Second
 
 // errIsolated closes the connection of a producer. After an error code, most clients would request their metadata on the
 // same connection, and this broker would name itself as the leader again.
-var errIsolated = errors.New("cannot replicate a Produce request because this broker reaches neither the controller nor its followers")
+const errIsolated = wire.UnavailableError("cannot replicate a Produce request because this broker reaches neither the controller nor its followers")
 
 func (s *Server) isolated() bool { return s.Isolated != nil && s.Isolated() }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 )
 
@@ -18,11 +19,11 @@ import (
 // shutting down or is no longer the controller. The same applies to metadata that is known to be wrong.
 
 // errInterrupted closes the connection of a request that was interrupted by shutdown or by a disconnect.
-var errInterrupted = errors.New("the request was interrupted by shutdown or by a disconnect")
+const errInterrupted = wire.UnavailableError("the request was interrupted by shutdown or by a disconnect")
 
 // errStale closes the connection instead of directing a client to this broker for a partition whose leadership it
 // has resigned.
-var errStale = errors.New("this broker cannot update its metadata because a disk has stalled")
+const errStale = wire.UnavailableError("this broker cannot update its metadata because a disk has stalled")
 
 // checkSendable returns an error if a response must not be sent. It returns rpc.ErrNoController only if ctx is
 // reroutable.

@@ -67,6 +67,7 @@ type Conn struct {
 	lastTick    atomic.Int64
 	busy        atomic.Bool
 	hadRequest  atomic.Bool // the client has sent at least one request
+	served      atomic.Bool // a request other than ApiVersions has a response
 	readingLong atomic.Bool
 	reauth      reauth
 }
@@ -115,10 +116,7 @@ func (c *Conn) serve() {
 		close(c.queue)
 		<-c.done
 	}
-	unserved := !c.hadRequest.Load() && (c.ctx.Err() != nil || c.server.closing.Load())
-	if unserved || errors.Is(cmp.Or(authErr, err), ErrStarting) {
-		c.reset()
-	}
+	c.resetIfUnserved(cmp.Or(authErr, err))
 	c.cancel()
 	c.stream.Close()
 	c.endFrame()
@@ -139,14 +137,29 @@ func (c *Conn) serve() {
 // clients retry after a reset. franz-go takes an orderly close before the first response for a wrong security protocol, and
 // fails the records that it has buffered.
 func (c *Conn) reset() bool {
-	if tcp := socketOf(c.nc); tcp != nil {
+	if tcp, ok := c.nc.(interface{ SetLinger(int) error }); ok {
 		tcp.SetLinger(0)
 	}
 	return c.nc.Close() == nil
 }
 
-// ErrStarting is the error with which a Handler closes a connection because it cannot serve yet. It is not logged.
-var ErrStarting = errors.New("still starting up")
+// resetIfUnserved resets a connection that ends with err before it was served, unless the client is at fault. Later, a
+// reset could discard responses that the client has not received yet.
+func (c *Conn) resetIfUnserved(err error) {
+	_, unavailable := errors.AsType[UnavailableError](err)
+	stopped := c.ctx.Err() != nil || c.server.closing.Load()
+	if !c.served.Load() && (unavailable || stopped) {
+		c.reset()
+	}
+}
+
+// An UnavailableError is an error with which a Handler ends a connection so that the client retries, here or at another node.
+type UnavailableError string
+
+func (e UnavailableError) Error() string { return string(e) }
+
+// ErrStarting is the error of a Handler that cannot serve yet. It is not logged.
+const ErrStarting = UnavailableError("still starting up")
 
 // isDisconnect reports whether err is an ordinary end of a connection, which is not worth logging.
 func isDisconnect(err error) bool {
@@ -238,6 +251,7 @@ func (c *Conn) handle(frame []byte) error {
 	case err != nil || c.out.dropped:
 		return err
 	case c.out.takeOver != nil:
+		c.served.Store(true)
 		return c.handOver()
 	case queued, c.out.deferred != nil && c.unpipelined < unpipelinedMin:
 		return c.enqueue()
@@ -248,6 +262,9 @@ func (c *Conn) handle(frame []byte) error {
 		}
 	}
 	c.out.end()
+	if r.Key != apiVersionsKey && !c.served.Load() {
+		c.served.Store(true)
+	}
 	if len(c.out.Buf) >= flushSize || len(c.out.files) > 0 || c.out.share.holds() {
 		return c.flush()
 	}

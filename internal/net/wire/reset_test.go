@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"testing"
@@ -85,5 +86,55 @@ func TestConnectionAcceptedDuringShutdownIsReset(t *testing.T) {
 	s.open("PLAINTEXT", accepted)
 	if _, _, err := readResponse(c); errors.Is(err, io.EOF) || !neterr.Broken(err) {
 		t.Errorf("got %v, want a reset", err)
+	}
+}
+
+// A deferredResult finishes a response with an error, or with an empty body.
+type deferredResult struct{ err error }
+
+func (d deferredResult) Finish(context.Context, *Response) error { return d.err }
+
+func TestResetOnlyBeforeFirstResponse(t *testing.T) {
+	const metadataKey = 3
+	for _, deferred := range []bool{false, true} {
+		for name, tt := range map[string]struct {
+			firstKey byte
+			err      error // of the second request; without one, the server shuts down instead
+			reset    bool
+		}{
+			"unavailable after ApiVersions": {apiVersionsKey, fmt.Errorf("wrapped: %w", UnavailableError("stalled")), true},
+			"shutdown after ApiVersions":    {apiVersionsKey, nil, true},
+			"malformed after ApiVersions":   {apiVersionsKey, errors.New("malformed"), false},
+			"unavailable after Metadata":    {metadataKey, UnavailableError("stalled"), false},
+			"shutdown after Metadata":       {metadataKey, nil, false},
+		} {
+			t.Run(fmt.Sprint(name, "/deferred=", deferred), func(t *testing.T) {
+				s, addr := startServer(t, Config{Handler: handlerFunc(func(_ context.Context, r *Request, w *Response) (err error) {
+					if r.CorrelationID == 2 {
+						err = tt.err
+					}
+					if deferred && r.Key != apiVersionsKey {
+						w.Defer(deferredResult{err})
+						return nil
+					}
+					return err
+				})})
+				c, first := dial(t, addr), frame(1, nil)
+				first[5] = tt.firstKey
+				c.Write(first)
+				if _, _, err := readResponse(c); err != nil {
+					t.Fatal(err)
+				}
+				if tt.err == nil {
+					s.Shutdown(t.Context())
+				} else {
+					c.Write(frame(2, nil))
+				}
+				_, _, err := readResponse(c)
+				if closed := errors.Is(err, io.EOF); closed == tt.reset || !closed && !neterr.Broken(err) {
+					t.Errorf("got %v, want a reset: %t", err, tt.reset)
+				}
+			})
+		}
 	}
 }

@@ -37,7 +37,7 @@ func (r *responder) run() {
 	defer close(r.c.done)
 	for w := range r.c.queue {
 		if err := r.respond(w); err != nil {
-			r.fail()
+			r.fail(err)
 			return
 		}
 	}
@@ -75,6 +75,7 @@ func (r *responder) hold(w *Response) {
 }
 
 func (r *responder) send() error {
+	r.c.served.Store(true)
 	err := r.c.send(r.held, len(r.held.Buf))
 	r.held.release()
 	r.c.queued.Add(-r.merged)
@@ -84,7 +85,8 @@ func (r *responder) send() error {
 
 // fail closes the connection, which stops its reading goroutine. It drops the queued responses, including those that
 // the reading goroutine is about to queue.
-func (r *responder) fail() {
+func (r *responder) fail(err error) {
+	r.c.resetIfUnserved(err)
 	r.c.cancel()
 	r.c.nc.Close()
 	if r.held != nil {

@@ -14,6 +14,7 @@ type Conn struct {
 	local, remote net.Addr
 	in, out       *stream
 	closed        atomic.Bool
+	abortive      atomic.Bool // see SetLinger
 }
 
 // newPair returns the two ends of a connection that uses the given links.
@@ -46,7 +47,18 @@ func (c *Conn) Close() error {
 	if c.closed.Swap(true) {
 		return c.wrapError("close", net.ErrClosed)
 	}
-	c.shut()
+	if c.abortive.Load() {
+		c.in.abandon()
+		c.reset()
+	} else {
+		c.shut()
+	}
+	return nil
+}
+
+// SetLinger makes Close reset the connection if seconds is 0, like net.TCPConn.SetLinger.
+func (c *Conn) SetLinger(seconds int) error {
+	c.abortive.Store(seconds == 0)
 	return nil
 }
 
