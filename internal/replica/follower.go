@@ -120,6 +120,9 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 				return err
 			}
 		}
+		if done, err := p.setAsideGivenUp(log, f, a.Records, v); done {
+			return err
+		}
 		err := log.ForgetGaps()
 		if err == nil {
 			err = recordSkipped(log, a, f.LeaderEpoch)

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -65,6 +66,24 @@ func emptyBatches(log *commitlog.Log, first, end int64) commitlog.RepairSource {
 		}
 		return record.GapBatch(offset, next-1, epoch, -1), nil
 	}
+}
+
+// setAsideGivenUp handles a follower whose log ends inside the empty batch with which the fetched records begin. The logs diverge
+// at that batch, although their leader epochs agree. The caller must hold p.follows.
+func (p *Partition) setAsideGivenUp(log *commitlog.Log, f *fetchState, fetched []byte, v *View) (done bool, err error) {
+	b, err := record.First(fetched)
+	if err != nil || b.Magic() < 2 || b.Count() > 0 {
+		return false, nil
+	}
+	from := max(b.BaseOffset(), v.LogStart)
+	endsInside := from < v.End && v.End <= b.LastOffset()
+	if !endsInside || b.LeaderEpoch() > f.LeaderEpoch || b.Verify() != nil {
+		return false, nil
+	}
+	err = p.truncate(log, discard.Truncation{Offset: from, Reason: discard.Diverged,
+		Detail: fmt.Sprintf("broker %d, the leader, has given up the offsets %d to %d", p.State().Leader, b.BaseOffset(), b.LastOffset())})
+	f.setPosition(log.Offsets().End, log.LatestEpoch())
+	return true, err
 }
 
 // checkNoMarkerIn returns an error if giving up the offsets [first, end) could change the outcome of a transaction with readable records.

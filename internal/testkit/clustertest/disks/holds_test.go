@@ -295,3 +295,27 @@ func TestAcceptTruncatedCompactedLog(t *testing.T) {
 		c.WantHolds()
 	})
 }
+
+func TestFollowerReturnsWithPartOfAnAcceptedRange(t *testing.T) {
+	withTwoBrokers(t, "log.roll.ms=10000 min.insync.replicas=1", func(c *harness.TestCluster) {
+		time.Sleep(11 * time.Second)
+		c.Produce("t", "last copy")
+		c.Stop(5)
+		c.Produce("t", "lost")
+		time.Sleep(11 * time.Second)
+		c.Produce("t", "later")
+		c.Stop(4)
+		c.Must(c.Node(4).Disk.Remove("/data/t-0/00000000000000000001.log"))
+		c.Start(4)
+		time.Sleep(25 * time.Second)
+		holds, _ := c.Operator(1).ListHolds(c.Context()) // those of broker 5 are unknown
+		accepted, err := c.Operator(1).AcceptHolds(c.Context(), holds)
+		c.Must(err)
+		c.Want("accepted holds", len(accepted), 1)
+
+		c.Start(5)
+		c.AwaitISR(1, "t", 2, time.Minute)
+		wantInSegments(c, 5, wantSetAside(c, "5 t diverged")[0].Path, "last copy")
+		c.Want("the follower's batches", fmt.Sprint(c.Batches(5, harness.T0)), fmt.Sprint(c.Batches(4, harness.T0)))
+	})
+}
