@@ -120,7 +120,7 @@ const (
 func (l *link) configureFetchers(d *mirroring.Definition) {
 	l.source.Quota.SetRate(float64(d.BytesPerSecond))
 	l.source.Skip, l.source.TombstonesKept, l.source.RequireRepair = l.skip, l.tombstonesKept, l.requireRepair
-	l.source.DeposedMax = source.PreferenceMax + 2*pollInterval
+	l.source.DeposedMax = deposedMax
 	l.source.Changed = func() {
 		l.polls.notify()
 		l.reports.notify()

@@ -32,7 +32,10 @@ type remote struct {
 }
 
 // A sourceEnd is the high watermark of a partition of the source at some time.
-type sourceEnd struct{ offset, at int64 }
+type sourceEnd struct {
+	offset, at int64
+	epoch      int32 // of the leader that has reported it
+}
 
 var errNotPolled = errors.New("the source has not responded yet")
 
@@ -180,6 +183,9 @@ func (l *link) review(v *mirrorView, r *remote) (complete bool, idle []topic.Par
 	return complete, idle
 }
 
+// deposedMax is how long the mirror can take a deposed leader of the source for the current one.
+const deposedMax = source.PreferenceMax + 2*pollInterval
+
 // contactMax is the age up to which an offset of the source counts as known.
 const contactMax = 3 * pollInterval
 
@@ -209,7 +215,7 @@ func (l *link) readEnds(ctx context.Context, r *remote, partitions []topic.Parti
 	maps.Copy(ends, r.ends)
 	for id, o := range l.cluster.Offsets(ctx, r.md, partitions, source.HighWatermark) {
 		if o.Err == nil {
-			ends[id] = sourceEnd{o.Offset, began}
+			ends[id] = sourceEnd{o.Offset, began, r.md.Topics[id.Topic].Partitions[id.Partition].Epoch}
 		}
 	}
 	return ends

@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -137,10 +138,13 @@ func (l *link) copyStatus(v *mirrorView, r *remote, p partitionView, o *commitlo
 	s.LogStart, s.HighWatermark, s.LogEnd = o.LogStart, o.HighWatermark, o.End
 	end := r.ends[p.id()]
 	if copied.Contact >= end.at {
-		end = sourceEnd{copied.SourceEnd, copied.Contact}
+		end = sourceEnd{copied.SourceEnd, copied.Contact, copied.SourceEpoch}
 	}
 	if end.at > 0 && watches(p) {
 		s.SourceEnd, s.LastContact = end.offset, end.at
+		if r.isDeposed(v, p, end.epoch, copied) { // its last responses may have come after its successor's first records
+			s.LastContact = max(copied.Confirmed, end.at-deposedMax.Milliseconds())
+		}
 	}
 	if p.state.State != mirroring.Mirroring {
 		s.Reason = l.waiting.of(p.id())
@@ -171,6 +175,13 @@ func (l *link) copyStatus(v *mirrorView, r *remote, p partitionView, o *commitlo
 		s.RemainingSeconds = new(float64(*s.Lag.Records) / perSecond)
 	}
 	return s
+}
+
+// isDeposed reports whether the metadata or the last fetch shows that a leader epoch of the source has ended.
+func (r *remote) isDeposed(v *mirrorView, p partitionView, epoch int32, copied replica.MirrorStatus) bool {
+	rejected := errors.Is(copied.Err, replica.ErrFencedLeaderEpoch) || errors.Is(copied.Err, replica.ErrNotLeaderOrFollower)
+	leader, err := r.locate(v, p)
+	return rejected && epoch <= copied.SourceEpoch || err == nil && epoch < leader.Epoch
 }
 
 // lagOf returns the lag of a partition whose source end is known. The oldest record that is missing is newer than the last one that

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -22,11 +23,27 @@ type observed struct {
 func statusRow(t *testing.T, name string, change func(*observed), want string) {
 	scenario(t, name, func(f *fixture) {
 		o := &observed{fixture: f, r: remote{md: sourceWith(source.Topic{ID: idT, Partitions: ledIn(3)})}}
-		o.copied = replica.MirrorStatus{Verified: true, SourceEnd: 8, Contact: ago(0), Fetched: ago(0)}
+		o.copied = replica.MirrorStatus{Verified: true, SourceEnd: 8, SourceEpoch: 3, Contact: ago(0), Fetched: ago(0)}
 		change(o)
 		v, p := f.view()
 		wantText(f.T, f.l.copyStatus(v, &o.r, p, &commitlog.Offsets{LogStart: 1, HighWatermark: 5, End: 5}, o.copied, time.Now()), want)
 	})
+}
+
+func TestContactWithDeposedLeaderDoesNotCount(t *testing.T) {
+	f := func(name string, change func(*observed), age time.Duration) {
+		start := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) // of virtual time
+		statusRow(t, name, change, fmt.Sprintf("lastContact:%d,", start.Add(-age).UnixMilli()))
+	}
+	f("current leader", func(*observed) {}, 0)
+	f("unreachable", func(o *observed) { o.copied.Err = errDown }, 0)
+	f("later epoch", func(o *observed) { o.copied.SourceEpoch = 2 }, deposedMax)
+	f("fenced", func(o *observed) { o.copied.Err = replica.ErrFencedLeaderEpoch }, deposedMax)
+	f("confirmed by records", func(o *observed) { o.copied.SourceEpoch, o.copied.Confirmed = 2, ago(time.Second) }, time.Second)
+	f("successor was polled", func(o *observed) {
+		o.copied.SourceEpoch, o.copied.Contact, o.copied.Err = 2, ago(time.Second), replica.ErrFencedLeaderEpoch
+		o.r.ends = map[topic.Partition]sourceEnd{t0: {9, ago(0), 3}}
+	}, 0)
 }
 
 func TestLag(t *testing.T) {
@@ -44,8 +61,8 @@ func TestLag(t *testing.T) {
 	f("empty responses under a quota", func(o *observed) { o.copied.SourceEnd, o.copied.Contact = 5, ago(contactMax+ms) }, unknown)
 	f("fetches outlast polls", func(o *observed) { o.r.err = errDown }, three)
 	f("failed", func(o *observed) { failed(o.fixture) }, "state:failed,reason:diverged,"+unknown)
-	f("newer poll", func(o *observed) { o.copied.Contact--; o.r.ends = map[topic.Partition]sourceEnd{t0: {9, ago(0)}} }, "lag:{records:4,")
-	f("poll as old as fetch", func(o *observed) { o.r.ends = map[topic.Partition]sourceEnd{t0: {9, ago(0)}} }, three)
+	f("newer poll", func(o *observed) { o.copied.Contact--; o.r.ends = map[topic.Partition]sourceEnd{t0: {9, ago(0), 3}} }, "lag:{records:4,")
+	f("poll as old as fetch", func(o *observed) { o.r.ends = map[topic.Partition]sourceEnd{t0: {9, ago(0), 3}} }, three)
 	f("promoted", func(o *observed) { promoted(o.fixture) }, "lag:{records:0,...sourceEnd:8")
 	f("failed over", func(o *observed) { failedOver(o.fixture) }, "sourceEnd:-1")
 	f("falling", func(o *observed) {

@@ -54,6 +54,10 @@ type MirrorStatus struct {
 
 	// The source's log start offset and high watermark at the time Contact, which is 0 if they are unknown.
 	SourceStart, SourceEnd, Contact int64
+	// SourceEpoch is the leader epoch in which the source has reported them, or NoEpoch.
+	SourceEpoch int32
+	// Confirmed is a time at which the source's broker was still the leader, because its high watermark has advanced since.
+	Confirmed int64
 	// FirstStart is the SourceStart at which an empty log began. Its first batch may have records that were deleted before.
 	FirstStart int64
 	// Fetched is when the partition's fetcher last reached the source. That request may have been for other partitions.
@@ -66,8 +70,6 @@ type MirrorStatus struct {
 	Err     error          // why the last fetch has failed; it is retried
 	Failure *MirrorFailure // why the partition must not continue
 
-	// confirmed is a time at which the source's broker was still the leader, because its high watermark has advanced since.
-	confirmed int64
 	// compactedAt is the source's high watermark in the last response from which compaction had removed records.
 	compactedAt int64
 }
@@ -141,7 +143,7 @@ func (p *Partition) MirrorStatus() MirrorStatus {
 		s.Fetched = contact.sent
 		if s.Verified && log.Offsets().End >= s.SourceEnd { // a fetch session omits the partitions that have not changed
 			s.Contact = max(s.Contact, contact.complete)
-			s.CaughtUp, s.Current = max(s.CaughtUp, s.confirmed, s.Contact-f.source.DeposedMax.Milliseconds()), s.Contact
+			s.CaughtUp, s.Current = max(s.CaughtUp, s.Confirmed, s.Contact-f.source.DeposedMax.Milliseconds()), s.Contact
 		}
 		if contact.err != nil {
 			s.Verified, s.Err = false, contact.err

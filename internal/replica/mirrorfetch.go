@@ -43,7 +43,7 @@ func (f *fetcher) doMirrored(s *step) {
 		// The fetcher's contact with the source continues during a slow step, and must not make the partition look current.
 		f.report(w, func(m *MirrorStatus) {
 			if m.Verified && s.response.HighWatermark > m.SourceEnd {
-				m.confirmed = m.Contact
+				m.Confirmed = m.Contact
 			}
 			m.SourceEnd = max(m.SourceEnd, s.response.HighWatermark)
 		})
@@ -228,6 +228,7 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sen
 		f.report(w, func(m *MirrorStatus) {
 			m.Verified, m.Err, m.CaughtUp = err == nil, nil, max(m.CaughtUp, caughtUp)
 			m.SourceStart, m.SourceEnd, m.Contact = a.LogStart, max(a.HighWatermark, after.End), sent
+			m.SourceEpoch = w.LeaderEpoch
 			if before.LogStart == before.End {
 				m.FirstStart = a.LogStart
 			}
