@@ -12,7 +12,10 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-const fileMax = 1 << 30
+const (
+	fileMax    = 1 << 30
+	sectorSize = 512
+)
 
 // An inventory says which disks hold each record.
 type inventory map[value]copies
@@ -85,7 +88,8 @@ func intactBatches(set []byte) iter.Seq[record.Batch] {
 	return func(yield func(record.Batch) bool) {
 		for rest, inCorruption := set, false; len(rest) > 0; {
 			b, err := record.First(rest)
-			inCorruption = err != nil || b.Verify() != nil || inCorruption && b.BaseOffset() == 0
+			endsSector := sectorSize-(len(set)-len(rest))%sectorSize < record.LogOverhead // an older version of it ends before this batch
+			inCorruption = err != nil || b.Verify() != nil || (inCorruption || endsSector) && b.BaseOffset() == 0
 			if inCorruption {
 				rest = rest[1:]
 				continue
