@@ -70,4 +70,4 @@ longrun: ## an upgrade and 90 minutes of faults under verifying clients; needs r
 	bench/longrun/run.sh -seed=$(or $(SEED),1) $(LONGRUN_FLAGS)
 
 planted: ## turns on each fault that is planted in the source, and wants a test to fail (ONEIN=20 for a sample)
-	go test -v -vet=off -timeout=0 -run=TestPlanted $$(grep -rl --include='*_test.go' 'planted\.Find' . | xargs -n1 dirname | sort -u) -planted -planted.onein=$(or $(ONEIN),1)
+	go test -v -vet=off -timeout=0 -run=TestPlanted $$(grep -rl --exclude-dir=.work --include='*_test.go' 'planted\.Find' . | xargs -n1 dirname | sort -u) -planted -planted.onein=$(or $(ONEIN),1)
