@@ -68,9 +68,13 @@ join_node() {
 
 has_snapshot() { ls "$MIXED/$1"/__cluster_metadata-0/*[1-9]*-*.checkpoint; }
 
-# The load has one request in flight. With more, a broker that becomes the leader between two of them rejects the later one as out
-# of order. librdkafka then resends under a new producer epoch, which duplicates what the old leader had stored but not acknowledged.
+# The load comes from Kafka's Java producer, because librdkafka can store records twice, even with max.in.flight=1. A broker that
+# becomes the leader between two requests rejects the later one as out of order. librdkafka then resends under a new producer epoch,
+# which duplicates what the old leader had stored but not acknowledged.
 begin_load() {
+  local producer=org.apache.kafka.tools.ConsoleProducer
+  [[ $KAFKA != 3.* ]] || producer=kafka.tools.ConsoleProducer
+  printf '%s\n' enable.idempotence=true linger.ms=5 retries=2147483647 request.timeout.ms=30000 delivery.timeout.ms=300000 >"$MIXED/load.properties"
   kafka org.apache.kafka.tools.TopicCommand --bootstrap-server "$(at 3)" --create --topic mixed \
     --replica-assignment 1:2:3,2:3:1,3:1:2 --config min.insync.replicas=2 && in_sync 1,2,3 || return 1
   python3 -u -c '
@@ -78,7 +82,8 @@ import itertools, os, sys, time
 for n in itertools.takewhile(lambda _: not os.path.exists(sys.argv[1]), itertools.count()):
     print("%d:%0200d" % (n, n))
     time.sleep(0.02)' "$MIXED/enough" | tee "$MIXED/sent" |
-    kcat -P -E -K: -t mixed -z lz4 -X enable.idempotence=true -X max.in.flight=1 -b "$(at 1),$(at 2),$(at 3)" &
+    java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "${LOG4J[@]}" -cp "$JARS/*" "$producer" --bootstrap-server "$(at 1),$(at 2),$(at 3)" \
+      --topic mixed --compression-codec lz4 --property parse.key=true --property key.separator=: --producer.config "$MIXED/load.properties" &
   LOAD_PID=$!
   PIDS+=("$LOAD_PID")
 }
@@ -183,7 +188,7 @@ serves() {
 all_arrived() {
   touch "$MIXED/enough"
   wait "$LOAD_PID" && [ -s "$MIXED/sent" ] || return 1
-  read_on 1 -e && cut -d' ' -f2 "$MIXED/read" | sort -n | cmp - "$MIXED/sent" && sort -s -k1,1n "$MIXED/read" | sort -c -k1,1n -k2,2n
+  read_on 1 -e && cut -d' ' -f2 "$MIXED/read" | sort -n | diff - "$MIXED/sent" && sort -s -k1,1n "$MIXED/read" | sort -c -k1,1n -k2,2n
 }
 
 replicas_are_equal() {
