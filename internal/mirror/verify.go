@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -127,7 +129,8 @@ func (l *link) verifyLed(ctx context.Context, c command) []mirroring.Comparison 
 			}
 			return s.Compare(ctx, result, until, func(bytes int) error { return l.source.Quota.Use(ctx, bytes) })
 		})
-		if err != nil {
+		// If either side has deleted the next offset meanwhile, the next request continues with what both still have.
+		if err != nil && !errors.Is(err, commitlog.ErrOffsetOutOfRange) {
 			result.Complete, result.Error = true, err.Error()
 		}
 		if result.Complete && result.Difference == "" && p.own().Failure != "" {

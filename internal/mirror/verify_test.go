@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"testing"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
@@ -33,6 +34,22 @@ func TestVerify(t *testing.T) {
 	row("source down", func(f *fixture) { sourceDown(f); f.l.poll() }, nil, "complete:true...error:cannot reach the source")
 	row("no such partition", unchanged, []mirroring.Position{{Topic: "u"}}, "the mirror has no such partition")
 	row("silent leader", func(f *fixture) { f.peer.Error = "busy"; f.apply(brokerRecord(2)); f.addU(2) }, nil, "broker 2, has not reported it: busy")
+}
+
+func TestVerifyContinuesAfterDeletion(t *testing.T) {
+	row := func(name string, remove func(*fixture), want string) {
+		scenario(t, name, func(f *fixture) {
+			f.fetch()
+			time.AfterFunc(fetchTime/2, func() { remove(f) })
+			request := mirroring.Request{Action: mirroring.Verify}
+			interrupted := f.serve(request).Comparisons[0]
+			wantEqual(f.T, interrupted, mirroring.Comparison{Topic: "t"})
+			request.From = []mirroring.Position{{Topic: "t", Offset: interrupted.Next}}
+			wantText(f.T, f.serve(request).Comparisons, want)
+		})
+	}
+	row("at the source", func(f *fixture) { f.atSource(func(t *fakeTopic) { t.start = 2 }) }, "first:2,next:5,complete:true,batches:3}]")
+	row("in the copy", func(f *fixture) { wantEqual(f.T, f.log().IncrementLogStart(3), nil) }, "first:3,next:5,complete:true,batches:2}]")
 }
 
 func TestRecoverCommand(t *testing.T) {
