@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/net/peer"
 	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
+	"github.com/gregor-kafka/gregor/internal/support/neterr"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
@@ -35,6 +36,9 @@ func (b Brokers) Recover(ctx context.Context, r recoveryplan.Request) (*recovery
 	var errs []error
 	for _, address := range b.Addresses {
 		plan, err := recoverAt(ctx, settings, address, r)
+		if neterr.Broken(err) { // the last running broker is isolated, and resets its clients' connections from time to time
+			plan, err = recoverAt(ctx, settings, address, r)
+		}
 		if err == nil || errors.As(err, new(recoveryplan.RejectedError)) {
 			return plan, err
 		}
