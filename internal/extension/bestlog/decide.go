@@ -77,7 +77,7 @@ func (c *comparison) patience(best Replica, awaited Replicas) time.Duration {
 	case len(awaited) == 0, kafkaElects && len(mayReport) == 0:
 		return 0
 	case !kafkaElects && awaited.has(func(r Replica) bool { return r.State == Reported }): // a better log exists
-	case durable && len(c.logs.where(c.intact)) >= 2: // a restored disk looks intact, so one log is not enough
+	case durable && c.hasAllCommitted(c.logs):
 		wait = ShortWait
 	case kafkaElects && best.Log.End >= c.committed:
 		wait = AbsentWait

@@ -61,7 +61,7 @@ func TestRanking(t *testing.T) {
 	f("0@150 corrupt=2 first=140 below=145 hw=140; 0@140", 1, 2, 10)
 }
 
-func TestEqualLogsKeepDeletedRecordsDeleted(t *testing.T) {
+func TestElectionKeepsDeletedRecordsDeleted(t *testing.T) {
 	f := func(replicas string, best int32, starts ...int64) {
 		t.Helper()
 		list := parse(replicas)
@@ -80,6 +80,19 @@ func TestEqualLogsKeepDeletedRecordsDeleted(t *testing.T) {
 	f("0@90 fenced; 0@90 last", 2, 0, 50)
 	f("0@91; 0@90 last", 1, 0, 50)
 	f("0@90 last rescue; 0@90 rescue", 2, 50, 0)
+
+	// Broker 1 was deposed with an uncommitted record.
+	f("0@91 hw=90; 0@90 last durable; 0@90", 2, 0, 50, 50)
+	f("1@91 from=90 hw=90; 0@80; 0@90 last durable", 3, 0, 50, 50)
+	f("0@91; 0@90 last durable; 0@90", 1, 50, 50, 50)
+
+	// Its last record may be committed.
+	f("0@91 hw=91; 0@90 last durable; 0@90", 1, 0, 50, 50)
+	f("0@91; 0@90 last; 0@90", 1, 0, 50, 50)
+	f("0@91; 0@90 last durable", 1, 0, 50)
+	f("0@91; 0@90 last durable fenced; 0@80; 0@80", 1, 0, 50, 50, 50)
+	f("0@91 last damaged; 0@90 was durable; 0@90", 1, 0, 50, 50)
+	f("0@91 rescue; 0@90 last durable rescue; 0@90 rescue", 1, 0, 50, 50)
 }
 
 func TestWinnerContinuesAboveAllHighWatermarks(t *testing.T) {
