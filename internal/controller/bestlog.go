@@ -59,12 +59,27 @@ func (e *bestLogElections) consider(t *metadata.Topic, n int32) {
 	if !d.Due(waited) {
 		return
 	}
-	c.best, c.used = d.Best, d.Used
+	c.best, c.compared = d.Best, &d
 	if r, _ := c.record(); r != nil {
 		r.TopicID, r.PartitionID = t.ID, n
 		e.records, e.example = append(e.records, r), topic.Partition{Topic: t.Name, Partition: n}
 		e.absent = append(e.absent, exclude(d.Awaited, e.absent)...)
 	}
+}
+
+// addComparison adds to the record of an election what the replicas need to know about the comparison of their logs.
+func addComparison(r *metadata.PartitionChangeRecord, before *metadata.Partition, d *bestlog.Decision) {
+	if d.Used > before.UsedOffsets {
+		r.UsedOffsets = d.Used
+	}
+	if r.Leader != d.Best || d.Log.End == 0 || len(before.Replicas) == 1 {
+		return
+	}
+	e := metadata.PartitionChangeRecordElectedLog{LeaderEpoch: before.LeaderEpoch + 1, LastEpoch: d.Log.Epoch, EndOffset: d.Log.End}
+	if before.CleanBetween(d.MissedStart.Epoch, d.Log.Epoch) { // otherwise the winner may have other records at the deleted offsets
+		e.DeleteBefore = d.MissedStart.Offset
+	}
+	r.ElectedLogs = append(r.ElectedLogs, e)
 }
 
 func (c *Controller) newBestLogElections(img *metadata.Image, g decisionContext) *bestLogElections {

@@ -123,7 +123,7 @@ func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, do
 	c.election = electPreferred
 	if kind == ElectUnclean {
 		d := best(at)
-		c.election, c.best, c.used = electUnclean, d.Best, d.Used
+		c.election, c.best, c.compared = electUnclean, d.Best, &d
 		c.giveUpLostDisk()
 	}
 	r, after := c.record()

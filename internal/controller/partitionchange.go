@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -84,10 +85,10 @@ type partitionChange struct {
 	rules  TopicRules
 
 	election  election
-	newEpoch  bool  // bump the leader epoch even if the leader stays
-	first     int32 // the first candidate for leader; initially the current leader
-	best      int32 // the winner of a comparison of the logs, or NoLeader
-	used      int64 // see bestlog.Decision.Used
+	newEpoch  bool              // bump the leader epoch even if the leader stays
+	first     int32             // the first candidate for leader; initially the current leader
+	best      int32             // the winner of a comparison of the logs, or NoLeader
+	compared  *bestlog.Decision // the details of that comparison, or nil
 	isr       []int32
 	lost      int32 // a broker that restarted after an unclean shutdown (KIP-966), or NoLeader
 	recovery  int8
@@ -311,8 +312,8 @@ func (c *partitionChange) difference(after *metadata.Partition) *metadata.Partit
 	if after.Leader != before.Leader || c.newEpoch || c.needsEpoch(after) {
 		r.Leader, changed = after.Leader, true
 	}
-	if after.Leader != before.Leader && c.used > before.UsedOffsets {
-		r.UsedOffsets = c.used
+	if after.Leader != before.Leader && c.compared != nil {
+		addComparison(r, before, c.compared)
 	}
 	if !changed {
 		return nil

@@ -23,3 +23,9 @@ var _ = declare(Entry{
 	Codec:   "int32 array",
 	Purpose: "the first and last leader epoch of earlier series of clean elections",
 })
+
+var _ = declare(Entry{
+	Kind: StoredTag, In: "PartitionRecord, PartitionChangeRecord", Number: 26492,
+	Codec:   "array of int32, int32, int64, int64 and tagged fields",
+	Purpose: "for the latest best-log elections: the new leader epoch, the winner's last epoch and end offset, and a log start offset that it has missed",
+})

@@ -210,7 +210,7 @@ func newPartition(r *PartitionRecord) *Partition {
 		Replicas: r.Replicas, Directories: r.Directories, ISR: r.ISR, RemovingReplicas: r.RemovingReplicas, AddingReplicas: r.AddingReplicas,
 		ELR: r.EligibleLeaderReplicas, LastKnownELR: r.LastKnownELR,
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch, RecoveryState: r.LeaderRecoveryState,
-		CleanEpochs: r.CleanEpochs, CleanRanges: r.CleanRanges, UsedOffsets: r.UsedOffsets,
+		CleanEpochs: r.CleanEpochs, CleanRanges: r.CleanRanges, UsedOffsets: r.UsedOffsets, ElectedLogs: r.ElectedLogs,
 	}
 	if slices.Equal(p.ISR, p.Replicas) {
 		p.ISR = p.Replicas // share the slice in the usual case; both are read only
@@ -257,6 +257,9 @@ func (p *Partition) Merge(r *PartitionChangeRecord) *Partition {
 		next.RecoveryState = r.LeaderRecoveryState
 	}
 	next.UsedOffsets = max(p.UsedOffsets, r.UsedOffsets)
+	for _, e := range r.ElectedLogs {
+		next.ElectedLogs = appendLatest(next.ElectedLogs, ElectedLog(e))
+	}
 	if r.Leader != leaderUnchanged {
 		next.enterEpoch(r.Leader, len(p.Replicas) > 1)
 	}

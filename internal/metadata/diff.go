@@ -114,7 +114,8 @@ func (p *Partition) equal(other *Partition) bool {
 		p.Leader == other.Leader && p.RecoveryState == other.RecoveryState && p.CleanEpochs == other.CleanEpochs && p.UsedOffsets == other.UsedOffsets &&
 		slices.Equal(p.Replicas, other.Replicas) && slices.Equal(p.Directories, other.Directories) && slices.Equal(p.ISR, other.ISR) &&
 		slices.Equal(p.RemovingReplicas, other.RemovingReplicas) && slices.Equal(p.AddingReplicas, other.AddingReplicas) &&
-		slices.Equal(p.ELR, other.ELR) && slices.Equal(p.LastKnownELR, other.LastKnownELR) && slices.Equal(p.CleanRanges, other.CleanRanges)
+		slices.Equal(p.ELR, other.ELR) && slices.Equal(p.LastKnownELR, other.LastKnownELR) && slices.Equal(p.CleanRanges, other.CleanRanges) &&
+		slices.Equal(p.ElectedLogs, other.ElectedLogs)
 }
 
 // equal reports whether two registrations are the same.

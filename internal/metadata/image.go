@@ -88,6 +88,10 @@ type Partition struct {
 	// UsedOffsets is an offset below which no leader may append records. An election sets it if the winner's log ends below
 	// offsets that another replica has seen. It is 0 otherwise, and never decreases.
 	UsedOffsets int64
+
+	// ElectedLogs describes the undamaged logs that have won the latest best-log elections, oldest first. Each began to lead in
+	// LeaderEpoch, and then ended at EndOffset with a record of LastEpoch. DeleteBefore is a log start offset that it had missed, or 0.
+	ElectedLogs []ElectedLog
 }
 
 // Directory returns the log directory of the replica on a broker. ok is false if the broker has no replica.

@@ -310,6 +310,15 @@ type PartitionRecord struct {
 	CleanEpochs            int32
 	UsedOffsets            int64
 	CleanRanges            []int32 // nil is null
+	ElectedLogs            []ElectedLog
+}
+
+// ElectedLog is an element of PartitionRecord.
+type ElectedLog struct {
+	LeaderEpoch  int32
+	LastEpoch    int32
+	EndOffset    int64
+	DeleteBefore int64
 }
 
 // NewPartitionRecord returns a record with Kafka's defaults.
@@ -378,6 +387,14 @@ func (r *PartitionRecord) appendTo(b []byte, version int16) []byte {
 		body = appendArray(body, r.CleanRanges, true, appendInt32)
 		tags.end(26491, body)
 	}
+	if len(r.ElectedLogs) > 0 {
+		body := tags.begin()
+		body = appendLength(body, len(r.ElectedLogs), false)
+		for i := range r.ElectedLogs {
+			body = r.ElectedLogs[i].appendTo(body, version)
+		}
+		tags.end(26492, body)
+	}
 	return tags.appendTo(b)
 }
 
@@ -412,8 +429,34 @@ func (r *PartitionRecord) decode(d *decoder, version int16) {
 			r.UsedOffsets = d.readInt64()
 		case 26491:
 			r.CleanRanges = readArray(d, true, (*decoder).readInt32)
+		case 26492:
+			r.ElectedLogs = makeStructs[ElectedLog](d)
+			for i := range r.ElectedLogs {
+				r.ElectedLogs[i].setDefaults()
+				r.ElectedLogs[i].decode(d, version)
+			}
 		}
 	}
+}
+
+func (r *ElectedLog) setDefaults() {
+	*r = ElectedLog{}
+}
+
+func (r *ElectedLog) appendTo(b []byte, version int16) []byte {
+	b = appendInt32(b, r.LeaderEpoch)
+	b = appendInt32(b, r.LastEpoch)
+	b = appendInt64(b, r.EndOffset)
+	b = appendInt64(b, r.DeleteBefore)
+	return append(b, 0) // no tagged fields
+}
+
+func (r *ElectedLog) decode(d *decoder, version int16) {
+	r.LeaderEpoch = d.readInt32()
+	r.LastEpoch = d.readInt32()
+	r.EndOffset = d.readInt64()
+	r.DeleteBefore = d.readInt64()
+	d.skipTags()
 }
 
 // ConfigRecord is the record with API key 4, versions 0 to 0.
@@ -467,6 +510,15 @@ type PartitionChangeRecord struct {
 	EligibleLeaderReplicas []int32     // from version 2, nil is null
 	LastKnownELR           []int32     // from version 2, nil is null
 	UsedOffsets            int64
+	ElectedLogs            []PartitionChangeRecordElectedLog
+}
+
+// PartitionChangeRecordElectedLog is an element of PartitionChangeRecord.
+type PartitionChangeRecordElectedLog struct {
+	LeaderEpoch  int32
+	LastEpoch    int32
+	EndOffset    int64
+	DeleteBefore int64
 }
 
 // NewPartitionChangeRecord returns a record with Kafka's defaults.
@@ -550,6 +602,14 @@ func (r *PartitionChangeRecord) appendTo(b []byte, version int16) []byte {
 		body = appendInt64(body, r.UsedOffsets)
 		tags.end(26490, body)
 	}
+	if len(r.ElectedLogs) > 0 {
+		body := tags.begin()
+		body = appendLength(body, len(r.ElectedLogs), false)
+		for i := range r.ElectedLogs {
+			body = r.ElectedLogs[i].appendTo(body, version)
+		}
+		tags.end(26492, body)
+	}
 	return tags.appendTo(b)
 }
 
@@ -584,8 +644,34 @@ func (r *PartitionChangeRecord) decode(d *decoder, version int16) {
 			}
 		case 26490:
 			r.UsedOffsets = d.readInt64()
+		case 26492:
+			r.ElectedLogs = makeStructs[PartitionChangeRecordElectedLog](d)
+			for i := range r.ElectedLogs {
+				r.ElectedLogs[i].setDefaults()
+				r.ElectedLogs[i].decode(d, version)
+			}
 		}
 	}
+}
+
+func (r *PartitionChangeRecordElectedLog) setDefaults() {
+	*r = PartitionChangeRecordElectedLog{}
+}
+
+func (r *PartitionChangeRecordElectedLog) appendTo(b []byte, version int16) []byte {
+	b = appendInt32(b, r.LeaderEpoch)
+	b = appendInt32(b, r.LastEpoch)
+	b = appendInt64(b, r.EndOffset)
+	b = appendInt64(b, r.DeleteBefore)
+	return append(b, 0) // no tagged fields
+}
+
+func (r *PartitionChangeRecordElectedLog) decode(d *decoder, version int16) {
+	r.LeaderEpoch = d.readInt32()
+	r.LastEpoch = d.readInt32()
+	r.EndOffset = d.readInt64()
+	r.DeleteBefore = d.readInt64()
+	d.skipTags()
 }
 
 // FenceBrokerRecord is the record with API key 7, versions 0 to 0.

@@ -69,7 +69,7 @@ func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leader
 	wentBack := p.retentionWentBack()
 	losesNothing := v.LogStart >= min(v.End, leaderStart)
 	inSync := slices.Contains(mp.ISR, m.o.NodeID)
-	deletedOnPurpose := func() bool { return mp.CleanSince(log.LastRecordEpoch()) && !wentBack }
+	deletedOnPurpose := func() bool { return mp.Inherited(log.LastRecordEpoch(), v.End) && !wentBack }
 	if losesNothing || inSync || deletedOnPurpose() {
 		return false, nil
 	}
@@ -92,6 +92,23 @@ func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leader
 	f.setPosition(leaderStart, -1)
 	return true, p.truncate(log, discard.Truncation{Offset: leaderStart, Fully: true, Reason: discard.Diverged,
 		Detail: fmt.Sprintf("the log of broker %d starts at offset %d, and %s", mp.Leader, leaderStart, cause)})
+}
+
+// applyMissedLogStart makes the winner of a best-log election delete the records that the other replicas have deleted without it.
+// The caller must hold p.follows, and must not have published s yet.
+func (p *Partition) applyMissedLogStart(log *commitlog.Log, s *PartitionState) error {
+	if log == nil || !s.Leading || p.rollback.Load() != nil {
+		return nil
+	}
+	start := s.assigned.MissedLogStart()
+	if start == 0 || log.LatestEpoch() >= s.LeaderEpoch { // the election has compared an earlier state of the log
+		return nil
+	}
+	if p.suspended() || p.topic.mirror.Load().ReadOnly() { // a mirror follows the log start offset of its source
+		return nil
+	}
+	log.IncrementHighWatermark(start) // only committed records can be deleted
+	return log.IncrementLogStart(start)
 }
 
 // truncate removes records from the follower's log. The caller must hold p.follows.

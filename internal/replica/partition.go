@@ -411,6 +411,9 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	if err := p.cutLeaderAtHole(s); err != nil {
 		p.topic.manager.o.Logger.Warn("cannot truncate the leader's log at the records that a power loss has taken", "partition", p.ID(), "err", err)
 	}
+	if err := p.applyMissedLogStart(p.log.Load(), s); err != nil {
+		p.topic.manager.o.Logger.Warn("cannot delete the records that the other replicas have deleted before the election", "partition", p.ID(), "err", err)
+	}
 	p.setTierCheck(old, s)
 	p.enterEpoch(p.log.Load(), s)
 	p.state.Store(s)

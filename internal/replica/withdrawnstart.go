@@ -58,7 +58,7 @@ func (p *Partition) mayAdoptStart(log *commitlog.Log, s *PartitionState) bool {
 		return false
 	}
 	last := log.LastRecordEpoch()
-	return s.assigned.CleanSince(last) && !metadata.RecoveredSince(s.LeaderEpoch, last) && !p.suspended()
+	return s.assigned.Inherited(last, log.Offsets().End) && !metadata.RecoveredSince(s.LeaderEpoch, last) && !p.suspended()
 }
 
 // adoptStart deletes the records below the log start offset that the leader has reported in a leader epoch.

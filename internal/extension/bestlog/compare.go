@@ -124,18 +124,13 @@ func (c *comparison) rank(a, b Replica) int {
 }
 
 // best returns the replica with the best log among those that may lead. Of equal ones it returns the first that would not bring
-// deleted records back, which keeps the leaders balanced. A longer log that would bring them back is left out if the others
-// are known to have all committed records.
+// deleted records back, which keeps the leaders balanced.
 func (c *comparison) best() (_ Replica, found bool) {
 	candidates := c.logs.where(func(r Replica) bool { return r.MayLead })
 	if len(candidates) == 0 {
 		return Replica{}, false
 	}
-	start := c.replicatedStart()
-	missedDeletion := func(r Replica) bool { return r.Log.start() < start && !r.Log.Damaged && !r.PreferLowStart }
-	if others := slices.DeleteFunc(slices.Clone(candidates), missedDeletion); c.hasAllCommitted(others) {
-		candidates = others
-	}
+	start := c.replicatedStart().Offset
 	return slices.MinFunc(candidates, func(a, b Replica) int {
 		return cmp.Or(c.rank(a, b), cmp.Compare(min(b.Log.start(), start), min(a.Log.start(), start)))
 	}), true
@@ -143,24 +138,18 @@ func (c *comparison) best() (_ Replica, found bool) {
 
 // replicatedStart returns the lowest log start offset of the intact logs that were in the ISR or the ELR, or 0 if there is none.
 // DeleteRecords waits for those replicas, so the offset covers every acknowledged request.
-func (c *comparison) replicatedStart() int64 {
+func (c *comparison) replicatedStart() LogStart {
 	awaited := c.logs.where(func(r Replica) bool { return (r.Complete || r.WasComplete || r.LastLeader) && c.intact(r) })
 	if len(awaited) == 0 {
-		return 0
+		return LogStart{}
 	}
 	lowest := slices.MinFunc(awaited, func(a, b Replica) int { return cmp.Compare(a.Log.start(), b.Log.start()) })
-	return lowest.Log.start()
+	return LogStart{lowest.Log.start(), lowest.Log.Epoch}
 }
 
 // intact reports whether a reported log shows no sign of a lost disk, directory or file.
 func (c *comparison) intact(r Replica) bool {
 	return !r.Log.Damaged && (r.Log.End > 0 || c.newest.End == 0)
-}
-
-// hasAllCommitted reports whether one of the reported logs is known to have all committed records. A restored disk looks
-// intact, so one log is not enough.
-func (c *comparison) hasAllCommitted(logs Replicas) bool {
-	return logs.has(c.durablyComplete) && len(logs.where(c.intact)) >= 2
 }
 
 // durablyComplete reports whether a reported log has all committed records, unless it was restored from a snapshot.

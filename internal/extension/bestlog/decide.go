@@ -25,6 +25,17 @@ type Decision struct {
 	// Used is the offset at which Best must continue, because a reported log shows that the lower ones were assigned. It is 0
 	// if the log of Best reaches it.
 	Used int64
+
+	// Log is the log of Best. It is zero if that log is unknown, or may lack records below its end that nobody wanted deleted.
+	Log Position
+	// MissedStart is set if Log has records that the replicas in the ISR and the ELR have deleted.
+	MissedStart LogStart
+}
+
+// A LogStart is the log start offset of a reported log.
+type LogStart struct {
+	Offset int64
+	Epoch  int32 // the log's Position.Epoch
 }
 
 // Due reports whether to elect d.Best now.
@@ -54,6 +65,12 @@ func Decide(list Replicas, unclean bool) Decision {
 	if c.committed > best.Log.End {
 		d.Used = c.committed
 	}
+	if !best.Log.Damaged && !best.PreferLowStart {
+		d.Log = best.Log
+	}
+	if start := c.replicatedStart(); d.Log.start() < start.Offset && start.Offset <= d.Log.End {
+		d.MissedStart = start
+	}
 	switch {
 	case unclean && awaited.has(func(r Replica) bool { return r.State == Silent || r.State == Starting }):
 		d.Wait = ShortWait
@@ -77,7 +94,7 @@ func (c *comparison) patience(best Replica, awaited Replicas) time.Duration {
 	case len(awaited) == 0, kafkaElects && len(mayReport) == 0:
 		return 0
 	case !kafkaElects && awaited.has(func(r Replica) bool { return r.State == Reported }): // a better log exists
-	case durable && c.hasAllCommitted(c.logs):
+	case durable && len(c.logs.where(c.intact)) >= 2: // a restored disk looks intact, so one log is not enough
 		wait = ShortWait
 	case kafkaElects && best.Log.End >= c.committed:
 		wait = AbsentWait

@@ -61,7 +61,7 @@ func TestRanking(t *testing.T) {
 	f("0@150 corrupt=2 first=140 below=145 hw=140; 0@140", 1, 2, 10)
 }
 
-func TestElectionKeepsDeletedRecordsDeleted(t *testing.T) {
+func TestEqualLogsKeepDeletedRecordsDeleted(t *testing.T) {
 	f := func(replicas string, best int32, starts ...int64) {
 		t.Helper()
 		list := parse(replicas)
@@ -80,19 +80,6 @@ func TestElectionKeepsDeletedRecordsDeleted(t *testing.T) {
 	f("0@90 fenced; 0@90 last", 2, 0, 50)
 	f("0@91; 0@90 last", 1, 0, 50)
 	f("0@90 last rescue; 0@90 rescue", 2, 50, 0)
-
-	// Broker 1 was deposed with an uncommitted record.
-	f("0@91 hw=90; 0@90 last durable; 0@90", 2, 0, 50, 50)
-	f("1@91 from=90 hw=90; 0@80; 0@90 last durable", 3, 0, 50, 50)
-	f("0@91; 0@90 last durable; 0@90", 1, 50, 50, 50)
-
-	// Its last record may be committed.
-	f("0@91 hw=91; 0@90 last durable; 0@90", 1, 0, 50, 50)
-	f("0@91; 0@90 last; 0@90", 1, 0, 50, 50)
-	f("0@91; 0@90 last durable", 1, 0, 50)
-	f("0@91; 0@90 last durable fenced; 0@80; 0@80", 1, 0, 50, 50, 50)
-	f("0@91 last damaged; 0@90 was durable; 0@90", 1, 0, 50, 50)
-	f("0@91 rescue; 0@90 last durable rescue; 0@90 rescue", 1, 0, 50, 50)
 }
 
 func TestWinnerContinuesAboveAllHighWatermarks(t *testing.T) {
@@ -169,4 +156,23 @@ func FuzzDecodeReports(f *testing.F) {
 			t.Errorf("%v came back as %v, %v", list, again, err)
 		}
 	})
+}
+
+func TestWinnerLearnsOfMissedLogStart(t *testing.T) {
+	f := func(replicas string, end, start int64) {
+		t.Helper()
+		if d := Decide(parse(replicas), true); d.Log.End != end || d.MissedStart.Offset != start {
+			t.Errorf("%s: got %+v, want the end offset %d and the missed start %d", replicas, d, end, start)
+		}
+	}
+	// Without corrupt offsets, first is the log start offset.
+	f("0@91; 0@90 last first=50; 0@90 was first=40", 91, 40)
+	f("0@91 first=50; 0@90 last first=50", 91, 0)
+	f("0@91 was; 0@90 last first=50", 91, 0)
+	f("0@91; 0@90 first=50", 91, 0)
+	f("0@91; 0@90 last damaged first=50", 91, 0)
+	f("0@40; 0@90 last fenced first=50", 40, 0)
+	f("0@91 damaged; 0@90 last first=50", 0, 0)
+	f("0@91 rescue; 0@90 last rescue first=50", 0, 0)
+	f("silent; 0@90 last fenced first=50", 0, 0)
 }
