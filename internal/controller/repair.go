@@ -105,7 +105,7 @@ func (r *Repairer) step(ctx context.Context, img *metadata.Image, epoch int32, s
 	if r.watch == nil || r.watch.epoch != epoch {
 		r.watch, r.next = newRepairWatch(epoch, now), nil
 	}
-	v := r.watch.observe(img, s, r.reportsOf(img), now)
+	v := r.watch.observe(img, s, r.currentReports(), now)
 	if !s.Enabled {
 		r.next = new(schedule)
 	} else if premises := v.premises(); r.next == nil || premises != r.premises || len(r.next.moves) == 0 && now.Sub(r.planned) >= selfrepair.ReportInterval {
@@ -210,10 +210,11 @@ func (r *Repairer) Report(broker int32, brokerEpoch int64, report *selfrepair.Re
 	return nil
 }
 
-// reportsOf returns the reports of the registered brokers, and drops the others. The caller must not modify the map.
-func (r *Repairer) reportsOf(img *metadata.Image) map[int32]*diskReport {
+// currentReports returns the reports of the registered brokers, and drops the others. The caller must not modify the map.
+func (r *Repairer) currentReports() map[int32]*diskReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	img := r.c.opts.Quorum.Tail().Image // an image from before the lock could lack a broker that has just reported
 	r.reports = maps.Clone(r.reports)
 	maps.DeleteFunc(r.reports, func(id int32, _ *diskReport) bool { return img.Broker(id) == nil })
 	return r.reports
@@ -252,7 +253,7 @@ func (r *Repairer) edit(ctx context.Context, change func(*repairEdit)) (*repairE
 	e, err := decide(ctx, r.c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *repairEdit, error) {
 		e, s := newRepairEdit(img, &g.Rules), r.settings(img)
 		change(e)
-		records, err := e.finish(storedRepairState(img) != "", s.throttle(r.reportsOf(img)))
+		records, err := e.finish(storedRepairState(img) != "", s.throttle(r.currentReports()))
 		return records, e, err
 	})
 	if err == nil {
