@@ -44,7 +44,9 @@ type Int64 struct{ _ int }
 type Uint32 struct{ _ int }
 type Uint64 struct{ _ int }
 type Value struct{ _ int }
-type Pointer[T any] struct{ _ *T }`,
+type Pointer[T any] struct{ _ *T }
+func (*Pointer[T]) Load() *T { return nil }
+func (*Pointer[T]) Swap(*T) *T { return nil }`,
 }
 
 func newChecker(root string) *checker {
