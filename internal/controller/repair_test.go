@@ -70,3 +70,20 @@ func TestRepairClockIgnoresSuspension(t *testing.T) {
 		t.Errorf("%v were counted, want %v", w.clock, clockStepMax)
 	}
 }
+
+// A broker can register and report after a step has taken its image.
+func TestRepairKeepsReportOfNewBroker(t *testing.T) {
+	s := newScript(t)
+	r, earlier := NewRepairer(s.Controller, nil), s.q.Tail()
+	epoch, err := s.RegisterBroker(t.Context(), registration(1))
+	if err == nil {
+		err = r.Report(1, epoch, &selfrepair.Report{})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.step(t.Context(), earlier.Image, earlier.Epoch, RepairSettings{})
+	if r.reports[1] == nil {
+		t.Error("the step has dropped the report")
+	}
+}
