@@ -154,11 +154,11 @@ func (v *verifier) checkUploads(ctx context.Context) error {
 		if !fromEarlierRun || v.facts.lacks(p) || seg.ID.IsZero() {
 			continue
 		}
-		state, err := v.stateOf(ctx, &seg)
+		view, err := v.viewOf(ctx, seg.Partition)
 		if err != nil && time.Since(v.began) < catalogPatience {
 			return errNoCatalog
 		}
-		if err != nil || state != remote.DeleteFinished {
+		if err != nil || stateIn(view, &seg) != remote.DeleteFinished || startsAfter(view, &seg) {
 			continue
 		}
 		_, err = v.o.Storage.Confirm(ctx, &seg)
@@ -173,20 +173,29 @@ func (v *verifier) checkUploads(ctx context.Context) error {
 	return nil
 }
 
-// stateOf returns the latest state of a segment, which is DeleteFinished if the catalog does not list it.
-func (v *verifier) stateOf(ctx context.Context, seg *remote.Segment) (remote.State, error) {
+func (v *verifier) viewOf(ctx context.Context, p remote.Partition) (*catalog.View, error) {
 	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
 	defer cancel()
-	view, err := v.o.Catalog.Await(ctx, seg.Partition)
-	if err != nil {
-		return 0, err
-	}
+	return v.o.Catalog.Await(ctx, p)
+}
+
+// stateIn returns the state of a segment, which is DeleteFinished if the catalog does not list it.
+func stateIn(view *catalog.View, seg *remote.Segment) remote.State {
 	for other := range view.All() {
 		if other.ID == seg.ID {
-			return other.State, nil
+			return other.State
 		}
 	}
-	return remote.DeleteFinished, nil
+	return remote.DeleteFinished
+}
+
+// startsAfter reports whether the catalog lists later segments than seg, and no others. It is then not from before the upload
+// of seg. A rebuild has that result if the records of seg were deleted, but its objects were not.
+func startsAfter(view *catalog.View, seg *remote.Segment) bool {
+	for first := range view.All() {
+		return first.Start > seg.Start
+	}
+	return false
 }
 
 // checkPlace reads some segments of the catalog, and rejects a place that is not the cluster's tier.
@@ -233,6 +242,6 @@ func (v *verifier) missesDeletedSample(ctx context.Context, list []sample) bool 
 	if i < 0 {
 		return false
 	}
-	state, err := v.stateOf(ctx, &list[i].Segment)
-	return err == nil && state != remote.CopyFinished
+	view, err := v.viewOf(ctx, list[i].Partition)
+	return err == nil && stateIn(view, &list[i].Segment) != remote.CopyFinished
 }
