@@ -137,7 +137,7 @@ var (
 	//
 	// | skipped as | meaning |
 	// |---|---|
-	// | `deleted` | The segment ends before the log start offset. |
+	// | `deleted` | The segment ends before the log start offset. If its partition has no later segment, the tier can stay [frozen](#tier-frozen) until you accept the hold. |
 	// | `incomplete`, `corrupt` | An object is missing, short or unreadable. |
 	// | `other-history`, `discarded` | The segment is from a rollback, a clone or an unclean election. |
 	// | `past-log-end` | The leader's log does not reach it. If no replica does, only `gregor tier restore` recovers it. |
