@@ -44,7 +44,7 @@ func (s *snapshot) facts(ctx context.Context, offset int64) (*logview.Facts, err
 		s.explainMissing(f)
 		return f, nil
 	}
-	f.Record = recordOf(&found)
+	f.Record, f.OldFormat = recordOf(&found), found.OldFormat
 	if s.compaction == nil {
 		return f, nil
 	}

@@ -305,6 +305,12 @@ func TestExplainPredictsRemoval(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			f.goes(1, "compaction", backoff, "delete-horizon-passed", "cleaning-due")
 		}},
+		"tombstone that a replica lacks": {3, "", compact + "delete.retention.ms=1000 min.cleanable.dirty.ratio=0 min.insync.replicas=1", func(f *lifetime) {
+			f.stopFollower()
+			f.put("a", "-a", "b", "c")
+			time.Sleep(backoff + 2*lifetimeMargin)
+			f.stays(1, "tombstone", "waits-for-replica")
+		}},
 		"transactions": {1, "", compact + "delete.retention.ms=20000 min.cleanable.dirty.ratio=0", func(f *lifetime) {
 			f.put("a")
 			producer := f.begin("secret-id", "a")

@@ -76,6 +76,7 @@ type Facts struct {
 	Local   *Removal
 
 	Record      *Record
+	OldFormat   bool         // the record is a message in format v0 or v1
 	Missing     bool         // the local segment has no record with the offset
 	Quarantined *Quarantined // the range that contains the offset
 

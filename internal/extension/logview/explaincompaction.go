@@ -60,7 +60,7 @@ func (x *explainer) keyed() {
 	case !r.DeleteHorizon.IsZero():
 		x.horizon("tombstone")
 	case key.SupersededBy >= 0:
-	case x.Offset < x.Log.Compaction.FirstDirty:
+	case x.OldFormat && x.Offset < x.Log.Compaction.FirstDirty:
 		x.keeps = "the tombstone has no delete horizon"
 		x.add("old-tombstone", "The tombstone has no delete horizon, as in message formats v0 and v1. "+
 			"A cleaning removes it once its segment is delete.retention.ms older than the newest clean segment.")
@@ -103,7 +103,7 @@ func (x *explainer) horizon(noun string) {
 	}
 }
 
-// keptForOthers explains what keeps a tombstone or a marker beyond its delete horizon, and reports whether anything does.
+// keptForOthers explains what keeps a tombstone or a marker beyond delete.retention.ms, and reports whether anything does.
 func (x *explainer) keptForOthers(noun string) bool {
 	lagging := x.Log.Compaction.OutOfSync
 	if len(lagging) > 0 {

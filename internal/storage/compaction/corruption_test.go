@@ -79,6 +79,9 @@ func TestCleanSkipsCorruptSegment(t *testing.T) {
 		if !strings.Contains(g.batches(), "7-7:1c") {
 			t.Errorf("%s: the marker is gone: %s", when, g.batches())
 		}
+		if !strings.Contains(g.batches(), "9-11:3 ") {
+			t.Errorf("%s: want tombstones without a delete horizon until the repair, got %s", when, g.batches())
+		}
 	}
 }
 

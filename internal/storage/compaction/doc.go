@@ -45,6 +45,7 @@
 //     remain available for repair (docs/decisions/0005). All later tombstones and markers are kept.
 //   - A batch that has a valid checksum but cannot be decoded is copied. All later tombstones and markers are kept.
 //   - No tombstone or marker is removed while another replica may lack it (Plan.KeepTombstones).
+//   - A tombstone that is kept for one of these reasons gets its delete horizon only when that reason has ended.
 //   - Keys are compared by a 128-bit digest with a secret key (see hasher).
 //   - Messages in formats v0 and v1 keep their format, as in Kafka 3 and earlier. Their tombstones are removed once
 //     their segment is delete.retention.ms older than the newest clean segment.

@@ -32,6 +32,7 @@ type Finding struct {
 	Marker, Keyless, Tombstone bool
 
 	DeleteHorizon int64 // of its batch, in ms, or 0
+	OldFormat     bool  // it is a message in format v0 or v1, which has no delete horizon
 
 	// SupersededBy is the first other record that compaction prefers for the key, or -1. SupersededByOpen means that
 	// the transaction of that record is still open.
@@ -121,7 +122,7 @@ func (x *examination) read(b record.Batch, offset int64) error {
 	if !x.Exists {
 		return nil
 	}
-	x.ProducerID, x.Marker = b.ProducerID(), b.IsControl()
+	x.ProducerID, x.Marker, x.OldFormat = b.ProducerID(), b.IsControl(), b.Magic() < 2
 	x.Keyless, x.Tombstone = x.own.keyless && !x.Marker, x.own.tombstone && !x.own.keyless && !x.Marker
 	if horizon, ok := b.DeleteHorizon(); ok {
 		x.DeleteHorizon = horizon

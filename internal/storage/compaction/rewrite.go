@@ -288,17 +288,22 @@ func (r *run) filter(b *windowBatch) {
 	switch _, has := b.DeleteHorizon(); {
 	case kept == 0:
 		b.retention = retainEmpty
-	case tombstones && b.Magic() >= 2 && !has:
+	case tombstones && b.Magic() >= 2 && !has && !r.deletedRecordsMayRemain():
 		b.retention = retainWithHorizon
 	case kept == len(r.keep):
 		b.retention = retainBatch
 	}
 }
 
+// deletedRecordsMayRemain reports whether this log or another replica may still have records that a tombstone at the current
+// position deletes. The tombstone then gets no delete horizon, because a consumer that reads those records needs
+// delete.retention.ms to reach it.
+func (r *run) deletedRecordsMayRemain() bool { return r.txns.unseenRecords || r.plan.KeepTombstones }
+
 // tombstonesLive reports whether readers may still need the tombstones of a batch.
 func (r *run) tombstonesLive(b record.Batch) bool {
 	switch {
-	case r.txns.unseenRecords, r.plan.KeepTombstones:
+	case r.deletedRecordsMayRemain():
 		return true
 	case b.Magic() < 2:
 		return r.keepLegacyTombstones

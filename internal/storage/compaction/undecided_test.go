@@ -37,7 +37,7 @@ func (g *testLog) garble(offset int64) {
 // The records of an undecided transaction are kept and supersede nothing, and later markers and tombstones are kept
 // too. Once an operator has decided the transaction, its records are compacted normally.
 func TestCleanLeavesUndecided(t *testing.T) {
-	const rest = " | 7-7:1 | 8-8:0 9-9:1c 10-12:3h | 13-13:1"
+	const rest = " | 7-7:1 | 8-8:0 9-9:1c 10-12:3 | 13-13:1"
 	for outcome, want := range map[string]string{
 		"none":   "0-1:1 2-4:3" + rest, // e=1 is not superseded by 4
 		"commit": "2-4:2" + rest,       // a=2 is superseded by 11

@@ -117,6 +117,29 @@ func TestCompactionWaitsForAbsentReplica(t *testing.T) {
 	})
 }
 
+// A consumer can read a deleted value from a replica that has just returned. It then has delete.retention.ms to reach the tombstone.
+func TestReturnedReplicaKeepsTombstoneForConsumers(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const retention = 20 * time.Second
+		c := newCompacting(t, 1, 2, 3)
+		c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "delete.retention.ms", "20000")
+		c.put(c.plain, "deleted", "old")
+		c.Node(3).Stop()
+		c.put(c.plain, "deleted", "")
+		c.churn()
+		time.Sleep(retention)
+		c.Node(3).Start()
+		c.AwaitISR(1, "t", 3, time.Minute)
+		c.churn()
+		if got, tombstones := c.table(3); len(got) != 1 || tombstones != 1 {
+			t.Errorf("the replica has %v and %d tombstones soon after its return, want only the filler and one", got, tombstones)
+		}
+		time.Sleep(retention)
+		c.wantEverywhere(map[string]string{"filler": "x"})
+	})
+}
+
 // No replica keeps tombstones for a broker that is not assigned, so a broker that is removed and added again while it is
 // down must not continue with its old log.
 func TestCompactedLogOfEarlierAssignment(t *testing.T) {
