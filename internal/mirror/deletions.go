@@ -142,19 +142,19 @@ func mayHaveExpired(p partitionView, hosted *replica.Partition) bool {
 }
 
 // explainDeletion sets the status of a partition whose topic is Gone. cause is errDeleted or errRecreated.
-func explainDeletion(p partitionView, cause error, s *mirroring.Partition) {
+func (r *remote) explainDeletion(p partitionView, cause error, now time.Time, s *mirroring.Partition) {
 	due := time.UnixMilli(p.state.Gone).Add(p.policy.Delay)
 	s.State, s.Reason = mirroring.Deleted, fmt.Sprintf("%v; the copy stays until %s", cause, due.UTC().Format(time.RFC3339))
 	if p.whyKept != nil {
 		s.Reason = fmt.Sprintf("%v; the copy stays, because %v", cause, p.whyKept)
-	} else if time.Since(due) > stallMax {
+	} else if now.Sub(due) > stallMax {
 		s.Reason = fmt.Sprintf("%v; the copy stays while the mirror is interrupted, or this cluster protects the topic", cause)
 	}
 	s.SourceEnd = -1
 	switch {
 	case p.whyKept == mirrorstate.ErrSourceEmptied, p.whyKept != nil && cause == errRecreated:
 		s.State = mirroring.Failed
-	case cause == errDeleted:
+	case cause == errDeleted && isRecent(r.contact, now.UnixMilli()): // otherwise the source may have created the topic again
 		s.Progress = mirroring.NoProgress()
 	}
 }

@@ -151,7 +151,7 @@ func (l *link) copyStatus(v *mirrorView, r *remote, p partitionView, o *commitlo
 		return s
 	}
 	s.Records, s.Verified = o.HighWatermark-o.LogStart, isFetched(copied, now.UnixMilli())
-	l.explain(v, r, p, copied, &s)
+	l.explain(v, r, p, copied, now, &s)
 	if s.State == mirroring.Deleted {
 		return s
 	}
@@ -199,13 +199,13 @@ func lagOf(s *mirroring.Partition, copied replica.MirrorStatus, now time.Time) m
 }
 
 // explain sets the reason why a partition that should be copied is not, and its state if that is a failure or a deletion.
-func (l *link) explain(v *mirrorView, r *remote, p partitionView, copied replica.MirrorStatus, s *mirroring.Partition) {
+func (l *link) explain(v *mirrorView, r *remote, p partitionView, copied replica.MirrorStatus, now time.Time, s *mirroring.Partition) {
 	_, err := r.locate(v, p)
 	switch {
 	case v.restores():
 		s.Reason = "gregor backup restore sends its records"
 	case p.state.Gone > 0 && isDeletion(err):
-		explainDeletion(p, err, s)
+		r.explainDeletion(p, err, now, s)
 	case p.own().Recovering:
 		s.Reason = "recovering: " + cmp.Or(l.waiting.of(p.id()), s.Reason)
 	case s.State == mirroring.Failed, s.Verified:

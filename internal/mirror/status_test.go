@@ -77,6 +77,16 @@ func TestLag(t *testing.T) {
 	idle("source is shorter", func(o *observed) { o.copied.SourceEnd = 4 }, unknown)
 	idle("stopped at the same end", func(o *observed) { o.copied.SourceEnd = 5 }, unknown)
 	idle("paused at the same end", func(o *observed) { o.copied.SourceEnd = 5; paused(o.fixture) }, "state:paused,lag:{records:0,")
+	deleted := func(name string, age time.Duration, want string) {
+		idle(name, func(o *observed) {
+			o.addU(1) // a source that has lost all topics counts as a failure
+			o.topic.Gone = ago(time.Minute)
+			o.store()
+			o.r.md, o.r.contact = sourceWith(source.Topic{Err: source.ErrUnknownTopic}), ago(age)
+		}, "state:deleted..."+want)
+	}
+	deleted("deleted at the source", contactMax, "lag:{records:0,")
+	deleted("deleted before an outage", contactMax+ms, unknown)
 	idle("throttled at the same end", func(o *observed) { o.copied.SourceEnd = 5; throttle(o.l) }, "lag:{records:0,")
 }
 
