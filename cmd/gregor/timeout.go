@@ -94,8 +94,8 @@ func (t *timeout) start(cmd *cobra.Command, what string) (context.Context, *dead
 		d.stderr = io.Discard
 	}
 	d.ctx, d.cancel = context.WithCancelCause(cmd.Context())
+	d.waitFor(what) // before the clock starts, because a timeout names it
 	d.resume()
-	d.waitFor(what)
 	return d.ctx, d
 }
 
