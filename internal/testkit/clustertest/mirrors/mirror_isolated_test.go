@@ -102,7 +102,10 @@ func TestMirrorMissesTombstoneAtIsolatedSourceLeader(t *testing.T) {
 		_, others := source.SplitAtLeader()
 		reconnect := target.CutFrom(others)
 		source.IsolateLeader()
+		first, second := int32(others.Nodes[0]), int32(others.Nodes[1])
+		others.Must(others.Reassign(first, "t", []int32{first, second})) // they would keep the tombstone for the isolated replica
 		writeSlowly(others, "t", "deleted=", "a=1", "a=2", "b=1", "c=1", "d=1")
+		awaitCommitted(others, "t", "kept=1 a=2 b=1 c=1 d=1")
 		reconnect()
 		awaitCommitted(target, "t", "kept=1 a=2 b=1 c=1 d=1")
 	})
