@@ -31,40 +31,70 @@ func (s *Stack) OnStopLogs(name string, stop func(context.Context) error) {
 // Running reports whether any component has been started and not stopped.
 func (s *Stack) Running() bool { return len(s.started) > 0 }
 
-// Stop stops all components in reverse startup order. If ctx has a deadline, each gets a share of the remaining time. A
-// component that hangs, for example on an unresponsive disk, is abandoned.
+// Stop stops all components in reverse startup order. If ctx has a deadline, each gets a share of the remaining time,
+// after which the next one is stopped. A slow component is an error only if it is still running at the deadline, for
+// example on an unresponsive disk. It is then abandoned.
 func (s *Stack) Stop(ctx context.Context) error {
-	var errs []error
+	var all []*stopping
 	for len(s.started) > 0 {
 		last := len(s.started) - 1
-		errs = append(errs, s.started[last].stopWithin(ctx))
+		all = append(all, s.started[last].stopWithin(ctx))
 		s.started = s.started[:last]
+	}
+	var errs []error
+	for _, p := range all {
+		errs = append(errs, p.result(ctx))
 	}
 	return errors.Join(errs...)
 }
 
+// A stopping is a call of a component's stop function.
+type stopping struct {
+	name string
+	done chan struct{}
+	err  error // valid once done is closed
+}
+
 // stopWithin stops a component, and waits for it no longer than its share of the time until ctx's deadline.
-func (p *component) stopWithin(ctx context.Context) error {
+func (p component) stopWithin(ctx context.Context) *stopping {
+	s := &stopping{name: p.name, done: make(chan struct{})}
+	stop := func(ctx context.Context) {
+		s.err = p.stop(ctx)
+		close(s.done)
+	}
 	deadline, hasDeadline := ctx.Deadline()
 	if !hasDeadline {
-		return p.stop(ctx)
+		stop(ctx)
+		return s
 	}
 	soft, hard := p.share(time.Until(deadline))
 	within, cancel := context.WithTimeout(ctx, soft)
 	defer cancel()
-	done := make(chan error, 1)
-	go func() { done <- p.stop(within) }()
+	go stop(within)
 	select {
-	case err := <-done:
-		return err
+	case <-s.done:
 	case <-time.After(hard):
-		return fmt.Errorf("%w: %s did not stop before the shutdown timeout", context.DeadlineExceeded, p.name)
+	}
+	return s
+}
+
+// result waits until the component has stopped or ctx has ended.
+func (s *stopping) result(ctx context.Context) error {
+	select {
+	case <-s.done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-s.done:
+		return s.err
+	default:
+		return fmt.Errorf("%w: %s did not stop before the shutdown timeout", context.DeadlineExceeded, s.name)
 	}
 }
 
-// share divides the remaining time. After soft the component's context is canceled, and after hard the component is
-// abandoned.
-func (p *component) share(left time.Duration) (soft, hard time.Duration) {
+// share divides the remaining time. After soft the component's context is canceled, and after hard the shutdown
+// continues with the next component.
+func (p component) share(left time.Duration) (soft, hard time.Duration) {
 	left = max(left, 0)
 	if p.logs {
 		return left * 4 / 5, left * 19 / 20

@@ -76,6 +76,32 @@ func TestShutdownMeetsDeadline(t *testing.T) {
 	f("HTTP", "log directories", "metadata log", "groups", "cleaner", "connections")
 }
 
+// A component that exceeds its share, for example in the sync of a large file, delays no other one and does not fail
+// the shutdown. Its own error still does.
+func TestSlowComponentDoesNotFailShutdown(t *testing.T) {
+	for _, want := range []error{nil, errors.New("input/output error")} {
+		bubble.Test(t, func(t *testing.T) {
+			began := time.Now()
+			b := new(Stack)
+			b.OnStopLogs("log directories", func(context.Context) error {
+				if waited := time.Since(began); waited != 2500*time.Millisecond {
+					t.Errorf("the logs were closed after %v", waited)
+				}
+				return nil
+			})
+			b.OnStop("tiered storage", func(context.Context) error {
+				time.Sleep(8 * time.Second)
+				return want
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			if err := b.Stop(ctx); !errors.Is(err, want) || time.Since(began) != 8*time.Second {
+				t.Errorf("got %v after %v, want %v after 8s", err, time.Since(began), want)
+			}
+		})
+	}
+}
+
 // Without a deadline, shutdown takes as long as it needs.
 func TestStopWithoutDeadline(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
