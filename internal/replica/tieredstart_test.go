@@ -72,7 +72,7 @@ func (f *followerTier) upload(t *testing.T, localStart int64) {
 	defer f.mu.Unlock()
 	log := f.nodes[1].log(0)
 	for end := log.TieredEnd(); ; {
-		u, err := log.NextUpload(end+1, time.Now())
+		u, err := log.NextUpload(t.Context(), end+1, time.Now())
 		wantError(t, err, nil)
 		if u == nil {
 			log.SetTieredEnd(localStart - 1)

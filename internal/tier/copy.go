@@ -60,7 +60,7 @@ func (m *Manager) copyNext(p *partition) error {
 		return errWaiting // the leadership has ended
 	}
 	defer release()
-	u, err := log.NextUpload(end+1, m.o.Now())
+	u, err := log.NextUpload(t.ctx, end+1, m.o.Now())
 	t.recordBacklog(u != nil, log.UploadLag().Bytes)
 	switch {
 	case err != nil:

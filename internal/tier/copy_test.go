@@ -3,6 +3,7 @@ package tier
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // No time passes in this test, so only the roll can have started the uploads.
@@ -188,6 +190,40 @@ func TestFormerLeaderDoesNotFinishUpload(t *testing.T) {
 		n.lead(1)
 		pass(grace + 2*round)
 		w.wantSegments("0-9")
+	})
+}
+
+// Reading a full-size segment can take longer than a shutdown may.
+func TestCloseInterruptsVerification(t *testing.T) {
+	run(t, func(w *world) {
+		n := w.node(1).lead(0)
+		for range 20 {
+			batch := logtest.Values(w, record.BuilderOptions{}, strings.Repeat("a", 500_000))
+			_, err := n.log.AppendAsLeader(batch, 0, commitlog.AppendOptions{Origin: record.Client})
+			w.must(err)
+		}
+		n.log.IncrementHighWatermark(20)
+		var reads atomic.Int32
+		n.disk.SetHook(func(op vfs.Op) error {
+			if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".log") {
+				reads.Add(1)
+				time.Sleep(time.Second)
+			}
+			return nil
+		})
+		w.must(n.log.Roll())
+		pass(2500 * time.Millisecond)
+		w.want("reads before the shutdown", reads.Load(), 3)
+		n.stop()
+		w.want("reads after the shutdown", reads.Load(), 3)
+		w.want("warnings", &w.logged, "")
+		w.wantSegments("")
+
+		n.disk.SetHook(nil)
+		n.start()
+		n.lead(1)
+		pass(round)
+		w.wantSegments("0-19")
 	})
 }
 

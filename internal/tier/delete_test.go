@@ -233,7 +233,7 @@ func TestSourceObjectsAreNeverDeleted(t *testing.T) {
 		defer source.Close()
 		n := w.node(1)
 		n.write(0, 10)
-		u, err := n.log.NextUpload(0, time.Now())
+		u, err := n.log.NextUpload(w.Context(), 0, time.Now())
 		w.must(err)
 		u.Segment.ID = uuid.New()
 		_, err = source.Upload(w.Context(), &u.Segment, u.Files)

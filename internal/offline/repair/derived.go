@@ -152,7 +152,7 @@ func (j *job) rebuildIndexes(base int64) error {
 		return err
 	}
 	defer s.Abandon()
-	indexes, err := s.Export()
+	indexes, err := s.Export(nil)
 	if err != nil {
 		return err
 	}

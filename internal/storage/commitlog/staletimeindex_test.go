@@ -71,7 +71,7 @@ func TestRetentionWithStaleTimeIndex(t *testing.T) {
 
 func TestUploadWithStaleTimeIndex(t *testing.T) {
 	_, l := logWithStaleTimeIndex(t, true)
-	u, err := l.NextUpload(0, testTime)
+	u, err := l.NextUpload(t.Context(), 0, testTime)
 	if u == nil {
 		t.Fatalf("no upload is due: %v", err)
 	}

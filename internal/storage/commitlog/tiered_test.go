@@ -74,7 +74,7 @@ func withRemote(t *testing.T, fs vfs.FS) *Log {
 
 func mustUpload(t *testing.T, l *Log, from int64) *Upload {
 	t.Helper()
-	u, err := l.NextUpload(from, testTime)
+	u, err := l.NextUpload(t.Context(), from, testTime)
 	if err != nil || u == nil {
 		t.Fatalf("upload from %d: got %v, %v", from, u, err)
 	}
@@ -200,7 +200,7 @@ func TestCopyLag(t *testing.T) {
 		{-1, size, 0, true}, {-1, size + 1, 0, false}, {-1, -1, 1 << 30, false},
 	} {
 		reconfigure(l, func(to *Config) { to.LocalRetentionBytes, to.CopyLagMs, to.CopyLagBytes = -1, c.ms, c.bytes })
-		u, err := l.NextUpload(0, testTime.Add(time.Duration(c.age)*time.Millisecond))
+		u, err := l.NextUpload(t.Context(), 0, testTime.Add(time.Duration(c.age)*time.Millisecond))
 		if u != nil {
 			u.Release()
 		}
@@ -209,7 +209,7 @@ func TestCopyLag(t *testing.T) {
 		}
 	}
 	reconfigure(l, func(c *Config) { c.CopyLagMs, c.CopyDisabled = 0, true })
-	if u, err := l.NextUpload(0, testTime); u != nil || err != nil {
+	if u, err := l.NextUpload(t.Context(), 0, testTime); u != nil || err != nil {
 		t.Errorf("copying is disabled: got %v, %v", u, err)
 	}
 }
@@ -224,7 +224,7 @@ func TestUploadWaitsForTransactions(t *testing.T) {
 	must(t, l.Roll())
 	addSegments(t, l, spec{}, 0)
 	mustMark(t, l, marker(0, 0, true, 0))
-	if u, err := l.NextUpload(0, testTime); u != nil || err != nil || calls != 0 {
+	if u, err := l.NextUpload(t.Context(), 0, testTime); u != nil || err != nil || calls != 0 {
 		t.Fatalf("a transaction is open: got %v, %v, %d notifications", u, err, calls)
 	}
 	mustMark(t, l, marker(1, 0, false, 0))
@@ -280,7 +280,7 @@ func TestUploadRebuildsFiles(t *testing.T) {
 		must(t, err)
 		t.Cleanup(func() { _ = l.Close() })
 		l.SetHighWatermark(22)
-		u, err := l.NextUpload(0, testTime)
+		u, err := l.NextUpload(t.Context(), 0, testTime)
 		if err == nil {
 			u.Release()
 			u.Files.Log = want.Files.Log

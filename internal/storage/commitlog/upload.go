@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -34,9 +35,10 @@ var ErrNoLeaderEpoch = errors.New("its records have no leader epoch, as in messa
 
 // NextUpload returns the segment that contains the offset from, or the log start if that is higher, provided that it is
 // due: it is sealed, ends at or below the last stable offset, and the copy lag has passed. Otherwise, and if copying is
-// disabled, it returns nil. It reads the whole segment, and rebuilds indexes and the producer snapshot as needed. A
-// segment with corrupt batches is quarantined, and the error matches segment.ErrCorrupt until it has been repaired.
-func (l *Log) NextUpload(from int64, now time.Time) (*Upload, error) {
+// disabled, it returns nil. It reads the whole segment unless ctx ends, and rebuilds indexes and the producer snapshot as
+// needed. A segment with corrupt batches is quarantined, and the error matches segment.ErrCorrupt until it has been
+// repaired.
+func (l *Log) NextUpload(ctx context.Context, from int64, now time.Time) (*Upload, error) {
 	if i, err := l.dueSegment(l.offsets.Load(), from, now); i < 0 || err != nil {
 		return nil, err
 	}
@@ -51,7 +53,7 @@ func (l *Log) NextUpload(from int64, now time.Time) (*Upload, error) {
 		err = l.syncOnce(l.syncSealed)
 	}
 	if err == nil {
-		err = l.describeUpload(u, i)
+		err = l.describeUpload(ctx, u, i)
 	}
 	if err != nil {
 		v.Release()
@@ -90,7 +92,7 @@ func sizeOf(segments []*segment.Segment) (size int64) {
 }
 
 // describeUpload verifies the segment at position i of the upload's view, and fills in u.
-func (l *Log) describeUpload(u *Upload, i int) error {
+func (l *Log) describeUpload(ctx context.Context, u *Upload, i int) error {
 	o, s := u.view.offsets, u.view.Segments[i]
 	if len(s.CorruptRanges()) > 0 { // a retry must not read the whole segment again
 		d := s.CorruptRanges()[0]
@@ -100,7 +102,7 @@ func (l *Log) describeUpload(u *Upload, i int) error {
 	if len(epochs) == 0 {
 		return ErrNoLeaderEpoch
 	}
-	indexes, err := s.Export()
+	indexes, err := s.Export(func(int) error { return ctx.Err() })
 	if err != nil {
 		return err
 	}

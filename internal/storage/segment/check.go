@@ -17,7 +17,7 @@ func (s *Segment) Check() error {
 		return err
 	}
 	c := s.newChecker(x)
-	if err := c.walk(); err != nil {
+	if err := c.walk(nil); err != nil {
 		return err
 	}
 	if err := c.leftOver(); err != nil {
@@ -65,7 +65,7 @@ func withoutEntries[E entry[E]](l *layout[E], b []byte, drop func(E) bool) (kept
 	return kept
 }
 
-func (c *checker) walk() error {
+func (c *checker) walk(pace func(int) error) error {
 	f, err := c.s.log.acquire()
 	if err != nil {
 		return err
@@ -73,6 +73,7 @@ func (c *checker) walk() error {
 	defer f.release()
 	r := newBatchReader(&c.s.files, c.s.health.quarantine.Load(), f, 0, c.s.size.Load())
 	defer r.release()
+	r.pace = pace
 	for {
 		l, err := r.next()
 		if err == io.EOF {

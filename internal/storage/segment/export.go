@@ -11,17 +11,17 @@ type ExportedIndexes struct {
 }
 
 // Export verifies every batch of a sealed segment and returns its offset index and time index. It rebuilds them if
-// they do not match the batches. Corrupt batches are quarantined and reported as a *CorruptError.
-func (s *Segment) Export() (ExportedIndexes, error) {
+// they do not match the batches. Corrupt batches are quarantined and reported as a *CorruptError. See Scrub for pace.
+func (s *Segment) Export(pace func(bytes int) error) (ExportedIndexes, error) {
 	idx, err := s.indexes()
 	if err != nil {
 		return ExportedIndexes{}, err
 	}
-	x, err := s.checkComplete()
+	x, err := s.checkComplete(pace)
 	if errors.Is(err, ErrCorrupt) && len(s.CorruptRanges()) == 0 {
-		_, err = s.Scrub(nil)
+		_, err = s.Scrub(pace)
 		if err == nil && len(s.CorruptRanges()) == 0 {
-			x, err = s.rebuildAndCheck(idx)
+			x, err = s.rebuildAndCheck(idx, pace)
 		}
 	}
 	if list := s.CorruptRanges(); len(list) > 0 {
@@ -34,11 +34,11 @@ func (s *Segment) Export() (ExportedIndexes, error) {
 	return x, nil
 }
 
-func (s *Segment) rebuildAndCheck(idx *indexes) (ExportedIndexes, error) {
+func (s *Segment) rebuildAndCheck(idx *indexes, pace func(int) error) (ExportedIndexes, error) {
 	if err := s.rebuild(idx); err != nil {
 		return ExportedIndexes{}, err
 	}
-	return s.checkComplete()
+	return s.checkComplete(pace)
 }
 
 // encodeIndexes returns all entries of both indexes. They are in order and within the log, because the indexes are
@@ -56,7 +56,7 @@ func (s *Segment) encodeIndexes() (x ExportedIndexes, err error) {
 
 // checkComplete is Check without the transaction index, and returns the bytes that it has checked. It also requires the
 // time index to end with the largest timestamp, because a reader of a remote segment cannot find that otherwise.
-func (s *Segment) checkComplete() (ExportedIndexes, error) {
+func (s *Segment) checkComplete(pace func(int) error) (ExportedIndexes, error) {
 	x, err := s.encodeIndexes()
 	if err != nil {
 		return x, err
@@ -66,7 +66,7 @@ func (s *Segment) checkComplete() (ExportedIndexes, error) {
 		last = parseTimeEntry(x.Times[len(x.Times)-timeEntrySize:])
 	}
 	c := s.newChecker(x)
-	if err := c.walk(); err != nil {
+	if err := c.walk(pace); err != nil {
 		return x, err
 	}
 	if c.max >= 0 && c.max > last.timestamp {

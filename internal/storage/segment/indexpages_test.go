@@ -204,7 +204,7 @@ func TestPagedIndexModel(t *testing.T) {
 			}
 		}
 		must(t, s.Seal())
-		_, err := s.Export()
+		_, err := s.Export(nil)
 		must(t, err)
 	}
 }

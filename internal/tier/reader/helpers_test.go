@@ -127,7 +127,7 @@ func (f *fixture) write(log *commitlog.Log, script string) {
 func (f *fixture) upload(log *commitlog.Log) (list []remote.Segment) {
 	f.Helper()
 	for {
-		u, err := log.NextUpload(log.TieredEnd()+1, time.Now())
+		u, err := log.NextUpload(f.Context(), log.TieredEnd()+1, time.Now())
 		f.must(err)
 		if u == nil {
 			return list

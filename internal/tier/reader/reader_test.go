@@ -138,7 +138,7 @@ func TestKAFKA15388(t *testing.T) {
 	inLayouts(t, func(f *fixture) {
 		f.write(f.log, "A B C | D E | F G | H")
 		for i, kept := range [][]int64{{1}, {3}, {5}} {
-			u, err := f.log.NextUpload(kept[0], time.Now())
+			u, err := f.log.NextUpload(t.Context(), kept[0], time.Now())
 			f.must(err)
 			s, set := u.Segment, logtest.Values(f, record.BuilderOptions{BaseOffset: kept[0], LeaderEpoch: new(int32)}, "kept")
 			s.ID[0], s.Size, u.Files.Log = byte(i+1), int64(len(set)), strings.NewReader(string(set))
