@@ -8,10 +8,14 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
 	"github.com/gregor-kafka/gregor/internal/testkit/offlinetest"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -118,6 +122,32 @@ func TestBucketCorruption(t *testing.T) {
 		}
 		if c := store.Counts(); c.Deletes > 0 || !rewrite && c.Puts > 0 {
 			t.Errorf("the check changed the store: %+v", c)
+		}
+	}
+}
+
+// An index entry needs no marker if it stands for one that a power loss has taken from the end of the segment.
+func TestBucketAbortInGap(t *testing.T) {
+	for _, c := range []struct {
+		marker, end int64
+		damaged     bool
+	}{{3, 3, false}, {2, 3, true}, {0, 0, true}} {
+		store := storetest.New()
+		storage := orPanic(remote.New(store, remote.Options{}))
+		builder := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{ID: 1}, Transactional: true})
+		orPanic(0, builder.Append(record.Record{Timestamp: 1}))
+		batch, epochs := record.Batch(builder.Build()), []checkpoint.EpochEntry{{}}
+		batch.SetLeaderEpoch(0)
+		seg := remote.Segment{
+			Partition: remote.Partition{Topic: "t", TopicID: uuid.UUID{1}}, ID: uuid.UUID{2}, End: c.end, MaxTimestamp: 1, Size: int64(len(batch)), Epochs: epochs,
+		}
+		orPanic(storage.Upload(t.Context(), &seg, remote.Files{
+			Log: bytes.NewReader(batch), LeaderEpochs: checkpoint.EncodeEpochs(epochs),
+			TxnIndex: segment.EncodeAborted([]segment.AbortedTxn{{ProducerID: 1, LastOffset: c.marker}}),
+		}))
+		storage.Close()
+		if r, err := checkBucket(t, store, remote.Options{}); err != nil || r.Segments != 1 || (r.Damaged() > 0) != c.damaged {
+			t.Errorf("%+v: findings %v, error %v", c, r.Findings, err)
 		}
 	}
 }

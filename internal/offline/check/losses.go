@@ -15,6 +15,8 @@ type knownLosses struct {
 	listed []checkpoint.Loss // gregor-losses
 	left   []checkpoint.Loss // the synced offsets among them for which no batch was found
 	txns   []checkpoint.LostTransaction
+
+	remoteEnd int64 // the offset after a remote segment, or 0 for a local log
 }
 
 // loadLosses reads gregor-losses and gregor-transactions. If records are lost, producer and transaction state cannot be

@@ -120,6 +120,7 @@ func (p *partition) checkRemote(ctx context.Context, view *files.Remote, seg *re
 	if len(seg.Epochs) > 0 {
 		p.logStart = seg.Epochs[0].StartOffset
 	}
+	p.losses.remoteEnd = seg.End + 1
 	if err := p.loadProducers(); err != nil {
 		return err
 	}

@@ -131,9 +131,12 @@ func (w *txnWalk) reportUnmatched(s *segmentCheck, a segment.AbortedTxn) {
 	}
 }
 
-// finish reports the entries of a segment's transaction index that matched no marker.
+// finish reports the entries of a segment's transaction index that matched no marker. The tier has no
+// gregor-transactions, so an abort whose marker is lost has an entry at the end of the gap that ends a remote segment.
 func (w *txnWalk) finish(s *segmentCheck) {
 	for _, a := range s.indexes.txns {
-		w.reportUnmatched(s, a)
+		if a.LastOffset < s.offsets.expected || a.LastOffset+1 != s.losses.remoteEnd {
+			w.reportUnmatched(s, a)
+		}
 	}
 }

@@ -190,10 +190,11 @@ func TestAppendAfterGap(t *testing.T) {
 	}
 }
 
-// A transaction whose ABORT marker is in a hole stays aborted, although the producer's next marker is a COMMIT.
+// A transaction whose ABORT marker is in a hole stays aborted, although the producer's next marker is a COMMIT. That also
+// holds in the tier. The next transaction stays committed.
 func TestHoleWithAbortMarker(t *testing.T) {
 	mem := vfs.NewMem()
-	o := testOptions(mem)
+	o := tieredOptions(mem)
 	l := openLog(t, o)
 	mustAppend(t, l, spec{producer: &record.Producer{ID: 1}, txn: true, tag: "aborted"}.build(t))
 	at := l.Size()
@@ -210,6 +211,10 @@ func TestHoleWithAbortMarker(t *testing.T) {
 		l.SetHighWatermark(4)
 		if got, corrupt := committedReader(t, l); fmt.Sprint(got, corrupt) != "[2:kept0] []" {
 			t.Errorf("start %d: read %v, corrupt %v", start, got, corrupt)
+		}
+		want := segment.EncodeAborted([]segment.AbortedTxn{{ProducerID: 1, LastOffset: 1}})
+		if u := mustUpload(t, l, 0); !slices.Equal(u.Files.TxnIndex, want) || u.Segment.TxnIndexEmpty {
+			t.Errorf("start %d: the upload has the transaction index %x, want %x", start, u.Files.TxnIndex, want)
 		}
 		must(t, l.Close())
 	}

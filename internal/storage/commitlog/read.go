@@ -142,6 +142,9 @@ var errUndecided = errors.New("transaction is undecided: its marker is corrupt o
 // addTransactions sets r.Aborted for a slice that was read from offset start of segment i, and ends the slice before
 // the first record of an undecided transaction. If the slice starts with such a record, the read fails as if the record
 // were corrupt.
+//
+// A consumer is not told where an aborted transaction ends, and skips the producer's records until it reads the marker.
+// So the list omits transactions that end before the slice, and the slice ends where a marker is lost.
 func (l *Log) addTransactions(i int, start int64, r *ReadResult, scan txnindex.ScanPolicy) error {
 	o := r.Offsets
 	aborted, ok := l.txns.LookAhead(o.segments, i, r.Slice)
@@ -161,10 +164,14 @@ func (l *Log) addTransactions(i int, start int64, r *ReadResult, scan txnindex.S
 	default:
 		upper = o.End
 	}
-	q := txnindex.Query{Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: start, End: upper, Scan: scan}
+	first := max(start, r.Slice.First().BaseOffset)
+	q := txnindex.Query{Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: first, End: upper, Scan: scan}
 	aborted, undecided, err := l.txns.Lookup((*txnLog)(l), &q)
 	if err == nil && len(undecided) > 0 {
 		r.Slice, err = endBeforeUndecided(s, r.Slice, start, undecided)
+	}
+	if lost := l.txns.Recorded().AbortsEndingIn(first, upper); err == nil && len(lost) > 0 {
+		r.Slice, err = endAfterOffset(s, r.Slice, lost[0].LastOffset)
 	}
 	if err != nil {
 		r.Slice.Release()
@@ -194,6 +201,18 @@ func endBeforeUndecided(s *segment.Segment, slice segment.Slice, start int64, un
 		}
 	}
 	return slice.Cut(int(first.Position - slice.Position())), nil
+}
+
+// endAfterOffset removes the batches that start above an offset from the slice.
+func endAfterOffset(s *segment.Segment, slice segment.Slice, offset int64) (segment.Slice, error) {
+	size := slice.Size()
+	err := s.Headers(slice.Position(), slice.Position()+int64(size), func(h segment.Header) bool {
+		if h.First > offset {
+			size = int(h.Position - slice.Position())
+		}
+		return h.First <= offset
+	})
+	return slice.Cut(size), err
 }
 
 // prepareIndexes runs before a read looks up offset in s. It returns ErrNotReady if the lookup would wait for a rebuild of

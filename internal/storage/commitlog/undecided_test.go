@@ -39,8 +39,12 @@ func committedFrom(t *testing.T, l *Log, at int64) (values []string, corrupt []i
 		}
 		for batch := range record.Batches(b) {
 			at = batch.NextOffset()
+			// A consumer gets no last offsets: for it, an aborted transaction lasts until a marker in the same response.
 			aborted := func(a segment.AbortedTxn) bool {
-				return a.ProducerID == batch.ProducerID() && a.FirstOffset <= batch.BaseOffset() && batch.BaseOffset() < a.LastOffset
+				return a.ProducerID == batch.ProducerID() && a.FirstOffset <= batch.LastOffset()
+			}
+			if kind, _ := batch.ControlType(); batch.IsControl() && kind == record.ControlAbort {
+				r.Aborted = slices.DeleteFunc(r.Aborted, aborted)
 			}
 			if batch.IsControl() || batch.IsTransactional() && slices.ContainsFunc(r.Aborted, aborted) {
 				continue

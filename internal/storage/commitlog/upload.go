@@ -113,7 +113,7 @@ func (l *Log) describeUpload(ctx context.Context, u *Upload, i int) error {
 	if err := l.txns.Verify((*txnLog)(l), s.Segment); err != nil {
 		return err
 	}
-	aborted, _, err := s.Aborted(0, s.Next)
+	aborted, err := l.abortsToUpload(s)
 	if err != nil {
 		return err
 	}
@@ -136,6 +136,22 @@ func (l *Log) describeUpload(ctx context.Context, u *Upload, i int) error {
 		ProducerSnapshot: state.Encode(), LeaderEpochs: checkpoint.EncodeEpochs(epochs), Outcomes: outcomes,
 	}
 	return nil
+}
+
+// abortsToUpload returns the entries of a segment's transaction index. The tier has no gregor-transactions, so they
+// include the aborts whose markers are lost in a gap after the segment.
+func (l *Log) abortsToUpload(s CleanSegment) ([]segment.AbortedTxn, error) {
+	list, _, err := s.Aborted(0, s.Next)
+	if err != nil {
+		return nil, err
+	}
+	end, err := s.NextOffset()
+	for _, a := range l.txns.Recorded().AbortsEndingIn(end, s.Next) {
+		if !slices.Contains(list, a) {
+			list = append(slices.Clip(list), a)
+		}
+	}
+	return list, err
 }
 
 // epochsFrom returns the epochs that have offsets at or after base. The first one starts at base at the earliest.

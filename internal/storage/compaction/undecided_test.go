@@ -15,6 +15,12 @@ import (
 // garble overwrites the batch at an offset and reopens the log as if after a crash. Zeros would be taken for a power loss.
 func (g *testLog) garble(offset int64) {
 	g.t.Helper()
+	g.overwrite(offset, 0xff)
+}
+
+// overwrite fills the batch at an offset with a byte, and reopens the log as if after a crash.
+func (g *testLog) overwrite(offset int64, with byte) {
+	g.t.Helper()
 	for _, s := range g.log.Offsets().CleanSegments() {
 		for l, err := range s.Batches(0, s.Size()) {
 			must(g.t, err)
@@ -25,7 +31,7 @@ func (g *testLog) garble(offset int64) {
 			must(g.t, g.log.Close())
 			f, err := g.fs.OpenFile(s.Path(segment.LogFile), os.O_RDWR, 0)
 			must(g.t, err)
-			_, err = f.WriteAt(bytes.Repeat([]byte{0xff}, size), l.Position)
+			_, err = f.WriteAt(bytes.Repeat([]byte{with}, size), l.Position)
 			must(g.t, errors.Join(err, f.Close()))
 			g.open(false)
 			return
@@ -71,6 +77,31 @@ func TestCleanLeavesUndecided(t *testing.T) {
 		}
 		if got := g.batches(); got != want {
 			t.Errorf("decision %s: batches %s, want %s", outcome, got, want)
+		}
+	}
+}
+
+// A power loss has taken an ABORT marker. The producer's next transaction stays committed after a cleaning has merged the
+// segments around the hole.
+func TestCleanMergesAroundLostAbort(t *testing.T) {
+	g := newTestLog(t)
+	g.put(kind{}, "x=1")                       // 0
+	g.put(kind{producer: 1, txn: true}, "a=1") // 1
+	g.end(1, 0, record.ControlAbort)           // 2
+	g.put(kind{producer: 1, txn: true}, "b=1") // 3
+	g.end(1, 0, record.ControlCommit)          // 4
+	g.overwrite(2, 0)
+	must(t, g.log.ContinueAt(0, 0))
+	g.roll()
+	g.put(kind{}, "y=1") // 5
+	g.clean()
+	g.wantRecords("0:x=1 3:b=1 5:y=1")
+	if n := len(g.log.Offsets().CleanSegments()); n != 2 {
+		t.Fatalf("%d segments, want 2", n)
+	}
+	for from, want := range []string{"0:x=1 3:b=1 5:y=1", "3:b=1 5:y=1", "3:b=1 5:y=1", "3:b=1 5:y=1"} {
+		if got := join(consume(t, g.log, int64(from), commitlog.ReadCommitted)); got != want {
+			t.Errorf("from %d: read %s, want %s", from, got, want)
 		}
 	}
 }

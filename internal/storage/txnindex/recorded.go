@@ -126,6 +126,18 @@ func (r Recorded) between(start, end int64, aborted []segment.AbortedTxn) ([]seg
 	return aborted, list
 }
 
+// AbortsEndingIn returns the aborted transactions whose lost marker counts as being in [start, end), in the order of a
+// transaction index.
+func (r Recorded) AbortsEndingIn(start, end int64) (list []segment.AbortedTxn) {
+	for _, t := range r.list {
+		if t.Outcome == checkpoint.Abort && start < t.EndOffset && t.EndOffset <= end {
+			list = append(list, undecidedOf(t).asAborted())
+		}
+	}
+	slices.SortStableFunc(list, byMarker)
+	return list
+}
+
 // withoutDisproved drops the entries that the batches contradict: the marker is readable again after a repair, or no
 // such transaction starts at the first offset because the file belongs to another log.
 func (r Recorded) withoutDisproved(segments []*segment.Segment) (Recorded, error) {
