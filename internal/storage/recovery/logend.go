@@ -91,6 +91,11 @@ var endRules = []endRule{
 		filesAgree := point == snapshot && point > 0
 		return o.clean && (batchAgrees || filesAgree)
 	}},
+	// An empty log has the recovery point 0 and no snapshot. One that has lost its batches still has at least one of them.
+	{"the log was empty at the clean shutdown", false, func(o loneOffset) bool {
+		empty := o.found == 0 && max(o.offsets[fromRecoveryPoint], o.offsets[fromSnapshot]) <= 0
+		return o.clean && empty && (o.source == fromEpoch || o.source == fromHighWatermark)
+	}},
 	// A recovery point is written after a sync, so no crash can lose the batches below it.
 	{"the file ends exactly at the high watermark or at a snapshot", false, func(o loneOffset) bool {
 		return o.source == fromRecoveryPoint && (o.intact || o.found == 0) && o.foundBy(fromHighWatermark, fromSnapshot)

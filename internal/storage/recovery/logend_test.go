@@ -69,6 +69,11 @@ func TestResolveLogEnd(t *testing.T) {
 		f("huge error", unclean, 150, intact, with(agreed(150), w, 1<<60), 150, w)
 		f("huge error with corruption", unclean, 142, torn, with(agreed(150), w, 1<<60), 150, w)
 	}
+	for _, w := range []offsetSource{fromHighWatermark, fromEpoch} {
+		f("empty at a clean shutdown", clean, 0, torn, given{w: 90}, 0, w)
+		f("emptied after a clean shutdown", clean, 0, torn, given{fromRecoveryPoint: 90, w: 90}, 90)
+		f("empty after a crash", unclean, 0, torn, given{w: 90}, 90)
+	}
 	f("error with a missing file", clean, nothing, torn, with(agreed(150), fromHighWatermark, 950), 150, fromHighWatermark)
 	f("recovery point beyond the end", unclean, 150, intact, with(agreed(150), fromRecoveryPoint, 1150), 150, fromRecoveryPoint)
 	for _, w := range []offsetSource{fromRecoveryPoint, fromHighWatermark, fromSnapshot} {
@@ -122,6 +127,8 @@ func TestEndRules(t *testing.T) {
 			endOffsetInputs{found: 150, offsets: endOffsets{fromHighWatermark: 151 + math.MaxInt32}}, fromHighWatermark, 150},
 		"the log ended elsewhere at the clean shutdown": {
 			endOffsetInputs{found: 150, intact: true, clean: true, offsets: endOffsets{fromRecoveryPoint: 150, fromHighWatermark: 950}}, fromHighWatermark, 150},
+		"the log was empty at the clean shutdown": {
+			endOffsetInputs{clean: true, offsets: endOffsets{fromEpoch: 90}}, fromEpoch, 0},
 		"the file ends exactly at the high watermark or at a snapshot": {
 			endOffsetInputs{found: 150, intact: true, offsets: endOffsets{fromRecoveryPoint: 950, fromHighWatermark: 150}}, fromRecoveryPoint, 150},
 		"a segment without a snapshot follows an intact file": {
