@@ -155,7 +155,7 @@ func (s *scanner) run() error {
 	if !s.hints.badLogStart {
 		s.logStart = o.LogStart
 	}
-	for _, step := range []func() error{s.readSmallFiles, s.openSegments, s.findSuperseded, s.findMissing, s.findShortened} {
+	for _, step := range []func() error{s.readSmallFiles, s.openSegments, s.findMissing, s.findShortened, s.findSuperseded} {
 		if err := step(); err != nil {
 			return err
 		}
