@@ -247,6 +247,10 @@ func (c *checker) records(id topic.Partition, want, have *PartitionReading, lost
 			c.notice("%v: the coordinator has stored at offset %d what it learned from a partition", id, r.Offset)
 			continue
 		}
+		if c.abortsUndecided(id, want, have, r) {
+			c.notice("%v: offset %d aborts a transaction whose marker is lost", id, r.Offset)
+			continue
+		}
 		if _, ok := baseline[r.Offset]; !ok && c.scope.Returned[id] {
 			c.notice("%v: offset %d is there again", id, r.Offset)
 			continue
@@ -338,6 +342,9 @@ func (c *checker) times(id topic.Partition, want, have *PartitionReading, lost o
 		}
 		c.notice("%v: time %d is at %v, was %v", id, query, got, expected)
 		if lost.has(expected.Offset) || c.scope.Foreign[id] || c.scope.Starts[id] && (expected.Offset < have.Start || got.Offset < want.Start) {
+			continue
+		}
+		if r, ok := byOffset(have.Uncommitted)[got.Offset]; ok && c.abortsUndecided(id, want, have, r) && (query == maxTimestamp || expected.Offset < 0) {
 			continue
 		}
 		c.violate(OtherResponse, "%v: time %d is at %v, was %v", id, query, got, expected)

@@ -11,10 +11,12 @@ import (
 // withoutRepeatedCompletion returns a reading without the records of a transaction that the coordinator has completed
 // for the second time. It must do that if __transaction_state has lost the record of the first completion. A repeated
 // marker is accepted only if it ends nothing, so that no consumer gets other records. So is the ABORT of an open
-// transaction, which a leader writes if the coordinator has lost it.
+// transaction, which a leader writes if the coordinator has lost it. The coordinator also stores what it learns from a
+// transaction that is open in a foreign .log file.
 func (c *checker) withoutRepeatedCompletion(id topic.Partition, want, have *PartitionReading) *PartitionReading {
 	first := slices.IndexFunc(have.Uncommitted, func(r Record) bool { return r.Offset >= want.End })
-	if first < 0 || !c.scope.losesTransactionState() {
+	learns := c.scope.ForeignTxns && id.Topic == topic.TransactionState
+	if first < 0 || !c.scope.losesTransactionState() && !learns {
 		return have
 	}
 	for _, r := range have.Uncommitted[first:] {
@@ -37,6 +39,20 @@ func (c *checker) withoutRepeatedCompletion(id topic.Partition, want, have *Part
 		}
 	}
 	return &trimmed
+}
+
+// abortsUndecided reports whether a record is the ABORT marker with which a leader ends a transaction whose own marker is
+// lost (docs/decisions/0024). It must have an offset that no file shows to have been used.
+func (c *checker) abortsUndecided(id topic.Partition, want, have *PartitionReading, r Record) bool {
+	if r.Control != int16(record.ControlAbort) || r.Offset < c.minEnd(id, want) {
+		return false
+	}
+	for _, last := range slices.Backward(have.Uncommitted) {
+		if last.Offset < r.Offset && last.Producer == r.Producer {
+			return last.Control < 0 && c.undecided(want, last, c.scope.Lost[id])
+		}
+	}
+	return false
 }
 
 func (s *Scope) losesTransactionState() bool {

@@ -97,6 +97,38 @@ func TestFaults(t *testing.T) {
 	}
 }
 
+// TestFaultCases repeats faults that random runs seldom reach.
+func TestFaultCases(t *testing.T) {
+	all := allFixtures(t)
+	for _, run := range []string{
+		"gregor clean: missing data-a/transactions-0",
+		"kafka-0.8.2.2/data clean: flip data/replication-offset-checkpoint 116 1",
+		"kafka-0.8.2.2/data clean: copied data/compact-gzip-0/00000000000000000000.index data/compact-gzip-0/00000000000000000043.index",
+		"kafka-4.4.0-three-nodes/data3 clean: swapped data3/two-1/leader-epoch-checkpoint data3/epochs-lz4-0/leader-epoch-checkpoint",
+		"kafka-4.4.0-kraft/data killed: swapped data/compact-txn-0/00000000000000000000.log data/compact-txn-0/00000000000000000009.log",
+		"kafka-4.4.0-crash/data killed: empty data/load-plain-0/00000000000000000384.log",
+		"kafka-4.4.0-crash/data killed: older data/load-txn-1/00000000000000000009.log",
+		"kafka-4.4.0-crash/data killed: zero data/txn-1/00000000000000000006.log 449 915",
+		"kafka-4.4.0-crash/data killed: truncated data/txn-1/00000000000000000006.log 1887",
+		"kafka-4.4.0-crash/data killed: swapped data/retained-0/00000000000000000000.log data/__consumer_offsets-1/00000000000000000000.log",
+	} {
+		name, _, _ := strings.Cut(run, ": ")
+		i := slices.IndexFunc(all, func(s *Fixture) bool { return s.Name == name })
+		if i < 0 && (testing.Short() || race.Enabled) {
+			continue // these runs have fewer fixtures
+		}
+		t.Run(name, func(t *testing.T) {
+			if i < 0 {
+				t.Fatal("no such fixture")
+			}
+			if err := all[i].Prepare(); err != nil {
+				t.Fatal(err)
+			}
+			repeatRun(t, all, run)
+		})
+	}
+}
+
 // repeatRun repeats one run and logs all its details.
 func repeatRun(t *testing.T, list []*Fixture, run string) {
 	words := strings.Split(run, ": ")

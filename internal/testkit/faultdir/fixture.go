@@ -198,7 +198,7 @@ func (s *Fixture) Run(faults ...Fault) (*Result, error) {
 // merge adds the scope of another fault.
 func (s *Scope) merge(o *Scope) {
 	s.MayFailStartup = s.MayFailStartup || o.MayFailStartup
-	s.Unclean = s.Unclean || o.Unclean
+	s.Unclean, s.ForeignTxns = s.Unclean || o.Unclean, s.ForeignTxns || o.ForeignTxns
 	s.MinEnd = o.MinEnd
 	maps.Copy(s.Shifted, o.Shifted)
 	for p := range o.Touched {

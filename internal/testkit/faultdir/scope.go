@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,11 +24,12 @@ type Scope struct {
 	MinEnd         map[topic.Partition]int64        // the remaining files show that the log reached this offset
 	Longer         map[topic.Partition]bool         // a file records a higher log end offset than the true one
 	Foreign        map[topic.Partition]bool         // it has a .log file of another partition, which cannot be detected from the contents
-	Gaps           map[topic.Partition]bool         // an index says that an empty segment had records
+	ForeignTxns    bool                             // such a .log file has transactions, which the coordinator learns of
+	Gaps           map[topic.Partition]bool         // an index says that an empty or missing segment had records
 	Returned       map[topic.Partition]bool         // records that compaction had removed are back
 	Shifted        map[topic.Partition]shift        // a batch has other offsets, and no file contradicts them
 	Markers        map[topic.Partition]bool         // gregor repair has replaced a lost transaction marker, with another timestamp
-	Unclean        bool                             // the clean shutdown marker has changed, so the shutdown may count as a crash
+	Unclean        bool                             // the shutdown may count as a crash: its marker has changed, or a partition is gone
 	MayFailStartup bool                             // startup may fail
 	MaySkip        map[topic.Partition]bool         // it may be skipped, because it is unknown whether files or directories were swapped
 	Silent         bool                             // the fault is undetectable
@@ -48,6 +50,7 @@ func scopeOf(f Fault, before, after *Tree) *Scope {
 	case f.Kind == Missing && s.Kind == PartitionDir:
 		p, _ := partitionOf(f.Path)
 		s.lose(p, offsetRange{0, 1 << 62})
+		s.Unclean = sized(path.Join(f.Path, string(LeaderEpochs)), after) // a broker that has lost records must not register as clean
 	case f.Kind == Missing && s.Kind == MetadataDir:
 	case s.Kind == MetaProperties:
 		s.Silent = otherCluster(before.Files[f.Path].Data, after.Files[f.Path].Data)
@@ -85,6 +88,7 @@ func scopeOf(f Fault, before, after *Tree) *Scope {
 			s.file(f.Other, f.Kind, before, after)
 			if p, q := s.partitions(f); p != q && s.Kind == LogFile {
 				s.Foreign[p], s.Foreign[q] = true, true
+				s.ForeignTxns = hasTransactions(f.Path, before) || hasTransactions(f.Other, before)
 				s.Silent = !indexed(f.Path, after) && !indexed(f.Other, after)
 			}
 		}
@@ -200,13 +204,13 @@ func silent(f Fault, before, after *Tree) bool {
 			next = b.next
 		}
 	}
-	index := after.Files[strings.TrimSuffix(f.Path, string(LogFile))+string(OffsetIndex)].Data
+	index := withoutPadding(after.Files[strings.TrimSuffix(f.Path, string(LogFile))+string(OffsetIndex)].Data, 8)
 	for at := 0; at+8 <= len(index); at += 8 {
 		if int64(binary.BigEndian.Uint32(index[at+4:])) >= int64(len(data)) {
 			return false
 		}
 	}
-	times := after.Files[strings.TrimSuffix(f.Path, string(LogFile))+string(TimeIndex)].Data
+	times := withoutPadding(after.Files[strings.TrimSuffix(f.Path, string(LogFile))+string(TimeIndex)].Data, 12)
 	for at := 0; at+12 <= len(times); at += 12 {
 		if offsetIn(f.Path)+int64(binary.BigEndian.Uint32(times[at+8:])) >= next {
 			return false
@@ -216,6 +220,12 @@ func silent(f Fault, before, after *Tree) bool {
 		return minLogEnds(after)[p] <= next
 	}
 	return gaps
+}
+
+// withoutPadding removes the zeros that Kafka preallocates for the index of an active segment. They are not entries.
+func withoutPadding(index []byte, entrySize int) []byte {
+	entries := (len(bytes.TrimRight(index, "\x00")) + entrySize - 1) / entrySize
+	return index[:min(len(index), entries*entrySize)]
 }
 
 // sized reports whether gregor has recorded the file sizes of a file's log directory at a clean shutdown.
@@ -242,12 +252,24 @@ func indexed(name string, t *Tree) bool {
 	return false
 }
 
-// gap adds a partition that has an index with entries for a .log file without batches.
+// hasTransactions reports whether a .log file has a transactional batch.
+func hasTransactions(name string, t *Tree) bool {
+	return slices.ContainsFunc(spansOf(t.Files[name].Data, 0), func(b span) bool { return b.batch.Magic() == 2 && b.batch.IsTransactional() })
+}
+
+// gap adds a partition that has an index with entries for a .log file without batches. In a log without time indexes,
+// an empty offset index is all that a small segment leaves if its .log file is deleted.
 func (s *Scope) gap(name string, after *Tree) {
 	p, ok := partitionOf(name)
-	if ok && len(after.Files[name].Data) > 0 && len(after.Files[strings.TrimSuffix(name, path.Ext(name))+string(LogFile)].Data) == 0 {
+	log, exists := after.Files[strings.TrimSuffix(name, path.Ext(name))+string(LogFile)]
+	_, indexExists := after.Files[name]
+	if ok && len(log.Data) == 0 && (len(after.Files[name].Data) > 0 || indexExists && !exists && !hasTimeIndexes(path.Dir(name), after)) {
 		s.Gaps[p] = true
 	}
+}
+
+func hasTimeIndexes(dir string, t *Tree) bool {
+	return slices.ContainsFunc(t.Names(), func(name string) bool { return path.Dir(name) == dir && kindOf(name) == TimeIndex })
 }
 
 // epochs adds a partition whose leader epoch checkpoint has changed.
