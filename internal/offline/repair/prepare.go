@@ -183,6 +183,7 @@ type epochSuspect struct {
 	header           record.Batch
 	epoch, want      int32
 	before, after    int32 // the epochs of its neighbors
+	agreed           int32 // the last epoch before it that both a batch and the file have
 }
 
 // leaderEpochPosition is the position of the leader epoch in a batch. The checksum does not cover that field.
@@ -206,7 +207,8 @@ func (j *job) correctEpochs(bases []int64) error {
 			wrong = wrong || logmatch.SameRecords(b, s.header) && b.LeaderEpoch() == s.want
 		}
 		lastAlone := len(suspects) == 1 && s.after == math.MaxInt32 && s.epoch > s.want // nothing shows which of the two is right
-		if !wrong && !lastAlone && !j.epochsWrong && !j.config.Tiered && j.findings.isCorrupt(s.path) {
+		goesBack := s.epoch < s.agreed                                                  // no checkpoint can describe that, so a rebuild would change nothing
+		if !wrong && !lastAlone && !goesBack && !j.epochsWrong && !j.config.Tiered && j.findings.isCorrupt(s.path) {
 			j.epochsWrong = true
 			j.out.step(Rebuild, j.file(checkpoint.LeaderEpochs), "it has leader epoch %d at offset %d, but the batches have %d", s.want, s.offset, s.epoch)
 		}
@@ -237,7 +239,7 @@ func (j *job) findEpochSuspects(bases []int64) (suspects []epochSuspect, _ error
 	if len(reported) == 0 {
 		return nil, nil
 	}
-	previous, wasSuspect := int32(0), false
+	previous, agreed, wasSuspect := int32(0), int32(0), false
 	for _, base := range bases {
 		path := segmentPath(j.Path, base, segment.LogFile)
 		err := scanFile(j.fs, j.Path, base, func(span files.Span) bool {
@@ -251,7 +253,10 @@ func (j *job) findEpochSuspects(bases []int64) (suspects []epochSuspect, _ error
 			want, _ := j.storedEpoch(b.LastOffset())
 			wasSuspect = want >= 0 && want != b.LeaderEpoch() && reported[place{path, span.Position}]
 			if wasSuspect {
-				suspects = append(suspects, epochSuspect{path, span.Position, b.BaseOffset(), logmatch.Header(b), b.LeaderEpoch(), want, previous, math.MaxInt32})
+				suspects = append(suspects, epochSuspect{path, span.Position, b.BaseOffset(), logmatch.Header(b), b.LeaderEpoch(), want, previous, math.MaxInt32, agreed})
+			}
+			if want == b.LeaderEpoch() {
+				agreed = want
 			}
 			previous = b.LeaderEpoch()
 			return true

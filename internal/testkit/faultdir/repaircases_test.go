@@ -29,6 +29,8 @@ func TestRepairCases(t *testing.T) {
 		"kafka-4.4.0-old-formats/data clean: missing data/k1.1.1.v1-none-0",
 		"kafka-4.4.0-old-formats/data killed: flip data/__cluster_metadata-0/00000000000000000000.log 23301 4",
 		"kafka-4.4.0-kraft/data killed: older data/deleted-0/00000000000000000000.log",
+		"compaction-4.4.0/after2 clean: truncated after2/c-txn-keep-1/00000000000000000280.log 1306",
+		"compaction-4.4.0/after3 killed: swapped after3/c-append-0/00000000000000000463.log after3/c-producers-0/00000000000000000584.log",
 	} {
 		name, text, _ := strings.Cut(run, ": ")
 		i := slices.IndexFunc(all, func(s *Fixture) bool { return s.Name == name })
