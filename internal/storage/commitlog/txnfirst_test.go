@@ -71,6 +71,20 @@ func TestFirstOffsetOfAborted(t *testing.T) {
 	}
 }
 
+// An index entry claims that an aborted transaction of another producer had not begun yet. Kafka and the tier would not
+// look for that transaction, so the entry is corrected.
+func TestLastStableOfAborted(t *testing.T) {
+	for i, stable := range []uint64{9, 13} {
+		mem := vfs.NewMem()
+		o := repeatedTransactions(t, mem)
+		want := contentsOf(t, mem, txnName(7))
+		bad := slices.Clone(want)
+		binary.BigEndian.PutUint64(bad[34*i+26:], stable)
+		must(t, vfs.WriteFileAtomic(mem, dir+txnName(7), bad))
+		checkFirstOffset(t, mem, o, 7, want)
+	}
+}
+
 func checkFirstOffset(t *testing.T, mem *vfs.Mem, o Options, base int64, index []byte) {
 	t.Helper()
 	for from := range int64(17) {

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"cmp"
 	"io"
 	"slices"
 
@@ -28,6 +27,7 @@ type ScannedTxn struct {
 	FirstOffset int64 // first offset of its records in the segment, or -1
 	LastOffset  int64 // offset of the marker
 	After       int64 // offset after the producer's previous marker in the segment, or -1
+	StableMax   int64 // upper limit of the last stable offset after the marker; earlier segments may lower it
 }
 
 func (t ScannedTxn) is(a AbortedTxn) bool {
@@ -64,7 +64,7 @@ func (s *Segment) ScanTxnsPaced(size int64, pace func(bytes int) error) (TxnScan
 	if err != nil || !intact {
 		return TxnScan{}, err
 	}
-	return TxnScan{Aborted: w.aborted, Open: w.openTxns(), End: w.next, Intact: true}, nil
+	return TxnScan{Aborted: w.aborted, Open: append([]OpenTxn(nil), w.byFirst...), End: w.next, Intact: true}, nil
 }
 
 type txnScanner struct {
@@ -75,6 +75,7 @@ type txnScanner struct {
 	next     int64                 // offset after the previous batch
 	aborted  []ScannedTxn
 	open     map[int64]int64 // first offset of the open transaction, by producer ID
+	byFirst  []OpenTxn       // the same transactions, by first offset
 	ended    map[int64]int64 // offset after the last marker, by producer ID
 	verified bool            // the segment was verified, so offset gaps are not corruption
 }
@@ -122,12 +123,8 @@ func (w *txnScanner) batch(fr frame) (corrupt bool, err error) {
 	if head.IsControl() {
 		return w.marker(fr)
 	}
-	first, isOpen := w.open[id]
-	switch {
-	case isOpen == head.IsTransactional(), head.Count() == 0: // compaction leaves headers without records
+	if _, isOpen := w.open[id]; isOpen == head.IsTransactional() || head.Count() == 0 { // compaction leaves headers without records
 		return false, nil
-	case !isOpen:
-		first = fr.base
 	}
 	if ok, err := w.s.checksumValid(w.f, fr); !ok || err != nil {
 		return true, err
@@ -135,7 +132,7 @@ func (w *txnScanner) batch(fr frame) (corrupt bool, err error) {
 	if !head.IsTransactional() {
 		return false, nil // the producer's open transaction must have ended
 	}
-	w.open[id] = first
+	w.open[id], w.byFirst = fr.base, append(w.byFirst, OpenTxn{id, fr.base})
 	return false, nil
 }
 
@@ -155,12 +152,28 @@ func (w *txnScanner) marker(fr frame) (corrupt bool, err error) {
 		return false, nil
 	}
 	id := b.ProducerID()
+	first := w.end(id)
 	if t == record.ControlAbort {
-		w.aborted = append(w.aborted, ScannedTxn{id, offsetOr(w.open, id, -1), fr.last, offsetOr(w.ended, id, -1)})
+		stable := fr.last + 1
+		if len(w.byFirst) > 0 {
+			stable = w.byFirst[0].FirstOffset
+		}
+		w.aborted = append(w.aborted, ScannedTxn{id, first, fr.last, offsetOr(w.ended, id, -1), stable})
 	}
-	delete(w.open, id)
 	w.ended[id] = fr.last + 1
 	return false, nil
+}
+
+// end closes the producer's open transaction and returns its first offset, or -1 if there is none.
+func (w *txnScanner) end(producerID int64) int64 {
+	first, ok := w.open[producerID]
+	if !ok {
+		return -1
+	}
+	delete(w.open, producerID)
+	i := slices.Index(w.byFirst, OpenTxn{producerID, first})
+	w.byFirst = slices.Delete(w.byFirst, i, i+1)
+	return first
 }
 
 func offsetOr(offsets map[int64]int64, id, otherwise int64) int64 {
@@ -168,14 +181,6 @@ func offsetOr(offsets map[int64]int64, id, otherwise int64) int64 {
 		return offset
 	}
 	return otherwise
-}
-
-func (w *txnScanner) openTxns() (list []OpenTxn) {
-	for id, first := range w.open {
-		list = append(list, OpenTxn{id, first})
-	}
-	slices.SortFunc(list, func(a, b OpenTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	return list
 }
 
 // checksumValid reports whether the checksum of a batch is correct.

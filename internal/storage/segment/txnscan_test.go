@@ -100,7 +100,7 @@ func TestScanTxns(t *testing.T) {
 	l.abort(9)      // 119
 	l.abort(2)      // 120
 	want := TxnScan{
-		Aborted: []ScannedTxn{{1, 104, 111, -1}, {1, -1, 112, 112}, {9, -1, 119, -1}, {2, -1, 120, 111}},
+		Aborted: []ScannedTxn{{1, 104, 111, -1, 112}, {1, -1, 112, 112, 113}, {9, -1, 119, -1, 113}, {2, -1, 120, 111, 113}},
 		Open:    []OpenTxn{{4, 113}, {3, 115}},
 		End:     121, Intact: true,
 	}
@@ -142,7 +142,7 @@ func TestScanTxnsGaps(t *testing.T) {
 	l.abort(1)
 	l.skip(3)
 	l.transacted(2)
-	want := TxnScan{Aborted: []ScannedTxn{{1, 0, 7, -1}}, Open: []OpenTxn{{2, 11}}, End: 13, Intact: true}
+	want := TxnScan{Aborted: []ScannedTxn{{1, 0, 7, -1, 8}}, Open: []OpenTxn{{2, 11}}, End: 13, Intact: true}
 	l.want("as written", want)
 	l.reopen(20)
 	l.want("unverified", want)
@@ -205,7 +205,7 @@ func TestScanTxnsLarge(t *testing.T) {
 	l.abort(1)
 	l.append(l.data(2, true, blockSize/2))
 	l.commit(2)
-	want := TxnScan{Aborted: []ScannedTxn{{1, 0, 4, -1}}, End: 8, Intact: true}
+	want := TxnScan{Aborted: []ScannedTxn{{1, 0, 4, -1, 5}}, End: 8, Intact: true}
 	l.want("as written", want)
 	l.reopen(8)
 	l.want("opened", want)

@@ -21,7 +21,7 @@ import (
 //	+--------+                   +--------+
 //
 // The last stable offset must not be beyond the offset after the marker. Verifying its exact value would require a
-// replay of all producers.
+// replay of all producers; ScanTxns gives an upper limit.
 
 // maxMarker limits the number of bytes that are read for a transaction marker.
 const maxMarker = 4 << 10

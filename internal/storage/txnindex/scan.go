@@ -2,6 +2,7 @@ package txnindex
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
@@ -70,7 +71,7 @@ func (sc *scanner) matchesHeaders(i int, scan *segment.TxnScan) (bool, error) {
 		return false, err
 	}
 	n, _ := searchMarker(entries, scan.End) // later entries were appended after the scan
-	if !slices.EqualFunc(entries[:n], scan.Aborted, entryMatches) {
+	if !slices.EqualFunc(entries[:n], scan.Aborted, entryMatches) || sc.hidesOpen(entries[:n], scan.Aborted) {
 		return false, nil
 	}
 	for k, a := range scan.Aborted {
@@ -95,6 +96,20 @@ func (sc *scanner) matchesHeaders(i int, scan *segment.TxnScan) (bool, error) {
 func entryMatches(e segment.AbortedTxn, a segment.ScannedTxn) bool {
 	return e.LastOffset == a.LastOffset && e.ProducerID == a.ProducerID &&
 		(a.FirstOffset < 0 || e.FirstOffset <= a.FirstOffset) && e.FirstOffset >= a.After
+}
+
+// hidesOpen reports whether the last stable offset of an entry is past the start of a transaction that was still open. That
+// happens if the entry was derived while those records were corrupt. Kafka and reads from the tier end their search for
+// aborted transactions at such an entry.
+func (sc *scanner) hidesOpen(entries []segment.AbortedTxn, scanned []segment.ScannedTxn) bool {
+	laterFirst := int64(math.MaxInt64)
+	for k, e := range slices.Backward(entries) {
+		if first := min(laterFirst, scanned[k].StableMax); first < e.LastStableOffset && first >= sc.logStart {
+			return true
+		}
+		laterFirst = min(laterFirst, e.FirstOffset)
+	}
+	return false
 }
 
 // isIntact reports whether one pass over segments[i] finds nothing that could hide a marker. gather would then find no
