@@ -172,7 +172,7 @@ func (j *job) rebuildSnapshot(offset int64) error {
 }
 
 // verifyTxnIndexes has the log compare all transaction indexes with the batches, because Kafka trusts them. It then drops
-// the entries of transactions that are lost entirely: without the marker, Kafka's cleaner would take the producer's later
+// the entries of transactions of which no batch is left: without the marker, Kafka's cleaner would take the producer's later
 // records for aborted.
 func (j *job) verifyTxnIndexes() error {
 	v := j.log.CleanerView()
@@ -183,9 +183,10 @@ func (j *job) verifyTxnIndexes() error {
 			return err
 		}
 		stored, _, err := s.StoredAborted()
-		kept := slices.DeleteFunc(slices.Clone(stored), func(a segment.AbortedTxn) bool {
-			return slices.ContainsFunc(s.CorruptRanges(), func(d segment.Damage) bool { return d.First <= a.FirstOffset && a.LastOffset < d.End })
-		})
+		var kept []segment.AbortedTxn
+		if err == nil {
+			kept, err = j.withBatches(s.Segment, stored)
+		}
 		if err == nil && len(kept) < len(stored) {
 			err = s.ReplaceAborted(kept)
 		}
@@ -194,4 +195,34 @@ func (j *job) verifyTxnIndexes() error {
 		}
 	}
 	return nil
+}
+
+// withBatches returns those entries of a segment's transaction index whose marker or records are in the log, or may be in
+// the tier.
+func (j *job) withBatches(s *segment.Segment, entries []segment.AbortedTxn) (kept []segment.AbortedTxn, _ error) {
+	if len(entries) == 0 {
+		return nil, nil
+	}
+	unmarked := map[int64]bool{}
+	for _, a := range entries {
+		unmarked[a.LastOffset] = true
+	}
+	err := s.Headers(0, s.Size(), func(h segment.Header) bool {
+		delete(unmarked, h.Last)
+		return true
+	})
+	segments, at := j.handles(), j.log.Offsets()
+	for _, a := range entries {
+		found := !unmarked[a.LastOffset] || at.LogStart < at.LocalStart() && a.FirstOffset < at.LocalStart()
+		for i := max(0, segment.Floor(segments, a.FirstOffset)); err == nil && !found && i < len(segments) && segments[i].BaseOffset() <= a.LastOffset; i++ {
+			err = segments[i].Headers(0, segments[i].Size(), func(h segment.Header) bool {
+				found = h.ProducerID == a.ProducerID && a.FirstOffset <= h.Last && h.Last <= a.LastOffset
+				return !found && h.Last < a.LastOffset
+			})
+		}
+		if found {
+			kept = append(kept, a)
+		}
+	}
+	return kept, err
 }

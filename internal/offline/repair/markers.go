@@ -164,13 +164,21 @@ func (j *job) placeMarkers(s *segment.Segment, plan *rangePlan, producers []prod
 	if err != nil {
 		return err
 	}
+	aborted = slices.DeleteFunc(slices.Clone(aborted), func(a segment.AbortedTxn) bool {
+		i := plan.lostAt(a.LastOffset)
+		return i < 0 || a.FirstOffset >= plan.pieces[i].first // none of its records is left
+	})
 	ending := slices.DeleteFunc(slices.Clone(j.recorded), func(t checkpoint.LostTransaction) bool {
-		return !plan.ends(t) || slices.ContainsFunc(aborted, func(a segment.AbortedTxn) bool {
-			return plan.needsMarker(a) && a.ProducerID == t.ProducerID && a.FirstOffset <= t.FirstOffset
-		})
+		return !plan.ends(t) || slices.ContainsFunc(aborted, func(a segment.AbortedTxn) bool { return a.ProducerID == t.ProducerID && a.FirstOffset <= t.FirstOffset })
 	})
 	whollyLost := len(plan.pieces) == 1 // otherwise the marker may be among the restored batches, and the next run knows more
-	j.placeIndexedAborts(plan, aborted, producers)
+	for _, a := range aborted {
+		t := checkpoint.LostTransaction{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset, EndOffset: a.LastOffset + 1, Outcome: checkpoint.Abort}
+		guessed := a.LastStableOffset == a.FirstOffset && plan.End-plan.First > 1 // an entry of gregor topics decide
+		if !guessed || j.o.EndTransactions {
+			j.placeMarker(plan, t, a.LastOffset, producers)
+		}
+	}
 	for _, t := range ending {
 		exact := plan.End-plan.First == 1 && len(ending) == 1 && t.Outcome != checkpoint.Undecided
 		// The lowest offset keeps the marker out of the producer's next transaction if a source restores that later.
@@ -179,26 +187,7 @@ func (j *job) placeMarkers(s *segment.Segment, plan *rangePlan, producers []prod
 			j.placeMarker(plan, t, plan.pieces[i].first, producers)
 		}
 	}
-	j.placeIndexedAborts(plan, aborted, producers) // the new markers may lie within their offsets
 	return nil
-}
-
-// placeIndexedAborts replaces the lost markers of index entries.
-func (j *job) placeIndexedAborts(plan *rangePlan, aborted []segment.AbortedTxn, producers []producer.Info) {
-	for _, a := range aborted {
-		t := checkpoint.LostTransaction{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset, EndOffset: a.LastOffset + 1, Outcome: checkpoint.Abort}
-		guessed := a.LastStableOffset == a.FirstOffset && plan.End-plan.First > 1 // an entry of gregor topics decide
-		if plan.needsMarker(a) && (!guessed || j.o.EndTransactions) {
-			j.placeMarker(plan, t, a.LastOffset, producers)
-		}
-	}
-}
-
-// needsMarker reports whether the marker of an index entry is lost, but not all of its offsets. verifyTxnIndexes drops the
-// entries that lie within one loss.
-func (r *rangePlan) needsMarker(a segment.AbortedTxn) bool {
-	i := r.lostAt(a.LastOffset)
-	return i >= 0 && a.FirstOffset < r.pieces[i].first
 }
 
 // lostAt returns the index of the lost piece that contains an offset, or -1.
