@@ -344,6 +344,9 @@ func (c *checker) times(id topic.Partition, want, have *PartitionReading, lost o
 		if lost.has(expected.Offset) || c.scope.Foreign[id] || c.scope.Starts[id] && (expected.Offset < have.Start || got.Offset < want.Start) {
 			continue
 		}
+		if query == maxTimestamp && c.scope.Touched[id] && 0 <= expected.Offset && expected.Offset < want.Start {
+			continue // as in Kafka, the result was a deleted record, which a repair does not restore
+		}
 		if r, ok := byOffset(have.Uncommitted)[got.Offset]; ok && c.abortsUndecided(id, want, have, r) && (query == maxTimestamp || expected.Offset < 0) {
 			continue
 		}

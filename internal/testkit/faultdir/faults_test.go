@@ -3,6 +3,7 @@ package faultdir
 import (
 	"flag"
 	"os"
+	"path"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -129,6 +130,22 @@ func TestFaultCases(t *testing.T) {
 	}
 }
 
+// parseFault parses a fault, and finds its partitions in whichever log directory has them. A broker distributes them
+// differently each time that a fixture is built.
+func (s *Fixture) parseFault(text string) (Fault, error) {
+	f, err := ParseFault(text)
+	for _, name := range []*string{&f.Path, &f.Other} {
+		_, rest, _ := strings.Cut(*name, "/")
+		partition, _, _ := strings.Cut(rest, "/")
+		for _, dir := range s.Dirs {
+			if _, ok := s.Tree.Dirs[path.Join(dir, partition)]; ok && partition != "" {
+				*name = path.Join(dir, rest)
+			}
+		}
+	}
+	return f, err
+}
+
 // repeatRun repeats one run and logs all its details.
 func repeatRun(t *testing.T, list []*Fixture, run string) {
 	words := strings.Split(run, ": ")
@@ -138,7 +155,7 @@ func repeatRun(t *testing.T, list []*Fixture, run string) {
 		}
 		var faults []Fault
 		for _, w := range words[1:] {
-			f, err := ParseFault(w)
+			f, err := s.parseFault(w)
 			if err != nil {
 				t.Fatal(err)
 			}

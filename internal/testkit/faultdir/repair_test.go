@@ -67,8 +67,11 @@ func TestRepair(t *testing.T) {
 		}
 	}
 	if *one != "" {
-		fault, err := ParseFault(strings.TrimPrefix(*one, *only+": "))
-		if err != nil || len(m.Fixtures) == 0 {
+		if len(m.Fixtures) == 0 {
+			t.Fatalf("no fixture %q", *only)
+		}
+		fault, err := m.Fixtures[0].parseFault(strings.TrimPrefix(*one, *only+": "))
+		if err != nil {
 			t.Fatalf("invalid -faults.one: %v", err)
 		}
 		repairBothWays(t, m.Fixtures[0], Run{Fixture: *only, Faults: []Fault{fault}}, copies[m.Fixtures[0]])
@@ -299,7 +302,7 @@ func (r *repairRun) checkReport(scope *Scope) {
 				continue
 			}
 			lostRecords = true
-			if r.fromCopy || !scope.Lost[id].has(rec.Offset) {
+			if r.fromCopy && !r.servesForeign(scope) || !scope.Lost[id].has(rec.Offset) {
 				r.fail("%v: offset %d is reported as lost", id, rec.Offset)
 				break
 			}
@@ -385,9 +388,8 @@ func (r *repairRun) serve(c *checker, result *Result, t *Tree) error {
 // copyMustRestore reports whether an intact copy leaves no excuse for a lost record. The exceptions are the faults that no
 // file of the directory reveals, so that the copy could be the wrong one just as well.
 func (r *repairRun) copyMustRestore(scope *Scope) bool {
-	servesForeign := len(scope.Foreign) > 0 && len(r.report.Restored) < len(scope.Foreign)
 	switch {
-	case servesForeign:
+	case r.servesForeign(scope):
 		r.count("exception: swapped with a valid file of another partition")
 	case len(scope.Shifted) > 0:
 		r.count("exception: batch shifted within a compaction gap")
@@ -397,6 +399,12 @@ func (r *repairRun) copyMustRestore(scope *Scope) bool {
 		return true
 	}
 	return false
+}
+
+// servesForeign reports whether a log has kept a .log file of another partition. The copy then has another history, and must
+// not be used to continue it.
+func (r *repairRun) servesForeign(scope *Scope) bool {
+	return len(r.report.Restored) < len(scope.Foreign)
 }
 
 func (r *repairRun) checkFinds(t *Tree) bool {

@@ -1,6 +1,7 @@
 package faultdir
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -31,17 +32,23 @@ func TestRepairCases(t *testing.T) {
 		"kafka-4.4.0-kraft/data killed: older data/deleted-0/00000000000000000000.log",
 		"compaction-4.4.0/after2 clean: truncated after2/c-txn-keep-1/00000000000000000280.log 1306",
 		"compaction-4.4.0/after3 killed: swapped after3/c-append-0/00000000000000000463.log after3/c-producers-0/00000000000000000584.log",
+		"kafka-3.9.1-kraft/data killed: swapped data/__consumer_offsets-2/00000000000000000000.log data/time-append-zstd-0/00000000000000000000.log",
+		"compaction-4.4.0/after3 clean: swapped after3/c-lag-0/00000000000000000663.log after3/c-txn-open-1/00000000000000000005.log quietly",
+		"gregor killed: missing data-a/deleted-1/00000000000000000000.log",
+		"gregor killed: zero data-a/transactions-1/00000000000000000092.log 1855 310",
+		"compaction-4.4.0/before2 clean: flip before2/c-txn-0/00000000000000000363.log 905 5",
+		"compaction-4.4.0/before2 clean: swapped before2/c-txn-0/00000000000000000009.txnindex before2/c-txn-keep-1/00000000000000000142.txnindex",
 	} {
 		name, text, _ := strings.Cut(run, ": ")
 		i := slices.IndexFunc(all, func(s *Fixture) bool { return s.Name == name })
 		if i < 0 && (testing.Short() || race.Enabled) {
 			continue // these runs have fewer fixtures
 		}
-		fault, err := ParseFault(text)
-		if err != nil || i < 0 {
-			t.Fatalf("invalid case %q: %v", run, err)
+		if i < 0 {
+			t.Fatalf("case %q has no fixture", run)
 		}
-		if err := all[i].Prepare(); err != nil {
+		fault, err := all[i].parseFault(text)
+		if err := errors.Join(err, all[i].Prepare()); err != nil {
 			t.Fatal(err)
 		}
 		repairBothWays(t, all[i], Run{Fixture: name, Faults: []Fault{fault}}, all[i].sources)
