@@ -26,6 +26,9 @@ func (c *Cache) RecallVerified() { c.verified.Store(true) }
 // epoch boundary. If they do, the cache counts as verified.
 func (c *Cache) Verify(o Range) (bool, error) {
 	offsets := []int64{o.LogStart, o.End - 1}
+	if i := slices.IndexFunc(o.Segments, func(s *segment.Segment) bool { return s.Size() > 0 }); i > 0 { // compaction leaves empty segments
+		offsets = append(offsets, o.Segments[i].BaseOffset())
+	}
 	for _, e := range c.Entries() {
 		offsets = append(offsets, e.StartOffset-1, e.StartOffset)
 	}
