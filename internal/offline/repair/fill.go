@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
@@ -59,6 +60,9 @@ func (j *job) findLostEnds() error {
 		if err == nil && !lost {
 			lost, err = j.timeIndexShowsLoss(s, next)
 		}
+		if err == nil && !lost && s.Bytes == 0 {
+			lost, err = j.offsetIndexShowsLoss(s)
+		}
 		if err == nil && !lost && !j.config.Compact {
 			lost, err = j.gapHadRecords(next, s.Next)
 		}
@@ -92,11 +96,29 @@ func (j *job) timeIndexShowsLoss(s commitlog.CleanSegment, next int64) (bool, er
 	return s.Bytes == 0, nil
 }
 
-func (j *job) gapHadRecords(first, end int64) (bool, error) {
+// offsetIndexShowsLoss reports whether the offset index of an empty segment has an offset for which a source has a batch.
+// Segments of message format v0 have no time index entries.
+func (j *job) offsetIndexShowsLoss(s commitlog.CleanSegment) (bool, error) {
+	data, err := files.Read(j.fs, s.Path(segment.IndexFile))
+	entries, _ := files.DecodeOffsets(data, s.BaseOffset())
+	if err != nil || len(entries) == 0 || entries[len(entries)-1].Offset >= s.Next {
+		return false, readFailure(err)
+	}
+	return j.sourceHasBatchAt(entries[len(entries)-1].Offset)
+}
+
+func (j *job) sourceHasBatchAt(offset int64) (bool, error) {
 	for _, c := range j.copies() {
-		if b, err := c.batchAt(end - 1); b != nil || err != nil {
+		if b, err := c.batchAt(offset); b != nil || err != nil {
 			return true, err
 		}
+	}
+	return false, nil
+}
+
+func (j *job) gapHadRecords(first, end int64) (bool, error) {
+	if found, err := j.sourceHasBatchAt(end - 1); found {
+		return true, err
 	}
 	return slices.ContainsFunc(j.findings, func(f check.Finding) bool {
 		return f.Severity == check.Damage && f.File == segmentPath(j.Path, end, segment.LogFile) && f.Offset == first

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"math"
 	"os"
-	"path/filepath"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
@@ -77,7 +75,7 @@ func (j *job) prepare() error {
 	if err := j.recordMissingCompacted(bases); err != nil {
 		return err
 	}
-	if err := j.setAsideForeignSegments(bases); err != nil { // first, so that such a file stays unchanged
+	if err := j.correctMisplacedFiles(bases); err != nil { // first, so that such a file stays unchanged
 		return err
 	}
 	return j.correctEpochs(bases)
@@ -266,113 +264,4 @@ func (j *job) findEpochSuspects(bases []int64) (suspects []epochSuspect, _ error
 		}
 	}
 	return suspects, nil
-}
-
-// setAsideForeignSegments finds the .log files that belong to another log, although their batches are valid. Each is
-// replaced by a loss, which the source then fills.
-func (j *job) setAsideForeignSegments(bases []int64) error {
-	if !slices.ContainsFunc(j.findings, func(f check.Finding) bool { return f.Severity == check.Damage }) {
-		return nil
-	}
-	for i, base := range bases {
-		end := j.dir.recordedEnd(j.Partition)
-		if i+1 < len(bases) {
-			end = bases[i+1]
-		}
-		for _, c := range j.sameBranchCopies() {
-			foreign, err := j.isForeign(c, base, max(end, base+1))
-			if err != nil {
-				return err
-			}
-			if !foreign {
-				continue
-			}
-			path := segmentPath(j.Path, base, segment.LogFile)
-			if err := j.recordLoss(base, max(end, base+1)); err != nil {
-				return err
-			}
-			aside, err := j.fs.renameAside(path)
-			if err == nil {
-				err = j.createEmptySegment(base)
-			}
-			if err != nil {
-				return err
-			}
-			j.out.step(SetAside, path, "the whole file to %s: it has the batches of another log, and %s has the right ones", filepath.Base(aside), c.Name)
-			break
-		}
-	}
-	return nil
-}
-
-// isForeign reports whether a segment differs from a copy that has all its offsets, and a local file agrees with the copy.
-func (j *job) isForeign(c *Copy, base, end int64) (bool, error) {
-	var first record.Batch
-	err := scanFile(j.fs, j.Path, base, func(span files.Span) bool {
-		if span.Err == nil {
-			first = slices.Clone(span.Batch)
-		}
-		return false
-	})
-	if err != nil || first == nil {
-		return false, err
-	}
-	index := segmentPath(j.Path, base, segment.IndexFile)
-	data, err := files.Read(j.fs, index)
-	if readFailure(err) != nil {
-		return false, err
-	}
-	entries, _ := files.DecodeOffsets(data, base)
-	size, indexMatches := int64(0), false
-	for f, err := range c.walk(max(base, j.dir.offset(checkpoint.LogStartOffsets, j.Partition)), end, j.config.Compact) {
-		if err != nil || f.Lost || logmatch.SameContent(f.Batch, first) {
-			return false, err
-		}
-		if n := len(entries); n > 0 && f.Batch != nil && entries[n-1].Position == size {
-			indexMatches = f.First <= entries[n-1].Offset && entries[n-1].Offset < f.End
-		}
-		size += int64(len(f.Batch))
-	}
-	if indexMatches && j.findings.isCorrupt(index) {
-		return true, nil
-	}
-	path := segmentPath(j.Path, base, segment.LogFile)
-	info, err := j.fs.Stat(path)
-	if err != nil {
-		return false, err
-	}
-	if had, known := j.dir.sizes[j.Partition][base]; known && had != info.Size() && (had == size || j.dir.offset(checkpoint.LogStartOffsets, j.Partition) > base) {
-		return true, nil
-	}
-	return j.timeIndexMatches(c, base)
-}
-
-func (j *job) lastTimeEntry(base int64) (last files.TimeEntry, ok bool, _ error) {
-	data, err := files.Read(j.fs, segmentPath(j.Path, base, segment.TimeIndexFile))
-	entries, _ := files.DecodeTimes(data, base)
-	if err != nil || len(entries) == 0 || entries[len(entries)-1].Timestamp <= 0 {
-		return last, false, readFailure(err)
-	}
-	return entries[len(entries)-1], true, nil
-}
-
-// timeIndexMatches reports whether a segment's time index contradicts the segment, and its last entry matches the copy.
-func (j *job) timeIndexMatches(c *Copy, base int64) (bool, error) {
-	last, ok, err := j.lastTimeEntry(base)
-	if !ok {
-		return false, err
-	}
-	describes := func(b record.Batch) bool {
-		return b != nil && b.LastOffset() == last.Offset && b.MaxTimestamp() == last.Timestamp
-	}
-	b, err := c.batchAt(last.Offset)
-	if err != nil || !describes(b) {
-		return false, err
-	}
-	own := false
-	err = scanFile(j.fs, j.Path, base, func(span files.Span) bool {
-		own = span.Err != nil || describes(span.Batch) // a corrupt batch may be the one
-		return !own
-	})
-	return !own && err == nil, err
 }

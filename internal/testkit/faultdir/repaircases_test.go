@@ -38,6 +38,9 @@ func TestRepairCases(t *testing.T) {
 		"gregor killed: zero data-a/transactions-1/00000000000000000092.log 1855 310",
 		"compaction-4.4.0/before2 clean: flip before2/c-txn-0/00000000000000000363.log 905 5",
 		"compaction-4.4.0/before2 clean: swapped before2/c-txn-0/00000000000000000009.txnindex before2/c-txn-keep-1/00000000000000000142.txnindex",
+		"kafka-4.4.0-old-formats/data killed: swapped data/k0.10.2.2.format-v0-0/00000000000000000254.log data/k0.10.2.2.format-v0-0/00000000000000000294.log",
+		"compaction-4.4.0/after clean: swapped after/c-1s-0/00000000000000000120.log after/c-txn-keep-1/00000000000000000142.log",
+		"kafka-4.4.0-old-formats/cleaned killed: empty cleaned/k0.8.2.2.compact-short-0/00000000000000000000.log",
 	} {
 		name, text, _ := strings.Cut(run, ": ")
 		i := slices.IndexFunc(all, func(s *Fixture) bool { return s.Name == name })
