@@ -181,7 +181,7 @@ type epochSuspect struct {
 	header           record.Batch
 	epoch, want      int32
 	before, after    int32 // the epochs of its neighbors
-	agreed           int32 // the last epoch before it that both a batch and the file have
+	lowest, highest  int32 // those of the nearest batches on each side that agree with the file
 }
 
 // leaderEpochPosition is the position of the leader epoch in a batch. The checksum does not cover that field.
@@ -205,8 +205,8 @@ func (j *job) correctEpochs(bases []int64) error {
 			wrong = wrong || logmatch.SameRecords(b, s.header) && b.LeaderEpoch() == s.want
 		}
 		lastAlone := len(suspects) == 1 && s.after == math.MaxInt32 && s.epoch > s.want // nothing shows which of the two is right
-		goesBack := s.epoch < s.agreed                                                  // no checkpoint can describe that, so a rebuild would change nothing
-		if !wrong && !lastAlone && !goesBack && !j.epochsWrong && !j.config.Tiered && j.findings.isCorrupt(s.path) {
+		inOrder := s.lowest <= s.epoch && s.epoch <= s.highest                          // otherwise no checkpoint can describe the batches
+		if !wrong && !lastAlone && inOrder && !j.epochsWrong && !j.config.Tiered && j.findings.isCorrupt(s.path) {
 			j.epochsWrong = true
 			j.out.step(Rebuild, j.file(checkpoint.LeaderEpochs), "it has leader epoch %d at offset %d, but the batches have %d", s.want, s.offset, s.epoch)
 		}
@@ -237,7 +237,8 @@ func (j *job) findEpochSuspects(bases []int64) (suspects []epochSuspect, _ error
 	if len(reported) == 0 {
 		return nil, nil
 	}
-	previous, agreed, wasSuspect := int32(0), int32(0), false
+	previous, wasSuspect := int32(0), false
+	agreed, bounded := int32(0), 0 // the epoch of the last batch that agrees with the file, and the number of suspects before it
 	for _, base := range bases {
 		path := segmentPath(j.Path, base, segment.LogFile)
 		err := scanFile(j.fs, j.Path, base, func(span files.Span) bool {
@@ -251,10 +252,13 @@ func (j *job) findEpochSuspects(bases []int64) (suspects []epochSuspect, _ error
 			want, _ := j.storedEpoch(b.LastOffset())
 			wasSuspect = want >= 0 && want != b.LeaderEpoch() && reported[place{path, span.Position}]
 			if wasSuspect {
-				suspects = append(suspects, epochSuspect{path, span.Position, b.BaseOffset(), logmatch.Header(b), b.LeaderEpoch(), want, previous, math.MaxInt32, agreed})
+				suspects = append(suspects, epochSuspect{path, span.Position, b.BaseOffset(), logmatch.Header(b), b.LeaderEpoch(), want, previous, math.MaxInt32, agreed, math.MaxInt32})
 			}
 			if want == b.LeaderEpoch() {
 				agreed = want
+				for ; bounded < len(suspects); bounded++ {
+					suspects[bounded].highest = want
+				}
 			}
 			previous = b.LeaderEpoch()
 			return true

@@ -41,6 +41,8 @@ func TestRepairCases(t *testing.T) {
 		"kafka-4.4.0-old-formats/data killed: swapped data/k0.10.2.2.format-v0-0/00000000000000000254.log data/k0.10.2.2.format-v0-0/00000000000000000294.log",
 		"compaction-4.4.0/after clean: swapped after/c-1s-0/00000000000000000120.log after/c-txn-keep-1/00000000000000000142.log",
 		"kafka-4.4.0-old-formats/cleaned killed: empty cleaned/k0.8.2.2.compact-short-0/00000000000000000000.log",
+		"kafka-4.4.0-three-nodes/data1 clean: zero data1/txn-1/00000000000000000000.txnindex 27 7",
+		"compaction-4.4.0/before2 clean: swapped before2/c-zstd-0/00000000000000000329.log before2/c-producers-old-0/00000000000000000494.log",
 	} {
 		name, text, _ := strings.Cut(run, ": ")
 		i := slices.IndexFunc(all, func(s *Fixture) bool { return s.Name == name })
