@@ -20,8 +20,8 @@ func (j *job) verifyTxnIndexes() error {
 	return nil
 }
 
-// verifyTxnIndex also drops the entries of transactions of which no batch is left: without the marker, Kafka's cleaner
-// would take the producer's later records for aborted.
+// verifyTxnIndex corrects the transaction index of one segment. It drops an entry if the log has no batch of its
+// transaction. Such an entry has no marker, so Kafka's cleaner would treat the producer's later records as aborted.
 func (j *job) verifyTxnIndex(v *commitlog.CleanerView, s commitlog.CleanSegment) error {
 	verify := func() error {
 		_, _, err := v.Aborted(s.BaseOffset(), max(s.Next, s.BaseOffset()+1))
@@ -44,7 +44,8 @@ func (j *job) verifyTxnIndex(v *commitlog.CleanerView, s commitlog.CleanSegment)
 			kept = append(kept, a)
 		}
 	}
-	// The log corrects only the entries that mislead a reader. If the check has found others, it must derive them again.
+	// The verification corrects only entries that mislead a reader, but gregor check reports every wrong field. So remove
+	// all entries that the batches can reproduce, and let a second verification rebuild them.
 	if len(kept) == len(underivable) && !j.findings.isCorrupt(s.Path(segment.TxnIndexFile)) {
 		return nil
 	}

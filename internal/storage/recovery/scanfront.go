@@ -35,7 +35,8 @@ func (s *scanner) missingFront() (base int64, missing bool) {
 }
 
 // findSuperseded excludes an empty segment that stands in for lost records if the file before it has been restored and
-// reaches past its base offset. That happens if the log start offset was inside the lost segment.
+// reaches past its base offset. That happens if the log start offset was inside the lost segment, or if the two files have
+// exchanged their names. It must run after the steps that find losses.
 func (s *scanner) findSuperseded() error {
 	for i := len(s.segments) - 2; i > 0; i-- {
 		standIn, next := s.segments[i], s.segments[i+1].base
