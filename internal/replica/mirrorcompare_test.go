@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"time"
 
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
@@ -32,4 +34,21 @@ func TestMirrorSplitsBatch(t *testing.T) {
 			t.Errorf("from offset %d: got %s, want %s", offset, got, want)
 		}
 	}
+}
+
+// The source's first leader has compacted the offsets 0 and 2 away, and its next leader has not.
+func TestSubstituteMarkerIsNoDifference(t *testing.T) {
+	for _, original := range []string{"abort", "commit", "c"} {
+		withMirroredLog(t, original, "1a* 1b", "1 1b 1 1c", "compacted late", func(m *mirroredLog) {
+			m.want(m.fetch(), "[0a 1b 2marker 3c], repair below 4")
+			m.connect("1a* 1b 1" + original + " 1c")
+			var got mirroring.Comparison
+			source := SourcePartition{m.p, m.source, sourceEpoch}
+			wantError(m.t, source.Compare(m.t.Context(), &got, time.Now(), func(int) error { return nil }), nil)
+			m.want(fmt.Sprintf("%d equal, %d compacted, difference %q", got.Batches, got.Compacted, got.Difference), `3 equal, 1 compacted, difference ""`)
+		})
+	}
+	withMirroredLog(t, "copied marker", "1a* 1abort", "1a* 1commit", "compacted", func(m *mirroredLog) {
+		m.want(m.fetch(), "[0a 1marker], diverged")
+	})
 }

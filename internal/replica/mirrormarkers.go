@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
@@ -99,6 +100,6 @@ func insertAborts(set []byte, next int64, producers []commitlog.ProducerInfo) (o
 func abortMarker(p commitlog.ProducerInfo, offset int64, leaderEpoch int32, timestamp int64) []byte {
 	return record.EndTxnMarker(record.EndTxn{
 		Type: record.ControlAbort, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
-		CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Timestamp: timestamp, BaseOffset: offset, LeaderEpoch: &leaderEpoch,
+		CoordinatorEpoch: logmatch.SubstituteCoordinatorEpoch, Timestamp: timestamp, BaseOffset: offset, LeaderEpoch: &leaderEpoch,
 	})
 }

@@ -43,7 +43,7 @@ func (j *job) holeAt(s *segment.Segment, d segment.Damage) (h hole, err error) {
 }
 
 func (j *job) compare(local record.Batch, c *Copy) (logmatch.Likeness, error) {
-	if local == nil || isRepairMarker(local) {
+	if local == nil || logmatch.IsSubstitute(local) {
 		return logmatch.Unknown, nil
 	}
 	other, err := c.batchAt(local.LastOffset())

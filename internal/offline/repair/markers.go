@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -16,20 +17,6 @@ import (
 
 // Kafka does not read gregor-transactions. It ends a transaction whose marker is lost with the producer's next marker,
 // which can commit aborted records. This file therefore replaces lost markers.
-
-// repairCoordinatorEpoch identifies the markers that a repair has written. No coordinator has this epoch.
-const repairCoordinatorEpoch = -1
-
-func isRepairMarker(b record.Batch) bool {
-	if !b.IsControl() {
-		return false
-	}
-	for r, err := range b.Records() {
-		epoch, parseErr := record.ParseEndTxn(r.Value)
-		return err == nil && parseErr == nil && epoch == repairCoordinatorEpoch
-	}
-	return false
-}
 
 // readRecorded reads gregor-transactions, and removes the entries that an interrupted repair has made obsolete.
 func (j *job) readRecorded() error {
@@ -201,7 +188,7 @@ func (j *job) placeMarker(plan *rangePlan, t checkpoint.LostTransaction, offset 
 		return
 	}
 	m := record.EndTxn{
-		Type: record.ControlAbort, ProducerID: t.ProducerID, CoordinatorEpoch: repairCoordinatorEpoch,
+		Type: record.ControlAbort, ProducerID: t.ProducerID, CoordinatorEpoch: logmatch.SubstituteCoordinatorEpoch,
 		BaseOffset: offset, LeaderEpoch: new(j.log.EpochForOffset(offset)),
 	}
 	if t.Outcome == checkpoint.Commit {

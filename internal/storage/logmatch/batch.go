@@ -72,6 +72,22 @@ func hasSameForm(a, b record.Batch) bool {
 // isFiller reports whether a batch may be one with which a leader has covered lost offsets.
 func isFiller(b record.Batch) bool { return b.Count() == 0 && b.ProducerID() < 0 }
 
+// SubstituteCoordinatorEpoch identifies a transaction marker that a repair or a mirror has written in place of a lost one. No
+// coordinator has this epoch.
+const SubstituteCoordinatorEpoch = -1
+
+// IsSubstitute reports whether a whole batch is such a marker. Other logs with the same history can have any batch at its offset.
+func IsSubstitute(b record.Batch) bool {
+	if !b.IsControl() {
+		return false
+	}
+	for r, err := range b.Records() {
+		epoch, parseErr := record.ParseEndTxn(r.Value)
+		return err == nil && parseErr == nil && epoch == SubstituteCoordinatorEpoch
+	}
+	return false
+}
+
 func hasHorizon(b record.Batch) bool {
 	_, has := b.DeleteHorizon()
 	return has

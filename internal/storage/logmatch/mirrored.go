@@ -25,6 +25,10 @@ func (m *Mirrored) Compare(copied, source record.Batch) Likeness {
 	if copied == nil || source == nil {
 		return Unknown
 	}
+	// Replicas compact independently, so a copy may have put a substitute at an offset that only one of them had freed.
+	if m.Compacted && !SameRecords(copied, source) && (IsSubstitute(copied) || IsSubstitute(source)) {
+		return Unknown
+	}
 	// A mirror raises the leader epochs that are missing or decrease at its source, but never lowers one.
 	if copied.Magic() == source.Magic() && copied.LeaderEpoch() < source.LeaderEpoch() {
 		return Different

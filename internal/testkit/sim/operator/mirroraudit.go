@@ -219,7 +219,7 @@ func (m *mirrorRun) compare(p topic.Partition, source *logView) error {
 	if copied.end < source.end {
 		return fmt.Errorf("the copy of %v ends at offset %d, and the source at %d", p, copied.end, source.end)
 	}
-	err = copied.conflict(source)
+	err = copied.originals().conflict(source.originals())
 	if err != nil {
 		return fmt.Errorf("in the copy of %v, %w at the source", p, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -21,6 +22,7 @@ type entry struct {
 	offset, time, producer int64
 	kind                   entryKind
 	key, value             string
+	substitute             bool // a copy has written this marker, because its source no longer had the original
 }
 
 type entryKind string
@@ -51,7 +53,7 @@ func (v *logView) add(set []byte) {
 		v.end, v.epochs = max(v.end, b.NextOffset()), append(v.epochs, b.LeaderEpoch())
 		for r, err := range b.Records() {
 			must(err)
-			e := entry{r.Offset, r.Timestamp, b.ProducerID(), kindOf(b), string(r.Key), string(r.Value)}
+			e := entry{r.Offset, r.Timestamp, b.ProducerID(), kindOf(b), string(r.Key), string(r.Value), logmatch.IsSubstitute(b)}
 			if e.isMarker() {
 				e.key, e.value = "", ""
 			}
@@ -95,6 +97,11 @@ func (v *logView) conflict(other *logView) error {
 		}
 	}
 	return nil
+}
+
+// originals omits the substitute markers, which the logs of the other site do not have.
+func (v *logView) originals() *logView {
+	return &logView{entries: slices.DeleteFunc(slices.Clone(v.entries), func(e entry) bool { return e.substitute })}
 }
 
 // marker returns the marker that ends the transaction of e, or the zero value.
@@ -231,17 +238,11 @@ func (m *mirrorRun) recordHistory(s *site, p topic.Partition) {
 	}
 	h := m.histories[p]
 	for _, v := range s.scanLogs(p) {
-		v = m.withoutInsertedAborts(p, v)
 		h.logs = append(h.logs, v)
 		for _, e := range v.entries {
 			h.entries[e] = true
 		}
 	}
-}
-
-// withoutInsertedAborts omits the abort markers at deleted offsets. A copy that has missed such offsets ends its open transactions there.
-func (m *mirrorRun) withoutInsertedAborts(p topic.Partition, v *logView) *logView {
-	return &logView{entries: slices.DeleteFunc(slices.Clone(v.entries), func(e entry) bool { return e.kind == abortMarker && e.offset < m.deletedBefore(p) })}
 }
 
 // explain returns nil if one history can account for a whole copy. It ignores the entries that no scan has found, because the
@@ -256,7 +257,7 @@ func (h *histories) explain(copied *logView) (err error) {
 		if !v.has(last) {
 			continue
 		}
-		err = known.conflict(v)
+		err = known.originals().conflict(v.originals())
 		if err == nil {
 			return nil
 		}
