@@ -184,6 +184,9 @@ type epochSuspect struct {
 	lowest, highest  int32 // those of the nearest batches on each side that agree with the file
 }
 
+// fits reports whether the batch can have an epoch between those of its neighbors.
+func (s *epochSuspect) fits(epoch int32) bool { return s.before <= epoch && epoch <= s.after }
+
 // leaderEpochPosition is the position of the leader epoch in a batch. The checksum does not cover that field.
 const leaderEpochPosition = 12
 
@@ -196,7 +199,7 @@ func (j *job) correctEpochs(bases []int64) error {
 	}
 	for _, s := range suspects {
 		ahead := j.dir.clean && j.assignment != nil && s.epoch > j.assignment.LeaderEpoch && s.want <= j.assignment.LeaderEpoch
-		wrong := s.epoch < s.before || s.epoch > s.after || ahead
+		wrong := !s.fits(s.epoch) || ahead
 		for _, c := range j.copies() {
 			b, err := c.batchAt(s.offset)
 			if err != nil {
@@ -210,7 +213,10 @@ func (j *job) correctEpochs(bases []int64) error {
 			j.epochsWrong = true
 			j.out.step(Rebuild, j.file(checkpoint.LeaderEpochs), "it has leader epoch %d at offset %d, but the batches have %d", s.want, s.offset, s.epoch)
 		}
-		if !wrong || s.want < s.before || s.want > s.after {
+		if !s.fits(s.epoch) && !s.fits(s.want) {
+			s.want = s.before // as in a rebuilt file
+		}
+		if !wrong || !s.fits(s.want) {
 			continue
 		}
 		_, err := j.fs.overwrite(s.path, s.position+leaderEpochPosition, binary.BigEndian.AppendUint32(nil, uint32(s.want)))

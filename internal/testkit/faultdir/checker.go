@@ -164,6 +164,8 @@ func (c *checker) bounds(id topic.Partition, want, have *PartitionReading) {
 		case c.scope.Starts[id]:
 		case have.Start < want.Start:
 			c.violate(Wrong, "%v: the log begins at %d, below its start %d", id, have.Start, want.Start)
+		case c.scope.Gaps[id] && !slices.ContainsFunc(want.Uncommitted, func(r Record) bool { return r.Offset < have.Start }):
+			// The files are the same as if the first segment had lost its records.
 		case !c.scope.Touched[id]:
 			c.violate(Lost, "%v: the log begins at %d, was %d", id, have.Start, want.Start)
 		}

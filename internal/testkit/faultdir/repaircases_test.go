@@ -43,6 +43,8 @@ func TestRepairCases(t *testing.T) {
 		"kafka-4.4.0-old-formats/cleaned killed: empty cleaned/k0.8.2.2.compact-short-0/00000000000000000000.log",
 		"kafka-4.4.0-three-nodes/data1 clean: zero data1/txn-1/00000000000000000000.txnindex 27 7",
 		"compaction-4.4.0/before2 clean: swapped before2/c-zstd-0/00000000000000000329.log before2/c-producers-old-0/00000000000000000494.log",
+		"compaction-4.4.0/after clean: swapped after/c-zstd-0/00000000000000000601.timeindex after/c-txn-1/00000000000000000000.timeindex",
+		"compaction-4.4.0/after2 killed: swapped after2/c-append-0/00000000000000000601.log after2/c-txn-keep-0/00000000000000000363.log quietly",
 	} {
 		name, text, _ := strings.Cut(run, ": ")
 		i := slices.IndexFunc(all, func(s *Fixture) bool { return s.Name == name })
