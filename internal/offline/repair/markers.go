@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -28,6 +29,9 @@ func (j *job) readRecorded() error {
 	j.recorded = nil
 	for _, t := range stored {
 		obsolete, err := j.isObsolete(t)
+		if err == nil && obsolete && readErr == nil {
+			err = j.log.FinishRewrite(commitlog.UndecidedTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, EndOffset: t.EndOffset})
+		}
 		if err != nil {
 			return err
 		}

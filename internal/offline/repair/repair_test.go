@@ -15,6 +15,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -182,6 +184,19 @@ func TestCrash(t *testing.T) {
 				s.finish(t, m.Kill(), o, aside, fmt.Sprintf("full disk at operation %d, %v", point, at))
 			}
 		})
+	}
+}
+
+// The first run has restored offset 2, where the transaction's marker was assumed to be.
+func TestInterruptedRepairReopensTransaction(t *testing.T) {
+	m, dir := history("a 7:b c | d").inMemory(t), "data/orders-0/"
+	mustDo(t, errors.Join(m.Remove(dir+producer.SnapshotName(3)), m.Remove(dir+producer.SnapshotName(4)), m.Remove("data/"+checkpoint.CleanShutdown),
+		checkpoint.WriteTransactions(m, dir+checkpoint.TransactionsFile, []checkpoint.LostTransaction{{ProducerID: 7, FirstOffset: 1, EndOffset: 3}})))
+	must(execute(m, Options{}))
+	l := must(openLog(commitlog.Options{FS: m, Dir: dir, Partition: orders, TopicID: ordersID, Config: commitlog.DefaultConfig(), Clean: true, RecoveryPoint: 4}))
+	defer l.Abandon()
+	if got := l.Producers(); len(got) != 1 || got[0].TxnStartOffset != 1 || l.UndecidedKnown() > 0 {
+		t.Errorf("got the producers %+v and %d undecided transactions, want an open one at offset 1", got, l.UndecidedKnown())
 	}
 }
 

@@ -168,6 +168,21 @@ func (l *Log) finishRepair(first int64, m *segmentRepair, replay *earlyReplay) e
 	return l.finishReplayLocked(replay)
 }
 
+// FinishRewrite completes a Rewrite that was interrupted before it had removed an obsolete entry from gregor-transactions. The
+// entry has ended its transaction in the producer state, although that may still be open.
+func (l *Log) FinishRewrite(obsolete UndecidedTxn) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	o := l.offsets.Load()
+	if err := l.invalidateFromLocked(o.segments[max(0, segment.Floor(o.segments, obsolete.EndOffset-1))].BaseOffset()); err != nil {
+		return err
+	}
+	if err := l.txns.Repaired(l.txnViewLocked(), []UndecidedTxn{obsolete}); err != nil {
+		return err
+	}
+	return l.rebuildProducersLocked(o, nil)
+}
+
 // changesProducers reports whether the producer state must be rebuilt after the repair of a batch. Most idempotent batches
 // do not require that, which matters because a rebuild reads the rest of the log.
 func (l *Log) changesProducers(b record.Batch) bool {

@@ -172,3 +172,44 @@ func TestRepairRemovesObsoleteOutcomes(t *testing.T) {
 		}
 	}
 }
+
+// A source of a compacted log may have removed a marker, but only where it has no batch.
+func TestRepairOfCompactedLogReopensTransaction(t *testing.T) {
+	f := func(sourceHasBatch bool, wantUndecided int, wantTxnStart int64) {
+		t.Helper()
+		write := func(fsys vfs.FS) *Log {
+			l := openLog(t, testOptions(fsys))
+			mustAppend(t, l, spec{tag: "txn", txn: true, producer: &record.Producer{ID: 1}}.build(t))
+			mustAppend(t, l, spec{tag: "plain"}.build(t))
+			mustAppend(t, l, spec{tag: "plain"}.build(t))
+			must(t, l.Flush())
+			l.SetHighWatermark(3)
+			return l
+		}
+		fsys := vfs.NewMem()
+		good := sourceOf(t, write(vfs.NewMem()))
+		write(fsys)
+		fsys = fsys.CrashClone(nil)
+		path := dir + segment.Name(0, segment.LogFile, "")
+		b, err := vfs.ReadFile(fsys, path, 1<<20)
+		must(t, err)
+		b[len(b)*2/3-10] ^= 1 // of offset 1
+		must(t, vfs.WriteFileAtomic(fsys, path, b))
+		must(t, checkpoint.WriteTransactions(fsys, dir+checkpoint.TransactionsFile, []checkpoint.LostTransaction{{ProducerID: 1, EndOffset: 2}}))
+		o := testOptions(fsys)
+		o.Config.Compact = true
+		l := openLog(t, o)
+		must(t, l.Scrub(nil))
+		must(t, l.Repair(0, func(offset int64) ([]byte, error) {
+			if !sourceHasBatch {
+				offset = 2
+			}
+			return good(offset)
+		}))
+		if undecided, start := l.UndecidedKnown(), l.Producers()[0].TxnStartOffset; undecided != wantUndecided || start != wantTxnStart {
+			t.Errorf("got %d undecided transactions and an open one at %d, want %d and %d", undecided, start, wantUndecided, wantTxnStart)
+		}
+	}
+	f(true, 0, 0)
+	f(false, 1, -1)
+}

@@ -32,21 +32,12 @@ type segmentRepair struct {
 	next int64          // offset after the last batch or loss
 	lost segment.Damage // the loss after the last batch, if Err is set
 
-	repaired, incomplete []segment.Damage // the old ranges, by whether some of their offsets stay lost
+	incomplete   []segment.Damage // the old ranges of which some offsets stay lost
+	markersKnown []segment.Damage // those that are restored with every marker that they had, so the batches show all outcomes
 
 	producers bool           // the repair affects the producer state or the outcome of transactions
 	epochs    []int32        // of the repaired batches that the leader epoch cache does not describe
 	obsolete  []UndecidedTxn // entries of gregor-transactions that the repair makes obsolete
-}
-
-// findObsolete finds the recorded transactions whose marker was assumed to be in the repaired ranges. After the repair
-// the batches show their outcome, wherever the marker is. That does not hold for a compacted log, where the source may
-// have removed the marker.
-func (m *segmentRepair) findObsolete() {
-	if !m.compacted {
-		m.obsolete = m.log.txns.Recorded().EndingIn(m.repaired)
-		m.producers = m.producers || len(m.obsolete) > 0
-	}
 }
 
 func (m *segmentRepair) copy(old *segment.Segment) error {
@@ -68,7 +59,8 @@ func (m *segmentRepair) copy(old *segment.Segment) error {
 		return err
 	}
 	m.quarantineLoss()
-	m.findObsolete()
+	m.obsolete = m.log.txns.Recorded().EndingIn(m.markersKnown)
+	m.producers = m.producers || len(m.obsolete) > 0
 	return m.seal(old)
 }
 
@@ -90,7 +82,7 @@ func (m *segmentRepair) copyIntact(old *segment.Segment, from, to int64) error {
 // fill writes the source's batches for the offsets of a corrupt range.
 func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 	size, count, complete := int64(0), int64(0), true
-	mayHaveGrown := false
+	mayHaveGrown, mayLackMarker := false, false
 	for p, err := range m.pieces(max(d.First, m.logStart, m.next), d.End) {
 		switch {
 		case err != nil:
@@ -113,6 +105,7 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 		if err != nil {
 			return err
 		}
+		mayLackMarker = mayLackMarker || m.compacted && (p.batch == nil || p.batch.Count() == 0)
 	}
 	copiedCompacted := m.source != nil && m.compacted && count > 0
 	larger := d.Size > 0 && size > d.Size
@@ -120,10 +113,10 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 	switch {
 	case copiedCompacted && larger && hasMoreRecords(): // their tombstones may already be gone here
 		return fmt.Errorf("%w: it has records that compaction has removed from this replica", ErrNotRepaired)
-	case complete:
-		m.repaired = append(m.repaired, d)
-	default:
+	case !complete:
 		m.incomplete = append(m.incomplete, d)
+	case !mayLackMarker:
+		m.markersKnown = append(m.markersKnown, d)
 	}
 	return nil
 }
