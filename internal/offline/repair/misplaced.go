@@ -17,24 +17,52 @@ func (j *job) correctMisplacedFiles(bases []int64) error {
 	if !slices.ContainsFunc(j.findings, func(f check.Finding) bool { return f.Severity == check.Damage }) {
 		return nil
 	}
-	homes := make([]int, len(bases)) // the position of the segment that should have each file's first batch, or -1
 	for i, base := range bases {
 		first, err := j.firstBatch(base)
 		if err != nil {
 			return err
 		}
-		homes[i] = -1
-		if first != nil {
-			later, _ := slices.BinarySearch(bases, first.LastOffset()+1)
-			homes[i] = later - 1
+		home := homeOf(first, bases)
+		if home < 0 || home == i {
+			continue
 		}
-		if k := homes[i]; k >= 0 && k < i && homes[k] == i {
-			if err := j.exchange(bases[k], base); err != nil {
-				return err
-			}
+		exchanged, err := j.isExchanged(bases, i, home, first)
+		if err == nil && exchanged {
+			err = j.exchange(base, bases[home])
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return j.setAsideForeignSegments(bases)
+}
+
+// homeOf returns the position of the segment that should have a batch, or -1.
+func homeOf(b record.Batch, bases []int64) int {
+	if b == nil {
+		return -1
+	}
+	later, _ := slices.BinarySearch(bases, b.LastOffset()+1)
+	return later - 1
+}
+
+// isExchanged reports whether the file at the position i, whose first batch belongs at home, has exchanged its name with that file.
+// An empty file does not show where it belongs, so a source must then confirm the batch.
+func (j *job) isExchanged(bases []int64, i, home int, first record.Batch) (bool, error) {
+	info, err := j.fs.Stat(segmentPath(j.Path, bases[home], segment.LogFile))
+	if err != nil {
+		return false, err
+	}
+	if info.Size() > 0 {
+		other, err := j.firstBatch(bases[home])
+		return homeOf(other, bases) == i, err
+	}
+	for _, c := range j.copies() {
+		if b, err := c.batchAt(first.LastOffset()); err != nil || logmatch.SameRecords(b, first) {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // firstBatch returns the batch at the start of a .log file, or nil if it has no valid one there.
