@@ -43,9 +43,13 @@ func (r *rangePlan) has(match func(*piece) bool) bool {
 	return slices.ContainsFunc(r.pieces, func(p piece) bool { return match(&p) })
 }
 
-// findLostEnds quarantines the gaps between segments that recovery has taken for the result of compaction, if an index,
-// the check or a source shows that they had records.
+// findLostEnds quarantines the gaps between segments that recovery has taken for the result of compaction or of a power
+// loss, if an index, the check or a source shows that they had records.
 func (j *job) findLostEnds() error {
+	table, err := checkpoint.ReadLossTable(j.fs, j.file(checkpoint.Losses))
+	if readFailure(err) != nil {
+		return err
+	}
 	segments := j.log.segments()
 	for _, s := range segments[:len(segments)-1] {
 		next, err := s.NextOffset()
@@ -63,7 +67,8 @@ func (j *job) findLostEnds() error {
 		if err == nil && !lost && s.Bytes == 0 {
 			lost, err = j.offsetIndexShowsLoss(s)
 		}
-		if err == nil && !lost && !j.config.Compact {
+		unsynced := slices.ContainsFunc(table.Unsynced, func(l checkpoint.Loss) bool { return l.End == s.Next })
+		if err == nil && !lost && (unsynced || !j.config.Compact) {
 			lost, err = j.gapHadRecords(next, s.Next)
 		}
 		if err != nil {

@@ -245,11 +245,11 @@ func (j *job) findEpochSuspects(bases []int64) (suspects []epochSuspect, _ error
 	}
 	previous, wasSuspect := int32(0), false
 	agreed, bounded := int32(0), 0 // the epoch of the last batch that agrees with the file, and the number of suspects before it
-	for _, base := range bases {
+	for i, base := range bases {
 		path := segmentPath(j.Path, base, segment.LogFile)
 		err := scanFile(j.fs, j.Path, base, func(span files.Span) bool {
 			b := span.Batch
-			if span.Err != nil || b.Magic() < 2 || b.LeaderEpoch() == -1 {
+			if span.Err != nil || b.Magic() < 2 || b.LeaderEpoch() == -1 || homeOf(b, bases) != i {
 				return true
 			}
 			if wasSuspect {

@@ -47,6 +47,8 @@ func TestRepairCases(t *testing.T) {
 		"compaction-4.4.0/after2 killed: swapped after2/c-append-0/00000000000000000601.log after2/c-txn-keep-0/00000000000000000363.log quietly",
 		"compaction-4.4.0/after killed: zero after/c-txn-open-1/00000000000000000005.log 1234 98",
 		"kafka-4.4.0-old-formats/data clean: swapped data/k0.8.2.2.compact-0/00000000000000000000.log data/k0.8.2.2.compact-0/00000000000000000487.log",
+		"kafka-4.4.0-old-formats/data killed: truncated data/k1.1.1.compact-up-0/00000000000000000406.log 120",
+		"compaction-4.4.0/after3 killed: swapped after3/c-producers-old-0/00000000000000000998.log after3/c-append-gzip-0/00000000000000000308.log",
 	} {
 		name, text, _ := strings.Cut(run, ": ")
 		i := slices.IndexFunc(all, func(s *Fixture) bool { return s.Name == name })
