@@ -51,7 +51,7 @@ const audit = `async () => {
 func (b *browser) check(v visit) []string {
 	ctx, cancel := context.WithTimeout(b.ctx, visitTimeout)
 	defer cancel()
-	pause := call[chromedp.Void](`() => document.querySelector("button[data-events][aria-pressed=true]")?.click()`, nil) // as a reader can
+	pause := call[chromedp.Void](`() => document.querySelector("button[data-events][data-state=running]")?.click()`, nil) // as a reader can
 	if err := b.open(ctx, v); err != nil {
 		b.report("%v", err)
 	} else if err := errors.Join(chromedp.Do(ctx, pause), b.audit(ctx, v)); err != nil {
