@@ -3,8 +3,10 @@ package api
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
+	"weak"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -126,6 +128,22 @@ func TestListingsStayWithinLimit(t *testing.T) {
 		if used == 0 || used > limit {
 			t.Errorf("version %d: the listings use %d bytes, want some and at most %d", version, used, limit)
 		}
+	}
+}
+
+// A program that embeds brokers gets the memory of a closed one back before its listings expire.
+func TestListingsDoNotKeepTheServer(t *testing.T) {
+	s := imageServer(t, "", append(threeBrokers(), manyTopics(1)...)...)
+	requestMetadata(t, s, 12)
+	if len(s.listings.listings) == 0 {
+		t.Fatal("the request has left no listing")
+	}
+	server := weak.Make(s)
+	for range 3 { // a sync.Pool keeps its items for two collections
+		runtime.GC()
+	}
+	if server.Value() != nil {
+		t.Error("the server is still in memory")
 	}
 }
 

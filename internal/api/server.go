@@ -186,7 +186,7 @@ type Server struct {
 
 	oldClients  oldClients
 	conversions *conversions
-	listings    listingCache
+	listings    *listingCache  // allocated separately, so that its timer does not keep a stopped broker in memory
 	pool        *parallel.Pool // runs the items of one request concurrently
 	widePool    *parallel.Pool // the same for the transactions that another broker verifies
 	unserved    unserved
@@ -227,6 +227,7 @@ func newServer(d Deps, forControllers bool) *Server {
 		d.Telemetry = telemetry.NewReceiver(telemetry.LimitsOf(d.Config()), d.Metadata, d.Now, d.Logger)
 	}
 	s := &Server{Deps: d, forControllers: forControllers, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(d.ConversionMemory)}
+	s.listings = &listingCache{}
 	s.pool, s.widePool = parallel.NewPool(), parallel.NewWidePool()
 	s.RequestMemoryMax = cmp.Or(d.RequestMemoryMax, DefaultRequestMemoryMax)
 	s.largeMembers.turn = memlimit.NewBudget(1)
