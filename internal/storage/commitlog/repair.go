@@ -169,7 +169,7 @@ func (l *Log) finishRepair(first int64, m *segmentRepair, replay *earlyReplay) e
 }
 
 // FinishRewrite completes a Rewrite that was interrupted before it had removed an obsolete entry from gregor-transactions. The
-// entry has ended its transaction in the producer state, although that may still be open.
+// producer state treats that entry as the end of its transaction. The transaction may still be open, so the state is rebuilt.
 func (l *Log) FinishRewrite(obsolete UndecidedTxn) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
