@@ -58,13 +58,13 @@ else
 endif
 
 memory: build ## oversized requests of every API against a broker with 512 MiB, 15 minutes at most (COUNT=620 SEED=1)
-	go run ./bench/memory -gregor ./gregor -bursts=$(or $(COUNT),620) -seed=$(or $(SEED),1)
+	go -C bench run ./memory -gregor ../gregor -bursts=$(or $(COUNT),620) -seed=$(or $(SEED),1)
 
 registry-limits: build ## each limit of the schema registry with 32 clients, in a control group of 256 MiB
-	go test -count=1 -v -timeout=20m -run=InContainer ./bench/registry -gregor '$(CURDIR)/gregor'
+	go -C bench test -count=1 -v -timeout=20m -run=InContainer ./registry -gregor '$(CURDIR)/gregor'
 
 soak: build ## three nodes under a fault that must not cause a failover (FAULT=cpu, pause, disk or network; DURATION=10m SEED=1)
-	go run ./bench/soak -fault='$(FAULT)' -time=$(or $(DURATION),10m) -seed=$(or $(SEED),1)
+	go -C bench run ./soak -fault='$(FAULT)' -time=$(or $(DURATION),10m) -seed=$(or $(SEED),1)
 
 longrun: ## an upgrade and 90 minutes of faults under verifying clients; needs root and 30 GB (SEED=1 LONGRUN_FLAGS='-trial -duration 6m'; -h lists all)
 	bench/longrun/run.sh -seed=$(or $(SEED),1) $(LONGRUN_FLAGS)

@@ -12,7 +12,7 @@ unpack_kdc() {
 # Without a KDC the test skips itself, which does not count here.
 with_kdc() {
   PATH=$PATH:$WORK/kdc/usr/sbin LD_LIBRARY_PATH=$(echo "$WORK"/kdc/usr/lib/*-linux-*) KRB5_KDC_PROFILE=$WORK/kdc/kdc.conf \
-    go test -count 1 -v -run TestGSSAPIWithPeers ../internal/security/sasl | tee -a "$LOG" | grep '^--- PASS'
+    go -C .. test -count 1 -v -run TestGSSAPIWithPeers ./internal/security/sasl | tee -a "$LOG" | grep '^--- PASS'
 }
 
 check "a KDC is there" unpack_kdc

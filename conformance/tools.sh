@@ -3,4 +3,4 @@
 
 read -ra tools_arguments <<<"${TOOLS:-}"
 check "the program that compares the tools builds" go build -o "$WORK/tools" ./tools
-LIMIT=900 counted "$WORK/tools" -gregor "$GREGOR" -jars "$JARS" -conformance . "${tools_arguments[@]}"
+LIMIT=900 counted "$WORK/tools" -gregor "$GREGOR" -jars "$JARS" "${tools_arguments[@]}"

@@ -2,7 +2,7 @@
 
 // Command backup measures gregor backup against a consumer that writes to a file, and its restore against cp.
 //
-//	go run ./bench/backup -gregor ./gregor -mb 1000
+//	go -C bench run ./backup -gregor ../gregor -mb 1000
 //
 // Every copy includes its sync. The command needs twice the size on the disk of TMPDIR.
 package main

@@ -3,7 +3,7 @@
 // Command cluster measures gregor, the replication floor (bench/floor) and Apache Kafka side by side on this machine.
 // It prints the tables of docs/performance.md and draws its charts:
 //
-//	go run ./bench/cluster -server 'gregor=./gregor serve --config' -floor ./floor -server 'Kafka=bench/kafka.sh' -what node,copy
+//	go -C bench run ./cluster -server 'gregor=../gregor serve --config' -floor /tmp/floor -server 'Kafka=./kafka.sh' -what node,copy
 //
 // Each measurement starts a new cluster of each server. Those that have rounds let the servers take turns, so that a
 // change in the machine's speed affects all of them. It runs on Linux only, because it reads the CPU time and memory of

@@ -1,7 +1,7 @@
 // Command compact measures the compaction of one log: the speed of both phases compared with reading and verifying the
 // same bytes, the memory of the offset map, and the effect on appends to another log.
 //
-//	go run ./bench/compact [-dir DIR] [-records N] [-keys N] [-value BYTES] [-batch N] [-codec NAME]
+//	go -C bench run ./compact [-dir DIR] [-records N] [-keys N] [-value BYTES] [-batch N] [-codec NAME]
 //
 // It reports wall-clock times, so the machine must be otherwise idle. The cpu figure is the CPU time of the whole
 // process.

@@ -3,7 +3,7 @@
 // It starts gregor serve with its console, and sends one 1 KiB record per millisecond, in turns with nothing else running, with
 // the console at work, and with a plain consumer that reads the searched topic. The search finds nothing, so it reads at full speed.
 //
-//	go run ./bench/console -gregor ./gregor
+//	go -C bench run ./console -gregor ../gregor
 package main
 
 import (
@@ -29,7 +29,7 @@ import (
 const searchedRecords = 1 << 20
 
 func main() {
-	gregor := flag.String("gregor", "./gregor", "the `binary`")
+	gregor := flag.String("gregor", "../gregor", "the `binary`")
 	port := flag.Int("port", 19400, "the first of two free loopback `ports`")
 	rounds := flag.Int("rounds", 5, "`turns` of 2,000 records")
 	flag.Parse()

@@ -4,7 +4,7 @@
 //	-what append  the first append to many partitions in one request
 //	-what stop    a shutdown while many partitions are being created
 //
-//	go run ./bench/limits -what old -gregor PATH [-readers N] [-partitions N] [-megabytes N] [-codec NAME] [-slow]
+//	go -C bench run ./limits -what old -gregor PATH [-readers N] [-partitions N] [-megabytes N] [-codec NAME] [-slow]
 //
 // It starts its own broker in a temporary directory, and reports wall-clock times.
 package main

@@ -23,7 +23,7 @@ fetch_streams() {
 prepare() {
   mkdir -p "$own" && pushd "$root/conformance" && build_previous && popd && build_archive && "$root/bench/kafka.sh" &&
     fetch_streams && python3 -m venv "$own/venv" && "$own/venv/bin/pip" install -q --disable-pip-version-check confluent-kafka==2.16.2 &&
-    go -C "$root" build -o "$own/longrun" ./bench/longrun
+    go -C "$root/bench" build -o "$own/longrun" ./longrun
 }
 
 prepare >&2 || exit 2

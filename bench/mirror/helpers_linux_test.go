@@ -49,7 +49,7 @@ func build(b *testing.B) string {
 		return *prebuilt
 	}
 	path := filepath.Join(b.TempDir(), "gregor")
-	out, err := exec.Command("go", "build", "-o", path, "../../cmd/gregor").CombinedOutput()
+	out, err := exec.Command("go", "-C", "../..", "build", "-o", path, "./cmd/gregor").CombinedOutput()
 	if err != nil {
 		b.Fatalf("%v: %s", err, out)
 	}

@@ -3,7 +3,7 @@
 // Command pipe compares gregor produce and gregor consume with kcat. It sends lines through a pipe to one broker, which
 // it starts, and reads them back through a pipe. The tools take turns, and the table shows the median of each figure.
 //
-//	go build -o /tmp/gregor ./cmd/gregor && go run ./bench/pipe -gregor /tmp/gregor
+//	go build -o /tmp/gregor ./cmd/gregor && go -C bench run ./pipe -gregor /tmp/gregor
 //
 // Both tools run with their defaults, so both wait for all replicas, and only gregor is idempotent. Each size has its
 // own rows, so that the peak memory of a short and a long stream can be compared.

@@ -1,7 +1,7 @@
 // Command tools times whole processes of gregor's Kafka-named tools and of Kafka's tools, against the same broker:
 //
 //	make build && bench/kafka.sh    # builds gregor and fetches Kafka's jars
-//	go run ./bench/tools -gregor ./gregor [-jars FOLDER] [-runs N] [TOOL...]
+//	go -C bench run ./tools -gregor ../gregor [-jars FOLDER] [-runs N] [TOOL...]
 //
 // It prints the median wall-clock and CPU times, and their ratios. The JVM gets the options of kafka-run-class.sh, but
 // is started without that script, which favors Kafka. The broker runs in this process.
@@ -61,7 +61,7 @@ type bench struct {
 func main() {
 	var b bench
 	flag.StringVar(&b.gregor, "gregor", "gregor", "path of the gregor binary")
-	flag.StringVar(&b.jars, "jars", "conformance/.work/java-4.4.0", "folder with Kafka's jars")
+	flag.StringVar(&b.jars, "jars", "../conformance/.work/java-4.4.0", "folder with Kafka's jars")
 	flag.IntVar(&b.runs, "runs", 5, "runs of each tool")
 	flag.Parse()
 	if err := b.run(context.Background(), flag.Args()); err != nil {

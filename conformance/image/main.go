@@ -88,7 +88,11 @@ func hasSymbols(binary string) bool {
 
 func (s *suite) compile(arch string) (string, error) {
 	binary := filepath.Join(s.dir, "gregor-"+arch)
-	cmd := exec.Command("go", "build", "-trimpath", "-ldflags=-s", "-o", binary, "github.com/gregor-kafka/gregor/cmd/gregor")
+	checkout, err := sandbox.Checkout(context.Background())
+	if err != nil {
+		return "", err
+	}
+	cmd := exec.Command("go", "-C", checkout, "build", "-trimpath", "-ldflags=-s", "-o", binary, "./cmd/gregor")
 	cmd.Env, cmd.Stderr = append(os.Environ(), "CGO_ENABLED=0", "GOARCH="+arch), os.Stderr
 	return binary, cmd.Run()
 }

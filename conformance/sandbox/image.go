@@ -80,11 +80,20 @@ func Load(archive, arch string) (*Image, error) {
 	})
 }
 
+// Checkout returns the root of the repository. The working directory must be in the conformance module.
+func Checkout(ctx context.Context) (string, error) {
+	dir, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/gregor-kafka/gregor").Output()
+	if err != nil {
+		return "", fmt.Errorf("finding the checkout: %w", err)
+	}
+	return strings.TrimSpace(string(dir)), nil
+}
+
 // Build writes the image of a binary to an archive. The flags are those of tools/release/image/mkimage.
 func Build(ctx context.Context, binary, archive string, flags ...string) error {
-	module, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
+	checkout, err := Checkout(ctx)
 	if err != nil {
-		return fmt.Errorf("finding the checkout: %w", err)
+		return err
 	}
 	args := slices.Concat([]string{"run", "./image/mkimage"}, flags)
 	for _, name := range []string{binary, archive} {
@@ -94,7 +103,7 @@ func Build(ctx context.Context, binary, archive string, flags ...string) error {
 		args = append(args, name)
 	}
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir = filepath.Join(filepath.Dir(strings.TrimSpace(string(module))), "tools", "release")
+	cmd.Dir = filepath.Join(checkout, "tools", "release")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("building the image: %w\n%s", err, out)
 	}

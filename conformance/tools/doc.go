@@ -1,8 +1,8 @@
 // Tools compares Kafka's command-line tools with gregor's tools of the same names.
 //
-//	go run ./conformance/tools -gregor BINARY -jars FOLDER [-v] [-show] [-real] [TOOL[:LINE]...]
-//	go run ./conformance/tools -gregor BINARY -jars FOLDER -record [TOOL...]
-//	go run ./conformance/tools -gregor BINARY -replay [-v] [TOOL...]
+//	go -C conformance run ./tools -gregor BINARY -jars FOLDER [-v] [-show] [-real] [TOOL[:LINE]...]
+//	go -C conformance run ./tools -gregor BINARY -jars FOLDER -record [TOOL...]
+//	go -C conformance run ./tools -gregor BINARY -replay [-v] [TOOL...]
 //
 // It runs the case files cases/TOOL.txt, or all of them. TOOL:LINE runs only the section that contains the line.
 // The files in cases/nightly run only if they are named, or with the argument nightly.

@@ -43,7 +43,7 @@ func main() {
 	h := newHarness(os.Stdout)
 	flag.StringVar(&h.gregor, "gregor", os.Getenv("GREGOR"), "the gregor `binary`")
 	flag.StringVar(&h.jars, "jars", os.Getenv("JARS"), "the `folder` with Kafka's jars")
-	flag.StringVar(&h.conformance, "conformance", "conformance", "the project's conformance `folder`")
+	flag.StringVar(&h.conformance, "conformance", ".", "the project's conformance `folder`")
 	flag.BoolVar(&h.real, "real", false, "run the clusters with Apache Kafka")
 	flag.BoolVar(&h.verbose, "v", false, "print every result")
 	flag.BoolVar(&h.show, "show", false, "run only Kafka's side, and print its results")

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-const recordingHeader = "# The results of Kafka's tools, written by go run ./conformance/tools -record. Do not edit.\n"
+const recordingHeader = "# The results of Kafka's tools, written by go -C conformance run ./tools -record. Do not edit.\n"
 
 // hasRecording reports whether a recording holds the step's result.
 func (s *step) hasRecording() bool { return s.compared() && s.unrecorded == "" }
@@ -150,7 +150,7 @@ func readRecordings(dir string, sections [][]*step) error {
 			err = parseRecording(string(text), steps)
 		}
 		if err != nil {
-			return fmt.Errorf("%w; run go run ./conformance/tools -gregor BINARY -jars FOLDER -record %s", err, name)
+			return fmt.Errorf("%w; run go -C conformance run ./tools -gregor BINARY -jars FOLDER -record %s", err, name)
 		}
 	}
 	return nil

@@ -32,7 +32,8 @@ func TestReplay(t *testing.T) {
 // buildGregor builds the executable and returns its path.
 func buildGregor(t *testing.T) string {
 	goTool := func(args ...string) string {
-		cmd := exec.Command("go", append(args, "-buildvcs=false", "../../cmd/gregor")...)
+		cmd := exec.Command("go", append(args, "-buildvcs=false", "./cmd/gregor")...)
+		cmd.Dir = "../.." // the main module, whose go.mod selects the versions that users get
 		cmd.Stderr = t.Output()
 		out, err := cmd.Output()
 		if err != nil {

@@ -4,7 +4,7 @@
 // empty volume. That includes formatting the directory, electing the controller and creating the topic. The time that
 // runc needs to create the container is not included.
 //
-//	GREGOR=./gregor go run ./conformance/image/startup [-runs 20] [NAME=value...]
+//	GREGOR=$PWD/gregor go -C conformance run ./image/startup [-runs 20] [NAME=value...]
 //
 // It needs what package sandbox needs.
 package main

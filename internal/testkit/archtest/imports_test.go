@@ -138,12 +138,13 @@ func walkGoFiles(root string, visit func(path string) error) error {
 	})
 }
 
-// isForeign reports whether the go command ignores a directory because it is hidden, test data, or another module.
+// isForeign reports whether a directory is hidden, test data, or a module that does not use gregor's packages. The
+// modules bench and conformance use them, so the rules apply there too.
 func isForeign(dir string) bool {
 	name := filepath.Base(dir)
 	if name[0] == '.' || name[0] == '_' || name == "testdata" || name == "vendor" {
 		return true
 	}
-	_, err := os.Stat(filepath.Join(dir, "go.mod"))
-	return err == nil
+	definition, err := os.ReadFile(filepath.Join(dir, "go.mod"))
+	return err == nil && !strings.Contains(string(definition), "replace "+module+" =>")
 }
