@@ -1,4 +1,4 @@
-package extension
+package extension_test
 
 import (
 	"cmp"
@@ -7,15 +7,17 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
 var update = flag.Bool("update", false, "rewrite the table of extensions in docs/compatibility.md")
 
 func TestReferenceIsCurrent(t *testing.T) {
 	const page, header = "../../docs/compatibility.md", "| extension | in | purpose | permission | encoding |\n|---|---|---|---|---|\n"
-	kinds := map[Kind]string{TaggedField: "tag", PrivateAPI: "API key", StoredTag: "stored tag", Feature: "feature", StoredConfig: "stored config", RecordHeader: "header", RecordType: "record type"}
+	kinds := map[extension.Kind]string{extension.TaggedField: "tag", extension.PrivateAPI: "API key", extension.StoredTag: "stored tag", extension.Feature: "feature", extension.StoredConfig: "stored config", extension.RecordHeader: "header", extension.RecordType: "record type"}
 	var rows []string
-	for _, e := range All() {
+	for _, e := range extension.All() {
 		id := cmp.Or(e.Name, fmt.Sprint(e.Number))
 		rows = append(rows, fmt.Sprintf("| %s `%s` | %s | %s | %s | %s |", kinds[e.Kind], id, e.In, e.Purpose, cmp.Or(e.Permission, "-"), e.Codec))
 	}

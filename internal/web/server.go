@@ -60,6 +60,9 @@ func New(logger *slog.Logger, health func() Health, connections int) *Server {
 // closes and at Shutdown.
 func (s *Server) Handle(pattern string, h http.Handler) { s.mux.Handle(pattern, h) }
 
+// ServeHTTP serves all routes without checking access, as the Unix socket does.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.mux.ServeHTTP(w, r) }
+
 // ServeSocket serves all routes on the Unix socket SocketName in dir. The caller must hold the lock of that log
 // directory until after Shutdown, so an existing socket is stale and is replaced. Only the socket's owner can connect,
 // because a connection allows administering the broker.
@@ -74,7 +77,7 @@ func (s *Server) ServeSocket(dir string) error {
 		return errors.Join(l.Close(), file.remove())
 	}
 	s.mu.socket = file
-	s.serveLocked(l, s.newServer(s.mux), Access{})
+	s.serveLocked(l, s.newServer(s), Access{})
 	return nil
 }
 

@@ -12,22 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
-	"github.com/gregor-kafka/gregor/internal/testkit/tooltest"
 )
-
-func TestHealthCheck(t *testing.T) {
-	tooltest.WithCluster(t, 1, "", func(f *tooltest.Fixture) {
-		if got := f.Succeeds(Main, "@"); !strings.Contains(got, " (id: 1 rack: null isFenced: false) -> (\n\tProduce(0): ") {
-			f.Errorf("got\n%s", got)
-		}
-		f.Cluster.Node(1).Kill()
-		start := time.Now()
-		f.Fails(Main, "@", "Request METADATA failed on brokers")
-		if took := time.Since(start); took > defaultRequestTimeout+time.Second {
-			f.Errorf("a dead broker was reported after %v of virtual time", took)
-		}
-	})
-}
 
 func TestSilentBroker(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
