@@ -9,7 +9,7 @@ build: ## one static binary
 release: ## archives, packages, image, SBOM and checksums in dist/ (RELEASE_FLAGS='-targets linux/amd64 -only deb'; -h lists all)
 	GOOS= GOARCH= GOAMD64= GOARM64= GOWORK=off GOFLAGS=-trimpath CGO_ENABLED=0 go -C tools/release run . $(RELEASE_FLAGS)
 
-test: ## the README's test command
+test: ## the README's test command (LONG=1 for the long size)
 	go test ./...
 
 race:
@@ -19,7 +19,7 @@ lint:
 	test -z "$$(gofmt -l .)"
 	go vet ./...
 	$(STATICCHECK) ./...
-	for module in tools/*; do (cd $$module && go vet ./... && $(STATICCHECK) ./...) || exit 1; done
+	for module in bench conformance tools/*; do (cd $$module && go vet ./... && $(STATICCHECK) ./...) || exit 1; done
 	go -C tools/crossvet run . ../.. linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
 bench: ## hot paths; compare two runs with benchstat
@@ -69,5 +69,5 @@ soak: build ## three nodes under a fault that must not cause a failover (FAULT=c
 longrun: ## an upgrade and 90 minutes of faults under verifying clients; needs root and 30 GB (SEED=1 LONGRUN_FLAGS='-trial -duration 6m'; -h lists all)
 	bench/longrun/run.sh -seed=$(or $(SEED),1) $(LONGRUN_FLAGS)
 
-planted: ## turns on each fault that is planted in the source, and wants a test to fail (ONEIN=20 for a sample)
-	go test -v -vet=off -timeout=0 -run=TestPlanted $$(grep -rl --exclude-dir=.work --include='*_test.go' 'planted\.Find' . | xargs -n1 dirname | sort -u) -planted -planted.onein=$(or $(ONEIN),1)
+planted: ## turns on each fault that is planted in the source, and wants a test to fail (ONEIN=20 for a sample; LONG= reports what the short size detects)
+	LONG=$(if $(filter undefined,$(origin LONG)),1,$(LONG)) go test -v -vet=off -timeout=0 -run=TestPlanted $$(grep -rl --exclude-dir=.work --include='*_test.go' 'planted\.Find' . | xargs -n1 dirname | sort -u) -planted -planted.onein=$(or $(ONEIN),1)

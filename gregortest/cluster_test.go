@@ -18,6 +18,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // connectTo returns a client of a cluster.
@@ -195,13 +196,13 @@ func TestClusterNodeIsDown(t *testing.T) {
 	})
 }
 
-// A day of virtual time passes quickly, and the broker's periodic tasks, such as retention, run during it.
+// Hours of virtual time pass quickly, and the broker's periodic tasks, such as retention, run during them.
 func TestClusterDay(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 1, gregortest.Set("log.retention.hours=1"), gregortest.Set("log.roll.hours=1"))
 		createIn(t, c, "short")
 		produceTo(t, c, "short", "old")
-		time.Sleep(24 * time.Hour)
+		time.Sleep(testsize.Of[time.Duration](3, 24) * time.Hour)
 		produceTo(t, c, "short", "new")
 		client := connectTo(t, c)
 		starts, err := kadm.NewClient(client).ListStartOffsets(t.Context(), "short")
@@ -209,7 +210,7 @@ func TestClusterDay(t *testing.T) {
 			t.Fatal(err)
 		}
 		if start, _ := starts.Lookup("short", 0); start.Offset != 1 {
-			t.Errorf("the log starts at %d after a day, want 1", start.Offset)
+			t.Errorf("the log starts at %d after the retention time, want 1", start.Offset)
 		}
 	})
 }

@@ -10,9 +10,13 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/testkit/collector"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	collector.Relax()
+	goleak.VerifyTestMain(m)
+}
 
 func TestNewBroker(t *testing.T) {
 	b := gregortest.NewBroker(t)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/testkit/protogen"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // The conformance suite "registry" checks more seeds, with other projects' parsers and serializers.
@@ -19,7 +20,7 @@ func TestGeneratedProtobufKeepsItsMeaning(t *testing.T) {
 			}
 			return response.Body, nil
 		})
-		for seed := range uint64(5) {
+		for seed := range testsize.Of[uint64](2, 5) {
 			files := protogen.Generate(seed)
 			want, err := protogen.Compile(files)
 			n.check(err)

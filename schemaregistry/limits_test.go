@@ -54,9 +54,6 @@ func TestLargeSchemas(t *testing.T) {
 
 // Each alternative of the old schema is compared with each of the new one.
 func TestComparisonStepsAreLimited(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes a second of CPU time")
-	}
 	withNode(t, func(n *node) {
 		alternatives := func(from, to, step int) string {
 			var list []string

@@ -82,9 +82,6 @@ func TestLookupIgnoresOrderButRegistrationKeepsIt(t *testing.T) {
 
 // Each record is cheap, but together they exceed the steps of a request.
 func TestLongBatchTakesSeveralTurns(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes seconds of CPU time")
-	}
 	withNode(t, func(n *node) {
 		n.check(n.tryCreate("t", 1, validateValues, validatePayloads))
 		n.WantID("t-value", schema(`{"type":"integer","allOf":[`+strings.Repeat("true,", 10_000)+"true]}", jsonSchema), 1)

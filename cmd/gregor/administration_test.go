@@ -36,6 +36,9 @@ func startNode(t *testing.T, o gregor.Options) *gregor.Broker {
 // A standalone node becomes a cluster of three voters with replicated topics and a further feature, and the cluster then
 // survives the loss of that node.
 func TestGrowOneNodeIntoThree(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	dir, port := t.TempDir(), freePortBlock(t)
 	address := func(offset int) string { return net.JoinHostPort("127.0.0.1", fmt.Sprint(port+offset)) }
 	common := []string{"offsets.topic.num.partitions=2", "group.initial.rebalance.delay.ms=0", "controller.quorum.election.timeout.ms=100"}

@@ -12,6 +12,7 @@ import (
 
 // Drain a broker under a throttle, rebalance replicas back onto it, then remove and add a voter.
 func TestClusterCommand(t *testing.T) {
+	t.Parallel()
 	options, err := clusterOptions(gregor.Options{DataDir: t.TempDir(), Listen: "127.0.0.1:0"}, 3)
 	if err != nil {
 		t.Fatal(err)

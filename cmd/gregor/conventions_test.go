@@ -203,6 +203,9 @@ func stalledBroker(t *testing.T, broker string, responses int) string {
 
 // Without --timeout taking effect, these commands would end only when the test gives up on them.
 func TestUnresponsiveBrokerEndsEveryCommand(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	broker := gregortest.NewBroker(t)
 	enterExampleDir(t)
 	var all sync.WaitGroup
@@ -278,6 +281,9 @@ func exampleCluster(t *testing.T) (password, httpAddress string) {
 }
 
 func TestStructuredOutputParses(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	password, httpAddress := exampleCluster(t)
 	dir, buckets := partitionDir(t), t.TempDir()
 	golden.UnpackIf(t, vfs.OS, buckets, golden.AivenSet, func(name string) bool { return strings.Contains(name, "zstd/") })

@@ -75,6 +75,9 @@ func TestEveryTimeAndSizeTakesAUnit(t *testing.T) {
 
 // Each command must present the user to the broker, which rejects the password.
 func TestEveryCommandAuthenticates(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	broker := gregortest.NewBroker(t, gregortest.Set("listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"),
 		gregortest.Set("inter.broker.listener.name=PLAINTEXT"),
 		gregortest.Set("sasl.enabled.mechanisms=PLAIN"), gregortest.Set("sasl.mechanism.inter.broker.protocol=PLAIN"), gregortest.Set("connection.failed.authentication.delay.ms=0"),

@@ -46,12 +46,6 @@ func TestManual(t *testing.T) {
 			}
 			s := newManualSession(t, page)
 			for _, step := range steps {
-				if step.directive == "skip the rest with -short" {
-					if testing.Short() {
-						return
-					}
-					continue
-				}
 				s.run(step)
 			}
 		})

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -70,16 +69,13 @@ func newManualSession(t *testing.T, page string) *manualSession {
 // Each session has a block of ports below the range from which the kernel picks ephemeral ports.
 const firstManualPort, portsPerBlock, portBlocks = 24000, 25, 40
 
-var (
-	firstPortBlock = rand.IntN(portBlocks) // differs between concurrent test processes
-	usedPortBlocks atomic.Int32
-)
-
-// freePortBlock returns the first port of a block in which no port is in use.
+// freePortBlock returns the first port of a block in which no port is in use, and reserves the block until the test ends.
+// The reservation is a listener on the port after the block, so that it also holds for other test processes.
 func freePortBlock(t *testing.T) int {
+	listen := func(port int) (net.Listener, error) { return net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)) }
 	isFree := func(base int) bool {
 		for port := base; port < base+portsPerBlock; port++ {
-			ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+			ln, err := listen(port)
 			if err != nil {
 				return false
 			}
@@ -87,10 +83,17 @@ func freePortBlock(t *testing.T) int {
 		}
 		return true
 	}
-	for range portBlocks {
-		if base := firstManualPort + (firstPortBlock+int(usedPortBlocks.Add(1)))%portBlocks*portsPerBlock; isFree(base) {
+	for _, block := range rand.Perm(portBlocks) {
+		base := firstManualPort + block*(portsPerBlock+1)
+		reservation, err := listen(base + portsPerBlock)
+		if err != nil {
+			continue
+		}
+		if isFree(base) {
+			t.Cleanup(func() { reservation.Close() })
 			return base
 		}
+		reservation.Close()
 	}
 	t.Fatal("found no block of free ports")
 	return 0

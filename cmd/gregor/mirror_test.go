@@ -86,6 +86,9 @@ func TestMirrorDrillAsJSON(t *testing.T) {
 }
 
 func TestMirrorPlansOfAMigration(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	source, target := mirrorBroker(t), mirrorBroker(t)
 	t.Setenv("GREGOR_BROKER", target.Addr())
 	mustRun(t, "a\nb\nc\n", "produce orders -b "+source.Addr())
@@ -102,6 +105,9 @@ func TestMirrorPlansOfAMigration(t *testing.T) {
 }
 
 func TestMirrorCutover(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	source, target := mirrorBroker(t), mirrorBroker(t)
 	t.Setenv("GREGOR_BROKER", target.Addr())
 	t.Setenv("GREGOR_PROFILE_DIR", t.TempDir())
@@ -161,6 +167,9 @@ func TestMirrorCutover(t *testing.T) {
 }
 
 func TestMirrorFailover(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	source, target := mirrorBroker(t), mirrorBroker(t, "gregor.http.listener=127.0.0.1:0")
 	t.Setenv("GREGOR_BROKER", target.Addr())
 	mustRun(t, "", "topics create orders -b "+source.Addr())
@@ -198,6 +207,9 @@ func TestMirrorFailover(t *testing.T) {
 }
 
 func TestMirrorKeepsSecretsOnTheBrokers(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	const password, module = "pencil-7f3a", "org.apache.kafka.common.security.plain.PlainLoginModule required "
 	secrets, data := t.TempDir(), t.TempDir()
 	source := mirrorBroker(t, "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",

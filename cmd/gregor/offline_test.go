@@ -51,6 +51,7 @@ func partitionDir(t *testing.T) string {
 }
 
 func TestDumpAndCheckCommands(t *testing.T) {
+	t.Parallel() // check waits before it confirms a finding
 	dir := partitionDir(t)
 	log := filepath.Join(dir, "00000000000000000000.log")
 	f := func(wantErr error, want string, args ...string) {
@@ -95,6 +96,7 @@ func TestDumpHasKafkasOptions(t *testing.T) {
 }
 
 func TestCheckExitCodes(t *testing.T) {
+	t.Parallel() // check waits before it confirms a finding
 	f := func(want int, args ...string) {
 		t.Helper()
 		if _, err := runOffline(t, append([]string{"check"}, args...)...); err == nil || exitCode(err) != want {
@@ -153,6 +155,7 @@ func TestDecoderClasses(t *testing.T) {
 // A directory above log directories stands for all of them, and one that has none is not reported as sound. Like a
 // broker, the commands follow a link to a partition.
 func TestOfflineCommandsLookBelow(t *testing.T) {
+	t.Parallel() // check waits before it confirms a finding
 	if runtime.GOOS == "windows" {
 		t.Skip("symbolic links need a privilege")
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -24,6 +25,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/testkit/collector"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -33,6 +35,9 @@ func TestMain(m *testing.M) {
 		os.Setenv("GORACE", "atexit_sleep_ms=0")
 	}
 	if strings.Contains(filepath.Base(os.Args[0]), ".test") { // and not a command that a test runs
+		collector.Relax()
+		// The tests mostly wait for brokers and commands, so more of them run at a time than there are processors.
+		flag.Set("test.parallel", fmt.Sprint(max(6, runtime.GOMAXPROCS(0))))
 		for _, name := range []string{"BROKER", "COMMAND_CONFIG", "PROFILE", "OUTPUT", "TIMEOUT"} {
 			os.Unsetenv("GREGOR_" + name)
 		}

@@ -15,6 +15,9 @@ func writeManifest(t *testing.T, path, text string) {
 }
 
 func TestServeAppliesBeforeItIsReady(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	file := filepath.Join(t.TempDir(), "kafka.yaml")
 	writeManifest(t, file, "topics: {orders: {partitions: 4}}")
 	t.Setenv("GREGOR_BROKER", "127.0.0.1:1")

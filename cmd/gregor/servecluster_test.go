@@ -15,6 +15,7 @@ import (
 
 // Three brokers in one process form one cluster: topics get three replicas, and acknowledged records survive a restart.
 func TestServeCluster(t *testing.T) {
+	t.Parallel()
 	o := gregor.Options{DataDir: t.TempDir(), Listen: "127.0.0.1:0", HTTP: "127.0.0.1:0"}
 	run := func(use func(cl *kgo.Client)) {
 		t.Helper()

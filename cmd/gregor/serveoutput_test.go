@@ -10,6 +10,7 @@ import (
 )
 
 func TestServeWithUnreadLog(t *testing.T) {
+	t.Parallel()
 	unread, stderr := io.Pipe()
 	defer unread.Close()
 	output, stdout := io.Pipe()

@@ -42,6 +42,9 @@ func startEphemeral(t *testing.T, tmp string, args ...string) (*exec.Cmd, io.Clo
 }
 
 func TestEphemeralCluster(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	tmp := t.TempDir()
 	cmd, stdin, ready := startEphemeral(t, tmp, "--cluster", "3", "--http", "127.0.0.1:0")
 	if ready.PID != cmd.Process.Pid || ready.ClusterID == "" || ready.HTTPAddress == "" || len(ready.Nodes) != 3 || strings.Count(ready.BootstrapServers, ",") != 2 {

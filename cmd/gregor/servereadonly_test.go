@@ -45,6 +45,9 @@ func serveReadOnly(t *testing.T, args ...string) (address string, stop func() ou
 }
 
 func TestMirrorFromReadOnlyBroker(t *testing.T) {
+	if !inOwnProcess(t) {
+		return
+	}
 	root := t.TempDir()
 	golden.Unpack(t, vfs.OS, root, "kafka-0.10.2.2")
 	source, _ := serveReadOnly(t, "--data", filepath.Join(root, "data"))

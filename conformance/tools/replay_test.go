@@ -13,8 +13,8 @@ import (
 
 // TestReplay compares gregor's tools with the recorded results of Kafka's tools.
 func TestReplay(t *testing.T) {
-	if testing.Short() || runtime.GOOS != "linux" {
-		t.Skip("the cases start many processes, and their scripts need Linux")
+	if runtime.GOOS != "linux" {
+		t.Skip("the scripts of the cases need Linux")
 	}
 	ctx := t.Context()
 	if deadline, ok := t.Deadline(); ok { // a test that times out would leave its brokers running

@@ -37,9 +37,6 @@ func allocations(t *testing.T, n *node, version int16, req kmsg.Request) float64
 
 // A request for many partitions allocates as little as one for a single partition.
 func TestNoAllocationPerPartition(t *testing.T) {
-	if testing.Short() {
-		t.Skip("repeats many requests")
-	}
 	if race.Enabled {
 		t.Skip("sync.Pool drops things on purpose under the race detector")
 	}

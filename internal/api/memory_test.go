@@ -82,9 +82,6 @@ func awaitIdle(t *testing.T) {
 // No oversized request allocates more than the server's estimate, plus the cost of describing the broker's state once.
 // The factor allows for garbage, such as slices that were outgrown.
 func TestMemoryPerRequest(t *testing.T) {
-	if testing.Short() {
-		t.Skip("sends large requests")
-	}
 	if race.Enabled {
 		t.Skip("the race detector changes what is allocated")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -55,10 +56,7 @@ func crashAfter(fsys *vfs.Mem, rng *rand.Rand, n int) (left func() *vfs.Mem) {
 // The next startup succeeds after a crash at any point of a first startup, of creating and deleting topics, or of the
 // first startup on a ZooKeeper-mode broker's directory.
 func TestStartupAfterCrash(t *testing.T) {
-	points := 60
-	if testing.Short() {
-		points = 10
-	}
+	points := testsize.Of(20, 60)
 	f := func(name, dirs string, fill func(fsys *vfs.Mem), set ...string) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // A probe shows what a dynamic key does. It runs a scenario on brokers that were started without the value. The scenario must have
@@ -119,11 +120,11 @@ func (l *probeRun) setProbed(k *config.Key) error {
 
 // check runs the probe for a topic key and the broker key that is its default, or for any one key.
 func (p *probe) check(t *testing.T, keys []*config.Key) {
-	var unchanged [2]string
-	for i := 0; i < 2 && p.scenario != nil; i++ {
+	unchanged := make([]string, testsize.Of(1, 2))
+	for i := 0; i < len(unchanged) && p.scenario != nil; i++ {
 		p.run(t, func(l *probeRun) { unchanged[i] = fmt.Sprint(p.scenario(l)) })
 	}
-	if unchanged[0] != unchanged[1] {
+	if unchanged[0] != unchanged[len(unchanged)-1] {
 		t.Fatalf("the scenario is not deterministic: %.200q", unchanged)
 	}
 	for _, k := range keys {

@@ -18,9 +18,13 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/testkit/collector"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	collector.Relax()
+	goleak.VerifyTestMain(m)
+}
 
 // testTimeout limits every wait in a test.
 const testTimeout = 60 * time.Second

@@ -18,10 +18,14 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
+	"github.com/gregor-kafka/gregor/internal/testkit/collector"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	collector.Relax()
+	goleak.VerifyTestMain(m)
+}
 
 func openQuorum(t testing.TB) *quorum.Quorum {
 	t.Helper()

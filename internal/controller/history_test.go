@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // A fleetModel models the logs of a fleet as record counts: the committed records of each partition, and the records of
@@ -255,7 +256,7 @@ func (h *fleetHistory) step() {
 // For any sequence of broker and leader actions, leaders have all committed records, epochs only grow, and the ELR is
 // correct (fleetModel.follow, fleet.checkPartition). Once all brokers are unfenced again, every partition has a leader.
 func TestRandomFleetHistories(t *testing.T) {
-	for number := range uint64(600) {
+	for number := range testsize.Of[uint64](200, 600) {
 		h := newFleetHistory(t, number)
 		for range 80 {
 			h.step()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // A history is a sequence of random requests, each decided on the image that results from the previous ones.
@@ -210,10 +211,7 @@ func (h *history) lose() decision[any] {
 // has done.
 func TestPure(t *testing.T) {
 	const steps = 12
-	histories := uint64(10000)
-	if testing.Short() {
-		histories = 200
-	}
+	histories := testsize.Of[uint64](500, 10000)
 	var wg sync.WaitGroup
 	for part := range uint64(runtime.GOMAXPROCS(0)) {
 		wg.Go(func() {

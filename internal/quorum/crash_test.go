@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -14,18 +15,16 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/metatest"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-var crashes = flag.Int("crashes", 150, "crash points per run of TestCrash")
+var crashes = flag.Int("crashes", 0, "crash points per run of TestCrash; the default depends on LONG")
 
 // TestCrash repeatedly crashes at a random file operation. After each restart, all committed records are present, the
 // log has no gap or duplicate, and an unacknowledged change is either complete or absent.
 func TestCrash(t *testing.T) {
-	n := *crashes
-	if testing.Short() {
-		n = 30
-	}
+	n := cmp.Or(*crashes, testsize.Of(50, 150))
 	seed := rand.Uint64()
 	rng := rand.New(rand.NewPCG(seed, 1))
 	fsys, dir := metatest.MemDir(t)

@@ -24,11 +24,15 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/collector"
 	"github.com/gregor-kafka/gregor/internal/testkit/metatest"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	collector.Relax()
+	goleak.VerifyTestMain(m)
+}
 
 const clusterID = "LVQcuMjwTJeYGJVmtzDA1w"
 

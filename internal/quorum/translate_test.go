@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -17,10 +18,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/metatest"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-var migrations = flag.Int("migrations", 20, "number of seeds of TestVotersWithDifferentNumberings")
+var migrations = flag.Int("migrations", 0, "number of seeds of TestVotersWithDifferentNumberings; the default depends on LONG")
 
 // A kafkaStep is a batch without anchors, as Kafka writes it, and the image after it.
 type kafkaStep struct {
@@ -134,10 +136,7 @@ func (c *migratingCluster) startAndCrash(n *linkedNode) {
 // Voters that number the same batches differently elect a log with all committed batches, and converge. That holds for a
 // voter that starts late or crashes while it catches up, and for directories that return from Kafka with old anchors.
 func TestVotersWithDifferentNumberings(t *testing.T) {
-	seeds := *migrations
-	if testing.Short() {
-		seeds = min(seeds, 4)
-	}
+	seeds := cmp.Or(*migrations, testsize.Of(4, 20))
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {

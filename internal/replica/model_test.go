@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // A history is a cluster under random events, and the acknowledgements that clients received.
@@ -32,7 +33,7 @@ type wait struct {
 // Messages may be delayed, duplicated or lost. Still, every record that is acknowledged or below a high watermark is on
 // all members of the ISR.
 func TestHighWatermarkIsSafe(t *testing.T) {
-	for range 40 { // 100 histories per check, because failures need many steps
+	for range testsize.Of(15, 40) { // 100 histories per check, because failures need many steps
 		rapid.Check(t, runHistory)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // A randomRun applies random faults to a replicaHarness and records which produces were acknowledged.
@@ -24,10 +25,7 @@ type randomRun struct {
 
 // After any sequence of broker and network faults, all replicas are identical and contain every acknowledged record.
 func TestNothingAcknowledgedIsLost(t *testing.T) {
-	seeds := 60
-	if testing.Short() {
-		seeds = 10
-	}
+	seeds := testsize.Of(20, 60)
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { runRandomFaults(t, uint64(seed)) })

@@ -16,10 +16,14 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
+	"github.com/gregor-kafka/gregor/internal/testkit/collector"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	collector.Relax()
+	goleak.VerifyTestMain(m)
+}
 
 const testNode = 1
 

@@ -9,6 +9,7 @@
 //	cluster, machine, memnet  a cluster in memory, with simulated hosts and a simulated network
 //	smalldisk, windisk        in-memory file systems with a capacity, or with the rules of Windows
 //	loopdisk                  a real file system that can lose its power
+//	testsize, collector       the short and the long size of tests; a garbage collector that runs rarely
 //	bubble, race, cputime     virtual time; race detector support; CPU time for benchmarks
 //	logtest, metatest         fixtures for logs and for the metadata log
 //	offlinetest, tooltest     fixtures for the offline commands; runs Kafka's tools in the test's process

@@ -8,14 +8,15 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
-// A year of hourly backups, each with the same number of new bytes.
+// Months of hourly backups, each with the same number of new bytes.
 func TestMergesBoundObjectsAndWrites(t *testing.T) {
 	for _, size := range []int64{70, 5000, 200_000, 3 << 20} {
 		var objects []archive.Object
 		var total, written int64
-		for n := range 365 * 24 {
+		for n := range testsize.Of(60, 365) * 24 {
 			for _, run := range mergeable(objects) {
 				merged := archive.Object{Key: fmt.Sprint(n, run)}
 				for _, o := range objects[run[0]:run[1]] {

@@ -1,6 +1,7 @@
 package create_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"testing"
@@ -10,21 +11,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
-var days = flag.Int("days", 9, "length of TestHourlyBackupsNeedNoOperator")
+var days = flag.Int("days", 0, "length of TestHourlyBackupsNeedNoOperator; the default depends on LONG")
 
 // The broker runs for a few seconds of each hour, because an idle year would take too long.
 func TestHourlyBackupsNeedNoOperator(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes hundreds of backups")
-	}
 	run(t, 1, func(f *fixture) {
 		f.createTopic("events", 1, "retention.ms=-1")
 		f.createTopic("expiring", 1, "retention.ms=86400000", "segment.ms=21600000")
 		f.createTopic("table", 1, "cleanup.policy=compact", "segment.ms=21600000")
 		var events []string
-		for hour := range 24 * *days {
+		for hour := range 24 * cmp.Or(*days, testsize.Of(3, 9)) {
 			events = append(events, fmt.Sprint(hour, "=x"))
 			f.produce("events", events[hour])
 			f.produce("expiring", events[hour])

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/testkit/race"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 const millionPartitions = 3
@@ -109,9 +110,9 @@ func keep(list []*kgo.Record, accept func(*kgo.Record) bool) (kept []*kgo.Record
 
 func TestMillionRecordsEqualPlainScan(t *testing.T) {
 	const rounds = 23
-	perRound := 52_000
-	if testing.Short() || race.Enabled {
-		perRound /= 10
+	perRound := testsize.Of(5_200, 52_000)
+	if race.Enabled {
+		perRound = 5_200
 	}
 	withCluster(t, 1, "log.cleaner.backoff.ms=5000 log.retention.check.interval.ms=20 log.initial.task.delay.ms=0", func(f *fixture) {
 		f.createTopic(millionPartitions, 1, "cleanup.policy=compact,delete", "segment.ms=1000", "min.cleanable.dirty.ratio=0")

@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -17,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // merged returns the records of the partitions in the order that the package comment defines.
@@ -111,10 +113,10 @@ func randomLog(f *fixture, rng *rand.Rand, id int32, log *fakeLog) (readable []*
 	return readable
 }
 
-var seeds = flag.Uint64("seeds", 12, "the number of random logs")
+var seeds = flag.Uint64("seeds", 0, "the number of random logs; the default depends on LONG")
 
 func TestRandomLogs(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range cmp.Or(*seeds, testsize.Of[uint64](4, 12)) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		withFake(t, 1+rng.IntN(4), func(f *fixture, b *fakeBroker) {
 			var partitions [][]*kgo.Record

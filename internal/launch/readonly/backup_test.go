@@ -1,29 +1,49 @@
 package readonly
 
 import (
+	"context"
+	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/backup/create"
 	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/memnet"
 )
 
-func (s *served) backUp(t *testing.T, topic string) (*create.Result, *archive.Manifest) {
-	repository, err := archive.Open(archive.Options{URL: "s3://bucket", Store: storetest.New()})
-	must(t, err)
-	cluster := source.New(source.Options{Bootstrap: []string{s.node.Addr()}, Dial: new(net.Dialer).DialContext})
-	defer cluster.Close()
-	result, err := create.Run(t.Context(), create.Options{Cluster: cluster, Repository: repository, Topics: []string{topic}})
-	must(t, err)
-	m, err := repository.Load(t.Context(), result.ID)
-	must(t, err)
+// backUp serves a directory, and backs up a topic of it. It uses virtual time, because a backup observes partitions for
+// seconds before it gives up on them.
+func backUp(t *testing.T, dir, topic string) (result *create.Result, m *archive.Manifest) {
+	bubble.Test(t, func(t *testing.T) {
+		host := new(memnet.Network).AddHost("127.0.0.1")
+		o := options(t, []string{dir}, asOwner...)
+		o.Broker.Network = host
+		v, err := Open(t.Context(), o)
+		must(t, err)
+		node, err := gregor.Start(t.Context(), v.Broker)
+		must(t, err)
+		defer func() { must(t, errors.Join(node.Close(context.Background()), v.Close())) }()
+
+		repository, err := archive.Open(archive.Options{URL: "s3://bucket", Store: storetest.New()})
+		must(t, err)
+		cluster := source.New(source.Options{Bootstrap: []string{node.Addr()}, Dial: host.Dial})
+		defer cluster.Close()
+		result, err = create.Run(t.Context(), create.Options{Cluster: cluster, Repository: repository, Topics: []string{topic}})
+		must(t, err)
+		m, err = repository.Load(t.Context(), result.ID)
+		must(t, err)
+	})
+	if t.Failed() {
+		t.FailNow()
+	}
 	return result, m
 }
 
@@ -31,7 +51,7 @@ func TestBackupShowsMissingGroups(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(unpack(t, oneNode), "data")
 	must(t, os.RemoveAll(filepath.Join(dir, topic.ConsumerOffsets+"-0")))
-	result, m := serve(t, dir).backUp(t, "headers")
+	result, m := backUp(t, dir, "headers")
 	if result.State != archive.Partial || !strings.Contains(fmt.Sprint(result.Unread), "offsets of some groups are unknown") {
 		t.Errorf("the backup is %s and lacks %v, want it to lack some groups", result.State, result.Unread)
 	}
@@ -53,7 +73,7 @@ func TestBackupShowsCorruptGroups(t *testing.T) {
 			must(t, os.WriteFile(path, data, 0o644))
 		}
 	}
-	result, _ := serve(t, dir).backUp(t, "headers")
+	result, _ := backUp(t, dir, "headers")
 	if result.State != archive.Partial || !strings.Contains(fmt.Sprint(result.Unread), "some groups") {
 		t.Errorf("the backup is %s and lacks %v, want it to lack some groups", result.State, result.Unread)
 	}
@@ -61,7 +81,7 @@ func TestBackupShowsCorruptGroups(t *testing.T) {
 
 func TestBackupNamesTheStoredHistory(t *testing.T) {
 	t.Parallel()
-	_, m := serve(t, renamedDir(t, "diverged")).backUp(t, "renamed")
+	_, m := backUp(t, renamedDir(t, "diverged"), "renamed")
 	if m.HistoryID != "stored" {
 		t.Errorf("got the history ID %q", m.HistoryID)
 	}

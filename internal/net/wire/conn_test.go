@@ -477,6 +477,7 @@ func TestShutdownClosesBusyConnections(t *testing.T) {
 
 // A client that disconnects while its request is blocked cancels the request's context.
 func TestHangUpEndsContext(t *testing.T) {
+	t.Parallel() // it waits for a timer of the server
 	ended := make(chan bool)
 	_, addr := startServer(t, Config{Handler: handlerFunc(func(ctx context.Context, r *Request, w *Response) error {
 		<-ctx.Done()
@@ -494,6 +495,7 @@ func TestHangUpEndsContext(t *testing.T) {
 }
 
 func TestIdleConnectionIsClosed(t *testing.T) {
+	t.Parallel() // it waits for a timer of the server
 	s, addr := startServer(t, Config{Handler: handlerFunc(echo), IdleTimeout: time.Second})
 	c := dial(t, addr)
 	if _, err := c.Read(make([]byte, 1)); err != io.EOF {
@@ -506,6 +508,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 
 // Clients that stall in the middle of long frames do not block other clients.
 func TestStalledFramesMakeRoom(t *testing.T) {
+	t.Parallel() // it waits for a timer of the server
 	_, addr := startServer(t, Config{Handler: handlerFunc(echo), BufferBytes: 1 << 20})
 	long := frame(1, make([]byte, 200_000))
 	for range 6 {

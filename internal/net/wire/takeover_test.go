@@ -51,6 +51,7 @@ func TestTakeOverRejectsEarlyData(t *testing.T) {
 
 // The context of a TakeOver function is canceled when the client disconnects and when the server shuts down.
 func TestTakeOverEnds(t *testing.T) {
+	t.Parallel() // it waits for a timer of the server
 	ended := make(chan error, 1)
 	taken := make(chan bool, 1)
 	s, addr := startServer(t, Config{IdleTimeout: time.Millisecond, Handler: takeOverAll(func(ctx context.Context, _ net.Conn) {

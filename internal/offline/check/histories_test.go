@@ -2,6 +2,7 @@ package check_test
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -28,10 +29,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-var historySeeds = flag.Uint64("histories", 200, "how many random histories TestHistoriesShowNoDamage runs")
+var historySeeds = flag.Uint64("histories", 0, "how many random histories TestHistoriesShowNoDamage runs; the default depends on LONG")
 
 var (
 	historyPartition = topic.Partition{Topic: "t"}
@@ -356,7 +358,7 @@ func (h *history) finish() {
 // Neither gregor check nor the broker's log reports corruption in files that only the broker has written, producers can
 // always continue, and aborted records stay hidden.
 func TestHistoriesShowNoDamage(t *testing.T) {
-	for seed := range *historySeeds {
+	for seed := range cmp.Or(*historySeeds, testsize.Of[uint64](60, 200)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				h := newHistory(t, seed)

@@ -43,9 +43,6 @@ func readJSON(t *testing.T, r io.Reader) (list []jsonRecord) {
 // The JSON output has the same records in the same order as Kafka's consumer read, plus control records and the
 // metadata log.
 func TestDumpJSONIsWhatAConsumerReads(t *testing.T) {
-	if testing.Short() {
-		t.Skip("reads every golden directory")
-	}
 	f := func(d golden.Dir, afterCorruption ...string) {
 		t.Run(d.String(), func(t *testing.T) {
 			fsys, _ := offlinetest.Unpack(t, d.Set)

@@ -2,7 +2,6 @@ package repair
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -20,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -145,16 +145,15 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-var allCrashes = flag.Bool("crash.all", false, "run TestCrash on all scenarios")
-
 // TestCrash interrupts the repair at every operation that changes a file, with a power loss and with a full disk, and
 // then repeats it.
 func TestCrash(t *testing.T) {
 	for i, s := range scenarios {
-		if s.warning == "another history" || i > 1 && (testing.Short() || !*allCrashes && i%3 != 0) {
+		if s.warning == "another history" {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
+			testsize.SkipInShortUnless(t, i <= 1 || i%3 == 0) // TestScenarios has each scenario without a crash
 			broken, o, aside := s.setUp(t)
 			for point, reached := 0, true; reached; point++ {
 				m, left := broken.CrashClone(nil), point

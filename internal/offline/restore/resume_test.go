@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/random"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -81,6 +82,9 @@ func TestRestoreResumesAfterPowerLoss(t *testing.T) {
 			break
 		}
 		o.FS, crashes[i] = crashed, nil
+		if i%testsize.Of(5, 1) != 0 {
+			continue
+		}
 		report, err := Run(t.Context(), o)
 		must(t, err)
 		resumed += report.ResumedBytes

@@ -66,8 +66,8 @@ func startKDC(t *testing.T, cipher string) string {
 // TestGSSAPIWithPeers needs a JDK and MIT's KDC (Debian: krb5-kdc, krb5-admin-server).
 func TestGSSAPIWithPeers(t *testing.T) {
 	for _, program := range []string{"krb5kdc", "kadmin.local", "javac"} {
-		if _, err := exec.LookPath(program); err != nil || testing.Short() {
-			t.Skip("-short, or no", program)
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip("no", program)
 		}
 	}
 	peer := must(os.Getwd()) + "/testdata/Peer.java"

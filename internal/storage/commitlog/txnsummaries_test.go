@@ -173,9 +173,6 @@ func (h *outcomeLog) wantCheapFetches(offsets ...int64) {
 
 // With 32,000 transactions, the .txnindex file of one segment alone exceeds the limit.
 func TestFirstCommittedReadIsIndependentOfSegmentSize(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes large segments")
-	}
 	for _, n := range []int{6000, 32000} {
 		h := newOutcomeLog(t, n)
 		for _, how := range []string{"clean", "clean", "crash"} {
@@ -219,9 +216,6 @@ func TestReaderDoesNotWaitForBackgroundScan(t *testing.T) {
 }
 
 func TestOutcomesSurviveCorruptionWhileDown(t *testing.T) {
-	if testing.Short() {
-		t.Skip("tries many corruptions")
-	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	flip := func(b []byte) []byte { b[rng.IntN(len(b))] ^= 1 << rng.IntN(8); return b }
 	changes := []func([]byte) []byte{
@@ -258,9 +252,6 @@ func TestOutcomesSurviveCorruptionWhileDown(t *testing.T) {
 }
 
 func TestSummaryDoesNotHideCorruptBatches(t *testing.T) {
-	if testing.Short() {
-		t.Skip("tries many corruptions")
-	}
 	for _, how := range []string{"clean", "crash", "Kafka"} {
 		for offset := int64(400); offset < 408; offset++ { // records, commit markers and abort markers
 			h := newOutcomeLog(t, 400)

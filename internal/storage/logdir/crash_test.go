@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -29,10 +30,7 @@ var errCrashed = errors.New("crashed")
 // Check, and a clean-shutdown marker must imply that everything is flushed. GREGOR_CRASH_POINTS sets the number of
 // crashes and GREGOR_CRASH_SEED the first seed.
 func TestCrash(t *testing.T) {
-	points := intFromEnv(t, "GREGOR_CRASH_POINTS", 400)
-	if testing.Short() {
-		points = 50
-	}
+	points := intFromEnv(t, "GREGOR_CRASH_POINTS", testsize.Of(100, 400))
 	seed := uint64(intFromEnv(t, "GREGOR_CRASH_SEED", 1))
 	seen := 0
 	for ; seen < points && !t.Failed(); seed++ {

@@ -23,6 +23,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
 	"github.com/gregor-kafka/gregor/internal/testkit/race"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -351,12 +352,14 @@ func contents(t testing.TB, fsys vfs.FS, dir string) map[string]string {
 // Every directory written by Kafka serves the records that Kafka's clients read from it, by offset and by time, after
 // both a clean and an unclean shutdown. gregor does not modify its .log files.
 func TestGolden(t *testing.T) {
-	if testing.Short() {
-		t.Skip("reads every golden directory")
-	}
-	for _, d := range golden.Dirs() {
+	for i, d := range golden.Dirs() {
+		chosen := []string{"crash", "no checkpoints", "clean"}[i%3]
+		if race.Enabled || chosen == "clean" && !d.Clean {
+			chosen = "crash"
+		}
 		f := func(name string, clean bool, lost ...string) {
 			t.Run(d.String()+"/"+name, func(t *testing.T) {
+				testsize.SkipInShortUnless(t, name == chosen)
 				k := unpackKafka(t, vfs.NewMem(), "/", d)
 				k.stop(t, clean)
 				k.remove(t, lost...)

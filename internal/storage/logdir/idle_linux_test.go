@@ -8,16 +8,14 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // An idle partition holds no descriptor, no memory mapping and less than 4 KiB of heap. This holds immediately after a
 // clean startup, and after recovery once the files have been idle for a while.
 func TestIdlePartitionsHoldNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("creates many partitions")
-	}
-	const partitions = 800
+	partitions := testsize.Of(200, 800)
 	c := testConfig(vfs.OS, t.TempDir())
 	c.Caches = segment.NewCaches()
 	m := mustLoad(t, c)
@@ -47,7 +45,7 @@ func TestIdlePartitionsHoldNothing(t *testing.T) {
 		if maps, err := os.ReadFile("/proc/self/maps"); err != nil || bytes.Contains(maps, []byte(c.Dirs[0])) {
 			t.Errorf("%s: a file is mapped, or %v", how, err)
 		}
-		if got := (heapBytes() - before) / partitions; got > 4<<10 {
+		if got := (heapBytes() - before) / int64(partitions); got > 4<<10 {
 			t.Errorf("%s: %d bytes a partition, want 4 KiB at most", how, got)
 		}
 	}

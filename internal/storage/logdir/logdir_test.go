@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
+	"github.com/gregor-kafka/gregor/internal/testkit/collector"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -29,6 +30,7 @@ func TestMain(m *testing.M) {
 		fmt.Println("skipped: these tests compare paths and messages in Unix syntax")
 		return
 	}
+	collector.Relax()
 	goleak.VerifyTestMain(m)
 }
 

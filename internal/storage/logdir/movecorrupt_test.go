@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -26,7 +27,7 @@ import (
 func TestMoveCorrupt(t *testing.T) {
 	image := newMoveImage(t)
 	first := intFromEnv(t, "GREGOR_MOVE_SEED", 1)
-	for seed := first; seed < first+intFromEnv(t, "GREGOR_MOVES", 150) && !t.Failed(); seed++ {
+	for seed := first; seed < first+intFromEnv(t, "GREGOR_MOVES", testsize.Of(30, 150)) && !t.Failed(); seed++ {
 		rng := rand.New(rand.NewPCG(uint64(seed), 5))
 		corrupt := image.CrashClone(nil)
 		done := corruptFiles(t, corrupt, rng)
@@ -60,9 +61,6 @@ func moveCorrupt(t *testing.T, fsys *vfs.Mem) {
 // A crash at any operation of the move of a corrupt partition loses no further records, and the next startup resumes
 // the move.
 func TestMoveCorruptCrash(t *testing.T) {
-	if testing.Short() {
-		t.Skip("tries many crash points")
-	}
 	image := newMoveImage(t).CrashClone(nil)
 	dir := "/a/orders-0/"
 	must(t, errors.Join(image.Remove(dir+"00000000000000000096.log"), image.SyncDir(dir)))
@@ -71,7 +69,7 @@ func TestMoveCorruptCrash(t *testing.T) {
 	if n := strings.Count(strings.Join(want, "\n"), "corrupt"); n < 20 {
 		t.Fatalf("%d offsets are corrupt", n)
 	}
-	step := 3
+	step := testsize.Of(10, 3)
 	if intFromEnv(t, "GREGOR_CRASH_POINTS", 0) > 0 {
 		step = 1
 	}

@@ -301,9 +301,6 @@ func allocatedBy(f func()) uint64 {
 
 // Memory does not depend on the decompressed size of a batch or a record.
 func TestMemoryOfLargeBatches(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compresses large batches")
-	}
 	if race.Enabled {
 		t.Skip("it has one goroutine, and the race detector makes large batches slow")
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -38,10 +39,7 @@ type crashModel struct {
 
 // After a crash, all flushed batches are present, and the recovered segment passes Check and accepts appends.
 func TestCrash(t *testing.T) {
-	rounds := uint64(300)
-	if testing.Short() {
-		rounds = 50
-	}
+	rounds := testsize.Of[uint64](100, 300)
 	for seed := range rounds {
 		m := newFS(t)
 		c := &crashModel{t: t, rng: rand.New(rand.NewPCG(seed, 99)), m: m}

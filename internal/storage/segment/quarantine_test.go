@@ -71,9 +71,6 @@ func flip(t *testing.T, fs vfs.FS, path string, bit int64) {
 // TestOneFlippedBit flips every header bit, and random body bits, of the first, middle and last batches. All other
 // batches must be served, and no corrupt data.
 func TestOneFlippedBit(t *testing.T) {
-	if testing.Short() {
-		t.Skip("tries many corruptions")
-	}
 	m := newFS(t)
 	s := create(t, m, 1000, smallConfig())
 	var starts []int64

@@ -31,9 +31,6 @@ func TestTimeIndexSkipsEqualAndSmaller(t *testing.T) {
 
 // A lookup reads a batch whose records expand beyond record.DefaultMaxDecompressed.
 func TestTimestampInLargeBatch(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compresses large batches")
-	}
 	if race.Enabled {
 		t.Skip("it has one goroutine, and the race detector makes large batches slow")
 	}

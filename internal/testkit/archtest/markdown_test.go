@@ -101,6 +101,9 @@ func TestCitedPagesExist(t *testing.T) {
 	pages, sources := repositoryFiles(t, ".md"), repositoryFiles(t, ".go")
 	sources["a release"] = string(released)
 	for name, source := range sources {
+		if !strings.Contains(source, "docs/") { // much faster than the patterns, which both contain it
+			continue
+		}
 		for _, m := range citedPage.FindAllStringSubmatch(source, -1) {
 			if !existsInRepository(m[1]+"*") || m[2] != "" && !slices.Contains(anchors(pages[m[1]]), m[2][1:]) {
 				t.Errorf("%s cites %s%s, which does not exist", name, m[1], m[2])

@@ -19,7 +19,7 @@ const (
 func TestPlanted(t *testing.T) {
 	delay := planted.Group{
 		Faults: delayPlants, Symptom: regexp.MustCompile(`the copy of \S+ was erased within the delay.*`),
-		Dir: "mirrors", Args: []string{"-test.run=TestYear", "-test.short"},
+		Dir: "mirrors", Args: []string{"-test.run=TestYear"},
 	}
 	planted.FindAll(t, slices.Concat(clusterGroups(), []planted.Group{delay}, simulatorGroups())...)
 }

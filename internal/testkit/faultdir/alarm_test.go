@@ -1,9 +1,11 @@
 package faultdir
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // "gregor check" finds no corruption in the files that a broker leaves in any fixture: after a kill that follows an
@@ -11,6 +13,8 @@ import (
 func TestCheckRaisesNoAlarm(t *testing.T) {
 	for _, s := range allFixtures(t) {
 		t.Run(s.Name, func(t *testing.T) {
+			// Each directory has a killed variant, which the steps below also shut down cleanly.
+			testsize.SkipInShortUnless(t, strings.HasSuffix(s.Name, "killed") || strings.HasPrefix(s.Name, "gregor"))
 			t.Parallel()
 			if err := s.Prepare(); err != nil {
 				t.Fatal(err)

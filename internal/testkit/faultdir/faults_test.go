@@ -1,21 +1,23 @@
 package faultdir
 
 import (
+	"cmp"
 	"flag"
 	"os"
 	"path"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/testkit/collector"
 	"github.com/gregor-kafka/gregor/internal/testkit/race"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 var (
 	seed    = flag.Uint64("faults.seed", 1, "seed of the first run")
-	count   = flag.Int("faults.count", 60, "number of runs")
+	count   = flag.Int("faults.count", 0, "number of runs; the default depends on LONG")
 	atOnce  = flag.Int("faults.atonce", 1, "simultaneous faults per run")
 	workers = flag.Int("faults.workers", 2, "number of concurrent runs")
 	only    = flag.String("faults.fixture", "", "use only the fixtures whose name contains this text")
@@ -24,22 +26,22 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // each run copies whole directories
+	collector.Relax()
 	m.Run()
 }
 
 // cached holds all fixtures once they are built.
 var cached []*Fixture
 
-// allFixtures returns gregor's and Kafka's directories. With the race detector, which is ten times slower, and with
-// -short, it returns only a few.
+// allFixtures returns gregor's and Kafka's directories. With the race detector, which is ten times slower, it
+// returns only a few.
 func allFixtures(t *testing.T) []*Fixture {
 	t.Helper()
 	if cached != nil {
 		return cached
 	}
 	cached = append(ownFixtures(t), goldenFixtures(t)...)
-	if race.Enabled || testing.Short() {
+	if race.Enabled {
 		cached = slices.DeleteFunc(cached, func(s *Fixture) bool {
 			return !strings.HasPrefix(s.Name, "gregor") && !strings.HasPrefix(s.Name, "kafka-4.4.0-kraft-dynamic")
 		})
@@ -81,10 +83,11 @@ func TestFaults(t *testing.T) {
 		repeatRun(t, list, *one)
 		return
 	}
-	if race.Enabled || testing.Short() {
-		*count /= 5
+	runs := cmp.Or(*count, testsize.Of(12, 60))
+	if race.Enabled {
+		runs /= 5
 	}
-	m := &Sweep{Fixtures: list, Seed: *seed, Count: *count, Faults: *atOnce, Workers: *workers, Out: os.Stdout}
+	m := &Sweep{Fixtures: list, Seed: *seed, Count: runs, Faults: *atOnce, Workers: *workers, Out: os.Stdout}
 	for kind := range strings.SplitSeq(*files, ",") {
 		if kind != "" {
 			m.Files = append(m.Files, FileKind(kind))
@@ -115,7 +118,7 @@ func TestFaultCases(t *testing.T) {
 	} {
 		name, _, _ := strings.Cut(run, ": ")
 		i := slices.IndexFunc(all, func(s *Fixture) bool { return s.Name == name })
-		if i < 0 && (testing.Short() || race.Enabled) {
+		if i < 0 && race.Enabled {
 			continue // these runs have fewer fixtures
 		}
 		t.Run(name, func(t *testing.T) {

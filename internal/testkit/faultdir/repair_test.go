@@ -2,6 +2,7 @@ package faultdir
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -23,10 +24,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/race"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-var repairCount = flag.Int("repair.count", 16, "number of faults for TestRepair")
+var repairCount = flag.Int("repair.count", 0, "number of faults for TestRepair; the default depends on LONG")
 
 // TestRepair repairs each fault twice, alone and from an intact copy, and lets a broker serve both results. It has the
 // flags -faults.seed, -faults.fixture, -faults.files and -faults.one of TestFaults.
@@ -40,8 +42,8 @@ func TestRepair(t *testing.T) {
 			m.Files = append(m.Files, FileKind(kind))
 		}
 	}
-	count := *repairCount
-	if race.Enabled || testing.Short() {
+	count := cmp.Or(*repairCount, testsize.Of(4, 16))
+	if race.Enabled {
 		count /= 4
 	}
 	var mu sync.Mutex

@@ -52,7 +52,7 @@ func TestRepairCases(t *testing.T) {
 	} {
 		name, text, _ := strings.Cut(run, ": ")
 		i := slices.IndexFunc(all, func(s *Fixture) bool { return s.Name == name })
-		if i < 0 && (testing.Short() || race.Enabled) {
+		if i < 0 && race.Enabled {
 			continue // these runs have fewer fixtures
 		}
 		if i < 0 {

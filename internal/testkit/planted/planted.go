@@ -7,6 +7,7 @@ package planted
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"hash/crc32"
@@ -16,6 +17,8 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 var (
@@ -28,6 +31,8 @@ var (
 const seedAttempts = 5
 
 const oneSeed = "-seeds=1"
+
+var errUndetected = errors.New("did not detect the planted fault")
 
 // A Fault is a deliberate bug. Each change consists of a file path relative to the test's package, text that occurs
 // exactly once in that file, and its replacement. The text must be part of a function.
@@ -56,7 +61,8 @@ func Find(t *testing.T, faults []Fault, symptom *regexp.Regexp, args ...string) 
 }
 
 // FindAll runs a subtest for each fault, which fails unless the fault is detected. That takes minutes, so without the
-// -planted flag it only checks that the faults still match the source.
+// -planted flag it only checks that the faults still match the source. The long size must detect every fault. In the short
+// size, a fault that is not detected is skipped, so the output shows what "go test" alone would find.
 func FindAll(t *testing.T, groups ...Group) {
 	b, err := newBuild(t.TempDir(), groups)
 	if err != nil {
@@ -72,6 +78,9 @@ func FindAll(t *testing.T, groups ...Group) {
 					t.Skip("not in the sample")
 				}
 				found, err := b.detect(t, g, f)
+				if errors.Is(err, errUndetected) && !testsize.Long() {
+					t.Skip("the short size does not detect it; LONG=1 must")
+				}
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -115,12 +124,12 @@ func (b *build) detect(t *testing.T, g Group, f Fault) (string, error) {
 		}
 		t.Logf("%v fails without the symptom `%v`:\n%.4000s", args, g.Symptom, out)
 	}
-	return "", fmt.Errorf("%v did not detect the planted fault", g.Args)
+	return "", fmt.Errorf("%v %w", g.Args, errUndetected)
 }
 
-// attempts returns the arguments of each run that may detect f.
+// attempts returns the arguments of each run that may detect f. The short size gets no seed that it would not choose itself.
 func (f Fault) attempts(args []string) (list [][]string) {
-	if f.Seed == 0 {
+	if f.Seed == 0 || !testsize.Long() {
 		return [][]string{args}
 	}
 	seeds := slices.Repeat([]int{f.Seed}, seedAttempts)

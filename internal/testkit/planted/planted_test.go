@@ -13,9 +13,7 @@ func change(from, to string) Fault {
 }
 
 func TestDetection(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs the compiler")
-	}
+	t.Setenv("LONG", "1") // only the long size searches seeds
 	minus, zero, harmless, crash := change("+=", "-="), change("return 1", "return 0"), change("+= v", "+= +v"), change("*to += v", "panic(v)")
 	var b *build
 	plant := func(faults ...Fault) {

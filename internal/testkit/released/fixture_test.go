@@ -46,9 +46,6 @@ func filledSets(format int) []golden.ReleasedSet {
 // runSet runs a subtest in virtual time.
 func runSet(t *testing.T, name string, set golden.ReleasedSet, test func(*fixture)) {
 	t.Run(name, func(t *testing.T) {
-		if testing.Short() && set.Nodes > 1 {
-			t.Skip("the sets of clusters are slow")
-		}
 		bubble.Test(t, func(t *testing.T) {
 			f := &fixture{Cluster: cluster.New(t, launch), set: set, files: vfs.NewMem(), settings: map[int]map[string]string{}}
 			golden.Unpack(t, f.files, "/", set.Name())

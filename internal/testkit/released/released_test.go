@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/profile"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -59,6 +60,7 @@ func TestReleasedTiersRestore(t *testing.T) {
 	for _, set := range filledSets(3) {
 		for name, target := range map[string]string{"take-over": "", "copy": "file:///copy"} {
 			runSet(t, set.Name()+"/"+name, set, func(f *fixture) {
+				testsize.SkipInShortUnless(f, (name == "copy") == (set.Nodes == 1))
 				f.checkTier(f.tier(f.tierURL()))
 				f.restore(target)
 				c := f.start()

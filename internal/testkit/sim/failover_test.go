@@ -12,7 +12,6 @@ import (
 // If a schedule of faults loses no acknowledged record with fast failover off, it loses none with fast failover on. The
 // runs are compared as a whole, because a record that only one of them acknowledges would be retried in the other.
 func TestFastFailoverLosesNoMore(t *testing.T) {
-	defer tuneCollector()()
 	var compared int
 	for seed := *first; seed < *first+seedCount() && !t.Failed(); seed++ {
 		var lines bytes.Buffer

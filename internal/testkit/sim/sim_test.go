@@ -2,27 +2,33 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"io"
 	"log/slog"
 	"maps"
-	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/collector"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 var (
 	first       = flag.Uint64("first", 1, "the first seed")
-	seeds       = flag.Uint64("seeds", 16, "number of seeds")
+	seeds       = flag.Uint64("seeds", 0, "number of seeds; the default depends on LONG")
 	history     = flag.Bool("history", false, "print the faults and broker logs of each failed run")
 	maxFailures = flag.Int("failures", 1, "number of failed seeds after which to stop")
 )
+
+func TestMain(m *testing.M) {
+	collector.Relax()
+	m.Run()
+}
 
 func TestSeeds(t *testing.T) { testSeeds(t, profiles[profile]) }
 
@@ -36,10 +42,11 @@ func TestOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true}) }
 
 func TestTieredOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true, Tiered: true}) }
 
-// TestRegistry runs seeds with a leader of _schemas that is cut off, with damage to all its replicas, and with a recovery from an
+func TestRegistrySeeds(t *testing.T) { testSeeds(t, Options{Registry: true}) }
+
+// TestRegistry runs seeds with a leader of _schemas that is cut off, with damage to all its replicas, and with a recovery from a
 // stale node. TestSeeds runs others with -profile=registry.
 func TestRegistry(t *testing.T) {
-	defer tuneCollector()()
 	for _, c := range []struct {
 		seed   uint64
 		action string
@@ -53,7 +60,6 @@ func TestRegistry(t *testing.T) {
 
 // TestMirrorSeeds runs few seeds, because each has two clusters. TestSeeds runs more with -profile=mirror.
 func TestMirrorSeeds(t *testing.T) {
-	defer tuneCollector()()
 	for seed := range min(seedCount(), 6) {
 		r := runSeed(t, *first+seed, Options{Mirror: true}, nil)
 		if r.Violation != "" || r.Acknowledged == 0 {
@@ -74,7 +80,6 @@ func TestRaceSeeds(t *testing.T) {
 
 // TestUndeleteSeeds runs few seeds. TestSeeds runs more with -profile=undelete.
 func TestUndeleteSeeds(t *testing.T) {
-	defer tuneCollector()()
 	for seed := range min(seedCount(), 4) {
 		if r := runSeed(t, *first+seed, Options{Undelete: true}, nil); r.Violation != "" {
 			t.Errorf("seed %d: %s", *first+seed, r.Violation)
@@ -90,15 +95,9 @@ func TestAccidentalClusterIsUnhealthy(t *testing.T) {
 	}
 }
 
-func seedCount() uint64 {
-	if testing.Short() {
-		return min(*seeds, 2)
-	}
-	return *seeds
-}
+func seedCount() uint64 { return cmp.Or(*seeds, testsize.Of[uint64](1, 16)) }
 
 func testSeeds(t *testing.T, o Options) {
-	defer tuneCollector()()
 	sum := newTotals()
 	for seed := *first; seed < *first+seedCount() && sum.failed < *maxFailures; seed++ {
 		var lines bytes.Buffer
@@ -113,16 +112,6 @@ func testSeeds(t *testing.T, o Options) {
 		}
 	}
 	sum.report(t, o)
-}
-
-// tuneCollector makes the garbage collector run rarely, until restore is called. The ballast is never touched. It keeps
-// the heap's goal steady between seeds, so that the runtime does not return pages that the next seed faults in again.
-func tuneCollector() (restore func()) {
-	ballast, percent := make([]byte, 32<<20), debug.SetGCPercent(200)
-	return func() {
-		debug.SetGCPercent(percent)
-		runtime.KeepAlive(ballast)
-	}
 }
 
 // runSeed runs one seed in a bubble of its own. history may be nil.

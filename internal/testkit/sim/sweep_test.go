@@ -87,7 +87,6 @@ func TestSweep(t *testing.T) {
 // error, where the runtime also reports a panic.
 func work(t *testing.T) {
 	signal.Ignore(os.Interrupt, syscall.SIGTERM) // the end of the input stops it
-	defer tuneCollector()()
 	for {
 		var seed uint64
 		if _, err := fmt.Scanln(&seed); err != nil {
@@ -120,7 +119,7 @@ func (w *worker) runAll(ctx context.Context, taken *atomic.Uint64, results chan<
 	defer w.stop()
 	for ctx.Err() == nil {
 		n := taken.Add(1) - 1
-		if n >= *seeds {
+		if n >= seedCount() {
 			break
 		}
 		r, err := w.run(*first + n)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -17,11 +16,13 @@ import (
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
+	"github.com/gregor-kafka/gregor/internal/testkit/collector"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // Main runs the tests of a package, and fails if they leave a goroutine behind.
 func Main(m *testing.M) {
-	debug.SetGCPercent(400) // the heap is small, so the default would collect constantly
+	collector.Relax()
 	goleak.VerifyTestMain(m)
 }
 
@@ -49,6 +50,17 @@ const (
 	// Standalone configures a node like a plain "gregor serve", which has no controller listener.
 	Standalone = "listeners=PLAINTEXT://n{id}:9092"
 )
+
+// Period is the interval of the tasks that run every five minutes by default, in a cluster that has PeriodicTasks in its
+// settings. Idle nodes cost CPU time too, so only the long size waits for the default.
+func Period() time.Duration { return testsize.Of(30*time.Second, 5*time.Minute) }
+
+// PeriodicTasks returns the settings with which retention and the elections of preferred and unclean leaders run once
+// in each Period.
+func PeriodicTasks() string {
+	return fmt.Sprintf(" log.retention.check.interval.ms=%d unclean.leader.election.interval.ms=%[1]d leader.imbalance.check.interval.seconds=%d ",
+		Period().Milliseconds(), Period()/time.Second)
+}
 
 // New returns a cluster without nodes. The test starts them with StartWith, each with its own settings.
 func New(tb testing.TB) *TestCluster {
@@ -127,13 +139,4 @@ func (c *TestCluster) WantCode(what string, code int16, want error) {
 func Request[R kmsg.Response](c *TestCluster, node, port int, version int16, req kmsg.Request) R {
 	c.Helper()
 	return c.Request(node, port, version, req).(R)
-}
-
-// SkipInShortUnless chooses the rows of a slow table that -short runs. CI's race run uses -short, so those rows must
-// cover all concurrent code that the table reaches.
-func SkipInShortUnless(t *testing.T, chosen bool) {
-	t.Helper()
-	if testing.Short() && !chosen {
-		t.Skip("-short runs other rows of this table")
-	}
 }

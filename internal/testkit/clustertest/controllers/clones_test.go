@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/internal/testkit/memnet"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // withClone returns a cluster whose node 7 is ready to start on an older copy of broker 1's disk.
@@ -49,7 +50,7 @@ func TestCloneIsRejected(t *testing.T) {
 			"slow heartbeats":  {"gregor.fast.failover.enable=false", "advertised.listeners=PLAINTEXT://n1:9092"},
 		} {
 			t.Run(how+", "+when, func(t *testing.T) {
-				harness.SkipInShortUnless(t, how == "the same address" || when == "undisturbed")
+				testsize.SkipInShortUnless(t, how == "the same address" || when == "undisturbed")
 				bubble.Test(t, func(t *testing.T) {
 					c := withClone(t, settings[0], settings[1])
 					result := make(chan error, 1)

@@ -21,6 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -86,12 +87,10 @@ func filesBelow(c *harness.TestCluster, node int, dir string) map[string]string 
 func TestVotersMigrateInAnyOrder(t *testing.T) {
 	t.Parallel()
 	orders := [][3]int{{1, 3, 2}, {2, 3, 1}, {1, 2, 3}, {2, 1, 3}, {3, 1, 2}, {3, 2, 1}}
-	if testing.Short() {
-		orders = orders[:2]
-	}
-	for _, set := range []string{"kafka-4.4.0-stopped-together", "kafka-4.4.0-stopped-in-turn"} {
-		for _, order := range orders {
+	for i, set := range []string{"kafka-4.4.0-stopped-together", "kafka-4.4.0-stopped-in-turn"} {
+		for j, order := range orders {
 			t.Run(fmt.Sprint(set, order), func(t *testing.T) {
+				testsize.SkipInShortUnless(t, j%2 == i)
 				bubble.Test(t, func(t *testing.T) {
 					c := onKafkasDirectories(t, set)
 					first := beginStartup(c, order[0])

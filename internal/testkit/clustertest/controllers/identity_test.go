@@ -188,9 +188,6 @@ func TestBrokerOfAnotherHistory(t *testing.T) {
 
 // Two voters with new disks do not form a cluster after the survivor has stopped, even if they restart.
 func TestEmptyVotersRememberTheCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for several startups to time out")
-	}
 	t.Parallel()
 	const file, reason = harness.ThreeVoters + chartNode, "has seen an existing cluster"
 	f := func(finish func(*harness.TestCluster)) {

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // Three nodes form one cluster. Each of them can create a topic, the partitions are spread over all of them, and
@@ -86,7 +87,7 @@ func TestMetadataOutlivesPartitions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := harness.Start(t, 3)
-		for round := range 6 {
+		for round := range testsize.Of(3, 6) {
 			alone := round%3 + 1
 			c.Partition(alone)
 			other := int32(alone%3 + 1)

@@ -136,7 +136,6 @@ func TestOperatorDropsNewerMetadata(t *testing.T) {
 func TestRestoredVotersStopTheOthers(t *testing.T) {
 	f := func(name, settings string, elections, changes int) {
 		t.Run(name, func(t *testing.T) {
-			harness.SkipInShortUnless(t, name == "snapshot" || name == "reused epoch")
 			harness.RunSupervised(t, func(c *harness.TestCluster) {
 				c.StartSeparate(settings)
 				backups := []*vfs.Mem{c.Node(5).Disk.CrashClone(nil), c.Node(6).Disk.CrashClone(nil)}

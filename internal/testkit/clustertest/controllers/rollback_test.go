@@ -134,7 +134,6 @@ func TestRewindSkipsProducerIDsForOtherBrokers(t *testing.T) {
 func TestRewindHoldsBackShorterRetention(t *testing.T) {
 	f := func(kind kmsg.ConfigResourceType, name, key string) {
 		t.Run(key, func(t *testing.T) {
-			harness.SkipInShortUnless(t, key == "retention.ms")
 			onClusterAndSingleNode(t, func(c *harness.TestCluster) {
 				wantHeld := func() {
 					c.Helper()

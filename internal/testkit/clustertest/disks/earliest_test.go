@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -89,7 +90,7 @@ func TestConsumersStartAfterMissingOldestSegments(t *testing.T) {
 			for _, end := range []int64{2, 0} {
 				for _, how := range []string{"stop", "kill"} {
 					t.Run(fmt.Sprint(nodes, " ", policy, " ", end, " ", how), func(t *testing.T) {
-						harness.SkipInShortUnless(t, policy == "compact" && how == "stop")
+						testsize.SkipInShortUnless(t, (policy == "compact") == (how == "stop") && (nodes == 1) == (end == 2))
 						withSegments(t, nodes, policy, func(s *harness.Site) {
 							restartWithout(s, map[string]func(...int){"stop": s.Stop, "kill": s.Kill}[how], end, s.Nodes...)
 							wantStartAfter(s, end)

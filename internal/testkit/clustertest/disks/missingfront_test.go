@@ -51,8 +51,7 @@ func TestMissingFrontIsRepaired(t *testing.T) {
 		"log starts inside of batch": {node: 4, deleted: 2, clean: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			harness.SkipInShortUnless(t, test.clean && test.deleted > 0)
-			withTwoBrokers(t, segmentPerSecond, func(c *harness.TestCluster) {
+			withTwoBrokers(t, harness.PeriodicTasks()+segmentPerSecond, func(c *harness.TestCluster) {
 				produceSegment(c, "second", "third")
 				produceSegment(c, "fourth")
 				deleted, err := kadm.NewClient(c.ClientOf(1)).DeleteRecords(c.Context(), kadm.OffsetsList{{Topic: "t", At: test.deleted}}.Offsets())
@@ -67,7 +66,7 @@ func TestMissingFrontIsRepaired(t *testing.T) {
 				}
 				removeFilesBelow(c, test.node, 3)
 				c.Start(4, 5)
-				time.Sleep(10 * time.Minute)
+				time.Sleep(2 * harness.Period())
 				wantInSegments(c, 4, "/data/t-0", "third")
 				wantInSegments(c, 5, "/data/t-0", "third")
 				starts, err := kadm.NewClient(c.ClientOf(1)).ListStartOffsets(c.Context(), "t")
@@ -104,9 +103,8 @@ func TestRetentionIsNoMissingFront(t *testing.T) {
 func TestRecoveryDoesNotSpreadDiscardedRetention(t *testing.T) {
 	for _, variant := range []string{"intact log leads", "shortened log leads", "retention stays"} {
 		t.Run(variant, func(t *testing.T) {
-			harness.SkipInShortUnless(t, variant == "shortened log leads")
 			harness.RunSupervised(t, func(c *harness.TestCluster) {
-				c.StartSeparate(segmentPerSecond)
+				c.StartSeparate(harness.PeriodicTasks() + segmentPerSecond)
 				produceSegment(c, "last copy")
 				produceSegment(c, "b")
 				c.Stop(3)
@@ -127,7 +125,7 @@ func TestRecoveryDoesNotSpreadDiscardedRetention(t *testing.T) {
 				c.Start(3)
 				time.Sleep(10 * time.Second)
 				c.WantRecovery(1, harness.ExecuteRecovery, "")
-				time.Sleep(15 * time.Minute) // until the preferred replica leads again
+				time.Sleep(3 * harness.Period()) // until the preferred replica leads again
 				c.AwaitISR(1, "t", 3, time.Minute)
 				switch variant {
 				case "intact log leads":

@@ -249,7 +249,7 @@ func TestReassignedReplicaIsKeptIfTheLeaderLostRecords(t *testing.T) {
 
 // A leader that has lost its first segment must not make the followers delete theirs.
 func TestMissingFirstSegmentIsNotRetention(t *testing.T) {
-	withTwoBrokers(t, "log.roll.ms=1000", func(c *harness.TestCluster) {
+	withTwoBrokers(t, harness.PeriodicTasks()+"log.roll.ms=1000", func(c *harness.TestCluster) {
 		time.Sleep(2 * time.Second)
 		c.Produce("t", "second")
 		c.Stop(5)
@@ -258,7 +258,7 @@ func TestMissingFirstSegmentIsNotRetention(t *testing.T) {
 			c.Must(c.Node(4).Disk.Remove("/data/t-0/00000000000000000000" + kind))
 		}
 		c.Start(4, 5)
-		time.Sleep(10 * time.Minute)
+		time.Sleep(2 * harness.Period())
 		c.WantValues("t", "first", "second")
 	})
 }
@@ -269,7 +269,7 @@ func TestMissingFirstSegmentSoonAfterCompaction(t *testing.T) {
 	kinds := []string{".log", ".index", ".timeindex"}
 	for _, lost := range [][]string{kinds, kinds[:1]} {
 		t.Run(strings.Join(lost, ""), func(t *testing.T) {
-			withTwoBrokers(t, "log.roll.ms=1000", func(c *harness.TestCluster) {
+			withTwoBrokers(t, harness.PeriodicTasks()+"log.roll.ms=1000", func(c *harness.TestCluster) {
 				time.Sleep(2 * time.Second)
 				c.Produce("t", "second")
 				for _, kind := range kinds {
@@ -281,7 +281,7 @@ func TestMissingFirstSegmentSoonAfterCompaction(t *testing.T) {
 					c.Must(c.Node(4).Disk.Remove(segment + kind))
 				}
 				c.Start(4, 5)
-				time.Sleep(10 * time.Minute)
+				time.Sleep(2 * harness.Period())
 				c.WantValues("t", "first", "second")
 			})
 		})
@@ -336,12 +336,11 @@ func TestReplicaAheadOfMetadataStaysStopped(t *testing.T) {
 func TestOutdatedRetentionDeletesNothing(t *testing.T) {
 	for _, policy := range []string{"delete", "compact,delete"} {
 		t.Run(policy, func(t *testing.T) {
-			harness.SkipInShortUnless(t, policy == "delete")
-			withTwoBrokers(t, uncleanElections+" log.retention.ms=600000", func(c *harness.TestCluster) {
+			withTwoBrokers(t, fmt.Sprint(uncleanElections, harness.PeriodicTasks(), "log.retention.ms=", 2*harness.Period().Milliseconds()), func(c *harness.TestCluster) {
 				rollBackMetadata(c)
 				c.Start(1, 2, 3, 4, 5)
 				c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", policy)
-				time.Sleep(20 * time.Minute)
+				time.Sleep(4 * harness.Period())
 				wantInSegments(c, 4, "/data/t-0", "last copy")
 			})
 		})
@@ -352,8 +351,8 @@ func TestOutdatedRetentionDeletesNothing(t *testing.T) {
 // were restored in between. After the recovery, the epochs alone would make one log a prefix of the other.
 func TestReusedLeaderEpochIsFoundAfterRecovery(t *testing.T) {
 	harness.RunSupervised(t, func(c *harness.TestCluster) {
-		c.StartWith(harness.RecoveryController+" "+uncleanElections, 4, 5, 6)
-		c.StartWith(harness.RecoveryBroker+" "+uncleanElections, 1, 2, 3)
+		c.StartWith(harness.RecoveryController+harness.PeriodicTasks()+uncleanElections, 4, 5, 6)
+		c.StartWith(harness.RecoveryBroker+harness.PeriodicTasks()+uncleanElections, 1, 2, 3)
 		c.CreateTopic("t", 2, 3)
 		c.Produce("t", "first")
 		c.Stop(3)
@@ -369,7 +368,7 @@ func TestReusedLeaderEpochIsFoundAfterRecovery(t *testing.T) {
 				c.Node(id).Disk = disk.CrashClone(nil)
 			}
 			c.Start(1, 4, 5, 6, leader)
-			time.Sleep(10 * time.Minute)
+			time.Sleep(2 * harness.Period())
 			c.Produce("t", values...)
 			return c.FirstPartition(1, "t").LeaderEpoch
 		}

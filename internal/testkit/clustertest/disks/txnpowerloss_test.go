@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -293,7 +294,11 @@ func (s *txnScript) visible() string {
 
 func TestTransactionsAfterPowerLoss(t *testing.T) {
 	t.Parallel()
-	for _, test := range []struct {
+	type variant struct {
+		nodes, version int
+		checkpointed   bool
+	}
+	for i, test := range []struct {
 		name, steps, want string
 		version           int    // 0 for both
 		needsCheckpoint   bool   // only the checkpoint shows the loss
@@ -333,15 +338,14 @@ func TestTransactionsAfterPowerLoss(t *testing.T) {
 		{name: "a timeout reaches the lost epoch", steps: "a x| commit b cut timeout !C !commit abort d commit", want: "ad", version: 2},
 		{name: "all logs lose something", steps: "a A 1 commit x| b B 2 commit c C 3 t| g| commit d D u| cut init e E 4 commit", want: "abeABCE4"},
 	} {
-		for _, variant := range []struct {
-			nodes, version int
-			checkpointed   bool
-		}{{1, 1, false}, {1, 2, false}, {3, 1, false}, {3, 2, false}, {1, 1, true}, {1, 2, true}, {3, 1, true}, {3, 2, true}} {
-			if cmp.Or(test.version, variant.version) != variant.version || test.needsCheckpoint && !variant.checkpointed {
-				continue
-			}
+		variants := []variant{{1, 1, false}, {1, 2, true}, {3, 1, true}, {1, 2, false}, {1, 1, true}, {3, 2, false}, {3, 1, false}, {3, 2, true}}
+		variants = slices.DeleteFunc(variants, func(v variant) bool {
+			return cmp.Or(test.version, v.version) != v.version || test.needsCheckpoint && !v.checkpointed
+		})
+		for j, variant := range variants {
 			t.Run(fmt.Sprintf("%s/%+v", test.name, variant), func(t *testing.T) {
-				harness.SkipInShortUnless(t, variant.nodes == 1)
+				hasOwnResult := test.wantUnnoticed != "" && j <= 1 // the first variant gives wantUnnoticed, and the second want
+				testsize.SkipInShortUnless(t, j == i%len(variants) || hasOwnResult)
 				t.Parallel()
 				bubble.Test(t, func(t *testing.T) {
 					s := startTxnScript(t, variant.nodes, variant.version)

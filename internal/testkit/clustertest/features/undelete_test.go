@@ -122,7 +122,6 @@ func TestUndeleteAfterNameWasReused(t *testing.T) {
 func TestUndeleteWhileBrokerIsAway(t *testing.T) {
 	for _, away := range []string{"deletion", "undelete", "both", "both, cut off"} {
 		t.Run(away, func(t *testing.T) {
-			harness.SkipInShortUnless(t, away == "both")
 			harness.WithGracePeriod(t, 3, "metadata.log.max.record.bytes.between.snapshots=1000", func(s *harness.Site) {
 				s.CreateTopic("t", 3, 1, 2)
 				s.Write("t", "a", "b")

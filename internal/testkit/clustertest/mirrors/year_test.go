@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -16,10 +17,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 var (
-	yearDays  = flag.Int("year.days", 42, "the length of TestYear")
+	yearDays  = flag.Int("year.days", 0, "the length of TestYear; the default depends on LONG")
 	yearNodes = flag.Int("year.nodes", 1, "the size of the standby in TestYear")
 	yearSeed  = flag.Uint64("year.seed", 1, "chooses the restarts and aborted transactions of TestYear")
 )
@@ -55,10 +57,7 @@ type commit struct {
 // TestYear gives the standby no command between its creation and the final failover, except for the drills.
 func TestYear(t *testing.T) {
 	t.Parallel()
-	days := *yearDays
-	if testing.Short() {
-		days = 9
-	}
+	days := cmp.Or(*yearDays, testsize.Of(9, 42))
 	bubble.Test(t, func(t *testing.T) {
 		y := startYear(t)
 		defer func() { t.Logf("seed %d, day %d: %v", *yearSeed, y.today, y.counts) }()

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -70,7 +71,7 @@ func forEachLogLoss(t *testing.T, start func(*testing.T, string) *harness.TestCl
 			elr    bool
 		}{{2, true}, {1, true}, {2, false}} {
 			t.Run(fmt.Sprintf("%s %+v", name, v), func(t *testing.T) {
-				harness.SkipInShortUnless(t, name == "empty disk" || v.minISR == 2 && v.elr)
+				testsize.SkipInShortUnless(t, name == "empty disk" || v.minISR == 2 && v.elr)
 				bubble.Test(t, func(t *testing.T) {
 					c := start(t, fmt.Sprint("min.insync.replicas=", v.minISR))
 					if !v.elr {

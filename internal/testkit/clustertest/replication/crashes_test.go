@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -18,11 +19,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/internal/testkit/race"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
 var (
-	schedules    = flag.Int("schedules", 250, "number of random schedules that TestRandomSchedules runs")
+	schedules    = flag.Int("schedules", 0, "number of random schedules that TestRandomSchedules runs; the default depends on LONG")
 	scheduleSeed = flag.Uint64("schedule", 0, "seed of the first schedule")
 )
 
@@ -31,8 +33,8 @@ var (
 // lose only unflushed ones.
 func TestRandomSchedules(t *testing.T) {
 	t.Parallel()
-	count := *schedules
-	if testing.Short() || race.Enabled {
+	count := cmp.Or(*schedules, testsize.Of(15, 250))
+	if race.Enabled {
 		count = min(count, 25)
 	}
 	began := time.Now()

@@ -77,7 +77,6 @@ func TestEarlyFencingLeavesNoSingleCopy(t *testing.T) {
 	for name, replicas := range map[string][]int32{"follower": {1, 2}, "leader": {2, 1}} {
 		f := func(then string, test func(c *harness.TestCluster)) {
 			t.Run(name+" fails, "+then, func(t *testing.T) {
-				harness.SkipInShortUnless(t, name == "leader")
 				bubble.Test(t, func(t *testing.T) {
 					c := harness.StartDedicated(t, 3, "")
 					defer c.Network.Heal()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // An application copies records in transactions that commit, abort or are abandoned, while brokers are killed. Each
@@ -23,7 +24,7 @@ func TestExactlyOnce(t *testing.T) {
 	for seed := range 8 {
 		nodes, level := 1+seed%2*2, int16(seed&2)
 		t.Run(fmt.Sprintf("%d nodes, transaction version %d", nodes, level), func(t *testing.T) {
-			harness.SkipInShortUnless(t, seed < 4)
+			testsize.SkipInShortUnless(t, seed < 4)
 			bubble.Test(t, func(t *testing.T) {
 				c := &copying{T: t, nodes: nodes, rng: rand.New(rand.NewPCG(uint64(seed), 0)), cluster: harness.Start(t, nodes,
 					"transaction.state.log.num.partitions=2", "offsets.topic.num.partitions=2")}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // childEnv is the environment variable that makes the test binary run a broker on the data directory that it names.
@@ -191,14 +192,11 @@ func produceUntilKilled(t *testing.T, client *kgo.Client, c *child, first, count
 	return acknowledged
 }
 
-// A broker with 64 file descriptors serves 1,000 partitions and 100 idle connections, if slowly. It finds all records
+// A broker with 64 file descriptors serves many more partitions and 100 idle connections, if slowly. It finds all records
 // again after a kill and after a clean shutdown.
 func TestFewDescriptors(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("writes to 1,000 partitions")
-	}
-	const partitions = 1000
+	partitions := testsize.Of(150, 1000)
 	dir := t.TempDir()
 	start := func() *child {
 		c := startChildAfter(t, dir, "ulimit -n 64")
@@ -206,13 +204,13 @@ func TestFewDescriptors(t *testing.T) {
 		return c
 	}
 	c := start()
-	createMany(t, c.addr, "many", partitions)
-	produceToEach(t, c.addr, "many", partitions, "first")
+	createMany(t, c.addr, "many", int32(partitions))
+	produceToEach(t, c.addr, "many", int32(partitions), "first")
 	wantInEach(t, c.addr, "many", partitions, 1)
 	c.kill()
 	c = start()
 	wantInEach(t, c.addr, "many", partitions, 1)
-	produceToEach(t, c.addr, "many", partitions, "second")
+	produceToEach(t, c.addr, "many", int32(partitions), "second")
 	c.stop()
 	c = start()
 	wantInEach(t, c.addr, "many", partitions, 2)

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/internal/testkit/memnet"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // withPair runs a test on three combined nodes, of which the victim replicates only with the active controller's node.
@@ -67,7 +68,7 @@ func TestUnreachableFollowerKeepsItsBroker(t *testing.T) {
 	for name, action := range map[string]memnet.Action{"drop": memnet.Drop, "reject": memnet.Reject} {
 		for _, fast := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, " ", fast), func(t *testing.T) {
-				harness.SkipInShortUnless(t, fast)
+				testsize.SkipInShortUnless(t, fast == (name == "drop"))
 				bubble.Test(t, func(t *testing.T) {
 					c, active, a, b := harness.Settled(t, fmt.Sprint("gregor.fast.failover.enable=", fast))
 					wantServing := func(topic string) {

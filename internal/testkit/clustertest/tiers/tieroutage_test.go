@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -39,10 +40,8 @@ func TestCrashOfAllBrokersDuringStoreOutage(t *testing.T) {
 	for name, fault := range map[string]storetest.Fault{"down": {Err: storetest.ErrDown}, "hanging": {Hang: true}} {
 		for _, size := range []int{1, 3} {
 			for _, powerLoss := range []bool{false, true} {
-				if testing.Short() && !powerLoss {
-					continue
-				}
 				runOwning(t, size, fmt.Sprint(name, ",powerLoss=", powerLoss), func(c *owningCluster) {
+					testsize.SkipInShortUnless(c, size == 1 || powerLoss == fault.Hang)
 					c.begin("", "a")
 					c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.TieredTopic("empty", []int32{1, 2, 3}[:size]...)))
 					c.volume.SetFault(fault)

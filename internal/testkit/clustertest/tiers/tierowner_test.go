@@ -35,6 +35,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/internal/testkit/machine"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -379,6 +380,7 @@ func TestRightPlaceNeedsNoOperator(t *testing.T) {
 	} {
 		for _, size := range []int{1, 3} {
 			runOwning(t, size, name, func(c *owningCluster) {
+				testsize.SkipInShortUnless(c, (size == 3) == (name == "crash"))
 				c.begin("", "a")
 				event(c)
 				c.add("b")
@@ -496,6 +498,7 @@ func TestClonedClusterLeavesTierAlone(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		for _, live := range []bool{true, false} {
 			runOwning(t, size, fmt.Sprint("live=", live), func(c *owningCluster) {
+				testsize.SkipInShortUnless(c, (size == 3) == live)
 				c.begin("log.flush.interval.messages=1", "a")
 				if !live {
 					c.Stop(c.nodes...)
@@ -528,6 +531,7 @@ func TestRolledBackClusterFreezesTier(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		for _, kind := range []string{"stopped", "live", "earlier release"} {
 			runOwning(t, size, kind, func(c *owningCluster) {
+				testsize.SkipInShortUnless(c, (size == 3) == (kind == "live"))
 				c.begin("log.flush.interval.messages=1", "a")
 				if kind != "live" {
 					c.Stop(c.nodes...)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // The uploading broker has no replica of __remote_log_metadata, because it would sync that one for its presence.
@@ -15,7 +16,7 @@ func TestRemoteLogMetadataSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			harness.SkipInShortUnless(t, seed == 0)
+			testsize.SkipInShortUnless(t, seed == 0)
 			bubble.Test(t, func(t *testing.T) {
 				c := harness.Start(t, 3, archiveSettings)
 				c.Must(harness.TryCreate(c.Context(), c.ClientOf(1), harness.TieredTopic("first", 1)))

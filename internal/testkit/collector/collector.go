@@ -1,0 +1,18 @@
+// Package collector tunes the garbage collector for tests.
+package collector
+
+import "runtime/debug"
+
+// ballast is never touched, so it takes no physical memory.
+var ballast []byte
+
+// Relax makes the garbage collector of a test binary run rarely. Call it in TestMain, but not in a child process that
+// stands for the product.
+//
+// Most tests keep a few MB alive and allocate much more, so with the default settings the collector takes up to half of
+// their CPU time. The ballast counts as live memory, which keeps the goal of the heap high and steady. The runtime then
+// also does not return pages that the next test would fault in again.
+func Relax() {
+	ballast = make([]byte, 24<<20)
+	debug.SetGCPercent(300)
+}
