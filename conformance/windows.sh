@@ -22,7 +22,7 @@ prepare_wine() {
 }
 
 test_in_wine() ( # PACKAGE
-  cd .. && GOOS=windows GOARCH=amd64 CGO_ENABLED=0 in_wine go test -short -count=1 -vet=off -timeout 20m -overlay "$WORK/wine-support/overlay.json" -exec wine "$1"
+  cd .. && GOOS=windows GOARCH=amd64 CGO_ENABLED=0 LONG='' in_wine go test -count=1 -vet=off -timeout 20m -overlay "$WORK/wine-support/overlay.json" -exec wine "$1"
 )
 
 gregor_exe() { in_wine wine 'C:\gregor.exe' "$@"; }

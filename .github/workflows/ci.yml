@@ -67,4 +67,4 @@ jobs:
         with:
           go-version: "1.26"
           check-latest: true
-      - run: go test -short -timeout 30m ${{ matrix.packages }}
+      - run: go test -timeout 30m ${{ matrix.packages }}
