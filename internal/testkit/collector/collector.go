@@ -4,6 +4,8 @@ package collector
 import "runtime/debug"
 
 // ballast is never touched, so it takes no physical memory.
+//
+//lint:ignore U1000 the variable only keeps the memory alive
 var ballast []byte
 
 // Relax makes the garbage collector of a test binary run rarely. Call it in TestMain, but not in a child process that
