@@ -192,8 +192,8 @@ func produceUntilKilled(t *testing.T, client *kgo.Client, c *child, first, count
 	return acknowledged
 }
 
-// A broker with 64 file descriptors serves many more partitions and 100 idle connections, if slowly. It finds all records
-// again after a kill and after a clean shutdown.
+// A broker with 64 file descriptors serves far more partitions than that, and 100 idle connections, if slowly. It finds all
+// records again after a kill and after a clean shutdown.
 func TestFewDescriptors(t *testing.T) {
 	t.Parallel()
 	partitions := testsize.Of(150, 1000)
