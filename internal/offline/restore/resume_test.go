@@ -66,10 +66,11 @@ func TestRestoreResumesAfterPowerLoss(t *testing.T) {
 	disk, rng := o.FS.(*vfs.Mem), rand.New(rand.NewPCG(1, 2))
 	var mu sync.Mutex
 	var crashes []*vfs.Mem
+	oneIn := testsize.Of(12, 4)
 	disk.SetHook(func(op vfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if op.Kind.Changes() && rng.IntN(4) == 0 {
+		if op.Kind.Changes() && rng.IntN(oneIn) == 0 {
 			crashes = append(crashes, disk.CrashClone(rng))
 		}
 		return nil
@@ -82,9 +83,6 @@ func TestRestoreResumesAfterPowerLoss(t *testing.T) {
 			break
 		}
 		o.FS, crashes[i] = crashed, nil
-		if i%testsize.Of(5, 1) != 0 {
-			continue
-		}
 		report, err := Run(t.Context(), o)
 		must(t, err)
 		resumed += report.ResumedBytes

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -165,7 +166,7 @@ func TestRandomTornWritesLeaveOnlyGaps(t *testing.T) {
 		}
 	}
 	must(t, errors.Join(mem.SyncDir(dir), mem.SyncDir("/data"), mem.SyncDir("/")))
-	for seed := range uint64(300) {
+	for seed := range testsize.Of[uint64](100, 300) {
 		o.FS, o.HighWatermark = mem.CrashClone(rand.New(rand.NewPCG(seed, 1))), int64(seed%(batches+1))
 		l := openLog(t, o)
 		must(t, l.ContinueAt(0, 1))

@@ -4,11 +4,6 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
-
-	"github.com/gregor-kafka/gregor/internal/testkit/collector"
 )
 
-func TestMain(m *testing.M) {
-	collector.Relax()
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -2,6 +2,6 @@
 // helpers are in internal/testkit/cluster/harness. This package itself has only the planted faults that they and the
 // simulator must detect.
 //
-// Except for those in replication/process_test.go, the tests run in memory and in a testing/synctest bubble, so every
-// duration in them is virtual time.
+// Except for those in replication/process_test.go and monitoring/scrape_test.go, the tests run in memory and in a
+// testing/synctest bubble, so every duration in them is virtual time.
 package clustertest
