@@ -4,6 +4,7 @@ import (
 	"regexp"
 
 	"github.com/gregor-kafka/gregor/internal/testkit/planted"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // ordinaryPlants are bugs that Kafka-compatible brokers have really had, and mistakes that failover, self-repair, share
@@ -294,6 +295,7 @@ func simulatorGroups() []planted.Group {
 		return planted.Group{Faults: faults, Symptom: regexp.MustCompile(`seed \d+: [^;\n]*`), Dir: "../sim", Args: args}
 	}
 	const run = "-test.run=^TestSeeds$"
+	clusterNodes := testsize.Of("-nodes=1", "-nodes=3") // the short size runs the default timers only on one node
 	return []planted.Group{
 		group(racePlants, run, "-profile=races"),
 		group(ordinaryPlants, run, "-profile=ordinary"),
@@ -307,6 +309,6 @@ func simulatorGroups() []planted.Group {
 		group(featurePlants, run, "-profile=features"),
 		group(schedulePlants, "-test.run=TestFastFailoverLosesNoMore"),
 		{Faults: timerPlants, Symptom: regexp.MustCompile(`stall: .*`), Dir: "../sim/longrun", Args: []string{run}},
-		{Faults: clusterTimerPlants, Symptom: regexp.MustCompile(`stall: .*`), Dir: "../sim/longrun", Args: []string{run, "-nodes=3"}},
+		{Faults: clusterTimerPlants, Symptom: regexp.MustCompile(`stall: .*`), Dir: "../sim/longrun", Args: []string{run, clusterNodes}},
 	}
 }

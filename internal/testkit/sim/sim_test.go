@@ -32,6 +32,8 @@ func TestMain(m *testing.M) {
 
 func TestSeeds(t *testing.T) { testSeeds(t, profiles[profile]) }
 
+func TestFeatureSeeds(t *testing.T) { testSeeds(t, Options{Features: true}) }
+
 func TestFocusedSeeds(t *testing.T) { testSeeds(t, Options{Focused: true}) }
 
 func TestStatusSeeds(t *testing.T) { testSeeds(t, Options{Status: true}) }
