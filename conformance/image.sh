@@ -7,4 +7,5 @@ image_program() {
 }
 
 check "the checks of the image build" image_program
-LIMIT=${LONG:+1800} counted "$WORK/image" "$GREGOR"
+# The limit includes a build: the program compiles gregor as a release does, unless the binary is stripped already.
+LIMIT=1800 counted "$WORK/image" "$GREGOR"
