@@ -1,11 +1,11 @@
 // Command differential sends the same requests to Kafka and gregor, and compares the responses and the state after each
 // request. Random sequences cover the four types of groups, share partitions, the share coordinator and transactions.
-// Fixed sequences cover ApiVersions and the limits.
+// Fixed sequences cover ApiVersions, the limits, all versions of the common APIs, and the messages of admin errors.
 //
 //	differential [-first 1] [-seeds 100] [-only groups,transactions] [-v] KAFKA GREGOR
 //
-// Both must be single nodes with the configuration GROUP_KEYS of conformance/lib.sh. docs/compatibility.md lists the
-// intentional differences.
+// Both must be single nodes with the ID 1 and the configuration GROUP_KEYS of conformance/lib.sh. The part other-leader needs a
+// broker 2 as well, and runs only if it is named. docs/compatibility.md lists the intentional differences.
 package main
 
 import (
@@ -42,6 +42,9 @@ type part struct {
 	name   string
 	random scenario
 	fixed  func(*target) []string
+
+	allowsHints  bool // gregor's results may continue after Kafka's
+	needsCluster bool
 }
 
 var parts = []part{
@@ -54,6 +57,9 @@ var parts = []part{
 	{name: "api-versions", fixed: apiVersions},
 	{name: "share-limits", fixed: shareLimits},
 	{name: "streams-limits", fixed: streamsLimits},
+	{name: "versions", fixed: versions},
+	{name: "other-leader", fixed: otherLeader, needsCluster: true},
+	{name: "admin-errors", fixed: adminErrors, allowsHints: true},
 }
 
 var verbose = flag.Bool("v", false, "also print the steps that match")
@@ -65,7 +71,7 @@ func main() {
 	if flag.NArg() != 2 {
 		log.Fatal("expected two arguments: the addresses of Kafka and gregor")
 	}
-	chosen := parts
+	chosen := slices.DeleteFunc(slices.Clone(parts), func(p part) bool { return p.needsCluster })
 	if *only != "" {
 		chosen = nil
 		for name := range strings.SplitSeq(*only, ",") {
@@ -109,6 +115,9 @@ func (p part) runFixed() bool {
 	for i, line := range results[0] {
 		if name, _, _ := strings.Cut(line, ": "); intendedResults[name] != "" {
 			results[0][i] = name + ": " + intendedResults[name]
+		}
+		if p.allowsHints && strings.HasPrefix(results[1][i], results[0][i]) {
+			results[1][i] = results[0][i]
 		}
 	}
 	if slices.Equal(results[0], results[1]) {
@@ -202,9 +211,7 @@ func newTarget(address string, seed uint64, patience time.Duration) *target {
 	s := &target{Rand: rand.New(rand.NewPCG(seed, 0)), address: address, patience: patience, name: fmt.Sprint("d", rand.Uint64())}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.client = s.connect("differential")
-	s.topicID = call[*kmsg.CreateTopicsResponse](s, 7, &kmsg.CreateTopicsRequest{
-		TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: s.name, NumPartitions: partitions, ReplicationFactor: 1}},
-	}).Topics[0].TopicID
+	s.topicID = s.createTopic(s.name, partitions)
 	await("the topic and the coordinators", func() bool {
 		for kind := range int8(2) {
 			call[kmsg.Response](s, 3, &kmsg.FindCoordinatorRequest{CoordinatorKey: s.name, CoordinatorType: kind})
@@ -213,6 +220,16 @@ func newTarget(address string, seed uint64, patience time.Duration) *target {
 	})
 	time.Sleep(patience) // Kafka's group coordinator is the last to learn of a new topic
 	return s
+}
+
+// createTopic creates a topic on broker 1, and returns its ID.
+func (s *target) createTopic(name string, count int32) [16]byte {
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	for i := range count {
+		t.ReplicaAssignment = append(t.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: []int32{1}})
+	}
+	request := &kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{t}}
+	return call[*kmsg.CreateTopicsResponse](s, 7, request).Topics[0].TopicID
 }
 
 func (s *target) close() {

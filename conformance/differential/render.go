@@ -44,3 +44,29 @@ func (s *target) renderValue(v reflect.Value, omit []string) string {
 	}
 	return fmt.Sprint(v)
 }
+
+// maskIdentities replaces the addresses and IDs in a message that are set by one fixed value, and records by their size.
+func maskIdentities(message any) { maskValue(reflect.ValueOf(message), "") }
+
+func maskValue(v reflect.Value, name string) {
+	v = reflect.Indirect(v)
+	switch {
+	case !v.IsValid() || v.IsZero() && name != "ProducerID":
+	case name == "Port" || name == "ProducerID" || name == "ControllerID":
+		v.SetInt(min(v.Int(), 0))
+	case name == "ClusterID":
+		v.SetString("set")
+	case name == "RecordBatches":
+		v.SetBytes(fmt.Append(nil, v.Len()))
+	case v.Kind() == reflect.Struct:
+		for f, field := range v.Fields() {
+			if f.IsExported() {
+				maskValue(field, f.Name)
+			}
+		}
+	case v.Kind() == reflect.Slice:
+		for _, item := range v.Seq2() {
+			maskValue(item, "")
+		}
+	}
+}

@@ -14,13 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/conformance/diskcluster"
 )
 
 const requestTimeout = 15 * time.Second
 
 // withClient calls f with a new client, which has neither connections nor metadata from before the power loss.
 func (r *run) withClient(f func(context.Context, *kgo.Client) error, opts ...kgo.Opt) error {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(r.addresses()...), kgo.MetadataMinAge(250*time.Millisecond))...)
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(r.cluster.Addresses()...), kgo.MetadataMinAge(250*time.Millisecond))...)
 	if err != nil {
 		return err
 	}
@@ -32,7 +34,7 @@ func (r *run) withClient(f func(context.Context, *kgo.Client) error, opts ...kgo
 
 // retry calls f with new clients until it succeeds.
 func (r *run) retry(f func(context.Context, *kgo.Client) error, opts ...kgo.Opt) error {
-	return await(patience, func() error { return r.withClient(f, opts...) })
+	return diskcluster.Await(patience, func() error { return r.withClient(f, opts...) })
 }
 
 func (r *run) createTopics() error {
@@ -77,7 +79,7 @@ func (r *run) configure(resource kmsg.ConfigResourceType, key, value string, nam
 	})
 }
 
-func (r *run) activeController() (leader *node, _ error) {
+func (r *run) activeController() (leader *diskcluster.Node, _ error) {
 	request := kmsg.NewPtrDescribeQuorumRequest()
 	request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
 	err := r.retry(func(ctx context.Context, client *kgo.Client) error {

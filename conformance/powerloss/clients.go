@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/gregor-kafka/gregor/conformance/diskcluster"
 )
 
 //go:embed clients.py
@@ -62,7 +64,7 @@ func (r *run) startLibrary(name string, argv ...string) error {
 	if err != nil {
 		return err
 	}
-	if err := startLogged(l.process, filepath.Join(r.dir, name+".log")); err != nil {
+	if err := diskcluster.StartLogged(l.process, filepath.Join(r.dir, name+".log")); err != nil {
 		file.Close()
 		return err
 	}
@@ -146,7 +148,7 @@ func (p plan) topics() []string {
 
 // startLibraries starts both processes, but no client yet.
 func (r *run) startLibraries() error {
-	brokers := strings.Join(r.addresses(), ",")
+	brokers := strings.Join(r.cluster.Addresses(), ",")
 	if err := r.startLibrary("java", r.javaCommand("Clients", brokers)...); err != nil {
 		return err
 	}

@@ -25,7 +25,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
+
+	"github.com/gregor-kafka/gregor/conformance/diskcluster"
 )
 
 const (
@@ -74,11 +75,7 @@ func main() {
 		}
 		cells = append(cells, cell{words[0], words[1], words[2], words[3]})
 	}
-	if os.Getpid() != 1 {
-		log.Fatal("this program needs its own namespaces; use conformance/run powerloss")
-	}
-	// The images are in memory, so that they disappear with the namespace, and a busy disk cannot delay their syncs.
-	if err := errors.Join(os.MkdirAll(o.images, 0o755), syscall.Mount("tmpfs", o.images, "tmpfs", 0, ""), command("ip", "link", "set", "lo", "up")); err != nil {
+	if err := diskcluster.Prepare(o.images); err != nil {
 		log.Fatal(err)
 	}
 	results := runCells(o, cells)

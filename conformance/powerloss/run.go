@@ -11,12 +11,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/conformance/diskcluster"
 )
 
 const (
@@ -36,26 +37,17 @@ type run struct {
 	options
 	result
 	dir          string // for the logs and the events
-	port         int    // the last one in use
-	cluster      []*node
+	port         int    // the first of those that the cell may use
+	cluster      diskcluster.Cluster
 	libraries    []*library
 	clients      []client
 	history      *history
 	lastSequence int // of lastWriter
 }
 
-// await calls f until it succeeds or the time is over, and returns its last error.
-func await(limit time.Duration, f func() error) error {
-	for end := time.Now().Add(limit); ; time.Sleep(500 * time.Millisecond) {
-		if err := f(); err == nil || time.Now().After(end) {
-			return err
-		}
-	}
-}
-
 // awaitNone calls f until it returns nothing or the time is over, and returns its last result.
 func awaitNone[T any](limit time.Duration, f func() []T) (found []T) {
-	await(limit, func() error {
+	diskcluster.Await(limit, func() error {
 		if found = f(); len(found) > 0 {
 			return errors.New("not yet")
 		}
@@ -92,22 +84,10 @@ func (r *run) cleanUp() {
 	for _, l := range r.libraries {
 		l.kill()
 	}
-	for _, n := range r.cluster {
-		n.stop(syscall.SIGKILL)
-		// The copy is for the analysis of a failure. It is small without the disk reserve.
-		command("tar", "-cSzf", strings.TrimSuffix(n.log, ".log")+".tar.gz", "--exclude=*reserve*", "-C", n.Dir, "data")
-		if err := errors.Join(n.Unmount(), os.Remove(n.Image)); err != nil {
-			log.Printf("%v: removing %s: %v", r.cell, n.Image, err)
-		}
+	if err := r.cluster.Remove(); err != nil {
+		log.Printf("%v: removing the disks: %v", r.cell, err)
 	}
 	log.Printf("%v: finished", r.cell)
-}
-
-func (r *run) addresses() (all []string) {
-	for _, n := range r.cluster {
-		all = append(all, n.address)
-	}
-	return all
 }
 
 func (r *run) clientsThat(chosen func(client) bool) []client {
@@ -138,10 +118,10 @@ func (r *run) startCluster() error {
 	if err := r.createNodes(); err != nil {
 		return err
 	}
-	if err := errors.Join(each(r.cluster, (*node).start), r.startLibraries()); err != nil {
+	if err := errors.Join(r.cluster.Each((*diskcluster.Node).Start), r.startLibraries()); err != nil {
 		return err
 	}
-	if err := await(startupPatience, r.health); err != nil {
+	if err := diskcluster.Await(startupPatience, r.health); err != nil {
 		return err
 	}
 	return r.createTopics()
@@ -169,7 +149,7 @@ func (r *run) startLoad() error {
 	if err := r.configure(kmsg.ConfigResourceTypeTopic, "segment.ms", "3600000", compacted); err != nil {
 		return err
 	}
-	return await(patience, r.health)
+	return diskcluster.Await(patience, r.health)
 }
 
 // writeBack does in seconds what Linux does in half a minute: it writes each file to disk at another time. Partition 0
@@ -177,7 +157,7 @@ func (r *run) startLoad() error {
 // includes the internal topics, so a coordinator can be ahead of the partitions or behind them.
 func (r *run) writeBack() error {
 	r.history.enter(afterWriteback)
-	if err := each(r.cluster, (*node).WriteBackAll); err != nil {
+	if err := r.cluster.Each((*diskcluster.Node).WriteBackAll); err != nil {
 		return err
 	}
 	type event struct {
@@ -222,7 +202,7 @@ func (r *run) losePower() error {
 		if err != nil {
 			return err
 		}
-		victims, outage = []*node{leader}, outageOfOne
+		victims, outage = diskcluster.Cluster{leader}, outageOfOne
 	}
 	dropped, err := cutPower(victims, outage)
 	if err != nil {
@@ -232,11 +212,11 @@ func (r *run) losePower() error {
 		return errNothingLost
 	}
 	r.history.enter(afterRestart)
-	if err := each(victims, (*node).start); err != nil {
+	if err := victims.Each((*diskcluster.Node).Start); err != nil {
 		return err
 	}
-	return each(victims, func(n *node) error {
-		return await(startupPatience, func() error { return command(r.gregor, "topics", "list", "-b", n.address) })
+	return victims.Each(func(n *diskcluster.Node) error {
+		return diskcluster.Await(startupPatience, func() error { return diskcluster.Command(r.gregor, "topics", "list", "-b", n.Address) })
 	})
 }
 
@@ -281,7 +261,7 @@ func (r *run) inspect() error {
 		r.addStuck(r.awaitClients(patience, r.clientsThat(func(c client) bool { return c.span != beforeCut && c.consumes() }), hasReadAll))
 	})
 	waits.Go(func() {
-		if err := await(patience, r.health); err != nil {
+		if err := diskcluster.Await(patience, r.health); err != nil {
 			r.findings.add(unhealthy, "%v", err)
 		}
 	})
@@ -305,11 +285,11 @@ func (r *run) inspect() error {
 func (r *run) checkDirectories() {
 	var stops sync.WaitGroup
 	for _, n := range r.cluster {
-		stops.Go(func() { n.stop(syscall.SIGTERM) })
+		stops.Go(func() { n.Stop(syscall.SIGTERM) })
 	}
 	stops.Wait()
 	for _, n := range r.cluster {
-		if err := command(r.gregor, "check", "--quiet", n.LogDir()); err != nil {
+		if err := diskcluster.Command(r.gregor, "check", "--quiet", n.LogDir()); err != nil {
 			r.findings.add(unhealthy, "%v", err)
 		}
 	}

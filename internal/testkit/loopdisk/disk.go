@@ -19,6 +19,9 @@ const (
 	// The shutdown ioctl of ext4 and XFS, and its flag that writes neither dirty pages nor the journal.
 	ioctlShutdown      = 0x8004587d
 	shutdownNoLogFlush = 2
+	// FIFREEZE and FITHAW
+	ioctlFreeze = 0xc0045877
+	ioctlThaw   = 0xc0045878
 )
 
 // A Disk is a file system in a sparse image, which is mounted at Dir through a loop device.
@@ -126,4 +129,38 @@ func (d Disk) RestorePower() error {
 		return err
 	}
 	return d.mount()
+}
+
+// Stall makes every write to the disk wait for a time.
+func (d Disk) Stall(duration time.Duration) error {
+	return d.control(func(fd int) error {
+		if err := unix.IoctlSetInt(fd, ioctlFreeze, 0); err != nil {
+			return err
+		}
+		time.Sleep(duration)
+		return unix.IoctlSetInt(fd, ioctlThaw, 0)
+	})
+}
+
+// Fill creates a file on the disk that takes all its free space.
+func (d Disk) Fill(name string) error {
+	return d.control(func(dir int) error {
+		fd, err := unix.Openat(dir, name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o644)
+		if err != nil {
+			return err
+		}
+		defer unix.Close(fd)
+		var size int64
+		for step := int64(64 << 20); step >= 1024; {
+			switch err := unix.Fallocate(fd, 0, size, step); err {
+			case nil:
+				size += step
+			case unix.ENOSPC:
+				step /= 2
+			default:
+				return err
+			}
+		}
+		return nil
+	})
 }
