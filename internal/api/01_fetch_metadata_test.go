@@ -73,11 +73,15 @@ func TestInvalidObserverRequests(t *testing.T) {
 	for _, code := range []int16{
 		roundTrip[kmsg.FetchResponse](t, to.to, 18, kmsg.NewPtrFetchRequest()).ErrorCode,
 		roundTrip[kmsg.FetchSnapshotResponse](t, to.to, 1, kmsg.NewPtrFetchSnapshotRequest()).ErrorCode,
-		roundTrip[kmsg.DescribeQuorumResponse](t, to.to, 2, kmsg.NewPtrDescribeQuorumRequest()).ErrorCode,
 	} {
 		if code != kerr.InvalidRequest.Code {
 			t.Errorf("a request without a partition: error %d", code)
 		}
+	}
+	twice := &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "t", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 2)}}}
+	described := roundTrip[kmsg.DescribeQuorumResponse](t, to.to, 2, twice).Topics[0].Partitions
+	if len(described) != 2 || described[1].ErrorCode != kerr.UnknownTopicOrPartition.Code {
+		t.Errorf("DescribeQuorum with two partitions: %+v", described)
 	}
 	if _, err := source.FetchSnapshot(t.Context(), "", quorum.SnapshotRequest{Epoch: epoch}); !errors.Is(err, kerr.SnapshotNotFound) {
 		t.Errorf("no snapshot: %v", err)

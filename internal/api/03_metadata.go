@@ -46,7 +46,7 @@ func (s *Server) metadata(ctx context.Context, r *Request, w *wire.Response) err
 		return err
 	}
 	if resp.ErrorCode == 0 {
-		resp.Brokers, resp.ClusterID, resp.ControllerID = m.brokers(), &s.ClusterID, s.controllerID(m.img)
+		resp.Brokers, resp.ClusterID, resp.ControllerID = m.brokers(named, &all), &s.ClusterID, s.controllerID(m.img)
 		resp.AuthorizedOperations = s.authorizedOperations(r, req.IncludeClusterAuthorizedOperations, acl.Cluster, acl.ClusterName)
 	}
 	if s.Stalled != nil && s.Stalled() && m.namesResignedLeader(named, &all) {
@@ -174,12 +174,13 @@ type metadataBuilder struct {
 	seen           [64]seenBroker  // by the low bits of the ID
 }
 
-// brokers lists the unfenced brokers that have an endpoint on the listener.
-func (m *metadataBuilder) brokers() []kmsg.MetadataResponseBroker {
+// brokers lists the unfenced brokers that have an endpoint on the listener. A silent broker that was fenced early still leads
+// the partitions that no other can take over. It is listed only for the clients of those, because it would delay the others.
+func (m *metadataBuilder) brokers(named []describedTopic, all *visibleTopics) []kmsg.MetadataResponseBroker {
 	brokers := []kmsg.MetadataResponseBroker{}
 	for _, b := range m.img.Brokers() {
 		host, port, ok := endpoint(b, m.listener)
-		if !ok || b.Fenced {
+		if !ok || b.Fenced && !m.namesAsLeader(b.ID, named, all) {
 			continue
 		}
 		broker := kmsg.NewMetadataResponseBroker()
@@ -187,6 +188,22 @@ func (m *metadataBuilder) brokers() []kmsg.MetadataResponseBroker {
 		brokers = append(brokers, broker)
 	}
 	return brokers
+}
+
+// namesAsLeader reports whether a broker leads a partition of the response.
+func (m *metadataBuilder) namesAsLeader(id int32, named []describedTopic, all *visibleTopics) bool {
+	if m.img.ReplicaCounts(id).Leaders == 0 {
+		return false
+	}
+	leads := func(p *metadata.Partition) bool { return p.Leader == id }
+	if all.count > 0 {
+		for t := range all.all {
+			if slices.ContainsFunc(t.topic.Partitions, leads) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(named, func(t describedTopic) bool { return slices.ContainsFunc(t.partitions, leads) })
 }
 
 // namedTopics describes the topics that a request names, after auto-creating the missing ones.
@@ -308,10 +325,12 @@ func (m *metadataBuilder) broker(id int32) *seenBroker {
 func (m *metadataBuilder) lookUpBroker(id int32) seenBroker {
 	b := seenBroker{img: m.img, id: id, leaderError: kerr.LeaderNotAvailable.Code}
 	registered := m.img.Broker(id)
-	if registered == nil || registered.Fenced {
+	if registered == nil {
 		return b
 	}
-	b.unfenced = registered
+	if !registered.Fenced {
+		b.unfenced = registered
+	}
 	if _, _, ok := endpoint(registered, m.listener); ok {
 		b.leaderError = 0
 	} else if m.version >= 6 {

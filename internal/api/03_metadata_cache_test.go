@@ -53,7 +53,7 @@ func TestListingFollowsChanges(t *testing.T) {
 		testTopic("gamma", 4, testPartition(3, 3, 1)),
 		{&metadata.UnfenceBrokerRecord{ID: 2}},
 		{elected},
-		{&metadata.FenceBrokerRecord{ID: 2}}, // no partition changes, but its leader is gone
+		{&metadata.FenceBrokerRecord{ID: 2}}, // no partition changes, but it has an offline replica
 		{testBroker(3, false, testListener)},
 		{&metadata.RemoveTopicRecord{TopicID: uuid.UUID{15: 3}}},
 		append([]metadata.Record{&metadata.RemoveTopicRecord{TopicID: uuid.UUID{15: 1}}}, testTopic("alpha", 5, testPartition(3, 3))...),

@@ -26,7 +26,7 @@ func (s *Server) deleteTopics(ctx context.Context, r *Request, req *kmsg.DeleteT
 			results[i].Err = deletionDisabled(r.Version)
 			s.logDisabled(r, results[i].Err)
 		case twice[ref]:
-			results[i].Err = errcode.New(kerr.InvalidRequest, "the topic is listed more than once in the request")
+			results[i].Err = errcode.New(kerr.InvalidRequest, "Duplicate topic name.")
 		case s.mayDelete(r, &results[i]):
 			allowed = append(allowed, ref)
 		}

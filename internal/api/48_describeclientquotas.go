@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -58,7 +59,7 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) er
 		case c.EntityType == "":
 			return errcode.New(kerr.InvalidRequest, "the quota filter has an empty entity type")
 		case !slices.Contains(quotaEntityTypes, c.EntityType):
-			return errcode.New(kerr.UnsupportedVersion, "unknown entity type "+strconv.Quote(c.EntityType)+"; expected user, client-id or ip")
+			return errcode.New(kerr.UnsupportedVersion, "Unsupported entity type "+strings.Trim(strconv.Quote(c.EntityType), `"`)+"; expected user, client-id or ip")
 		case seen[c.EntityType]:
 			return errcode.New(kerr.InvalidRequest, "duplicate entity type "+c.EntityType)
 		case c.MatchType < matchExact || c.MatchType > matchAny:

@@ -18,7 +18,13 @@ import (
 func (s *Server) describeQuorum(_ context.Context, _ *Request, req *kmsg.DescribeQuorumRequest) (*kmsg.DescribeQuorumResponse, error) {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	if len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
-		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, kmsg.StringPtr("the request must name exactly one partition, the metadata log")
+		for _, requested := range req.Topics {
+			t := kmsg.DescribeQuorumResponseTopic{Topic: requested.Topic}
+			for _, p := range requested.Partitions {
+				t.Partitions = append(t.Partitions, kmsg.DescribeQuorumResponseTopicPartition{Partition: p.Partition, ErrorCode: kerr.UnknownTopicOrPartition.Code})
+			}
+			resp.Topics = append(resp.Topics, t)
+		}
 		return resp, nil
 	}
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,18 +22,17 @@ func (s *Server) updateFeatures(ctx context.Context, _ *Request, req *kmsg.Updat
 	err := s.changeFeatures(ctx, req)
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	resp.ErrorCode, resp.ErrorMessage = errcode.Of(err), errcode.Message(err)
-	var message *string // an error's text is not repeated for each feature
-	if err == nil {
-		message = new(successText)
+	if err != nil {
+		return resp, nil
 	}
 	for _, u := range req.FeatureUpdates {
-		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature, ErrorCode: resp.ErrorCode, ErrorMessage: message})
+		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature, ErrorMessage: new(successText)})
 	}
 	return resp, nil
 }
 
 func (s *Server) changeFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest) error {
-	voters := controller.Voters{KRaftVersion: s.Quorum.KRaftVersion()}
+	voters := controller.Voters{Self: s.NodeID, KRaftVersion: s.Quorum.KRaftVersion()}
 	for _, v := range s.Quorum.Voters() {
 		if v.ID != s.NodeID {
 			voters.IDs = append(voters.IDs, v.ID)
@@ -44,7 +42,8 @@ func (s *Server) changeFeatures(ctx context.Context, req *kmsg.UpdateFeaturesReq
 	dynamic := false
 	for _, u := range req.FeatureUpdates {
 		if req.Version > 0 && (u.UpgradeType < featureUpgrade || u.UpgradeType > featureUnsafeDowngrade) {
-			return errcode.New(kerr.InvalidUpdateVersion, fmt.Sprintf("invalid upgrade type %d; expected 1 (upgrade), 2 (safe downgrade) or 3 (unsafe downgrade)", u.UpgradeType))
+			return controller.RejectFeatureUpdate(u.Feature, u.MaxVersionLevel,
+				"The controller does not support the given upgrade type. Use 1 (upgrade), 2 (safe downgrade) or 3 (unsafe downgrade).")
 		}
 		updates = append(updates, controller.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel, Downgrade: u.AllowDowngrade || u.UpgradeType > featureUpgrade})
 		dynamic = dynamic || u.Feature == metadata.KRaftVersion && u.MaxVersionLevel > voters.KRaftVersion

@@ -49,7 +49,7 @@ func (m *metadataBuilder) countPartitions(topics []*metadata.Topic) (list []visi
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			state := visibility.Partitions{Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, MinISR: minISR(t.Name)}
-			if m.leaderError(p) != 0 {
+			if m.leaderError(p) != 0 || m.broker(p.Leader).unfenced == nil {
 				state.Leader = metadata.NoLeader
 			}
 			key := fmt.Sprint(state)

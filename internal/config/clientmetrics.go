@@ -17,6 +17,8 @@ func (e *SubscriptionError) Unwrap() error { return e.Err }
 // The limits of interval.ms are 100 ms and one hour. (Kafka class ClientMetricsConfigs)
 const pushIntervalMsMin, pushIntervalMsMax = 100, 3_600_000
 
+var pushIntervals = fmt.Sprintf("%d to %d", pushIntervalMsMin, pushIntervalMsMax)
+
 // ValidateClientMetrics checks a client metrics subscription (resource type 16). It returns a *SubscriptionError or a
 // *ValueError.
 func ValidateClientMetrics(overrides map[string]string) error {
@@ -29,8 +31,7 @@ func ValidateClientMetrics(overrides map[string]string) error {
 	}
 	if text, ok := overrides["interval.ms"]; ok {
 		if ms, err := parseInteger(text, 32); err == nil && (ms < pushIntervalMsMin || ms > pushIntervalMsMax) {
-			want := fmt.Sprintf("%d to %d", pushIntervalMsMin, pushIntervalMsMax)
-			return &SubscriptionError{&ValueError{Key: "interval.ms", Value: text, Want: want}}
+			return &SubscriptionError{&ValueError{Key: "interval.ms", Value: text, Want: pushIntervals}}
 		}
 	}
 	return checkMatches(overrides["match"])

@@ -98,10 +98,17 @@ func OldTopicKeys(overrides map[string]string) []string {
 	return old
 }
 
+// A lagConflictError has a min.compaction.lag.ms that exceeds max.compaction.lag.ms.
+type lagConflictError struct{ low, high int64 }
+
+func (e *lagConflictError) Error() string {
+	return fmt.Sprintf("min.compaction.lag.ms=%d: want at most max.compaction.lag.ms, which is %d", e.low, e.high)
+}
+
 // checkCombinations enforces the rules that involve several keys.
 func (t Topic) checkCombinations() error {
 	if low, high := t.Long("min.compaction.lag.ms"), t.Long("max.compaction.lag.ms"); low > high {
-		return fmt.Errorf("min.compaction.lag.ms=%d: want at most max.compaction.lag.ms, which is %d", low, high)
+		return &lagConflictError{low, high}
 	}
 	if t.String("gregor.compaction.strategy") == "header" && t.String("gregor.compaction.strategy.header") == "" {
 		return errors.New("gregor.compaction.strategy=header: want the name of the header in gregor.compaction.strategy.header")

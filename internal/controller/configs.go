@@ -57,7 +57,7 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 	var manual manualChoices
 	for i, r := range resources {
 		if count[r.Resource] > 1 {
-			results[i] = reject(InvalidRequest, "duplicate resource")
+			results[i] = reject(InvalidRequest, "Each resource must appear at most once.")
 			continue
 		}
 		changed, err := alterConfig(img, r, &g.Rules)
@@ -168,7 +168,7 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 	}
 	for _, change := range r.Changes {
 		if touched[change.Key] {
-			return nil, reject(InvalidRequest, "duplicate key %s", change.Key)
+			return nil, reject(InvalidRequest, "Error due to duplicate config keys: %s", change.Key)
 		}
 		touched[change.Key] = true
 		if err := applyChange(after, r.Resource, change, rules); err != nil {
@@ -216,14 +216,18 @@ func applyChange(after map[string]string, r metadata.ConfigResource, c ConfigCha
 	case c.Op < ConfigSet || c.Op > ConfigSubtract:
 		return reject(InvalidRequest, "operation %d on key %s: want 0 (set), 1 (delete), 2 (append) or 3 (subtract)", c.Op, c.Key)
 	case c.Value == nil:
-		return reject(InvalidRequest, "key %s has no value: delete it to reset it", c.Key)
+		return reject(InvalidRequest, "Null value not supported for : %s (delete the key to reset it)", c.Key)
 	case c.Op == ConfigSet:
 		after[c.Key] = *c.Value
 		return nil
 	}
 	current, isList := rules.ListConfig(r, c.Key)
 	if !isList {
-		return UnsupportedConfigError{reject(InvalidConfig, "key %s is not a list, so it can only be set or deleted", c.Key)}
+		operation := "APPEND"
+		if c.Op == ConfigSubtract {
+			operation = "SUBTRACT"
+		}
+		return UnsupportedConfigError{reject(InvalidConfig, "Can't %s to key %s because its type is not LIST.", operation, c.Key)}
 	}
 	if set, ok := after[c.Key]; ok {
 		current = set

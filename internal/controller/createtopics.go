@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -154,24 +155,24 @@ func (n topicNames) add(name string) {
 func (n topicNames) check(img *metadata.Image, name string) error {
 	switch {
 	case n.count[name] > 1:
-		return reject(InvalidRequest, "duplicate topic")
+		return reject(InvalidRequest, "Duplicate topic name.")
 	case name == topic.ClusterMetadata:
-		return reject(InvalidRequest, "topic %s is reserved for the metadata log and cannot be created", name)
+		return reject(InvalidRequest, "Creation of internal topic %s is prohibited. It is reserved for the metadata log.", name)
 	case img.Topic(name) != nil:
-		return reject(TopicAlreadyExists, "topic %s already exists", name)
+		return reject(TopicAlreadyExists, "Topic '%s' already exists.", name)
 	}
 	if err := topic.ValidateName(name); err != nil {
-		return reject(InvalidTopic, "%v", err)
+		return reject(InvalidTopic, "Topic name is invalid: %s", whyInvalid(name))
 	}
 	other := img.CollidingTopic(name)
 	if other == "" {
 		other = n.created[topic.CollisionKey(name)]
 	}
 	if other != "" {
-		return reject(InvalidTopic, "topic %s collides with topic %s because metric names treat '.' and '_' as the same character", name, other)
+		return reject(InvalidTopic, "Topic '%s' collides with existing topic: %s (metric names treat '.' and '_' as the same character)", name, other)
 	}
 	if other := n.folded[strings.ToLower(name)]; other != "" {
-		return reject(InvalidTopic, "topic %s collides with topic %s because the file system of the log directories ignores case", name, other)
+		return reject(InvalidTopic, "Topic '%s' collides with existing topic: %s (the file system of the log directories ignores case)", name, other)
 	}
 	return nil
 }
@@ -219,7 +220,7 @@ func newTopicConfigs(t NewTopic, rules *Rules) (map[string]string, error) {
 	}
 	if len(null) > 0 {
 		slices.Sort(null)
-		return nil, reject(InvalidConfig, "configs without a value: %s", strings.Join(null, ","))
+		return nil, reject(InvalidConfig, "Null value not supported for topic configs: %s", strings.Join(null, ","))
 	}
 	if err := cmp.Or(rules.validate(topicResource(t.Name), configs), checkValueSizes(nil, configs)); err != nil {
 		return nil, err
@@ -231,23 +232,23 @@ func newTopicConfigs(t NewTopic, rules *Rules) (map[string]string, error) {
 func assign(t NewTopic, place *placer) ([][]int32, error) {
 	switch {
 	case len(t.Assignments) == 0 && t.ReplicationFactor < 1:
-		return nil, reject(InvalidReplicationFactor, "replication factor %d: want at least 1, or -1 for the default", t.ReplicationFactor)
+		return nil, reject(InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value. The request has %d.", t.ReplicationFactor)
 	case len(t.Assignments) == 0 && t.Partitions < 1:
-		return nil, reject(InvalidPartitions, "%d partitions: want at least 1, or -1 for the default", t.Partitions)
+		return nil, reject(InvalidPartitions, "Number of partitions was set to an invalid non-positive value. The request has %d; use at least 1, or -1 for the default.", t.Partitions)
 	case len(t.Assignments) == 0:
 		return place.choose(0, int(t.Partitions), int(t.ReplicationFactor))
 	case t.ReplicationFactor != -1:
-		return nil, reject(InvalidRequest, "with a manual replica assignment, want replication factor -1, not %d", t.ReplicationFactor)
+		return nil, reject(InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1. The request has %d.", t.ReplicationFactor)
 	case t.Partitions != -1:
-		return nil, reject(InvalidRequest, "with a manual replica assignment, want -1 partitions, not %d", t.Partitions)
+		return nil, reject(InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1. The request has %d.", t.Partitions)
 	}
 	assignments := make([][]int32, len(t.Assignments))
 	for _, a := range t.Assignments {
 		switch {
 		case a.Partition < 0 || int(a.Partition) >= len(assignments):
-			return nil, reject(InvalidReplicaAssignment, "the assignment must number its partitions consecutively from 0")
+			return nil, reject(InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
 		case assignments[a.Partition] != nil:
-			return nil, reject(InvalidReplicaAssignment, "partition %d is assigned twice", a.Partition)
+			return nil, reject(InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
 		}
 		if err := place.checkManual(a.Brokers, len(t.Assignments[0].Brokers)); err != nil {
 			return nil, err
@@ -265,4 +266,23 @@ func (r *Rules) checkRoom(name string, count int) error {
 	}
 	return reject(PolicyViolation, "cannot create the partitions of topic %s: the disk of the active controller's metadata log is full; "+
 		"free space, enlarge the disk or delete a topic", name)
+}
+
+// whyInvalid gives Kafka's reason for a name that topic.ValidateName rejects.
+func whyInvalid(name string) string {
+	switch {
+	case name == "":
+		return "the empty string is not allowed"
+	case name == "." || name == "..":
+		return fmt.Sprintf("'%s' is not allowed", name)
+	case len(name) > topic.NameLengthMax:
+		return fmt.Sprintf("the length of '%s' is longer than the max allowed length %d", escaped(name), topic.NameLengthMax)
+	}
+	return fmt.Sprintf("'%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", escaped(name))
+}
+
+// escaped returns the beginning of a client's text, without characters that a terminal or a log would interpret.
+func escaped(text string) string {
+	quoted := fmt.Sprintf("%.250q", text)
+	return quoted[1 : len(quoted)-1]
 }

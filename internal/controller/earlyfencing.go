@@ -5,13 +5,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/controller/liveness"
+
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
 // Fencing a broker before its session expires must not risk records that Kafka would keep. It therefore neither lets one
-// replica commit records alone, nor causes an unclean election.
+// replica commit records alone, nor causes an unclean election. Nor must it interrupt a partition that Kafka would not.
 
-// A removal takes a fenced broker out of the ISRs in which fenceEarly has left it.
+// A removal takes a fenced broker out of the ISRs and leaderships in which fenceEarly has left it.
 type removal struct {
 	broker int32
 	due    time.Time // when its session would have expired
@@ -20,18 +22,31 @@ type removal struct {
 // fenceEarly is like fence, but leaves the broker in each ISR whose only other member could then commit alone. The high
 // watermark of such a partition waits for the broker, as it does in Kafka until the session expires. Without an ELR,
 // the broker stays in every ISR of two, because nothing else would record that it has all committed records.
-func fenceEarly(img *metadata.Image, b *metadata.Broker, rules *Rules) []metadata.Record {
+//
+// A broker that is only silent may be paused. It keeps the partitions that no other broker can lead, so that their clients wait
+// for it instead of failing.
+func fenceEarly(img *metadata.Image, b *metadata.Broker, reason liveness.Reason, rules *Rules) []metadata.Record {
 	changes, fencing := fencingOf(img, b, rules)
 	return append(changes.each(img.PartitionsOf(b.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		if !isInSync(p, b.ID) {
 			return nil
 		}
 		c := changes.of(t, p)
-		if len(p.ISR) == 2 && (c.minISR() == 1 || !changes.elr) {
-			return c
+		wouldCommitAlone := len(p.ISR) == 2 && (c.minISR() == 1 || !changes.elr)
+		if !wouldCommitAlone {
+			c.without(b.ID)
 		}
-		return c.without(b.ID)
+		if reason == liveness.Silent && p.Leader == b.ID && !c.findsLeader() {
+			return nil
+		}
+		return c
 	}), fencing)
+}
+
+// findsLeader reports whether the partition would have a leader after the change.
+func (c *partitionChange) findsLeader() bool {
+	trial := *c // outcome modifies it
+	return trial.outcome().Leader != metadata.NoLeader
 }
 
 // leave is like retire. But a broker that leaves only fenced members in an ISR has all records and may be the first to

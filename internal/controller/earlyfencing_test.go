@@ -3,6 +3,7 @@ package controller
 import (
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/controller/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
@@ -16,7 +17,7 @@ func TestISRAfterEarlyFencing(t *testing.T) {
 		rules.Topics = func(*metadata.Image) func(string) TopicRules {
 			return func(string) TopicRules { return TopicRules{MinISR: minISR} }
 		}
-		f.apply(fenceEarly(f.img, f.img.Broker(f.img.Topic("t").Partitions[0].Leader), &rules), nil)
+		f.apply(fenceEarly(f.img, f.img.Broker(f.img.Topic("t").Partitions[0].Leader), liveness.Silent, &rules), nil)
 		if p := f.img.Topic("t").Partitions[0]; len(p.ISR) != want || p.Leader == metadata.NoLeader {
 			t.Errorf("%d replicas, minimum %d, ELR version %d: got leader %d and ISR %v, want %d members", replicas, minISR, elr, p.Leader, p.ISR, want)
 		}

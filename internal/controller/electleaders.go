@@ -114,10 +114,12 @@ func (kind ElectionType) candidates(img *metadata.Image) (list []topic.Partition
 func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, done bool, best bestLogFunc) (*metadata.PartitionChangeRecord, error) {
 	t, p := s.img.Topic(at.Topic), s.img.Partition(at)
 	switch {
+	case t == nil:
+		return nil, reject(UnknownTopicOrPartition, "No such topic as %s", escaped(at.Topic))
 	case p == nil:
-		return nil, reject(UnknownTopicOrPartition, "partition %s does not exist", at)
+		return nil, reject(UnknownTopicOrPartition, "No such partition as %s", at)
 	case done, kind == ElectPreferred && p.Leader == p.Replicas[0], kind == ElectUnclean && p.Leader != metadata.NoLeader:
-		return nil, reject(ElectionNotNeeded, "%s already has broker %d as its leader", at, p.Leader)
+		return nil, reject(ElectionNotNeeded, "Leader election not needed for topic partition. %s already has broker %d as its leader.", at, p.Leader)
 	}
 	c := s.of(t, p)
 	c.election = electPreferred
@@ -132,9 +134,9 @@ func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, do
 		r.TopicID, r.PartitionID = t.ID, at.Partition
 		return r, nil
 	case kind == ElectPreferred:
-		return nil, reject(PreferredLeaderNotAvailable, "preferred replica %d of %s is out of sync, fenced or offline, or its broker has a full or stalled disk", p.Replicas[0], at)
+		return nil, reject(PreferredLeaderNotAvailable, "The preferred leader was not available. Replica %d of %s is out of sync, fenced or offline, or its broker has a full or stalled disk.", p.Replicas[0], at)
 	}
-	return nil, reject(EligibleLeadersNotAvailable, "all replicas of %s are fenced or offline", at)
+	return nil, reject(EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available. All replicas of %s are fenced or offline.", at)
 }
 
 // electionsMax limits the automatic elections in one batch, as Kafka does.

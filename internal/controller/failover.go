@@ -63,11 +63,12 @@ func (c *Controller) fenceFailed() {
 			if f == nil {
 				return nil, nil, nil
 			}
-			fencing := fenceEarly
+			var records []metadata.Record
 			if f.reason == liveness.Expired {
-				fencing = fence
+				records = fence(img, f.broker, &g.Rules)
+			} else {
+				records = fenceEarly(img, f.broker, f.reason, &g.Rules)
 			}
-			records := fencing(img, f.broker, &g.Rules)
 			f.offset = g.nextOffset + int64(len(records)) - 1
 			return records, f, nil
 		})

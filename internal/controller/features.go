@@ -20,6 +20,7 @@ type FeatureUpdate struct {
 
 // Voters describes the quorum to decisions.
 type Voters struct {
+	Self         int32   // the ID of this controller
 	IDs          []int32 // the controllers that must have registered
 	KRaftVersion int16
 }
@@ -46,8 +47,8 @@ func updateFeatures(img *metadata.Image, updates []FeatureUpdate, voters Voters,
 		if u.Level == levels[u.Name] {
 			continue
 		}
-		if why := cmp.Or(checkDirection(u, levels[u.Name]), findUnsupported(img, u, voters.IDs)); why != "" {
-			return nil, reject(InvalidUpdateVersion, "cannot change %s from %d to %d: %s", u.Name, levels[u.Name], u.Level, why)
+		if why := cmp.Or(checkDirection(u, levels[u.Name]), findUnsupported(img, u, voters)); why != "" {
+			return nil, RejectFeatureUpdate(u.Name, u.Level, why)
 		}
 		levels[u.Name] = u.Level
 		switch {
@@ -59,45 +60,53 @@ func updateFeatures(img *metadata.Image, updates []FeatureUpdate, voters Voters,
 	}
 	needs := func(name string, level int16) error {
 		if levels[name] > 0 && levels[metadata.MetadataVersion] < level {
-			return reject(InvalidUpdateVersion, "%s %d needs %s %d", name, levels[name], metadata.MetadataVersion, level)
+			return RejectFeatureUpdate(name, levels[name], fmt.Sprintf("%s could not be set to %d because it depends on %s level %d", name, levels[name], metadata.MetadataVersion, level))
 		}
 		return nil
 	}
 	return records, cmp.Or(needs(metadata.ELRVersion, metadata.Level4_0IV1), needs(metadata.KRaftVersion, metadata.Level3_9IV0))
 }
 
+// RejectFeatureUpdate returns the error for a request that cannot set a feature to a level.
+func RejectFeatureUpdate(name string, level int16, why string) error {
+	return reject(InvalidUpdateVersion, "The update failed for all features since the following feature had an error: "+
+		"Invalid update version %d for feature %s. %s", level, escaped(name), why)
+}
+
 // checkDirection returns why a feature may not change from the given level, or "" if it may.
 func checkDirection(u FeatureUpdate, from int16) string {
 	switch lower := u.Level < from; {
+	case u.Level < 0:
+		return "A feature version cannot be less than 0."
 	case lower && !u.Downgrade:
-		return "that is a downgrade, but the request is for an upgrade"
+		return "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."
 	case !lower && u.Downgrade:
-		return "that is an upgrade, but the request is for a downgrade"
+		return "Can't downgrade to a newer version."
 	case lower && (u.Name == metadata.KRaftVersion || u.Name == metadata.MetadataVersion && metadata.RecordsDiffer(u.Level, from)):
-		return "metadata would be lost"
+		return "Refusing to perform the requested downgrade because it might delete metadata information."
 	}
 	return ""
 }
 
 // findUnsupported describes a node that is not known to support the new level, or returns "".
-func findUnsupported(img *metadata.Image, u FeatureUpdate, voters []int32) string {
-	why := describeUnsupported("this controller", metadata.BrokerFeatures(), u.Name, u.Level)
+func findUnsupported(img *metadata.Image, u FeatureUpdate, voters Voters) string {
+	why := describeUnsupported(fmt.Sprintf("Local controller %d", voters.Self), metadata.BrokerFeatures(), u.Name, u.Level)
 	for _, b := range img.Brokers() {
-		why = cmp.Or(why, describeUnsupported(fmt.Sprintf("broker %d", b.ID), b.Features, u.Name, u.Level))
+		why = cmp.Or(why, describeUnsupported(fmt.Sprintf("Broker %d", b.ID), b.Features, u.Name, u.Level))
 	}
 	if img.Feature(metadata.MetadataVersion) < metadata.Level3_7IV0 {
 		return why
 	}
-	for _, id := range voters {
+	for _, id := range voters.IDs {
 		c := img.Controllers()[id]
 		if c == nil {
-			return fmt.Sprintf("controller %d has not registered", id)
+			return fmt.Sprintf("Controller %d has not registered, and may not support this feature.", id)
 		}
 		var features []metadata.BrokerFeature
 		for _, f := range c.Features {
 			features = append(features, metadata.BrokerFeature(f))
 		}
-		why = cmp.Or(why, describeUnsupported(fmt.Sprintf("controller %d", id), features, u.Name, u.Level))
+		why = cmp.Or(why, describeUnsupported(fmt.Sprintf("Controller %d", id), features, u.Name, u.Level))
 	}
 	return why
 }
@@ -109,10 +118,13 @@ func describeUnsupported(node string, features []metadata.BrokerFeature, name st
 	if i := slices.IndexFunc(features, func(f metadata.BrokerFeature) bool { return f.Name == name }); i >= 0 {
 		has = features[i]
 	}
-	if level < has.MinSupportedVersion || level > has.MaxSupportedVersion {
-		return fmt.Sprintf("%s supports %d to %d", node, has.MinSupportedVersion, has.MaxSupportedVersion)
+	switch {
+	case has.MinSupportedVersion <= level && level <= has.MaxSupportedVersion:
+		return ""
+	case has.MaxSupportedVersion == 0:
+		return node + " does not support this feature."
 	}
-	return ""
+	return fmt.Sprintf("%s only supports versions %d-%d", node, has.MinSupportedVersion, has.MaxSupportedVersion)
 }
 
 // ELRRecords returns the records that enable eligible leader replicas. The controller computes the ELR from the

@@ -32,23 +32,23 @@ func TestUpdateFeatures(t *testing.T) {
 	apply(&metadata.FeatureLevelRecord{Name: version, FeatureLevel: 14}, &metadata.RegisterBrokerRecord{BrokerID: 1, Features: features},
 		&metadata.ConfigRecord{ResourceType: one.Type, ResourceName: one.Name, Name: minISRKey, Value: new("2")})
 	f("", FeatureUpdate{version, 15, false})
-	f("controller 9 has not registered", FeatureUpdate{version, 20, false})
+	f("Controller 9 has not registered", FeatureUpdate{version, 20, false})
 	apply(&metadata.RegisterControllerRecord{ControllerID: 9, Features: []metadata.ControllerFeature{metadata.ControllerFeature(features[0])}})
-	f("controller 9 supports 0 to 0", FeatureUpdate{elr, 1, false})
+	f("Controller 9 does not support this feature", FeatureUpdate{elr, 1, false})
 	voters.IDs = nil
-	f("broker 1 supports 7 to 30", FeatureUpdate{version, 31, false})
-	f("this controller supports 0 to 0", FeatureUpdate{"unknown.version", 1, false})
-	f("broker 1 supports 0 to 0", FeatureUpdate{metadata.ShareVersion, 1, false})
-	f("needs metadata.version 23", FeatureUpdate{elr, 1, false})
-	f("needs metadata.version 21", FeatureUpdate{kraft, 1, false})
+	f("Broker 1 only supports versions 7-30", FeatureUpdate{version, 31, false})
+	f("Local controller 0 does not support this feature", FeatureUpdate{"unknown.version", 1, false})
+	f("Broker 1 does not support this feature", FeatureUpdate{metadata.ShareVersion, 1, false})
+	f("depends on metadata.version level 23", FeatureUpdate{elr, 1, false})
+	f("depends on metadata.version level 21", FeatureUpdate{kraft, 1, false})
 	f("twice", FeatureUpdate{version, 16, false}, FeatureUpdate{version, 17, false})
 	f("", FeatureUpdate{elr, 1, false}, FeatureUpdate{version, 25, false}, FeatureUpdate{kraft, 1, false})
-	f("that is a downgrade", FeatureUpdate{version, 23, false})
-	f("that is an upgrade", FeatureUpdate{version, 26, true})
-	f("metadata would be lost", FeatureUpdate{version, 22, true})
+	f("Can't downgrade the version of this feature", FeatureUpdate{version, 23, false})
+	f("Can't downgrade to a newer version", FeatureUpdate{version, 26, true})
+	f("might delete metadata", FeatureUpdate{version, 22, true})
 	f("", FeatureUpdate{version, 23, true})
 	voters.KRaftVersion = 1
-	f("metadata would be lost", FeatureUpdate{kraft, 0, true})
+	f("might delete metadata", FeatureUpdate{kraft, 0, true})
 
 	all := metadata.ConfigResource{Type: metadata.ResourceBroker}
 	if got := fmt.Sprint(img.Features(), img.Configs(all), img.Configs(one)); got != "map[eligible.leader.replicas.version:1 metadata.version:23] map[min.insync.replicas:1] map[]" {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/controller/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/testkit/cputime"
 	"github.com/gregor-kafka/gregor/internal/testkit/metatest"
@@ -68,7 +69,9 @@ func BenchmarkLargeCluster(b *testing.B) {
 			b.ReportMetric(used.Seconds()*1000/float64(b.N), "CPU-ms/op")
 		})
 	}
-	f("fence", func() ([]metadata.Record, error) { return fenceEarly(img, img.Broker(1), &g.Rules), nil })
+	f("fence", func() ([]metadata.Record, error) {
+		return fenceEarly(img, img.Broker(1), liveness.Silent, &g.Rules), nil
+	})
 	f("elect", func() ([]metadata.Record, error) {
 		records, _, err := electLeaders(img, ElectPreferred, candidates[:recordsMax], &g.Rules, noBestLog)
 		return records, err

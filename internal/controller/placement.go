@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -95,11 +96,11 @@ func candidatesByRack(img *metadata.Image) [][]*metadata.Broker {
 func (p *placer) choose(first, count, factor int) ([][]int32, error) {
 	switch all, brokers := len(p.img.Brokers()), len(p.candidates); {
 	case factor > all:
-		return nil, reject(InvalidReplicationFactor, "replication factor %d: want at most the number of registered brokers, %d", factor, all)
+		return nil, tooFewBrokers(factor, all, "")
 	case factor > brokers:
-		return nil, reject(InvalidReplicationFactor, "replication factor %d: only %d of %d brokers have a log directory that is not cordoned", factor, brokers, all)
+		return nil, tooFewBrokers(factor, brokers, fmt.Sprintf(" Only %d of %d brokers have a log directory that is not cordoned.", brokers, all))
 	case p.active == 0:
-		return nil, reject(InvalidReplicationFactor, "every registered broker is fenced: none can lead a new partition")
+		return nil, reject(InvalidReplicationFactor, "Unable to replicate the partition %d time(s): All brokers are currently fenced, or have all their log directories cordoned.", factor)
 	}
 	assignments := make([][]int32, count)
 	for n := range assignments {
@@ -233,22 +234,22 @@ func (p *placer) inactiveRank(at int) int {
 // checkManual validates a replica assignment that a client specified.
 func (p *placer) checkManual(brokers []int32, factor int) error {
 	if len(brokers) == 0 {
-		return reject(InvalidReplicaAssignment, "the assignment has a partition without replicas")
+		return badAssignment("an empty replica list")
 	}
 	sorted := slices.Sorted(slices.Values(brokers))
 	for i, id := range sorted {
 		switch b := p.img.Broker(id); {
 		case b == nil:
-			return reject(InvalidReplicaAssignment, "the assignment names broker %d, which is not registered", id)
+			return unregisteredReplica(id)
 		case b.Cordoned():
-			return reject(InvalidReplicaAssignment, "the assignment names broker %d, whose log directories are all cordoned", id)
+			return cordonedReplica(id)
 		}
 		if i > 0 && sorted[i-1] == id {
-			return reject(InvalidReplicaAssignment, "the assignment names broker %d twice for one partition", id)
+			return repeatedReplica(id)
 		}
 	}
 	if len(brokers) != factor {
-		return reject(InvalidReplicaAssignment, "the assignment has a partition with %d replicas and others with %d", len(brokers), factor)
+		return badAssignment("a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s)", len(brokers), factor)
 	}
 	return nil
 }
@@ -266,7 +267,7 @@ func (p *placer) partition(id uuid.UUID, n int32, brokers []int32) (*metadata.Pa
 		dirs[i] = onlyDirectory(b)
 	}
 	if len(isr) == 0 {
-		return nil, reject(InvalidReplicaAssignment, "partition %d: none of the assigned brokers is active", n)
+		return nil, reject(InvalidReplicaAssignment, "All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.", n)
 	}
 	if writable := exclude(isr, p.unwritable); len(writable) > 0 && metadata.AssignsDirectories(p.img.Feature(metadata.MetadataVersion)) {
 		isr = writable
@@ -289,3 +290,22 @@ func onlyDirectory(b *metadata.Broker) uuid.UUID {
 	}
 	return uuid.Unassigned
 }
+
+func tooFewBrokers(factor, brokers int, hint string) error {
+	return reject(InvalidReplicationFactor, "Unable to replicate the partition %[1]d time(s): The target replication factor of %[1]d cannot be reached "+
+		"because only %d broker(s) are registered or some brokers have all their log directories cordoned.%s", factor, brokers, hint)
+}
+
+func badAssignment(format string, args ...any) error {
+	return reject(InvalidReplicaAssignment, "The manual partition assignment includes %s.", fmt.Sprintf(format, args...))
+}
+
+func unregisteredReplica(id int32) error {
+	return badAssignment("broker %d, but no such broker is registered", id)
+}
+
+func cordonedReplica(id int32) error {
+	return badAssignment("broker %d, but all its log directories are cordoned", id)
+}
+
+func repeatedReplica(id int32) error { return badAssignment("the broker %d more than once", id) }

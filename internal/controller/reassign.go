@@ -55,8 +55,10 @@ func alterReassignments(img *metadata.Image, list []Reassignment, mayResize bool
 func (s *partitionChanges) reassigned(a Reassignment, mayResize bool) (*partitionChange, error) {
 	t, p := s.img.Topic(a.Topic), s.img.Partition(a.Partition)
 	switch {
+	case t == nil:
+		return nil, reject(UnknownTopicOrPartition, "Unable to find a topic named %s.", escaped(a.Topic))
 	case p == nil:
-		return nil, reject(UnknownTopicOrPartition, "partition %s does not exist", a.Partition)
+		return nil, reject(UnknownTopicOrPartition, "Unable to find partition %s:%d.", a.Topic, a.Partition.Partition)
 	case a.Replicas == nil:
 		return s.cancelled(t, p, a.Partition)
 	}
@@ -64,7 +66,7 @@ func (s *partitionChanges) reassigned(a Reassignment, mayResize bool) (*partitio
 		return nil, err
 	}
 	if now := len(targetReplicas(p)); !mayResize && len(a.Replicas) != now {
-		return nil, reject(InvalidReplicationFactor, "%s would have %d replicas instead of %d, but the request does not allow changing the replication factor", a.Partition, len(a.Replicas), now)
+		return nil, reject(InvalidReplicationFactor, "The replication factor is changed from %d to %d (the request does not allow that for %s)", now, len(a.Replicas), a.Partition)
 	}
 	c := s.of(t, p)
 	// A replica that an earlier request added is still an adding replica: completion waits for it, and a cancel removes it.
@@ -78,17 +80,16 @@ func (s *partitionChanges) reassigned(a Reassignment, mayResize bool) (*partitio
 // checkTarget returns an error if a partition cannot be moved to the target replicas.
 func (s *partitionChanges) checkTarget(p *metadata.Partition, target []int32) error {
 	if len(target) == 0 {
-		return reject(InvalidReplicaAssignment, "the list of replicas is empty")
+		return badAssignment("an empty replica list")
 	}
-	if hasDuplicates(target) {
-		return reject(InvalidReplicaAssignment, "the replicas %v name a broker twice", target)
-	}
-	for _, id := range target {
+	for i, id := range target {
 		switch b := s.img.Broker(id); {
 		case b == nil:
-			return reject(InvalidReplicaAssignment, "broker %d is not registered", id)
+			return unregisteredReplica(id)
+		case slices.Contains(target[:i], id):
+			return repeatedReplica(id)
 		case b.Cordoned() && !slices.Contains(p.Replicas, id):
-			return reject(InvalidReplicaAssignment, "all log directories of broker %d are cordoned", id)
+			return cordonedReplica(id)
 		}
 	}
 	return nil
@@ -131,7 +132,7 @@ func (c *partitionChange) completeReassignment() {
 // leader election.
 func (s *partitionChanges) cancelled(t *metadata.Topic, p *metadata.Partition, at topic.Partition) (*partitionChange, error) {
 	if !reassigning(p) {
-		return nil, reject(NoReassignmentInProgress, "%s is not being reassigned", at)
+		return nil, reject(NoReassignmentInProgress, "No partition reassignment is in progress. %s is not being reassigned.", at)
 	}
 	c := s.of(t, p)
 	c.replicas, c.isr = originalReplicas(p), exclude(p.ISR, p.AddingReplicas)

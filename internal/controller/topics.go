@@ -45,9 +45,9 @@ func deleteTopics(img *metadata.Image, topics []TopicRef, g decisionContext) ([]
 		switch {
 		case t == nil:
 		case count[t.ID] > 1 && topics[i].Name != "":
-			results[i].Err = reject(InvalidRequest, "duplicate topic")
+			results[i].Err = reject(InvalidRequest, "Duplicate topic name.")
 		case count[t.ID] > 1:
-			results[i].Err = reject(InvalidRequest, "duplicate topic id")
+			results[i].Err = reject(InvalidRequest, "Duplicate topic id.")
 		default:
 			if results[i].Err = CheckDeletable(img, t.Name); results[i].Err != nil {
 				continue
@@ -64,23 +64,23 @@ func deleteTopics(img *metadata.Image, topics []TopicRef, g decisionContext) ([]
 func findTopic(img *metadata.Image, ref TopicRef) (*metadata.Topic, error) {
 	switch {
 	case ref.Name != "" && !ref.ID.IsZero():
-		return nil, reject(InvalidRequest, "specify a topic by name or by id, not both")
+		return nil, reject(InvalidRequest, "You may not specify both topic name and topic id.")
 	case ref.Name == "" && ref.ID.IsZero():
-		return nil, reject(InvalidRequest, "the topic has neither a name nor an id")
+		return nil, reject(InvalidRequest, "Neither topic name nor id were specified.")
 	case ref.Name == "":
 		if t := img.TopicByID(ref.ID); t != nil {
 			return t, nil
 		}
-		return nil, reject(UnknownTopicID, "no topic has this topic id")
+		return nil, reject(UnknownTopicID, "This server does not host this topic ID.")
 	}
 	if t := img.Topic(ref.Name); t != nil {
 		return t, nil
 	}
-	return nil, unknownTopic(ref.Name)
+	return nil, reject(UnknownTopicOrPartition, "This server does not host this topic-partition. %v", unknownTopic(ref.Name))
 }
 
 func unknownTopic(name string) error {
-	return reject(UnknownTopicOrPartition, "topic %q does not exist", name)
+	return reject(UnknownTopicOrPartition, "The topic '%s' does not exist.", escaped(name))
 }
 
 // A PartitionsIncrease raises a topic's partition count to Count. Assignments, if not nil, lists the brokers of each
@@ -108,7 +108,7 @@ func createPartitions(img *metadata.Image, topics []PartitionsIncrease, g decisi
 	place := newPlacer(img, rand.New(g.source()), g.sessions.unwritable()...)
 	for i, t := range topics {
 		if count[t.Topic] > 1 {
-			results[i] = reject(InvalidRequest, "duplicate topic")
+			results[i] = reject(InvalidRequest, "Duplicate topic name.")
 			continue
 		}
 		added, err := addPartitions(img, t, place)
@@ -141,13 +141,13 @@ func addPartitions(img *metadata.Image, increase PartitionsIncrease, place *plac
 	added, assignments := want-have, increase.Assignments
 	switch {
 	case added < 0:
-		return nil, reject(InvalidPartitions, "topic %s has %d partitions and cannot be reduced to %d", t.Name, have, want)
+		return nil, reject(InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, want)
 	case added == 0:
-		return nil, reject(InvalidPartitions, "topic %s has %d partitions already", t.Name, have)
+		return nil, reject(InvalidPartitions, "Topic already has %d partition(s).", have)
 	case added > recordsMax:
 		return nil, tooMany()
 	case assignments != nil && len(assignments) != added:
-		return nil, reject(InvalidReplicaAssignment, "%d partitions are being added, but the assignment lists %d", added, len(assignments))
+		return nil, reject(InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", added, len(assignments))
 	}
 	factor := len(targetReplicas(t.Partitions[0]))
 	for _, brokers := range assignments {

@@ -35,8 +35,21 @@ func (s *Settings) Rules() controller.Rules {
 	return rules
 }
 
-// validate checks the complete configuration that a resource would have.
+// validate checks the complete configuration that a resource would have, and returns the error for the client.
 func (s *Settings) validate(r metadata.ConfigResource, configs map[string]string) error {
+	err := s.check(r, configs)
+	scope, _, known := scopeOf(r)
+	if err == nil || !known || controller.KindOf(err) != "" {
+		return err
+	}
+	kind := controller.InvalidConfig
+	if _, ok := errors.AsType[*config.SubscriptionError](err); ok {
+		kind = controller.InvalidRequest
+	}
+	return &controller.Error{Kind: kind, Message: config.InKafkaWords(scope, err)}
+}
+
+func (s *Settings) check(r metadata.ConfigResource, configs map[string]string) error {
 	switch r.Type {
 	case metadata.ResourceTopic:
 		return s.Now().ValidateTopic(configs)
@@ -51,7 +64,7 @@ func (s *Settings) validate(r metadata.ConfigResource, configs map[string]string
 	case metadata.ResourceGroup:
 		return s.Now().ValidateGroup(configs)
 	case metadata.ResourceClientMetrics:
-		return subscriptionError(config.ValidateClientMetrics(configs))
+		return config.ValidateClientMetrics(configs)
 	}
 	return fmt.Errorf("configs of resource type %d cannot be set", r.Type)
 }
@@ -67,14 +80,6 @@ func (s *Settings) checkOwn(next *config.Broker) error {
 		}
 	}
 	return cmp.Or(next.CheckPrincipalBuilders(), s.channels.Check(next))
-}
-
-// subscriptionError converts the client metrics errors that Kafka reports as INVALID_REQUEST instead of INVALID_CONFIG.
-func subscriptionError(err error) error {
-	if s := (*config.SubscriptionError)(nil); errors.As(err, &s) {
-		return &controller.Error{Kind: controller.InvalidRequest, Message: s.Error()}
-	}
-	return err
 }
 
 // listConfig reports whether a key of a resource is a list, and returns its default value.

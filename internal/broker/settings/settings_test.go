@@ -12,7 +12,7 @@ import (
 )
 
 // Kafka reports an unknown key or an out-of-range interval in a client metrics subscription as INVALID_REQUEST. Other
-// mistakes are INVALID_CONFIG, the controller's default for an error without a kind.
+// mistakes are INVALID_CONFIG.
 func TestClientMetricsErrors(t *testing.T) {
 	f := func(key, value string, want controller.Kind) {
 		t.Helper()
@@ -24,8 +24,8 @@ func TestClientMetricsErrors(t *testing.T) {
 	}
 	f("push.ms", "1", controller.InvalidRequest)
 	f("interval.ms", "99", controller.InvalidRequest)
-	f("interval.ms", "soon", "")
-	f("match", "client_id=(", "")
+	f("interval.ms", "soon", controller.InvalidConfig)
+	f("match", "client_id=(", controller.InvalidConfig)
 }
 
 func TestWarningsOfDisabledFeatures(t *testing.T) {

@@ -32,7 +32,7 @@ func TestPerfTests(t *testing.T) {
 		wantLines(f.T, f.Succeeds(console.ConsumerPerfTest, consume+"100 --hide-header"),
 			`WARNING: Exiting before .* timeout \(10000 ms\) .*`, `2000, 2000, 1\.0000, 0\.\d{4}, 32, `+rates)
 		wantLines(f.T, f.Succeeds(console.ConsumerPerfTest, "@ --include t|u --messages 1 --show-detailed-stats --reporting-interval 100 --date-format yy "+
-			"--command-property fetch.min.bytes=9000000"), // the fetch takes 500 ms
+			"--command-property fetch.min.bytes=9000000 --fetch-size 9000000"), // the fetch takes 500 ms
 			`Warning: --messages .*`, `time, threadId, .*`, `00, 0, 0\.0312, \d+\.\d{4}, 1, `+rates)
 	})
 }

@@ -102,6 +102,6 @@ func TestUpdateFeatures(t *testing.T) {
 			f.must(f.admin.UpdateFeatures(ctx, plan))
 			f.equal(int(level()), i)
 		}
-		f.fails(errorOf(f.admin.PlanFeatures(ctx, admin.FeatureOptions{Release: 21, Downgrade: true})), kerr.InvalidUpdateVersion, "metadata would be lost")
+		f.fails(errorOf(f.admin.PlanFeatures(ctx, admin.FeatureOptions{Release: 21, Downgrade: true})), kerr.InvalidUpdateVersion, "might delete metadata")
 	})
 }

@@ -66,7 +66,7 @@ changed 2 configs of t
 		}})
 
 		// One invalid change keeps all others from being made.
-		f.fails(errorOf(f.admin.PlanAlterTopics(ctx, admin.AlterOptions{Partitions: 3, Configs: f.edits("retention.ms=soon")}, "t")), kerr.InvalidConfig, "retention.ms=soon")
+		f.fails(errorOf(f.admin.PlanAlterTopics(ctx, admin.AlterOptions{Partitions: 3, Configs: f.edits("retention.ms=soon")}, "t")), kerr.InvalidConfig, "Invalid value soon for configuration retention.ms")
 		f.fails(errorOf(f.admin.PlanAlterTopics(ctx, admin.AlterOptions{Partitions: 3}, "t", "missing")), kerr.UnknownTopicOrPartition, "topic missing")
 		f.fails(errorOf(f.admin.PlanAlterTopics(ctx, admin.AlterOptions{Partitions: 1}, "t")), kerr.InvalidPartitions, "topic t")
 		f.fails(errorOf(f.admin.PlanAlterTopics(ctx, admin.AlterOptions{Configs: f.edits("segment.mss")}, "t")), nil, "did you mean segment.ms?")
