@@ -80,6 +80,7 @@ func extensionRows() []extensionRow {
 		extension.StalledDirsTag, extension.FrozenRolesTag)
 	add(kmsg.DescribeLogDirs, clusterViewers, extension.StorageProblemsTag, extension.ProblemsTag, extension.SetAsideTag)
 	add(kmsg.Fetch, topicOwners, extension.CorruptEndTag, extension.BrokerReadTag, extension.KeepsCopyTag)
+	add(kmsg.ListOffsets, topicViewers, extension.KeepsCopyTag)
 	add(kmsg.Fetch, onlyRoot, extension.AncestryTag, extension.FollowerFullTag)
 	add(kmsg.ListPartitionReassignments, clusterViewers, extension.SelfRepairTag, extension.ElectionStatusTag)
 	return rows

@@ -281,6 +281,7 @@ func (p *produceWork) partition(i int32, set []byte, w *wire.Response) {
 	}
 	if err != nil {
 		p.failed = err
+		p.noteRejection(i, set, err)
 		p.writeError(w, i, err)
 		return
 	}
@@ -357,6 +358,7 @@ func (p *produceWork) append(t *produceTopic, i int32, set []byte, first bool) (
 	}
 	to = appendedTo{partition, partition.Tenure(), partition.Replaceable()}
 	o := replica.AppendOptions{Origin: record.Client, AllInSync: p.acks == -1, LeaderEpoch: replica.NoEpoch, Guard: a.guard}
+	o.FirstBatchDue = p.isFirstBatchDue(t, partition, set)
 	info, err = AppendValidated(p.ctx, p.s.Registry, partition, set, o)
 	return info, to, err
 }
@@ -467,7 +469,7 @@ func (p *produceWork) writeError(w *wire.Response, i int32, err error) {
 		w.Buf = binary.BigEndian.AppendUint64(w.Buf, 1<<64-1) // append time
 	}
 	if p.version >= 5 {
-		w.Buf = binary.BigEndian.AppendUint64(w.Buf, 1<<64-1) // log start
+		w.Buf = appendInt64(w.Buf, p.logStartAfter(i, c, err))
 	}
 	if p.version >= 8 {
 		p.writeRecordErrors(w, err)
@@ -479,6 +481,21 @@ func (p *produceWork) writeError(w *wire.Response, i int32, err error) {
 	default:
 		w.Buf = append(w.Buf, 0)
 	}
+}
+
+// logStartAfter returns the log start offset for a partition's error. As in Kafka, it is -1 unless the log has rejected the
+// producer or its records. By it, a producer can tell whether retention has removed its earlier batches.
+func (p *produceWork) logStartAfter(i int32, code int16, err error) int64 {
+	_, invalidRecords := errors.AsType[*record.InvalidRecordError](err)
+	rejectsProducer := code == kerr.OutOfOrderSequenceNumber.Code || code == kerr.InvalidProducerEpoch.Code || code == kerr.NotEnoughReplicas.Code
+	if !invalidRecords && !rejectsProducer || p.topic.hosted == nil || p.topic.hosted.Partition(i) == nil {
+		return -1
+	}
+	log, err := p.topic.hosted.Partition(i).Log()
+	if err != nil {
+		return -1
+	}
+	return log.Offsets().LogStart
 }
 
 func (p *produceWork) stats() *requestStats { return p.s.apis[kmsg.Produce].stats }

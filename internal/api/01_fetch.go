@@ -75,7 +75,10 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	if err := f.read(r.Body); err != nil {
 		return err
 	}
-	f.req.Copies = f.req.Copies || f.brokerRead || strings.HasPrefix(r.ClientID, extension.MirrorClientPrefix)
+	f.req.Copies = f.req.Copies || f.brokerRead || isMirror(r)
+	if f.follower.ID < 0 && !f.req.Copies {
+		r.MarkApplication()
+	}
 	if s.Authorizer != nil {
 		f.authorize(r)
 	}
@@ -109,6 +112,8 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	}
 	return nil
 }
+
+func isMirror(r *Request) bool { return strings.HasPrefix(r.ClientID, extension.MirrorClientPrefix) }
 
 func (f *fetchWork) fetch(ctx context.Context) (err error) {
 	if f.version < 4 {
@@ -261,8 +266,9 @@ func (f *fetchWork) fetchCode(err error) int16 {
 }
 
 // namesLeader reports whether a partition that failed with err includes the current leader in the response (KIP-951).
+// The field exists from version 12 on, but a client can use it only together with the leader's address.
 func (f *fetchWork) namesLeader(err error) bool {
-	return f.version >= 12 && (errors.Is(err, replica.ErrNotLeaderOrFollower) || errors.Is(err, replica.ErrFencedLeaderEpoch))
+	return f.version >= 16 && (errors.Is(err, replica.ErrNotLeaderOrFollower) || errors.Is(err, replica.ErrFencedLeaderEpoch))
 }
 
 // authorize lets a broker with ClusterAction read every partition. For other clients it arranges that Admit checks

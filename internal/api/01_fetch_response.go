@@ -3,6 +3,8 @@ package api
 import (
 	"encoding/binary"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
@@ -218,6 +220,12 @@ func (f *fetchWork) appendAborted(b []byte, aborted []segment.AbortedTxn) []byte
 	return b
 }
 
+// isRejectedBeforeRead reports whether Kafka returns an error code without asking its replica manager, and so with the
+// protocol's default values.
+func isRejectedBeforeRead(code int16) bool {
+	return code == kerr.UnknownTopicOrPartition.Code || code == kerr.UnknownTopicID.Code || code == kerr.TopicAuthorizationFailed.Code
+}
+
 // writeFailed writes a partition with an error. All offsets are -1. The records are empty instead of null, because old
 // clients cannot parse null.
 func (f *fetchWork) writeFailed(w *wire.Response, p *replica.FetchPartition) {
@@ -239,7 +247,11 @@ func (f *fetchWork) writeFailed(w *wire.Response, p *replica.FetchPartition) {
 	if f.version >= 5 {
 		w.Buf = binary.BigEndian.AppendUint64(w.Buf, uint64(logStart))
 	}
-	if f.version >= 4 {
+	switch {
+	case f.version < 4:
+	case isRejectedBeforeRead(c):
+		w.Buf = wire.AppendArrayLen(w.Buf, 0, f.flexible) // the aborted transactions
+	default:
 		w.Buf = wire.AppendNullArray(w.Buf, f.flexible)
 	}
 	if f.version >= 11 {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
@@ -45,6 +46,8 @@ func (s *Server) listOffsets(ctx context.Context, r *Request, w *wire.Response) 
 		return err
 	}
 	l := &offsetLister{s: s, r: r, req: req, flexible: req.IsFlexible(), isolation: isolation, service: s.requestedService(req)}
+	_, tagged := extension.Find(&req.UnknownTags, extension.KeepsCopyTag)
+	l.copies = tagged || isMirror(r)
 	denied := l.removeDenied()
 	l.mergeRepeats()
 	start := len(w.Buf)
@@ -80,6 +83,7 @@ type offsetLister struct {
 	flexible  bool
 	isolation commitlog.Isolation
 	service   Service
+	copies    bool                     // see replica.Lookup.Copies
 	repeated  map[topic.Partition]bool // the partitions that the request listed more than once
 	remote    []remoteLookup
 	timedOut  atomic.Bool // the response has REQUEST_TIMED_OUT
@@ -200,7 +204,7 @@ func (l *offsetLister) appendHosted(ctx context.Context, b []byte, p *replica.Pa
 	}
 	lookup := replica.Lookup{
 		Timestamp: q.Timestamp, Isolation: l.isolation, LeaderEpoch: q.CurrentLeaderEpoch, AnyReplica: l.req.ReplicaID == debugReplica,
-		ForStatus: l.service.Obstacle != nil,
+		ForStatus: l.service.Obstacle != nil, Copies: l.copies,
 	}
 	switch {
 	case l.r.Version == 0:

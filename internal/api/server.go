@@ -184,13 +184,14 @@ type Server struct {
 
 	verificationSetting atomic.Pointer[verificationSetting] // see verificationEnabled
 
-	oldClients  oldClients
-	conversions *conversions
-	listings    *listingCache  // allocated separately, so that its timer does not keep a stopped broker in memory
-	pool        *parallel.Pool // runs the items of one request concurrently
-	widePool    *parallel.Pool // the same for the transactions that another broker verifies
-	unserved    unserved
-	disabled    unserved // see logDisabled
+	firstBatches dueFirstBatches
+	oldClients   oldClients
+	conversions  *conversions
+	listings     *listingCache  // allocated separately, so that its timer does not keep a stopped broker in memory
+	pool         *parallel.Pool // runs the items of one request concurrently
+	widePool     *parallel.Pool // the same for the transactions that another broker verifies
+	unserved     unserved
+	disabled     unserved // see logDisabled
 
 	groupListers, transactionListers *memlimit.Budget
 	largeMembers                     largeMembers
@@ -271,6 +272,9 @@ func (s *Server) Handle(ctx context.Context, r *Request, w *wire.Response) error
 		return fmt.Errorf("%w %d of %s", errUnsupportedVersion, r.Version, kmsg.NameForKey(r.Key))
 	}
 	a.stats.versions.Local()[r.Version].Add(1)
+	if isFromApplication(kmsg.Key(r.Key)) {
+		r.MarkApplication()
+	}
 	r.Worked, r.Cost = 0, 0
 	if !s.forControllers { // controller listeners apply quotas only to requests in envelopes
 		r.Account = s.Quotas.Begin(r.Account, r.Caller.Principal, r.ClientID, r.Received)
@@ -282,6 +286,18 @@ func (s *Server) Handle(ctx context.Context, r *Request, w *wire.Response) error
 		a.stats.times.observe(r.Received.Elapsed(), r.Worked)
 	}
 	return nil
+}
+
+// isFromApplication reports whether only producers and consumers send an API to a leader or a coordinator. Brokers send Fetch
+// too, so its handler decides.
+func isFromApplication(key kmsg.Key) bool {
+	switch key {
+	case kmsg.Produce, kmsg.InitProducerID, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn,
+		kmsg.JoinGroup, kmsg.Heartbeat, kmsg.OffsetCommit, kmsg.ConsumerGroupHeartbeat,
+		kmsg.ShareGroupHeartbeat, kmsg.ShareFetch, kmsg.StreamsGroupHeartbeat:
+		return true
+	}
+	return false
 }
 
 func (s *Server) find(key int16) *api {

@@ -5,7 +5,11 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/net/wire"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 
 	"github.com/gregor-kafka/gregor/internal/broker/disks"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
@@ -87,6 +91,27 @@ func (b *Broker) registerAs(ctx context.Context, r controller.Registration) (epo
 	return epoch, err
 }
 
+const (
+	// redirectTime is about how long Kafka keeps responding after its controlled shutdown.
+	redirectTime = 2 * time.Second
+	// redirectCheckInterval is how often redirectClients checks whether it can end early.
+	redirectCheckInterval = 20 * time.Millisecond
+)
+
+// redirectClients keeps the connections open after the handover, so that producers and consumers learn of it from
+// NOT_LEADER_OR_FOLLOWER and NOT_COORDINATOR. To a client, a closed connection is a crash, which some libraries do not survive.
+// It ends early if no such client is connected, or if there is no other broker to go to.
+func (b *Broker) redirectClients(ctx context.Context, server *wire.Server) {
+	ctx, cancel := context.WithTimeout(ctx, redirectTime)
+	defer cancel()
+	isSuccessor := func(other *metadata.Broker) bool { return other.ID != b.NodeID() && other.Active() }
+	for server.HasApplications() && slices.ContainsFunc(b.quorum.Image().Brokers(), isSuccessor) {
+		if backoff.Sleep(ctx, redirectCheckInterval) != nil {
+			return
+		}
+	}
+}
+
 // isAlone reports whether the cluster has no other node.
 func (b *Broker) isAlone() bool {
 	return !b.quorum.Mode().Shared() && len(b.quorum.Voters()) <= 1 &&
@@ -143,16 +168,24 @@ func (b *Broker) awaitUnfenced(ctx context.Context, _ *config.Broker) error {
 }
 
 // enableControlledShutdown makes shutdown first hand over this broker's leaderships, if the cluster has other nodes.
-func (b *Broker) enableControlledShutdown(c *config.Broker) {
+func (b *Broker) enableControlledShutdown(c *config.Broker, server *wire.Server) {
 	if !b.mode.Clustered() || !c.Bool("controlled.shutdown.enable") {
 		return
 	}
+	var handedOver atomic.Bool
+	b.started.OnStop("redirection of clients", func(ctx context.Context) error {
+		if handedOver.Load() {
+			b.redirectClients(ctx, server)
+		}
+		return nil
+	})
 	b.started.OnStop("controlled shutdown", func(ctx context.Context) error {
 		if b.isAlone() || b.recovery.Restarting() != nil {
 			return nil
 		}
 		switch err := b.lifecycle.ShutDown(ctx); {
 		case err == nil:
+			handedOver.Store(true)
 		case b.lifecycle.HasController():
 			b.logger.Warn("controlled shutdown failed; the controller will elect new leaders when it detects that this broker has stopped", "err", err)
 		default: // the last nodes of a cluster that shuts down have no quorum

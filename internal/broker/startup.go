@@ -250,7 +250,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.gate.Open(b.api)
 	b.reportServing(c)
 	b.watchIsolation(server)
-	b.enableControlledShutdown(c)
+	b.enableControlledShutdown(c, server)
 	return nil
 }
 

@@ -7,7 +7,7 @@ const CorruptEndTag = 10_302
 const BrokerReadTag = 10_303
 
 // KeepsCopyTag marks the Fetch request of a consumer that must not take missing oldest segments for deleted ones, such as a mirror
-// or a backup. BrokerReadTag implies it.
+// or a backup. BrokerReadTag implies it. Such a client also gets placeholders, so its ListOffsets requests have the tag too.
 const KeepsCopyTag = 10_310
 
 // MirrorClientPrefix starts the default client ID of a mirror. It implies KeepsCopyTag,
@@ -26,4 +26,8 @@ var _ = declare(Entry{
 	Kind: TaggedField, In: "Fetch", Number: KeepsCopyTag, Permission: "that of the fetch",
 	Codec:   "request: empty",
 	Purpose: "a mirror or a backup gets the log's own start offset, so that it does not take missing oldest segments for deleted ones",
+}, Entry{
+	Kind: TaggedField, In: "ListOffsets", Number: KeepsCopyTag, Permission: "that of the request",
+	Codec:   "request: empty",
+	Purpose: "a mirror or a backup gets a latest offset that includes the placeholders for lost offsets",
 })

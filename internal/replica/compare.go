@@ -20,19 +20,6 @@ type servedLog struct {
 	compacted  bool
 	// read returns the committed batch that contains an offset, or else the next one, or nil. It is valid until the next call.
 	read func(offset int64) (record.Batch, error)
-	// epochEnd returns the offset at which the log continues with a later leader epoch, or -1 if that is unknown.
-	epochEnd  func(epoch int32) int64
-	epochEnds map[int32]int64 // its results so far
-}
-
-// replaced reports whether a later leader has assigned the offsets of b again.
-func (l *servedLog) replaced(b record.Batch) bool {
-	end, known := l.epochEnds[b.LeaderEpoch()]
-	if !known {
-		end = l.epochEnd(b.LeaderEpoch())
-		l.epochEnds[b.LeaderEpoch()] = end
-	}
-	return logmatch.EpochEndsBefore(end, b.BaseOffset()+1)
 }
 
 // has reports whether the log serves each intact batch of e. If e is a former replica of the same partition, the log may
@@ -41,9 +28,6 @@ func (l *servedLog) has(ctx context.Context, e *discard.Entry, formerReplica boo
 	// A missing batch is explained only if the log continues the history of e up to there. That is shown by a batch, at or
 	// after it, that is equal or has only been followed by clean elections.
 	lastGone, lastShared := int64(-1), int64(-1)
-	l.epochEnds = map[int32]int64{}
-	outcomes := txnOutcomes{copy: e.Batches(), served: l}
-	missing := newMissingRecords(func(b record.Batch) bool { return outcomes.aborted(ctx, b) })
 	for b, err := range e.Batches() {
 		if err != nil || ctx.Err() != nil {
 			return false
@@ -63,20 +47,31 @@ func (l *servedLog) has(ctx context.Context, e *discard.Entry, formerReplica boo
 			return false
 		case offset < l.start, offset >= l.end:
 			lastGone = max(lastGone, offset)
-		case l.compacted && found != nil && (found.BaseOffset() > offset || found.LeaderEpoch() == b.LeaderEpoch()):
+		case found == nil:
+			return false
+		case l.compacted && looksCompacted(b, found):
 			lastGone = max(lastGone, offset)
-			rewritten := found.LastOffset() == offset && logmatch.Compare(b, found, true) == logmatch.Unknown
-			uncommitted := clean && l.replaced(b)
-			if !rewritten && !uncommitted && !missing.add(b) {
-				return false
-			}
-		case !clean, found == nil, found.BaseOffset() > offset, found.LeaderEpoch() == b.LeaderEpoch():
+		case !clean || !replaces(found, b):
 			return false // it is no uncommitted tail: the log has a gap there, or other records
 		}
 	}
 	goneAreExplained := lastGone <= lastShared
 	isSameLog := lastShared >= 0 || formerReplica || e.Empty()
-	return goneAreExplained && isSameLog && missing.compactedIn(ctx, l)
+	return goneAreExplained && isSameLog
+}
+
+// looksCompacted reports whether compaction can have left found as the first batch that does not end before b.
+func looksCompacted(b, found record.Batch) bool {
+	if found.BaseOffset() > b.LastOffset() {
+		return true
+	}
+	givenUp := found.Count() == 0 && found.MaxTimestamp() < 0 // see emptyBatches
+	return found.LeaderEpoch() == b.LeaderEpoch() && !givenUp && logmatch.Compare(b, found, true) != logmatch.Different
+}
+
+// replaces reports whether another leader has assigned the last offset of b to found.
+func replaces(found, b record.Batch) bool {
+	return found.BaseOffset() <= b.LastOffset() && found.LeaderEpoch() != b.LeaderEpoch()
 }
 
 // readLocal returns a servedLog.read for a log of this broker.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,18 +16,30 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
+// A scriptedLog also knows the leader epoch of each offset.
+type scriptedLog struct {
+	servedLog
+	epochs []int
+}
+
+// epochEnd returns the offset at which the log continues with a later leader epoch, or -1.
+func (l *scriptedLog) epochEnd(epoch int32) int64 {
+	return int64(slices.IndexFunc(l.epochs, func(e int) bool { return e > int(epoch) }))
+}
+
 // servedFrom builds a log with one word for each offset: a leader epoch, followed by a word for keyedBatch. An epoch alone is a
 // gap, and _ is an offset below the log start. The partition is in epoch 3.
-func servedFrom(t *testing.T, text string) (l *servedLog, data []byte) {
+func servedFrom(t *testing.T, text string) (l *scriptedLog, data []byte) {
 	words := strings.Fields(text)
-	l = &servedLog{partition: &metadata.Partition{LeaderEpoch: 3}, start: int64(strings.Count(text, "_")), end: int64(len(words))}
-	epochs := make([]int, len(words))
+	l = new(scriptedLog)
+	l.servedLog = servedLog{partition: &metadata.Partition{LeaderEpoch: 3}, start: int64(strings.Count(text, "_")), end: int64(len(words))}
 	for offset, word := range words {
-		epochs[offset], _ = strconv.Atoi(word[:1])
+		epoch, _ := strconv.Atoi(word[:1])
+		l.epochs = append(l.epochs, epoch)
 		if len(word) > 1 {
 			b := keyedBatch(t, word[1:])
 			b.SetBaseOffset(int64(offset))
-			b.SetLeaderEpoch(int32(epochs[offset]))
+			b.SetLeaderEpoch(int32(epoch))
 			data = append(data, b...)
 		}
 	}
@@ -38,15 +51,27 @@ func servedFrom(t *testing.T, text string) (l *servedLog, data []byte) {
 		}
 		return nil, nil
 	}
-	l.epochEnd = func(epoch int32) int64 {
-		for offset, e := range epochs {
-			if e > int(epoch) {
-				return int64(offset)
-			}
-		}
-		return -1
-	}
 	return l, data
+}
+
+// keyedBatch builds "commit", "abort", "placeholder", or a record of the key word[0], which is a tombstone if word ends in - and
+// transactional if it ends in *.
+func keyedBatch(t *testing.T, word string) record.Batch {
+	switch word {
+	case "placeholder":
+		return record.GapBatch(0, 0, 0, -1)
+	case "commit":
+		return record.EndTxnMarker(record.EndTxn{Type: record.ControlCommit, ProducerID: 1})
+	case "abort":
+		return record.EndTxnMarker(record.EndTxn{Type: record.ControlAbort, ProducerID: 1})
+	}
+	b := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{ID: 1}, Transactional: strings.HasSuffix(word, "*")})
+	r := record.Record{Key: []byte(word[:1]), Value: []byte("value")}
+	if strings.HasSuffix(word, "-") {
+		r.Value = nil
+	}
+	wantError(t, b.Append(r), nil)
+	return b.Build()
 }
 
 func TestRedundantCopies(t *testing.T) {
@@ -84,11 +109,12 @@ func TestRedundantCopies(t *testing.T) {
 
 	f("superseded key", "1a 1b", "1 1b 1a", "compacted", true)
 	f("another key in the same epoch", "1a 1b", "1a 1c", "compacted", false)
-	f("superseded key of a batch that the same epoch still has", "1a 1b", "1c 1b 1a", "compacted", true)
 	f("replaced tail of a compacted log", "1a 1b", "1a 2c", "compacted", true)
 	f("key of a batch that an unclean election has replaced", "1a 2b", "2c 2b 2a", "compacted unclean", false)
-	f("lost key", "1a 1b", "1 1b 1c", "compacted", false)
-	f("lost key at the end of its epoch", "1a 1b", "1a 1 2c", "compacted", false)
+	f("gap after clean elections", "1a 1b", "1 1b 1c", "compacted", true)
+	f("gap at the end of its epoch after clean elections", "1a 1b", "1a 1 2c", "compacted", true)
+	f("gap before an equal batch", "1a 1b", "1 1b 2c", "compacted unclean", true)
+	f("offsets that were given up", "1a 1b", "1a 1placeholder 2c", "compacted", false)
 	f("tail replaced by compacted records", "1a 1b", "1a 2 2c", "compacted", true)
 	f("whole log replaced by compacted records", "1a", "2 2c", "compacted", true)
 	f("lost tail replaced by compacted records", "1a 1b", "1a 2 2c", "compacted unclean", false)

@@ -24,74 +24,77 @@ func (f *fetcher) wasSuperseded(w *followedPartition) (bool, error) {
 	return w.LastEpoch < theirs.Epoch && theirs.Epoch < last, err // a leader without such epochs repeats the requested one
 }
 
-// tailReason returns why a follower removes the records from offset on, which its leader lacks. superseded means that a cleanly
-// elected leader has lacked them. The follower's high watermark can show that they were committed, but not the opposite,
-// because it trails the leader's and is only checkpointed every few seconds.
-func tailReason(offset, highWatermark int64, superseded bool) discard.Reason {
-	if offset >= highWatermark && superseded {
-		return discard.Uncommitted
-	}
-	return discard.Diverged
-}
-
 // truncateTail removes the records from offset on, which the leader lacks. At or past the log end it only drops leader
 // epochs that have no records. superseded is true if wasSuperseded has shown that for them. The caller must hold p.follows.
 func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View, superseded bool) error {
 	if offset >= v.End {
 		return log.TruncateTo(offset)
 	}
-	if first, ok := p.drillStart(log); ok && offset >= first {
-		return p.truncate(log, discard.Truncation{Offset: offset, Reason: discard.Requested})
-	}
-	mp := p.State().assigned
-	reason := tailReason(offset, v.HW, superseded || mp.CleanSince(log.LastRecordEpoch()))
-	interrupted := func(e *discard.Entry) bool {
+	m, mp := p.topic.manager, p.State().assigned
+	drillStart, inDrill := p.drillStart(log)
+	isEarlierAttempt := func(e *discard.Entry) bool {
 		coversTail := e.Start <= offset && v.End <= e.End
 		return e.ID() == p.ID() && e.Reason == discard.Diverged && coversTail
 	}
-	if reason == discard.Uncommitted && slices.ContainsFunc(p.topic.manager.o.Logs.SetAsideEntries(), interrupted) {
-		reason = discard.Diverged // the attempt before a crash has already lowered the high watermark
-	}
-	if reason == discard.Diverged && p.topic.manager.HasStopped() {
-		// Other logs show that the metadata went back. Here, elections have only overtaken the epochs of the log.
+	var known facts
+	known.add(ofDrill, inDrill && offset >= drillStart)
+	known.add(belowHighWatermark, offset < v.HW)
+	known.add(passedOn, superseded || mp.CleanSince(log.LastRecordEpoch()))
+	known.add(partlySetAside, slices.ContainsFunc(m.o.Logs.SetAsideEntries(), isEarlierAttempt))
+	known.add(brokerStopped, m.HasStopped())
+	decided := fateOf(leaderLacksTail, known)
+	if decided.action == stopReplica {
 		return p.stop(log, mp)
 	}
-	return p.truncate(log, discard.Truncation{Offset: offset, Reason: reason, Lost: endOfCommittedLosses(log) > offset,
-		Detail: fmt.Sprintf("broker %d, the leader in epoch %d, lacks these records; the high watermark here was %d", mp.Leader, mp.LeaderEpoch, v.HW)})
+	t := discard.Truncation{Offset: offset, Reason: decided.reason}
+	if decided.reason != discard.Requested {
+		t.Lost = endOfCommittedLosses(log) > offset
+		t.Detail = fmt.Sprintf("broker %d, the leader in epoch %d, lacks these records; the high watermark here was %d", mp.Leader, mp.LeaderEpoch, v.HW)
+	}
+	return p.truncate(log, t)
 }
 
 // setAsideUnverified handles a follower whose log has no offset in common with the leader's, which starts at leaderStart.
-// Leader epochs then cannot show whether the leader has deleted these records or others with the same offsets. The log is
-// set aside unless the elections show that, or its records have expired anyway. Neither counts if the retention went back.
-// The caller must hold p.follows.
+// Leader epochs then cannot show whether the leader has deleted these records or others with the same offsets. If done is
+// false, the caller may delete them. The caller must hold p.follows.
 func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leaderStart int64, v *View) (done bool, err error) {
-	m, mp, c := p.topic.manager, p.State().assigned, log.Config()
-	wentBack := p.retentionWentBack()
-	losesNothing := v.LogStart >= min(v.End, leaderStart)
-	inSync := slices.Contains(mp.ISR, m.o.NodeID)
-	deletedOnPurpose := func() bool { return mp.Inherited(log.LastRecordEpoch(), v.End) && !wentBack }
-	if losesNothing || inSync || deletedOnPurpose() {
+	if losesNothing := v.LogStart >= min(v.End, leaderStart); losesNothing {
 		return false, nil
 	}
-	if t := p.topic.mirror.Load(); t.ReadOnly() && !t.Adopted && !wentBack {
-		return false, nil // all replicas have the source's history, whatever the elections were
+	m, mp, mirrored := p.topic.manager, p.State().assigned, p.topic.mirror.Load()
+	var known facts
+	known.add(inSync, slices.Contains(mp.ISR, m.o.NodeID))
+	known.add(passedOn, mp.Inherited(log.LastRecordEpoch(), v.End))
+	known.add(ofSource, mirrored.ReadOnly() && !mirrored.Adopted)
+	known.add(retentionWentBack, p.retentionWentBack())
+	known.add(brokerStopped, m.HasStopped())
+	if fateOf(leaderStartsLater, known).action != deleteRecords { // this fact can take a read of the log
+		known.add(expired, hasOnlyExpiredRecords(log))
 	}
-	if c.Delete && c.RetentionMs >= 0 && !wentBack {
-		_, retained, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(0, time.Now().UnixMilli()-c.RetentionMs), Isolation: commitlog.ReadLogEnd})
-		if err == nil && !retained {
-			return false, nil
-		}
-	}
-	if m.HasStopped() {
+	decided := fateOf(leaderStartsLater, known)
+	switch decided.action {
+	case deleteRecords:
+		return false, nil
+	case stopReplica:
 		return true, p.stop(log, mp)
 	}
 	cause := "an unclean election may have replaced these records before those offsets were deleted"
-	if wentBack {
+	if known&retentionWentBack != 0 {
 		cause = "it may have applied the retention of metadata that has gone back"
 	}
 	f.setPosition(leaderStart, -1)
-	return true, p.truncate(log, discard.Truncation{Offset: leaderStart, Fully: true, Reason: discard.Diverged,
+	return true, p.truncate(log, discard.Truncation{Offset: leaderStart, Fully: true, Reason: decided.reason,
 		Detail: fmt.Sprintf("the log of broker %d starts at offset %d, and %s", mp.Leader, leaderStart, cause)})
+}
+
+// hasOnlyExpiredRecords reports whether retention.ms is known to have passed for all records of a log.
+func hasOnlyExpiredRecords(log *commitlog.Log) bool {
+	c := log.Config()
+	if !c.Delete || c.RetentionMs < 0 {
+		return false
+	}
+	_, retained, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(0, time.Now().UnixMilli()-c.RetentionMs), Isolation: commitlog.ReadLogEnd})
+	return err == nil && !retained
 }
 
 // applyMissedLogStart makes the winner of a best-log election delete the records that the other replicas have deleted without it.
@@ -139,26 +142,43 @@ func (m *Manager) deleteLogs(gone []*Partition) error {
 	return m.o.Logs.Delete(ids...)
 }
 
-// removeReassigned removes the logs of the replicas that t no longer assigns to this broker. It sets a log aside unless
-// it was in sync with the other replicas, or was only being copied from them.
+// removeReassigned deletes or sets aside the logs of the replicas that t no longer assigns to this broker.
 func (m *Manager) removeReassigned(t *metadata.Topic, gone []*Partition) error {
 	var redundant []*Partition
 	var errs []error
 	for _, p := range gone {
-		log, before, after := p.log.Load(), p.State(), t.Partitions[p.index]
-		switch {
-		case p.Withheld():
-			errs = append(errs, m.o.Logs.SetAside(p.ID(), discard.Diverged, "the replica was reassigned after it had continued on another disk"))
-		case log == nil || log.Size() == 0:
+		known := p.factsOfReassigned(t.Partitions[p.index])
+		decided := fateOf(reassignedAway, known)
+		if decided.action == deleteRecords {
 			redundant = append(redundant, p)
-		case p.rollback.Load() != nil:
-			errs = append(errs, m.o.Logs.SetAside(p.ID(), discard.Diverged, "the replica was reassigned while a rollback of the metadata had stopped it"))
-		case slices.Contains(before.ISR, m.o.NodeID) && after.CleanSince(before.LeaderEpoch),
-			slices.Contains(before.assigned.AddingReplicas, m.o.NodeID) && after.CleanSince(log.LastRecordEpoch()):
-			redundant = append(redundant, p)
-		default:
-			errs = append(errs, m.o.Logs.SetAside(p.ID(), discard.Reassigned, "the replica was reassigned, and the new replicas may lack some of its records"))
+			continue
 		}
+		detail := "the replica was reassigned, and the new replicas may lack some of its records"
+		switch {
+		case known&onOldDisk != 0:
+			detail = "the replica was reassigned after it had continued on another disk"
+		case known&replicaStopped != 0:
+			detail = "the replica was reassigned while a rollback of the metadata had stopped it"
+		}
+		errs = append(errs, m.o.Logs.SetAside(p.ID(), decided.reason, detail))
 	}
 	return errors.Join(append(errs, m.deleteLogs(redundant))...)
+}
+
+// factsOfReassigned describes a replica that the metadata after no longer has.
+func (p *Partition) factsOfReassigned(after *metadata.Partition) (known facts) {
+	log, before, self := p.log.Load(), p.State(), p.topic.manager.o.NodeID
+	known.add(onOldDisk, p.Withheld())
+	if log == nil || log.Size() == 0 {
+		return known | noRecords
+	}
+	known.add(replicaStopped, p.rollback.Load() != nil)
+	known.add(inSync, slices.Contains(before.ISR, self))
+	known.add(beingAdded, slices.Contains(before.assigned.AddingReplicas, self))
+	matchedIn := log.LastRecordEpoch() // the last leader epoch in which the log is known to have been a part of the leader's
+	if known&inSync != 0 {
+		matchedIn = before.LeaderEpoch
+	}
+	known.add(passedOn, after.CleanSince(matchedIn))
+	return known
 }

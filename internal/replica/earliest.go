@@ -16,11 +16,8 @@ import (
 // After a restart of the whole cluster, the replica that lacks them can be the first to lead.
 const replicaWait = 30 * time.Second
 
-// ErrAwaitsOldest is the retriable error for missing oldest segments that a repair may still restore.
-var ErrAwaitsOldest = errors.New("the oldest segments are missing, and another replica may still supply them")
-
 // EarliestOffset returns the first offset for consumers. That is the log start offset, or the end of the missing oldest segments.
-// While a repair may restore those, it returns their end together with ErrAwaitsOldest. It never waits for the disk.
+// While a repair may restore those, it returns their end together with ErrRepairPending. It never waits for the disk.
 func (p *Partition) EarliestOffset(log *commitlog.Log) (int64, error) {
 	o := log.Offsets()
 	end, repairable := o.LogStart, false
@@ -36,7 +33,7 @@ func (p *Partition) EarliestOffset(log *commitlog.Log) (int64, error) {
 	}
 	switch {
 	case repairable:
-		return end, ErrAwaitsOldest
+		return end, ErrRepairPending
 	case end == o.LogStart:
 		p.skipBelow(0)
 	default:
@@ -93,17 +90,20 @@ func (p *Partition) consumerOffsets(o *commitlog.Offsets) *commitlog.Offsets {
 	return &raised
 }
 
-// readAsConsumer is readLocal for a consumer. Missing oldest segments are out of range, or else the error is ErrAwaitsOldest.
-func (p *Partition) readAsConsumer(log *commitlog.Log, q reader.Query) (commitlog.ReadResult, error) {
-	read, err := p.readLocal(log, q)
+// readAsConsumer is readLocal for a consumer. For corrupt or lost offsets that another replica may still supply, the error is
+// ErrRepairPending. Otherwise missing oldest segments are out of range.
+func (p *Partition) readAsConsumer(log *commitlog.Log, q reader.Query, try tryRead) (commitlog.ReadResult, error) {
+	read, err := p.readLocal(log, q, try)
 	if err != nil && errors.Is(err, segment.ErrCorrupt) {
 		switch earliest, waiting := p.requestEarliest(log); {
 		case q.Offset < earliest && waiting != nil:
 			err = waiting
 		case q.Offset < earliest:
 			err = commitlog.ErrOffsetOutOfRange
+		case p.expectsRepair(log, q.Offset) && p.RequestRepair():
+			err = ErrRepairPending
 		case log.Offsets() != read.Offsets: // a repair may have ended since the read
-			read, err = p.readLocal(log, q)
+			read, err = p.readLocal(log, q, try)
 		}
 	}
 	read.Offsets = p.consumerOffsets(read.Offsets)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -24,7 +25,8 @@ type FetchRequest struct {
 	// AnyReplica lets a consumer read from a follower, up to the follower's high watermark (KIP-392).
 	AnyReplica bool
 	// Copies marks a client without Follower that keeps a copy of the log. Like a follower, it gets the log's own start offset, and
-	// missing oldest segments count as corrupt. It would otherwise take them for deleted, and delete its copy of them.
+	// missing oldest segments count as corrupt. It would otherwise take them for deleted, and delete its copy of them. It also
+	// gets placeholders, and does not wait for repairs.
 	Copies bool
 	// Rack is the rack of a consumer that may read from a follower, or empty. It points into the request's bytes.
 	Rack []byte
@@ -96,12 +98,12 @@ type FetchResult struct {
 	DivergingEnd   int64
 
 	// Redirected means that no records are returned, because the consumer should read from the replica Preferred.
-	Redirected bool
 	Preferred  int32
+	Redirected bool
 
-	skippedTo  int64 // the end of the lost ranges that a follower's read has skipped, or 0
 	tooLarge   bool  // no records are returned, because the first batch exceeds the byte limit
 	awaitsScan bool  // no records are returned, because a scan has not ended
+	skippedTo  int64 // the end of the lost ranges that a follower's read has skipped, or 0
 }
 
 // CorruptEnd returns the end of the corrupt or lost offsets that start at the fetch offset, or 0 if there are none. Either
@@ -199,7 +201,7 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, re
 		r := &p.Result
 		respond = respond || r.Err != nil || r.Diverging || r.Redirected || req.Follower != nil && req.session != nil && p.startMoved()
 		n := r.Read.Slice.Size()
-		respond = respond || segment.SliceInMemory(r.Read.Slice) // waiting would add nothing to a remote segment
+		respond = respond || cannotGrow(&r.Read)
 		bytes += n
 		left -= n
 		if r.tooLarge && left < p.MaxBytes {
@@ -213,6 +215,12 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, re
 		req.prefetches.start(req)
 	}
 	return bytes, respond
+}
+
+// cannotGrow reports whether a read has records, and waiting would add none. The client can get the next ones only with
+// another fetch, so fetch.min.bytes must not delay it.
+func cannotGrow(r *commitlog.ReadResult) bool {
+	return r.Slice.Size() > 0 && r.Full || segment.SliceInMemory(r.Slice)
 }
 
 // recordPosition records the follower's position with the partition, unless the read failed or found a divergence.
@@ -235,15 +243,55 @@ func (f *FetchPartition) recordPosition(from Follower) {
 }
 
 // checkFetch returns an error if this broker may not serve the fetch.
-func (s *PartitionState) checkFetch(req *FetchRequest, epoch int32) error {
+func (p *Partition) checkFetch(log *commitlog.Log, s *PartitionState, req *FetchRequest, epoch int32) error {
 	err := s.CheckLeader(epoch)
 	switch {
 	case err == nil && req.Follower != nil:
-		return s.CheckFollower(req.Follower.ID, epoch)
-	case err == ErrNotLeaderOrFollower && req.AnyReplica:
+		if err = s.CheckFollower(req.Follower.ID, epoch); err == nil && hasHole(log) {
+			return ErrNotLeaderOrFollower // the follower must not pass offsets that this replica will fetch again
+		}
+	case err == ErrNotLeaderOrFollower && req.AnyReplica && p.mayStandInForLeader(log, s, req):
 		return nil
 	}
 	return err
+}
+
+// mayStandInForLeader reports whether a follower may serve a client. If not, the client returns to the leader.
+//
+// Outside the ISR, a replica may have stopped fetching, and a consumer would take its old high watermark for the end of the
+// partition. A broker that compares or repairs its log asks for this very replica.
+func (p *Partition) mayStandInForLeader(log *commitlog.Log, s *PartitionState, req *FetchRequest) bool {
+	inSync := slices.Contains(s.ISR, p.topic.manager.o.NodeID)
+	return (inSync || req.Copies) && !hasHole(log)
+}
+
+// redirectsToLeader reports whether a follower that may not serve a consumer names the leader as the preferred replica, instead of
+// returning an error. After an error, franz-go, KafkaJS and kafka-python stay with a preferred replica for minutes.
+func (p *Partition) redirectsToLeader(s *PartitionState, req *FetchRequest) bool {
+	choseFollower := req.AnyReplica && len(req.Rack) > 0 && req.isConsumer()
+	return choseFollower && s.hasLeaderToFollow() && p.topic.manager.Image().Broker(s.Leader).Active()
+}
+
+// isConsumer reports whether the client reads the records for an application, and keeps no copy of the log.
+func (r *FetchRequest) isConsumer() bool { return r.Follower == nil && !r.Copies }
+
+// fetchFromTiers reads the partition into f.Result from whichever tier has the offset. A consumer's read passes over placeholders.
+func (p *Partition) fetchFromTiers(log *commitlog.Log, f *FetchPartition, req *FetchRequest, q reader.Query) {
+	for r := &f.Result; ; {
+		p.fetchLocal(log, f, req, q)
+		if r.Err == commitlog.ErrOffsetRemote && req.Follower == nil {
+			p.fetchRemote(log, f, req, q)
+		}
+		if r.Err != nil || !req.isConsumer() {
+			return
+		}
+		next, found := log.LeadingPlaceholder(r.Read.Slice)
+		if !found || next <= q.Offset {
+			return
+		}
+		r.Read.Slice.Release()
+		q.Offset = next
+	}
 }
 
 // fetch reads one partition into f.Result.
@@ -251,10 +299,11 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 	r := &f.Result
 	log, s, err := p.hosted()
 	if err == nil {
-		err = s.checkFetch(req, f.LeaderEpoch)
-	}
-	if err == nil && hasHole(log) && (req.Follower != nil || !s.Leading) {
-		err = ErrNotLeaderOrFollower // the client must not pass offsets that this replica will fetch again
+		err = p.checkFetch(log, s, req, f.LeaderEpoch)
+		if err == ErrNotLeaderOrFollower && p.redirectsToLeader(s, req) {
+			r.Redirected, r.Preferred, r.Read.Offsets = true, s.Leader, log.Offsets()
+			return
+		}
 	}
 	if err == nil && f.LastFetchedEpoch >= 0 {
 		err = p.checkDivergence(log, f)
@@ -273,11 +322,7 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 		r.Read.Offsets = log.Offsets()
 		return
 	}
-	q := reader.Query{Offset: f.Offset, MaxBytes: maxBytes, Isolation: req.Isolation, First: first}
-	p.fetchLocal(log, f, req, q)
-	if r.Err == commitlog.ErrOffsetRemote && req.Follower == nil {
-		p.fetchRemote(log, f, req, q)
-	}
+	p.fetchFromTiers(log, f, req, reader.Query{Offset: f.Offset, MaxBytes: maxBytes, Isolation: req.Isolation, First: first})
 	if r.Err != nil && req.Follower != nil {
 		for at := f.Offset; ; { // corrupt ranges can be adjacent
 			end, lost := p.lostEverywhere(log, r.Err)

@@ -45,7 +45,6 @@ func (m *Manager) prepare(changed []metadata.TopicChange) []topicChange {
 	forEachConcurrently(len(all), hostWorkers, func(i int) {
 		n := &all[i]
 		n.p, n.err = m.host(n.topic, n.number, n.data)
-		n.p.newProducersFrom = m.newProducersFrom(n.p)
 	})
 	for i := range list {
 		n := len(list[i].added)

@@ -18,6 +18,7 @@ type Lookup struct {
 	Isolation   commitlog.Isolation
 	LeaderEpoch int32 // the client's current leader epoch, or NoEpoch
 	AnyReplica  bool  // a follower may respond too; for debugging
+	Copies      bool  // see FetchRequest.Copies; only the latest offset depends on it
 	ForStatus   bool  // the client takes a result as proof that the partition works
 }
 
@@ -64,7 +65,7 @@ func (p *Partition) LookupContext(ctx context.Context, q Lookup) (segment.Timest
 		return noOffset, unavailable
 	}
 	if q.Timestamp == commitlog.Latest && s.Leading { // with the current epoch, even if that has no records yet
-		return segment.TimestampOffset{Timestamp: -1, Offset: log.Offsets().Limit(q.Isolation), LeaderEpoch: p.currentEpochOfRecords(log, s)}, nil
+		return segment.TimestampOffset{Timestamp: -1, Offset: latestFor(log, q), LeaderEpoch: p.currentEpochOfRecords(log, s)}, nil
 	}
 	earliest, err := p.earliestFor(log, q)
 	if err != nil {
@@ -84,6 +85,14 @@ func (p *Partition) LookupContext(ctx context.Context, q Lookup) (segment.Timest
 		t.LeaderEpoch = p.currentEpochOfRecords(log, s)
 	}
 	return t, nil
+}
+
+// latestFor returns the offset at which the client's fetches find no more records.
+func latestFor(log *commitlog.Log, q Lookup) int64 {
+	if q.Copies {
+		return log.Offsets().Limit(q.Isolation)
+	}
+	return log.ConsumerOffsets(0, q.Isolation).Limit(q.Isolation)
 }
 
 // currentEpochOfRecords returns the epoch that a lookup reports for an offset in the current leader epoch.

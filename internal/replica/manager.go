@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -48,9 +49,9 @@ type Logs interface {
 	RemoveSetAside(path string, reason discard.Reason) error
 	// Spaces returns the disk space of the log directories.
 	Spaces() []logdir.Space
-	// StoppedReplicas returns what StoreStoppedReplicas has stored, also after a restart.
-	StoppedReplicas() map[topic.Partition]int64
-	StoreStoppedReplicas(logEpochs map[topic.Partition]int64) error
+	// ReplicaList returns the leader epochs that StoreReplicaList has stored under a file name, also after a restart.
+	ReplicaList(name string) map[topic.Partition]int64
+	StoreReplicaList(name string, epochs map[topic.Partition]int64) error
 }
 
 // Options configure a Manager.
@@ -136,6 +137,7 @@ type Manager struct {
 	copyAges         sync.Map // from the path of a directory that is set aside to its copyAge
 	deletedCopies    sync.Map // paths of set-aside directories whose topic was deleted
 	stoppedAtStartup func() map[topic.Partition]int64
+	adding           addingReplicas
 
 	unconfirmed      sync.Map      // from *Partition to its *unconfirmedSet
 	unconfirmedAdded chan struct{} // holds at most one notification
@@ -146,8 +148,6 @@ type Manager struct {
 	leaseWaiters    purgatory.List // see AwaitConfirmed
 
 	leaderQuota, followerQuota throttle.Throttler
-
-	formerProducers formerProducers // only Apply changes it
 
 	deletedStats   TopicStats // totals of deleted topics
 	delayedFetches metrics.Gauge
@@ -166,7 +166,8 @@ func NewManager(o Options) *Manager {
 		o.LagTimeMaxMs = 30_000
 	}
 	m := &Manager{o: o, started: time.Now()}
-	m.stoppedAtStartup = sync.OnceValue(func() map[topic.Partition]int64 { return o.Logs.StoppedReplicas() })
+	m.stoppedAtStartup = sync.OnceValue(func() map[topic.Partition]int64 { return o.Logs.ReplicaList(checkpoint.StoppedReplicas) })
+	m.adding.atStartup = sync.OnceValue(func() map[topic.Partition]int64 { return o.Logs.ReplicaList(checkpoint.AddingReplicas) })
 	m.topics.init()
 	m.fetchers.m = m
 	m.isrs.init(m)
@@ -201,7 +202,10 @@ func (m *Manager) Start() {
 		m.tasks.Go(func() { (&repairer{m: m}).run(m.isrs.ctx) })
 		m.every(withdrawnStartInterval, m.adoptLogStarts)
 		m.every(epochSyncInterval, func(ctx context.Context) { syncEpochs(ctx, m.o.Logs.Changed(&synced)) })
-		m.every(offlineInterval, func(context.Context) { stopped = m.storeStopped(stopped) })
+		m.every(offlineInterval, func(context.Context) {
+			stopped = m.storeStopped(stopped)
+			m.storeAdding()
+		})
 	}
 	if m.o.Holds != nil {
 		m.every(sweepInterval, (&sweeper{m: m}).round)
@@ -306,7 +310,6 @@ func missing(t *metadata.Topic, partition int32, unknown error) error {
 func (m *Manager) Apply(d *metadata.Delta) error {
 	m.failover.beginApply()
 	defer m.failover.endApply(d.After)
-	m.recordFormerProducers(d)
 	gone := m.deleteTopics(d.DeletedTopics)
 	m.expireDeletedCopies(d)
 	m.image.Store(d.After)

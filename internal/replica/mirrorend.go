@@ -217,11 +217,16 @@ const mirrorCommitTimeout = 5 * time.Second
 
 // endingMarkers returns the abort markers of a promotion, from an offset on. A replica forgets a producer's batches when a marker
 // changes its epoch, and accepts any epoch from its leader. So a marker in epoch 0 after one in another epoch clears a producer.
+// A marker that ends no transaction has no timestamp, which makes it a placeholder that consumers do not get.
 func endingMarkers(producers []commitlog.ProducerInfo, mayIssue func(int64) bool, offset int64, leaderEpoch int32, now int64) (set []byte) {
-	add := func(id int64, epoch int16, coordinatorEpoch int32) {
+	add := func(id int64, epoch int16, coordinatorEpoch int32, endsTransaction bool) {
+		timestamp := int64(-1)
+		if endsTransaction {
+			timestamp = now
+		}
 		set = append(set, record.EndTxnMarker(record.EndTxn{
 			Type: record.ControlAbort, ProducerID: id, ProducerEpoch: epoch, CoordinatorEpoch: coordinatorEpoch,
-			Timestamp: now, BaseOffset: offset, LeaderEpoch: &leaderEpoch,
+			Timestamp: timestamp, BaseOffset: offset, LeaderEpoch: &leaderEpoch,
 		})...)
 		offset++
 	}
@@ -230,10 +235,10 @@ func endingMarkers(producers []commitlog.ProducerInfo, mayIssue func(int64) bool
 		hasState := p.ProducerEpoch != 0 || p.LastSequence >= 0 || p.CoordinatorEpoch > 0
 		clears := mayIssue(p.ProducerID) && (open || hasState)
 		if open || clears && p.ProducerEpoch == 0 {
-			add(p.ProducerID, min(p.ProducerEpoch, math.MaxInt16-1)+1, max(p.CoordinatorEpoch, 0))
+			add(p.ProducerID, min(p.ProducerEpoch, math.MaxInt16-1)+1, max(p.CoordinatorEpoch, 0), open)
 		}
 		if clears {
-			add(p.ProducerID, 0, 0)
+			add(p.ProducerID, 0, 0, false)
 		}
 	}
 	return set

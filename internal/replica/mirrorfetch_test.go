@@ -31,7 +31,7 @@ const (
 // A scriptedSource serves a log of servedFrom, one batch for each fetch.
 type scriptedSource struct {
 	Leader
-	log          *servedLog
+	log          *scriptedLog
 	startUnknown atomic.Bool
 }
 

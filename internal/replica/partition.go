@@ -57,8 +57,6 @@ type Partition struct {
 	// is published.
 	created    bool
 	superseded bool // the result of mayBeSuperseded; see Withheld
-	// newProducersFrom is commitlog.AppendOptions.NewProducersFrom. It is set before the partition is published.
-	newProducersFrom int64
 
 	// follows is held during each follower step, such as a truncation, and during state changes. So a fetcher never
 	// truncates a log that has become the leader's. It is locked before all other mutexes.
@@ -191,6 +189,7 @@ type AppendOptions struct {
 	LeaderEpoch        int32                        // reject in any other leader epoch, unless NoEpoch
 	At                 int64                        // if above 0, reject unless the log ends at this offset
 	IfUnconfirmed      bool                         // reject unless the batch's producer has an unconfirmed transaction
+	FirstBatchDue      bool                         // see commitlog.AppendOptions
 	Checker            record.Checker               // may be nil
 }
 
@@ -230,7 +229,7 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 		return info, false, err
 	}
 	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil, At: o.At, Checker: o.Checker}
-	ao.NewProducersFrom = p.firstNewProducer()
+	ao.FirstBatchDue = o.FirstBatchDue
 	if info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao); err != nil {
 		return info, false, err
 	}

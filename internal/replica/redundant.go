@@ -136,10 +136,6 @@ func (s *sweeper) compare(ctx context.Context, e *discard.Entry, t *metadata.Top
 	if log := s.m.o.Logs.Log(e.ID()); log != nil && slices.Contains(mp.ISR, s.m.o.NodeID) {
 		o := log.Offsets()
 		served.start, served.end, served.read = o.LocalStart(), o.End, readLocal(log)
-		served.epochEnd = func(epoch int32) int64 {
-			_, end := log.EpochEndOffset(epoch)
-			return end
-		}
 		return served.has(ctx, e, formerReplica)
 	}
 	leader := s.m.o.Follow.Leader(mp.Leader, repairerIndex)
@@ -147,13 +143,6 @@ func (s *sweeper) compare(ctx context.Context, e *discard.Entry, t *metadata.Top
 	var err error
 	served.start, served.end, err = leader.LogOffsets(ctx, e.Topic, e.Partition, mp.LeaderEpoch)
 	served.read = s.m.readRemote(ctx, leader, RequestedPartition{PartitionID: PartitionID{t.ID, e.Partition}, LogStart: -1, LeaderEpoch: mp.LeaderEpoch, LastEpoch: -1})
-	served.epochEnd = func(epoch int32) int64 {
-		found, err := leader.EpochEnd(ctx, e.Topic, e.Partition, mp.LeaderEpoch, epoch)
-		if err != nil {
-			return -1
-		}
-		return found.End
-	}
 	return err == nil && served.end >= 0 && served.has(ctx, e, formerReplica)
 }
 

@@ -80,7 +80,7 @@ func planRejoin(l *followerLog) rejoinPlan {
 		return rejoinPlan{action: copyLog, offset: l.logStart, reason: "a crash or a disk error interrupted the start after the remote records"}
 	case l.newlyAdded && l.compacted && l.end > l.logStart:
 		// The log may be left from an earlier assignment that ended while this broker was down, and no replica has kept
-		// tombstones for it since. A restart during the reassignment looks the same, so it also copies the log again.
+		// tombstones for it since. See addingReplicas.
 		return rejoinPlan{action: copyLog, reason: "the compacted log is older than the reassignment that adds this replica"}
 	case l.lostUnsynced && l.compacted && l.deleteRetentionMs < unsyncedMax.Milliseconds():
 		return rejoinPlan{action: copyLog, reason: "delete.retention.ms is so short that the leader may have removed tombstones that a power loss has taken"}
@@ -163,10 +163,11 @@ func endOfCommittedLosses(log *commitlog.Log) (end int64) {
 func (p *Partition) prepareLog(log *commitlog.Log, f *fetchState, v *View) error {
 	m, assigned := p.topic.manager, p.State().assigned
 	adding := slices.Contains(assigned.AddingReplicas, m.o.NodeID)
+	continues := p.beingAdded || m.adding.followedBeforeStartup(p.ID(), f.LeaderEpoch)
 	l := followerLog{
 		logStart: v.LogStart, highWatermark: v.HW, end: v.End,
 		reliedOn: isReliedOn(assigned, m.o.NodeID), compacted: log.Config().Compact, recreated: log.Recreated(),
-		newlyAdded: adding && !p.beingAdded, incomplete: log.RestartIncomplete(),
+		newlyAdded: adding && !continues, incomplete: log.RestartIncomplete(),
 		lostUnsynced: log.HasPendingGaps() && log.Size() > 0, deleteRetentionMs: log.Config().DeleteRetentionMs,
 	}
 	l.holeAt, l.hole = log.FirstHole()
@@ -194,6 +195,9 @@ func (p *Partition) prepareLog(log *commitlog.Log, f *fetchState, v *View) error
 		return err
 	}
 	p.beingAdded = adding
+	if adding && l.compacted {
+		m.adding.add(p.ID(), f.LeaderEpoch)
+	}
 	if plan.awaitRepair {
 		return errAwaitsRepair
 	}

@@ -19,8 +19,8 @@ func (p *Partition) remoteSource(log *commitlog.Log) reader.Source {
 // Read reads the partition's log for a consumer, from whichever tier has the offset. It never waits. After
 // reader.ErrPending, the operations that watch the partition's reads are signalled when it is time to try again.
 func (p *Partition) Read(log *commitlog.Log, q reader.Query) (commitlog.ReadResult, error) {
-	read, err := p.readAsConsumer(log, q)
-	if err == commitlog.ErrNotReady || err == ErrAwaitsOldest {
+	read, err := p.readAsConsumer(log, q, (*commitlog.Log).TryRead)
+	if err == commitlog.ErrNotReady || err == ErrRepairPending {
 		return read, reader.ErrPending
 	}
 	if err != commitlog.ErrOffsetRemote {

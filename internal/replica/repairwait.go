@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -12,6 +13,18 @@ import (
 
 // repairSpacing is the minimum time between two rounds of the repairer, because each round visits all corrupt logs.
 const repairSpacing = 200 * time.Millisecond
+
+// ErrRepairPending is the retriable error for corrupt or lost offsets that a repair may still restore.
+var ErrRepairPending = errors.New("these offsets are corrupt or missing here, and another replica may still supply them")
+
+// expectsRepair reports whether the log has a committed corrupt range at or after an offset for which the other in-sync replicas
+// have not been heard yet. A later range counts, because it may have the marker of a transaction at that offset.
+func (p *Partition) expectsRepair(log *commitlog.Log, offset int64) bool {
+	committed := log.Offsets().HighWatermark
+	return len(p.State().ISR) > 1 && slices.ContainsFunc(log.Quarantine(), func(d commitlog.Quarantined) bool {
+		return offset < d.End && d.End <= committed && p.repairStatusOf(d.Segment) == repairPending
+	})
+}
 
 // RequestRepair reports whether the log has a committed corrupt range that another replica may still supply. If so, the
 // repairer starts its next round early.

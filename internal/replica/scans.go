@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
 )
 
@@ -58,14 +59,17 @@ type scanQueue struct {
 	workers int
 }
 
+// A tryRead is commitlog.Log.TryRead or TryReadAsConsumer.
+type tryRead func(*commitlog.Log, int64, int, commitlog.Isolation, segment.FirstBatch) (commitlog.ReadResult, error)
+
 // readLocal is commitlog.Log.Read for a request. After commitlog.ErrNotReady, which it returns unwrapped, the operations
 // that watch the partition's reads are signalled when it is time to try again.
-func (p *Partition) readLocal(log *commitlog.Log, q reader.Query) (commitlog.ReadResult, error) {
+func (p *Partition) readLocal(log *commitlog.Log, q reader.Query, try tryRead) (commitlog.ReadResult, error) {
 	scans := &p.topic.manager.scans
 	if scans.blocks(p.scan.Load(), log, q) {
 		return commitlog.ReadResult{Offsets: log.Offsets()}, commitlog.ErrNotReady
 	}
-	read, err := log.TryRead(q.Offset, q.MaxBytes, q.Isolation, q.First)
+	read, err := try(log, q.Offset, q.MaxBytes, q.Isolation, q.First)
 	if !errors.Is(err, commitlog.ErrNotReady) {
 		return read, err
 	}
@@ -175,7 +179,7 @@ func (s *scan) stopped(int) error {
 // fetch at once, or conclude from it that the offsets have no records.
 func (r *FetchRequest) longPolls() bool { return r.MinBytes > 0 && r.MaxWait > 0 }
 
-// fetchLocal reads the local log into f.Result. During a scan, or the repair of the oldest segments, the result
+// fetchLocal reads the local log into f.Result. During a scan, or a repair that a consumer waits for, the result
 // has no records and no error.
 func (p *Partition) fetchLocal(log *commitlog.Log, f *FetchPartition, req *FetchRequest, q reader.Query) {
 	r := &f.Result
@@ -183,15 +187,15 @@ func (p *Partition) fetchLocal(log *commitlog.Log, f *FetchPartition, req *Fetch
 		r.Read, r.Err = log.Read(q.Offset, q.MaxBytes, q.Isolation, q.First)
 		return
 	}
-	if req.Follower != nil || req.Copies {
-		r.Read, r.Err = p.readLocal(log, q)
+	if req.isConsumer() {
+		r.Read, r.Err = p.readAsConsumer(log, q, (*commitlog.Log).TryReadAsConsumer)
 	} else {
-		r.Read, r.Err = p.readAsConsumer(log, q)
+		r.Read, r.Err = p.readLocal(log, q, (*commitlog.Log).TryRead)
 	}
-	if r.Err == ErrAwaitsOldest && !p.State().Leading {
+	if r.Err == ErrRepairPending && !p.State().Leading {
 		r.Err = ErrNotLeaderOrFollower // the consumer returns to the leader
 	}
-	if r.Err == commitlog.ErrNotReady || r.Err == ErrAwaitsOldest {
+	if r.Err == commitlog.ErrNotReady || r.Err == ErrRepairPending {
 		r.Err, r.awaitsScan, req.awaitsScan = nil, true, true
 	}
 }

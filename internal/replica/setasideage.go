@@ -91,11 +91,20 @@ func (m *Manager) NeedsOperator(e *discard.Entry) bool {
 	case e.Reason == discard.Diverged || e.Lost:
 		return m.o.UncleanElections == nil || !m.o.UncleanElections(e.Topic)
 	}
-	// Clean elections have passed on all committed records. Once tombstones can have expired, no comparison can confirm that.
+	// Clean elections have passed on all committed records, unless a comparison has found some that the cluster cannot serve.
 	stored, known := m.copyAges.Load(e.Path)
 	age, _ := stored.(copyAge)
-	mp, c := m.Image().Partition(e.ID()), m.o.LogConfig(e.Topic)
+	mp := m.Image().Partition(e.ID())
 	electedCleanly := known && mp != nil && mp.CleanSince(age.lastEpoch)
-	passedOn := electedCleanly && isFullyReplicated(mp)
-	return !passedOn || !c.Compact || time.Since(age.newest).Milliseconds() <= c.DeleteRetentionMs
+	return !electedCleanly || !isFullyReplicated(mp) || m.wasCompared(e)
+}
+
+// wasCompared reports whether the sweeper has compared e with the cluster's log, and has kept it.
+func (m *Manager) wasCompared(e *discard.Entry) bool {
+	tried := m.comparedCopies.Load()
+	if tried == nil {
+		return false
+	}
+	_, compared := (*tried)[e.Path]
+	return compared
 }

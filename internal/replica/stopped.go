@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -115,12 +116,13 @@ func (m *Manager) StoppedByRollback() (count int, highestLogEpoch int32) {
 }
 
 // storeStopped stores the list of stopped replicas if it differs from stored, and returns what is stored afterwards.
+// Later elections raise the epochs in the metadata, so a restart could not find these replicas again.
 func (m *Manager) storeStopped(stored map[topic.Partition]int64) map[topic.Partition]int64 {
 	list := m.stoppedEpochs()
 	if maps.Equal(list, stored) {
 		return stored
 	}
-	if err := m.o.Logs.StoreStoppedReplicas(list); err != nil {
+	if err := m.o.Logs.StoreReplicaList(checkpoint.StoppedReplicas, list); err != nil {
 		m.o.Logger.Warn("cannot store which replicas a rollback has stopped; retrying", "err", err)
 		return stored
 	}

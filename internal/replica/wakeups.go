@@ -30,10 +30,11 @@ func (o *logObserver) LogFailed() {
 // OffsetsChanged ends the wait of the fetches that can read enough now. The others only get the watermarks with their response.
 func (o *logObserver) OffsetsChanged(before, after *commitlog.Offsets) {
 	removed := after.LogStart != before.LogStart || after.End < before.End
+	rolled := after.ActiveBase() != before.ActiveBase() // a read of the sealed segment cannot grow any more
 	watermarks := after.HighWatermark != before.HighWatermark || after.LastStable != before.LastStable
 	for i := range o.fetches {
 		switch bytes, known := after.BytesSince(before, commitlog.Isolation(i)); {
-		case removed || !known:
+		case removed || rolled || !known:
 			o.fetches[i].WakeAll()
 		case bytes > 0 || watermarks:
 			o.fetches[i].Wake(bytes)

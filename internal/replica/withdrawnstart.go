@@ -53,12 +53,16 @@ func (m *Manager) adoptLogStartsOf(ctx context.Context, broker int32, partitions
 // mayAdoptStart reports whether a replica is withdrawn, and has records that are known to be from its leader's history.
 // Any other log has to be compared by a fetcher first.
 func (p *Partition) mayAdoptStart(log *commitlog.Log, s *PartitionState) bool {
-	m := p.topic.manager
-	if !s.hasLeaderToFollow() || !s.withdrawn(m.o.NodeID) || log.Size() == 0 {
+	if !s.hasLeaderToFollow() || !s.withdrawn(p.topic.manager.o.NodeID) {
 		return false
 	}
 	last := log.LastRecordEpoch()
-	return s.assigned.Inherited(last, log.Offsets().End) && !metadata.RecoveredSince(s.LeaderEpoch, last) && !p.suspended()
+	var known facts
+	known.add(noRecords, log.Size() == 0)
+	known.add(passedOn, s.assigned.Inherited(last, log.Offsets().End))
+	known.add(epochsReused, metadata.RecoveredSince(s.LeaderEpoch, last))
+	known.add(retentionHeld, p.suspended())
+	return fateOf(startsWhileIdle, known).action == deleteRecords
 }
 
 // adoptStart deletes the records below the log start offset that the leader has reported in a leader epoch.

@@ -55,6 +55,7 @@ func (l *TopicReader) listOffsets(ctx context.Context, leader int32, queries []c
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID, req.Topics = -1, []kmsg.ListOffsetsRequestTopic{t}
+	req.UnknownTags.Set(extension.KeepsCopyTag, nil)
 	if timestamp == earliest {
 		req.ReplicaID = l.NodeID
 	}

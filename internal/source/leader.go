@@ -169,8 +169,7 @@ func (l *leader) Lookup(ctx context.Context, topic string, index, epoch int32, t
 	if timestamp < earliest {
 		return none, nil
 	}
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = consumerID
+	req := newListOffsetsRequest()
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{l.cluster.offsetQuery(index, epoch, timestamp)}}}
 	resp, err := l.request(ctx, req, listOffsetsVersion)
 	if err != nil {

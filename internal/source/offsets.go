@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -67,9 +68,16 @@ func perBroker[R any](work map[int32][]topic.Partition, f func(int32, []topic.Pa
 	return results
 }
 
-func (c *Cluster) offsetsAt(ctx context.Context, md *Metadata, leader int32, partitions []topic.Partition, which Bound) map[topic.Partition]Offset {
-	req, timestamp := kmsg.NewPtrListOffsetsRequest(), int64(latest)
+// newListOffsetsRequest returns a request whose latest offset agrees with the fetches of a mirror or a backup.
+func newListOffsetsRequest() *kmsg.ListOffsetsRequest {
+	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = consumerID
+	req.UnknownTags.Set(extension.KeepsCopyTag, nil)
+	return req
+}
+
+func (c *Cluster) offsetsAt(ctx context.Context, md *Metadata, leader int32, partitions []topic.Partition, which Bound) map[topic.Partition]Offset {
+	req, timestamp := newListOffsetsRequest(), int64(latest)
 	switch which {
 	case Start:
 		timestamp = earliest

@@ -171,7 +171,7 @@ func (l oneLog) RestartAfter(topic.Partition, commitlog.RemoteState) error { ret
 
 func (l oneLog) Delete(...topic.Partition) error { return nil }
 
-func (l oneLog) StoppedReplicas() map[topic.Partition]int64 { return nil }
+func (l oneLog) ReplicaList(string) map[topic.Partition]int64 { return nil }
 
 func mustOpen(t *testing.T, o commitlog.Options) *commitlog.Log {
 	t.Helper()

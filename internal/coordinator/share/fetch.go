@@ -207,7 +207,8 @@ func (f *Fetch) attempt(s *Session, last bool) (complete bool) {
 
 func (f *Fetch) wantsMore() bool { return f.records < f.MaxRecords && f.bytes < f.MaxBytes }
 
-// hasMinBytes reports whether the logs have MinBytes after the first offsets that can be acquired.
+// hasMinBytes reports whether the logs have MinBytes after the first offsets that can be acquired, or waiting would add
+// nothing to the read of one of them.
 func (f *Fetch) hasMinBytes() bool {
 	missing := f.MinBytes
 	for i := range f.Parts {
@@ -223,7 +224,7 @@ func (f *Fetch) hasMinBytes() bool {
 		read, err := log.TryRead(next, missing, isolation(p.settings.Load()), segment.CutFirst)
 		missing -= read.Slice.Size()
 		read.Slice.Release()
-		if missing <= 0 || err != nil { // acquire handles the error
+		if missing <= 0 || read.Full || err != nil { // acquire handles the error
 			return true
 		}
 	}

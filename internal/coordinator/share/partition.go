@@ -181,7 +181,7 @@ const oldestPoll = 250 * time.Millisecond
 func (p *partition) lookup(q replica.Lookup) (segment.TimestampOffset, error) {
 	for {
 		found, err := p.source.LookupContext(p.ctx, q)
-		if err != replica.ErrAwaitsOldest {
+		if err != replica.ErrRepairPending {
 			return found, err
 		}
 		if err := backoff.Sleep(p.ctx, oldestPoll); err != nil {

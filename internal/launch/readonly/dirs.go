@@ -212,7 +212,7 @@ func (v *View) identifyCluster(context.Context) error {
 
 // adopt makes a directory that of the read-only broker. It hides the files that describe its former node.
 func (v *View) adopt(d *Dir) error {
-	hidden := []string{metadataLogName, checkpoint.BootstrapSnapshot, checkpoint.AppliedMetadata, checkpoint.LeftAlone, checkpoint.StoppedReplicas, checkpoint.Reserve}
+	hidden := []string{metadataLogName, checkpoint.BootstrapSnapshot, checkpoint.AppliedMetadata, checkpoint.LeftAlone, checkpoint.StoppedReplicas, checkpoint.AddingReplicas, checkpoint.Reserve}
 	for _, f := range checkpoint.OwnFiles {
 		if f.Place == checkpoint.InMetadataDir {
 			hidden = append(hidden, f.Name)

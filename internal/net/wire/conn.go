@@ -57,10 +57,11 @@ type Conn struct {
 	queued atomic.Int32   // responses in queue or being sent by the responder
 	done   chan struct{}  // closed by the responder when it ends
 
-	software  atomic.Pointer[Software]
-	pinned    atomic.Bool // see Request.Pin
-	number    int64       // sequence number of the accept; set before the connection is served
-	displaced bool        // closed to make room for another connection; guarded by Server.mu
+	software    atomic.Pointer[Software]
+	pinned      atomic.Bool // see Request.Pin
+	application atomic.Bool // see Request.MarkApplication
+	number      int64       // sequence number of the accept; set before the connection is served
+	displaced   bool        // closed to make room for another connection; guarded by Server.mu
 
 	// Read by the reaper: the tick of the last read, whether a request is being handled, and whether a long frame is
 	// being read.

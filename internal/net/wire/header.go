@@ -54,6 +54,13 @@ func (r *Request) Pin() {
 	}
 }
 
+// MarkApplication records that the connection is that of a producer or a consumer, and not of a broker or an admin client.
+func (r *Request) MarkApplication() {
+	if c := r.Conn; c != nil && !c.application.Load() {
+		c.application.Store(true)
+	}
+}
+
 // Flexible reports whether the body uses compact lengths and tags.
 func (r *Request) Flexible() bool { return flexible(r.Key, r.Version) }
 

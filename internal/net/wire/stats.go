@@ -49,6 +49,18 @@ func (s *Server) Connections() int {
 	return len(s.mu.conns)
 }
 
+// HasApplications reports whether a connection is open on which Request.MarkApplication was called.
+func (s *Server) HasApplications() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.mu.conns {
+		if c.application.Load() {
+			return true
+		}
+	}
+	return false
+}
+
 // Stats returns a snapshot of the connections. Client software beyond softwareMax is counted as "(others)".
 func (s *Server) Stats() Stats {
 	stats := Stats{

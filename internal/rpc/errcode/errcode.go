@@ -57,7 +57,7 @@ var codes = []struct {
 	{replica.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch, kerr.NotCoordinator},
 	{replica.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch, nil},
 	{replica.ErrOffsetNotAvailable, kerr.OffsetNotAvailable, nil},
-	{replica.ErrAwaitsOldest, kerr.LeaderNotAvailable, nil}, // clients of all versions retry ListOffsets after this code
+	{replica.ErrRepairPending, kerr.LeaderNotAvailable, nil}, // clients of all versions retry ListOffsets after this code
 	{replica.ErrNotEnoughReplicas, kerr.NotEnoughReplicas, kerr.CoordinatorNotAvailable},
 	{replica.ErrNotEnoughReplicasAfterAppend, kerr.NotEnoughReplicasAfterAppend, kerr.CoordinatorNotAvailable},
 	{catalog.ErrNotReady, kerr.ReplicaNotAvailable, nil},

@@ -24,6 +24,7 @@ const (
 	SetAsideNote      = "gregor-set-aside"
 	Socket            = "gregor.sock"
 	StoppedReplicas   = "gregor-stopped-replicas"
+	AddingReplicas    = "gregor-adding-replicas"
 	TierUsed          = "gregor-tier"
 	TookOver          = "gregor-took-over"
 	TransactionsFile  = "gregor-transactions"
@@ -75,6 +76,7 @@ type OwnFile struct {
 
 // OwnFiles lists gregor's own files for gregor check, gregor dump and docs/internals/storage.md.
 var OwnFiles = []OwnFile{
+	{AddingReplicas, InLogDir, Cache, Text, "the compacted replicas that a reassignment is adding, each with the leader epoch in which its copy may continue after a restart"},
 	{AppliedMetadata, InLogDir, State, Text, "a CRC-32 and JSON: the metadata position, next producer ID and retention settings that the directory was last used with"},
 	{CleanState, InLogDir, Cache, Binary, "the state of each log at the last clean shutdown; used only if file sizes and modification times still match; empty while the broker runs"},
 	{CleanerCopy, InLogDir, Cache, Text, "a copy of cleaner-offset-checkpoint; the lower entry applies, so a corrupt file only causes repeated work"},

@@ -34,9 +34,8 @@ type AppendOptions struct {
 	// At, if above 0, makes the append fail with ErrUnexpectedOffset unless the log ends at that offset.
 	At int64
 
-	// NewProducersFrom is the lowest producer ID that cannot have had a batch acknowledged by an earlier log of this name. If
-	// the log ends at offset 0, such a producer must start at sequence 0.
-	NewProducersFrom int64
+	// FirstBatchDue means that the producer is about to retry its first batch. If the log ends at offset 0, it accepts no other.
+	FirstBatchDue bool
 
 	// Checker, if not nil, can reject records.
 	Checker record.Checker
@@ -65,13 +64,14 @@ type AppendInfo struct {
 
 // A stampedSet is a set of batches that have their offsets and are ready to be written.
 type stampedSet struct {
-	bytes        []byte
-	first, last  int64
-	maxTimestamp int64
-	count        int
-	hasProducer  bool
-	commits      bool
-	mirrored     bool // see AppendMirrored
+	bytes          []byte
+	first, last    int64
+	maxTimestamp   int64
+	count          int
+	hasProducer    bool
+	hasPlaceholder bool
+	commits        bool
+	mirrored       bool // see AppendMirrored
 }
 
 // SchemaRules returns Config.Schemas. The caller of AppendAsLeader applies them with AppendOptions.Checker.
@@ -176,7 +176,7 @@ func (l *Log) admitLocked(batch record.Batch, o AppendOptions) (b producer.Batch
 		if err != nil {
 			return b, false, &StepError{l.partition, "append", err}
 		}
-		if batch.ProducerID() >= o.NewProducersFrom {
+		if o.FirstBatchDue {
 			err = producers.CheckFirst(batch)
 		}
 	}
@@ -323,6 +323,7 @@ func verifyBatches(set []byte, maxEpoch int32) (stampedSet, error) {
 		s.maxTimestamp = max(s.maxTimestamp, b.MaxTimestamp())
 		s.count += int(b.Count())
 		s.hasProducer = s.hasProducer || b.ProducerID() >= 0
+		s.hasPlaceholder = s.hasPlaceholder || mayBePlaceholder(b)
 		size += b.Size()
 	}
 	s.bytes = set[:size]
@@ -384,6 +385,9 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 		if err := l.applyProducersLocked(s.bytes, start); err != nil {
 			return AppendInfo{}, l.fail("append to transaction index", err)
 		}
+	}
+	if s.hasPlaceholder {
+		l.placeholders.expect(s.last + 1)
 	}
 	l.mu.producers.End, l.offsets.data = s.last+1, s.last+1
 	next := l.offsets.next()

@@ -146,8 +146,8 @@ func (l *Log) ExtendGapsToEnd() {
 }
 
 // ContinueAt prepares the log of a new leader. It accepts the pending gaps, and extends the log past them and at least to
-// offset, so that no offset is assigned twice. The extension is an empty batch, as compaction leaves it, so followers
-// and consumers need no special handling. It has the new leader epoch, by which a client or replica that has read the
+// offset, so that no offset is assigned twice. The extension is a placeholder, which followers copy like any other
+// batch. It has the new leader epoch, by which a client or replica that has read the
 // lost records notices the loss. If ContinueAt fails, each AppendAsLeader repeats it first.
 func (l *Log) ContinueAt(offset int64, leaderEpoch int32) error {
 	if !l.HasPendingGaps() && offset <= l.offsets.Load().End {
@@ -216,7 +216,7 @@ func (l *Log) fillLocked(end int64, leaderEpoch int32, c *Config) error {
 	for first := l.offsets.Load().End; first < end; first = l.offsets.Load().End {
 		last := first + min(end-first, math.MaxInt32) - 1
 		l.epochs.Assign(leaderEpoch, first)
-		s := stampedSet{bytes: record.GapBatch(first, last, leaderEpoch, -1), first: first, last: last, maxTimestamp: -1}
+		s := stampedSet{bytes: record.GapBatch(first, last, leaderEpoch, -1), first: first, last: last, maxTimestamp: -1, hasPlaceholder: true}
 		if _, err := l.writeLocked(&s, c); err != nil {
 			return err
 		}

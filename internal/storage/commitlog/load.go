@@ -151,6 +151,7 @@ func (l *Log) start(r *recovery.Result) {
 	l.epochs, l.txns = r.Epochs, r.Txns
 	l.mu.producers, l.mu.snapshots, l.mu.losses, l.mu.unsynced = r.Producers, r.Snapshots, r.Losses, r.Unsynced
 	l.gaps.Store(newGaps(r.Losses.Table(), r.End))
+	l.placeholders.expect(r.End)
 	l.bytesTruncated = r.BytesTruncated
 	l.startSegmentLocked(r.Segments[len(r.Segments)-1].BaseOffset(), l.config.Load())
 	l.flush.lastFlush.Store(l.now().UnixMilli())

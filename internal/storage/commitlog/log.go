@@ -137,6 +137,8 @@ type Log struct {
 
 	gaps atomic.Pointer[gaps] // nil for none; changed under mu
 
+	placeholders placeholderHints
+
 	localLimit atomic.Pointer[func(wanted int64) int64] // see LimitLocalRetention
 
 	txns      *txnindex.Index

@@ -18,6 +18,10 @@ type ReadResult struct {
 
 	// Aborted lists, for ReadCommitted, the aborted transactions that have records in the slice. It may include others.
 	Aborted []segment.AbortedTxn
+
+	// Full means that the slice has records, and that no append would make it longer: it ends at the byte limit, at the end of a
+	// sealed segment, or before a corrupt range.
+	Full bool
 }
 
 // Read returns at most maxBytes, starting with the batch that contains start, or with the next batch after a gap, and
@@ -103,9 +107,12 @@ func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, fir
 		if r.Slice.Size() == 0 {
 			r.Slice.Release()
 			r.Slice = segment.Slice{}
-		} else if upTo == ReadCommitted {
+			return nil
+		}
+		if upTo == ReadCommitted {
 			err = l.addTransactions(i, start, r, scan)
 		}
+		r.Full = s != limit.Segment || r.Slice.Position()+int64(r.Slice.Size()) < end
 		return err
 	}
 	return nil

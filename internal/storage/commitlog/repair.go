@@ -89,6 +89,7 @@ func (l *Log) repair(base int64, m segmentRepair, beforeSwap []func() error) err
 		err = l.ReplaceSegments(v, m.out, []*segment.Segment{old.Segment})
 	}
 	if err == nil {
+		l.placeholders.expect(l.Offsets().End)
 		err = l.finishRepair(base, &m, replay)
 		if err == nil && len(m.epochs) > 0 {
 			err = l.rebuildEpochs(l.offsets.Load(), m.epochs)

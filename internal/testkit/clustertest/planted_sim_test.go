@@ -152,7 +152,7 @@ var tierPlants = []planted.Fault{
 // operatorPlants each remove one safeguard against an operator's mistakes.
 var operatorPlants = []planted.Fault{
 	{Name: "diverged records truncated", Seed: 2, Symptom: `has destroyed the last copy`, Changes: [][3]string{
-		{"../../replica/discard.go", "offset >= highWatermark && superseded", "true"},
+		{"../../replica/discard.go", "known.add(belowHighWatermark, offset < v.HW)", "known.add(passedOn, true)"},
 	}},
 	{Name: "logs not compared", Seed: 1, Symptom: `the best log is not served`, Changes: [][3]string{
 		{"../../extension/bestlog/compare.go", "slices.MinFunc(candidates, func", "slices.MinFunc(candidates[:1], func"},

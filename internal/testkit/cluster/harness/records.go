@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
@@ -115,7 +116,9 @@ func FetchRequest(p topic.Partition, offset int64) *kmsg.FetchRequest {
 // Batches returns the batches that a node serves from a partition, up to the first one that it does not serve.
 func (c *TestCluster) Batches(node int, p topic.Partition) (batches []record.Batch) {
 	for at := int64(0); ; {
-		set := Request[*kmsg.FetchResponse](c, node, 9092, 12, FetchRequest(p, at)).Topics[0].Partitions[0].RecordBatches
+		req := FetchRequest(p, at)
+		req.UnknownTags.Set(extension.KeepsCopyTag, nil) // a consumer would not get placeholders
+		set := Request[*kmsg.FetchResponse](c, node, 9092, 12, req).Topics[0].Partitions[0].RecordBatches
 		if len(set) == 0 {
 			return batches
 		}

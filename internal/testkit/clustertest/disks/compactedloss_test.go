@@ -10,8 +10,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
 
-// A new follower of a compacted topic records the offset that it skips. The operator accepts the loss as docs/recovery.md
-// describes. The resulting gap does not make the last intact copy redundant, but a later record with its key does.
+// A new follower of a compacted topic records the offset that it skips, so the last intact copy is not redundant. It becomes so
+// when the operator accepts the loss as docs/recovery.md describes.
 func TestLossInCompactedTopic(t *testing.T) {
 	withCompactedTopic(t, func(c *harness.TestCluster, produce func(key string)) {
 		c.Stop(5)
@@ -25,15 +25,16 @@ func TestLossInCompactedTopic(t *testing.T) {
 		for _, node := range []int{4, 1, 2} {
 			c.Want("before the loss is accepted", c.OffsetStates(node), "r!r")
 		}
+		c.Start(5)
+		time.Sleep(time.Minute)
+		wantSetAside(c, "5 t reassigned")
 		c.Stop(2)
 		c.Must(c.Node(2).Disk.Remove("/data/t-0/gregor-losses"))
-		c.Start(2, 5)
-		wantSetAside(c, "5 t reassigned")
+		c.Start(2)
+		time.Sleep(5 * time.Minute)
 		for _, node := range []int{4, 1, 2} {
 			c.Want("afterwards", c.OffsetStates(node), "r-r")
 		}
-		produce("b")
-		time.Sleep(time.Minute)
 		wantSetAside(c)
 	})
 }

@@ -10,8 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
@@ -27,6 +29,32 @@ func wantObstacle(s *harness.Site, text string) {
 		s.Fatalf("promote: got the error %q, want one with %q", got, text)
 	}
 	s.Want("state", s.Status().State, mirroring.Mirroring)
+}
+
+// Kafka never has a marker in a topic without transactions, and kafka-go would deliver one as a record.
+func TestConsumersGetNoMarkersOfAPromotion(t *testing.T) {
+	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.Must(harness.WriteWith(source.Context(), source.Kafka(), "t", "copied"))
+		_, _, err := target.Kafka().ProducerID(target.Context()) // so that both clusters have issued the same ID
+		target.Must(err)
+		target.MirrorFrom(source, nil)
+		target.AwaitCaughtUp()
+		target.Mirror(mirroring.Failover)
+		time.Sleep(5 * time.Second)
+		fetch := func(offset int64) string {
+			p := harness.Request[*kmsg.FetchResponse](target.TestCluster, target.Running(), 9092, 12, harness.FetchRequest(harness.T0, offset)).Topics[0].Partitions[0]
+			var bases []int64
+			for b := range record.Batches(p.RecordBatches) {
+				bases = append(bases, b.BaseOffset())
+			}
+			return fmt.Sprint(bases, " of ", p.HighWatermark)
+		}
+		target.Want("batches with the markers", len(target.Batches(target.Running(), harness.T0)), 3)
+		target.Want("before a write", fetch(0), "[0] of 1")
+		target.Must(harness.WriteWith(target.Context(), target.Kafka(), "t", "new"))
+		target.Want("after a write", fetch(0)+", "+fetch(1), "[0] of 4, [3] of 4")
+	})
 }
 
 func TestPlannedPromotion(t *testing.T) {

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -45,41 +46,35 @@ func wantOrderKept(s *harness.Site, id int64) {
 }
 
 func TestFirstBatchIsNotOvertaken(t *testing.T) {
-	for name, between := range map[string]func(s *harness.Site, id *int64){
-		"new topic": func(*harness.Site, *int64) {},
-		"shutdown":  func(s *harness.Site, _ *int64) { s.Restart(s.Stop) },
-		"undelete":  func(s *harness.Site, _ *int64) { s.Drop("t"); s.Undelete("t", "") },
-		"new producer after a crash": func(s *harness.Site, id *int64) {
-			s.Restart(s.Kill)
-			*id = newProducerID(s)
+	harness.WithGracePeriod(t, 1, "auto.create.topics.enable=false", func(s *harness.Site) {
+		id := newProducerID(s)
+		s.WantCode("before the creation", sendSequence(s, id, 0, "first").ErrorCode, kerr.UnknownTopicOrPartition)
+		s.Create("t", 1)
+		wantOrderKept(s, id)
+	})
+}
+
+// Some libraries do not reset their sequence when a batch fails.
+func TestProducerContinuesWithoutItsFirstBatch(t *testing.T) {
+	for name, giveUp := range map[string]func(*harness.Site, int64){
+		"rejected for good": func(s *harness.Site, id int64) {
+			s.Create("t", 1, "max.message.bytes=200")
+			s.WantCode("first batch", sendSequence(s, id, 0, strings.Repeat("x", 200)).ErrorCode, kerr.MessageTooLarge)
 		},
-		"new producer of a reused name": func(s *harness.Site, id *int64) {
-			s.WantCode("batch", sendSequence(s, *id, 0, "old").ErrorCode, nil)
-			s.Drop("t")
+		"never retried": func(s *harness.Site, id int64) {
+			s.WantCode("first batch", sendSequence(s, id, 0, "a").ErrorCode, kerr.UnknownTopicOrPartition)
 			s.Create("t", 1)
-			*id = newProducerID(s)
+			time.Sleep(5 * time.Second)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			harness.WithGracePeriod(t, 1, "auto.create.topics.enable=false", func(s *harness.Site) {
 				id := newProducerID(s)
-				s.WantCode("before the creation", sendSequence(s, id, 0, "first").ErrorCode, kerr.UnknownTopicOrPartition)
-				s.Create("t", 1)
-				between(s, &id)
-				wantOrderKept(s, id)
+				giveUp(s, id)
+				s.WantCode("next batch", sendSequence(s, id, 1, "b").ErrorCode, nil)
 			})
 		})
 	}
-}
-
-func TestFirstBatchIsNotOvertakenAtANewLeader(t *testing.T) {
-	harness.WithGracePeriod(t, 3, "", func(s *harness.Site) {
-		id := newProducerID(s)
-		s.Create("t", 1)
-		s.Kill(int(s.FirstPartition(1, "t").Leader))
-		time.Sleep(15 * time.Second)
-		wantOrderKept(s, id)
-	})
 }
 
 // A producer continues with its next sequence if its acknowledged batches are gone.
@@ -87,6 +82,11 @@ func TestProducerContinuesInAnEmptyLog(t *testing.T) {
 	for name, lose := range map[string]func(*harness.Site){
 		"recreated":       func(s *harness.Site) { s.Drop("t"); s.Create("t", 1) },
 		"recreated twice": func(s *harness.Site) { s.Drop("t"); s.Create("t", 1); s.Drop("t"); s.Create("t", 1) },
+		"recreated and restarted": func(s *harness.Site) {
+			s.Drop("t")
+			s.Create("t", 1)
+			s.Restart(s.Stop)
+		},
 		"records deleted": func(s *harness.Site) {
 			s.Admin(func(a *kadm.Client) {
 				_, err := a.DeleteRecords(s.Context(), harness.OffsetOfT(1))
