@@ -89,6 +89,7 @@ func (l library) producers(suffix string) []client {
 		l.client("idempotent", "idempotent"+suffix, plain),
 	}
 	if l.plainOnly {
+		all[2].library = "franz-go" // which stands in for the idempotent producer that the library lacks
 		return all
 	}
 	return append(all, l.client("transact", "transactions"+suffix, transactions))

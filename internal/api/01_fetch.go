@@ -94,7 +94,13 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	if client != nil && f.follower.ID < 0 && f.version >= 4 {
 		f.req.Interrupt = client
 	}
-	if err := f.fetch(ctx); err != nil {
+	var err error
+	if len(f.req.Rack) > 0 && r.Conn != nil {
+		err = f.fetchInRack(ctx, &stateOf(r).redirects)
+	} else {
+		err = f.fetch(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	if err := f.reserveRemote(); err != nil {

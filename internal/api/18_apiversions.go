@@ -31,7 +31,7 @@ func (s *Server) apiVersions(_ context.Context, r *Request, req *kmsg.ApiVersion
 		}
 		r.Conn.SetSoftware(wire.Software{Name: req.ClientSoftwareName, Version: req.ClientSoftwareVersion})
 		if client := s.SilentNodes.NewClient(req.ClientSoftwareName, req.ClientSoftwareVersion); client != nil {
-			r.Conn.SetState(client)
+			stateOf(r).prompted = client
 		}
 	}
 	resp.ApiKeys = s.advertised()

@@ -27,8 +27,7 @@ func promptedClient(r *Request) *silentnode.Client {
 	if r.Conn == nil {
 		return nil
 	}
-	c, _ := r.Conn.State().(*silentnode.Client)
-	return c
+	return stateOf(r).prompted
 }
 
 // prompt fails one partition of a consumer's fetch if a prompt is due. It prefers a partition without records.

@@ -30,6 +30,8 @@ type FetchRequest struct {
 	Copies bool
 	// Rack is the rack of a consumer that may read from a follower, or empty. It points into the request's bytes.
 	Rack []byte
+	// StaysWithLeader keeps the leader from redirecting the consumer to a follower in that rack.
+	StaysWithLeader bool
 	// Output, if not nil, is flushed once before the fetch waits. An error ends the fetch.
 	Output interface{ Flush() error }
 
@@ -347,7 +349,7 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 
 // selectReplica redirects a consumer to a replica in its own rack, if there is a suitable one.
 func (p *Partition) selectReplica(log *commitlog.Log, f *FetchPartition, req *FetchRequest) {
-	if !p.topic.manager.o.RackAware || !req.AnyReplica {
+	if !p.topic.manager.o.RackAware || !req.AnyReplica || req.StaysWithLeader {
 		return
 	}
 	if f.Offset < p.skipsBelow.Load() {

@@ -219,3 +219,11 @@ func (p *Partition) Range(leaderEpoch int32) (start, highWatermark int64, err er
 	o := p.consumerOffsets(log.Offsets())
 	return o.LogStart, o.HighWatermark, nil
 }
+
+// ConsumerRange is Range with the latest offset that consumers get, from which their lag is counted.
+func (p *Partition) ConsumerRange(leaderEpoch int32) (start, latest int64, err error) {
+	if start, latest, err = p.Range(leaderEpoch); err == nil {
+		latest = min(latest, latestFor(p.log.Load(), Lookup{Isolation: commitlog.ReadUncommitted}))
+	}
+	return start, latest, err
+}

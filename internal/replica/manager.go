@@ -339,7 +339,7 @@ func (m *Manager) deleteTopics(deleted []*metadata.Topic) (gone []*Partition) {
 		m.deletedStats.addTopic(t)
 		for _, p := range *t.partitions.Swap(&[]*Partition{}) {
 			if p != nil {
-				m.remove(p)
+				m.remove(p, ErrUnknownTopicOrPartition)
 				gone = append(gone, p)
 			}
 		}
@@ -347,9 +347,10 @@ func (m *Manager) deleteTopics(deleted []*metadata.Topic) (gone []*Partition) {
 	return gone
 }
 
-// remove marks an unpublished partition as removed, wakes the requests that wait on it, and stops its replication.
-func (m *Manager) remove(p *Partition) {
-	p.markRemoved()
+// remove marks an unpublished partition as removed, wakes the requests that wait on it, and stops its replication. Those
+// requests get err, which tells a deleted partition from one that has moved.
+func (m *Manager) remove(p *Partition, err error) {
+	p.markRemoved(err)
 	if p.rollback.Load() != nil {
 		m.stopped.count(p.topic.Name, -1)
 	}
@@ -366,7 +367,7 @@ func (m *Manager) changeTopic(c topicChange) (changed []*Partition, err error) {
 		m.topics.set(c.topic)
 	}
 	for _, p := range gone {
-		m.remove(p)
+		m.remove(p, ErrNotLeaderOrFollower)
 	}
 	for _, p := range changed {
 		p.revisit()
@@ -437,13 +438,13 @@ func (m *Manager) Partitions(f func(*Partition)) {
 	}
 }
 
-// LocalHighWatermark returns the high watermark of this broker's replica of a partition, whether it leads or follows. It
-// returns false if the broker has no such replica, or if its log is offline.
+// LocalHighWatermark returns the high watermark that consumers get from this broker's replica of a partition, whether it leads or
+// follows. It returns false if the broker has no such replica, or if its log is offline.
 func (m *Manager) LocalHighWatermark(topicID uuid.UUID, index int32) (int64, bool) {
 	if t := m.TopicByID(topicID); t != nil {
 		if p := t.Partition(index); p != nil {
 			if log, err := p.Log(); err == nil {
-				return log.Offsets().HighWatermark, true
+				return log.ConsumerOffsets(0, commitlog.ReadUncommitted).HighWatermark, true
 			}
 		}
 	}

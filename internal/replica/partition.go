@@ -144,7 +144,7 @@ func (p *Partition) hosted() (*commitlog.Log, *PartitionState, error) {
 func (p *Partition) online() (*commitlog.Log, *PartitionState, error) {
 	s := p.state.Load()
 	if s.Removed {
-		return nil, s, ErrUnknownTopicOrPartition
+		return nil, s, s.removalError()
 	}
 	if p.resigned(s) {
 		return nil, s, ErrNotLeaderOrFollower
@@ -385,10 +385,11 @@ func (p *Partition) applyMetadata(mp *metadata.Partition, local int32) bool {
 }
 
 // markRemoved records that this broker no longer has a replica of the partition.
-func (p *Partition) markRemoved() {
+func (p *Partition) markRemoved(err error) {
 	p.change(func(s *PartitionState) *PartitionState {
 		next := *s
 		next.Leading, next.Removed, next.Pending, next.leadership = false, true, nil, nil
+		next.removal = err
 		return &next
 	})
 }

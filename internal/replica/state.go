@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -26,6 +27,7 @@ type PartitionState struct {
 	ISR     []int32    // as committed by the controller
 	Pending *ISRChange // sent to the controller and not yet resolved, or nil
 
+	removal    error               // see removalError
 	assigned   *metadata.Partition // its ISR and epochs may be older than those above
 	leadership *leadership         // nil unless this broker is the leader and has followers
 }
@@ -88,12 +90,15 @@ func (s *PartitionState) checkEpoch(epoch int32) error {
 	return nil
 }
 
+// removalError returns the error for requests that still refer to a removed replica.
+func (s *PartitionState) removalError() error { return cmp.Or(s.removal, ErrUnknownTopicOrPartition) }
+
 // CheckLeader returns an error unless this broker is the leader in the client's leader epoch. An epoch mismatch takes
 // precedence, because it tells the client more.
 func (s *PartitionState) CheckLeader(epoch int32) error {
 	switch err := s.checkEpoch(epoch); {
 	case s.Removed:
-		return ErrUnknownTopicOrPartition
+		return s.removalError()
 	case err != nil:
 		return err
 	case !s.Leading:

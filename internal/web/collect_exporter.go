@@ -53,7 +53,7 @@ type ClusterView struct {
 func offsets(hosted *replica.Topic, index int32, p *metadata.Partition) (start, end int64) {
 	if hosted != nil {
 		if partition := hosted.Partition(index); partition != nil {
-			if start, end, err := partition.Range(p.LeaderEpoch); err == nil {
+			if start, end, err := partition.ConsumerRange(p.LeaderEpoch); err == nil {
 				return start, end
 			}
 		}

@@ -150,7 +150,9 @@ func (d *PartitionDetail) derive(sizes dirListing) {
 		}
 	}
 	for i := range d.Groups {
-		if g := &d.Groups[i]; g.Type != ShareGroup && d.HighWatermark >= 0 && !g.PastEnd {
+		g := &d.Groups[i]
+		caughtUp := g.Lag == 0 // only placeholders may follow
+		if g.Type != ShareGroup && d.HighWatermark >= 0 && !g.PastEnd && !caughtUp {
 			g.Lag = max(0, d.HighWatermark-g.Committed) // the high watermark may have been read first
 		}
 	}

@@ -89,7 +89,8 @@ func (l *Log) placeholdersBefore(o *Offsets, end int64) int64 {
 	if end > bound || end <= o.LocalStart() {
 		return end
 	}
-	last := batchIdentity{end, l.EpochForOffset(end - 1), o.segments[o.floor(end-1)]}
+	leaderEpoch, _ := l.epochs.EpochFor(end-1, o.End) // EpochForOffset may scan the log
+	last := batchIdentity{end, leaderEpoch, o.segments[o.floor(end-1)]}
 	if run := hints.tail.Load(); run != nil && run.last == last {
 		return max(run.first, o.LocalStart())
 	}

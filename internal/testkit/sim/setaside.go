@@ -32,13 +32,9 @@ func (s *simulation) auditSetAside() {
 }
 
 // cannotCompare reports whether the node lacks the evidence that a directory is redundant, and so must keep it. That is so
-// for a former replica of tableTopic, whose tombstones and markers expire within seconds. It is also so for records from
-// before a best-log election, because the winner's disk could have been an old one.
+// for records from before a best-log election, because the winner's disk could have been an old one.
 func (n *node) cannotCompare(dir string) bool {
 	e := discard.ReadEntry(n.Disk, "/data/"+dir, discard.ReadNote(n.Disk, "/data/"+dir, topic.Partition{}))
-	if e.Topic == tableTopic && (e.Reason == discard.Reassigned || e.Reason == discard.Rebuilt) {
-		return true
-	}
 	lastEpoch := int32(-1)
 	for b, err := range e.Batches() {
 		if err != nil {

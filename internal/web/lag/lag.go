@@ -112,7 +112,7 @@ func (c *Collector) localEnd(t *metadata.Topic, index int32) int64 {
 	if partition == nil {
 		return unknown
 	}
-	_, end, err := partition.Range(p.LeaderEpoch)
+	_, end, err := partition.ConsumerRange(p.LeaderEpoch)
 	if err != nil {
 		return unknown
 	}

@@ -42,7 +42,7 @@ func TestConsumersPassOverLostOffsets(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"delete", "compact"} {
 		bubble.Test(t, func(t *testing.T) {
-			c := harness.Start(t, 1, "log.cleaner.enable=false log.flush.interval.ms=9223372036854775807")
+			c := harness.Start(t, 1, harness.WithHTTP, "log.cleaner.enable=false log.flush.interval.ms=9223372036854775807")
 			c.CreateFilled(1)
 			writeBack(c, 1)
 			c.Produce("t", "lost", "lost")
@@ -54,6 +54,7 @@ func TestConsumersPassOverLostOffsets(t *testing.T) {
 				c.Want("at the loss", consumerFetch(c, 1, 3), "[] of 3, waited true")
 				c.Want("inside the loss", consumerFetch(c, 1, 4), "[] of 4, waited true")
 				c.Want("latest offset", harness.Request[*kmsg.ListOffsetsResponse](c, 1, 9092, 4, latestOfT0()).Topics[0].Partitions[0].Offset, 3)
+				c.Want("latest offset in the metrics", c.Metric(1, `kafka_topic_partition_current_offset{topic="t",partition="0"}`), 3.0)
 				c.Want("batches of a copy", len(c.Batches(1, harness.T0)), 4)
 			}
 			wantEndAtLoss()

@@ -120,3 +120,42 @@ func TestRestartDuringMoveOfCompactedPartition(t *testing.T) {
 		c.Must(c.Reassign(1, "t", []int32{1, 2}))
 	}, true)
 }
+
+func TestLeaderServesConsumerThatCannotFollowRedirects(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3, "broker.rack=rack{id} replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
+		c.CreateFilled(1, 2, 3)
+		consumer := c.Connect(1, 9092)
+		defer consumer.Close()
+		req := harness.FetchRequest(harness.T0, 0)
+		req.Rack = "rack3"
+		var preferred []int32
+		for _, pause := range []time.Duration{0, time.Minute, 0, 0, 0, time.Minute} {
+			time.Sleep(pause)
+			resp, err := consumer.Request(c.Context(), req, 11)
+			c.Must(err)
+			p := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+			c.Want("records without a redirect", len(p.RecordBatches) > 0, p.PreferredReadReplica < 0)
+			preferred = append(preferred, p.PreferredReadReplica)
+		}
+		c.Want("preferred replicas", fmt.Sprint(preferred), "[3 3 3 -1 -1 3]")
+	})
+}
+
+func TestWaitingFetchLearnsThatItsPartitionHasMoved(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3)
+		c.CreateTopic("t", 1)
+		req := harness.FetchRequest(harness.T0, 0)
+		req.MinBytes, req.MaxWaitMillis = 1, 20_000
+		code := make(chan int16)
+		go func() {
+			code <- harness.Request[*kmsg.FetchResponse](c, 1, 9092, 12, req).Topics[0].Partitions[0].ErrorCode
+		}()
+		time.Sleep(time.Second)
+		c.Must(c.Reassign(1, "t", []int32{2}))
+		c.WantCode("the waiting fetch", <-code, kerr.NotLeaderForPartition)
+	})
+}

@@ -1,0 +1,19 @@
+package api
+
+import "github.com/gregor-kafka/gregor/internal/api/silentnode"
+
+// A connState is what the handlers remember about a connection between its requests.
+type connState struct {
+	prompted  *silentnode.Client // nil if the client gets no prompts
+	redirects redirects
+}
+
+// stateOf returns the state of a request's connection, and creates it on first use. The request must have a connection.
+func stateOf(r *Request) *connState {
+	state, ok := r.Conn.State().(*connState)
+	if !ok {
+		state = new(connState)
+		r.Conn.SetState(state)
+	}
+	return state
+}
