@@ -127,7 +127,8 @@ type Log struct {
 		loadedFiles *loadedFiles // nil unless the log was opened from a CleanState
 	}
 
-	offsets offsets // changed under mu, read without it
+	placeholders placeholderHints // next to offsets, because ListOffsets reads both for thousands of logs
+	offsets      offsets          // changed under mu, read without it
 
 	// uploaded is the offset after the tiered end, and is changed under mu. It is not monotonic: SetTieredEnd and a
 	// truncation may lower it, and it returns to 0 when tiering is switched off.
@@ -136,8 +137,6 @@ type Log struct {
 	staleStart atomic.Pointer[int64] // see ConfirmedLogStart; nil unless storing the log start offset has failed
 
 	gaps atomic.Pointer[gaps] // nil for none; changed under mu
-
-	placeholders placeholderHints
 
 	localLimit atomic.Pointer[func(wanted int64) int64] // see LimitLocalRetention
 
