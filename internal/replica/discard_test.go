@@ -223,12 +223,20 @@ func TestSetAsideFollowsTheTopicsSettings(t *testing.T) {
 				if holds := a.current().Holds(); len(holds) != 1 || (holds[0].Code == problem.RecordsSetAside) != wantOperator {
 					t.Errorf("holds within the retention: %+v", holds)
 				}
+				if has("set aside by an earlier release") {
+					a.stop(t)
+					e := a.logs.SetAsideEntries()[0]
+					e.Expires = false
+					wantError(t, e.Write(a.fs, e.Path), nil)
+					a.start()
+				}
 				time.Sleep(2 * sweepInterval)
 				a.wantSetAside(t, want)
 			})
 		})
 	}
 	f("defaults", true, "")
+	f("set aside by an earlier release", true, "diverged 0..1")
 	f("unclean", false, "")
 	f("kept for ever", true, "diverged 0..1")
 	f("hold on t.", true, "diverged 0..1")

@@ -156,6 +156,11 @@ func followsTopic(e *discard.Entry) bool {
 	return isFormerReplica(e) || e.Reason == discard.Diverged || e.Reason == discard.SourceDeleted
 }
 
+// endsWithTopic reports whether the deletion of its topic removes e. For former replicas, every release has done so.
+func endsWithTopic(e *discard.Entry) bool {
+	return isFormerReplica(e) || followsTopic(e) && e.MayExpire()
+}
+
 // expireDeletedCopies lets the sweeper remove what is set aside of the topics that a user has deleted, once no undelete is possible.
 func (m *Manager) expireDeletedCopies(d *metadata.Delta) {
 	deleted := map[uuid.UUID]bool{}
@@ -169,7 +174,7 @@ func (m *Manager) expireDeletedCopies(d *metadata.Delta) {
 		return
 	}
 	for _, e := range m.o.Logs.SetAsideEntries() {
-		if followsTopic(e) && deleted[e.TopicID] {
+		if endsWithTopic(e) && deleted[e.TopicID] {
 			m.deletedCopies.Store(e.Path, true)
 		}
 	}
@@ -179,7 +184,7 @@ func (m *Manager) expireDeletedCopies(d *metadata.Delta) {
 func (m *Manager) deletedBeforeStartup(img *metadata.Image) map[uuid.UUID]bool {
 	absent := map[uuid.UUID]bool{}
 	for _, e := range m.o.Logs.SetAsideEntries() {
-		if followsTopic(e) && !undeletestate.Holds(img, e.TopicID) {
+		if endsWithTopic(e) && !undeletestate.Holds(img, e.TopicID) {
 			absent[e.TopicID] = true
 		}
 	}

@@ -77,7 +77,7 @@ func (s *sweeper) hasExpired(ctx context.Context, e *discard.Entry) bool {
 	}
 	c := m.o.LogConfig(e.Topic)
 	pastRetention := c.Delete && c.RetentionMs >= 0 && time.Since(age.(copyAge).newest).Milliseconds() > c.RetentionMs
-	return pastRetention && m.MayExpire(e.Topic)
+	return pastRetention && e.MayExpire() && m.MayExpire(e.Topic)
 }
 
 // NeedsOperator reports whether e may have committed records that the cluster lacks, and whose loss the topic's settings do not

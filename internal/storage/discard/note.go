@@ -33,12 +33,21 @@ type Note struct {
 	// Lost means that the replica had lost committed records that its leader lacks too. The note reports that, even without records.
 	Lost bool `json:"lost,omitempty"`
 
+	// Expires means that the data was set aside by a release that removes it together with the records of its topic.
+	Expires bool `json:"expires,omitempty"`
+
 	// Renamed means that the directory was the replica itself. Otherwise the replica has stayed in its place.
 	Renamed bool `json:"renamed"`
 }
 
 // ID returns the partition that the data belongs to.
 func (n *Note) ID() topic.Partition { return topic.Partition{Topic: n.Topic, Partition: n.Partition} }
+
+// MayExpire reports whether the topic's retention may remove the data. Release 0.4 promised to keep it, and its notes look like those
+// of 0.5, except that 0.5 has two more reasons.
+func (n *Note) MayExpire() bool {
+	return n.Expires || n.Reason == Unsynced || n.Reason == SourceDeleted
+}
 
 // Write stores the note durably in a directory.
 func (n *Note) Write(fsys vfs.FS, dir string) error {

@@ -107,7 +107,7 @@ func (m *Manager) copyAside(e entry, n discard.Note, copies []commitlog.Excerpt)
 
 func (m *Manager) noteFor(l *commitlog.Log, reason discard.Reason, detail string) discard.Note {
 	p, o := l.Partition(), l.Offsets()
-	return discard.Note{Topic: p.Topic, Partition: p.Partition, Reason: reason, Detail: detail, Time: m.cfg.Now(), Start: o.LocalStart(), End: o.End}
+	return discard.Note{Topic: p.Topic, Partition: p.Partition, Reason: reason, Detail: detail, Time: m.cfg.Now(), Start: o.LocalStart(), End: o.End, Expires: true}
 }
 
 // SetAside is like Delete for one partition, but keeps its files. If the directory cannot be renamed, it is skipped until
@@ -147,7 +147,7 @@ func (m *Manager) SetAside(p topic.Partition, reason discard.Reason, detail stri
 // to another directory.
 func (m *Manager) renameAside(d *dir, p topic.Partition, path string, reason discard.Reason, detail string) error {
 	finish := m.setAside.begin(p)
-	renamed, err := discard.Rename(m.cfg.FS, path, discard.Note{Topic: p.Topic, Partition: p.Partition, Reason: reason, Detail: detail, Time: m.cfg.Now()})
+	renamed, err := discard.Rename(m.cfg.FS, path, discard.Note{Topic: p.Topic, Partition: p.Partition, Reason: reason, Detail: detail, Time: m.cfg.Now(), Expires: true})
 	finish(renamed)
 	other, parked := d.parked(p)
 	live, _ := m.registry.entry(p)
