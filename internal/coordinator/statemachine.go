@@ -89,6 +89,11 @@ type Marker struct {
 	IfUnconfirmed      bool // the leader's own marker, which is rejected unless the transaction is still unconfirmed
 }
 
+// NeedsSync reports whether the outcome must be on disk, at the coordinator and in the partitions, before the producer
+// continues. Before transaction version 2, consecutive transactions have the same epoch, so the next COMMIT would include the
+// records whose ABORT a power loss has taken. With version 2, the higher epoch reveals that loss.
+func (m *Marker) NeedsSync() bool { return !m.Commit && m.TransactionVersion < 2 }
+
 // Batch encodes the marker as a control batch.
 func (m *Marker) Batch(nowMs int64) []byte {
 	end := record.EndTxn{Type: record.ControlAbort, ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Timestamp: nowMs}

@@ -42,9 +42,7 @@ type Entry struct {
 }
 
 // Write appends the markers and returns the result of each one. It appends all markers before it waits for the first
-// one, so that they are synced and replicated together.
-//
-// An ABORT marker is always synced. If a power loss took it, the producer's next COMMIT could include the aborted records.
+// one, so that they are replicated, and if necessary synced, together.
 func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 	deadline := time.Now().Add(w.timeout)
 	waits, errs := make([]func() error, len(entries)), make([]error, len(entries))
@@ -84,7 +82,7 @@ func (w *Writer) begin(ctx context.Context, e Entry, batch []byte, deadline time
 		return func() error { return commitlog.ErrInvalidProducerEpoch }, false
 	case e.Partition.Topic == topic.ConsumerOffsets:
 		return func() error {
-			if err := w.groups.WriteMarker(ctx, e.Partition.Partition, m); err != nil || m.Commit {
+			if err := w.groups.WriteMarker(ctx, e.Partition.Partition, m); err != nil || !m.NeedsSync() {
 				return err
 			}
 			return partition.Sync(ctx, deadline)
@@ -98,11 +96,11 @@ func (w *Writer) begin(ctx context.Context, e Entry, batch []byte, deadline time
 		return func() error { return err }, false
 	}
 	return func() error {
-		if !m.Commit {
+		if m.NeedsSync() {
 			if err := partition.Sync(ctx, deadline); err != nil {
 				return err
 			}
 		}
 		return partition.AwaitCommitted(ctx, tenure, info.LastOffset+1, deadline)
-	}, !m.Commit
+	}, m.NeedsSync()
 }

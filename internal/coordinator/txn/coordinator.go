@@ -137,8 +137,8 @@ type EndRequest struct {
 }
 
 // End handles EndTxn, and returns the producer ID and epoch for the next transaction. It returns once PrepareCommit or
-// PrepareAbort is committed to the log; the markers are written afterwards. An abort is also synced, because the next commit
-// would otherwise include its records after a power loss.
+// PrepareAbort is committed to the log; the markers are written afterwards. See coordinator.Marker.NeedsSync for the
+// aborts that are also synced.
 func (c *Coordinator) End(ctx context.Context, r *EndRequest) (Producer, error) {
 	x, err := c.changeWithNewID(ctx, r.ID, func(newID int64) transition {
 		return func(x Transaction, nowMs int64) (Transaction, bool, error) {
@@ -149,7 +149,7 @@ func (c *Coordinator) End(ctx context.Context, r *EndRequest) (Producer, error) 
 	if err != nil {
 		return NoProducer, err
 	}
-	if !r.Commit {
+	if outcome := (coordinator.Marker{Commit: r.Commit, TransactionVersion: r.Version}); outcome.NeedsSync() {
 		if err := c.o.Sync(ctx, topic.PartitionFor(r.ID, c.o.Partitions())); err != nil {
 			return NoProducer, &AppendError{r.ID, err}
 		}

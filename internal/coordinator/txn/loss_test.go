@@ -158,6 +158,19 @@ func TestAbortIsSyncedFirst(t *testing.T) {
 	})
 }
 
+func TestAbortOfVersion2WaitsForNoSync(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		p := h.begin(5)
+		h.want(h.Add(h.t.Context(), &AddRequest{ID: "x", Producer: p, Partitions: partitions, Version: 2})[0], nil)
+		synctest.Wait()
+		h.syncGate = make(chan struct{})
+		defer close(h.syncGate)
+		next := h.end(p, false, 2).(Producer)
+		h.want(len(h.markersAfter(time.Second)), 1)
+		h.want(h.Add(h.t.Context(), &AddRequest{ID: "x", Producer: next, Partitions: partitions, Version: 2})[0], nil)
+	})
+}
+
 func TestCommitOfVersion1IsSyncedInTheBackground(t *testing.T) {
 	withHarness(t, func(h *harness) {
 		p := h.begin(5)

@@ -223,7 +223,7 @@ func (s *shard) writeMarkers(step *coordinator.Step, e *entry) {
 	partitions, next := e.Partitions, e.completed()
 	step.Go(func(ctx context.Context, epoch int32) {
 		m.CoordinatorEpoch = epoch
-		if !m.Commit {
+		if m.NeedsSync() {
 			s.sync(ctx) // otherwise a power loss could let the producer commit what some partitions have aborted
 		}
 		s.o.WriteMarkers(ctx, m, partitions)
