@@ -362,14 +362,30 @@ func (r *run) addRescueProblems(ctx context.Context, m *archive.Manifest) {
 func (r *run) addProblems(m *archive.Manifest, list []problem.Problem) {
 	lacksGroups := false
 	for _, p := range list {
+		addMissingOffsets(m, p.Gaps)
 		switch {
 		case len(p.GroupLosses) > 0 && !r.SkipGroups && !lacksGroups:
 			m.Gaps, lacksGroups = append(m.Gaps, archive.Gap{Missing: archive.Missing{Code: archive.GroupsUnread}, What: "some groups", Reason: p.Cause}), true
 		case p.Kind == problem.TieredStorage && p.Severity != problem.Notice:
 			m.Gaps = append(m.Gaps, archive.Gap{Missing: archive.Missing{Code: archive.Incomplete}, What: "records in tiered storage", Reason: p.Cause})
-		case p.Severity != problem.Notice:
+		case p.Severity != problem.Notice && len(p.Gaps) == 0:
 			m.Notes = append(m.Notes, "the read-only broker reports: "+p.Cause)
 		}
+	}
+}
+
+// addMissingOffsets adds the gaps that a read-only broker has in the topics of the backup. Reading them does not fail.
+func addMissingOffsets(m *archive.Manifest, gaps []problem.Gap) {
+	for _, g := range gaps {
+		if m.Topic(g.Topic) == nil {
+			continue
+		}
+		id := topic.Partition{Topic: g.Topic, Partition: g.Partition}
+		m.Gaps = append(m.Gaps, archive.Gap{
+			Missing: archive.Corrupt(id, g.First, g.Last),
+			What:    corruptOffsets(id, [2]int64{g.First, g.Last}),
+			Reason:  "they are missing in the directories of the read-only broker; transactions that overlap them may be incomplete",
+		})
 	}
 }
 

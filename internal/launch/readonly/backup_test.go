@@ -13,7 +13,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/backup/create"
 	"github.com/gregor-kafka/gregor/internal/source"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/memnet"
@@ -84,5 +86,27 @@ func TestBackupNamesTheStoredHistory(t *testing.T) {
 	_, m := backUp(t, renamedDir(t, "diverged"), "renamed")
 	if m.HistoryID != "stored" {
 		t.Errorf("got the history ID %q", m.HistoryID)
+	}
+}
+
+// After a crash, zeros above the recovery point look like a power loss, and consumers skip their offsets.
+func TestBackupNamesTheOffsetsOfAGap(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(unpack(t, oneNode), "data")
+	path := filepath.Join(dir, "headers-0", "00000000000000000000.log")
+	data, err := os.ReadFile(path)
+	must(t, err)
+	first, err := record.First(data)
+	must(t, err)
+	clear(data[:first.Size()])
+	must(t, os.WriteFile(path, data, 0o644))
+	must(t, os.Remove(filepath.Join(dir, checkpoint.CleanShutdown)))
+	must(t, os.Remove(filepath.Join(dir, checkpoint.RecoveryPoints)))
+
+	serve(t, dir).wantWarning("offsets 0-2 of headers-0")
+	const want = "offsets 0 to 2 of headers-0"
+	result, _ := backUp(t, dir, "headers")
+	if result.State != archive.Partial || !strings.Contains(fmt.Sprint(result.Unread), want) {
+		t.Errorf("the backup is %s and lacks %v, want it to lack %s", result.State, result.Unread, want)
 	}
 }

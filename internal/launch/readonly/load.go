@@ -144,6 +144,7 @@ func (r *Replica) describe(ctx context.Context, verify, hasTier bool) {
 		r.readErr = log.Scrub(func(int) error { return ctx.Err() })
 	}
 	r.Position, r.latestEpoch, r.truncated = replica.PositionOf(log), log.LatestEpoch(), log.BytesTruncated()
+	r.gaps = log.PendingGaps()
 	log.SetHighWatermark(log.Offsets().End)
 	o := log.Offsets()
 	r.Start, r.openTransaction = o.LogStart, o.LastStable < o.End

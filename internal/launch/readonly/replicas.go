@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -34,7 +35,8 @@ type Replica struct {
 	readErr error // why its verification has stopped
 
 	latestEpoch                  int32
-	truncated                    int64 // the size of its torn tail
+	truncated                    int64             // the size of its torn tail
+	gaps                         []checkpoint.Loss // the offsets that a crash has taken, which consumers skip
 	openTransaction, lacksRemote bool
 }
 
@@ -116,6 +118,7 @@ func (v *View) chooseReplicas(context.Context) (err error) {
 			}
 		}
 	}
+	v.reportGaps()
 	v.reportServed()
 	return err
 }
@@ -131,7 +134,7 @@ var caveats = []struct {
 		"partitions have corrupt or lost offsets, whose reads fail", "add the directory of another replica, or read from the next offset after them",
 	},
 	{
-		func(r *Replica) bool { return r.truncated > 0 }, problem.ReadOnlyCorrupt,
+		func(r *Replica) bool { return r.truncated > 0 && len(r.gaps) == 0 }, problem.ReadOnlyCorrupt,
 		"partitions end in an incomplete write, which is not served", "add the directory of another replica, which may have those records",
 	},
 	{
@@ -173,6 +176,35 @@ func (r *Replica) mayBeUncommitted() bool {
 		return false
 	}
 	return !slices.ContainsFunc(r.topic.replicas[r.id.Partition], func(other *Replica) bool { return other.HighWatermark >= r.End })
+}
+
+// gapsNamedMax limits the gaps in the text of a problem. The broker's log and a backup name all of them.
+const gapsNamedMax = 20
+
+// reportGaps reports the offsets that the served replicas have lost in a crash.
+func (v *View) reportGaps() {
+	var gaps []problem.Gap
+	var names, partitions []string
+	for _, t := range v.sortedTopics() {
+		for _, index := range slices.Sorted(maps.Keys(t.served)) {
+			for _, lost := range t.served[index].gaps {
+				g := problem.Gap{Topic: t.name, Partition: index, First: lost.First, Last: lost.End - 1}
+				v.logger.Warn("records are missing, and consumers skip them", "partition", t.partition(index), "first", g.First, "last", g.Last)
+				gaps = append(gaps, g)
+				names = append(names, g.String())
+				partitions = append(partitions, t.partition(index).String())
+			}
+		}
+	}
+	if len(gaps) == 0 {
+		return
+	}
+	cause := "records are missing after a crash, and consumers skip them: " + strings.Join(names[:min(len(names), gapsNamedMax)], ", ")
+	if more := len(names) - gapsNamedMax; more > 0 {
+		cause += fmt.Sprintf(", and %d more ranges that the broker's log names", more)
+	}
+	v.report(problem.ReadOnlyCorrupt, cause, "add the directory of another replica, which may have those records", slices.Compact(partitions))
+	v.Problems[len(v.Problems)-1].Gaps = gaps
 }
 
 // reportServed reports the partitions that have no replica, and the caveats of the others.

@@ -107,9 +107,11 @@ func TestCheckLogDirectory(t *testing.T) {
 		}
 	}
 	const torn = "/data/orders-0/00000000000000000020.log: byte 765 (offset 38): batch of 85 bytes is truncated"
-	f("torn below the high watermark", tornWithRecoveryPoint(20), "note: "+torn, "note: /data/replication-offset-checkpoint")
+	const missing = "damage: /data/replication-offset-checkpoint (offset 38): the high watermark of orders-0 is 40, but its log ends at 38; " +
+		"the committed records at offsets 38-39 are missing"
+	f("torn below the high watermark", tornWithRecoveryPoint(20), "note: "+torn, missing)
 	f("torn below the recovery point", tornWithRecoveryPoint(40), "damage: "+torn,
-		"note: /data/recovery-point-offset-checkpoint", "note: /data/replication-offset-checkpoint")
+		"note: /data/recovery-point-offset-checkpoint", missing)
 	f("a segment that no broker created, past the end", func(x *fixture) {
 		x.Put("00000000000000000050.log", nil)
 		x.Put("../cleaner-offset-checkpoint", []byte("0\n0\n"))

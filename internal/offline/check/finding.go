@@ -70,6 +70,18 @@ func (c *collector) note(file string, position, offset int64, format string, arg
 	c.add(Finding{file, position, offset, Note, fmt.Sprintf(format, args...)})
 }
 
+// amend adds text to the latest finding about an offset of a file, if there is one.
+func (c *collector) amend(file string, offset int64, text string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, f := range slices.Backward(c.findings) {
+		if f.File == file && f.Offset == offset {
+			c.findings[i].Message += text
+			return
+		}
+	}
+}
+
 // take returns the findings, sorted by file and position.
 func (c *collector) take(dir string) []Finding {
 	c.mu.Lock()

@@ -12,9 +12,11 @@ import (
 // knownLosses holds the losses that gregor has recorded for a partition: offsets whose records are lost, and
 // transactions whose marker is lost.
 type knownLosses struct {
-	listed []checkpoint.Loss // gregor-losses
-	left   []checkpoint.Loss // the synced offsets among them for which no batch was found
-	txns   []checkpoint.LostTransaction
+	listed  []checkpoint.Loss // gregor-losses
+	left    []checkpoint.Loss // the synced offsets among them for which no batch was found
+	gaps    []checkpoint.Loss // the same for the offsets that recovery has taken for unsynced
+	skipped []checkpoint.Loss // the same for the gaps after which a leader has continued
+	txns    []checkpoint.LostTransaction
 
 	remoteEnd int64 // the offset after a remote segment, or 0 for a local log
 }
@@ -30,6 +32,7 @@ func (p *partition) loadLosses() error {
 		{checkpoint.Losses, func(path string) error {
 			t, err := checkpoint.ReadLossTable(p.fs, path)
 			k.listed, k.left = t.All(), t.Lost
+			k.gaps, k.skipped = t.Unsynced, t.Skipped
 			return err
 		}},
 		{checkpoint.TransactionsFile, func(path string) (err error) {
@@ -53,9 +56,13 @@ func (p *partition) loadLosses() error {
 
 // batch removes the offsets of a valid batch from the losses.
 func (k *knownLosses) batch(in batchInfo) {
-	if len(k.left) > 0 {
-		k.left = without(k.left, checkpoint.Loss{First: in.first, End: in.last + 1})
+	if len(k.listed) == 0 {
+		return
 	}
+	found := checkpoint.Loss{First: in.first, End: in.last + 1}
+	k.left = checkpoint.Without(k.left, found)
+	k.gaps = checkpoint.Without(k.gaps, found)
+	k.skipped = checkpoint.Without(k.skipped, found)
 }
 
 // marker removes a transaction from the lost ones because its marker exists.
@@ -74,23 +81,11 @@ func (k *knownLosses) isRecordedAbort(a segment.AbortedTxn) bool {
 	})
 }
 
-// without subtracts one offset range from a list of ranges.
-func without(list []checkpoint.Loss, away checkpoint.Loss) (left []checkpoint.Loss) {
-	for _, l := range list {
-		for _, part := range []checkpoint.Loss{{First: l.First, End: min(l.End, away.First)}, {First: max(l.First, away.End), End: l.End}} {
-			if part.First < part.End {
-				left = append(left, part)
-			}
-		}
-	}
-	return left
-}
-
 // unexplained returns the parts of a gap that are not recorded as lost.
 func (k *knownLosses) unexplained(g gap) (parts []gap) {
 	left := []checkpoint.Loss{{First: g.from, End: g.to}}
 	for _, l := range k.listed {
-		left = without(left, l)
+		left = checkpoint.Without(left, l)
 	}
 	for _, l := range left {
 		part := g
@@ -107,9 +102,14 @@ func (p *partition) reportLosses() {
 		start = max(start, p.logs[0])
 	}
 	path := filepath.Join(p.dir, checkpoint.Losses)
-	for _, l := range p.losses.left {
+	for _, l := range slices.Concat(p.losses.left, p.losses.gaps) {
 		if first := max(l.First, start); first < l.End {
 			p.damage(path, -1, first, "known data loss: the records at offsets %d-%d are lost", first, l.End-1)
+		}
+	}
+	for _, l := range p.losses.skipped {
+		if first := max(l.First, start); first < l.End {
+			p.note(path, -1, first, "the records at offsets %d-%d were lost in a crash, and the log has continued after them", first, l.End-1)
 		}
 	}
 	path = filepath.Join(p.dir, checkpoint.TransactionsFile)

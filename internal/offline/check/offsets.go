@@ -1,6 +1,10 @@
 package check
 
-import "github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+import (
+	"fmt"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+)
 
 // gapsMax limits the number of offset gaps that are remembered. They are reported only if the log turns out not to be
 // compacted.
@@ -11,8 +15,9 @@ const gapsMax = 100
 type offsetWalk struct {
 	expected     int64 // the next offset if there is no gap
 	started      bool
-	inconsistent bool // a batch has wrong offsets, so the log end offset is unknown
-	lost         bool // a corrupt batch follows the last valid one
+	inconsistent bool   // a batch has wrong offsets, so the log end offset is unknown
+	lost         bool   // a corrupt batch follows the last valid one
+	lostIn       string // the file of that batch
 	prev         batchLocation
 	gaps         []gap
 }
@@ -49,12 +54,19 @@ func (w *offsetWalk) segment(s *segmentCheck) {
 		}
 	case s.base > w.expected:
 		s.afterGap = true
-		if !w.lost {
-			w.gap(gap{s.path, 0, w.expected, s.base, true})
-		}
+		w.skip(s, gap{s.path, 0, w.expected, s.base, true})
 		w.expected = s.base
 		w.lost = false
 	}
+}
+
+// skip records that the log continues after some offsets. If corrupt bytes precede them, their finding names the offsets.
+func (w *offsetWalk) skip(s *segmentCheck, g gap) {
+	if w.lost {
+		s.amend(w.lostIn, g.from, fmt.Sprintf("; offsets %d-%d are affected", g.from, g.to-1))
+		return
+	}
+	w.gap(g)
 }
 
 func (w *offsetWalk) gap(g gap) {
@@ -78,8 +90,8 @@ func (w *offsetWalk) batch(s *segmentCheck, position int64, in batchInfo) (belon
 	case in.first < w.expected:
 		w.overlap(s, now, length)
 	default:
-		if in.first > w.expected && !w.lost {
-			w.gap(gap{s.path, position, w.expected, in.first, false})
+		if in.first > w.expected {
+			w.skip(s, gap{s.path, position, w.expected, in.first, false})
 		}
 		w.expected = in.last + 1
 	}

@@ -239,11 +239,13 @@ func (p *partition) checkEnds() {
 		p.note(file(checkpoint.HighWatermarks), -1, end, "%v is missing from the checkpoint, although its log ends at %d", p.name, end)
 	}
 	if p.highWatermark > end {
-		if !p.clean {
-			severity = Note
+		found := Finding{file(checkpoint.HighWatermarks), -1, end, severity, "the high watermark of " + p.name.String() + " is " +
+			itoa(p.highWatermark) + ", but its log ends at " + itoa(end)}
+		if !p.clean { // the recovery point may be old, so nothing else need have reported these offsets
+			found.Severity = Damage
+			found.Message += "; the committed records at offsets " + itoa(end) + "-" + itoa(p.highWatermark-1) + " are missing"
 		}
-		p.add(Finding{file(checkpoint.HighWatermarks), -1, end, severity, "the high watermark of " + p.name.String() + " is " +
-			itoa(p.highWatermark) + ", but its log ends at " + itoa(end)})
+		p.add(found)
 	}
 	if p.logStart > end {
 		p.add(Finding{file(checkpoint.LogStartOffsets), -1, end, severity, "the log start offset of " + p.name.String() + " is " +

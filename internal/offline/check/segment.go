@@ -143,7 +143,7 @@ func (s *segmentCheck) bad(sp files.Span) {
 		s.torn = s.torn || s.active
 	}
 	s.holes = append(s.holes, hole{sp.Position, sp.End})
-	s.offsets.lost = true
+	s.offsets.lost, s.offsets.lostIn = true, s.path
 	s.txns.lost = true
 	s.producers.lost = true
 }

@@ -42,6 +42,7 @@ type job struct {
 	epochs      []checkpoint.EpochEntry      // leader-epoch-checkpoint before the repair
 	knownLosses []checkpoint.Loss            // gregor-losses before the repair
 	recorded    []checkpoint.LostTransaction // the transactions whose marker is still lost
+	gaps        []checkpoint.Loss            // the offsets that recovery has taken for unsynced, and so has not quarantined
 
 	epochsWrong bool // the batches contradict leader-epoch-checkpoint
 
@@ -87,6 +88,7 @@ func (j *job) run() error {
 			return err
 		}
 	}
+	j.reportGaps()
 	j.compareStarts()
 	j.recordState()
 	var err error
@@ -121,6 +123,7 @@ func (j *job) load() (err error) {
 	}
 	j.log = l
 	j.log.runTasks()
+	j.gaps = l.PendingGaps()
 	j.fs.onAside = nil
 	if len(j.findings) == 0 && len(j.log.Quarantine()) == 0 && len(j.out.Steps) == 0 && !exists(j.fs, j.file(checkpoint.TransactionsFile)) {
 		return nil
@@ -179,6 +182,19 @@ func (j *job) recordAction(a recovery.Action) {
 		detail += " (" + a.Detail + ")"
 	}
 	j.out.step(Recover, file, "%s", detail)
+}
+
+// reportGaps reports the offsets of the gaps that no source has filled as lost. A broker may treat them as the normal result of a
+// power loss, but an old recovery point makes a damaged disk look the same.
+func (j *job) reportGaps() {
+	left := j.gaps
+	for _, r := range slices.Concat(j.out.Restored, j.out.Lost) {
+		left = checkpoint.Without(left, checkpoint.Loss{First: r.First, End: r.Last + 1})
+	}
+	for _, gap := range left {
+		j.out.Lost = append(j.out.Lost, j.rangeOf(gap.First, gap.End, ""))
+	}
+	slices.SortFunc(j.out.Lost, func(a, b Range) int { return cmp.Compare(a.First, b.First) })
 }
 
 func (j *job) recordState() {

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -54,6 +55,24 @@ func tearing(t *testing.T, m *vfs.Mem) []byte {
 	return data[:90]
 }
 
+// zeroing overwrites a batch of the active segment with zeros. The broker has crashed with its recovery point at the start
+// of that segment, as Kafka leaves it.
+func zeroing(offset int64) func(*testing.T, *vfs.Mem) []byte {
+	return func(t *testing.T, m *vfs.Mem) []byte {
+		data := readFile(m, logPath(13))
+		for b := range record.Batches(bytes.Clone(data)) {
+			if b.BaseOffset() == offset {
+				clear(data[bytes.Index(data, b):][:len(b)])
+			}
+		}
+		mustDo(t, errors.Join(
+			vfs.WriteFileAtomic(m, logPath(13), data),
+			m.Remove("data/"+checkpoint.CleanShutdown),
+			checkpoint.WriteOffsets(m, "data/"+checkpoint.RecoveryPoints, offsetTable{orders: 13})))
+		return nil
+	}
+}
+
 var scenarios = []scenario{
 	{name: "record within transactions", fault: corrupting(4, 4), want: "a b 7:c 8:d _ 7:f 7- g 8+ 7:h i 7+ j k l", warning: "other replicas"},
 	{name: "record from a copy", fault: corrupting(4, 5), sources: []history{standard}, want: whole},
@@ -78,6 +97,8 @@ var scenarios = []scenario{
 		want: whole[:len(whole)-1] + "_", warning: "another history",
 	},
 	{name: "second copy", fault: corrupting(0, 1), sources: []history{"x y z", standard}, want: whole},
+	{name: "zeros above the recovery point", fault: zeroing(13), want: whole[:len(whole)-3] + "_ l"},
+	{name: "zeros above the recovery point from a copy", fault: zeroing(13), sources: []history{standard}, want: whole},
 }
 
 func (s *scenario) setUp(t *testing.T) (m *vfs.Mem, o Options, aside []byte) {
@@ -196,6 +217,15 @@ func TestInterruptedRepairReopensTransaction(t *testing.T) {
 	defer l.Abandon()
 	if got := l.Producers(); len(got) != 1 || got[0].TxnStartOffset != 1 || l.UndecidedKnown() > 0 {
 		t.Errorf("got the producers %+v and %d undecided transactions, want an open one at offset 1", got, l.UndecidedKnown())
+	}
+}
+
+// The log ends before these zeros, and only the high watermark shows that they were committed records.
+func TestZeroedEndIsReportedAsLost(t *testing.T) {
+	m := standard.inMemory(t)
+	zeroing(14)(t, m)
+	if lost := must(execute(m, Options{})).Lost; len(lost) != 1 || lost[0].First != 14 || lost[0].Last != 14 {
+		t.Errorf("got the losses %+v, want offset 14", lost)
 	}
 }
 

@@ -126,3 +126,17 @@ func ReadLosses(fsys vfs.FS, path string) ([]Loss, error) {
 func WriteLosses(fsys vfs.FS, path string, list []Loss) error {
 	return LossTable{Lost: list}.Write(fsys, path)
 }
+
+// Without subtracts one range of offsets from a list of ranges.
+func Without(list []Loss, away Loss) (left []Loss) {
+	for _, l := range list {
+		before := Loss{First: l.First, End: min(l.End, away.First)}
+		after := Loss{First: max(l.First, away.End), End: l.End}
+		for _, part := range []Loss{before, after} {
+			if part.First < part.End {
+				left = append(left, part)
+			}
+		}
+	}
+	return left
+}

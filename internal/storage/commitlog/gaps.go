@@ -71,6 +71,17 @@ func (l *Log) HasPendingGaps() bool {
 	return g != nil && (len(g.holes) > 0 || g.tail.End > 0)
 }
 
+// PendingGaps returns the pending gaps at or above the log start offset, in ascending order. It takes no lock.
+func (l *Log) PendingGaps() (list []checkpoint.Loss) {
+	start := l.offsets.Load().LogStart
+	for _, g := range l.gaps.Load().pending() {
+		if g.End > start {
+			list = append(list, checkpoint.Loss{First: max(g.First, start), End: g.End})
+		}
+	}
+	return list
+}
+
 // FirstHole returns the start of the first pending gap below the log end. It takes no lock.
 func (l *Log) FirstHole() (offset int64, found bool) {
 	if g := l.gaps.Load(); g != nil {

@@ -3,6 +3,7 @@
 package problem
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -23,7 +24,22 @@ type Problem struct {
 	// __consumer_offsets. A place keeps its name while the problem lasts, so that backups can tell a new one.
 	GroupLosses []string `json:"groupLosses,omitempty"`
 
+	// Gaps has the offsets that a read-only broker lacks without failing their reads, so that its backup can report them.
+	Gaps []Gap `json:"gaps,omitempty"`
+
 	Override Override `json:"-"`
+}
+
+// A Gap is a range of offsets whose records are gone.
+type Gap struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	First     int64  `json:"first"`
+	Last      int64  `json:"last"`
+}
+
+func (g Gap) String() string {
+	return fmt.Sprintf("offsets %d-%d of %s-%d", g.First, g.Last, g.Topic, g.Partition)
 }
 
 // An Override says how an operator can end a problem by giving data up. It is zero if that is not possible.
