@@ -208,7 +208,7 @@ func (r *run) losePower() error {
 	if err != nil {
 		return err
 	}
-	if !dropped && r.mode != durable {
+	if syncs := r.broker == gregor || r.mode == durable; !dropped && !syncs {
 		return errNothingLost
 	}
 	r.history.enter(afterRestart)

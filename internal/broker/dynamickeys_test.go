@@ -210,13 +210,12 @@ func TestDynamicKeys(t *testing.T) {
 	})
 }
 
-// Whether some keys have an effect depends on the listeners and on server.properties.
+// Whether some keys have an effect depends on the listeners.
 func TestWarningsOfKeysWithoutEffect(t *testing.T) {
 	runSecured(t, func(f *securedCluster) {
 		l := &probeRun{securedCluster: f, Broker: f.start("SASL_PLAINTEXT")}
 		for pair, want := range map[string]string{
 			"log.retention.mss=secret":                     "the key is unknown",
-			"log.flush.interval.ms=5":                      "log.flush.scheduler.interval.ms is not set",
 			"listener.name.l.log.retention.ms=5":           "the key cannot be set for one listener",
 			"listener.name.m.max.connections=5":            "this node has no such listener",
 			"listener.name.l.ssl.keystore.location=secret": "this node has no matching listener",
@@ -226,8 +225,8 @@ func TestWarningsOfKeysWithoutEffect(t *testing.T) {
 			f.wantText("key="+key+` reason="`+want, f.logged())
 		}
 		f.Must(l.set(&config.Key{Dynamic: config.PerBroker}, "listener.name.l.max.connections=5"))
-		if log := f.logged(); strings.Count(log, "has no effect") != 5 || strings.Contains(log, "secret") {
-			t.Errorf("want five warnings without values:\n%s", log)
+		if log := f.logged(); strings.Count(log, "has no effect") != 4 || strings.Contains(log, "secret") {
+			t.Errorf("want four warnings without values:\n%s", log)
 		}
 	})
 }

@@ -88,6 +88,9 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	if b.isReadOnly() {
 		lc.RetentionInterval, lc.ScrubInterval = 0, 0
 	}
+	if b.isReadOnly() || b.process.SkipSyncs { // nothing that it writes is kept
+		lc.FlushInterval = 0
+	}
 	if order := b.recovery.Order(); order != nil {
 		lc.ClusterID = order.ClusterID
 	}

@@ -23,10 +23,15 @@ func (b *Broker) WithoutEffect(scope Scope, name string) string {
 		return "the key is read from server.properties only"
 	case k.Name == "num.recovery.threads.per.data.dir":
 		return "the key is read at the next startup"
-	case (k.Name == "flush.ms" || k.Name == "log.flush.interval.ms") && b.IsBroker() && b.Milliseconds("log.flush.scheduler.interval.ms") == Never:
-		return "log.flush.scheduler.interval.ms is not set in server.properties"
+	case (k.Name == "flush.ms" || k.Name == "log.flush.interval.ms") && b.IsBroker() && b.flusherIsOff():
+		return "log.flush.scheduler.interval.ms in server.properties switches the flusher off"
 	}
 	return ""
+}
+
+func (b *Broker) flusherIsOff() bool {
+	const key = "log.flush.scheduler.interval.ms"
+	return b.IsSet(key) && b.Milliseconds(key) == Never
 }
 
 // ListenerOf splits a broker key of the form listener.name.NAME.KEY into the listener and the key, without a SASL mechanism. For any

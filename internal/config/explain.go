@@ -114,11 +114,10 @@ func (k *Key) explain() Explanation {
 // dynamicWords says whether a change to a key takes effect on a running gregor node. For a key that gregor ignores, it
 // says whether the change is accepted.
 func (k *Key) dynamicWords() string {
-	flushing := &Broker{static: map[string]string{"log.flush.scheduler.interval.ms": "1"}}
 	switch {
 	case k.Scope != ScopeBroker:
 		return "yes"
-	case k.Dynamic == ReadOnly || restartOnly(k.Name) || k.Ignored == nil && flushing.WithoutEffect(k.Scope, k.Name) != "":
+	case k.Dynamic == ReadOnly || restartOnly(k.Name) || k.Ignored == nil && new(Broker).WithoutEffect(k.Scope, k.Name) != "":
 		return "no"
 	case k.Dynamic == PerBroker:
 		return "per broker"

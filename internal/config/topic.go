@@ -169,6 +169,11 @@ func (t Topic) IsSet(name string) bool {
 // Bool, Int, Long, Double, String and List return the value of a topic key. A key without a value yields false, 0, ""
 // or nil.
 
+// HasFlushInterval reports whether flush.ms is set, for the topic or through a broker key from which topics inherit it.
+func (t Topic) HasFlushInterval() bool {
+	return t.IsSet("flush.ms") || slices.ContainsFunc(synonyms("log.flush.interval.ms"), t.broker.IsSet)
+}
+
 func (t Topic) Bool(name string) bool { return read(ScopeTopic, t.Get, name, parseBool, TypeBoolean) }
 
 func (t Topic) Int(name string) int {

@@ -1,6 +1,8 @@
 package web
 
 import (
+	"time"
+
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -25,6 +27,8 @@ var (
 		"Producer IDs tracked by the logs of this broker. Updated once a minute.")
 	flushTimes = histogram("kafka_log_logflushstats_logflushrateandtimems",
 		"Duration of log flushes (fsync) in milliseconds.")
+	unsyncedAge = gauge("gregor_log_oldest_unsynced_record_age_seconds",
+		"Age of the oldest record that is not yet synced to disk, or 0. A power loss can take the records of this period.")
 	logsFailed = gauge("gregor_logs_failed",
 		"Logs that reject appends because a write or fsync failed. They stay failed until the broker restarts.")
 )
@@ -73,6 +77,8 @@ func Logs(m *logdir.Manager, limits SeriesLimits, remote func() []reader.Corrupt
 		writeLogs(w, shown)
 		w.Single(logsFailed, int64(failed))
 		w.Single(producerCount, m.ProducerCount())
+		w.Begin(unsyncedAge)
+		w.Float(oldestUnsynced(logs).Seconds())
 		w.Begin(flushTimes)
 		w.Histogram(m.FlushTimes())
 		corrupt.write(w)
@@ -82,6 +88,17 @@ func Logs(m *logdir.Manager, limits SeriesLimits, remote func() []reader.Corrupt
 		writeSpace(w, m.Spaces())
 		writeLoading(w, m.Progress())
 	}
+}
+
+// oldestUnsynced returns the age of the oldest record that is not on disk.
+func oldestUnsynced(logs []*commitlog.Log) (age time.Duration) {
+	now := time.Now()
+	for _, l := range logs {
+		if since, unsynced := l.UnsyncedSince(); unsynced {
+			age = max(age, now.Sub(since))
+		}
+	}
+	return age
 }
 
 func writeLogs(w *metrics.Writer, states []logState) {

@@ -71,6 +71,7 @@ type stampedSet struct {
 	hasProducer    bool
 	hasPlaceholder bool
 	commits        bool
+	endsAfterGap   bool // the set has a gap directly before its last batch
 	mirrored       bool // see AppendMirrored
 }
 
@@ -319,6 +320,7 @@ func verifyBatches(set []byte, maxEpoch int32) (stampedSet, error) {
 		if size == 0 {
 			s.first = first
 		}
+		s.endsAfterGap = size > 0 && first > s.last+1
 		s.last = b.LastOffset()
 		s.maxTimestamp = max(s.maxTimestamp, b.MaxTimestamp())
 		s.count += int(b.Count())
@@ -389,7 +391,11 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 	if s.hasPlaceholder {
 		l.placeholders.expect(s.last + 1)
 	}
+	followsGap := s.endsAfterGap || s.first > l.offsets.data
 	l.mu.producers.End, l.offsets.data = s.last+1, s.last+1
+	if followsGap && !c.Compact {
+		l.confirmEndLocked()
+	}
 	next := l.offsets.next()
 	next.end = segment.Place{Offset: s.last + 1, Segment: active, Position: active.Size()}
 	l.offsets.addRecent(next.end)

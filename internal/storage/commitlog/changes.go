@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 )
@@ -14,7 +15,8 @@ type Changes struct {
 
 	mu        sync.Mutex // a leaf lock
 	newest    *changeEntry
-	removedIn int64 // the round of the last removal
+	removedIn int64         // the round of the last removal
+	next      chan struct{} // closed by the next change; nil if nobody waits for it
 }
 
 // A Cursor is the position of one task in a Changes. The zero value is before all changes.
@@ -59,6 +61,24 @@ func (c *Changes) Since(cursor *Cursor) (changed []*Log, removed bool) {
 	return changed, c.removedIn >= from
 }
 
+// Await returns when a log has changed after cursor, or when ctx ends.
+func (c *Changes) Await(ctx context.Context, cursor Cursor) {
+	c.mu.Lock()
+	if c.newest != nil && c.newest.round.Load() >= int64(cursor) {
+		c.mu.Unlock()
+		return
+	}
+	if c.next == nil {
+		c.next = make(chan struct{})
+	}
+	next := c.next
+	c.mu.Unlock()
+	select {
+	case <-next:
+	case <-ctx.Done():
+	}
+}
+
 // MarkChanged makes the periodic tasks visit the log in their next run. A task calls it if it has work left.
 func (l *Log) MarkChanged() { l.offsets.change.mark() }
 
@@ -82,6 +102,10 @@ func (c *Changes) moveToFrontLocked(e *changeEntry) {
 	}
 	e.older, c.newest = c.newest, e
 	e.round.Store(c.round.Load())
+	if c.next != nil {
+		close(c.next)
+		c.next = nil
+	}
 }
 
 func (c *Changes) unlinkLocked(e *changeEntry) {

@@ -17,7 +17,7 @@ type Config struct {
 	IndexIntervalBytes int   // index.interval.bytes
 
 	FlushMessages int64 // flush.messages: unflushed records that force a flush
-	FlushMs       int64 // flush.ms: for the task that flushes by time
+	FlushMs       int64 // flush.ms, or FlushSoon: for the task that flushes by time
 
 	RetentionBytes    int64 // retention.bytes: negative is no limit
 	RetentionMs       int64 // retention.ms: negative is no limit
@@ -78,7 +78,7 @@ func DefaultConfig() Config {
 		SegmentIndexBytes:           10 << 20,
 		IndexIntervalBytes:          4096,
 		FlushMessages:               math.MaxInt64,
-		FlushMs:                     math.MaxInt64,
+		FlushMs:                     FlushSoon,
 		RetentionBytes:              -1,
 		RetentionMs:                 7 * 24 * 3600 * 1000,
 		FileDeleteDelayMs:           60_000,
@@ -119,6 +119,15 @@ func (c *Config) Level(codec record.Codec) int {
 
 // durable reports whether every record is synced before it is acknowledged or consumed.
 func (c *Config) durable() bool { return c.FlushMessages == 1 }
+
+// Special values of Config.FlushMs.
+const (
+	FlushSoon  = -1            // flush.ms is not set, so the log is synced as often as the disk easily allows
+	FlushNever = math.MaxInt64 // the kernel decides when records are written
+)
+
+// syncsInBackground reports whether the recovery point follows the log end without anyone waiting for it.
+func (c *Config) syncsInBackground() bool { return c.FlushMs != FlushNever && !c.durable() }
 
 // maxSegmentMs returns the age at which a segment rolls. In a compacted log max.compaction.lag.ms can lower it, because
 // the active segment is never cleaned.

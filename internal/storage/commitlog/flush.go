@@ -24,9 +24,11 @@ type flusher struct {
 	done    sync.Cond // signaled when a sync ends
 	running bool
 
-	callers   atomic.Int32 // of FlushForRequests
-	rolls     atomic.Int32 // calls of flushSealed whose work is not done
-	lastFlush atomic.Int64 // ms
+	// handover passes Log.mu from an append to a background sync; see lockInBackground.
+	handover chan struct{}
+
+	callers atomic.Int32 // of FlushForRequests
+	rolls   atomic.Int32 // calls of flushSealed whose work is not done
 
 	times atomic.Pointer[metrics.Histogram] // nil unless ObserveFlushes was called
 }
@@ -35,8 +37,14 @@ type flusher struct {
 // checkpoint periodically and after each truncation. A checkpoint that is too low is safe.
 func (l *Log) RecoveryPoint() int64 { return l.offsets.recoveryPoint.Load() }
 
-// LastFlush returns when the log was last flushed or opened.
-func (l *Log) LastFlush() time.Time { return time.UnixMilli(l.flush.lastFlush.Load()) }
+// UnsyncedSince reports whether the log has records that may not be on disk, and when the oldest of them was appended. It
+// takes no lock.
+func (l *Log) UnsyncedSince() (since time.Time, unsynced bool) {
+	if t := l.offsets.unsyncedSince.Load(); t != nil {
+		return *t, true
+	}
+	return time.Time{}, false
+}
 
 // ObserveFlushes makes h record the duration of each later sync that has data to write (Kafka class LogFlushStats).
 func (l *Log) ObserveFlushes(h *metrics.Histogram) { l.flush.times.Store(h) }
@@ -83,7 +91,35 @@ func (l *Log) FlushForRequests(offset int64) error {
 
 // Flush syncs everything that has been appended, including indexes, producer snapshots and file names, and moves the
 // recovery point to the end of it.
-func (l *Log) Flush() error { return l.syncOnce(l.syncAll) }
+func (l *Log) Flush() error {
+	return l.syncOnce(func() error { return l.syncAll(l.mu.Lock) })
+}
+
+// FlushInBackground is Flush for a periodic task.
+func (l *Log) FlushInBackground() error {
+	return l.syncOnce(func() error { return l.syncAll(l.lockInBackground) })
+}
+
+// lockInBackground takes Log.mu without waiting on the mutex. Virtual time stops while a goroutine does that, so every test
+// that makes a write slow would hang. A busy log may never be found unlocked, so its next append hands the lock over.
+func (l *Log) lockInBackground() {
+	for !l.mu.TryLock() {
+		select {
+		case <-l.flush.handover:
+			return
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}
+
+// unlockOrHandOver releases Log.mu, or passes it to a caller of lockInBackground.
+func (l *Log) unlockOrHandOver() {
+	select {
+	case l.flush.handover <- struct{}{}:
+	default:
+		l.mu.Unlock()
+	}
+}
 
 // flushSealed syncs the sealed segments and moves the recovery point past them, so that a crash leaves only the active
 // segment to recover. If another call is in progress, that one does the work, so that a log with a slow sync occupies only
@@ -146,6 +182,7 @@ func (l *Log) DirIsDurable() { l.newDir.Store(false) }
 // A syncJob is the work of one sync, captured under Log.mu.
 type syncJob struct {
 	log         *Log
+	lock        func()             // takes Log.mu
 	end         int64              // everything below is durable after it
 	segments    []*segment.Segment // sealed ones, ascending
 	active      *segment.Segment   // nil if it is not to be synced
@@ -153,11 +190,20 @@ type syncJob struct {
 	offsets     []int64 // of the snapshots
 	dir         string
 	truncations uint32
+	began       time.Time
 }
 
 // captureLocked returns a job for the sealed segments and for the unsynced snapshots up to end.
 func (l *Log) captureLocked(end int64) syncJob {
-	j := syncJob{log: l, end: end, segments: slices.Clone(l.mu.unsynced), dir: l.dirLocked(), truncations: l.mu.truncations}
+	j := syncJob{
+		log:         l,
+		lock:        l.mu.Lock,
+		end:         end,
+		segments:    slices.Clone(l.mu.unsynced),
+		dir:         l.dirLocked(),
+		truncations: l.mu.truncations,
+		began:       time.Now(),
+	}
 	j.offsets = l.mu.snapshots.TakeUnsynced(end)
 	for _, offset := range j.offsets {
 		j.snapshots = append(j.snapshots, l.mu.snapshots.Path(offset))
@@ -203,7 +249,7 @@ func (j *syncJob) run() error {
 // requeue returns the snapshots of a failed job to the log, for the next sync.
 func (j *syncJob) requeue() {
 	l := j.log
-	l.mu.Lock()
+	j.lock()
 	defer l.mu.Unlock()
 	l.mu.snapshots.RestoreUnsynced(j.offsets)
 }
@@ -211,21 +257,25 @@ func (j *syncJob) requeue() {
 // finish raises the recovery point after a successful job, unless the log was truncated in the meantime.
 func (j *syncJob) finish() {
 	l := j.log
-	l.mu.Lock()
+	j.lock()
 	defer l.mu.Unlock()
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool { return slices.Contains(j.segments, s) })
 	if j.truncations != l.mu.truncations {
 		return
 	}
 	l.offsets.synced(j.end)
-	l.flush.lastFlush.Store(l.now().UnixMilli())
+	if j.active != nil && l.offsets.hasUnsynced() { // the remaining records were appended during the sync
+		since := j.began
+		l.offsets.unsyncedSince.Store(&since)
+	}
 }
 
 // syncAll syncs everything up to the log end, except for the index entries of the active segment, which recovery
-// rebuilds.
-func (l *Log) syncAll() error {
-	l.mu.Lock()
+// rebuilds. lock takes Log.mu.
+func (l *Log) syncAll(lock func()) error {
+	lock()
 	j := l.captureLocked(l.offsets.dataEnd())
+	j.lock = lock
 	j.active = l.offsets.Load().active()
 	l.mu.Unlock()
 	return j.do()
@@ -244,7 +294,7 @@ func (l *Log) syncAllInTurn() error {
 	if err := l.Failed(); err != nil {
 		return err
 	}
-	return l.syncAll()
+	return l.syncAll(l.mu.Lock)
 }
 
 // syncSealed syncs everything below the active segment.

@@ -156,7 +156,7 @@ func TestKAFKA13603(t *testing.T) {
 func TestKAFKA5829(t *testing.T) {
 	mem := vfs.NewMem()
 	o := threeSegments(t, mem)
-	o.RecoveryPoint = 4
+	o.RecoveryPoint = 5
 	overwrite(t, mem, indexName(0), 0, []byte("garbage"))
 	reads := map[string]int{}
 	mem.SetHook(func(op vfs.Op) error {

@@ -55,6 +55,7 @@ func newLog(o Options) *Log {
 		runLater:    o.Background,
 		onFailure:   o.OnFailure,
 	}
+	l.flush.handover = make(chan struct{})
 	if l.disk = o.Disk; l.disk == nil {
 		l.disk = &Disk{}
 	}
@@ -135,7 +136,7 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 		RecoveryPoint: o.RecoveryPoint, HighWatermark: o.HighWatermark, LogStart: o.LogStartOffset,
 		Clean: o.Clean || strings.HasSuffix(o.Dir, checkpoint.DeleteDirSuffix), // a log that is being deleted is never read
 		Now:   now, Cutoff: l.expiryCutoff(now), Meter: o.Recovery, Logger: l.logger, OnCorruption: l.logCorruption,
-		Durable: o.Config.durable(), Tiered: o.Config.Tiered, LogStartKnown: o.LogStartKnown,
+		Durable: o.Config.durable(), SyncsInBackground: o.Config.syncsInBackground(), Tiered: o.Config.Tiered, LogStartKnown: o.LogStartKnown,
 		SizesAtShutdown: o.SizesAtShutdown, OnAction: o.OnRecovery,
 		// If tiering was switched off while the broker was down, the epochs still cover the remote records.
 		EpochsShowStart: l.disk.EpochsShowStart.Load() && !o.Config.DeleteOnDisable,
@@ -154,6 +155,5 @@ func (l *Log) start(r *recovery.Result) {
 	l.placeholders.expect(r.End)
 	l.bytesTruncated = r.BytesTruncated
 	l.startSegmentLocked(r.Segments[len(r.Segments)-1].BaseOffset(), l.config.Load())
-	l.flush.lastFlush.Store(l.now().UnixMilli())
 	l.offsets.publish(l.offsets.begin(r.LogStart, r.End, r.RecoveryPoint, r.Segments), l.mu.producers)
 }

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -81,6 +82,9 @@ type offsets struct {
 	// Invariant: after begin, only synced raises it, and only truncated lowers it.
 	recoveryPoint atomic.Int64
 
+	// unsyncedSince is when the first record above the recovery point was appended, or nil if there is none.
+	unsyncedSince atomic.Pointer[time.Time]
+
 	onStable func() // see Log.NotifyUploads
 	observer atomic.Pointer[Observer]
 	change   changeEntry
@@ -141,6 +145,7 @@ func (w *offsets) publish(o *Offsets, producers *producer.State) {
 	if w.onStable != nil && o.stableBase() > old.stableBase() {
 		w.onStable()
 	}
+	w.trackUnsynced()
 	w.change.mark()
 }
 
@@ -164,12 +169,27 @@ func (w *offsets) moveHighWatermark(offset int64, producers *producer.State) {
 // synced raises the recovery point.
 func (w *offsets) synced(end int64) {
 	w.recoveryPoint.Store(max(w.recoveryPoint.Load(), end))
+	w.trackUnsynced()
 	w.change.mark()
+}
+
+func (w *offsets) hasUnsynced() bool { return w.recoveryPoint.Load() < w.data }
+
+// trackUnsynced updates unsyncedSince. Only the first append after a sync reads the clock.
+func (w *offsets) trackUnsynced() {
+	switch unsynced, tracked := w.hasUnsynced(), w.unsyncedSince.Load() != nil; {
+	case unsynced && !tracked:
+		now := time.Now()
+		w.unsyncedSince.Store(&now)
+	case tracked && !unsynced:
+		w.unsyncedSince.Store(nil)
+	}
 }
 
 // truncated lowers the recovery point and forgets the cached file positions.
 func (w *offsets) truncated(offset int64) {
 	w.recoveryPoint.Store(min(w.recoveryPoint.Load(), offset))
+	w.trackUnsynced()
 	w.clearRecent()
 	w.change.mark()
 }

@@ -139,3 +139,15 @@ func (l *Log) SetProducerIDExpiration(d time.Duration) {
 
 // unlimited is the expiration time with which producers never expire.
 const unlimited = time.Duration(math.MaxInt64)
+
+// confirmEndLocked writes a snapshot at the log end, in place of earlier ones inside the active segment. Without it, recovery takes
+// a last batch that follows a gap for corrupt, unless the log is compacted. A truncation can leave such a gap, and so can an earlier
+// cleanup.policy. The batch is already written, so an error only loses this protection until the next checkpoint.
+func (l *Log) confirmEndLocked() {
+	base, end := l.offsets.Load().active().BaseOffset(), l.mu.producers.End
+	if err := l.mu.snapshots.Write(l.mu.producers); err != nil {
+		_ = l.mu.snapshots.Discard(end)
+		return
+	}
+	_ = l.mu.snapshots.RemoveIf(func(offset int64) bool { return base < offset && offset < end })
+}

@@ -127,8 +127,9 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	if err := old.active().Seal(); err != nil && !dispensable(err) {
 		return l.stepError("seal segment", err)
 	}
-	if l.offsets.recoveryPoint.Load() >= base {
-		// The checkpoint may already be at base, and then recovery would not verify the sealed segment.
+	if l.offsets.recoveryPoint.Load() >= base && !c.syncsInBackground() {
+		// The checkpoint may already be at base, and then recovery would not verify the sealed segment. With background syncs
+		// it does, so that no producer waits here; see recovery.Options.SyncsInBackground.
 		if err := old.active().Flush(); err != nil {
 			return l.fail("flush sealed segment", err)
 		}
@@ -177,7 +178,7 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 func (l *Log) unlockRolled() {
 	needsIndexFiles, active := l.mu.needsIndexFiles, l.offsets.Load().active()
 	l.mu.needsIndexFiles = false
-	l.mu.Unlock()
+	l.unlockOrHandOver()
 	if needsIndexFiles {
 		_ = active.MakeIndexFiles() // writing the first entries retries this and reports the error
 	}

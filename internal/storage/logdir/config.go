@@ -6,7 +6,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
@@ -39,6 +38,9 @@ type Config struct {
 	InitialTaskDelay       time.Duration // log.initial.task.delay.ms
 	FileDeleteDelay        time.Duration // log.segment.delete.delay.ms, for whole partitions
 	ProducerIDExpiration   time.Duration // producer.id.expiration.ms
+
+	// CheckpointAfterFlush makes the flusher store the recovery points, in addition to RecoveryPointInterval.
+	CheckpointAfterFlush bool
 
 	DiskReserve         int64         // gregor.disk.reserve.bytes; 0 disables the reserve
 	ScrubInterval       time.Duration // gregor.scrub.interval.ms
@@ -92,7 +94,8 @@ func DefaultConfig() Config {
 		NodeID:                 -1,
 		RecoveryThreads:        2,
 		RetentionInterval:      5 * time.Minute,
-		FlushInterval:          config.Never,
+		FlushInterval:          defaultFlushInterval,
+		CheckpointAfterFlush:   true,
 		RecoveryPointInterval:  time.Minute,
 		LogStartInterval:       time.Minute,
 		HighWatermarkInterval:  5 * time.Second,

@@ -25,7 +25,7 @@
 //	Open    create, lock and inspect the directories; call Config.Check; write meta.properties
 //	Load    remove the marker, read the checkpoints and open the logs;
 //	        after an unclean shutdown, recover each log from its recovery point
-//	Start   run retention, flush.ms, checkpoints, producer expiry and delayed deletions
+//	Start   run retention, flushers, checkpoints, producer expiry and delayed deletions
 //	Close   flush and close the logs, write the checkpoints, and write the marker last
 //
 // # Rules

@@ -372,20 +372,6 @@ func TestTasks(t *testing.T) {
 	})
 }
 
-func TestFlushIsDue(t *testing.T) {
-	last := time.UnixMilli(1000)
-	f := func(flushMs, now int64, want bool) {
-		t.Helper()
-		if got := flushIsDue(commitlog.Config{FlushMs: flushMs}, last, time.UnixMilli(now)); got != want {
-			t.Errorf("flush.ms=%d at %d: got %v, want %v", flushMs, now, got, want)
-		}
-	}
-	f(100, 1099, false)
-	f(100, 1100, true)
-	f(0, 1000, true)
-	f(commitlog.DefaultConfig().FlushMs, 1<<60, false)
-}
-
 func TestDeletions(t *testing.T) {
 	q := deletions{added: make(chan struct{}, 1)}
 	start := time.UnixMilli(0)

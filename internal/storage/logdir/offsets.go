@@ -164,12 +164,17 @@ func (m *Manager) checkpointCopy(e entry) error {
 	return errors.Join(m.storeLogStart(e.dir, e.log, true), m.lowerCheckpoints(e))
 }
 
-// checkpointAll writes one kind of checkpoint in every online directory. A disk error takes the directory offline.
+// checkpointAll writes one kind of checkpoint in every online directory.
 func (m *Manager) checkpointAll(k checkpointKind) {
 	for _, d := range m.dirs.online() {
-		if err := errors.Join(m.foldTruncations(d), m.refreshCheckpoint(d, k), m.writeSkippedIfDue(d)); err != nil {
-			m.failSoon(d, err)
-		}
+		m.checkpointDir(d, k)
+	}
+}
+
+// checkpointDir writes one kind of checkpoint. A disk error takes the directory offline.
+func (m *Manager) checkpointDir(d *dir, k checkpointKind) {
+	if err := errors.Join(m.foldTruncations(d), m.refreshCheckpoint(d, k), m.writeSkippedIfDue(d)); err != nil {
+		m.failSoon(d, err)
 	}
 }
 

@@ -2,6 +2,7 @@ package logdir
 
 import (
 	"slices"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -19,7 +20,8 @@ func BrokerConfig(b *config.Broker) Config {
 		NodeID:                 nodeIDOf(b),
 		RecoveryThreads:        b.Int("num.recovery.threads.per.data.dir"),
 		RetentionInterval:      interval("log.retention.check.interval.ms"),
-		FlushInterval:          interval("log.flush.scheduler.interval.ms"),
+		FlushInterval:          flushInterval(b),
+		CheckpointAfterFlush:   !b.IsSet("log.flush.offset.checkpoint.interval.ms"),
 		RecoveryPointInterval:  interval("log.flush.offset.checkpoint.interval.ms"),
 		LogStartInterval:       interval("log.flush.start.offset.checkpoint.interval.ms"),
 		HighWatermarkInterval:  interval("replica.high.watermark.checkpoint.interval.ms"),
@@ -33,6 +35,15 @@ func BrokerConfig(b *config.Broker) Config {
 		ScrubInterval:          interval("gregor.scrub.interval.ms"),
 		ScrubBytesPerSecond:    b.Long("gregor.scrub.bytes.per.second"),
 	}
+}
+
+// flushInterval returns log.flush.scheduler.interval.ms if it is set. Kafka's default means that the flusher never runs.
+func flushInterval(b *config.Broker) time.Duration {
+	const key = "log.flush.scheduler.interval.ms"
+	if !b.IsSet(key) {
+		return defaultFlushInterval
+	}
+	return b.Milliseconds(key)
 }
 
 // moverThreads returns the configured number of mover threads, or 0, meaning one per directory, if it is not set.
@@ -64,7 +75,7 @@ func LogConfig(t config.Topic) commitlog.Config {
 		SegmentIndexBytes:           t.Int("segment.index.bytes"),
 		IndexIntervalBytes:          t.Int("index.interval.bytes"),
 		FlushMessages:               t.Long("flush.messages"),
-		FlushMs:                     t.Long("flush.ms"),
+		FlushMs:                     flushMs(t),
 		RetentionBytes:              t.Long("retention.bytes"),
 		RetentionMs:                 t.Long("retention.ms"),
 		FileDeleteDelayMs:           t.Long("file.delete.delay.ms"),
@@ -100,6 +111,14 @@ func LogConfig(t config.Topic) commitlog.Config {
 		UncleanLeaderElection:       t.Bool("unclean.leader.election.enable"),
 		Preallocate:                 t.Bool("preallocate"),
 	}
+}
+
+// flushMs returns flush.ms if it is set at any level. Kafka's default means that a log is never synced by time.
+func flushMs(t config.Topic) int64 {
+	if !t.HasFlushInterval() {
+		return commitlog.FlushSoon
+	}
+	return t.Long("flush.ms")
 }
 
 // segmentBytes prefers internal.segment.bytes, which Kafka's tests use for segments below 1 MiB.

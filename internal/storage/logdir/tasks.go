@@ -27,11 +27,16 @@ func (m *Manager) Start(ctx context.Context) {
 	for range m.moverThreads() {
 		m.background(func() { m.mover.run(ctx) })
 	}
+	for _, d := range m.dirs {
+		if d.holdsLogs && isEnabled(m.cfg.FlushInterval) {
+			m.background(func() { newFlusher(m, d).run(ctx) })
+		}
+	}
 	m.background(func() { m.watchFailedLogs(ctx) })
 	rebuilds := segment.NewRebuildQueue(m.cfg.Caches.Indexes)
 	m.background(func() { m.rebuildIndexes(ctx, rebuilds) })
 
-	// As in Kafka, log.initial.task.delay.ms delays only these tasks of its LogManager.
+	// log.initial.task.delay.ms delays the tasks of Kafka's LogManager, except for the flusher.
 	delay := m.cfg.InitialTaskDelay
 	m.nextRetention.Store(m.cfg.Now().Add(delay).UnixMilli())
 	m.everyAfter(ctx, delay, m.cfg.RetentionInterval, func(now time.Time) {
@@ -39,7 +44,6 @@ func (m *Manager) Start(ctx context.Context) {
 		m.nextRetention.Store(m.cfg.Now().Add(periodic.Delay(m.cfg.RetentionInterval)).UnixMilli())
 	})
 	m.everyAfter(ctx, delay, m.cfg.RetentionInterval, func(time.Time) { m.loadTimestamps(ctx) })
-	m.everyAfter(ctx, delay, m.cfg.FlushInterval, m.flushOverdue)
 	m.everyAfter(ctx, delay, m.cfg.RecoveryPointInterval, func(time.Time) { m.checkpointAll(recoveryPoints) })
 	m.everyAfter(ctx, delay, m.cfg.LogStartInterval, func(time.Time) { m.checkpointAll(logStarts) })
 
@@ -76,6 +80,9 @@ func (m *Manager) moverThreads() int {
 	return dirs
 }
 
+// isEnabled reports whether a task with this interval runs at all.
+func isEnabled(interval time.Duration) bool { return interval > 0 && interval != config.Never }
+
 // every repeats step. Its first run comes after one interval, or after the initial delay if that is shorter.
 func (m *Manager) every(ctx context.Context, interval time.Duration, step func(now time.Time)) {
 	m.everyAfter(ctx, min(interval, m.cfg.InitialTaskDelay), interval, step)
@@ -83,7 +90,7 @@ func (m *Manager) every(ctx context.Context, interval time.Duration, step func(n
 
 // everyAfter runs step after delay and then repeats it, unless the interval is zero or config.Never.
 func (m *Manager) everyAfter(ctx context.Context, delay, interval time.Duration, step func(now time.Time)) {
-	if interval <= 0 || interval == config.Never {
+	if !isEnabled(interval) {
 		return
 	}
 	m.background(func() {
@@ -123,7 +130,7 @@ func (m *Manager) retain(now time.Time) {
 // RetentionSchedule returns when retention next checks the logs that are not compacted, and the interval between checks.
 // The time is in the past while a check is running. The interval is 0 if there are no checks.
 func (m *Manager) RetentionSchedule() (next time.Time, interval time.Duration) {
-	if m.cfg.RetentionInterval <= 0 || m.cfg.RetentionInterval == config.Never {
+	if !isEnabled(m.cfg.RetentionInterval) {
 		return time.Time{}, 0
 	}
 	return time.UnixMilli(m.nextRetention.Load()), m.cfg.RetentionInterval
@@ -144,25 +151,6 @@ func (m *Manager) retainLog(l *commitlog.Log, now time.Time) {
 // isServing reports whether a log has neither failed nor been deleted or replaced, so that its errors are worth logging.
 func (m *Manager) isServing(l *commitlog.Log) bool {
 	return l.Failed() == nil && m.Log(l.Partition()) == l
-}
-
-// flushOverdue flushes logs whose flush.ms has elapsed (Kafka's kafka-log-flusher task).
-func (m *Manager) flushOverdue(now time.Time) {
-	for p, l := range m.Logs() {
-		if m.halted.Load() {
-			return
-		}
-		if !flushIsDue(l.Config(), l.LastFlush(), now) {
-			continue
-		}
-		if err := l.Flush(); err != nil && m.isServing(l) {
-			m.logger.Error("flush failed", "partition", p, "err", err)
-		}
-	}
-}
-
-func flushIsDue(c commitlog.Config, lastFlush, now time.Time) bool {
-	return now.UnixMilli()-lastFlush.UnixMilli() >= c.FlushMs
 }
 
 func (m *Manager) expireProducers(now time.Time) {

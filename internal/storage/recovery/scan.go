@@ -81,7 +81,8 @@ type scanner struct {
 	hints *hints
 	retry bool // a hint was added, which makes this pass void
 
-	trusted producer.Snapshots // read-only; the snapshots that are still believed
+	trusted      producer.Snapshots      // read-only; the snapshots that are still believed
+	storedEpochs []checkpoint.EpochEntry // from an intact leader-epoch-checkpoint
 
 	// unsyncedEnd is true if the last segment of a durable log may end where a power loss interrupted its writes.
 	unsyncedEnd bool
@@ -89,7 +90,7 @@ type scanner struct {
 
 // hints are discoveries at the end of a pass that change how earlier data must be read. Only corrupt logs have any.
 type hints struct {
-	flippedBase int64          // the corrupt base offset of the last batch, or math.MaxInt64
+	flippedBase int64          // the base offset of the last batch if its header is corrupt, or math.MaxInt64
 	flippedEnd  int64          // where the time index says that this batch really ends, or 0
 	badLogStart bool           // the checkpoint's log start offset is above the log end
 	neverBegun  map[int64]bool // offsets at which a snapshot has an open transaction that the log does not have
@@ -163,7 +164,7 @@ func (s *scanner) run() error {
 	scan := s.scanAfterCrash
 	if len(s.segments) == 0 {
 		scan = s.scanWithoutSegments
-	} else if o.Clean {
+	} else if o.Clean && s.hints.flippedBase == math.MaxInt64 {
 		scan = s.scanAfterCleanShutdown
 	}
 	x, err := scan()
@@ -190,6 +191,9 @@ func (s *scanner) readSmallFiles() (err error) {
 	}
 	if s.epochs, err = epoch.Open(o.FS, o.Dir); tolerate(checkpoint.LeaderEpochs, err) != nil {
 		return err
+	}
+	if err == nil && s.epochs != nil && !s.epochs.Dirty() {
+		s.storedEpochs = s.epochs.Entries()
 	}
 	if s.epochs == nil {
 		s.epochs = epoch.New(o.FS, o.Dir) // it is rebuilt from the batches on first use

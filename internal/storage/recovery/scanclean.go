@@ -19,6 +19,9 @@ func (s *scanner) scanAfterCleanShutdown() (x extent, err error) {
 	if err != nil {
 		return x, err
 	}
+	if err := s.checkLastEpoch(found); err != nil || s.retry {
+		return x, err
+	}
 	x = s.endAt(found, intact)
 	last.EnableQuarantine(x.end)
 	oldest := s.segments[0].base

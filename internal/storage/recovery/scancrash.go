@@ -32,12 +32,14 @@ type crashScan struct {
 	progress   *progress
 	unverified producer.Snapshots // files that may describe batches that the crash lost
 	found      int64              // the offset after the batches and quarantined ranges read so far
+	previous   batchEpoch         // of the last valid batch read
+	hasGaps    bool               // offsets were missing before one of the batches read
 	intact     bool               // the last segment read ends as a roll or a shutdown leaves it
 }
 
 // scanAfterCrash verifies every batch from the segment that contains the recovery point on.
 func (s *scanner) scanAfterCrash() (x extent, err error) {
-	first := max(0, segment.Floor(handles(s.segments), s.recoveryPoint()))
+	first := s.firstUnverified()
 	c := crashScan{scanner: s}
 	if err := c.begin(first); err != nil {
 		return x, err
@@ -62,6 +64,16 @@ func (s *scanner) scanAfterCrash() (x extent, err error) {
 		s.rebuildSnapshot(&c.unverified)
 	}
 	return x, nil
+}
+
+// firstUnverified returns the position of the first segment whose files a crash may have left incomplete.
+func (s *scanner) firstUnverified() int {
+	offset := s.options.RecoveryPoint
+	if s.options.SyncsInBackground {
+		offset--
+	}
+	offset = min(offset, s.recoveryPoint())
+	return max(0, segment.Floor(handles(s.segments), offset))
 }
 
 // begin loads the producer state at the start of segments[first], and finds where the segment before it ends.

@@ -2,22 +2,22 @@ package recovery
 
 import (
 	"fmt"
-	"math/bits"
+	"math"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
 // A segmentScan reads the batches of one segment after a crash.
 type segmentScan struct {
 	*crashScan
-	seg    *segmentInfo
-	i      int // position of seg in the log
-	isLast bool
-	size   int64 // of the file
-	next   int64 // position after the previous valid batch
-	short  bool  // the file ends with corrupt bytes, or its indexes point past its end
+	seg          *segmentInfo
+	i            int // position of seg in the log
+	isLast       bool
+	hasLastBatch bool  // all later segments are empty
+	size         int64 // of the file
+	next         int64 // position after the previous valid batch
+	short        bool  // the file ends with corrupt bytes, or its indexes point past its end
 }
 
 // readSegment verifies segments[i], rebuilds its indexes in memory, and applies its batches to the producer state and
@@ -25,6 +25,7 @@ type segmentScan struct {
 func (c *crashScan) readSegment(i int) (err error) {
 	seg, v := c.segments[i], &verifiedSegment{fileSize: c.segments[i].Size()}
 	s := segmentScan{crashScan: c, seg: seg, i: i, isLast: i+1 == len(c.segments), size: seg.Size()}
+	s.hasLastBatch = i == c.lastWithBytes()
 	seg.verified, c.found = v, max(c.found, seg.base)
 	if err := c.snapshotAt(seg.base); err != nil {
 		return err
@@ -32,15 +33,16 @@ func (c *crashScan) readSegment(i int) (err error) {
 	if v.stored, _, err = seg.StoredAborted(); err != nil {
 		return err
 	}
-	limit := c.hints.flippedBase
+	nextBase := int64(math.MaxInt64)
 	if !s.isLast {
-		limit = c.segments[i+1].base
+		nextBase = c.segments[i+1].base
 	}
+	limit := min(nextBase, c.hints.flippedBase)
 	c.unsyncedEnd = s.isLast && c.options.Durable // a roll syncs the earlier segments of such a log
 	if v.pending, err = seg.BeginRecovery(s.visit, limit, s.keepTail, s.startsTornTail); err != nil {
 		return err
 	}
-	if err := s.finish(limit); err != nil {
+	if err := s.finish(nextBase); err != nil {
 		return err
 	}
 	v.end, v.tornTail, v.open = c.found, v.pending.Cut, c.producers.OpenTxns()
@@ -71,11 +73,13 @@ func (s *segmentScan) visit(at segment.Located) error {
 	b, gap := at.Batch, at.Position-s.next
 	s.next = at.Position + int64(b.Size())
 	endsLog := s.isLast && s.next == s.size
-	if endsLog {
-		if err := s.findBitFlip(b, gap > 0); err != nil || s.retry {
+	if s.hasLastBatch && s.next == s.size && s.hints.flippedBase == math.MaxInt64 {
+		if err := s.checkLastBatch(b, gap > 0); err != nil || s.retry {
 			return err
 		}
 	}
+	s.previous = epochAt(b)
+	s.hasGaps = s.hasGaps || b.BaseOffset() > s.found
 	if gap > 0 {
 		d := segment.Damage{Position: at.Position - gap, Size: gap, First: s.found, End: b.BaseOffset()}
 		if err := s.applyCorruptRange(s.seg, d); err != nil {
@@ -124,36 +128,6 @@ func (s *segmentScan) checkIndexesEnd() error {
 	}
 	position, offset, err := s.seg.LastIndexed()
 	s.short = position >= s.size || offset >= s.found
-	return err
-}
-
-// minBitFlipGap is the smallest gap before the last batch that counts as a bit flip without help from the time index.
-const minBitFlipGap = 1 << 16
-
-// findBitFlip asks for another pass if the base offset of the log's last batch, which no checksum covers, differs from
-// the expected one by a single bit flip. A large gap counts if the other sources put the log end where the batch would
-// have ended. A small gap can also come from a truncation or from a follower of a compacted log, so it counts only if
-// the time index has the batch at its expected offsets.
-func (s *segmentScan) findBitFlip(b record.Batch, afterCorruption bool) (err error) {
-	gap := b.BaseOffset() - s.found
-	wrapper := b.Magic() < 2 && b.Codec() != record.None // its offset field holds the last offset
-	if wrapper || gap <= 0 || bits.OnesCount64(uint64(b.BaseOffset()^s.found)) != 1 {
-		return nil
-	}
-	end := b.NextOffset() - gap
-	switch {
-	case gap >= minBitFlipGap:
-		known := slices.Max(s.end.offsets[:])
-		s.retry = known > s.found && known <= end
-	case afterCorruption: // the corrupt range had the missing offsets, so the index may well know them
-	default:
-		if s.retry, err = s.seg.TimeIndexHas(end-1, b.MaxTimestamp()); s.retry {
-			s.hints.flippedEnd = end
-		}
-	}
-	if s.retry {
-		s.hints.flippedBase = b.BaseOffset()
-	}
 	return err
 }
 

@@ -21,7 +21,7 @@ import (
 
 // TestScripts recovers the directories that the files in testdata describe. A case has this form:
 //
-//	clean|crash [point=N] [hw=N] [start=N] [compact] [durable] [tiered] [sizes] [epochs-show-start]
+//	clean|crash [point=N] [hw=N] [start=N] [compact] [durable] [tiered] [sizes] [epochs-show-start] [background]
 //	log BATCH... | BATCH...    the healthy log, with | between its segments; by default 0 1 | 2 3 | 4 5
 //	write FILE BATCH...        a FILE such as 4.log has no leading zeros
 //	remove PATTERN...
@@ -30,8 +30,10 @@ import (
 //	epoch OFFSET               where the only leader epoch starts
 //	lost|unsynced|skipped FIRST END
 //
-// A BATCH is an offset, optionally followed by :txn, :commit, :abort, :flipped, :zeros or :torn. FIRST+LAST is a compressed v1
-// message with those two offsets. The result has the actions, with ! for a warning and !! for an error, and then the loaded log.
+// A BATCH is an offset, optionally followed by :txn, :commit, :abort, :flipped, :zeros, :torn or :epoch256. FIRST+LAST is a
+// compressed v1 message with those two offsets.
+//
+// The result has the actions, with ! for a warning and !! for an error, and then the loaded log.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, file string) {
 		datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
@@ -63,6 +65,7 @@ func scriptedLog(t *testing.T, d *datadriven.TestData) *testLog {
 	l := newLogOf(t, files)
 	l.Clean, l.Compact, l.Durable, l.Tiered = d.Cmd == "clean", d.HasArg("compact"), d.HasArg("durable"), d.HasArg("tiered")
 	l.EpochsShowStart = d.HasArg("epochs-show-start")
+	l.SyncsInBackground = d.HasArg("background")
 	d.MaybeScanArgs(t, "point", &l.RecoveryPoint)
 	d.MaybeScanArgs(t, "hw", &l.HighWatermark)
 	l.LogStartKnown = d.MaybeScanArgs(t, "start", &l.LogStart)
@@ -154,7 +157,7 @@ func batchesOf(t *testing.T, words []string) (data []byte) {
 		offset := number(t, text)
 		b := batchAt(t, offset)
 		switch kind {
-		case "", "flipped", "zeros", "torn":
+		case "", "flipped", "zeros", "torn", "epoch256":
 		case "txn":
 			builder := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{ID: 8}, Transactional: true})
 			must(t, builder.Append(record.Record{Timestamp: 1000 + offset}))
@@ -173,6 +176,8 @@ func batchesOf(t *testing.T, words []string) (data []byte) {
 			b[len(b)/2] ^= 1
 		case "zeros":
 			clear(b)
+		case "epoch256":
+			b.SetLeaderEpoch(256)
 		case "torn":
 			b = b[:len(b)/2]
 		}

@@ -55,8 +55,8 @@ func (s *segmentScan) findUnwritten(d segment.Damage) error {
 }
 
 // findHiddenAborts finds the open transactions whose ABORT marker a transaction index has in the gap [first, end). Their
-// outcome must be recorded, or the producer's next marker could commit them. A leader syncs its ABORT markers, so this
-// concerns the logs of followers and of earlier releases.
+// outcome must be recorded, or the producer's next marker could commit them. A leader syncs the ABORT markers of
+// transaction version 1, but followers and earlier releases do not.
 func (c *crashScan) findHiddenAborts(first, end int64) {
 	for _, t := range c.producers.OpenTxns() {
 		aborted := func(a segment.AbortedTxn) bool {

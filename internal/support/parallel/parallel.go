@@ -30,6 +30,9 @@ type Pool struct {
 // NewPool returns an idle Pool.
 func NewPool() *Pool { return &Pool{PerCall, make(chan struct{}, PerPool)} }
 
+// NewPoolOf returns an idle Pool for one caller, which works on at most n items at a time.
+func NewPoolOf(n int) *Pool { return &Pool{n - 1, make(chan struct{}, n-1)} }
+
 // NewWidePool returns an idle Pool for items that a coordinator commits together. Another broker sends hundreds of them in
 // one request, and each round of items takes a round trip to the followers.
 func NewWidePool() *Pool { return &Pool{widePerCall, make(chan struct{}, widePerPool)} }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -20,6 +21,7 @@ type plan struct {
 	status   bool // see Options.Status
 	grows    bool // the cluster begins as a single node
 	flush    bool // flush.messages=1, so that all nodes may lose power at once
+	lazy     bool // no background syncs, so that a power loss takes many seconds of records
 	degrades bool // one node's disk is degraded until the clients are served without it
 	absence  bool // one node is down for a long time
 	repairs  bool // self-repair is on, and there is a spare broker
@@ -89,6 +91,9 @@ func (p plan) settings(id int32) []string {
 	}
 	if p.flush {
 		list = append(list, "log.flush.interval.messages=1")
+	}
+	if p.lazy {
+		list = append(list, fmt.Sprint("log.flush.interval.ms=", int64(math.MaxInt64)))
 	}
 	if p.session != 0 {
 		list = append(list, fmt.Sprint("broker.session.timeout.ms=", p.session.Milliseconds()), fmt.Sprint("broker.heartbeat.interval.ms=", explicitHeartbeat.Milliseconds()))

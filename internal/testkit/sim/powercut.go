@@ -29,11 +29,14 @@ const (
 
 	// checkpointLag is how long an acknowledged offset may take to reach the high watermark checkpoint of its leader.
 	checkpointLag = 6 * time.Second
+
+	// syncLag is how long a record may take to reach the disk with background syncs.
+	syncLag = 1100 * time.Millisecond
 )
 
 var cutTopics = []string{cutPlain, cutCompacted, cutSingle, cutEmptied, cutTxns}
 
-// A powerCut is the last phase of a seed whose logs are not synced. One node or all nodes lose their power under load, and with
+// A powerCut is the last phase of a seed without durable mode. One node or all nodes lose their power under load, and with
 // it acknowledged records. The other phases cannot allow that, so this one has its own topics, clients and checks.
 type powerCut struct {
 	*simulation
@@ -48,6 +51,7 @@ type powerCut struct {
 func (s *simulation) cutPower() {
 	c := &powerCut{simulation: s, victims: s.nodes, torn: s.rng.IntN(3) == 0}
 	c.ledger.init(s.checker.violate)
+	c.ledger.syncs = !s.plan.lazy
 	name := "power loss of all nodes without syncs"
 	if s.rng.IntN(3) == 0 {
 		name, c.victims = "power loss of one node without syncs", []*node{pick(s.rng, s.nodes)}
@@ -208,6 +212,9 @@ func (c *powerCut) checkLogs() error {
 				return fmt.Errorf("%v on node %d has the last stable offset %d and ends at %d", p, n.id, o.LastStable, o.End)
 			case p.Topic == cutEmptied && o.LogStart < c.ledger.deleted:
 				return fmt.Errorf("%v on node %d has the deleted offsets from %d to %d", p, n.id, o.LogStart, c.ledger.deleted)
+			}
+			for _, gap := range log.AcceptedGaps() {
+				c.ledger.checkGap(p.Topic, gap.First, gap.End)
 			}
 		}
 		for _, e := range logs.SetAsideEntries() {

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +18,7 @@ const cutGroup = "cut"
 // A cutLedger is what the clients of a powerCut know. It is safe for concurrent use.
 type cutLedger struct {
 	violate func(format string, args ...any)
+	syncs   bool  // the nodes sync in the background
 	deleted int64 // the log start offset of cutEmptied; only for the goroutine of the simulation
 
 	mu       sync.Mutex
@@ -68,12 +70,32 @@ func (l *cutLedger) begin(name string) (ok bool) {
 func (l *cutLedger) acknowledge(name string, a cutAck) {
 	l.locked(name, func(h *cutHistory) {
 		for _, old := range h.acks {
-			mayBeReused := (l.lossy || name == cutSingle) && !old.sent.After(l.failedAt) && old.acked.After(l.failedAt.Add(-checkpointLag))
+			mayBeLost := (l.lossy || name == cutSingle) && !old.sent.After(l.failedAt) && !l.wasSynced(old)
+			mayBeReused := mayBeLost && old.acked.After(l.failedAt.Add(-checkpointLag))
 			if old.offset >= a.offset && !mayBeReused {
 				l.violate("%s has assigned offset %d to %s, and then offset %d to %s", name, old.offset, old.value, a.offset, a.value)
 			}
 		}
 		h.acks = append(h.acks, a)
+	})
+}
+
+// wasSynced reports whether a record must have been on disk when the power failed.
+func (l *cutLedger) wasSynced(a cutAck) bool {
+	return l.syncs && a.acked.Before(l.failedAt.Add(-syncLag))
+}
+
+// checkGap rejects a gap [first, end) that has taken a synced record.
+func (l *cutLedger) checkGap(name string, first, end int64) {
+	if !slices.Contains(cutTopics, name) {
+		return
+	}
+	l.locked(name, func(h *cutHistory) {
+		for _, a := range h.acks {
+			if first <= a.offset && a.offset < end && l.wasSynced(a) {
+				l.violate("%s has lost offset %d, which was acknowledged %v before the power loss", name, a.offset, l.failedAt.Sub(a.acked))
+			}
+		}
 	})
 }
 

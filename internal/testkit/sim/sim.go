@@ -167,6 +167,7 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 		s.plan.checkStatus(s.rng)
 	}
 	s.plan.flush = s.plan.flush && !o.PowerCut
+	s.plan.lazy = seed%2 == 1
 	s.checker = newChecker(s.plan.lagMax, history)
 	if !o.Status && !o.Races {
 		s.plan.tier = drawTierPlan(seed, o)

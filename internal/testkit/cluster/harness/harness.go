@@ -42,6 +42,9 @@ const (
 	ThreeServers = "controller.quorum.bootstrap.servers=n1:9093,n2:9093,n3:9093"
 	WithHTTP     = "gregor.http.listener=:80"
 
+	// NoBackgroundSyncs lets a test decide which records a power loss takes.
+	NoBackgroundSyncs = "log.flush.interval.ms=9223372036854775807"
+
 	// A node has both roles unless its settings include BrokerOnly or ControllerOnly.
 	BothRoles      = "process.roles=broker,controller controller.listener.names=C listeners=PLAINTEXT://n{id}:9092,C://n{id}:9093"
 	BrokerOnly     = " process.roles=broker listeners=PLAINTEXT://n{id}:9092"

@@ -29,7 +29,7 @@ func TestPurgeAfterPowerLossNeedsNoOperator(t *testing.T) {
 	}{{1, 2, false}, {1, 3, false}, {3, 5, false}, {1, 3, true}} {
 		t.Run(fmt.Sprintf("%+v", v), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				c := harness.Start(t, 3, "min.insync.replicas=2")
+				c := harness.Start(t, 3, harness.NoBackgroundSyncs, "min.insync.replicas=2")
 				c.CreateTopic("t", 1, 2, 3)
 				produceKeys(c, "a")
 				writeBack(c, 1, 2)
@@ -65,7 +65,7 @@ func TestPurgeAfterPowerLossNeedsNoOperator(t *testing.T) {
 func TestElectedLogAppliesMissedDeletion(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := harness.Start(t, 3, "min.insync.replicas=2")
+		c := harness.Start(t, 3, harness.NoBackgroundSyncs, "min.insync.replicas=2")
 		c.CreateTopic("t", 1, 2, 3)
 		produceKeys(c, "deleted", "kept")
 		killLeaderWithTail(c)

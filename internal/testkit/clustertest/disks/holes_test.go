@@ -16,7 +16,7 @@ func TestHoleOnAllReplicas(t *testing.T) {
 	for _, restored := range []bool{false, true} {
 		t.Run(fmt.Sprint("restored ", restored), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				c := harness.Start(t, 3, "min.insync.replicas=2")
+				c := harness.Start(t, 3, harness.NoBackgroundSyncs, "min.insync.replicas=2")
 				c.CreateTopic("t", 1, 2, 3)
 				produceKeys(c, "before", "inside", "after")
 				position := int64(c.Batches(1, harness.T0)[0].Size())

@@ -92,7 +92,7 @@ func TestGroupResumesAfterPowerLoss(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				c := harness.Start(t, nodes, "offsets.topic.num.partitions=1", "log.cleaner.backoff.ms=1000")
+				c := harness.Start(t, nodes, harness.NoBackgroundSyncs, "offsets.topic.num.partitions=1", "log.cleaner.backoff.ms=1000")
 				createCompacted(c)
 				produceKeys(c, "a", "b")
 				writeBack(c, c.IDs()...)
@@ -125,7 +125,7 @@ func TestReplicaFetchesOnlyWhatPowerLossTook(t *testing.T) {
 	for _, hole := range []bool{false, true} {
 		t.Run(fmt.Sprint("hole ", hole), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				c := harness.Start(t, 3, harness.WithHTTP, "min.insync.replicas=2")
+				c := harness.Start(t, 3, harness.NoBackgroundSyncs, harness.WithHTTP, "min.insync.replicas=2")
 				createCompacted(c)
 				large := strings.Repeat("x", 200_000)
 				produceKeys(c, large)
@@ -181,7 +181,7 @@ func TestElectionRespectsKnownOffsets(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				c := harness.Start(t, 3, "min.insync.replicas=2", "log.retention.check.interval.ms=1000")
+				c := harness.Start(t, 3, harness.NoBackgroundSyncs, "min.insync.replicas=2", "log.retention.check.interval.ms=1000")
 				c.CreateTopic("t", 3, 1, 2)
 				produceKeys(c, "a", "b")
 				writeBack(c, 1, 2)
@@ -229,7 +229,7 @@ func TestUncommittedTailOfAStoppedNodeAfterPowerLoss(t *testing.T) {
 
 // startWithReplacedTail returns a cluster whose node 1 is down, and has an uncommitted record where the others have "b".
 func startWithReplacedTail(t *testing.T) *harness.TestCluster {
-	c := harness.Start(t, 3, "min.insync.replicas=2")
+	c := harness.Start(t, 3, harness.NoBackgroundSyncs, "min.insync.replicas=2")
 	c.CreateTopic("t", 1, 2, 3)
 	produceKeys(c, "a")
 	killLeaderWithTail(c)
@@ -242,7 +242,7 @@ func startWithReplacedTail(t *testing.T) *harness.TestCluster {
 func TestFollowerWithHoleSendsConsumersToLeader(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := harness.StartDedicated(t, 1, "")
+		c := harness.StartDedicated(t, 1, harness.NoBackgroundSyncs)
 		c.CreateTopic("t", 1, 2, 3)
 		produceKeys(c, "a")
 		before, err := c.Node(3).Disk.Stat(firstSegment)

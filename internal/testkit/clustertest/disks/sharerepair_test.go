@@ -27,7 +27,7 @@ func startShareCluster(t *testing.T, replicas ...int32) *harness.TestCluster {
 	if len(replicas) > 1 {
 		quorum = harness.BothRoles + " controller.quorum.voters=1@n1:9093"
 	}
-	c := harness.Start(t, 1, "offsets.topic.num.partitions=1 offsets.topic.replication.factor=1 share.coordinator.state.topic.num.partitions=1",
+	c := harness.Start(t, 1, harness.NoBackgroundSyncs, "offsets.topic.num.partitions=1 offsets.topic.replication.factor=1 share.coordinator.state.topic.num.partitions=1",
 		"share.coordinator.state.topic.replication.factor=1 share.coordinator.state.topic.min.isr=1 min.insync.replicas=1 gregor.http.listener=:80",
 		"share.coordinator.state.topic.prune.interval.ms=1000 share.coordinator.cold.partition.snapshot.interval.ms=2000", quorum)
 	c.CreateForShares("first", 1)

@@ -52,7 +52,7 @@ var scriptTopics = map[string]string{"t|": "t", "u|": "u", "g|": topic.ConsumerO
 
 // startTxnScript creates the given topics, and replicates all others to all nodes.
 func startTxnScript(t *testing.T, nodes, version int, topics ...kmsg.CreateTopicsRequestTopic) *txnScript {
-	c := harness.Start(t, nodes, "transaction.state.log.num.partitions=1 offsets.topic.num.partitions=1")
+	c := harness.Start(t, nodes, harness.NoBackgroundSyncs, "transaction.state.log.num.partitions=1 offsets.topic.num.partitions=1")
 	s := &txnScript{TestCluster: c, version: version, writtenOut: map[int]map[string][]byte{}}
 	for _, name := range []string{"t", "u"} {
 		if !slices.ContainsFunc(topics, func(t kmsg.CreateTopicsRequestTopic) bool { return t.Topic == name }) {

@@ -23,6 +23,8 @@ type slowDisks struct {
 // delay is the hook of a vfs.Mem.
 func (d *slowDisks) delay(op vfs.Op) error {
 	switch {
+	case op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".index") && calledFrom("commitlog.(*Log).syncSealed"):
+		d.background(&d.flushed, d.bulk) // the flusher may have synced the records of the segment already
 	case !strings.Contains(op.Name, ".log"):
 	case op.Kind == vfs.OpRead && calledFrom("segment.(*Segment).ScrubPart"):
 		d.background(&d.scrubbed, d.seek)
@@ -32,8 +34,8 @@ func (d *slowDisks) delay(op vfs.Op) error {
 		d.background(&d.compacted, d.seek)
 	case op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".cleaned"):
 		d.background(&d.compacted, d.bulk)
-	case op.Kind == vfs.OpSync && calledFrom("commitlog.(*Log).syncSealed"):
-		d.background(&d.flushed, d.bulk)
+	case op.Kind == vfs.OpSync && calledFrom("commitlog.(*syncJob).run"):
+		time.Sleep(d.bulk) // without a signal, because each probe would then cause the next one
 	case op.Kind == vfs.OpSync && calledFrom("metalog.(*Log).write"):
 		time.Sleep(d.seek)
 	case op.Kind == vfs.OpRemove && calledFrom("logdir.(*deletions).removeDue"):

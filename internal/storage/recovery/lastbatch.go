@@ -1,0 +1,181 @@
+package recovery
+
+import (
+	"math/bits"
+	"slices"
+	"strconv"
+
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+)
+
+// No checksum covers the base offset and the leader epoch of a batch. For most batches, the next one shows a wrong value. The last
+// one has no successor, and it decides which replica an election prefers. So this file compares it with its predecessor and with
+// the checkpoints. If they contradict it, the scan starts again and treats the batch as corrupt bytes.
+
+// minBitFlipGap is the smallest gap before the last batch that counts as a bit flip without help from the time index.
+const minBitFlipGap = 1 << 16
+
+// checkLastBatch asks for another pass if the base offset or the leader epoch of the log's last batch is corrupt.
+func (s *segmentScan) checkLastBatch(b record.Batch, afterCorruption bool) error {
+	corrupt, err := s.hasWrongOffset(b, afterCorruption)
+	if !corrupt && err == nil {
+		corrupt, err = s.hasWrongEpoch(epochAt(b), s.previous)
+	}
+	if corrupt {
+		s.rejectLastBatch(b.BaseOffset())
+	}
+	return err
+}
+
+func (s *scanner) rejectLastBatch(base int64) {
+	s.hints.flippedBase = base
+	s.retry = true
+}
+
+// hasWrongOffset reports whether the gap before the last batch comes from a corrupt base offset. Compaction leaves true gaps,
+// which followers and mirrors copy. So does a truncation into such a gap.
+func (s *segmentScan) hasWrongOffset(b record.Batch, afterCorruption bool) (bool, error) {
+	gap := b.BaseOffset() - s.found
+	wrapper := b.Magic() < 2 && b.Codec() != record.None // its offset field holds the last offset
+	if wrapper || gap <= 0 || !s.isLast || s.isCheckpointed(b.NextOffset()) {
+		return false, nil
+	}
+	endWithoutGap := b.NextOffset() - gap
+	if !afterCorruption && s.isCheckpointed(endWithoutGap) {
+		return true, nil
+	}
+	if bits.OnesCount64(uint64(b.BaseOffset()^s.found)) != 1 {
+		return false, nil
+	}
+	known := slices.Max(s.end.offsets[:])
+	if gap >= minBitFlipGap && s.found < known && known <= endWithoutGap {
+		return true, nil
+	}
+	if afterCorruption { // the corrupt range had the missing offsets, so the index may well know them
+		return false, nil
+	}
+	indexed, err := s.seg.TimeIndexHas(endWithoutGap-1, b.MaxTimestamp())
+	if indexed {
+		s.hints.flippedEnd = endWithoutGap
+	}
+	gapsAreUnexpected := !s.options.Compact && !s.hasGaps && s.previous.known()
+	return indexed || gapsAreUnexpected && known <= endWithoutGap, err
+}
+
+// isCheckpointed reports whether a checkpoint or the newest snapshot shows that a batch ends at an offset. The log start offset
+// shows nothing, because a user can move it, and the other two checkpoints with it, to any offset.
+func (s *scanner) isCheckpointed(end int64) bool {
+	sources := s.end.offsets
+	return end > sources[fromLogStart] &&
+		slices.Contains([]int64{sources[fromRecoveryPoint], sources[fromHighWatermark], sources[fromSnapshot]}, end)
+}
+
+// A batchEpoch is the leader epoch in the header of the batch with the offsets [base, end). The zero value is no batch.
+type batchEpoch struct {
+	epoch     int32
+	base, end int64
+}
+
+// epochAt returns the zero value for a batch without a leader epoch, such as one of message format v0 or v1.
+func epochAt(b record.Batch) batchEpoch {
+	if b.Magic() < 2 || b.LeaderEpoch() == -1 {
+		return batchEpoch{}
+	}
+	return batchEpoch{b.LeaderEpoch(), b.BaseOffset(), b.NextOffset()}
+}
+
+func (b batchEpoch) known() bool { return b.end > 0 }
+
+// storedEpoch returns the epoch that leader-epoch-checkpoint has for a batch, or -1.
+func (s *scanner) storedEpoch(b batchEpoch) int32 {
+	for _, e := range slices.Backward(s.storedEpochs) {
+		if b.known() && e.StartOffset < b.end {
+			return e.Epoch
+		}
+	}
+	return -1
+}
+
+// hasWrongEpoch reports whether the last batch, and not leader-epoch-checkpoint, is the reason why the two disagree. It reads the
+// previous batch if the caller does not know it.
+func (s *scanner) hasWrongEpoch(last, previous batchEpoch) (wrong bool, err error) {
+	stored := s.storedEpoch(last)
+	if stored < 0 || stored == last.epoch {
+		return false, nil
+	}
+	if !previous.known() {
+		if previous, err = s.epochBefore(last.base); err != nil {
+			return false, err
+		}
+	}
+	switch {
+	case previous.known() && previous.epoch != s.storedEpoch(previous):
+		return false, nil // two batches contradict the file
+	case previous.known() && last.epoch < previous.epoch:
+		return true, nil // epochs never decrease
+	case last.end > s.options.RecoveryPoint:
+		return false, nil // the file gets a new epoch only before the recovery point passes its first batch
+	case previous.known() && previous.epoch == stored:
+		return true, nil
+	}
+	// The batch is the only one of its epoch, so nothing else confirms the entry, which has no checksum either.
+	return !differInOneDigit(stored, last.epoch), nil
+}
+
+func differInOneDigit(a, b int32) bool {
+	x, y := strconv.Itoa(int(a)), strconv.Itoa(int(b))
+	differences := 0
+	for i := range min(len(x), len(y)) {
+		if x[i] != y[i] {
+			differences++
+		}
+	}
+	return len(x) == len(y) && differences == 1
+}
+
+// lastWithBytes returns the position of the last segment that is not empty, or 0.
+func (s *scanner) lastWithBytes() int {
+	i := len(s.segments) - 1
+	for i > 0 && s.segments[i].Size() == 0 {
+		i--
+	}
+	return i
+}
+
+// checkLastEpoch does for the leader epoch after a clean shutdown what checkLastBatch does after a crash. The log ends at end.
+func (s *scanner) checkLastEpoch(end int64) error {
+	if s.segments[len(s.segments)-1].Size() == 0 {
+		return nil // such a startup opens no sealed segment
+	}
+	last, err := s.epochBefore(end)
+	if err != nil {
+		return err
+	}
+	wrong, err := s.hasWrongEpoch(last, batchEpoch{})
+	if wrong {
+		s.rejectLastBatch(last.base)
+	}
+	return err
+}
+
+// epochBefore reads the batch that ends at an offset. It returns the zero value if there is no valid one.
+func (s *scanner) epochBefore(end int64) (batchEpoch, error) {
+	i := s.search(end) - 1
+	if i < 0 {
+		return batchEpoch{}, nil
+	}
+	seg := s.segments[i]
+	p, found, err := seg.Translate(end-1, 0)
+	if !found || err != nil {
+		return batchEpoch{}, segment.IgnoreCorrupt(err)
+	}
+	head := make(record.Batch, min(p.Size, record.HeaderSize))
+	if err := seg.ReadBytes(head, p.Position); err != nil || len(head) < record.HeaderSize {
+		return batchEpoch{}, err
+	}
+	if b := epochAt(head); b.end == end {
+		return b, nil
+	}
+	return batchEpoch{}, nil
+}
