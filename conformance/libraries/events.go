@@ -20,6 +20,8 @@ type event struct {
 	name   string
 	happen func(*run) error
 
+	settings []string // of the brokers
+
 	toFollower bool   // node 3 leads none of the libraries' partitions
 	onlyGregor bool   // Kafka has no such event
 	control    string // the event of Kafka that this one is compared with, if it is another
@@ -28,12 +30,15 @@ type event struct {
 // undisturbed is the control of events in which clients must notice nothing. Kafka's list has no such event.
 const undisturbed = "undisturbed"
 
+// noBackgroundSyncs is Kafka's default. With gregor's, a power loss would rarely leave a gap for the clients to pass over.
+const noBackgroundSyncs = "log.flush.interval.ms=9223372036854775807"
+
 var events = []event{
 	{name: "restart", happen: (*run).restartAll},
 	{name: "kill", happen: (*run).kill},
 	{name: "short-pause", happen: pauseFor(4 * time.Second)},
 	{name: "long-pause", happen: pauseFor(15 * time.Second)},
-	{name: "power-loss", happen: (*run).losePower},
+	{name: "power-loss", happen: (*run).losePower, settings: []string{noBackgroundSyncs}},
 	{name: "full-leader", happen: (*run).fillDisk},
 	{name: "full-follower", happen: (*run).fillDisk, toFollower: true},
 	{name: "slow-leader", happen: (*run).slowDisk},

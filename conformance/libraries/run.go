@@ -73,8 +73,8 @@ func (r *run) cleanUp() {
 }
 
 // brokerSettings leaves all timers at their defaults, except for the delay of a group's first rebalance.
-func brokerSettings(id int) []string {
-	return []string{
+func (r *run) brokerSettings(id int) []string {
+	settings := []string{
 		fmt.Sprint("broker.rack=rack", id),
 		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
 		"min.insync.replicas=2",
@@ -87,6 +87,7 @@ func brokerSettings(id int) []string {
 		"log.cleaner.dedupe.buffer.size=4000000",
 		"initial.broker.registration.timeout.ms=300000",
 	}
+	return append(settings, r.event.settings...)
 }
 
 // startCluster starts three nodes, which become r.cluster.
@@ -94,7 +95,7 @@ func (r *run) startCluster(name string) error {
 	o := diskcluster.Options{
 		Gregor:     r.gregor,
 		Nodes:      3,
-		Settings:   brokerSettings,
+		Settings:   r.brokerSettings,
 		FirstPort:  r.port,
 		Dir:        filepath.Join(r.dir, name),
 		Images:     filepath.Join(r.images, r.String()+"-"+name),
