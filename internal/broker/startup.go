@@ -205,6 +205,10 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 			mp := img.Partition(p)
 			return mp != nil && slices.ContainsFunc(slices.Concat(mp.ISR, mp.ELR), func(id int32) bool { return id != b.logs.NodeID() })
 		},
+		Replicated: func(p topic.Partition) bool {
+			mp := img.Partition(p)
+			return mp != nil && len(mp.Replicas) > 1
+		},
 		TopicID: func(name string) uuid.UUID {
 			if t := img.Topic(name); t != nil {
 				return t.ID

@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 )
@@ -143,9 +144,24 @@ func (p *partition) reportGap(hole gap) {
 			p.damage(g.path, g.position, g.from, "offsets %d-%d are missing before this segment; a segment file may have been deleted or truncated", g.from, g.to-1)
 			continue
 		}
+		if p.contradictsLastBatch(g) {
+			p.damage(g.path, g.position, g.from, "batch has corrupt offsets: it starts at %d, but the previous batch and the checkpoints put it at %d", g.to, g.from)
+			continue
+		}
 		p.note(g.path, g.position, g.from, "offsets %d-%d are missing before this batch; compaction or a truncation may have removed them",
 			g.from, g.to-1)
 	}
+}
+
+// contradictsLastBatch reports whether a gap precedes the last batch, and a checkpoint has the log end without that gap.
+func (p *partition) contradictsLastBatch(g gap) bool {
+	last := p.offsets.prev
+	if g.path != last.path || g.position != last.position {
+		return false
+	}
+	endWithoutGap := p.offsets.expected - (g.to - g.from)
+	checkpoints := []int64{p.recoveryPoint, p.highWatermark}
+	return slices.Contains(checkpoints, endWithoutGap) && !slices.Contains(checkpoints, p.offsets.expected)
 }
 
 // inLogDir reports whether the partition's parent has a cleaner checkpoint, which shows whether the log was compacted.

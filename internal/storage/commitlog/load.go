@@ -137,7 +137,7 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 		Clean: o.Clean || strings.HasSuffix(o.Dir, checkpoint.DeleteDirSuffix), // a log that is being deleted is never read
 		Now:   now, Cutoff: l.expiryCutoff(now), Meter: o.Recovery, Logger: l.logger, OnCorruption: l.logCorruption,
 		Durable: o.Config.durable(), SyncsInBackground: o.Config.syncsInBackground(), Tiered: o.Config.Tiered, LogStartKnown: o.LogStartKnown,
-		SizesAtShutdown: o.SizesAtShutdown, OnAction: o.OnRecovery,
+		SizesAtShutdown: o.SizesAtShutdown, Replicated: o.Replicated, OnAction: o.OnRecovery,
 		// If tiering was switched off while the broker was down, the epochs still cover the remote records.
 		EpochsShowStart: l.disk.EpochsShowStart.Load() && !o.Config.DeleteOnDisable,
 	}

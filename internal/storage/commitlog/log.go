@@ -75,6 +75,9 @@ type Options struct {
 	// OnFailure is called once, with a *StorageError, when the log starts to reject writes. vfs.FaultOf tells whether
 	// the disk has failed. Locks of the log may be held, so OnFailure must not call the log.
 	OnFailure func(error)
+
+	// Replicated is true if another broker has a replica of the partition.
+	Replicated bool
 }
 
 // A Log is one partition's log. All methods are safe for concurrent use.

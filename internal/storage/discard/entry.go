@@ -50,7 +50,9 @@ func ReadEntry(fsys vfs.FS, dir string, n Note) *Entry {
 		}
 		e.Size += info.Size()
 		e.unknownFiles = e.unknownFiles || !isSegment
-		if isSegment && info.Size() > 0 {
+		// An empty segment at the log end limits the offsets of the one before it. A batch beyond them has a corrupt base offset.
+		marksEnd := base == n.End && n.End > n.Start
+		if isSegment && (info.Size() > 0 || marksEnd) {
 			e.segments = append(e.segments, base)
 		}
 	}

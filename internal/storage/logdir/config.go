@@ -159,6 +159,8 @@ type LoadOptions struct {
 	Belongs func(topic.Partition) bool
 	// InSyncElsewhere, if not nil, reports whether another broker has an in-sync or eligible leader replica of a partition.
 	InSyncElsewhere func(topic.Partition) bool
+	// Replicated, if not nil, reports whether a partition has more than one replica.
+	Replicated func(topic.Partition) bool
 	// TopicID, if not nil, returns the topic ID for a kept partition whose directory has none. Load writes the ID to
 	// the directory.
 	TopicID func(topicName string) uuid.UUID

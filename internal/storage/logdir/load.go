@@ -381,6 +381,7 @@ func (l *loader) openAs(d *dir, p topic.Partition, id uuid.UUID) (*commitlog.Log
 func (l *loader) options(d *dir, p topic.Partition, id uuid.UUID) commitlog.Options {
 	o := l.m.logOptions(d, p, id, l.o.LogConfig(p.Topic))
 	d.setCheckpointOffsets(&o, p)
+	o.Replicated = l.o.Replicated != nil && l.o.Replicated(p)
 	if o.Clean = d.isClean(p); o.Clean {
 		o.CleanState, o.TornTails = d.cleanState(p), d.tornTails
 	}

@@ -119,8 +119,9 @@ func (s *scanner) hasWrongEpoch(last, previous batchEpoch) (wrong bool, err erro
 	case previous.known() && previous.epoch == stored:
 		return true, nil
 	}
-	// The batch is the only one of its epoch, so nothing else confirms the entry, which has no checksum either.
-	return !differInOneDigit(stored, last.epoch), nil
+	// The batch is the only one of its epoch, so nothing else confirms the entry, which has no checksum either. If one changed
+	// digit explains the difference, the only copy of the batch gets the benefit of the doubt.
+	return s.options.Replicated || !differInOneDigit(stored, last.epoch), nil
 }
 
 func differInOneDigit(a, b int32) bool {

@@ -22,6 +22,9 @@ type Options struct {
 	Durable   bool // flush.messages is 1, so no record after an unsynced byte was acknowledged or consumed
 	Tiered    bool // the offsets between the log start and the first segment are in remote storage, and not lost
 
+	// Replicated is true if another broker has a replica, from which a quarantined batch can be repaired.
+	Replicated bool
+
 	// SyncsInBackground is true if the recovery point can reach the end of a segment while that is still active. A roll then does
 	// not wait for the indexes, so they are on disk only once the recovery point is past the next segment's base offset.
 	SyncsInBackground bool

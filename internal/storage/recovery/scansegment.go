@@ -42,6 +42,9 @@ func (c *crashScan) readSegment(i int) (err error) {
 	if v.pending, err = seg.BeginRecovery(s.visit, limit, s.keepTail, s.startsTornTail); err != nil {
 		return err
 	}
+	if s.hasLastBatch && c.hints.flippedBase != math.MaxInt64 {
+		seg.PinLastRange()
+	}
 	if err := s.finish(nextBase); err != nil {
 		return err
 	}

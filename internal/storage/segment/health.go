@@ -18,6 +18,7 @@ type health struct {
 		sync.Mutex
 		verified     bool // EnableQuarantine must not mark the file as unverified
 		onCorruption func(path string, d Damage)
+		pinned       Damage // see Segment.PinLastRange; zero if there is none
 	}
 }
 
@@ -48,6 +49,9 @@ func (h *health) enableQuarantine(end, bound int64) {
 // was one.
 func (h *health) setLocked(files *fileSet, list []Damage) (found bool) {
 	old := h.list()
+	if pinned := h.mu.pinned; pinned.Size > 0 && (len(list) == 0 || list[len(list)-1].end() <= pinned.Position) {
+		list = append(slices.Clip(list), pinned)
+	}
 	if len(list) == 0 {
 		h.quarantine.Store(nil)
 	} else {
@@ -68,6 +72,9 @@ func (h *health) setLocked(files *fileSet, list []Damage) (found bool) {
 
 // truncateLocked drops the quarantined ranges that a truncation to position and offset has removed.
 func (h *health) truncateLocked(files *fileSet, position, offset int64) {
+	if h.mu.pinned.end() > position {
+		h.mu.pinned = Damage{}
+	}
 	var kept []Damage
 	for _, d := range h.list() {
 		d.End = min(d.End, offset)
@@ -138,5 +145,16 @@ func (h *health) truncate(files *fileSet, position, offset int64) {
 	}
 	if d := h.progress.Load(); d != nil {
 		h.progress.Store(&verifyProgress{slices.DeleteFunc(slices.Clone(d.verified), func(sp span) bool { return sp.to.position > position })})
+	}
+}
+
+// PinLastRange keeps the corrupt range at the end of the file quarantined, even if a verification finds its batch valid. That is
+// for a header field that has no checksum, and that other files contradict.
+func (s *Segment) PinLastRange() {
+	h := &s.health
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if list := h.list(); len(list) > 0 && list[len(list)-1].end() == s.size.Load() {
+		h.mu.pinned = list[len(list)-1]
 	}
 }

@@ -2,12 +2,12 @@ package disks
 
 import (
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 func TestPowerLossTakesOnlyTheLastSecond(t *testing.T) {
@@ -52,27 +52,49 @@ func TestAgeOfUnsyncedRecords(t *testing.T) {
 // No checksum covers these fields, and a higher value in either would make node 1 look like the best replica.
 func TestFlippedHeaderOfLastBatchIsRepaired(t *testing.T) {
 	t.Parallel()
-	for field, position := range map[string]int64{"base offset": 6, "leader epoch": 14} {
-		t.Run(field, func(t *testing.T) {
+	type flip struct {
+		position        int64
+		mask            byte
+		clean, newEpoch bool
+	}
+	for name, f := range map[string]flip{
+		"high bit of the offset":             {position: 6, mask: 1},
+		"low bit of the offset":              {position: 7, mask: 4},
+		"epoch":                              {position: 14, mask: 1},
+		"epoch after a clean shutdown":       {position: 15, mask: 1, clean: true},
+		"epoch that only the last batch has": {position: 15, mask: 4, newEpoch: true},
+	} {
+		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := harness.Start(t, 3, harness.WithHTTP, "min.insync.replicas=2")
 				c.CreateTopic("t", 1, 2, 3)
 				produceKeys(c, "a", "b")
+				if f.newEpoch {
+					c.Stop(1)
+					c.Start(1)
+					c.AwaitISR(1, "t", 3, time.Minute)
+				}
 				before, err := c.Node(1).Disk.Stat(firstSegment)
 				c.Must(err)
-				lastBatch := before.Size()
+				position := before.Size() + f.position
 				produceKeys(c, "c")
-				cutPower(c, c.IDs()...)
-				f, err := c.Node(1).Disk.OpenFile(firstSegment, os.O_RDWR, 0)
+				if f.clean {
+					time.Sleep(time.Second)
+					c.Stop(3, 2, 1)
+				} else {
+					cutPower(c, c.IDs()...)
+				}
+				data, err := vfs.ReadFile(c.Node(1).Disk, firstSegment, 1<<20)
 				c.Must(err)
-				_, err = f.WriteAt([]byte{1}, lastBatch+position)
-				c.Must(err)
+				data[position] ^= f.mask
+				c.Must(vfs.WriteFileAtomic(c.Node(1).Disk, firstSegment, data))
 
 				c.Start(c.IDs()...)
-				c.Want("offset after the crash", produceKeys(c, "d"), 3)
+				c.Want("offset after the restart", produceKeys(c, "d"), 3)
 				c.AwaitISR(1, "t", 3, time.Minute)
-				c.AwaitHealth(1, "", time.Minute)
-				time.Sleep(time.Second) // until the followers know the high watermark
+				time.Sleep(time.Minute) // for the repair and the sweeper
+				wantSetAside(c)
+				c.WantHealth(1, true, "")
 				c.Want("batches of node 1", c.Batches(1, harness.T0), c.Batches(2, harness.T0))
 				c.WantValues("t", "a", "b", "c", "d")
 			})
