@@ -110,3 +110,14 @@ func TestBackupNamesTheOffsetsOfAGap(t *testing.T) {
 		t.Errorf("the backup is %s and lacks %v, want it to lack %s", result.State, result.Unread, want)
 	}
 }
+
+// Consumers begin after lost offsets at the start of a log, so no read of the backup fails.
+func TestBackupOfAnEmptiedLogIsPartial(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(unpack(t, oneNode), "data")
+	must(t, os.Truncate(filepath.Join(dir, "headers-0", "00000000000000000000.log"), 0))
+	result, _ := backUp(t, dir, "headers")
+	if result.State != archive.Partial || !strings.Contains(fmt.Sprint(result.Unread), "offsets 0 to 47 of headers-0") {
+		t.Errorf("the backup is %s and lacks %v, want it to lack all offsets", result.State, result.Unread)
+	}
+}

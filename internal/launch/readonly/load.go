@@ -145,6 +145,18 @@ func (r *Replica) describe(ctx context.Context, verify, hasTier bool) {
 	}
 	r.Position, r.latestEpoch, r.truncated = replica.PositionOf(log), log.LatestEpoch(), log.BytesTruncated()
 	r.gaps = log.PendingGaps()
+	first := log.Offsets().LogStart
+	for _, q := range log.Quarantine() {
+		lost := checkpoint.Loss{First: max(q.First, first), End: q.End}
+		switch atStart := q.Size == 0 && lost.First == first; {
+		case lost.First >= lost.End:
+		case atStart: // consumers and backups begin after it
+			r.gaps = append(r.gaps, lost)
+			first = lost.End
+		default:
+			r.corrupt = append(r.corrupt, lost)
+		}
+	}
 	log.SetHighWatermark(log.Offsets().End)
 	o := log.Offsets()
 	r.Start, r.openTransaction = o.LogStart, o.LastStable < o.End

@@ -36,7 +36,8 @@ type Replica struct {
 
 	latestEpoch                  int32
 	truncated                    int64             // the size of its torn tail
-	gaps                         []checkpoint.Loss // the offsets that a crash has taken, which consumers skip
+	gaps                         []checkpoint.Loss // the missing offsets that consumers skip
+	corrupt                      []checkpoint.Loss // the offsets whose reads are known to fail
 	openTransaction, lacksRemote bool
 }
 
@@ -181,30 +182,38 @@ func (r *Replica) mayBeUncommitted() bool {
 // gapsNamedMax limits the gaps in the text of a problem. The broker's log and a backup name all of them.
 const gapsNamedMax = 20
 
-// reportGaps reports the offsets that the served replicas have lost in a crash.
+// reportGaps names the offsets that the served replicas have lost.
 func (v *View) reportGaps() {
-	var gaps []problem.Gap
+	v.reportOffsets("records are corrupt or lost, and their reads fail", func(r *Replica) []checkpoint.Loss { return r.corrupt })
+	gaps := v.reportOffsets("records are missing, and consumers skip them", func(r *Replica) []checkpoint.Loss { return r.gaps })
+	if len(gaps) > 0 {
+		v.Problems[len(v.Problems)-1].Gaps = gaps // a backup finds the others itself
+	}
+}
+
+// reportOffsets reports one kind of loss as a problem, and returns its ranges.
+func (v *View) reportOffsets(what string, of func(*Replica) []checkpoint.Loss) (ranges []problem.Gap) {
 	var names, partitions []string
 	for _, t := range v.sortedTopics() {
 		for _, index := range slices.Sorted(maps.Keys(t.served)) {
-			for _, lost := range t.served[index].gaps {
+			for _, lost := range of(t.served[index]) {
 				g := problem.Gap{Topic: t.name, Partition: index, First: lost.First, Last: lost.End - 1}
-				v.logger.Warn("records are missing, and consumers skip them", "partition", t.partition(index), "first", g.First, "last", g.Last)
-				gaps = append(gaps, g)
+				v.logger.Warn(what, "partition", t.partition(index), "first", g.First, "last", g.Last)
+				ranges = append(ranges, g)
 				names = append(names, g.String())
 				partitions = append(partitions, t.partition(index).String())
 			}
 		}
 	}
-	if len(gaps) == 0 {
-		return
+	if len(ranges) == 0 {
+		return nil
 	}
-	cause := "records are missing after a crash, and consumers skip them: " + strings.Join(names[:min(len(names), gapsNamedMax)], ", ")
+	cause := what + ": " + strings.Join(names[:min(len(names), gapsNamedMax)], ", ")
 	if more := len(names) - gapsNamedMax; more > 0 {
 		cause += fmt.Sprintf(", and %d more ranges that the broker's log names", more)
 	}
 	v.report(problem.ReadOnlyCorrupt, cause, "add the directory of another replica, which may have those records", slices.Compact(partitions))
-	v.Problems[len(v.Problems)-1].Gaps = gaps
+	return ranges
 }
 
 // reportServed reports the partitions that have no replica, and the caveats of the others.
