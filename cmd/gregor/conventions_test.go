@@ -145,7 +145,7 @@ func TestMisuseExitsWithTwo(t *testing.T) {
 }
 
 func TestEveryCommandHasTheCommonFlags(t *testing.T) {
-	printsNoResult := []string{"serve", "launch", "console", "completion", "help"}
+	printsNoResult := []string{"serve", "run", "launch", "console", "completion", "help"}
 	destroys := regexp.MustCompile(`\b(delete|remove|expire|abort|reset|unregister|downgrade|disable|drain|decide)`)
 	for _, cmd := range leafCommands() {
 		name := nameOf(cmd)

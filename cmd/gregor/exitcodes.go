@@ -66,8 +66,8 @@ const defaultExitCodes = "0 on success, 1 if the request was rejected or failed,
 func withExitCode(cmd *cobra.Command, err error) error {
 	policy := exitPolicy(cmd.Annotations[exitPolicyKey])
 	switch {
-	case err == nil:
-		return nil
+	case err == nil, errors.As(err, new(runError)): // the command has chosen a code itself
+		return err
 	case errors.As(err, new(usageError)), errors.As(err, new(incompleteError)):
 		return runError{err, 2}
 	case errors.As(err, new(finding)), policy == oneIfFailed:

@@ -4,7 +4,8 @@
 //	admin           administers gregor or Kafka, produces and consumes; cmd/gregor has only the flags
 //	kafkatools      the tools that have Kafka's names
 //	console         the web console
-//	launcher        runs the nodes of a test as child processes, for the libraries in packages/
+//	launcher        runs the nodes of a test as child processes, for the libraries in packages/ and gregor run
+//	testcluster     the ports, listeners, users and settings of a test's cluster
 //	schemas         a client for any schema registry
 //	search, filter  browse, search and tail a topic; substring and expression filters
 //	decode, typed   record formats and schemas; the decoded value

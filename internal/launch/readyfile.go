@@ -28,6 +28,11 @@ type Readiness struct {
 	RegistryURL      string      `json:"registryUrl,omitempty"` // of the first node
 	LogFile          string      `json:"logFile,omitempty"`     // only from gregor launch
 	Nodes            []ReadyNode `json:"nodes"`
+
+	// Only from gregor launch.
+	Listeners      map[string]string `json:"listeners,omitempty"` // the bootstrap servers by listener name
+	CAFile         string            `json:"caFile,omitempty"`
+	ClientCertFile string            `json:"clientCertFile,omitempty"`
 }
 
 // A ReadyNode is one node in a ready file.

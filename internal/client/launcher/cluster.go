@@ -10,13 +10,16 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/gregor-kafka/gregor/internal/client/testcluster"
 	"github.com/gregor-kafka/gregor/internal/launch"
 )
 
 // A cluster is the nodes of a launcher and what they share. Its fields are nil until create has set them.
 type cluster struct {
 	executable   string
+	detached     bool // the terminal's signals do not reach the nodes
 	dir          *launch.TempDir
+	layout       *testcluster.Layout
 	logFile      *os.File
 	releasePorts func()
 	registry     net.Listener // leads to the registry of any running node; only with several nodes
@@ -28,10 +31,11 @@ func (c *cluster) selectNodes(id *int) ([]*node, error) {
 	if id == nil {
 		return c.nodes, nil
 	}
-	if *id < 1 || *id > len(c.nodes) {
-		return nil, fmt.Errorf("there is no node %d: the IDs are 1 to %d", *id, len(c.nodes))
+	i := slices.Index(c.layout.IDs, *id)
+	if i < 0 {
+		return nil, fmt.Errorf("there is no node %d: the IDs are %v", *id, c.layout.IDs)
 	}
-	return c.nodes[*id-1 : *id], nil
+	return c.nodes[i : i+1], nil
 }
 
 func (c *cluster) running() []*node {
@@ -96,6 +100,7 @@ func (c *cluster) kill(nodes []*node) {
 func (c *cluster) readiness() launch.Readiness {
 	r := c.nodes[0].ready
 	r.PID, r.LogFile, r.Nodes = os.Getpid(), c.logFile.Name(), nil
+	r.Listeners, r.CAFile, r.ClientCertFile = c.layout.Bootstrap(), c.layout.CAFile, c.layout.ClientCertFile
 	if c.registry != nil {
 		scheme, _, _ := strings.Cut(r.RegistryURL, ":")
 		r.RegistryURL = scheme + "://" + c.registry.Addr().String()
@@ -116,6 +121,9 @@ func (c *cluster) readiness() launch.Readiness {
 // close kills the nodes, whose data nobody will read again, and releases the rest.
 func (c *cluster) close() error {
 	c.kill(c.nodes)
+	if c.layout != nil {
+		c.layout.Release()
+	}
 	if c.releasePorts != nil {
 		c.releasePorts()
 	}

@@ -11,121 +11,102 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/client/testcluster"
 	"github.com/gregor-kafka/gregor/internal/launch"
 	"github.com/gregor-kafka/gregor/internal/support/properties"
 )
 
-// create starts the nodes of a new cluster, and creates its topics.
-func (c *cluster) create(ctx context.Context, r request) (err error) {
-	count := 1
-	if r.Nodes != nil {
-		count = *r.Nodes
-	}
-	if count < 1 || count > launch.ClusterMax {
-		return fmt.Errorf("nodes is %d: want 1 to %d", count, launch.ClusterMax)
-	}
-	for key := range r.Settings {
-		if err := checkKey(key); err != nil {
-			return err
-		}
-	}
+// Options describe a cluster.
+type Options struct {
+	testcluster.Spec
+	Registry     bool
+	RegistryPort int // implies Registry; 0 is a free port
+	Topics       Topics
+}
+
+func (o Options) hasRegistry() bool { return o.Registry || o.RegistryPort != 0 }
+
+// create starts the nodes of a new cluster, and creates its users, ACLs and topics.
+func (c *cluster) create(ctx context.Context, o Options) (err error) {
 	if c.dir, err = launch.NewTempDir(os.TempDir()); err != nil {
+		return err
+	}
+	if c.layout, err = testcluster.NewLayout(o.Spec, c.dir.Path); err != nil {
 		return err
 	}
 	if c.logFile, err = os.OpenFile(filepath.Join(c.dir.Path, "gregor.log"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
 		return err
 	}
+	count := len(c.layout.IDs)
 	var addresses []string
-	if addresses, c.releasePorts, err = reserveAddresses(4 * count); err != nil {
+	if addresses, c.releasePorts, err = testcluster.ReserveAddresses(2 * count); err != nil {
 		return fmt.Errorf("cannot find free ports: %w", err)
 	}
-	kinds := slices.Collect(slices.Chunk(addresses, count))
-	clients, controllers, https, registries := kinds[0], kinds[1], kinds[2], kinds[3]
-	if r.Registry && count > 1 {
-		if c.registry, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+	https, registries := addresses[:count], addresses[count:]
+	if o.hasRegistry() {
+		if err := c.placeRegistry(o.RegistryPort, registries); err != nil {
 			return err
 		}
-		go forwardToRegistries(c.registry, registries)
 	}
-	for i := range count {
-		id := strconv.Itoa(i + 1)
+	for i, number := range c.layout.IDs {
+		id := strconv.Itoa(number)
 		args := []string{"serve", "--launched", "--exit-on-stdin-close", "--ready-file=-", "--data", filepath.Join(c.dir.Path, id), "--http", https[i]}
-		if r.Registry {
+		if o.hasRegistry() {
 			args = append(args, "--registry", registries[i])
 		}
-		own := []string{"listeners=PLAINTEXT://" + clients[i]}
-		if count > 1 {
-			own = launch.MemberSettings(i+1, clients[i], controllers)
-		}
 		file := filepath.Join(c.dir.Path, id+".properties") // other users can read a process's arguments, and settings may be secret
-		if err := os.WriteFile(file, configFile(own, r.Settings), 0o600); err != nil {
+		if err := os.WriteFile(file, configFile(c.layout.Settings(i)), 0o600); err != nil {
 			return err
 		}
-		c.nodes = append(c.nodes, &node{id: i + 1, args: append(args, file), log: log.New(c.logFile, "node "+id+": ", 0)})
+		c.nodes = append(c.nodes, &node{id: number, args: append(args, file), detached: c.detached, log: log.New(c.logFile, "node "+id+": ", 0)})
 	}
 	if err := c.start(ctx, c.nodes); err != nil {
 		return err
 	}
-	return c.createTopics(ctx, r.Topics)
+	if err := c.layout.Provision(ctx); err != nil {
+		return err
+	}
+	return c.createTopics(ctx, o.Topics)
 }
 
-// configFile returns a node's server.properties. The user's settings override the node's own, which are key=value.
-func configFile(own []string, given settings) (text []byte) {
-	all := settings{
-		"gregor.console.enable":                 "false", // nobody would see its link
-		"controller.quorum.election.timeout.ms": "100",   // the first election waits this long
+// placeRegistry gives the schema registry a port, where 0 is a free one. registries has the address for each node.
+func (c *cluster) placeRegistry(port int, registries []string) (err error) {
+	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+	if len(registries) == 1 {
+		if port != 0 {
+			registries[0] = address
+		}
+		return nil
 	}
-	for _, setting := range own {
-		key, value, _ := strings.Cut(setting, "=")
-		all[key] = value
+	if c.registry, err = net.Listen("tcp", address); err != nil {
+		return fmt.Errorf("schema registry: %w", err)
 	}
-	maps.Copy(all, given)
+	go forwardToRegistries(c.registry, registries)
+	return nil
+}
+
+func configFile(all map[string]string) (text []byte) {
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		text = fmt.Appendf(text, "%s=%s\n", key, properties.Escape(all[key]))
 	}
 	return text
 }
 
-// checkKey rejects the keys that the launcher sets itself, and probable mistakes. A node only warns of those, in a log that
-// nobody reads while the test passes.
-func checkKey(key string) error {
-	switch key {
-	case "node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "metadata.log.dir", "listeners", "advertised.listeners",
-		"controller.listener.names", "controller.quorum.voters", "controller.quorum.bootstrap.servers", "gregor.http.listener", config.RegistryListenerKey:
-		return fmt.Errorf("%s cannot be set, because the launcher chooses the IDs, roles, directories and addresses of the nodes", key)
-	}
-	if key == "" || strings.ContainsAny(key, "=:#!\\ \t\f\r\n") {
-		return fmt.Errorf("%q is not a valid key", key)
-	}
-	if _, known := config.Lookup(config.ScopeBroker, key); known {
-		return nil
-	}
-	if k, ok := config.Lookup(config.ScopeTopic, key); ok && k.BrokerKey != "" {
-		return fmt.Errorf("%s is a topic config; put it in the configs of a topic, or set %s", key, k.BrokerKey)
-	}
-	if near, ok := config.Nearest(config.ScopeBroker, key); ok {
-		return fmt.Errorf("unknown setting %q; did you mean %s?", key, near)
-	}
-	return nil
-}
-
 // createTopics returns when all running nodes know the topics.
-func (c *cluster) createTopics(ctx context.Context, list topics) error {
+func (c *cluster) createTopics(ctx context.Context, list Topics) error {
 	if len(list) == 0 {
 		return nil
 	}
 	if !c.hasQuorum() {
 		return errors.New("topics can be created only while more than half of the nodes are running")
 	}
-	var brokers admin.Brokers
+	var positions []int
 	for _, n := range c.running() {
-		brokers.Addresses = append(brokers.Addresses, n.ready.Nodes[0].Address)
+		positions = append(positions, slices.Index(c.nodes, n))
 	}
-	client, err := admin.Connect(ctx, brokers)
+	client, err := c.layout.Admin(ctx, positions)
 	if err != nil {
 		return fmt.Errorf("cannot create topics: %w", err)
 	}

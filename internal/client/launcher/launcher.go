@@ -1,4 +1,5 @@
-// Package launcher implements gregor launch, through which the test libraries of other languages run a temporary cluster.
+// Package launcher implements gregor launch, through which the test libraries of other languages run a temporary cluster,
+// and gregor run.
 // docs/testing-with-gregor.md describes the protocol.
 //
 // Each node is a child process, so that a test can really kill it. The launcher owns everything that must survive a
@@ -15,6 +16,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/launch"
 )
 
 const (
@@ -88,7 +91,10 @@ func handle(ctx context.Context, c *cluster, r request, first bool) error {
 	}
 	switch r.Action {
 	case actionCreate:
-		return c.create(ctx, r)
+		if r.Nodes != nil && *r.Nodes == 0 { // the options take that for the default
+			return fmt.Errorf("nodes is 0: want 1 to %d", launch.ClusterMax)
+		}
+		return c.create(ctx, r.options())
 	case actionCreateTopics:
 		return c.createTopics(ctx, r.Topics)
 	case actionKill:

@@ -30,11 +30,12 @@ const (
 
 // A node keeps its arguments, and so its directory and addresses, across its processes.
 type node struct {
-	id      int
-	args    []string
-	log     *log.Logger
-	process *process         // the latest one; nil before the first start
-	ready   launch.Readiness // of the latest process that has served
+	id       int
+	args     []string
+	detached bool // see cluster.detached
+	log      *log.Logger
+	process  *process         // the latest one; nil before the first start
+	ready    launch.Readiness // of the latest process that has served
 }
 
 // A process is one run of a node.
@@ -67,6 +68,9 @@ func (n *node) start(executable string, dir *launch.TempDir) error {
 	cmd := exec.Command(executable, n.args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), configuresAnotherBroker)
 	dir.ShareWith(cmd)
+	if n.detached {
+		detach(cmd)
+	}
 	input, inputErr := cmd.StdinPipe()
 	output, outputErr := cmd.StdoutPipe()
 	logOutput, logErr := cmd.StderrPipe()

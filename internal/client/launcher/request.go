@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/testcluster"
 )
 
 const (
@@ -24,21 +25,38 @@ const (
 
 // A request is one line of the input.
 type request struct {
-	Action   string   `json:"action"`
-	Nodes    *int     `json:"nodes"`
-	Registry bool     `json:"registry"`
-	Settings settings `json:"settings"`
-	Topics   topics   `json:"topics"`
-	Node     *int     `json:"node"` // nil for all nodes
+	Action string `json:"action"`
+	Topics Topics `json:"topics"`
+	Node   *int   `json:"node"` // nil for all nodes
+
+	// Only for create.
+	Nodes        *int              `json:"nodes"`
+	NodeIDs      []int             `json:"nodeIds"`
+	Ports        []int             `json:"ports"`
+	Listeners    []string          `json:"listeners"`
+	TLS          bool              `json:"tls"`
+	Users        map[string]string `json:"users"`
+	ACLs         []string          `json:"acls"`
+	Registry     bool              `json:"registry"`
+	RegistryPort int               `json:"registryPort"`
+	Settings     settings          `json:"settings"`
 
 	err error // why the line is invalid
+}
+
+func (r request) options() Options {
+	spec := testcluster.Spec{NodeIDs: r.NodeIDs, Ports: r.Ports, Listeners: r.Listeners, TLS: r.TLS, Users: r.Users, ACLs: r.ACLs, Settings: r.Settings}
+	if r.Nodes != nil {
+		spec.Nodes = *r.Nodes
+	}
+	return Options{Spec: spec, Registry: r.Registry, RegistryPort: r.RegistryPort, Topics: r.Topics}
 }
 
 // fieldsOf returns the fields that a request may have besides its action.
 func fieldsOf(action string) ([]string, error) {
 	switch action {
 	case actionCreate:
-		return []string{"nodes", "registry", "settings", "topics"}, nil
+		return []string{"nodes", "nodeIds", "ports", "listeners", "tls", "users", "acls", "registry", "registryPort", "settings", "topics"}, nil
 	case actionCreateTopics:
 		return []string{"topics"}, nil
 	case actionStart, actionStop, actionKill, actionRestart:
@@ -73,7 +91,8 @@ func decodeObject(text []byte, into any) ([]string, error) {
 	}
 	err := json.Unmarshal(text, into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		err = fmt.Errorf("%s cannot be %.60s", wrong.Field, fields[wrong.Field])
+		name, _, _ := strings.Cut(wrong.Field, ".")
+		err = fmt.Errorf("%s cannot be %.60s", name, fields[name])
 	}
 	return slices.Sorted(maps.Keys(fields)), err
 }
@@ -110,18 +129,18 @@ func (s *settings) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// A newTopic has -1 where the broker's default applies.
-type newTopic struct {
+// A Topic has -1 where the broker's default applies.
+type Topic struct {
 	Partitions int32    `json:"partitions"`
 	Replicas   int16    `json:"replicas"`
 	Configs    settings `json:"configs"`
 }
 
-// topics are the topics to create, by name.
-type topics map[string]newTopic
+// Topics are the topics to create, by name.
+type Topics map[string]Topic
 
 // UnmarshalJSON also accepts a list of names.
-func (t *topics) UnmarshalJSON(text []byte) error {
+func (t *Topics) UnmarshalJSON(text []byte) error {
 	objects := map[string]json.RawMessage{}
 	var names []string
 	if json.Unmarshal(text, &names) != nil && json.Unmarshal(text, &objects) != nil {
@@ -130,9 +149,9 @@ func (t *topics) UnmarshalJSON(text []byte) error {
 	for _, name := range names {
 		objects[name] = json.RawMessage("{}")
 	}
-	*t = topics{}
+	*t = Topics{}
 	for name, object := range objects {
-		options := newTopic{Partitions: -1, Replicas: -1}
+		options := Topic{Partitions: -1, Replicas: -1}
 		given, err := decodeObject(object, &options)
 		if err == nil {
 			err = checkFields(given, []string{"partitions", "replicas", "configs"})

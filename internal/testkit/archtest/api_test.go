@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "rewrite api.txt")
 
 // public lists the packages that other modules may import. api.txt lists their exports. Changing or removing a line
 // there breaks compatibility, and adding one is a commitment.
-var public = []string{".", "gregortest", "record", "schemaregistry", "segment", "vfs", "vfs/vfstest"}
+var public = []string{".", "gregortest", "gregortest/loopback", "record", "schemaregistry", "segment", "vfs", "vfs/vfstest"}
 
 func TestAPI(t *testing.T) {
 	var lines []string

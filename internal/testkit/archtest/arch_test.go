@@ -29,7 +29,7 @@ var order = [][]string{
 	{"."},
 	{"internal/launch", "gregortest", "schemaregistry"},
 	{"internal/client"},
-	{"internal/testkit"},
+	{"internal/testkit", "gregortest/loopback"},
 	{"cmd", "conformance", "bench", "examples"},
 }
 

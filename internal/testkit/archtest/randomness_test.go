@@ -27,6 +27,7 @@ const secret = "a secret must not be predictable, even with a seed"
 var drawsFromProcess = map[string]string{
 	"internal/client/admin.Client.RebuildTier":                 "the ID only tells concurrent runs of the command apart",
 	"internal/client/admin.brokerProbe.create":                 "the name only tells the topics of concurrent probes apart",
+	"internal/client/testcluster.Layout.prepareSecurity":       "the password must be secret, and no decision depends on its value",
 	"internal/backup/archive.newID":                            "the ID only tells backups and prunes of different processes apart",
 	"internal/launch/readonly.View.writeImage":                 "the history ID only tells read-only brokers apart, and is chosen before the broker starts",
 	"internal/testkit/sim/operator.keyPairs":                   "no decision of a run depends on the values of its keys",

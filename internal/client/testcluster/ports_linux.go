@@ -1,4 +1,4 @@
-package launcher
+package testcluster
 
 import (
 	"fmt"
@@ -6,10 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reserveAddresses returns free loopback addresses. Until release is called, the kernel does not choose their ports for
+// ReserveAddresses returns free loopback addresses. Until release is called, the kernel does not choose their ports for
 // anyone else, so a stopped node can return while other tests run. Each port has a socket that is bound but does not
 // listen: connections are refused, and SO_REUSEADDR lets a node listen beside it.
-func reserveAddresses(count int) (addresses []string, release func(), _ error) {
+func ReserveAddresses(count int) (addresses []string, release func(), _ error) {
 	var sockets []int
 	release = func() {
 		for _, fd := range sockets {

@@ -1,12 +1,12 @@
 //go:build !linux
 
-package launcher
+package testcluster
 
 import "net"
 
-// reserveAddresses returns free loopback addresses. These systems cannot hold a port for another process, so a program
+// ReserveAddresses returns free loopback addresses. These systems cannot hold a port for another process, so a program
 // could take one while its node is down.
-func reserveAddresses(count int) (addresses []string, release func(), _ error) {
+func ReserveAddresses(count int) (addresses []string, release func(), _ error) {
 	for range count {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
