@@ -48,7 +48,7 @@ jobs:
           compression-level: 0
           if-no-files-found: error
 
-  # Only this job can write, and it runs none of the repository's code.
+  # Only the jobs from here on can write, and they run none of the repository's code.
   publish:
     needs: [check, build]
     runs-on: ubuntu-latest
@@ -85,3 +85,74 @@ jobs:
           [[ $GITHUB_REF_NAME != *-* ]] || flags=(--prerelease)
           gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --title "gregor $GITHUB_REF_NAME" "${flags[@]}" \
             --notes "See the [changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md)."
+
+  # The registries never take a version twice, so each has a job that can be repeated by itself.
+  pypi:
+    needs: publish
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    environment: registries
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          name: dist
+          path: dist
+      - name: Select the wheels and the sdist
+        run: mkdir pypi && mv dist/gregor_kafka-* pypi
+      - uses: pypa/gh-action-pypi-publish@release/v1
+        with:
+          packages-dir: pypi
+          skip-existing: true
+
+  npm:
+    needs: publish
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    environment: registries
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          name: dist
+          path: dist
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
+          registry-url: https://registry.npmjs.org
+      - name: Publish the platforms, and then the package that depends on them
+        env:
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          tag=latest
+          [[ $version != *-* ]] || tag=next
+          for file in ./dist/gregor-kafka-[a-z]*.tgz "./dist/gregor-kafka-$version.tgz"; do
+            name=$(tar -xOzf "$file" package/package.json | jq -r .name)
+            [ -n "$(npm view "$name@$version" version 2>/dev/null)" ] || npm publish "$file" --access public --tag "$tag"
+          done
+
+  maven:
+    needs: publish
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    environment: registries
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          name: dist
+          path: dist
+      - name: Sign the bundle
+        env:
+          SIGNING_KEY: ${{ secrets.CENTRAL_SIGNING_KEY }}
+        run: |
+          gpg --batch --import <<<"$SIGNING_KEY"
+          unzip -q dist/gregor_*_maven.zip -d bundle
+          find bundle '(' -name '*.jar' -o -name '*.pom' ')' -print0 | xargs -0 -n 1 gpg --batch --armor --detach-sign
+          cd bundle && zip -qr ../bundle.zip .
+      - name: Upload it to Maven Central
+        env:
+          TOKEN: ${{ secrets.CENTRAL_TOKEN }}
+        run: |
+          curl --fail-with-body --header "Authorization: Bearer $TOKEN" --form bundle=@bundle.zip \
+            "https://central.sonatype.com/api/v1/publisher/upload?name=gregor-$GITHUB_REF_NAME&publishingType=AUTOMATIC"

@@ -1,13 +1,29 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- make release compiles with this file, and puts it into each jar. -->
+  <!-- make release compiles with this file, and puts it into each jar. The artifact for repositories gets the real version. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.gregor-kafka</groupId>
   <artifactId>gregor</artifactId>
   <version>local-SNAPSHOT</version> <!-- Maven does not look for snapshots on Central, where others may own this name -->
+  <name>gregor</name>
   <description>A Kafka broker for tests, with a JUnit extension</description>
+  <url>https://github.com/gregor-kafka/gregor</url>
   <licenses>
-    <license><name>Apache-2.0</name></license>
+    <license>
+      <name>Apache-2.0</name>
+      <url>https://www.apache.org/licenses/LICENSE-2.0.txt</url>
+    </license>
   </licenses>
+  <developers>
+    <developer>
+      <name>The gregor authors</name>
+      <url>https://github.com/gregor-kafka/gregor/graphs/contributors</url>
+    </developer>
+  </developers>
+  <scm>
+    <connection>scm:git:https://github.com/gregor-kafka/gregor.git</connection>
+    <developerConnection>scm:git:ssh://git@github.com/gregor-kafka/gregor.git</developerConnection>
+    <url>https://github.com/gregor-kafka/gregor</url>
+  </scm>
 
   <properties>
     <maven.compiler.release>11</maven.compiler.release>
@@ -26,6 +42,15 @@
   <build>
     <plugins>
       <plugin><artifactId>maven-compiler-plugin</artifactId><version>3.14.1</version></plugin>
+      <plugin>
+        <artifactId>maven-javadoc-plugin</artifactId>
+        <version>3.11.2</version>
+        <configuration>
+          <notimestamp>true</notimestamp>
+          <doclint>all,-missing</doclint>
+          <detectOfflineLinks>false</detectOfflineLinks>
+        </configuration>
+      </plugin>
     </plugins>
   </build>
 </project>

@@ -36,24 +36,28 @@ func findJavaTools(ctx context.Context) error {
 	return nil
 }
 
+func (k kind) needsJava() bool { return k == kindJar || k == kindMaven }
+
+func (r *release) javaProject() string { return filepath.Join(r.work, "java") }
+
 // skipJarsWithoutJava removes the jars from the default kinds if they cannot be compiled, and returns a warning for the
 // user. It fails instead if -only names them.
 func (o *options) skipJarsWithoutJava(ctx context.Context) (warning string, err error) {
-	if !slices.Contains(o.kinds, kindJar) {
+	if !slices.ContainsFunc(o.kinds, kind.needsJava) {
 		return "", nil
 	}
 	err = findJavaTools(ctx)
 	if err == nil || !o.defaultKinds {
 		return "", err
 	}
-	o.kinds = slices.DeleteFunc(slices.Clone(o.kinds), func(k kind) bool { return k == kindJar })
+	o.kinds = slices.DeleteFunc(slices.Clone(o.kinds), kind.needsJava)
 	return fmt.Sprintf("warning: no jar was built, because %v\n", err), nil
 }
 
 // compileJava returns the class files of the jars. Maven downloads JUnit's API with the user's mirrors and proxies. It
 // works on a copy, because a source tree without git is not exported.
-func (r *release) compileJava(ctx context.Context) (classes []file, err error) {
-	project := filepath.Join(r.work, "java")
+func (r *release) compileJava(ctx context.Context) ([]file, error) {
+	project := r.javaProject()
 	if err := os.CopyFS(project, os.DirFS(filepath.Join(r.source.dir, javaSource))); err != nil {
 		return nil, err
 	}
@@ -67,33 +71,50 @@ func (r *release) compileJava(ctx context.Context) (classes []file, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("compiling %s with Maven: %w\n%s", javaSource, err, out)
 	}
-	err = fs.WalkDir(os.DirFS(built), ".", func(name string, entry fs.DirEntry, err error) error {
+	return filesIn(built)
+}
+
+// filesIn returns the files below a directory, with names relative to it.
+func filesIn(dir string) (files []file, err error) {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
-			classes = append(classes, file{name: name, mode: 0o644, from: filepath.Join(built, name)})
+			files = append(files, file{name: name, mode: 0o644, from: filepath.Join(dir, name)})
 		}
 		return err
 	})
-	return classes, err
+	return files, err
 }
 
-// writeJar writes the classes, the pom and a binary, in the layout that Binary.java reads.
+// writeJar writes the jar for one platform.
 func (r *release) writeJar(path string, b binary) error {
-	info, err := os.Stat(b.path)
+	files, err := r.jarFiles(r.sourceFile(jarPOM, javaSource+"/pom.xml"), b)
 	if err != nil {
 		return err
 	}
-	sum, err := sha256Of(b.path)
-	if err != nil {
-		return err
-	}
-	dir := "io/github/gregorkafka/" + b.target.os() + "_" + b.target.arch() + "/"
-	files := append([]file{
+	return createFile(path, func(w io.Writer) error { return writeZip(w, files, r.source.time) })
+}
+
+// jarFiles returns the classes, the pom and the binaries, in the layout that Binary.java reads.
+func (r *release) jarFiles(pom file, binaries ...binary) ([]file, error) {
+	files := []file{
 		generatedFile("META-INF/MANIFEST.MF", fmt.Appendf(nil, jarManifest, r.source.version.bare())), // must be first
 		r.sourceFile("META-INF/LICENSE", "LICENSE"),
-		generatedFile("META-INF/"+thirdPartyName, thirdPartyLicenses(r.modules, b)),
-		r.sourceFile(jarPOM, javaSource+"/pom.xml"),
-		generatedFile(dir+"binary.properties", fmt.Appendf(nil, "name=%s\nsize=%d\nsha256=%s\n", b.target.executable(), info.Size(), sum)),
-		{name: dir + b.target.executable(), mode: 0o755, from: b.path},
-	}, r.classes...)
-	return createFile(path, func(w io.Writer) error { return writeZip(w, files, r.source.time) })
+		generatedFile("META-INF/"+thirdPartyName, thirdPartyLicenses(r.modules, binaries...)),
+		pom,
+	}
+	for _, b := range binaries {
+		info, err := os.Stat(b.path)
+		if err != nil {
+			return nil, err
+		}
+		sum, err := sha256Of(b.path)
+		if err != nil {
+			return nil, err
+		}
+		dir := "io/github/gregorkafka/" + b.target.os() + "_" + b.target.arch() + "/"
+		files = append(files,
+			generatedFile(dir+"binary.properties", fmt.Appendf(nil, "name=%s\nsize=%d\nsha256=%s\n", b.target.executable(), info.Size(), sum)),
+			file{name: dir + b.target.executable(), mode: 0o755, from: b.path})
+	}
+	return append(files, r.classes...), nil
 }

@@ -92,7 +92,7 @@ func TestJarsWithoutJava(t *testing.T) {
 			t.Fatal(err)
 		}
 		warning, err := o.skipJarsWithoutJava(t.Context())
-		if err != nil || !strings.Contains(warning, cause) || slices.Contains(o.kinds, kindJar) || len(o.kinds) != len(allKinds())-1 {
+		if err != nil || !strings.Contains(warning, cause) || slices.Contains(o.kinds, kindJar) || len(o.kinds) != len(allKinds())-2 {
 			t.Errorf("got %v, %q and %v, want all other kinds and a warning with %q", o.kinds, warning, err, cause)
 		}
 		wantError(t, build(t, "../..", "-only", "chart,jar", "-out", t.TempDir()), cause)

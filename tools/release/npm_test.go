@@ -18,8 +18,14 @@ import (
 func npmFiles(t *testing.T, target target) fstest.MapFS {
 	t.Helper()
 	r := &release{source: source{dir: "../..", version: "v1.0.0-rc.1+dirty", time: someTime()}}
-	path := filepath.Join(t.TempDir(), "npm.tgz")
-	if err := r.writeNPM(path, fakeBinary(target)); err != nil {
+	return tarFiles(t, func(path string) error { return r.writeNPM(path, fakeBinary(target)) })
+}
+
+// tarFiles returns the contents of the tar.gz file that write creates.
+func tarFiles(t *testing.T, write func(path string) error) fstest.MapFS {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "files.tgz")
+	if err := write(path); err != nil {
 		t.Fatal(err)
 	}
 	compressed, err := os.Open(path)

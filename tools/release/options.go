@@ -48,12 +48,17 @@ const (
 	kindNPM     kind = "npm"
 	kindJar     kind = "jar"
 
+	// For the registries of PyPI, npm and Maven Central. PyPI also takes the wheels.
+	kindSdist       kind = "sdist"
+	kindNPMRegistry kind = "npm-registry"
+	kindMaven       kind = "maven"
+
 	kindChart      kind = "chart"
 	kindMonitoring kind = "monitoring" // the alert rules and the dashboard
 )
 
 func allKinds() []kind {
-	return []kind{kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindNPM, kindJar, kindSBOM, kindChart, kindMonitoring}
+	return []kind{kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindNPM, kindJar, kindSdist, kindNPMRegistry, kindMaven, kindSBOM, kindChart, kindMonitoring}
 }
 
 func (k kind) existsFor(t target) bool {

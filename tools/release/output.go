@@ -52,6 +52,9 @@ func clearOutput(o options) (output, error) {
 }
 
 func isArtifact(name string) bool {
+	if strings.HasPrefix(name, npmRegistryName+"-") && strings.HasSuffix(name, ".tgz") {
+		return true
+	}
 	return name == checksumsName || name == stagingName || strings.HasPrefix(name, "gregor_") &&
 		slices.ContainsFunc([]string{".tar.gz", ".zip", ".deb", ".rpm", wheelSuffix, npmSuffix, jarSuffix, imageSuffix, sbomSuffix, chartSuffix, alertsSuffix, dashboardSuffix},
 			func(s string) bool { return strings.HasSuffix(name, s) })

@@ -20,6 +20,7 @@ type release struct {
 	binaries []binary // in the order of options.targets
 	extras   extras   // only for archives and packages
 	classes  []file   // only for jars
+	javadoc  []file   // only for the Maven bundle
 	modules  []linkedModule
 }
 
@@ -68,17 +69,22 @@ func (r *release) wants(kinds ...kind) bool { return len(inOrderOf(kinds, r.opti
 
 // prepare compiles the binaries, and collects the other inputs that the chosen kinds of artifact need.
 func (r *release) prepare(ctx context.Context, log io.Writer) error {
-	if !r.wants(kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindNPM, kindJar, kindSBOM) {
+	if !r.wants(kindArchive, kindDeb, kindRPM, kindImage, kindWheel, kindNPM, kindJar, kindNPMRegistry, kindMaven, kindSBOM) {
 		return nil
 	}
 	tc, err := newToolchain(ctx, r.source.dir)
 	if err != nil {
 		return err
 	}
-	if r.wants(kindJar) {
+	if r.wants(kindJar, kindMaven) {
 		fmt.Fprintln(log, "compiling", javaSource)
 		r.classes, err = r.compileJava(ctx)
 		if err != nil {
+			return err
+		}
+	}
+	if r.wants(kindMaven) {
+		if r.javadoc, err = r.writeJavadoc(ctx); err != nil {
 			return err
 		}
 	}
@@ -136,6 +142,7 @@ func (r *release) writeArtifacts(ctx context.Context, dir string) error {
 		add(kindArchive, platform+archiveSuffix(b.target), func(path string) error { return r.writeArchive(path, b) })
 		addNamed(kindWheel, r.wheelName(b.target), func(path string) error { return r.writeWheel(path, b) })
 		add(kindNPM, platform+npmSuffix, func(path string) error { return r.writeNPM(path, b) })
+		addNamed(kindNPMRegistry, r.npmFileName(npmPlatformPackage(b.target)), func(path string) error { return r.writeNPMPlatform(path, b) })
 		add(kindJar, platform+jarSuffix, func(path string) error { return r.writeJar(path, b) })
 		if b.target.os() == "linux" {
 			add(kindDeb, platform+".deb", func(path string) error { return r.writePackage(path, b, kindDeb) })
@@ -146,6 +153,9 @@ func (r *release) writeArtifacts(ctx context.Context, dir string) error {
 	if linux := r.linuxBinaries(); len(linux) > 1 { // for registries; Docker's classic image store can load only one platform under a tag
 		add(kindImage, "_linux"+imageSuffix, func(path string) error { return r.writeImage(groupCtx, path, linux...) })
 	}
+	addNamed(kindSdist, r.wheelPrefix()+".tar.gz", r.writeSdist)
+	addNamed(kindNPMRegistry, r.npmFileName(npmRegistryName), r.writeNPMMain)
+	add(kindMaven, mavenSuffix, r.writeMavenBundle)
 	add(kindSBOM, sbomSuffix, r.writeSBOM)
 	add(kindChart, chartSuffix, r.writeChart)
 	add(kindMonitoring, alertsSuffix, r.copier("deploy/monitoring/alerts.yaml"))

@@ -62,7 +62,7 @@ func newClone(t *testing.T) string {
 	} {
 		write(t, filepath.Join(root, name), text)
 	}
-	for _, dir := range []string{"deploy/systemd", "deploy/helm", "deploy/monitoring", pythonModule} {
+	for _, dir := range []string{"deploy/systemd", "deploy/helm", "deploy/monitoring", pythonSource} {
 		if err := os.CopyFS(filepath.Join(root, dir), os.DirFS("../../"+dir)); err != nil {
 			t.Fatal(err)
 		}

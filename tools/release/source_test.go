@@ -103,7 +103,7 @@ func TestOptions(t *testing.T) {
 	for args, want := range map[string]string{
 		"":                       join(allTargets()) + "; " + join(allKinds()),
 		"-only image":            "linux/amd64, linux/arm64; image",
-		"-targets windows/arm64": "windows/arm64; archive, wheel, npm, jar, sbom, chart, monitoring",
+		"-targets windows/arm64": "windows/arm64; archive, wheel, npm, jar, sdist, npm-registry, maven, sbom, chart, monitoring",
 		"-targets darwin/arm64,linux/arm64 -only rpm,archive,rpm": "linux/arm64, darwin/arm64; archive, rpm",
 	} {
 		o, err := parseOptions(strings.Fields(args), io.Discard)

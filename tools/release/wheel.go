@@ -14,20 +14,15 @@ import (
 
 const (
 	wheelSuffix  = ".whl"
-	pythonModule = "packages/python/gregor"
+	pythonSource = "packages/python"
+	pythonModule = pythonSource + "/gregor"
 )
 
-const wheelMetadata = `Metadata-Version: 2.4
-Name: gregor-kafka
-Version: %s
-Summary: A Kafka broker for tests: the gregor command and a pytest plugin
-License-File: LICENSE
-License-File: ` + thirdPartyName + `
-Classifier: Framework :: Pytest
-Classifier: License :: OSI Approved :: Apache Software License
-Classifier: Typing :: Typed
-Requires-Python: >=3.9
-`
+// pythonMetadata returns the core metadata of the wheels and the sdist.
+func (r *release) pythonMetadata() (string, error) {
+	text, err := os.ReadFile(filepath.Join(r.source.dir, pythonSource, "METADATA.in"))
+	return strings.ReplaceAll(string(text), "@VERSION@", r.source.version.forPython()), err
+}
 
 // wheelPlatforms returns the sorted platform tags of a target. The Linux binary is static, so it runs with any C library.
 // The version of macOS is the oldest that Go supports.
@@ -65,12 +60,18 @@ func (r *release) writeWheel(wheel string, b binary) error {
 	for _, platform := range wheelPlatforms(b.target) {
 		format = fmt.Appendf(format, "Tag: py3-none-%s\n", platform)
 	}
+	metadata, err := r.pythonMetadata()
+	if err != nil {
+		return err
+	}
+	const license = "License-File: LICENSE\n"
+	metadata = strings.Replace(metadata, license, license+"License-File: "+thirdPartyName+"\n", 1)
 	info := r.wheelPrefix() + ".dist-info/"
 	files = append(files,
 		file{name: r.wheelPrefix() + ".data/scripts/" + b.target.executable(), mode: 0o755, from: b.path},
 		r.sourceFile(info+"licenses/LICENSE", "LICENSE"),
 		generatedFile(info+"licenses/"+thirdPartyName, thirdPartyLicenses(r.modules, b)),
-		generatedFile(info+"METADATA", fmt.Appendf(nil, wheelMetadata, r.source.version.forPython())),
+		generatedFile(info+"METADATA", []byte(metadata)),
 		generatedFile(info+"entry_points.txt", []byte("[pytest11]\ngregor = gregor.pytest_plugin\n")),
 		generatedFile(info+"WHEEL", format))
 	record, err := wheelRecord(info+"RECORD", files)

@@ -36,6 +36,31 @@ class Cluster {
     return this.#launcher().ready.clusterId;
   }
 
+  /** @returns {Record<string, string>} */
+  get listeners() {
+    return { ...this.#launcher().ready.listeners };
+  }
+
+  /** @returns {string} */
+  get caFile() {
+    return this.#tlsFile("caFile");
+  }
+
+  /** @returns {string} */
+  get clientCertFile() {
+    return this.#tlsFile("clientCertFile");
+  }
+
+  /**
+   * @param {"caFile" | "clientCertFile"} field
+   * @returns {string}
+   */
+  #tlsFile(field) {
+    const path = this.#launcher().ready[field];
+    if (!path) throw new Error("gregor: the cluster has created no certificates; start it with { tls: true }");
+    return path;
+  }
+
   /**
    * @param {string} name
    * @param {api.TopicOptions} [options]

@@ -13,6 +13,9 @@ const { whenOrphaned } = require("./worker.js");
  * @property {string} bootstrapServers
  * @property {string} clusterId
  * @property {string} [registryUrl]
+ * @property {Record<string, string>} [listeners]
+ * @property {string} [caFile]
+ * @property {string} [clientCertFile]
  * @property {string} logFile
  * @property {{nodeId: number, address: string}[]} nodes
  */

@@ -3,6 +3,7 @@ import fs from "node:fs";
 import { createRequire } from "node:module";
 import { test } from "node:test";
 import { startCluster } from "gregor";
+import { Kafka } from "kafkajs";
 import { consume, produce } from "../test/client.js";
 import { temporaryDirectory } from "./helpers.cjs";
 
@@ -73,4 +74,25 @@ test("a package for another platform causes an error", async (t) => {
   t.after(() => (manifest.os = ["linux"]));
   manifest.os = ["darwin"];
   await assert.rejects(startCluster(), /is for darwin\/\w+; install the one for linux\//);
+});
+
+test("a test chooses node IDs, listeners and security", async (t) => {
+  const kafka = await startCluster({
+    nodeIds: [0],
+    listeners: ["PLAINTEXT", "SASL_SSL"],
+    users: { alice: "pencil" },
+    acls: ["alice describe topic:seen"],
+    topics: ["seen", "hidden"],
+  });
+  t.after(() => kafka.close());
+  assert.equal(kafka.node(0).address, kafka.listeners.PLAINTEXT);
+  const admin = new Kafka({
+    brokers: [kafka.listeners.SASL_SSL],
+    ssl: { ca: fs.readFileSync(kafka.caFile, "utf8") },
+    sasl: { mechanism: "scram-sha-256", username: "alice", password: "pencil" },
+  }).admin();
+  await admin.connect();
+  const topics = await admin.listTopics();
+  await admin.disconnect();
+  assert.deepEqual(topics, ["seen"]);
 });

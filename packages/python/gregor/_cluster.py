@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypedDict
 
 from ._error import GregorError
@@ -46,15 +46,22 @@ class Node:
 
 
 class Cluster:
-    """Kafka brokers on free loopback ports, with temporary data. Threads may share a cluster.
+    """Kafka brokers on loopback ports, with temporary data. Threads may share a cluster.
 
     The constructor returns when the brokers serve clients. Use a with statement, or call close.
 
     Args:
-        nodes: The number of brokers.
+        nodes: The number of brokers. The default is 1, or the length of ports or node_ids.
         topics: The topics to create: a list of names, or the options for each name.
         settings: Broker settings, such as {"num.partitions": 3}.
         registry: Whether to start the schema registry.
+        registry_port: Starts the schema registry on this port.
+        ports: The port of each node, such as [9092]. The default is free ports.
+        node_ids: The ID of each node. The default is 1, 2 and so on.
+        tls: Whether to encrypt connections; see ca_file.
+        users: Requires SASL, and has the password of each user for PLAIN and SCRAM.
+        acls: All that is allowed, as rules such as "alice read,write topic:orders".
+        listeners: Replaces the default listener, such as ["PLAINTEXT", "SSL://localhost:9093"].
 
     Raises:
         GregorError: An option is invalid, or a node did not start.
@@ -63,16 +70,34 @@ class Cluster:
     def __init__(
         self,
         *,
-        nodes: int = 1,
+        nodes: int | None = None,
         topics: list[str] | tuple[str, ...] | Mapping[str, Topic] | None = None,
         settings: Mapping[str, str | float | bool] | None = None,
         registry: bool = False,
+        registry_port: int | None = None,
+        ports: Sequence[int] | None = None,
+        node_ids: Sequence[int] | None = None,
+        tls: bool | None = None,
+        users: Mapping[str, str] | None = None,
+        acls: Sequence[str] | None = None,
+        listeners: Sequence[str] | None = None,
     ) -> None:
         self._ready: dict[str, Any] = {}
         self._launcher = Launcher()
         try:
             self._ready = self._launcher.request(
-                "create", nodes=nodes, topics=topics, settings=settings, registry=registry
+                "create",
+                nodes=nodes,
+                topics=topics,
+                settings=settings,
+                registry=registry,
+                registryPort=registry_port,
+                ports=ports,
+                nodeIds=node_ids,
+                tls=tls,
+                users=users,
+                acls=acls,
+                listeners=listeners,
             )
             self._log = Log(self._ready["logFile"], self.bootstrap_servers)
         except BaseException:
@@ -98,6 +123,26 @@ class Cluster:
             raise GregorError("the schema registry is off; start the cluster with registry=True")
         return str(self._ready["registryUrl"])
 
+    @property
+    def listeners(self) -> dict[str, str]:
+        """The bootstrap servers of each listener, by its name."""
+        return dict(self._ready["listeners"])
+
+    @property
+    def ca_file(self) -> str:
+        """The path of the PEM certificate that clients must trust. Raises GregorError without TLS."""
+        return self._tls_file("caFile")
+
+    @property
+    def client_cert_file(self) -> str:
+        """The path of a PEM file with the key and certificate of the user CN=client. Raises GregorError without TLS."""
+        return self._tls_file("clientCertFile")
+
+    def _tls_file(self, field: str) -> str:
+        if field not in self._ready:
+            raise GregorError("the cluster has created no certificates; start it with tls=True")
+        return str(self._ready[field])
+
     def create_topic(
         self,
         name: str,
@@ -111,7 +156,7 @@ class Cluster:
         self._launcher.request("createTopics", topics={name: {k: v for k, v in options.items() if v is not None}})
 
     def node(self, node_id: int) -> Node:
-        """Return a node. IDs begin at 1."""
+        """Return a node. By default, IDs begin at 1."""
         ids = [node["nodeId"] for node in self._ready["nodes"]]
         if node_id not in ids:
             raise GregorError(f"there is no node {node_id!r}; the node IDs are {ids}")

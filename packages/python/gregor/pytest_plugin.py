@@ -48,9 +48,7 @@ def gregor(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line(
-        "markers", "gregor(nodes=1, topics=None, settings=None, registry=False): options for the gregor fixture"
-    )
+    config.addinivalue_line("markers", "gregor(**options): the options of gregor.Cluster for the gregor fixture")
 
 
 @pytest.hookimpl(tryfirst=True)

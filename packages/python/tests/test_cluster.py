@@ -145,3 +145,19 @@ def test_the_module_passes_on_arguments_and_status():
     result = subprocess.run([sys.executable, "-m", "gregor", "no such"], capture_output=True, text=True, check=False)
     assert result.returncode == 2
     assert "no such" in result.stderr
+
+
+def test_a_test_chooses_port_id_and_security():
+    with socket.socket() as reserved:
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        port = reserved.getsockname()[1]
+        secure = {"tls": True, "users": {"alice": "pencil"}, "acls": ["alice describe topic:seen"]}
+        with Cluster(ports=[port], node_ids=[0], topics=["seen", "hidden"], **secure) as cluster:
+            assert cluster.listeners == {"SASL_SSL": f"127.0.0.1:{port}"}
+            cluster.node(0).restart()
+            login = {"sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "alice", "sasl.password": "pencil"}
+            tls = {"security.protocol": "SASL_SSL", "ssl.ca.location": cluster.ca_file}
+            admin = AdminClient({"bootstrap.servers": f"localhost:{port}", **tls, **login})
+            metadata = admin.list_topics(timeout=TIMEOUT)
+            assert (list(metadata.brokers), list(metadata.topics)) == ([0], ["seen"])

@@ -5,6 +5,8 @@ import io.github.gregorkafka.GregorCluster;
 import io.github.gregorkafka.GregorTopic;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
@@ -33,6 +35,24 @@ class ClusterTest {
             assertEquals(2, topics.get("orders").partitions().get(0).replicas().size());
             var orders = new ConfigResource(ConfigResource.Type.TOPIC, "orders");
             assertEquals("1099511627776", admin.describeConfigs(List.of(orders)).all().get().get(orders).get("retention.ms").value());
+        }
+    }
+
+    @Test
+    void appliesIdsListenersAndSecurity() throws Exception {
+        var builder = GregorCluster.builder().nodeIds(0).listeners("PLAINTEXT", "SASL_SSL").user("alice", "pencil")
+                .acl("alice describe topic:seen").topic("seen").topic("hidden");
+        try (var cluster = builder.start();
+             var admin = Admin.create(Map.of(
+                     "bootstrap.servers", cluster.bootstrapServers("SASL_SSL"),
+                     "security.protocol", "SASL_SSL",
+                     "ssl.truststore.type", "PEM",
+                     "ssl.truststore.location", cluster.caFile().toString(),
+                     "sasl.mechanism", "PLAIN",
+                     "sasl.jaas.config",
+                     "org.apache.kafka.common.security.plain.PlainLoginModule required username=alice password=pencil;"))) {
+            assertEquals(Set.of("seen"), admin.listTopics().names().get());
+            assertEquals(0, admin.describeCluster().nodes().get().iterator().next().id());
         }
     }
 

@@ -1,11 +1,16 @@
 package io.github.gregorkafka;
 
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.stream.Collectors;
 
 /**
- * A running Kafka cluster on free loopback ports. Its processes and data are removed by {@link #close}, or when the JVM
+ * A running Kafka cluster on loopback ports. Its processes and data are removed by {@link #close}, or when the JVM
  * ends in any way.
  *
  * <p>All methods are thread-safe, and throw {@link GregorException} if they fail. An interrupted call throws it too and
@@ -28,6 +33,32 @@ public final class GregorCluster implements AutoCloseable {
     /** Returns the value for a client's {@code bootstrap.servers}. Restarts do not change it. */
     public String bootstrapServers() {
         return (String) ready.get("bootstrapServers");
+    }
+
+    /** Returns the bootstrap servers of the listener with a name, such as {@code SSL}. */
+    public String bootstrapServers(String listener) {
+        Map<?, ?> listeners = (Map<?, ?>) ready.get("listeners");
+        if (!listeners.containsKey(listener)) {
+            throw new GregorException("there is no listener " + listener + "; the listeners are " + listeners.keySet());
+        }
+        return (String) listeners.get(listener);
+    }
+
+    /** Returns the PEM certificate that clients must trust. It needs a listener with TLS. */
+    public Path caFile() {
+        return tlsFile("caFile");
+    }
+
+    /** Returns a PEM file with the key and the certificate of the user {@code CN=client}. It needs a listener with TLS. */
+    public Path clientCertFile() {
+        return tlsFile("clientCertFile");
+    }
+
+    private Path tlsFile(String field) {
+        if (!ready.containsKey(field)) {
+            throw new GregorException("the cluster has created no certificates; build it with tls(true)");
+        }
+        return Path.of((String) ready.get(field));
     }
 
     /** Returns the value for a client's {@code schema.registry.url}. It needs {@link Builder#registry}. */
@@ -53,7 +84,7 @@ public final class GregorCluster implements AutoCloseable {
         launcher.request(Map.of("action", "createTopics", "topics", topic.toRequest()));
     }
 
-    /** Returns the node with an ID. IDs begin at 1. */
+    /** Returns the node with an ID. By default, IDs begin at 1. */
     public Node node(int id) {
         return new Node(id);
     }
@@ -115,22 +146,58 @@ public final class GregorCluster implements AutoCloseable {
     public static final class Builder {
         private final Map<String, Object> settings = new LinkedHashMap<>();
         private final Map<String, Object> topics = new LinkedHashMap<>();
-        private int nodes = 1;
-        private boolean registry;
+        private final Map<String, Object> users = new LinkedHashMap<>();
+        private final List<String> acls = new ArrayList<>();
+        private final Map<String, Object> fields = new LinkedHashMap<>(); // the other ones of the request; the values are immutable
 
         private Builder() {
         }
 
-        /** Sets the number of nodes. */
+        /** Sets the number of nodes. The default is 1, or the number of ports or node IDs. */
         public Builder nodes(int count) {
-            nodes = count;
+            return field("nodes", count);
+        }
+
+        /** Sets the port of each node. The default is free ports. */
+        public Builder ports(int... ports) {
+            return field("ports", Arrays.stream(ports).boxed().collect(Collectors.toUnmodifiableList()));
+        }
+
+        /** Sets the ID of each node. The default is 1, 2 and so on. */
+        public Builder nodeIds(int... ids) {
+            return field("nodeIds", Arrays.stream(ids).boxed().collect(Collectors.toUnmodifiableList()));
+        }
+
+        /** Replaces the default listener, for example with {@code "PLAINTEXT", "SSL://localhost:9093"}. */
+        public Builder listeners(String... listeners) {
+            return field("listeners", List.of(listeners));
+        }
+
+        /** Turns encryption on or off; see {@link GregorCluster#caFile}. */
+        public Builder tls(boolean enabled) {
+            return field("tls", enabled);
+        }
+
+        /** Requires SASL, and adds a user for PLAIN and SCRAM. */
+        public Builder user(String name, String password) {
+            users.put(name, Objects.requireNonNull(password, name));
             return this;
+        }
+
+        /** Allows only what the ACLs allow, and adds a rule such as {@code "alice read,write topic:orders"}. */
+        public Builder acl(String rule) {
+            acls.add(Objects.requireNonNull(rule, "rule"));
+            return this;
+        }
+
+        /** Serves the schema registry on a port. */
+        public Builder registryPort(int port) {
+            return field("registryPort", port);
         }
 
         /** Turns the schema registry on or off. */
         public Builder registry(boolean enabled) {
-            registry = enabled;
-            return this;
+            return field("registry", enabled);
         }
 
         /** Sets a broker config, such as {@code num.partitions}. The value is a string, number or boolean. */
@@ -154,16 +221,35 @@ public final class GregorCluster implements AutoCloseable {
         public GregorCluster start() {
             Launcher launcher = new Launcher(Binary.locate());
             try {
-                return new GregorCluster(launcher, launcher.request(Map.of(
-                        "action", "create", "nodes", nodes, "registry", registry, "settings", settings, "topics", topics)));
+                return new GregorCluster(launcher, launcher.request(request()));
             } catch (RuntimeException e) {
                 launcher.close();
                 throw e;
             }
         }
 
+        private Builder field(String name, Object value) {
+            fields.put(name, value);
+            return this;
+        }
+
+        private Map<String, Object> request() {
+            Map<String, Object> request = new LinkedHashMap<>(fields);
+            request.putAll(Map.of("action", "create", "settings", settings, "topics", topics));
+            if (!users.isEmpty()) {
+                request.put("users", users);
+            }
+            if (!acls.isEmpty()) {
+                request.put("acls", acls);
+            }
+            return request;
+        }
+
         Builder copy() {
-            Builder copy = new Builder().nodes(nodes).registry(registry);
+            Builder copy = new Builder();
+            copy.fields.putAll(fields);
+            copy.users.putAll(users);
+            copy.acls.addAll(acls);
             copy.settings.putAll(settings);
             copy.topics.putAll(topics);
             return copy;

@@ -20,11 +20,14 @@ final class Json {
         this.text = text;
     }
 
-    /** Formats maps, integers and booleans as such, and any other value as a string. */
+    /** Formats maps, lists, integers and booleans as such, and any other value as a string. */
     static String format(Object value) {
         if (value instanceof Map) {
             return ((Map<?, ?>) value).entrySet().stream()
                     .map(entry -> format(entry.getKey()) + ":" + format(entry.getValue())).collect(joining(",", "{", "}"));
+        }
+        if (value instanceof List) {
+            return ((List<?>) value).stream().map(Json::format).collect(joining(",", "[", "]"));
         }
         if (value instanceof Integer || value instanceof Boolean) {
             return value.toString();
