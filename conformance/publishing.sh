@@ -48,8 +48,8 @@ fails_with() {
 
 pip_installs_from_git() {
   in_project pip-git python3 -m venv venv &&
-    fails_with "there is no go command" without_go pip-git venv/bin/python -m pip install --no-cache-dir "gregor-kafka @ $PUBLISHING_URL" &&
-    in_project pip-git venv/bin/pip install -q --no-cache-dir "gregor-kafka @ $PUBLISHING_URL" &&
+    fails_with "there is no go command" without_go pip-git venv/bin/python -m pip install --no-cache-dir "$PUBLISHING_URL" &&
+    in_project pip-git venv/bin/pip install -q --no-cache-dir "$PUBLISHING_URL" &&
     without_go pip-git venv/bin/python -c "$PYTHON_CLUSTER"
 }
 
