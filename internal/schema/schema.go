@@ -75,6 +75,9 @@ type Compiled interface {
 	// Encode converts a JSON value to a payload. For Protobuf, message names the message or is empty for the first one,
 	// and the payload starts with its indexes.
 	Encode(message string, json []byte) ([]byte, error)
+
+	// Sample returns a JSON value for a person to edit and pass to Encode. It shows optional fields too, except for recursive ones.
+	Sample(message string) ([]byte, error)
 }
 
 // A Digest stands for a sequence of texts.

@@ -42,3 +42,15 @@ func (e *Encoder) Encode(json []byte) ([]byte, error) {
 	}
 	return append(schema.AppendID(make([]byte, 0, 5+len(payload)), e.Schema.ID), payload...), nil
 }
+
+// Sample returns JSON that Encode accepts.
+func (e *Encoder) Sample() ([]byte, error) {
+	sample, err := e.compiled.Sample(e.message)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := e.Encode(sample); err != nil {
+		return nil, schema.ErrNoSample
+	}
+	return sample, nil
+}
