@@ -5,17 +5,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
-	"errors"
 	"fmt"
-	"math"
-	"net/http"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/client/search"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -225,80 +221,4 @@ func previewData(name string, data []byte, limit int) changeFact {
 		name, text = name+" (base64)", shorten(limit, base64.StdEncoding.EncodeToString(data[:min(len(data), limit)]))
 	}
 	return changeFact{Name: name, Value: text, Code: true}
-}
-
-func replayTimestamps() []changeOption {
-	return changeOptions("now", "Now", "original", "Same as the original")
-}
-
-// replaySource returns the place of the record that the URL names.
-func replaySource(r *request) (p topic.Partition, offset int64, err error) {
-	if p.Topic, err = changeTarget(r, "topic"); err != nil {
-		return p, 0, err
-	}
-	partition, badPartition := r.integer("partition", 0, math.MaxInt32)
-	offset, badOffset := r.integer("offset", 0, math.MaxInt64)
-	p.Partition = int32(partition)
-	if r.http.PostForm.Has("partition") || r.http.PostForm.Has("offset") { // a confirmation would not repeat them
-		err = errorf(http.StatusBadRequest, "the partition and the offset of the record must be in the URL")
-	}
-	return p, offset, cmp.Or(err, badPartition, badOffset)
-}
-
-func replayForm(r *request, _ changeInput) (*changeForm, error) {
-	p, offset, err := replaySource(r)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := r.client.OutlineTopic(r.ctx, p.Topic); err != nil {
-		return nil, err
-	}
-	form := &changeForm{Intro: fmt.Sprintf("Writes a new record with the key, value and headers of %v@%d, byte for byte.", p, offset)}
-	return form.row(&changeField{Name: "to-topic", Label: "Topic", Value: p.Topic, Required: true}).
-		row(&changeField{Name: "to-partition", Label: "Partition", Numeric: true, Placeholder: "Automatic",
-			Hint: "By default the same partition, or by key in another topic."},
-			&changeField{Name: "timestamp", Label: "Timestamp", Options: replayTimestamps(), Hint: "Retention by time counts from it."}), nil
-}
-
-func planReplay(r *request, in changeInput, earlier any) (*changePlan, error) {
-	p, offset, err := replaySource(r)
-	if err != nil {
-		return nil, err
-	}
-	name := cmp.Or(in.text("to-topic"), p.Topic)
-	if err := topic.ValidateName(name); err != nil {
-		return nil, blameField("to-topic", err)
-	}
-	t, err := r.client.OutlineTopic(r.ctx, name)
-	if err != nil {
-		return nil, blameField("to-topic", err)
-	}
-	byDefault := int64(-1)
-	if name == p.Topic {
-		byDefault = int64(p.Partition)
-	}
-	partition, badPartition := in.number("to-partition", 0, int64(t.Partitions-1), byDefault)
-	timestamp, badTimestamp := in.choice("timestamp", replayTimestamps())
-	if err := cmp.Or(badPartition, badTimestamp); err != nil {
-		return nil, err
-	}
-	original, err := search.Get(r.ctx, r.brokers, p, offset)
-	if errors.Is(err, search.ErrNoRecord) {
-		return nil, &statusError{err, http.StatusNotFound}
-	} else if err != nil {
-		return nil, err
-	}
-	if original.Attrs.IsControl() {
-		return nil, fmt.Errorf("%v@%d is a transaction marker, which clients cannot write", p, offset)
-	}
-	record, when := kgo.Record{Key: original.Key, Value: original.Value, Headers: original.Headers, Partition: int32(partition)}, "now"
-	if timestamp == "original" {
-		record.Timestamp, when = original.Timestamp, original.Timestamp.UTC().Format("2006-01-02 15:04:05.000 UTC")
-	}
-	plan, err := planRecord(r, t, &record, earlier)
-	if err != nil {
-		return nil, blameField("to-topic", err)
-	}
-	plan.Changes[0].New = new(fmt.Sprintf("copy of %v@%d: %s, timestamp %s", p, offset, *plan.Changes[0].New, when))
-	return plan, nil
 }

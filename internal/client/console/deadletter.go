@@ -30,9 +30,52 @@ func failureCause(headers []kgo.RecordHeader) []byte {
 	return nil
 }
 
-// originalRecord returns a link to the record that a dead letter's headers name, or nil. The prefixes are those of
-// Spring Kafka, its retry topics, Spring Cloud Stream and Kafka Connect.
-func originalRecord(headers []kgo.RecordHeader) *link {
+// A recordPlace says where a record is stored.
+type recordPlace struct {
+	topic.Partition
+	offset int64
+}
+
+func (p recordPlace) String() string { return fmt.Sprintf("%v@%d", p.Partition, p.offset) }
+
+// URL returns the address of the record's page.
+func (p recordPlace) URL() string {
+	return urlOf("record", "topic", p.Topic, "partition", p.Partition.Partition, "offset", p.offset)
+}
+
+// A headerFamily is the set of headers that one library adds to a dead letter.
+type headerFamily struct {
+	origin string   // followed by topic, partition and offset
+	others []string // the prefixes of the other headers
+}
+
+// headerFamilies returns the families of Spring Kafka, its retry topics, Spring Cloud Stream and Kafka Connect.
+func headerFamilies() []headerFamily {
+	return []headerFamily{
+		{"kafka_dlt-original-", []string{"kafka_dlt-"}},
+		{"kafka_original-", []string{"kafka_original-", "kafka_exception-", "kafka_key-exception-", "retry_topic-"}},
+		{"x-original-", []string{"x-original-timestamp", "x-exception-"}}, // applications have headers such as x-original-url
+		{"__connect.errors.", []string{"__connect.errors."}},
+	}
+}
+
+func (f headerFamily) has(name string) bool {
+	rest, ofOrigin := strings.CutPrefix(name, f.origin)
+	return ofOrigin && (rest == "topic" || rest == "partition" || rest == "offset") ||
+		slices.ContainsFunc(f.others, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+// withoutErrorHeaders returns a copy of the headers that lacks those of all headerFamilies.
+func withoutErrorHeaders(headers []kgo.RecordHeader) []kgo.RecordHeader {
+	families := headerFamilies()
+	return slices.DeleteFunc(slices.Clone(headers), func(h kgo.RecordHeader) bool {
+		return slices.ContainsFunc(families, func(f headerFamily) bool { return f.has(h.Key) })
+	})
+}
+
+// originalRecord returns the record that a dead letter's headers name, or nil. Any producer can write those headers, so
+// the result is well-formed, but need not exist.
+func originalRecord(headers []kgo.RecordHeader) *recordPlace {
 	first := func(name string) string { // later ones name the retry topics
 		i := slices.IndexFunc(headers, func(h kgo.RecordHeader) bool { return h.Key == name })
 		if i < 0 {
@@ -40,12 +83,12 @@ func originalRecord(headers []kgo.RecordHeader) *link {
 		}
 		return showHeaderLine(headers[i], changeNameBytes).Value
 	}
-	for _, prefix := range []string{"kafka_dlt-original-", "kafka_original-", "x-original-", "__connect.errors."} {
-		name := first(prefix + "topic")
-		partition, badPartition := strconv.ParseUint(first(prefix+"partition"), 10, 31)
-		offset, badOffset := strconv.ParseUint(first(prefix+"offset"), 10, 63)
+	for _, family := range headerFamilies() {
+		name := first(family.origin + "topic")
+		partition, badPartition := strconv.ParseUint(first(family.origin+"partition"), 10, 31)
+		offset, badOffset := strconv.ParseUint(first(family.origin+"offset"), 10, 63)
 		if badPartition == nil && badOffset == nil && topic.ValidateName(name) == nil {
-			return &link{Label: fmt.Sprintf("%s-%d@%d", name, partition, offset), URL: urlOf("record", "topic", name, "partition", partition, "offset", offset)}
+			return &recordPlace{topic.Partition{Topic: name, Partition: int32(partition)}, int64(offset)}
 		}
 	}
 	return nil

@@ -24,9 +24,9 @@ type recordView struct {
 	Previous, Next   string // URLs
 	Record           *shownRecord
 	Raw              *kgo.Record
-	KeyURL, ValueURL string // of the downloads
-	Original         *link  // of a dead letter
-	Missing          string // why there is no Record
+	KeyURL, ValueURL string       // of the downloads
+	Original         *recordPlace // of a dead letter
+	Missing          string       // why there is no Record
 }
 
 // recordPage shows the record at an offset. With go=previous or go=next it redirects to the nearest other record,

@@ -56,3 +56,9 @@ func SchemaID(r *kgo.Record, part Part) (_ schema.Identifier, ok bool) {
 	id, _, ok := inputOf(r, part).cutSchemaID()
 	return id, ok
 }
+
+// SchemaPayload returns the data that follows the SchemaID of a part. For Protobuf, it starts with the message indexes.
+func SchemaPayload(r *kgo.Record, part Part) []byte {
+	_, payload, _ := inputOf(r, part).cutSchemaID()
+	return payload
+}
