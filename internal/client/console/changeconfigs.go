@@ -16,7 +16,7 @@ const hiddenConfig = "(hidden)"
 
 // configRows adds the fields configs and reset. The second lists the configs that are set on the resource itself.
 func (f *changeForm) configRows(kind admin.ConfigKind, configs []admin.Config) *changeForm {
-	f.row(&changeField{Name: "configs", Label: "Configs to set", Lines: 4, Hint: "One key=value per line. Times and sizes may have units, as in 7d or 10GiB. Other configs keep their values."})
+	f.configChoiceRow(kind).row(&changeField{Name: "configs", Label: "Configs to set", Lines: 4, Hint: "One key=value per line. Times and sizes may have units, as in 7d or 10GiB. Other configs keep their values."})
 	reset := &changeField{Name: "reset", Label: "Configs to reset to their defaults", Multiple: true}
 	for _, c := range configs {
 		if c.Origin == admin.ConfigOrigin(kind) && c.From == "" {
@@ -29,9 +29,13 @@ func (f *changeForm) configRows(kind admin.ConfigKind, configs []admin.Config) *
 	return f
 }
 
-// configLines returns the lines of the field configs, without white space around keys and values.
+// configLines returns the lines of the field configs and the chosen config, without white space around keys and values.
 func configLines(in changeInput) ([]string, error) {
-	lines, err := in.lines("configs")
+	lines, badLines := in.lines("configs")
+	chosen, badChoice := chosenConfig(in)
+	if chosen != "" {
+		lines = append(lines, chosen)
+	}
 	for i, line := range lines {
 		key, value, ok := strings.Cut(line, "=")
 		if !ok || len(line) > changeNameBytes {
@@ -39,7 +43,7 @@ func configLines(in changeInput) ([]string, error) {
 		}
 		lines[i] = strings.TrimSpace(key) + "=" + strings.TrimSpace(value)
 	}
-	return lines, err
+	return lines, cmp.Or(badLines, badChoice)
 }
 
 // enteredConfigEdits returns the edits in the fields of configRows. Those of the lines come first, and then the resets.

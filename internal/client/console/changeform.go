@@ -21,6 +21,9 @@ const changeNameBytes = 1<<15 - 1
 // changeLinesMax limits the configs, headers or topics in one field.
 const changeLinesMax = 1000
 
+// textAreaLinesMax limits the height to which a text area grows with its value.
+const textAreaLinesMax = 16
+
 // exactPrefix starts the name of a hidden field that has the value of another field in base64. A form has one for each
 // value that it can show only with escapes. The exact value applies unless the user edits the field.
 const exactPrefix = "exact-"
@@ -154,6 +157,9 @@ type changeField struct {
 	Numeric     bool   `json:"-"`
 	Exact       string `json:"-"` // see exactPrefix
 	Error       string `json:"-"`
+
+	Suggestions []suggestion  `json:"-"`
+	Helper      *changeOption `json:"-"` // a button below the field, which calls changeAction.help
 }
 
 type changeOption struct {
@@ -200,6 +206,9 @@ func (f *changeForm) fill(in changeInput, rejection error) {
 		field.Value = human.Printable(value)
 		if field.Lines > 0 {
 			field.Value = human.PrintableLines(value)
+		}
+		if field.Lines > 0 {
+			field.Lines = max(field.Lines, min(strings.Count(value, "\n")+1, textAreaLinesMax))
 		}
 		if field.Value != value {
 			field.Exact = base64.RawURLEncoding.EncodeToString([]byte(value))

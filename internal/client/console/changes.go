@@ -22,19 +22,19 @@ const previewRows = 500
 
 func changeRoutes() (routes []route) {
 	for _, a := range []*changeAction{
-		{path: "create-topic", section: "topics", verb: "Create topic", form: createTopicForm, plan: planCreateTopic},
-		{path: "alter-topic", section: "topics", verb: "Alter topic", form: alterTopicForm, plan: planAlterTopic, parents: parentsOfTopic("name")},
+		{path: "create-topic", section: "topics", verb: "Create topic", form: createTopicForm, plan: planCreateTopic, help: addChosenConfig},
+		{path: "alter-topic", section: "topics", verb: "Alter topic", form: alterTopicForm, plan: planAlterTopic, help: addChosenConfig, parents: parentsOfTopic("name")},
 		{path: "delete-topic", section: "topics", verb: "Delete topic", form: deleteTopicForm, plan: planDeleteTopic, parents: parentsOfTopic("name"), destructive: true},
 		{path: "undelete-topic", section: "topics", verb: "Undelete topic", form: undeleteTopicForm, plan: planUndeleteTopic, parents: parentsOfDeletedTopic},
 		{path: "purge-topic", section: "topics", verb: "Purge topic", form: purgeTopicForm, plan: planPurgeTopic, parents: parentsOfTopic("name"), destructive: true},
-		{path: "produce", section: "topics", verb: "Produce record", form: produceForm, plan: planProduce, parents: parentsOfTopic("topic")},
+		{path: "produce", section: "topics", verb: "Produce record", form: produceForm, plan: planProduce, help: fillSample, parents: parentsOfTopic("topic")},
 		{path: "replay", section: "topics", verb: "Replay record", form: replayForm, plan: planReplay, parents: parentsOfTopic("topic")},
 		{path: "register-schema", section: "schemas", verb: "Register schema", form: registerForm, plan: inRegistry(planRegister), parents: parentsOfSubject},
 		{path: "delete-schema", section: "schemas", verb: "Delete schema", form: deleteSchemaForm, plan: inRegistry(planDeleteSchema), parents: parentsOfSubject, destructive: true},
 		{path: "set-compatibility", section: "schemas", verb: "Set compatibility", form: levelForm, plan: inRegistry(planLevel), parents: parentsOfSubject},
 		{path: "reset-offsets", section: "groups", verb: "Reset offsets", form: resetOffsetsForm, plan: planResetOffsets, parents: parentsOfGroup},
 		{path: "delete-group", section: "groups", verb: "Delete group", form: deleteGroupForm, plan: planDeleteGroup, parents: parentsOfGroup, destructive: true},
-		{path: "alter-broker", section: "./", verb: "Alter broker configs", form: alterBrokerForm, plan: planAlterBroker, parents: parentsOfBroker},
+		{path: "alter-broker", section: "./", verb: "Alter broker configs", form: alterBrokerForm, plan: planAlterBroker, help: addChosenConfig, parents: parentsOfBroker},
 		{path: "set-user", section: "users", verb: "Set password", form: setUserForm, plan: planSetUser},
 		{path: "remove-user", section: "users", verb: "Remove user", form: removeUserForm, plan: planRemoveUser, destructive: true},
 		{path: "add-acl", section: "acls", verb: "Add ACLs", form: aclForm, plan: planAddACLs},
@@ -59,6 +59,9 @@ type changeAction struct {
 	parents       func(*request) []link // nil for only the section
 
 	form func(*request, changeInput) (*changeForm, error)
+
+	// help changes the input when the user presses a changeField.Helper, after which the form is shown again. It may be nil.
+	help func(r *request, in changeInput, button string) error
 
 	// plan validates the input and changes nothing. earlier is nil for a preview. For a confirmation, it is the
 	// preview's changePlan.pinned.
@@ -126,6 +129,10 @@ func (a *changeAction) get(r *request) (*page, error) {
 }
 
 func (a *changeAction) post(r *request) (*page, error) {
+	if button := r.http.PostForm.Get("help"); button != "" && a.help != nil {
+		in := changeInputOf(r)
+		return a.formPage(r, in, a.help(r, in, button))
+	}
 	digest := r.http.PostForm.Get("digest")
 	if digest == "" {
 		in := changeInputOf(r)

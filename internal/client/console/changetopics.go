@@ -35,7 +35,8 @@ func createTopicForm(*request, changeInput) (*changeForm, error) {
 		row(&changeField{Name: "name", Label: "Name", Required: true, Hint: "Letters, digits, periods, underscores and hyphens."}).
 		row(&changeField{Name: "partitions", Label: "Partitions", Numeric: true, Placeholder: "Broker's default"},
 			&changeField{Name: "replicas", Label: "Replication factor", Numeric: true, Placeholder: "Broker's default"}).
-		row(&changeField{Name: "configs", Label: "Configs", Lines: 4, Hint: "One key=value per line, such as retention.ms=7d or retention.bytes=10GiB."}), nil
+		configChoiceRow(admin.TopicConfigs).
+		row(&changeField{Name: "configs", Label: "Configs to set", Lines: 4, Hint: "One key=value per line, such as retention.ms=7d or retention.bytes=10GiB."}), nil
 }
 
 func planCreateTopic(r *request, in changeInput, _ any) (*changePlan, error) {

@@ -107,7 +107,6 @@ func (e *recordEditor) addFields(form *changeForm, in changeInput) {
 		if !in.has(field.Name) { // a field that the user has cleared stays empty
 			field.Value = text
 		}
-		field.Lines = min(max(field.Lines, strings.Count(text, "\n")+1), 16)
 		form.row(field)
 		return true
 	}

@@ -72,13 +72,17 @@ func (t *topicSubjects) notes() []string {
 func (t *topicSubjects) fields(in changeInput, part, label string) []*changeField {
 	field := &changeField{Name: part + "-schema", Label: label + " schema", Placeholder: "None",
 		Hint: fmt.Sprintf("SUBJECT or SUBJECT@VERSION encodes the %s from JSON. Without a schema, it is sent as entered.", part)}
+	hasSchema := in.text(field.Name) != ""
 	if !in.has(field.Name) {
 		subjects, latest := t.find(part)
-		if latest != nil {
+		if hasSchema = subjects != nil; latest != nil {
 			field.Value = subjects[0]
 		} else if subjects != nil {
 			field.Hint += " This topic has " + subjectNames(subjects) + "."
 		}
+	}
+	if hasSchema {
+		field.Helper = &changeOption{Value: samplePrefix + part, Label: "Fill in a sample " + part}
 	}
 	return []*changeField{field, {Name: part + "-message", Label: label + " message", Placeholder: "The first", Hint: "Only for Protobuf: the name of the message."}}
 }

@@ -1,5 +1,7 @@
 // The console's pages are complete without this module. It adds live updates, the theme switch and tables for phones.
 
+import { explainConfigs } from "./configs.js";
+
 /** @typedef {{ageMs?: number, stale?: string}} Freshness */
 /** @typedef {{target: string, mode?: "prepend" | "append", keep?: number, html: string, freshness?: Freshness}} Patch */
 
@@ -306,6 +308,13 @@ function switchTheme(button) {
  */
 const all = (selector) => document.querySelectorAll(selector);
 
+/**
+ * @param {string} selector
+ * @returns {NodeListOf<HTMLInputElement>}
+ */
+const inputs = (selector) => document.querySelectorAll(selector);
+
 labelCells(document);
 all("[data-events]").forEach((button) => new Stream(button).start());
 all("[data-theme-switch]").forEach(switchTheme);
+inputs("#field-config-name").forEach(explainConfigs);
