@@ -121,7 +121,11 @@ func findUnread(ctx context.Context, leader kmsg.Requestor, searches []*unreadRe
 		if budget <= 0 {
 			return cmp.Or(failure, fmt.Errorf("stopped after reading %d MiB", timeLagBytes>>20))
 		}
-		fetched, err := fetchUnread(ctx, leader, queues)
+		positions := make([]unreadKey, len(queues))
+		for i, q := range queues {
+			positions[i] = unreadKey{q[0].key.Partition, q[0].key.topicID, q[0].next}
+		}
+		fetched, err := fetchAt(ctx, leader, positions, timeLagPartitionBytes)
 		if err != nil {
 			return cmp.Or(failure, err)
 		}
@@ -151,24 +155,23 @@ func findUnread(ctx context.Context, leader kmsg.Requestor, searches []*unreadRe
 	return failure
 }
 
-// fetchUnread fetches at the first search of each queue. The queues must be sorted by topic.
-func fetchUnread(ctx context.Context, leader kmsg.Requestor, queues []unreadQueue) (map[topic.Partition]*kmsg.FetchResponseTopicPartition, error) {
+// fetchAt fetches at one offset of each partition. The positions must be sorted by topic.
+func fetchAt(ctx context.Context, leader kmsg.Requestor, positions []unreadKey, partitionBytes int32) (map[topic.Partition]*kmsg.FetchResponseTopicPartition, error) {
 	req, names := kmsg.NewPtrFetchRequest(), map[[16]byte]string{}
 	req.MaxBytes, req.MinBytes, req.MaxWaitMillis = timeLagFetchBytes, 1, 500
-	for _, q := range queues {
-		key := q[0].key
+	for _, key := range positions {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != key.Topic {
 			req.Topics, names[key.topicID] = append(req.Topics, kmsg.FetchRequestTopic{Topic: key.Topic, TopicID: key.topicID}), key.Topic
 		}
 		wanted, last := kmsg.NewFetchRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
-		wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = key.Partition.Partition, q[0].next, timeLagPartitionBytes
+		wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = key.Partition.Partition, key.offset, partitionBytes
 		last.Partitions = append(last.Partitions, wanted)
 	}
 	resp, err := req.RequestWith(ctx, leader)
 	if err != nil {
 		return nil, err
 	}
-	fetched := make(map[topic.Partition]*kmsg.FetchResponseTopicPartition, len(queues))
+	fetched := make(map[topic.Partition]*kmsg.FetchResponseTopicPartition, len(positions))
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			fetched[topic.Partition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Partition: t.Partitions[i].Partition}] = &t.Partitions[i]

@@ -228,7 +228,7 @@ func quorumRows(o *admin.Overview) (rows []quorumRow) {
 			row.Role = "Voter"
 		}
 		if m.LagMs >= 1000 {
-			row.Behind = human.Ago(time.Duration(m.LagMs/1000) * time.Second)
+			row.Behind = formatAge(time.Duration(m.LagMs/1000) * time.Second)
 		} else if m.LagMs >= 0 {
 			row.Behind = "now"
 		}

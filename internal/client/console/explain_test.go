@@ -358,8 +358,8 @@ func TestExplainPredictsRemoval(t *testing.T) {
 func TestExplainPage(t *testing.T) {
 	withLifetime(t, 1, "", "cleanup.policy=compact,delete min.compaction.lag.ms=3600000", func(f *lifetime) {
 		f.put("a", "a", "b")
-		f.page("explain?topic=t&partition=0&offset=0").shows("Lifetime of t-0@0", "Compaction removes the record in 1h0m.",
-			"The record at offset 1 has the same key", "retention.ms is 7d0h", "Superseded by offset 1", "gregor explain t-0@0", "Show record")
+		f.page("explain?topic=t&partition=0&offset=0").shows("Lifetime of t-0@0", "Compaction removes the record in 1 hour.",
+			"The record at offset 1 has the same key", "retention.ms is 7 days", "Superseded by offset 1", "gregor explain t-0@0", "Show record")
 		f.page("explain?topic=t&partition=0&offset=9223372036854775807").shows("t-0@9223372036854775807", "not been written yet").hides("Show record")
 		f.get("explain?topic=t&partition=0&offset=-1").hasStatus(http.StatusBadRequest).shows(`invalid offset "-1"`)
 		f.get("explain?topic=t&partition=0").hasStatus(http.StatusBadRequest)

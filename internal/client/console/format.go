@@ -24,11 +24,12 @@ func templateFuncs() template.FuncMap {
 		"total":    formatTotal,
 		"offset":   known(func(n int64) string { return strconv.FormatInt(n, 10) }),
 		"bytes":    known(human.Bytes),
-		"seconds":  known(func(n int64) string { return human.Duration(time.Duration(min(n, 1<<33)) * time.Second) }),
+		"seconds":  known(func(n int64) string { return formatDuration(time.Duration(min(n, 1<<33)) * time.Second) }),
 		"plural":   func(n any, noun string) string { return plural(reflect.ValueOf(n).Int(), noun) },
-		"duration": human.Duration,
+		"duration": formatDuration,
+		"spell":    spellDurations,
 		"time":     formatTime,
-		"ago":      func(t time.Time) string { return human.Ago(time.Since(t).Truncate(time.Second)) },
+		"ago":      func(t time.Time) string { return formatAge(time.Since(t).Truncate(time.Second)) },
 		"rate":     formatRate,
 		"percent": func(part, whole any) float64 {
 			return percent(reflect.ValueOf(part).Int(), reflect.ValueOf(whole).Int())

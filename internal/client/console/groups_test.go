@@ -56,11 +56,11 @@ func TestGroupPages(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		f.groupsJoinStreams("fraud", "orders")
 
-		f.page("groups").shows("Groups 5 Members 3 Total lag ≥ 4,450 Highest time lag ≥ 2d",
-			"archive classic Empty orders 0 ≥ 70 not counted: 150 offsets in 1 partition without a committed offset ≥ 2d",
-			"billing classic Stable orders 1 2,030 2h", "fraud streams", "fraud-repartition and 1 more 1 – not counted: 2350 offsets in 6 partitions", "mailer share Empty orders 0 2,350 2d",
-			"search-indexer consumer Stable orders 1 0 0s")
-		f.page("groups?sort=-lag").shows("without a committed offset – mailer", "2,350 2d0h billing") // fraud may have as many unread records as mailer
+		f.page("groups").shows("Groups 5 Members 3 Total lag ≥ 4,450 Highest time lag ≥ 2 days",
+			"archive classic Empty orders 0 ≥ 70 not counted: 150 offsets in 1 partition without a committed offset ≥ 2 days",
+			"billing classic Stable orders 1 2,030 2 hours", "fraud streams", "fraud-repartition and 1 more 1 – not counted: 2350 offsets in 6 partitions", "mailer share Empty orders 0 2,350 2 days",
+			"search-indexer consumer Stable orders 1 0 0 seconds")
+		f.page("groups?sort=-lag").shows("without a committed offset – mailer", "2,350 2 days billing") // fraud may have as many unread records as mailer
 		f.page("topic?name=orders").shows("archive classic Empty ≥ 70 not counted: 150 offsets")
 		f.page("groups?show=share").shows("Groups 1", "mailer").hides("billing")
 		var rows []admin.Group
@@ -73,7 +73,7 @@ func TestGroupPages(t *testing.T) {
 			f.viewsEqual([]any{row.Type, row.State, row.Totals, twin.Partitions}, []any{g.Type, g.State, g.Totals, g.Partitions})
 		}
 
-		billing := f.page("group?id=billing").shows("orders-0 billing-1 100 2100 2,000 2h0m Read from 100", "orders-1 billing-1 100 100 0 0s caught up",
+		billing := f.page("group?id=billing").shows("orders-0 billing-1 100 2100 2,000 2 hours Read from 100", "orders-1 billing-1 100 100 0 0 seconds caught up",
 			"billing-1 static, instance pod-0", "orders 0–2 2,030", "Reset offsets")
 		if !strings.Contains(billing.body, `href="messages?topic=orders&amp;partition=2&amp;from=120&amp;order=oldest"`) {
 			f.Error("the page has no link to the next record of orders-2")
@@ -103,7 +103,7 @@ func TestGroupsArePaged(t *testing.T) {
 			offsets.AddOffset("t", 0, int64(n), -1)
 			f.must(adm.CommitAllOffsets(f.Context(), fmt.Sprintf("g%04d", n), offsets))
 		}
-		f.page("groups?sort=lag").shows("Total lag 505,515", "Time lag g1004 classic Empty t 0 1 1h", "1–100 of 1,005 groups").hides("incomplete")
+		f.page("groups?sort=lag").shows("Total lag 505,515", "Time lag g1004 classic Empty t 0 1 1 hour", "1–100 of 1,005 groups").hides("incomplete")
 		var rows []admin.Group
 		f.json("groups", &rows)
 		f.viewsEqual(len(rows), groups)

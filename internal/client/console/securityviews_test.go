@@ -111,7 +111,7 @@ func TestViewsWithoutPermissions(t *testing.T) {
 		f.viewsAddACL(acl.Allow, "alice", "all", "group:private")
 		f.viewsAddACL(acl.Allow, "alice", "all", "transactional-id:*")
 
-		f.page("groups").shows("reads-open classic Empty open 0 8 1h", "reads-listed classic Empty listed 0 7 –", "TOPIC_AUTHORIZATION_FAILED",
+		f.page("groups").shows("reads-open classic Empty open 0 8 1 hour", "reads-listed classic Empty listed 0 7 –", "TOPIC_AUTHORIZATION_FAILED",
 			"private classic Empty – – – not counted: any partition", "GROUP_AUTHORIZATION_FAILED", "reads-secret classic Empty – 0 – not counted: topics that")
 		f.page("group?id=reads-listed").shows("Some values are unknown", "Lag 7 Time lag –")
 		f.get("group?id=private").hasStatus(http.StatusForbidden)

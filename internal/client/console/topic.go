@@ -21,6 +21,7 @@ type topicData struct {
 	admin.Topic
 	Size    int64         `json:"size"`    // of the largest replica of each partition
 	Offsets int64         `json:"offsets"` // between the log start offsets and the high watermarks
+	Records int64         `json:"records"`
 	Rate    float64       `json:"recordsPerSecond"`
 	Skew    float64       `json:"skew"`
 	Groups  []topicReader `json:"groups"`
@@ -88,6 +89,7 @@ func (r *request) partitionsPage(name string) (*page, error) {
 			v.Unhealthy++
 		}
 	}
+	d.Records = r.session.countRecords(r.ctx, topicExtent{d.Name, d.ID, ends, d.Offsets, d.Size})[0]
 	d.Skew = topicSkew(v.LargestSize, d.Size, len(rows))
 	d.Rate = stateOf[topicSamples](r.session).rate(d.Name+" "+d.ID, ends)
 	if i := slices.IndexFunc(d.Partitions, func(p admin.Partition) bool { return p.Reason != "" }); i >= 0 {

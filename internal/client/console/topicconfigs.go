@@ -51,10 +51,7 @@ func topicConfigValueOf(key string, value *string) topicConfigValue {
 	case n == -2 && strings.HasPrefix(key, "local.retention."):
 		v.Readable = "as " + strings.TrimPrefix(key, "local.")
 	case strings.HasSuffix(key, ".ms") && n >= 1000 && n <= math.MaxInt64/int64(time.Millisecond):
-		v.Readable = human.Duration(time.Duration(n) * time.Millisecond)
-		if i := strings.IndexAny(v.Readable, "dhm"); i >= 0 && strings.HasPrefix(v.Readable[i+1:], "0") { // as in 7d0h
-			v.Readable = v.Readable[:i+1]
-		}
+		v.Readable = formatDuration(time.Duration(n) * time.Millisecond)
 	case strings.HasSuffix(key, ".bytes") && n >= 1024:
 		v.Readable = human.Bytes(n)
 	}

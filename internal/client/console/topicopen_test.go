@@ -19,7 +19,7 @@ func TestTopicOpensOnItsRecords(t *testing.T) {
 		before.AddOffset("orders", 0, 4, -1)
 		_, err := kadm.NewClient(f.client()).DeleteRecords(f.Context(), before)
 		f.must(err)
-		opened := messageLink(f.page("topics?sort=-records").shows("orders ≤ 11 2 1").body, `href="([^"]*)">orders<`)
+		opened := messageLink(f.page("topics?sort=-records").shows("orders 11 2 1").body, `href="([^"]*)">orders<`)
 		f.page(opened).shows("Produce Alter Purge Delete", "Complete 11 records")
 
 		f.viewsAddACL(acl.Allow, "ANONYMOUS", "describe", "topic:orders")

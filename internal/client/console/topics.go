@@ -21,8 +21,17 @@ func topicRoutes() []route {
 // A topicRow is a topic in the list of topics.
 type topicRow struct {
 	admin.TopicMeasurement
-	Rate float64 `json:"recordsPerSecond"` // or admin.Unknown
-	Skew float64 `json:"skew"`             // or admin.Unknown
+	Records int64   `json:"records"`          // or admin.Unknown, which leaves Offsets as an upper bound
+	Rate    float64 `json:"recordsPerSecond"` // or admin.Unknown
+	Skew    float64 `json:"skew"`             // or admin.Unknown
+}
+
+// shownRecords returns the number of records, or else its upper bound.
+func (t *topicRow) shownRecords() int64 {
+	if t.Records >= 0 {
+		return t.Records
+	}
+	return t.Offsets
 }
 
 // A topicSurvey holds all topics. It keeps nothing per partition, so that its size depends only on the number of topics.
@@ -43,9 +52,13 @@ func surveyTopics(ctx context.Context, s *session, previous topicSurvey) (next t
 	if d := next.measured.Sub(previous.measured); d >= topicRateMin && d <= snapshotKeep {
 		next.interval = d
 	}
-	old := previous.rows
+	extents := make([]topicExtent, len(list))
 	for i, t := range list {
-		next.rows[i] = topicRow{t, admin.Unknown, topicSkew(t.LargestPartition, t.Size, t.Partitions)}
+		extents[i] = topicExtent{t.Name, t.ID, t.EndOffsets, t.Offsets, t.Size}
+	}
+	old, records := previous.rows, s.countRecords(ctx, extents...)
+	for i, t := range list {
+		next.rows[i] = topicRow{t, records[i], admin.Unknown, topicSkew(t.LargestPartition, t.Size, t.Partitions)}
 		for len(old) > 0 && old[0].Name < t.Name {
 			old = old[1:]
 		}
@@ -135,7 +148,7 @@ func topicListing() listing[topicRow] {
 	return listing[row]{noun: "topics", text: name,
 		columns: []column[row]{
 			textColumn("name", "Topic", name),
-			numberColumn("records", "Records", func(t *row) int64 { return t.Offsets }),
+			numberColumn("records", "Records", (*row).shownRecords),
 			numberColumn("partitions", "Partitions", func(t *row) int { return t.Partitions }),
 			numberColumn("replicas", "Replicas", func(t *row) int { return t.ReplicationFactor }),
 			numberColumn("size", "Size", func(t *row) int64 { return t.Size }),

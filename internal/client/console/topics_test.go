@@ -65,8 +65,8 @@ func TestTopicsPage(t *testing.T) {
 		f.json("topics", &twin)
 		f.viewsEqual(twin, summaries)
 		size := human.Bytes(summaries[1].Size)
-		f.page("topics").shows("Topics 3 Partitions 7", "audit 0 1 1 0 B 0 B – – ok", fmt.Sprintf("orders ≤ 500 4 1 %s %[1]s – 4.0× ok", size), "1.0×",
-			"Loaded 0s ago", "needs a second measurement").hides("__consumer_offsets")
+		f.page("topics").shows("Topics 3 Partitions 7", "audit 0 1 1 0 B 0 B – – ok", fmt.Sprintf("orders 500 4 1 %s %[1]s – 4.0× ok", size), "1.0×",
+			"Loaded just now", "needs a second measurement").hides("__consumer_offsets")
 		f.page("topics?show=all").shows("__consumer_offsets internal")
 		f.page("topics?show=unhealthy").shows("No topics.")
 		f.page("topics?q=PAY").shows("Topics 1 Partitions 2").hides("orders")
@@ -79,7 +79,7 @@ func TestTopicsPage(t *testing.T) {
 		var rows []topicRow
 		f.json("topics?sort=-rate", &rows)
 		f.viewsEqual([]any{rows[0].Name, rows[0].Rate, rows[0].EndOffsets, rows[1].Rate}, []any{"payments", 25.0, int64(270), 0.0})
-		f.page("topics").shows("Records/s 25", "two measurements 10s apart")
+		f.page("topics").shows("Records/s 25", "two measurements 10 seconds apart")
 
 		// A topic that was recreated has no rate, although its offsets are higher.
 		_, err = f.admin.DeleteTopics(f.Context(), "audit")
@@ -102,7 +102,7 @@ func TestTopicPage(t *testing.T) {
 		f.viewsFill("orders", 0, 0, 0, 600)
 		f.viewsCommit("billing", "orders", 200, 300)
 		time.Sleep(time.Until(began.Add(time.Minute)))
-		f.page("topic?name=orders").shows("Records/s 10", "billing classic Empty ≥ 1,000 not counted: 600 offsets in 1 partition without a committed offset ≥ 1h1m")
+		f.page("topic?name=orders").shows("Records/s 10", "billing classic Empty ≥ 1,000 not counted: 600 offsets in 1 partition without a committed offset ≥ 1 hour 1 minute")
 		f.page("topic?name=orders&sort=size").shows("Status 1 1 1 0 300")
 
 		topics, err := f.admin.DescribeTopics(f.Context(), "orders")
@@ -126,7 +126,7 @@ func TestTopicConfigsPage(t *testing.T) {
 	withConsole(t, 1, "log.retention.hours=48", func(f *fixture) {
 		f.createTopic("orders", 1, "segment.bytes=268435456", "cleanup.policy=compact")
 		f.page("topic-configs?name=orders").shows("Default cleanup.policy compact topic delete segment.bytes 268435456 (256.0 MiB) topic 1073741824 (1.0 GiB)",
-			"retention.ms 172800000 (2d) static log.retention.hours 604800000 (7d)", "retention.bytes -1 (unlimited) default",
+			"retention.ms 172800000 (2 days) static log.retention.hours 604800000 (7 days)", "retention.bytes -1 (unlimited) default",
 			"local.retention.ms -2 (as retention.ms)", "flush.ms 9223372036854775807 (unlimited)")
 		f.page("topic-configs?name=orders&q=segment").hides("cleanup.policy")
 		var twin admin.Configs
@@ -158,9 +158,9 @@ func TestViewsWithABrokerDown(t *testing.T) {
 			f.Helper()
 			f.console.sessions.find(f.cookie.Value).forget()
 			f.page("groups").shows("This list is incomplete", "Groups ≥ 2 Members – Total lag ≥ 24",
-				"a classic Empty single 0 ≥ 12 not counted: 1 partition whose end offset is unavailable ≥ 1h")
+				"a classic Empty single 0 ≥ 12 not counted: 1 partition whose end offset is unavailable ≥ 1 hour")
 			f.page("group?id="+survivor.Group).shows("Lag ≥ 12", "4 – – – unavailable", "does not count 1 partition whose end offset is unavailable")
-			f.page("topic?name=single").shows("Some offsets are unknown", "Size – Offsets –", "0 10 10")
+			f.page("topic?name=single").shows("Some offsets are unknown", "Size – Records – Offsets –", "0 10 10")
 			f.page("topics").shows("single – 3 1 – – – –")
 			f.page("transactions")
 		}

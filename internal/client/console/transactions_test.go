@@ -47,10 +47,10 @@ func TestTransactionsPage(t *testing.T) {
 		f.viewsFill("orders", 0, 1000, 0, 20)
 		time.Sleep(time.Minute)
 
-		f.page("transactions").shows("Transactional IDs 3 Open 2 oldest 2m0s Blocked partitions 3 Hanging 1", "gregor transactions abort orders-2 7",
+		f.page("transactions").shows("Transactional IDs 3 Open 2 oldest 2 minutes Blocked partitions 3 Hanging 1", "gregor transactions abort orders-2 7",
 			"Last write orders-2 producer 9007199254740993 holds the last stable offset hanging 7 21",
 			"orders-0 checkout-2 producer 2 holds the last stable offset 5 1,002", "orders-0 checkout-1 producer 3 open 6 1,001",
-			"Coordinator checkout-2 Ongoing 2m0s 10m0s orders 0–1", "checkout-3 CompleteCommit – 10m0s –")
+			"Coordinator checkout-2 Ongoing 2 minutes 10 minutes orders 0–1", "checkout-3 CompleteCommit – 10 minutes –")
 		f.page("transactions?show=open").hides("checkout-3")
 		f.page("transactions?q=checkout-1").shows("1–1 of 1 open transactions, filtered from 4").hides("checkout-2")
 
