@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	staleNotice = regexp.MustCompile(`This page is stale\. Its data is \d+ (s|min) old`)
+	staleNotice = regexp.MustCompile(`This page is stale\. Its data is \d+ (second|minute)s? old`)
 	claimsLive  = regexp.MustCompile(`\b(Healthy|Live)\b`)
 )
 

@@ -155,6 +155,7 @@ type changeField struct {
 	Placeholder string `json:"-"`
 	Required    bool   `json:"-"`
 	Numeric     bool   `json:"-"`
+	Time        bool   `json:"-"` // may be a time, so that it has a date picker
 	Exact       string `json:"-"` // see exactPrefix
 	Error       string `json:"-"`
 

@@ -32,7 +32,7 @@ func resetOffsetsForm(r *request, _ changeInput) (*changeForm, error) {
 	}
 	form := &changeForm{Intro: "Stop the consumers of the partitions first. New offsets are limited to the range of each log."}
 	return form.row(&changeField{Name: "to", Label: "Reset to", Options: resetTargets()},
-		&changeField{Name: "value", Label: "Time, offset or number", Hint: "A time in UTC (2026-11-30 08:00) or an age (90m); an offset; or a shift (-100)."}).
+		&changeField{Name: "value", Label: "Time, offset or number", Time: true, Hint: "A time (2026-11-30 08:00) or an age (90m); an offset; or a shift (-100)."}).
 		row(&changeField{Name: "topics", Label: "Topics and partitions", Placeholder: "All partitions of the group",
 			Hint: "Separated by spaces, as in: orders refunds:0,2"}), nil
 }
@@ -64,7 +64,7 @@ func enteredReset(in changeInput) (o admin.ResetOptions, flag string, _ error) {
 		return o, "", blameField("value", err)
 	}
 	if at, isTime := position.Instant(); to == "time" && (err != nil || !isTime) {
-		return o, "", fieldErrorf("value", "invalid time %.100q: want a time in UTC (2026-11-30 08:00), an age (90m, 1d) or milliseconds (@1700000000000)", value)
+		return o, "", fieldErrorf("value", "invalid time %.100q: want a time (2026-11-30 08:00), an age (90m, 1d) or milliseconds (@1700000000000)", value)
 	} else if isTime { // the command would use another clock and time zone
 		value = at.UTC().Format("2006-01-02T15:04:05.999Z07:00")
 	}

@@ -25,10 +25,10 @@ func changeRoutes() (routes []route) {
 		{path: "create-topic", section: "topics", verb: "Create topic", form: createTopicForm, plan: planCreateTopic, help: addChosenConfig},
 		{path: "alter-topic", section: "topics", verb: "Alter topic", form: alterTopicForm, plan: planAlterTopic, help: addChosenConfig, parents: parentsOfTopic("name")},
 		{path: "delete-topic", section: "topics", verb: "Delete topic", form: deleteTopicForm, plan: planDeleteTopic, parents: parentsOfTopic("name"), destructive: true},
-		{path: "undelete-topic", section: "topics", verb: "Undelete topic", form: undeleteTopicForm, plan: planUndeleteTopic, parents: parentsOfDeletedTopic},
+		{path: "undelete-topic", section: "topics", verb: "Undelete topic", form: undeleteTopicForm, plan: planUndeleteTopic, times: true, parents: parentsOfDeletedTopic},
 		{path: "purge-topic", section: "topics", verb: "Purge topic", form: purgeTopicForm, plan: planPurgeTopic, parents: parentsOfTopic("name"), destructive: true},
 		{path: "produce", section: "topics", verb: "Produce record", form: produceForm, plan: planProduce, help: fillSample, parents: parentsOfTopic("topic")},
-		{path: "replay", section: "topics", verb: "Replay record", form: replayForm, plan: planReplay, parents: parentsOfTopic("topic")},
+		{path: "replay", section: "topics", verb: "Replay record", form: replayForm, plan: planReplay, times: true, parents: parentsOfTopic("topic")},
 		{path: "register-schema", section: "schemas", verb: "Register schema", form: registerForm, plan: inRegistry(planRegister), parents: parentsOfSubject},
 		{path: "delete-schema", section: "schemas", verb: "Delete schema", form: deleteSchemaForm, plan: inRegistry(planDeleteSchema), parents: parentsOfSubject, destructive: true},
 		{path: "set-compatibility", section: "schemas", verb: "Set compatibility", form: levelForm, plan: inRegistry(planLevel), parents: parentsOfSubject},
@@ -56,6 +56,7 @@ type changeAction struct {
 	path, section string
 	verb          string // the title of the pages, and the label of the button that applies the change
 	destructive   bool
+	times         bool                  // its new values and facts have times to show in the browser's zone, and no text of users that could look like one
 	parents       func(*request) []link // nil for only the section
 
 	form func(*request, changeInput) (*changeForm, error)
@@ -108,10 +109,10 @@ type changeReport struct {
 
 // A changeView is what the templates need in addition to a changeForm or a changeReport.
 type changeView struct {
-	Verb, URL, Cancel string
-	Destructive       bool
-	Rows              []admin.Change
-	Omitted           int // changes that are not in Rows
+	Verb, URL, Cancel  string
+	Destructive, Times bool
+	Rows               []admin.Change
+	Omitted            int // changes that are not in Rows
 }
 
 // digest identifies one preview of a plan. The nonce makes a second preview of the same change a separate change.
@@ -242,7 +243,7 @@ func (a *changeAction) page(r *request, template string, data any) (*page, *chan
 			}
 		}
 	}
-	view := &changeView{Verb: a.verb, URL: r.urlWith(), Cancel: p.Parents[len(p.Parents)-1].URL, Destructive: a.destructive}
+	view := &changeView{Verb: a.verb, URL: r.urlWith(), Cancel: p.Parents[len(p.Parents)-1].URL, Destructive: a.destructive, Times: a.times}
 	p.View = view
 	return p, view
 }

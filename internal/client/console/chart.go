@@ -100,9 +100,9 @@ type chart struct {
 	Empty         string // replaces the lines if there are none
 	Label         string // describes the chart to a screen reader
 	Lines         []chartLine
-	Grid          string   // path data
-	X, Y          []string // labels, evenly spaced from the left and from the top
-	Times         []string // replace X on a stale page
+	Grid          string      // path data
+	X, Y          []string    // labels, evenly spaced from the left and from the top
+	Times         []chartTime // replace X on a stale page
 	Columns       []chartColumn
 }
 
@@ -155,7 +155,7 @@ func (s chartSpec) draw(points []chartPoint, now time.Time) chart {
 	}
 	y := func(v float64) int { return int(math.Round(chartHeight * (1 - v/(step*float64(steps))))) }
 
-	c.Label = fmt.Sprintf("%s, from %s until %s.", s.title, c.Times[0], c.Times[3])
+	c.Label = fmt.Sprintf("%s, from %s until %s.", s.title, c.Times[0].Text, c.Times[3].Text)
 	for i, name := range s.lines {
 		line := chartPaths(points, i, x, y)
 		line.Name = name
@@ -168,7 +168,7 @@ func (s chartSpec) draw(points []chartPoint, now time.Time) chart {
 		}
 		c.Lines = append(c.Lines, line)
 	}
-	c.Columns = s.columns(points, window, x)
+	c.Columns = s.columns(points, x)
 	return c
 }
 
@@ -182,11 +182,8 @@ func (u chartUnit) text(v float64, partial bool) string {
 	return u.value(v)
 }
 
-func (s chartSpec) columns(points []chartPoint, window time.Duration, x func(time.Time) int) (list []chartColumn) {
-	layout, left := "15:04:05 UTC", 0
-	if window > 12*time.Hour {
-		layout = "Jan 2 15:04 UTC"
-	}
+func (s chartSpec) columns(points []chartPoint, x func(time.Time) int) (list []chartColumn) {
+	left := 0
 	for _, p := range points {
 		var values string
 		for i, v := range p.values {
@@ -195,7 +192,7 @@ func (s chartSpec) columns(points []chartPoint, window time.Duration, x func(tim
 			}
 		}
 		if from, to := max(left, x(p.end.Add(-p.length))), x(p.end); values != "" && to > from {
-			list, left = append(list, chartColumn{from, to - from, p.end.UTC().Format(layout) + values}), to
+			list, left = append(list, chartColumn{from, to - from, formatTime(p.end) + values}), to
 		}
 	}
 	return list
@@ -254,16 +251,23 @@ func chartWindow(history time.Duration) time.Duration {
 	return 144 * h
 }
 
+// A chartTime is a label of a time axis.
+type chartTime struct {
+	At   time.Time
+	Text string
+}
+
 // chartTimes returns the times of the four labels of a time axis.
-func chartTimes(window time.Duration, end time.Time) (labels []string) {
+func chartTimes(window time.Duration, end time.Time) (labels []chartTime) {
 	layout := "15:04"
 	if window > 12*time.Hour {
 		layout = "Jan 2 15:04"
 	}
 	for third := range time.Duration(4) {
-		labels = append(labels, end.Add(window*(third-3)/3).UTC().Format(layout))
+		at := end.Add(window * (third - 3) / 3)
+		labels = append(labels, chartTime{at, at.UTC().Format(layout)})
 	}
-	labels[3] += " UTC"
+	labels[3].Text += " UTC"
 	return labels
 }
 

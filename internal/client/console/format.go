@@ -29,6 +29,7 @@ func templateFuncs() template.FuncMap {
 		"duration": formatDuration,
 		"spell":    spellDurations,
 		"time":     formatTime,
+		"instant":  func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 		"ago":      func(t time.Time) string { return formatAge(time.Since(t).Truncate(time.Second)) },
 		"rate":     formatRate,
 		"percent": func(part, whole any) float64 {
@@ -79,7 +80,8 @@ func plural(n int64, noun string) string {
 	return groupDigits(n) + " " + noun
 }
 
-// formatTime formats a time in UTC, because the server does not know the reader's time zone.
+// formatTime formats a time in UTC, because the server does not know the reader's time zone. In an element with the
+// attribute data-times, times.js converts it.
 func formatTime(t time.Time) string {
 	if t.IsZero() {
 		return unknown

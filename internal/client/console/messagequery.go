@@ -109,7 +109,7 @@ func (f *messageForm) partitions() (list []int32) {
 	return slices.Compact(list)
 }
 
-// position parses an offset or a time. A time without a zone is in UTC, like all times that the console shows.
+// position parses an offset or a time. A time without a zone is in UTC. times.js adds the browser's zone.
 func (f *messageForm) position(name, text string) *admin.Position {
 	if text == "" {
 		return nil

@@ -1,6 +1,7 @@
-// The console's pages are complete without this module. It adds live updates, the theme switch and tables for phones.
+// The console's pages are complete without this module. It adds live updates, local times, the theme switch and tables for phones.
 
 import { explainConfigs } from "./configs.js";
+import { enterLocalTimes, localizeTimes } from "./times.js";
 
 /** @typedef {{ageMs?: number, stale?: string}} Freshness */
 /** @typedef {{target: string, mode?: "prepend" | "append", keep?: number, html: string, freshness?: Freshness}} Patch */
@@ -18,6 +19,7 @@ function apply(patch) {
   if (!target) return;
   const parsed = document.createElement("template");
   parsed.innerHTML = patch.html;
+  localizeTimes(parsed.content);
   if (patch.mode) {
     target[patch.mode](parsed.content);
     while (patch.keep && target.childElementCount > patch.keep) {
@@ -87,12 +89,20 @@ function stopwatch(initial = 0) {
   return () => initial + Math.max(Date.now() - wall, performance.now() - steady);
 }
 
+/**
+ * @param {number} n
+ * @param {string} noun
+ */
+const plural = (n, noun) => `${n} ${noun}${n === 1 ? "" : "s"}`;
+
 /** @param {number} ms */
 function duration(ms) {
   const seconds = Math.floor(ms / 1000);
   const minutes = Math.floor(seconds / 60);
-  if (minutes < 2) return `${seconds} s`;
-  return minutes < 60 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+  const [hours, rest] = [Math.floor(minutes / 60), minutes % 60];
+  if (minutes < 2) return plural(seconds, "second");
+  if (hours === 0) return plural(minutes, "minute");
+  return plural(hours, "hour") + (rest ? ` ${plural(rest, "minute")}` : "");
 }
 
 /** Shows whether the data of the page is current, and why it is not updated. */
@@ -314,7 +324,9 @@ const all = (selector) => document.querySelectorAll(selector);
  */
 const inputs = (selector) => document.querySelectorAll(selector);
 
+localizeTimes(document);
 labelCells(document);
 all("[data-events]").forEach((button) => new Stream(button).start());
 all("[data-theme-switch]").forEach(switchTheme);
+inputs("input[data-time]").forEach(enterLocalTimes);
 inputs("#field-config-name").forEach(explainConfigs);
