@@ -451,7 +451,7 @@ func TestChart(t *testing.T) {
 		Name: "In", Now: "≥ 20", Peak: "≥ 40", Solid: "M60 150l60 0l60 -50M240 0l60 0M600 150l60 0", Dashed: "M660 150l60 -50",
 		Area: "M60 200V150l60 0l60 -50V200zM240 200V0l60 0V200zM600 200V150l60 0l60 -50V200z",
 	}
-	if c.Lines[0] != want || len(c.Columns) != 5 || c.Columns[4] != (chartColumn{660, 60, "01:00:00 UTC\nIn: ≥ 20"}) || c.X[0] != "3 min ago" {
+	if c.Lines[0] != want || len(c.Columns) != 5 || c.Columns[4] != (chartColumn{660, 60, "1970-01-01 01:00:00 UTC\nIn: ≥ 20"}) || c.X[0] != "3 min ago" {
 		t.Errorf("got %+v", c)
 	}
 }
