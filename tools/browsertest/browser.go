@@ -104,6 +104,6 @@ func (b *browser) takeProblems() (problems []string) {
 
 // call runs a JavaScript function in the page, and waits for its result. The page's policy does not apply to it.
 func call[T any](function string, argument any) chromedp.Action[T] {
-	encoded, _ := json.Marshal(argument) // only strings, and maps of them
+	encoded, _ := json.Marshal(argument) // only strings, and structures of them
 	return chromedp.Evaluate[T](fmt.Sprintf("(%s)(%s)", function, encoded), chromedp.EvalAwaitPromise)
 }

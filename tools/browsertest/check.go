@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,24 @@ const fillAndSubmit = `(values) => {
 	}
 	form.requestSubmit();
 }`
+
+const typeValues = `(values) => {
+	for (const [selector, value] of Object.entries(values ?? {})) {
+		const field = document.querySelector(selector);
+		if (!field) throw new Error("no field " + selector);
+		field.value = value;
+		field.dispatchEvent(new Event("input", { bubbles: true }));
+	}
+}`
+
+// unmet returns the selectors and the values of a visit that the page lacks.
+const unmet = `({ has, values }) => [
+	...(has ?? []).filter((selector) => !document.querySelector(selector)),
+	...Object.entries(values ?? {}).flatMap(([name, want]) => {
+		const got = document.querySelector("main [name='" + name + "']")?.value;
+		return got?.includes(want) ? [] : [name + " has " + got + " instead of " + want];
+	}),
+]`
 
 const clickLabel = `(label) => {
 	const control = [...document.querySelectorAll("a, button")].find((e) => e.textContent.trim().startsWith(label));
@@ -66,21 +85,28 @@ func (b *browser) open(ctx context.Context, v visit) error {
 	if err != nil {
 		return err
 	}
+	if _, err := chromedp.Call(ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: cmp.Or(v.Zone, "UTC")}); err != nil {
+		return err
+	}
 	var steps []chromedp.Action[chromedp.Void]
 	if !v.SignedOut && !b.signedIn {
 		steps, b.signedIn = append(steps, chromedp.Navigate(b.link.String())), true
 	}
-	steps = append(steps, chromedp.Navigate(target.String()))
+	if err := load(ctx, append(steps, chromedp.Navigate(target.String()))); err != nil {
+		return err
+	}
+	if err := chromedp.Do(ctx, call[chromedp.Void](typeValues, v.Type)); err != nil {
+		return err
+	}
+	steps = nil
 	if v.Fill != nil {
 		steps = append(steps, call[chromedp.Void](fillAndSubmit, v.Fill))
 	}
 	for _, label := range v.Click {
 		steps = append(steps, call[chromedp.Void](clickLabel, label))
 	}
-	for _, step := range steps {
-		if _, err := chromedp.RunResponse(ctx, step); err != nil {
-			return err
-		}
+	if err := load(ctx, steps); err != nil {
+		return err
 	}
 	first, err := awaitText(ctx, func(text string) bool {
 		return !slices.ContainsFunc(v.Shows, func(want string) bool { return !strings.Contains(text, want) })
@@ -88,9 +114,22 @@ func (b *browser) open(ctx context.Context, v visit) error {
 	if err != nil {
 		return fmt.Errorf("the page does not show all of %q: %w\n%.600s", v.Shows, err, first)
 	}
+	if missing, err := chromedp.Run(ctx, call[[]string](unmet, v)); err != nil || len(missing) > 0 {
+		return cmp.Or(err, fmt.Errorf("the page is not as expected: %q", missing))
+	}
 	if v.Updates {
 		if _, err := awaitText(ctx, func(text string) bool { return text != first }); err != nil {
 			return fmt.Errorf("the page is not updated: %w", err)
+		}
+	}
+	return nil
+}
+
+// load takes steps of which each loads a page.
+func load(ctx context.Context, steps []chromedp.Action[chromedp.Void]) error {
+	for _, step := range steps {
+		if _, err := chromedp.RunResponse(ctx, step); err != nil {
+			return err
 		}
 	}
 	return nil

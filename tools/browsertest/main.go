@@ -23,9 +23,13 @@ type visit struct {
 	Name      string            `json:"name"`
 	URL       string            `json:"url"`       // relative to the console
 	SignedOut bool              `json:"signedOut"` // such visits must come first
+	Zone      string            `json:"zone"`      // the browser's time zone; UTC by default
+	Type      map[string]string `json:"type"`      // values by CSS selector, which are entered without submitting a form
 	Fill      map[string]string `json:"fill"`      // values by field name; the form of these fields is then submitted
 	Click     []string          `json:"click"`     // the labels of links and buttons that load the next page, in order
 	Shows     []string          `json:"shows"`     // text that must appear
+	Has       []string          `json:"has"`       // CSS selectors that must match
+	Values    map[string]string `json:"values"`    // that fields must contain at the end, by name
 	Updates   bool              `json:"updates"`   // the text must change while the page is open
 	Outage    bool              `json:"outage"`    // the page is also visited with -freeze
 }
