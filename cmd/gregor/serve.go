@@ -47,8 +47,9 @@ clients on 127.0.0.1:9092. FILE is a server.properties, as for --config. SIGINT 
 shutdown. The log goes to standard error.
 
 --dev adds a schema registry on 127.0.0.1:8081 and a web console that allows changes on 127.0.0.1:9080, and
-prints a link that signs in one browser. It changes only defaults, so --registry, --http and all configs take
-precedence. With --ephemeral, all ports are free ones. For the container image, see docs/container.md.
+prints a link that signs in one browser, which stays signed in across restarts. Otherwise it changes only
+defaults, so --registry, --http and all configs take precedence. With --ephemeral, all ports are free ones. For
+the container image, see docs/container.md.
 
 gregor opens a data directory that Apache Kafka wrote in place. Stop Kafka first.
 
@@ -175,7 +176,7 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if launch.IsStdout(s.process.readyFile) {
 		out, announcements = io.Discard, cmd.ErrOrStderr()
 	}
-	var consoles brokerConsoles
+	consoles := brokerConsoles{dev: s.dev}
 	o.Process = &broker.Process{
 		Console: consoles.add, Defaults: defaults, DroppedLogLines: log.Dropped,
 		KeepDeletedTopics: !s.process.temporary(), SkipSyncs: s.process.temporary(),

@@ -11,6 +11,7 @@ import (
 
 // brokerConsoles gives a web console to the brokers of this process, and remembers them for the banner.
 type brokerConsoles struct {
+	dev       bool     // browsers stay signed in across restarts
 	byAddress sync.Map // of servedConsole, by the broker's HTTP address
 }
 
@@ -21,7 +22,11 @@ type servedConsole struct {
 
 // add is a broker.ConsoleMaker that remembers the console for the banner.
 func (all *brokerConsoles) add(node web.ConsoleNode) (web.Console, error) {
-	c, err := console.InBroker(node)
+	open := console.InBroker
+	if all.dev {
+		open = console.InDevBroker
+	}
+	c, err := open(node)
 	if err == nil {
 		all.byAddress.Store(node.Addr(), servedConsole{c, node})
 	}

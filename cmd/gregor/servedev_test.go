@@ -1,12 +1,17 @@
 package main
 
 import (
+	"errors"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/http/cookiejar"
+	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/launch"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 )
 
 func TestDevServesRegistryAndConsole(t *testing.T) {
@@ -105,5 +111,44 @@ func TestDevRegistryChecksHostOfBrowsers(t *testing.T) {
 			f("localhost:8081", header, value, 200)
 		}
 		f("kafka:8081", "Sec-Fetch-Mode", "cors", 200) // as Node.js sends it
+	}
+}
+
+func TestDevKeepsBrowsersSignedIn(t *testing.T) {
+	dir := socketDir(t)
+	var cookies []*http.Cookie
+	// run starts the broker, and returns the status that the cookies get. Without cookies, it signs in first.
+	run := func(name string, flags ...string) (status int) {
+		t.Run(name, func(t *testing.T) {
+			args := []string{"serve", "--data", dir, "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--registry", "127.0.0.1:0", "--log-level", "warn"}
+			link, _ := url.Parse(startCommand(t, append(args, flags...)...)(linkPattern))
+			u := newConsoleUser(t)
+			if cookies == nil {
+				u.open(link.String(), nil, http.StatusOK, "/console/")
+				cookies = u.client.Jar.Cookies(link)
+			}
+			cookies[0].Name = "gregor-console-" + link.Port() // each run has another port
+			u.client.Jar.SetCookies(link, cookies)
+			resp, err := u.client.Get("http://" + link.Host + "/console/topics?format=json")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer resp.Body.Close()
+			status = resp.StatusCode
+		})
+		return status
+	}
+	file := filepath.Join(dir, checkpoint.ConsoleSignIns)
+	run("sign in without --dev")
+	if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("a broker without --dev has stored the sign-in: %v", err)
+	}
+	cookies = nil
+	got := []int{run("sign in", "--dev"), run("restart", "--dev"), run("restart without --dev")}
+	if want := []int{200, 200, 401}; !slices.Equal(got, want) {
+		t.Errorf("got the statuses %v, want %v", got, want)
+	}
+	if info, err := os.Stat(file); err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
+		t.Errorf("got %v, %v, want a file with mode 0600", info, err)
 	}
 }

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -36,6 +37,9 @@ type ConsoleLink struct {
 	URL     string    `json:"url"`
 	Expires time.Time `json:"expires,omitzero"` // zero if the link has no token
 }
+
+// ErrNotServing is returned by a ConsoleNode that does not serve clients yet, or no longer.
+var ErrNotServing = errors.New("the broker is starting or shutting down")
 
 // A ConsoleNode is the broker that a console runs in. It provides no credentials. Its errors are for the browser's user.
 type ConsoleNode interface {

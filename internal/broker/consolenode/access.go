@@ -19,7 +19,7 @@ import (
 // Listeners implements web.ConsoleNode.
 func (n *consoleNode) Listeners(from web.Browser) (offered []web.ClientListener, _ error) {
 	if !n.opts.Running() { // the ACLs may not be loaded
-		return nil, errors.New("the broker is starting or shutting down")
+		return nil, web.ErrNotServing
 	}
 	usable, reason := n.opts.Entrance.Listeners(web.Remote{Browser: from}) // the console lacks the key of the browser's certificate
 	for _, l := range n.listeners {

@@ -29,6 +29,9 @@ type Options struct {
 	// Node, if set, is the broker that the console runs in. Users sign in to one of its listeners.
 	Node web.ConsoleNode
 
+	// SignInFile, if set, lets the sessions of links outlast the console. It is the path of the file that remembers them.
+	SignInFile string
+
 	AllowedHosts []string // host names that browsers may use, in addition to localhost and IP addresses
 
 	Changes bool            // lets users change the cluster
@@ -44,21 +47,25 @@ type Console struct {
 
 // shared is the state that the Consoles of all profiles have in common.
 type shared struct {
-	first    *Console            // the one that New has returned
-	profiles map[string]*Console // by name; set by New
-	routes   func() map[string]route
-	renderer renderer
-	sessions *sessions
-	links    links
-	attempts web.Attempts
-	reads    readLimiter   // the searches, downloads and tails of all sessions
-	streams  chan struct{} // one element for each open event stream
+	first      *Console            // the one that New has returned
+	profiles   map[string]*Console // by name; set by New
+	routes     func() map[string]route
+	renderer   renderer
+	sessions   *sessions
+	remembered *rememberedSignIns // nil without Options.SignInFile
+	links      links
+	attempts   web.Attempts
+	reads      readLimiter   // the searches, downloads and tails of all sessions
+	streams    chan struct{} // one element for each open event stream
 }
 
 // New returns a Console. It contacts no broker. The caller must close it.
 func New(o Options) *Console {
 	c := &Console{o, &shared{routes: sync.OnceValue(routeTable), sessions: newSessions(o.Logger), streams: make(chan struct{}, maxStreams)}}
 	c.first = c
+	if o.SignInFile != "" {
+		c.remembered = &rememberedSignIns{path: o.SignInFile}
+	}
 	c.addProfiles(o)
 	return c
 }

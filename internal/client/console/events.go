@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -91,9 +92,12 @@ func (r *request) resumePoint() string {
 // keepAlive sends a comment, so that proxies keep an idle stream open.
 func (s *eventStream) keepAlive() error { return s.r.send([]byte(":\n\n")) }
 
-// fail ends the stream with a message for the user. It tells the browser to try again if the cluster is at fault.
+// fail ends the stream with a message for the user. It tells the browser to try again if the cluster is at fault,
+// or if the session can be resumed after a restart.
 func (s *eventStream) fail(err error) {
-	retry := s.r.session.ctx.Err() == nil && statusOf(err) >= http.StatusInternalServerError
+	session := s.r.session
+	resumable := s.r.console.remembers(session.identity) && errors.Is(context.Cause(session.ctx), errShutdown)
+	retry := resumable || session.ctx.Err() == nil && statusOf(err) >= http.StatusInternalServerError
 	_ = s.event("failure", "", struct { // the browser may be gone
 		failure
 		Retry bool `json:"retry,omitempty"`

@@ -119,7 +119,7 @@ func (c *Console) linkIdentity(from web.Browser) (identity, error) {
 	}
 	listeners, err := c.options.Node.Listeners(from)
 	if err != nil {
-		return identity{}, &statusError{err, http.StatusForbidden}
+		return identity{}, deniedByNode(err)
 	}
 	i := slices.IndexFunc(listeners, func(l web.ClientListener) bool { return !l.Protocol.SASL() })
 	if i < 0 {
@@ -142,9 +142,17 @@ func (c *Console) admit(who identity, from web.Browser) error {
 		err = node.CheckAddress(from, who.principal)
 	}
 	if err != nil {
-		return &statusError{err, http.StatusForbidden}
+		return deniedByNode(err)
 	}
 	return nil
+}
+
+// deniedByNode gives a status to an error of the broker's access rules. A live page tries again after a restart.
+func deniedByNode(err error) error {
+	if errors.Is(err, web.ErrNotServing) {
+		return &statusError{err, http.StatusServiceUnavailable}
+	}
+	return &statusError{err, http.StatusForbidden}
 }
 
 // checkTransport rejects a request whose connection is less protected than the identity's connections to the brokers.

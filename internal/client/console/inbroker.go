@@ -2,17 +2,26 @@ package console
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
 // InBroker returns the console that a broker's gregor.console.* keys describe. It reads the schema files now, so that a
 // bad one fails the startup.
-func InBroker(node web.ConsoleNode) (web.Console, error) {
+func InBroker(node web.ConsoleNode) (web.Console, error) { return inBroker(node, "") }
+
+// InDevBroker is InBroker for gregor serve --dev. A browser that a link has signed in stays signed in across restarts.
+func InDevBroker(node web.ConsoleNode) (web.Console, error) {
+	return inBroker(node, filepath.Join(node.Config().LogDirs()[0], checkpoint.ConsoleSignIns))
+}
+
+func inBroker(node web.ConsoleNode, signInFile string) (web.Console, error) {
 	c := node.Config()
-	o := Options{Node: node, Logger: node.Logger(), Changes: c.Bool("gregor.console.changes.enable")}
+	o := Options{Node: node, SignInFile: signInFile, Logger: node.Logger(), Changes: c.Bool("gregor.console.changes.enable")}
 	for _, name := range c.List("gregor.console.allowed.hosts") {
 		if err := CheckAllowedHost(name); err != nil {
 			return nil, fmt.Errorf("gregor.console.allowed.hosts: %w", err)

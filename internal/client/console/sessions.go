@@ -56,11 +56,23 @@ func newSessions(logger *slog.Logger) *sessions {
 	return all
 }
 
-// add takes over a session, and returns the value of its cookie. admit is called at intervals for the sender of each
-// request in progress, and ends the session with an error.
-func (all *sessions) add(s *session, admit func(web.Browser) error) (string, error) {
+var (
+	errShutdown = errors.New("shutdown")
+	errResumed  = errors.New("another request has resumed the session")
+)
+
+// add takes over a session, and returns the value of its cookie, which is new unless the session resumes one. admit is called
+// at intervals for the sender of each request in progress, and ends the session with an error.
+func (all *sessions) add(s *session, resumed string, admit func(web.Browser) error) (string, error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
+	cookie := cmp.Or(resumed, rand.Text())
+	if earlier := all.mu.open[digestOf(cookie)]; earlier != nil {
+		if earlier.ctx.Err() == nil && all.expiry(earlier) == nil {
+			return "", errResumed
+		}
+		earlier.end(errors.New("expired"))
+	}
 	var others int
 	var own []*session
 	for _, o := range all.mu.open {
@@ -80,7 +92,6 @@ func (all *sessions) add(s *session, admit func(web.Browser) error) (string, err
 	case full || len(own) >= maxSessionsOfUser:
 		slices.MaxFunc(own, func(a, b *session) int { return cmp.Compare(a.idle(), b.idle()) }).end(errors.New("replaced by a newer session"))
 	}
-	cookie := rand.Text()
 	all.mu.open[digestOf(cookie)] = s
 	all.watching.Go(func() {
 		all.watch(s, admit)
@@ -148,7 +159,9 @@ func checkCredentials(ctx context.Context, brokers admin.Brokers) error {
 // remove releases a session that has ended.
 func (all *sessions) remove(key digest, s *session) {
 	all.mu.Lock()
-	delete(all.mu.open, key)
+	if all.mu.open[key] == s { // otherwise its cookie has been resumed
+		delete(all.mu.open, key)
+	}
 	all.mu.Unlock()
 	s.running.Wait()
 	s.client.Close()
@@ -159,7 +172,7 @@ func (all *sessions) close() {
 	all.mu.Lock()
 	all.mu.closed = true
 	for _, s := range all.mu.open {
-		s.end(errors.New("shutdown"))
+		s.end(errShutdown)
 	}
 	all.mu.Unlock()
 	all.watching.Wait()

@@ -63,7 +63,7 @@ func showSignIn(r *request) (*page, error) {
 			return r.afterSignIn("")
 		}
 	}
-	if s := r.cookieSession(); s != nil && r.mayUse(s.identity) == nil {
+	if s, _ := r.currentSession(); s != nil && r.mayUse(s.identity) == nil { // the page says why a sign-in is unavailable
 		return r.afterSignIn(s.user)
 	}
 	return r.signInPage(err), nil
@@ -200,6 +200,9 @@ func asSentence(message string) string {
 }
 
 func signOut(r *request) (*page, error) {
+	if err := r.forgetCookies(); err != nil {
+		return nil, errorf(http.StatusInternalServerError, "cannot sign out: %w", err)
+	}
 	if s := r.cookieSession(); s != nil {
 		s.end(errors.New("signed out"))
 	}

@@ -8,6 +8,7 @@ const (
 	CleanState        = "gregor-clean-state"
 	CleanerCopy       = "gregor-cleaner-offsets"
 	Committed         = "gregor-committed"
+	ConsoleSignIns    = "gregor-console-sign-ins"
 	CopyMarker        = "gregor-copy"
 	DeletedNoteFile   = "gregor-deleted"
 	DiskProbe         = "gregor-disk-probe"
@@ -80,6 +81,7 @@ var OwnFiles = []OwnFile{
 	{AppliedMetadata, InLogDir, State, Text, "a CRC-32 and JSON: the metadata position, next producer ID and retention settings that the directory was last used with"},
 	{CleanState, InLogDir, Cache, Binary, "the state of each log at the last clean shutdown; used only if file sizes and modification times still match; empty while the broker runs"},
 	{CleanerCopy, InLogDir, Cache, Text, "a copy of cleaner-offset-checkpoint; the lower entry applies, so a corrupt file only causes repeated work"},
+	{ConsoleSignIns, InLogDir, Cache, Binary, "hashes of the cookies that stay signed in to the console; only with --dev, in the first directory, with mode 0600"},
 	{DiskProbe, InLogDir, Temporary, Binary, "test data; exists briefly while the disk is full or stalled"},
 	{LeftAlone, InLogDir, State, Text, "the partitions that are skipped"},
 	{LogStarts, InLogDir, State, Text, "the log start offsets again, with topic IDs and checksums"},
