@@ -47,7 +47,8 @@ func (c *Client) CountRecords(ctx context.Context, names ...string) (map[string]
 		for _, p := range leaders[name].Partitions {
 			start := starts.at(name, p.Partition)
 			count := &logCount{next: unreadKey{topic.Partition{Topic: name, Partition: p.Partition}, leaders[name].TopicID, start}, end: ends.at(name, p.Partition)}
-			if all = append(all, count); start < 0 || count.end < 0 {
+			all = append(all, count)
+			if start < 0 || count.end < 0 {
 				count.records = Unknown
 			} else {
 				led[p.Leader] = append(led[p.Leader], count)

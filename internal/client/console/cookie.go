@@ -68,7 +68,8 @@ func (r *request) startSession(who identity) error {
 		previous.end(errors.New("signed in again"))
 	}
 	c := r.console
-	if err = r.forgetCookies(); c.remembers(who) {
+	err = r.forgetCookies()
+	if c.remembers(who) {
 		err = errors.Join(err, c.remembered.add(cookie))
 	}
 	if err != nil {

@@ -20,7 +20,8 @@ import (
 func formatHeaderLines(headers []kgo.RecordHeader) string {
 	lines := make([]string, len(headers))
 	for i, h := range headers {
-		if lines[i] = quoteIfNeeded(h.Key); h.Key == "" || strings.Contains(h.Key, "=") {
+		lines[i] = quoteIfNeeded(h.Key)
+		if h.Key == "" || strings.Contains(h.Key, "=") {
 			lines[i] = strconv.Quote(h.Key)
 		}
 		if h.Value != nil {

@@ -76,7 +76,8 @@ func (m *rememberedSignIns) read() signInTimes {
 	return times
 }
 
-// write replaces the file with a new one, so that no earlier permissions carry over.
+// write replaces the file with a new one, so that no earlier permissions carry over. It does not sync, so a power loss can
+// undo the latest sign-ins and sign-outs.
 func (m *rememberedSignIns) write(times signInTimes) error {
 	temporary := m.path + ".tmp"
 	if err := os.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -86,7 +87,7 @@ func (m *rememberedSignIns) write(times signInTimes) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(json.NewEncoder(f).Encode(times), f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(json.NewEncoder(f).Encode(times), f.Close()); err != nil {
 		return err
 	}
 	return os.Rename(temporary, m.path)

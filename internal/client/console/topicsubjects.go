@@ -75,7 +75,8 @@ func (t *topicSubjects) fields(in changeInput, part, label string) []*changeFiel
 	hasSchema := in.text(field.Name) != ""
 	if !in.has(field.Name) {
 		subjects, latest := t.find(part)
-		if hasSchema = subjects != nil; latest != nil {
+		hasSchema = subjects != nil
+		if latest != nil {
 			field.Value = subjects[0]
 		} else if subjects != nil {
 			field.Hint += " This topic has " + subjectNames(subjects) + "."

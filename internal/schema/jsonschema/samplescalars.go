@@ -100,7 +100,8 @@ func appendMatch(text []rune, e *syntax.Regexp, repeats int) []rune {
 	case syntax.OpStar, syntax.OpPlus:
 		times = max(repeats, 1)
 	case syntax.OpRepeat:
-		if times = max(e.Min, repeats); e.Max >= 0 {
+		times = max(e.Min, repeats)
+		if e.Max >= 0 {
 			times = min(times, e.Max)
 		}
 	}
