@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -30,6 +31,8 @@ func (s *Server) alterClientQuotas(ctx context.Context, r *Request, req *kmsg.Al
 		for _, e := range req.Entries[i].Entity {
 			entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: e.Type, Name: e.Name})
 		}
+		// Kafka lists client-id before user, whatever the request's order, and the tests of clients rely on that.
+		slices.SortStableFunc(entry.Entity, func(a, b kmsg.AlterClientQuotasResponseEntryEntity) int { return cmp.Compare(a.Type, b.Type) })
 		if key := metadata.QuotaKeyOf(c.Entity); !seen[key] {
 			seen[key], resp.Entries = true, append(resp.Entries, entry)
 		}
