@@ -4,8 +4,10 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -73,6 +75,9 @@ func (r *runFlags) run(cmd *cobra.Command, args []string) error {
 		return runError{err, exitNoCluster}
 	}
 	code, err := launcher.RunCommand(cmd.Context(), executable, r.Options, command, r.variables)
+	if err == nil && code == launcher.Interrupted {
+		dieOfInterrupt()
+	}
 	switch {
 	case errors.Is(err, launcher.ErrCannotExecute) && errors.Is(err, os.ErrNotExist):
 		return runError{err, exitNotFound}
@@ -84,6 +89,14 @@ func (r *runFlags) run(cmd *cobra.Command, args []string) error {
 		return runError{reportedError{errors.New("the command has failed")}, code}
 	}
 	return nil
+}
+
+// dieOfInterrupt ends the process with SIGINT where that is possible. A shell continues its script after a mere exit code.
+func dieOfInterrupt() {
+	signal.Reset(os.Interrupt)
+	if self, err := os.FindProcess(os.Getpid()); err == nil && self.Signal(os.Interrupt) == nil {
+		time.Sleep(time.Second) // another thread may get the signal
+	}
 }
 
 // parse fills in the options whose flags have a syntax of their own.
@@ -104,6 +117,9 @@ func (r *runFlags) parse(cmd *cobra.Command) error {
 		if !ok {
 			return usagef("--user %q: want name:password", user)
 		}
+		if _, twice := r.Users[name]; twice {
+			return usagef("--user: %q is given twice", name)
+		}
 		r.Users[name] = password
 	}
 	for _, text := range r.topics {
@@ -115,6 +131,9 @@ func (r *runFlags) parse(cmd *cobra.Command) error {
 				return usagef("--topic %q: want NAME or NAME:PARTITIONS", text)
 			}
 			t.Partitions = int32(partitions)
+		}
+		if _, twice := r.Topics[name]; twice {
+			return usagef("--topic: %q is given twice", name)
 		}
 		r.Topics[name] = t
 	}

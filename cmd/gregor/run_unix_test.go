@@ -52,11 +52,20 @@ func TestRunExitCodes(t *testing.T) {
 	_, port, _ := net.SplitHostPort(taken.Addr().String())
 	f(42, "log ends with:\nnode 1: ", "--", "sh", "-c", "exit 42")
 	f(128+int(syscall.SIGKILL), "exited with 137", "sh", "-c", "kill -9 $$")
+	f(-1, "", "sh", "-c", "kill -INT $$") // gregor dies of the same signal
 	f(exitNoCluster, port, "--port", port, "true")
 	f(exitNoCluster, "did you mean num.partitions?", "--set", "num.partition=2", "true")
 	f(exitCannotExecute, "cannot execute", os.DevNull)
 	f(exitNotFound, "no-such-command", "no-such-command")
 	f(2, "want name:password", "--user", "alice", "true")
+}
+
+func TestRunKeepsNohup(t *testing.T) {
+	t.Parallel()
+	out, err := exec.Command("sh", "-c", `trap '' HUP; gregor run sh -c 'kill -HUP $$ $PPID; echo alive'`).Output()
+	if string(out) != "alive\n" || err != nil {
+		t.Errorf("got %q and %v", out, err)
+	}
 }
 
 func TestRunPassesOnSignalsAndLeavesNothing(t *testing.T) {

@@ -20,6 +20,9 @@ import (
 // ErrCannotExecute means that the cluster has started, but the command has not.
 var ErrCannotExecute = errors.New("cannot execute the command")
 
+// Interrupted is the exit code of a command that SIGINT has ended.
+const Interrupted = 128 + int(syscall.SIGINT)
+
 // logLinesShown limits the brokers' log after a failure, so that the command's own report stays in sight.
 const logLinesShown = 50
 
@@ -34,7 +37,7 @@ func RunCommand(ctx context.Context, executable string, o Options, cmd *exec.Cmd
 		return 0, err
 	}
 	cmd.Env = append(os.Environ(), c.variables(alsoNamed)...)
-	if code, err = runWithSignals(ctx, cmd); err == nil && code != 0 {
+	if code, err = runWithSignals(ctx, cmd); err == nil && code != 0 && code != Interrupted {
 		c.showLog(cmd.Stderr, code)
 	}
 	return code, err
@@ -64,7 +67,10 @@ func (c *cluster) variables(alsoNamed []string) (list []string) {
 // runWithSignals runs cmd, and passes on the signals that ask a process to end.
 func runWithSignals(ctx context.Context, cmd *exec.Cmd) (code int, _ error) {
 	signals := make(chan os.Signal, 4)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT)
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup, the command must inherit that
+		signal.Notify(signals, syscall.SIGHUP)
+	}
 	defer signal.Stop(signals)
 	if err := ctx.Err(); err != nil { // an earlier signal
 		return 0, err

@@ -41,9 +41,6 @@ func NewLayout(spec Spec, dir string) (_ *Layout, err error) {
 	if l.clients, err = spec.clientListeners(); err != nil {
 		return nil, err
 	}
-	if err := l.checkAdvertised(); err != nil {
-		return nil, err
-	}
 	l.controller = listener{name: controllerListener, protocol: "PLAINTEXT", host: loopback, ports: make([]int, spec.Nodes)}
 	if err := l.prepareSecurity(dir); err != nil {
 		return nil, err
@@ -165,14 +162,4 @@ func (l *Layout) protocolMap() string {
 		list = append(list, name+":"+protocols[name])
 	}
 	return strings.Join(list, ",")
-}
-
-// checkAdvertised rejects an advertised address that no listener would get.
-func (l *Layout) checkAdvertised() error {
-	for name := range pairs(l.spec.Settings[advertisedKey]) {
-		if !slices.ContainsFunc(l.clients, func(each listener) bool { return each.name == name }) {
-			return fmt.Errorf("%s names %s, which is not one of the listeners", advertisedKey, name)
-		}
-	}
-	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -23,40 +22,32 @@ const (
 	// apply to the test's clients without SASL.
 	ownUser = "gregor-test-cluster"
 
-	authorizerKey   = "authorizer.class.name"
+	authorizerKey           = "authorizer.class.name"
+	interBrokerMechanismKey = "sasl.mechanism.inter.broker.protocol"
+
 	scramIterations = 4096 // the minimum
 )
 
 // prepareSecurity checks the users and ACLs, and creates what the listeners need.
 func (l *Layout) prepareSecurity(dir string) (err error) {
 	s := l.spec
-	usesTLS := slices.ContainsFunc(l.clients, listener.usesTLS)
-	usesSASL := slices.ContainsFunc(l.clients, listener.usesSASL)
-	authorizer, setsAuthorizer := s.Settings[authorizerKey]
-	switch {
-	case s.ACLs != nil && setsAuthorizer && authorizer == "":
-		return errors.New("the ACLs would have no effect, because " + authorizerKey + " is empty")
-	case s.TLS && !usesTLS:
-		return errors.New("TLS would have no effect, because no listener has the protocol SSL or SASL_SSL")
-	case len(s.Users) > 0 && !usesSASL:
-		return errors.New("the users would have no effect, because no listener has the protocol SASL_PLAINTEXT or SASL_SSL")
-	case len(s.Users) == 0 && usesSASL && !s.setsKeyWith("sasl."):
-		return errors.New("a listener with SASL needs users")
-	}
 	if err := checkUsers(s.Users); err != nil {
 		return err
 	}
 	if l.bindings, err = parseACLs(s.ACLs); err != nil {
 		return err
 	}
-	hasAuthorizer := s.ACLs != nil || authorizer != ""
+	if err := l.checkEffects(); err != nil {
+		return err
+	}
 	hasOtherAddresses := len(s.Listeners) > 0 || s.Settings[advertisedKey] != ""
-	if usesTLS || usesSASL || hasAuthorizer || hasOtherAddresses {
+	if l.usesTLS() || l.usesSASL() || l.hasAuthorizer() || hasOtherAddresses {
 		l.own = listener{name: ownListener, protocol: "SASL_PLAINTEXT", host: loopback, ports: make([]int, s.Nodes)}
 		l.controller.protocol = cmp.Or(pairs(s.Settings[protocolsKey])[controllerListener], l.own.protocol)
 		l.password = rand.Text()
 	}
-	if usesTLS && !s.setsKeyWith("ssl.keystore.") {
+	hasKeystore := s.setsKeyWith("ssl.keystore.location") || s.setsKeyWith("ssl.keystore.key")
+	if l.usesTLS() && !hasKeystore {
 		return l.writeCertificates(filepath.Join(dir, "certs"))
 	}
 	return nil
@@ -64,6 +55,10 @@ func (l *Layout) prepareSecurity(dir string) (err error) {
 
 func (s Spec) setsKeyWith(part string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(s.Settings)), func(key string) bool { return strings.Contains(key, part) })
+}
+
+func (s Spec) namesInterBrokerListener() bool {
+	return s.setsKeyWith("inter.broker.listener.name") || s.setsKeyWith("security.inter.broker.protocol")
 }
 
 func checkUsers(users map[string]string) error {
@@ -126,9 +121,9 @@ func (l *Layout) addSecurityDefaults(all map[string]string) {
 		all[each.key("plain.sasl.jaas.config")] = ownLogin
 	}
 	acceptOwnUser(l.own)
-	if !l.spec.setsKeyWith("inter.broker.listener.name") && !l.spec.setsKeyWith(".inter.broker.protocol") {
+	if !l.spec.namesInterBrokerListener() && !l.spec.setsKeyWith(interBrokerMechanismKey) {
 		all["inter.broker.listener.name"] = ownListener
-		all["sasl.mechanism.inter.broker.protocol"] = "PLAIN"
+		all[interBrokerMechanismKey] = "PLAIN"
 	}
 	if _, mapped := pairs(l.spec.Settings[protocolsKey])[controllerListener]; l.isCluster() && !mapped {
 		acceptOwnUser(l.controller)
@@ -148,7 +143,7 @@ func (l *Layout) addSecurityDefaults(all map[string]string) {
 				all[each.key("ssl.client.auth")] = "requested"
 			}
 		}
-		if !l.spec.setsKeyWith("ssl.truststore.") {
+		if !l.spec.setsKeyWith("ssl.truststore.location") && !l.spec.setsKeyWith("ssl.truststore.certificates") {
 			all["ssl.truststore.type"] = "PEM"
 			all["ssl.truststore.location"] = l.CAFile
 		}

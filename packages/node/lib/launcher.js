@@ -155,12 +155,16 @@ class Launcher {
 }
 
 /**
- * Rejects a value that would be spread into no options at all. The launcher validates the options themselves.
+ * Rejects a value that would be spread into no options at all, or lose a user. The launcher validates the rest.
  * @param {unknown} options
  */
 function checkOptions(options) {
   if (typeof options !== "object" || options === null || Symbol.iterator in options) {
     throw new TypeError(`gregor: the options must be an object such as { nodes: 3 }, not ${inspect(options)}`);
+  }
+  // JSON would drop such a user, and a cluster without users needs no login.
+  for (const [name, password] of Object.entries(("users" in options && options.users) || {})) {
+    if (password === undefined) throw new TypeError(`gregor: the password of user ${inspect(name)} is undefined`);
   }
 }
 

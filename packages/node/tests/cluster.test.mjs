@@ -95,4 +95,5 @@ test("a test chooses node IDs, listeners and security", async (t) => {
   const topics = await admin.listTopics();
   await admin.disconnect();
   assert.deepEqual(topics, ["seen"]);
+  await assert.rejects(startCluster({ users: { alice: undefined } }), /password of user .alice. is undefined/);
 });
