@@ -38,7 +38,7 @@ def test_options(gregor):
     [
         ({"settings": {"num.partitions": "many"}}, "num.partitions.*many"),
         ({"settings": {"num.partitons": 1}}, "num.partitons"),
-        ({"settings": {"node.id": 7}}, "node.id"),
+        ({"nodes": 2, "settings": {"node.id": 7}}, "node.id"),
         ({"topics": ["no spaces"]}, "no spaces"),
         ({"topics": {"t": {"partitons": 1}}}, "partitons"),
         ({"topics": "orders"}, "topics"),
