@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -83,12 +84,11 @@ func TestRunPassesOnSignalsAndLeavesNothing(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		out := bufio.NewScanner(pipe)
-		out.Scan()
-		address := out.Text()
+		out := bufio.NewReader(pipe)
+		line, _ := out.ReadString('\n')
+		address := strings.TrimSpace(line)
 		cmd.Process.Signal(signal)
-		for out.Scan() { // ends with the command
-		}
+		io.Copy(io.Discard, out) // ends with the command
 		cmd.Wait()
 		if code := cmd.ProcessState.ExitCode(); signal != syscall.SIGKILL && code != 7 {
 			t.Errorf("%v: got the exit code %d, want 7", signal, code)
