@@ -24,8 +24,8 @@ type flusher struct {
 	done    sync.Cond // signaled when a sync ends
 	running bool
 
-	// handover passes Log.mu from an append to a background sync; see lockInBackground.
-	handover chan struct{}
+	// handover passes Log.mu from an append to a background sync; see lockInBackground. It is nil unless one is waiting.
+	handover atomic.Pointer[chan struct{}]
 
 	callers atomic.Int32 // of FlushForRequests
 	rolls   atomic.Int32 // calls of flushSealed whose work is not done
@@ -103,9 +103,15 @@ func (l *Log) FlushInBackground() error {
 // lockInBackground takes Log.mu without waiting on the mutex. Virtual time stops while a goroutine does that, so every test
 // that makes a write slow would hang. A busy log may never be found unlocked, so its next append hands the lock over.
 func (l *Log) lockInBackground() {
+	if l.mu.TryLock() {
+		return
+	}
+	handover := make(chan struct{})
+	l.flush.handover.Store(&handover) // a log runs one sync at a time
+	defer l.flush.handover.Store(nil)
 	for !l.mu.TryLock() {
 		select {
-		case <-l.flush.handover:
+		case <-handover:
 			return
 		case <-time.After(5 * time.Millisecond):
 		}
@@ -114,11 +120,14 @@ func (l *Log) lockInBackground() {
 
 // unlockOrHandOver releases Log.mu, or passes it to a caller of lockInBackground.
 func (l *Log) unlockOrHandOver() {
-	select {
-	case l.flush.handover <- struct{}{}:
-	default:
-		l.mu.Unlock()
+	if handover := l.flush.handover.Load(); handover != nil {
+		select {
+		case *handover <- struct{}{}:
+			return
+		default:
+		}
 	}
+	l.mu.Unlock()
 }
 
 // flushSealed syncs the sealed segments and moves the recovery point past them, so that a crash leaves only the active

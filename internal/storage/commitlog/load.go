@@ -55,7 +55,6 @@ func newLog(o Options) *Log {
 		runLater:    o.Background,
 		onFailure:   o.OnFailure,
 	}
-	l.flush.handover = make(chan struct{})
 	if l.disk = o.Disk; l.disk == nil {
 		l.disk = &Disk{}
 	}
