@@ -20,7 +20,7 @@ import (
 const (
 	// ownUser is the super user of the nodes and of Layout.Admin. User:ANONYMOUS would not do, because the ACLs would then not
 	// apply to the test's clients without SASL.
-	ownUser = "gregor-test-cluster"
+	ownUser = "test-cluster-admin"
 
 	authorizerKey           = "authorizer.class.name"
 	interBrokerMechanismKey = "sasl.mechanism.inter.broker.protocol"

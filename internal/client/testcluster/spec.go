@@ -119,13 +119,14 @@ func checkKey(key string) error {
 		return fmt.Errorf("%s would have no effect, as in Kafka since 3.0; set listeners or %s", key, advertisedKey)
 	case "quota.consumer.default", "quota.producer.default":
 		return fmt.Errorf("%s would have no effect, as in Kafka since 3.0; set a default quota with an admin client", key)
-	case "alter.config.policy.class.name", "create.topic.policy.class.name":
-		return fmt.Errorf("%s would have no effect, because gregor cannot load Java classes", key)
 	}
 	if key == "" || strings.ContainsAny(key, "=:#!\\ \t\f\r\n") {
 		return fmt.Errorf("%q is not a valid key", key)
 	}
-	if _, known := config.Lookup(config.ScopeBroker, key); known {
+	if k, known := config.Lookup(config.ScopeBroker, key); known {
+		if k.Ignored != nil && strings.HasSuffix(key, ".policy.class.name") { // a policy would reject requests
+			return fmt.Errorf("%s would have no effect in gregor, because %s", key, k.Ignored.Because)
+		}
 		return nil
 	}
 	if k, ok := config.Lookup(config.ScopeTopic, key); ok && k.BrokerKey != "" {

@@ -51,6 +51,7 @@ func TestLayoutRejectsWhatWouldNotApply(t *testing.T) {
 	f(testcluster.Spec{TLS: true, Settings: map[string]string{"listener.name.sll.ssl.client.auth": "required"}}, "no listener SLL")
 	f(testcluster.Spec{TLS: true, Settings: map[string]string{"sasl.mechanism.inter.broker.protocol": "PLAIN"}}, "a listener of their own")
 	f(testcluster.Spec{Users: map[string]string{"alice": "a"}, ACLs: []string{"alcie read topic:t"}}, "no such user")
+	f(testcluster.Spec{Settings: map[string]string{"create.topic.policy.class.name": "P"}}, "cannot load Java classes")
 	f(testcluster.Spec{Users: map[string]string{"a": ""}}, "has no password")
 	f(testcluster.Spec{ACLs: []string{"alice read"}}, "USER OPERATIONS RESOURCE")
 	f(testcluster.Spec{ACLs: []string{"alice fly topic:t"}}, "fly")
