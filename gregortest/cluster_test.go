@@ -107,6 +107,23 @@ func TestClusterNode(t *testing.T) {
 	})
 }
 
+func TestCrashDoesNotDependOnTiming(t *testing.T) {
+	f := func(options []gregortest.Option, want ...string) {
+		bubble.Test(t, func(t *testing.T) {
+			c := gregortest.NewCluster(t, 1, options...)
+			createIn(t, c, "t")
+			produceTo(t, c, "t", "old")
+			time.Sleep(time.Minute)
+			c.Node(1).Crash(nil)
+			c.Node(1).Start()
+			produceTo(t, c, "t", "new")
+			wantContent(t, c, "t", want...)
+		})
+	}
+	f(nil, "new")
+	f([]gregortest.Option{gregortest.Set("log.flush.interval.ms=1000")}, "old", "new")
+}
+
 // A producer waits while the network is cut in either direction, and continues after Heal without duplicates.
 func TestClusterPartition(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
