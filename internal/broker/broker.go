@@ -187,7 +187,7 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	ctx, b.cancelStartup = context.WithCancel(ctx)
 	defer b.cancelStartup()
 	steps := []func(context.Context, *config.Broker) error{
-		b.setUpSecurity, b.divideResources, b.observeDisks, b.countDiskSpace, b.checkDirs, b.bind, b.serveWeb,
+		b.setUpSecurity, b.divideResources, b.observeDisks, b.countDiskSpace, b.checkDirs, b.bind, b.serveWeb, b.serveSocketEarly,
 		b.prepareRecovery, b.makeClientGate, b.becomeMember,
 		b.openLogDirs, b.serveSocket, b.completeRecovery, b.watchDisks, b.admit, b.startQuorum,
 	}

@@ -11,7 +11,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/web"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 func (b *Broker) setState(s web.State) { b.state.Store(int32(s)) }
@@ -62,6 +64,16 @@ func (b *Broker) serveWeb(_ context.Context, c *config.Broker) error {
 // entrance returns the rules for who may sign in over HTTP. The listeners must be bound.
 func (b *Broker) entrance(c *config.Broker) channels.Entrance {
 	return b.channels.Entrance(c, b.listeners, func(addr netip.Addr) bool { return b.limiter.Load().Excludes(addr) })
+}
+
+// serveSocketEarly opens gregor.sock before the node of a cluster waits for other nodes, because a platform may publish the
+// node's name only once its health check passes. After a failure, serveSocket tries again and reports the error.
+func (b *Broker) serveSocketEarly(_ context.Context, c *config.Broker) error {
+	dirs := logdir.BrokerConfig(c).Dirs
+	if b.mode.Clustered() && b.env.FS == nil && len(dirs) > 0 && vfs.MkdirAll(b.fs, dirs[0], 0o755) == nil {
+		_ = b.web.ServeSocketIfFree(dirs[0])
+	}
+	return nil
 }
 
 // serveSocket adds the metrics that need the log directories, and opens gregor.sock. Startup continues if the directory

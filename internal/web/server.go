@@ -63,10 +63,25 @@ func (s *Server) Handle(pattern string, h http.Handler) { s.mux.Handle(pattern, 
 // ServeHTTP serves all routes without checking access, as the Unix socket does.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.mux.ServeHTTP(w, r) }
 
-// ServeSocket serves all routes on the Unix socket SocketName in dir. The caller must hold the lock of that log
-// directory until after Shutdown, so an existing socket is stale and is replaced. Only the socket's owner can connect,
+// ServeSocketIfFree is ServeSocket for a node that has not locked the log directory yet. It does nothing if another process
+// serves the socket.
+func (s *Server) ServeSocketIfFree(dir string) error {
+	if isServed(dir) {
+		return nil
+	}
+	return s.ServeSocket(dir)
+}
+
+// ServeSocket serves all routes on the Unix socket SocketName in dir, unless it already does. The caller must hold the lock of
+// that log directory until after Shutdown, so another socket is stale and is replaced. Only the socket's owner can connect,
 // because a connection allows administering the broker.
 func (s *Server) ServeSocket(dir string) error {
+	s.mu.Lock()
+	own := s.mu.socket
+	s.mu.Unlock()
+	if own != nil && own.exists() {
+		return nil
+	}
 	l, file, err := listenSocket(dir)
 	if err != nil {
 		return err

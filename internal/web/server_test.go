@@ -177,6 +177,21 @@ func TestStaleSocket(t *testing.T) {
 	}
 }
 
+// A node that has not locked its directory yet replaces a stale socket, but not that of a running node.
+func TestServeSocketIfFree(t *testing.T) {
+	running, dir := newServer(t)
+	leaveSocket(t, dir)
+	second, _ := newServer(t)
+	if err := errors.Join(running.ServeSocketIfFree(dir), running.ServeSocket(dir), second.ServeSocketIfFree(dir), second.Shutdown(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	c := NewSocketClient(dir)
+	defer c.Close()
+	if err := c.Get(t.Context(), "/health", nil); err != nil {
+		t.Errorf("the running node has lost its socket: %v", err)
+	}
+}
+
 func TestClientErrors(t *testing.T) {
 	f := func(dir, want string) {
 		t.Helper()

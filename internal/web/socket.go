@@ -67,10 +67,30 @@ func listenSocket(dir string) (net.Listener, *socketFile, error) {
 	return l, file, nil
 }
 
+// isServed reports whether the socket in dir may belong to a running process. Only a missing file or a refused connection
+// proves that it does not.
+func isServed(dir string) bool {
+	path := filepath.Join(dir, SocketName)
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	conn, err := new(net.Dialer).DialContext(context.Background(), "unix", path)
+	if err == nil {
+		conn.Close()
+	}
+	return !errors.Is(err, syscall.ECONNREFUSED)
+}
+
 // A socketFile identifies a socket file that this server created.
 type socketFile struct {
 	path string
 	info fs.FileInfo
+}
+
+// exists reports whether the file has been neither removed nor replaced.
+func (f *socketFile) exists() bool {
+	now, err := os.Lstat(f.path)
+	return err == nil && os.SameFile(now, f.info)
 }
 
 // remove deletes the socket file, unless another server has replaced it.

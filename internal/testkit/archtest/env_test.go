@@ -52,6 +52,7 @@ var takesFromProcess = map[string]string{
 	"vfs.openLockFile":                             defaultEnv,
 	"vfs.lockFile":                                 defaultEnv,
 	"internal/broker.processMetrics":               "reports the CPU time and disk traffic of the process, and affects nothing else",
+	"internal/web.isServed":                        socket,
 	"internal/web.listenSocket":                    socket,
 	"internal/web.restrictSocket":                  socket,
 	"internal/web.socketFile":                      socket,
