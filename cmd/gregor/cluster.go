@@ -25,7 +25,7 @@ func clusterCommand() *cobra.Command {
 		Long: `Report what is wrong with the cluster, causes first: no active controller, lagging voters, nodes that have
 stopped, do not respond or have lost contact with the cluster, storage and tiered storage failures, certificates that
 could not be reloaded, offline brokers, and partitions that are offline, unavailable or under-replicated.
-Each problem comes with a remedy.
+Each problem comes with a remedy. A replica that a reassignment is still adding is not a problem.
 
 Lines that start with "warning:" name settings that put data at risk. They do not affect the exit code.
 
@@ -36,6 +36,7 @@ Lines that start with "warning:" name settings that put data at risk. They do no
 	setExitPolicy(health, oneIfFound, "0 if the cluster is healthy, 1 if it is not, 2 if the check could not be carried out.")
 	addCanStop(f)
 	addReassignCommands(f)
+	addMoveCommands(f)
 	f.AddCommand(repairCommand(), recoverCommand())
 	addElectLeaders(f)
 	addVoterCommands(f)
@@ -58,7 +59,7 @@ func checkHealth(c *call) error {
 const (
 	reassignmentTraffic  = "the reassignment traffic that each broker sends and fetches"
 	reassignmentsDone    = "all reassignments are complete"
-	reassignmentsRunning = "reassignments that have started keep running; run `gregor cluster finish --keep-throttles` to wait for them"
+	reassignmentsRunning = "reassignments that have started keep running; run `gregor cluster finish --keep-throttles` to wait for them, or `gregor cluster cancel` to undo them"
 )
 
 func addReassignCommands(f *adminFamily) {

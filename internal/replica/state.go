@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A PartitionState is what a broker knows about a partition of which it has a replica: the metadata and, on the leader,
@@ -116,6 +117,11 @@ func (s *PartitionState) CheckAppend(epoch int32, allInSync bool, minISR int) er
 		return ErrNotEnoughReplicas
 	}
 	return nil
+}
+
+// UnderReplicated reports whether the ISR is smaller than the replication factor.
+func (s *PartitionState) UnderReplicated() bool {
+	return topic.UnderReplicated(s.assigned.Replicas, s.assigned.AddingReplicas, s.ISR)
 }
 
 // EnoughInSync reports whether the ISR has at least min.insync.replicas members, capped at the number of replicas.

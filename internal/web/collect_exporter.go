@@ -32,7 +32,7 @@ var (
 	exporterReplicas  = partitionGauge("replicas", "Number of replicas of a partition."+fromEither)
 	exporterISR       = partitionGauge("in_sync_replica", "ISR size of a partition."+fromEither)
 	exporterPreferred = partitionGauge("leader_is_preferred", "1 if the preferred replica leads a partition, otherwise 0."+fromEither)
-	exporterUnder     = partitionGauge("under_replicated_partition", "1 if a replica of a partition is not in the ISR, otherwise 0."+fromEither)
+	exporterUnder     = partitionGauge("under_replicated_partition", "1 if the ISR of a partition is smaller than its replication factor, otherwise 0."+fromEither)
 )
 
 func partitionGauge(name, help string) *metrics.Family {
@@ -67,13 +67,15 @@ type exportedPartition struct {
 	start, end            int64
 	leader, replicas, isr int32
 	preferred             bool
+	underReplicated       bool
 }
 
 func exported(t *metadata.Topic, hosted *replica.Topic, index int32) exportedPartition {
 	p := t.Partitions[index]
 	e := exportedPartition{
 		id: topic.Partition{Topic: t.Name, Partition: index}, leader: p.Leader, replicas: int32(len(p.Replicas)), isr: int32(len(p.ISR)),
-		preferred: len(p.Replicas) > 0 && p.Leader == p.Replicas[0],
+		preferred:       len(p.Replicas) > 0 && p.Leader == p.Replicas[0],
+		underReplicated: topic.UnderReplicated(p.Replicas, p.AddingReplicas, p.ISR),
 	}
 	e.start, e.end = offsets(hosted, index, p)
 	return e
@@ -134,5 +136,5 @@ func writeExported(w *metrics.Writer, list []exportedPartition) {
 	each(exporterReplicas, func(p *exportedPartition) int64 { return int64(p.replicas) })
 	each(exporterISR, func(p *exportedPartition) int64 { return int64(p.isr) })
 	each(exporterPreferred, func(p *exportedPartition) int64 { return number(p.preferred) })
-	each(exporterUnder, func(p *exportedPartition) int64 { return number(p.isr < p.replicas) })
+	each(exporterUnder, func(p *exportedPartition) int64 { return number(p.underReplicated) })
 }

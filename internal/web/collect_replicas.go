@@ -19,7 +19,7 @@ var (
 	offlineReplicas = gauge("kafka_server_replicamanager_offlinereplicacount",
 		"Offline replicas on this broker: their log directory failed, or their log could not be opened.")
 	underReplicated = gauge("kafka_server_replicamanager_underreplicatedpartitions",
-		"Under-replicated partitions led by this broker: at least one replica is not in the ISR."+ifCurrent)
+		"Under-replicated partitions led by this broker: their ISR is smaller than their replication factor, which excludes replicas that are being added."+ifCurrent)
 	underMinISR = gauge("kafka_server_replicamanager_underminisrpartitioncount",
 		"Partitions led by this broker whose ISR is smaller than min.insync.replicas. They reject acks=all."+ifCurrent)
 	atMinISR = gauge("kafka_server_replicamanager_atminisrpartitioncount",
@@ -77,9 +77,8 @@ type replicaState struct {
 	replicas, isr, minISR int32 // 0 unless this broker is the leader
 	waitingFetch          int32
 	leading, offline      bool
+	underReplicated       bool // false unless this broker is the leader
 }
-
-func (s *replicaState) underReplicated() bool { return s.isr < s.replicas }
 
 func (s *replicaState) underMinISR() bool { return s.isr < s.minISR }
 
@@ -91,6 +90,7 @@ func stateOf(p *replica.Partition) replicaState {
 	s := replicaState{partition: p.ID(), waitingFetch: int32(p.Waiting()), leading: state.Leading, offline: err != nil}
 	if s.leading {
 		s.replicas, s.isr = int32(len(state.Replicas())), int32(len(state.ISR))
+		s.underReplicated = state.UnderReplicated()
 	}
 	if s.leading && !s.offline {
 		s.minISR = min(int32(log.Config().MinInsyncReplicas), s.replicas)
@@ -138,7 +138,7 @@ func countReplicas(states []replicaState, holds func(*replicaState) bool) (n int
 
 func writeLeaderCounts(w *metrics.Writer, states []replicaState) {
 	w.Single(leaderCount, countReplicas(states, func(s *replicaState) bool { return s.leading }))
-	w.Single(underReplicated, countReplicas(states, (*replicaState).underReplicated))
+	w.Single(underReplicated, countReplicas(states, func(s *replicaState) bool { return s.underReplicated }))
 	w.Single(underMinISR, countReplicas(states, (*replicaState).underMinISR))
 	w.Single(atMinISR, countReplicas(states, (*replicaState).atMinISR))
 }
@@ -147,7 +147,7 @@ func writePartitions(w *metrics.Writer, states []replicaState) {
 	each := eachPartition(w, states, func(s *replicaState) topic.Partition { return s.partition })
 	each(partitionReplicas, func(s *replicaState) int64 { return int64(s.replicas) })
 	each(partitionISR, func(s *replicaState) int64 { return int64(s.isr) })
-	each(partitionUnderReplicated, func(s *replicaState) int64 { return number(s.underReplicated()) })
+	each(partitionUnderReplicated, func(s *replicaState) int64 { return number(s.underReplicated) })
 	each(partitionUnderMinISR, func(s *replicaState) int64 { return number(s.underMinISR()) })
 	each(partitionAtMinISR, func(s *replicaState) int64 { return number(s.atMinISR()) })
 }

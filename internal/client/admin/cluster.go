@@ -31,6 +31,7 @@ type clusterState struct {
 	elections       []Problem          // likewise
 	unavailable     []Problem          // likewise
 	repair          *selfrepair.Status // likewise; nil unless self-repair is on
+	running         runningMoves       // set by planningState, and by survey if an ISR lacks a replica
 	cordoned        map[int32]bool     // brokers that accept no new replicas; set only by planningState
 	storage         dirListing         // set only by plan
 }
@@ -119,6 +120,8 @@ type Cluster struct {
 	Nodes      []Node    `json:"nodes"` // sorted by ID
 	Problems   []Problem `json:"problems,omitempty"`
 
+	Reassignments int `json:"reassignments,omitempty"` // see Health.Reassignments
+
 	Unconfirmed bool               `json:"unconfirmed,omitempty"` // the counts of in-sync replicas and leaders may be stale
 	Repair      *selfrepair.Status `json:"repair,omitempty"`      // nil unless self-repair is on
 }
@@ -137,7 +140,7 @@ func (c *Client) DescribeCluster(ctx context.Context) (*Cluster, error) {
 		return nil, err
 	}
 	d, nodes := &Cluster{ID: s.id, Partitions: s.partitionCount(), Problems: s.problems(), Repair: s.repair}, s.nodes()
-	d.Unconfirmed = leaveUnconfirmed(d.Problems)
+	d.Unconfirmed, d.Reassignments = leaveUnconfirmed(d.Problems), len(s.running)
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		d.Nodes = append(d.Nodes, *nodes[id])
 	}

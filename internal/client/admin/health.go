@@ -24,6 +24,9 @@ type Health struct {
 	Problems   []Problem `json:"problems,omitempty"` // causes come before their effects
 	Notices    []Problem `json:"notices,omitempty"`  // their messages are among Warnings too
 
+	// Reassignments counts the partitions that are being reassigned. It is 0 if all replicas are in sync.
+	Reassignments int `json:"reassignments,omitempty"`
+
 	// Warnings name settings that put data at risk, groups whose offsets disagreed with the log, and blocked self-repair.
 	// They do not make the cluster unhealthy.
 	Warnings []string `json:"warnings,omitempty"`
@@ -59,6 +62,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	if s.hidden.Unknown() && len(s.partitions) == 0 {
 		return nil, errBlind
 	}
+	h.Reassignments = len(s.running)
 	notices, messages := noticesOf(s.storageProblems)
 	h.Notices, h.Warnings = notices, slices.Concat(s.hiddenWarnings(), messages, settings, groups, s.blockedRepairs())
 	return h, nil
@@ -77,7 +81,7 @@ func (s *clusterState) problems() []Problem {
 	offline := s.partitionProblem(problem.PartitionsOffline, "offline partitions (no leader)", "start the brokers that have their replicas",
 		func(p kadm.PartitionDetail) bool { return p.Leader < 0 })
 	lagging := s.partitionProblem(problem.UnderReplicated, "under-replicated partitions", "start the replicas that are down, or wait until they have caught up",
-		func(p kadm.PartitionDetail) bool { return p.Leader >= 0 && len(p.ISR) < len(p.Replicas) })
+		s.running.underReplicated)
 	return groupByCause(slices.Concat(s.quorumProblems(), s.nodeProblems(), problemsOf(s.storageProblems, ofNodes...), s.offlineBrokers(), s.elections,
 		offline, s.unavailable, s.failingWrites(), lagging))
 }

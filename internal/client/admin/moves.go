@@ -83,7 +83,7 @@ func (c *Client) DescribeMoves(ctx context.Context) (m *Moves, incomplete, err e
 	}
 	ids := s.brokerIDs()
 	found, responded := make([]brokerMoves, len(ids)), make(chan int, len(ids))
-	var running map[topic.Partition]reassignment
+	var running runningMoves
 	listed := make(chan struct{}) // closed when running is set
 	var requests sync.WaitGroup
 	for i, id := range ids {
@@ -123,13 +123,13 @@ func (c *Client) DescribeMoves(ctx context.Context) (m *Moves, incomplete, err e
 }
 
 // controllerMoves returns the running reassignments, and the status of self-repair if the cluster has that.
-func (c *Client) controllerMoves(ctx context.Context, through kgo.BrokerMetadata) (map[topic.Partition]reassignment, *selfrepair.Status, error) {
+func (c *Client) controllerMoves(ctx context.Context, through kgo.BrokerMetadata) (runningMoves, *selfrepair.Status, error) {
 	spare, release, err := c.spareConnection(addressOf(through))
 	if err != nil {
 		return nil, nil, err
 	}
 	defer release()
-	running, err := promptly(ctx, func(ctx context.Context) (map[topic.Partition]reassignment, error) {
+	running, err := promptly(ctx, func(ctx context.Context) (runningMoves, error) {
 		return reassignmentsFrom(ctx, spare)
 	})
 	if err != nil {
@@ -143,7 +143,7 @@ func (c *Client) controllerMoves(ctx context.Context, through kgo.BrokerMetadata
 }
 
 // collect adds the moves and the throttles. found is parallel to ids.
-func (m *Moves) collect(ids []int32, found []brokerMoves, running map[topic.Partition]reassignment, throttled map[string]map[string]bool) {
+func (m *Moves) collect(ids []int32, found []brokerMoves, running runningMoves, throttled map[string]map[string]bool) {
 	type replicaID struct {
 		topic.Partition
 		broker int32
@@ -164,22 +164,19 @@ func (m *Moves) collect(ids []int32, found []brokerMoves, running map[topic.Part
 		}
 	}
 	slices.SortStableFunc(m.DirMoves, func(a, b RunningDirMove) int { return a.Partition.Compare(b.Partition) })
-	for _, p := range slices.SortedFunc(maps.Keys(running), topic.Partition.Compare) {
-		r := running[p]
+	for _, planned := range running.sorted() {
+		p := planned.Partition
 		of := func(values map[replicaID]int64, broker int32) int64 {
 			if v, ok := values[replicaID{p, broker}]; ok {
 				return v
 			}
 			return Unknown
 		}
-		without := func(ids []int32) []int32 {
-			return slices.DeleteFunc(slices.Clone(r.Replicas), func(id int32) bool { return slices.Contains(ids, id) })
-		}
-		move := RunningMove{Partition: p, From: without(r.AddingReplicas), To: without(r.RemovingReplicas), Size: Unknown, LogEnd: Unknown, Adding: []AddingReplica{}}
+		move := RunningMove{Partition: p, From: planned.From, To: planned.To, Size: Unknown, LogEnd: Unknown, Adding: []AddingReplica{}}
 		for _, id := range move.From {
 			move.Size, move.LogEnd = max(move.Size, of(sizes, id)), max(move.LogEnd, of(ends, id))
 		}
-		for _, id := range r.AddingReplicas {
+		for _, id := range running[p].AddingReplicas {
 			list := throttled[p.Topic]
 			a := AddingReplica{Broker: id, Copied: of(sizes, id), Lag: Unknown, Throttled: list["*"] || list[fmt.Sprintf("%d:%d", p.Partition, id)]}
 			if end := of(ends, id); end != Unknown && move.LogEnd != Unknown {
@@ -191,22 +188,8 @@ func (m *Moves) collect(ids []int32, found []brokerMoves, running map[topic.Part
 	}
 }
 
-func reassignmentsFrom(ctx context.Context, from kmsg.Requestor) (map[topic.Partition]reassignment, error) {
-	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, from)
-	if err != nil {
-		return nil, err
-	}
-	running := map[topic.Partition]reassignment{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			running[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = p
-		}
-	}
-	return running, responseError(resp.ErrorCode, resp.ErrorMessage)
-}
-
 // throttledReplicas returns the entries of follower.replication.throttled.replicas of the topics that are being reassigned.
-func throttledReplicas(ctx context.Context, from kmsg.Requestor, running map[topic.Partition]reassignment) (map[string]map[string]bool, error) {
+func throttledReplicas(ctx context.Context, from kmsg.Requestor, running runningMoves) (map[string]map[string]bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, promptTimeout)
 	defer cancel()
 	entries := map[string]map[string]bool{}
@@ -231,7 +214,7 @@ func throttledReplicas(ctx context.Context, from kmsg.Requestor, running map[top
 }
 
 // movesOn adds a broker's replicas to b, and the log end offsets of those that are being reassigned.
-func (c *Client) movesOn(ctx context.Context, id int32, running map[topic.Partition]reassignment, b *brokerMoves) {
+func (c *Client) movesOn(ctx context.Context, id int32, running runningMoves, b *brokerMoves) {
 	listing, err := c.listDirs(ctx, []int32{id}, nil)
 	b.listing, b.err, b.ends = listing, errors.Join(b.err, err), map[topic.Partition]int64{}
 	var hosted []topic.Partition

@@ -103,7 +103,7 @@ func (o *Overview) summarize(s *clusterState) {
 		}
 		if p.Leader < 0 {
 			o.Offline++
-		} else if len(p.ISR) < len(p.Replicas) {
+		} else if s.running.underReplicated(p) {
 			o.UnderReplicated++
 		}
 	}

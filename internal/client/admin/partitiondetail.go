@@ -108,7 +108,7 @@ func (c *Client) InspectPartition(ctx context.Context, id topic.Partition) (*Par
 	var sizes dirListing
 	requests.Go(func() { d.GroupsErr = c.loadGroupPositions(ctx, d, id) })
 	requests.Go(func() { sizes = c.replicaSizes(ctx, s, p) })
-	requests.Go(func() { d.Status, d.Reason = c.statusOf(ctx, p) })
+	requests.Go(func() { d.Status, d.Reason = c.statusOf(ctx, s) })
 	c.loadLeaderView(ctx, d, id)
 	requests.Wait()
 	d.derive(sizes)

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -32,16 +31,17 @@ const (
 )
 
 // metadataStatus classifies a partition by its metadata alone. minISR is 0 if it is not known.
-func metadataStatus(p *kmsg.MetadataResponseTopicPartition, minISR int) PartitionStatus {
+func (running runningMoves) metadataStatus(name string, p *kmsg.MetadataResponseTopicPartition, minISR int) PartitionStatus {
+	adding := running[topic.Partition{Topic: name, Partition: p.Partition}].AddingReplicas
 	switch {
 	case p.Leader < 0:
 		return StatusOffline
-	case len(p.ISR) >= len(p.Replicas):
-		return StatusOK
-	case len(p.ISR) < minISR:
+	case len(p.ISR) < min(minISR, len(p.Replicas)): // the leader counts the adding replicas too
 		return StatusUnderMinISR
+	case topic.UnderReplicated(p.Replicas, adding, p.ISR):
+		return StatusUnderReplicated
 	}
-	return StatusUnderReplicated
+	return StatusOK
 }
 
 // A serviceReport is one broker's response about the partitions that it leads or follows according to the metadata.
@@ -53,34 +53,35 @@ type serviceReport struct {
 
 // serviceReports has a report for each broker that is in an ISR. Metadata alone cannot show that a partition works, because
 // it does not change without a quorum, and says nothing about disks.
-type serviceReports map[int32]*serviceReport
+type serviceReports struct {
+	from    map[int32]*serviceReport
+	running runningMoves
+}
 
 // openingAttempts limits the requests for partitions that a leader rejects, as it does while it is still opening them.
 const openingAttempts = 10
 
-// askReplicas returns the reports for some partitions. Only ctx limits its time.
-func (c *Client) askReplicas(ctx context.Context, topics []kmsg.MetadataResponseTopic) serviceReports {
+// askReplicas returns the reports for the partitions of s. Only ctx limits its time.
+func (c *Client) askReplicas(ctx context.Context, s *clusterState) serviceReports {
 	led, followed := map[int32][]topic.Partition{}, map[int32][]topic.Partition{}
-	reports := serviceReports{}
-	for _, t := range topics {
-		for _, p := range t.Partitions {
-			if p.Leader < 0 {
-				continue
+	reports := serviceReports{from: map[int32]*serviceReport{}}
+	for _, p := range s.partitions {
+		if p.Leader < 0 {
+			continue
+		}
+		led[p.Leader] = append(led[p.Leader], partitionID(p))
+		for _, id := range append(slices.Clip(p.ISR), p.Leader) {
+			if id != p.Leader {
+				followed[id] = append(followed[id], partitionID(p))
 			}
-			name := topic.Partition{Topic: *t.Topic, Partition: p.Partition}
-			led[p.Leader] = append(led[p.Leader], name)
-			for _, id := range append(slices.Clip(p.ISR), p.Leader) {
-				if id != p.Leader {
-					followed[id] = append(followed[id], name)
-				}
-				if reports[id] == nil {
-					reports[id] = &serviceReport{}
-				}
+			if reports.from[id] == nil {
+				reports.from[id] = &serviceReport{}
 			}
 		}
 	}
 	var requests sync.WaitGroup
-	for id, report := range reports {
+	requests.Go(func() { reports.running = c.movesBehindShortISRs(ctx, s) })
+	for id, report := range reports.from {
 		requests.Go(func() {
 			report.fill(ctx, c.promptBroker(id), led[id], followed[id])
 			report.failure = cmp.Or(c.outage.brokers[id], report.failure)
@@ -90,13 +91,13 @@ func (c *Client) askReplicas(ctx context.Context, topics []kmsg.MetadataResponse
 	return reports
 }
 
-// statusOf returns the status of one partition, and the reason for StatusImpaired and StatusUnknown.
-func (c *Client) statusOf(ctx context.Context, detail kadm.PartitionDetail) (_ PartitionStatus, reason string) {
+// statusOf returns the status of the only partition of s, and the reason for StatusImpaired and StatusUnknown.
+func (c *Client) statusOf(ctx context.Context, s *clusterState) (_ PartitionStatus, reason string) {
 	ctx, cancel := c.statusStep(ctx)
 	defer cancel()
+	detail := s.partitions[0]
 	p := kmsg.MetadataResponseTopicPartition{Partition: detail.Partition, Leader: detail.Leader, Replicas: detail.Replicas, ISR: detail.ISR}
-	t := kmsg.MetadataResponseTopic{Topic: &detail.Topic, Partitions: []kmsg.MetadataResponseTopicPartition{p}}
-	return c.askReplicas(ctx, []kmsg.MetadataResponseTopic{t}).status(detail.Topic, &p, 0)
+	return c.askReplicas(ctx, s).status(detail.Topic, &p, 0)
 }
 
 func (r *serviceReport) fill(ctx context.Context, broker kmsg.Requestor, led, followed []topic.Partition) {
@@ -124,8 +125,8 @@ func (r *serviceReport) fill(ctx context.Context, broker kmsg.Requestor, led, fo
 
 // failures says which leaders have not returned all offsets.
 func (reports serviceReports) failures() (all error) {
-	for _, id := range slices.Sorted(maps.Keys(reports)) {
-		if r := reports[id]; len(r.Errors) > 0 {
+	for _, id := range slices.Sorted(maps.Keys(reports.from)) {
+		if r := reports.from[id]; len(r.Errors) > 0 {
 			all = errors.Join(all, fmt.Errorf("offsets from broker %d: %w", id, cmp.Or(r.failure, r.firstError())))
 		}
 	}
@@ -137,16 +138,16 @@ func (reports serviceReports) end(name string, p *kmsg.MetadataResponseTopicPart
 	if p.Leader < 0 {
 		return Unknown
 	}
-	return valueOrUnknown(reports[p.Leader].Offsets, topic.Partition{Topic: name, Partition: p.Partition})
+	return valueOrUnknown(reports.from[p.Leader].Offsets, topic.Partition{Topic: name, Partition: p.Partition})
 }
 
 // status classifies a partition. It returns a reason for StatusImpaired and StatusUnknown. minISR is 0 if it is not known.
 func (reports serviceReports) status(name string, p *kmsg.MetadataResponseTopicPartition, minISR int) (_ PartitionStatus, reason string) {
-	claimed := metadataStatus(p, minISR)
+	claimed := reports.running.metadataStatus(name, p, minISR)
 	if claimed == StatusOffline {
 		return claimed, ""
 	}
-	id, leader := topic.Partition{Topic: name, Partition: p.Partition}, reports[p.Leader]
+	id, leader := topic.Partition{Topic: name, Partition: p.Partition}, reports.from[p.Leader]
 	switch obstacle, err := leader.obstacles[id], leader.Errors[id]; {
 	case leader.failure != nil:
 		return StatusUnknown, fmt.Sprintf("the leader, broker %d, does not respond (%v)", p.Leader, leader.failure)
@@ -162,10 +163,10 @@ func (reports serviceReports) status(name string, p *kmsg.MetadataResponseTopicP
 		return StatusUnknown, fmt.Sprintf("the leader, broker %d, does not return the offsets (%s)", p.Leader, contactFailure(err))
 	}
 	for _, follower := range p.ISR {
-		if failure := reports[follower].failure; failure != nil {
+		if failure := reports.from[follower].failure; failure != nil {
 			return StatusUnknown, fmt.Sprintf("the in-sync replica on broker %d does not respond (%v)", follower, failure)
 		}
-		if obstacle := reports[follower].followed.obstacles[id]; obstacle != "" {
+		if obstacle := reports.from[follower].followed.obstacles[id]; obstacle != "" {
 			return StatusImpaired, human.Printable(obstacle)
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
-	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -26,20 +25,53 @@ type ReassignmentPlan struct {
 	Changes   []BrokerChange   `json:"brokers,omitempty"`
 	Warnings  []string         `json:"warnings,omitempty"`
 	Throttles []ThrottleChange `json:"throttles,omitempty"` // set by PlanReassignThrottle
+	Running   int              `json:"running,omitempty"`   // the moves that had started before
 
 	brokers []int32  // the online brokers, of which Reassign throttles those that take part
 	topics  []string // if not nil, Reassign waits only for these topics, and elects no leaders in others
+
+	// The running moves whose targets the plan does not change. It lists and awaits the continued ones, and ignores the others.
+	continued, unrelated map[topic.Partition]bool
+}
+
+// awaits reports whether Reassign waits for the reassignment of a partition.
+func (plan *ReassignmentPlan) awaits(p topic.Partition) bool {
+	_, named := slices.BinarySearch(plan.topics, p.Topic)
+	return (named || plan.topics == nil) && !plan.unrelated[p]
+}
+
+// setMoves lists the planned moves, and those running ones that the plan needs. A repeated command thus waits for the moves of
+// an interrupted one.
+func (plan *ReassignmentPlan) setMoves(planned []Move, running runningMoves, needs func(Move) bool) {
+	plan.Moves = append([]Move{}, running.replacedBy(planned)...)
+	plan.continued, plan.unrelated = map[topic.Partition]bool{}, map[topic.Partition]bool{}
+	kept := maps.Clone(running)
+	for _, m := range planned {
+		delete(kept, m.Partition)
+	}
+	for _, m := range kept.sorted() {
+		if needs(m) {
+			plan.Moves, plan.continued[m.Partition] = append(plan.Moves, m), true
+		} else {
+			plan.unrelated[m.Partition] = true
+		}
+	}
+	slices.SortStableFunc(plan.Moves, func(a, b Move) int { return a.Partition.Compare(b.Partition) })
+	plan.Running = len(plan.continued)
 }
 
 // PlanDrain plans to move all replicas off the given brokers, which may be down.
 func (c *Client) PlanDrain(ctx context.Context, brokers ...int32) (*ReassignmentPlan, error) {
-	return c.plan(ctx, func(s *clusterState) ([]Move, error) { return planDrain(s, brokers, c.automaticTopics(ctx, s)...) })
+	drains := func(m Move) bool {
+		return slices.ContainsFunc(brokers, func(id int32) bool { return slices.Contains(m.From, id) })
+	}
+	return c.plan(ctx, drains, func(s *clusterState) ([]Move, error) { return planDrain(s, brokers, c.automaticTopics(ctx, s)...) })
 }
 
 // PlanRebalance plans to give all brokers about the same replicas, bytes and preferred leaders.
 func (c *Client) PlanRebalance(ctx context.Context) (*ReassignmentPlan, error) {
 	var warnings []string
-	plan, err := c.plan(ctx, func(s *clusterState) ([]Move, error) {
+	plan, err := c.plan(ctx, func(Move) bool { return true }, func(s *clusterState) ([]Move, error) {
 		warnings = append(s.fullBrokers(), s.hiddenWarnings()...)
 		return planRebalance(s)
 	})
@@ -49,16 +81,9 @@ func (c *Client) PlanRebalance(ctx context.Context) (*ReassignmentPlan, error) {
 	return plan, err
 }
 
-func (c *Client) plan(ctx context.Context, compute func(*clusterState) ([]Move, error)) (*ReassignmentPlan, error) {
-	switch running, err := c.reassignments(ctx, nil); {
-	case err != nil:
-		return nil, err
-	case len(running) > 0: // metadata lists the old and the new replicas of these partitions together, which would mislead the planner
-		if repair := activeRepair(ctx, c.kafka); repair != nil && repair.Plan != nil {
-			return nil, fmt.Errorf("self-repair is %v: wait for it, or run `gregor cluster repair cancel`", repair.Plan.Cause)
-		}
-		return nil, fmt.Errorf("a reassignment of %s is already running: run `gregor cluster finish --keep-throttles` to wait for it", human.Count(len(running), "partition"))
-	}
+// plan calls compute for the cluster as it will be after the running moves. needs selects the running moves that are part
+// of the plan.
+func (c *Client) plan(ctx context.Context, needs func(Move) bool, compute func(*clusterState) ([]Move, error)) (*ReassignmentPlan, error) {
 	s, err := c.planningState(ctx)
 	if err != nil {
 		return nil, err
@@ -68,18 +93,24 @@ func (c *Client) plan(ctx context.Context, compute func(*clusterState) ([]Move, 
 		plan.Warnings = []string{"the plan lacks some sizes and free space: " + strings.ReplaceAll(ErrorText(err), "\n", "; ")}
 	}
 	s.quorum, s.quorumErr = c.describeQuorum(ctx)
-	moves, err := compute(s)
+	moves, err := compute(s.afterMoves())
 	if err != nil {
 		return nil, err
 	}
-	plan.Moves, plan.Changes = append([]Move{}, moves...), s.brokerChanges(moves)
+	plan.setMoves(moves, s.running, needs)
+	plan.Changes = s.beforeMoves().brokerChanges(plan.Moves)
 	return plan, nil
 }
 
-// planningState returns all partitions except those of probes, the online brokers, and which of those are cordoned.
+// planningState returns all partitions except those of probes, the running moves, the online brokers, and which of those are cordoned.
 func (c *Client) planningState(ctx context.Context) (*clusterState, error) {
+	running, err := reassignmentsFrom(ctx, c.kafka)
+	if err != nil {
+		return nil, err
+	}
 	s, err := c.loadMetadata(ctx)
 	if err == nil {
+		s.running = running
 		s.dropProbeTopics(ctx, c.kafka)
 		l, _ := c.listDirs(ctx, s.brokerIDs(), []topic.Partition{}) // if this fails, the controller rejects a cordoned broker
 		s.cordoned = l.cordonedBrokers()
@@ -122,7 +153,8 @@ func (c *Client) PlanReassignThrottle(ctx context.Context, plan *ReassignmentPla
 }
 
 func (c *Client) reassign(ctx context.Context, plan *ReassignmentPlan, o ReassignOptions) error {
-	for chunk := range slices.Chunk(plan.Moves, resourcesPerRequest) {
+	starting := slices.DeleteFunc(slices.Clone(plan.Moves), func(m Move) bool { return plan.continued[m.Partition] })
+	for chunk := range slices.Chunk(starting, resourcesPerRequest) {
 		var req kadm.AlterPartitionAssignmentsReq
 		for _, m := range chunk {
 			req.Assign(m.Partition.Topic, m.Partition.Partition, m.To)
@@ -137,7 +169,7 @@ func (c *Client) reassign(ctx context.Context, plan *ReassignmentPlan, o Reassig
 			}
 		}
 	}
-	if err := c.awaitReassignments(ctx, plan.topics, o); err != nil {
+	if err := c.awaitReassignments(ctx, plan.awaits, o); err != nil {
 		return err
 	}
 	c.awaitMoves(ctx, plan.Moves)
@@ -182,7 +214,7 @@ func (c *Client) electAfterMoves(ctx context.Context, plan *ReassignmentPlan) er
 
 // AwaitReassignments waits for all running reassignments, and elects the preferred leaders. It does not use o.Throttle.
 func (c *Client) AwaitReassignments(ctx context.Context, o ReassignOptions) error {
-	if err := c.awaitReassignments(ctx, nil, o); err != nil {
+	if err := c.awaitReassignments(ctx, func(topic.Partition) bool { return true }, o); err != nil {
 		return err
 	}
 	_, err := c.adm().ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
@@ -229,18 +261,6 @@ func (c *Client) PreviewFinishReassignments(ctx context.Context) (list []Change,
 	return list, err
 }
 
-type reassignment = kmsg.ListPartitionReassignmentsResponseTopicPartition
-
-// reassignments returns the running reassignments of the given topics, which must be sorted, or of all if topics is nil.
-func (c *Client) reassignments(ctx context.Context, topics []string) (map[topic.Partition]reassignment, error) {
-	running, err := reassignmentsFrom(ctx, c.kafka)
-	maps.DeleteFunc(running, func(p topic.Partition, _ reassignment) bool {
-		_, wanted := slices.BinarySearch(topics, p.Topic)
-		return !wanted && topics != nil
-	})
-	return running, err
-}
-
 const (
 	reassignPollInterval     = 250 * time.Millisecond
 	reassignProgressInterval = 5 * time.Second
@@ -280,21 +300,33 @@ func isTransient(err error) bool {
 	return Unanswered(err) && !unauthorized(err) || errors.Is(err, kerr.NotController) || kgo.IsRetryableBrokerErr(err)
 }
 
-// awaitReassignments polls until no reassignment of the topics is running.
-func (c *Client) awaitReassignments(ctx context.Context, topics []string, o ReassignOptions) error {
+// awaitReassignments polls until no reassignment of an awaited partition is running. It names each offline broker that keeps one
+// from completing, because the wait has no limit.
+func (c *Client) awaitReassignments(ctx context.Context, awaited func(topic.Partition) bool, o ReassignOptions) error {
+	named := map[int32]bool{}
 	return poll(ctx, o, func(reported bool) (ReassignProgress, error) {
-		running, err := c.reassignments(ctx, topics)
+		running, err := reassignmentsFrom(ctx, c.kafka)
+		maps.DeleteFunc(running, func(p topic.Partition, _ reassignment) bool { return !awaited(p) })
 		progress := ReassignProgress{Remaining: len(running)}
-		if reported && len(running) > 0 {
-			progress.Bytes = c.bytesToCopy(ctx, running)
+		if !reported || len(running) == 0 {
+			return progress, err
+		}
+		online, unknown := c.onlineBrokers(ctx)
+		progress.Bytes = c.bytesToCopy(ctx, running, online)
+		for _, m := range running.sorted() {
+			for _, id := range m.Added() {
+				if unknown == nil && !slices.Contains(online, id) && !named[id] {
+					named[id] = true
+					o.notice(fmt.Sprintf("the moves to broker %d wait, because it is offline; if it will not return, run `gregor cluster drain %[1]d --execute`", id))
+				}
+			}
 		}
 		return progress, err
 	})
 }
 
 // bytesToCopy estimates how much the adding replicas still lack. It ignores brokers that do not report their sizes.
-func (c *Client) bytesToCopy(ctx context.Context, running map[topic.Partition]reassignment) (n int64) {
-	online, _ := c.onlineBrokers(ctx)
+func (c *Client) bytesToCopy(ctx context.Context, running runningMoves, online []int32) (n int64) {
 	l, _ := c.listDirs(ctx, online, slices.Collect(maps.Keys(running)))
 	for p, size := range l.partitionSizes() {
 		n += size * int64(len(running[p].AddingReplicas))
@@ -336,7 +368,7 @@ func (c *Client) reassignmentWork(online []int32, moves []Move, rate uint64) (w 
 		}
 	}
 	w.running = func(ctx context.Context) (own bool, busy map[int32]bool, _ error) {
-		running, err := c.reassignments(ctx, nil)
+		running, err := reassignmentsFrom(ctx, c.kafka)
 		if err != nil {
 			return false, nil, err
 		}

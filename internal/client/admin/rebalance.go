@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -81,7 +82,7 @@ func planDrain(s *clusterState, leaving []int32, mayShrink ...string) (moves []M
 	}
 	nodes := s.nodes()
 	for _, id := range leaving {
-		if nodes[id] == nil {
+		if nodes[id] == nil && !s.running.involve(id) {
 			return nil, fmt.Errorf("node %d is not an online broker and has no replicas: want one of %v", id, slices.Sorted(maps.Keys(nodes)))
 		}
 	}
@@ -103,8 +104,12 @@ func planDrain(s *clusterState, leaving []int32, mayShrink ...string) (moves []M
 			return nil, fmt.Errorf("no remaining broker has free space for a replica of %v (%s): add a broker or disk space first",
 				partitionID(s.partitions[i]), human.Bytes(p.Size))
 		case len(targets) == 0 || !slices.Contains(mayShrink, p.Topic):
-			return nil, fmt.Errorf("%v has %s, but only %s would remain to take them: add a broker first",
-				partitionID(s.partitions[i]), human.Count(len(p.Replicas), "replica"), human.Count(len(targets), "online broker"))
+			id, remedy := partitionID(s.partitions[i]), "add a broker first"
+			if len(s.running[id].AddingReplicas) > 0 {
+				remedy += fmt.Sprintf(", or run `gregor cluster cancel %s` to undo its running reassignment", id.Topic)
+			}
+			return nil, fmt.Errorf("%v has %s, but only %s would remain to take them: %s",
+				id, human.Count(len(p.Replicas), "replica"), human.Count(len(targets), "online broker"), remedy)
 		}
 		after[i] = slices.DeleteFunc(after[i], leaves)
 	}
@@ -140,6 +145,7 @@ func (s *clusterState) brokerChanges(moves []Move) (list []BrokerChange) {
 	}
 	add := func(replicas []int32, n int, size int64) {
 		for i, id := range replicas {
+			changes[id] = cmp.Or(changes[id], &BrokerChange{ID: id}) // the target of a running move may be offline
 			load := &changes[id].After
 			load.Replicas, load.Bytes = load.Replicas+n, load.Bytes+int64(n)*size
 			if i == 0 {

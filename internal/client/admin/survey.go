@@ -64,8 +64,9 @@ func (c *Client) survey(ctx context.Context, inquiries ...inquiry) (*clusterStat
 	return s, cmp.Or(ctx.Err(), err)
 }
 
-// surveyController fills in the parts of s that only the active controller knows.
-func (c *Client) surveyController(ctx context.Context, s *clusterState) {
+// controllerSources returns spare connections to some brokers of s, for requests that they forward to the active controller.
+// A connection is opened only when it is used.
+func (c *Client) controllerSources(s *clusterState) (spares []promptBroker, release func(), _ error) {
 	var addresses []string
 	for _, id := range s.brokerIDs() {
 		if c.outage.brokers[id] == nil {
@@ -75,22 +76,40 @@ func (c *Client) surveyController(ctx context.Context, s *clusterState) {
 	if addresses == nil { // the advertised addresses may be wrong
 		addresses, _ = c.kafka.OptValue(kgo.SeedBrokers).([]string)
 	}
-	spares := make([]promptBroker, min(len(addresses), quorumSourcesMax))
-	for i := range spares {
-		spare, release, err := c.spareConnection(addresses[i]) // it connects only when it is used
-		if err != nil {
-			s.quorumErr = err
-			return
+	var releases []func()
+	release = func() {
+		for _, f := range releases {
+			f()
 		}
-		defer release()
-		spares[i] = spare
 	}
+	for _, address := range addresses[:min(len(addresses), quorumSourcesMax)] {
+		spare, closeSpare, err := c.spareConnection(address)
+		if err != nil {
+			release()
+			return nil, nil, err
+		}
+		spares, releases = append(spares, spare), append(releases, closeSpare)
+	}
+	return spares, release, nil
+}
+
+// surveyController fills in the parts of s that only the active controller knows.
+func (c *Client) surveyController(ctx context.Context, s *clusterState) {
+	spares, release, err := c.controllerSources(s)
+	if err != nil {
+		s.quorumErr = err
+		return
+	}
+	defer release()
 	var source int
 	s.quorum, source, s.quorumErr = firstSuccess(ctx, func() {}, len(spares), 2*hedgeDelay, func(i int) (quorumPartition, error) {
 		return quorumFrom(ctx, spares[i])
 	})
 	if s.quorumErr != nil {
 		return
+	}
+	if s.hasShortISR() {
+		s.running, _ = reassignmentsFrom(ctx, spares[source]) // without them, the partitions count as under-replicated
 	}
 	s.elections = electionProblems(ctx, spares[source], s)
 	s.repair = activeRepair(ctx, spares[source])

@@ -152,38 +152,27 @@ func (c *Client) planReplicationFactor(ctx context.Context, plan *AlterPlan, nam
 	if _, err := c.selectPartitions(ctx, wholeTopics(names)); err != nil {
 		return err
 	}
-	running, err := c.reassignments(ctx, nil)
-	if err != nil {
-		return err
-	}
 	s, err := c.planningState(ctx)
 	if err != nil {
 		return err
 	}
 	factor := plan.options.Replicas
-	for i, p := range s.partitions {
-		r, moving := running[partitionID(p)]
-		old := len(p.Replicas)
-		if moving { // such as the controller's own growth of an internal topic, or an interrupted run of this change
-			old = len(r.Replicas) - len(r.AddingReplicas)
-			s.partitions[i].Replicas = slices.DeleteFunc(r.Replicas, func(id int32) bool { return slices.Contains(r.RemovingReplicas, id) })
-		}
+	for _, p := range s.beforeMoves().partitions {
 		at, named := slices.BinarySearch(names, p.Topic)
 		if !named {
 			continue
 		}
-		if n := len(s.partitions[i].Replicas); moving && n != factor {
-			return fmt.Errorf("%v is already being reassigned to %s: run `gregor cluster finish --keep-throttles` to wait for that", partitionID(p), human.Count(n, "replica"))
-		}
 		if t := &plan.Topics[at]; t.Replicas == nil || t.Replicas.Old == factor {
-			t.Replicas = &CountChange{old, factor}
+			t.Replicas = &CountChange{len(p.Replicas), factor}
 		}
 	}
-	plan.brokers = s.brokerIDs()
-	if plan.Moves, err = planReplicas(s, names, factor); err == nil {
-		plan.Warnings = c.minISRWarnings(ctx, plan)
+	moves, err := planReplicas(s.afterMoves(), names, factor)
+	if err != nil {
+		return err
 	}
-	return err
+	plan.brokers, plan.Moves = s.brokerIDs(), s.running.replacedBy(moves)
+	plan.Warnings = c.minISRWarnings(ctx, plan)
+	return nil
 }
 
 // minISRWarnings names the topics that shrink so far that the loss of one replica stops writes with acks=all.

@@ -50,7 +50,7 @@ type TopicSummary struct {
 	// DiskSize is the sum of all replicas, in bytes. It is Unknown if some replica was not reported.
 	DiskSize int64 `json:"diskSize"`
 
-	UnderReplicated int `json:"underReplicated"` // partitions that have a leader and a replica outside the ISR
+	UnderReplicated int `json:"underReplicated"` // partitions that have a leader and fewer in-sync replicas than their replication factor
 	Offline         int `json:"offline"`         // partitions without a leader
 	Impaired        int `json:"impaired"`        // partitions with StatusImpaired; they may also be under-replicated
 	Unknown         int `json:"unknown"`         // likewise, with StatusUnknown
@@ -119,7 +119,7 @@ func (c *Client) measureTopics(ctx context.Context, withStarts bool) (list []Top
 			starts, offsetsErr = c.offsetsFromLeaders(limited, leaderTableOf(m.Topics), EarliestTimestamp, false)
 		})
 	}
-	reports := c.askReplicas(limited, m.Topics)
+	reports := c.askReplicas(limited, stateOf(m))
 	sizing.Wait()
 	replicas := make(map[string][]*Replica, len(m.Topics))
 	for i := range l.replicas {
@@ -142,7 +142,7 @@ func countOffsets(t *kmsg.MetadataResponseTopic, starts offsetTable, reports ser
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		start, end := starts.at(*t.Topic, p.Partition), reports.end(*t.Topic, p)
-		if start < 0 || end < 0 || reports[p.Leader].doubt != "" {
+		if start < 0 || end < 0 || reports.from[p.Leader].doubt != "" {
 			return Unknown
 		}
 		count += max(end-start, 0)
@@ -154,7 +154,7 @@ func countOffsets(t *kmsg.MetadataResponseTopic, starts offsetTable, reports ser
 func (m *TopicMeasurement) addReports(t *kmsg.MetadataResponseTopic, reports serviceReports) {
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
-		if metadataStatus(p, 0) == StatusUnderReplicated {
+		if reports.running.metadataStatus(m.Name, p, 0) == StatusUnderReplicated {
 			m.UnderReplicated++
 		}
 		status, reason := reports.status(m.Name, p, 0)

@@ -166,7 +166,7 @@ func (c *Client) surveyPartitions(ctx context.Context, m *kmsg.MetadataResponse)
 	var requests sync.WaitGroup
 	requests.Go(func() { starts, _ = c.offsetsAt(ctx, online, EarliestTimestamp) })
 	requests.Go(func() { l, _ = c.listDirs(ctx, s.brokerIDs(), s.partitionIDs()) })
-	reports := c.askReplicas(ctx, m.Topics)
+	reports := c.askReplicas(ctx, s)
 	requests.Wait()
 	return reports, starts, l.partitionSizes()
 }

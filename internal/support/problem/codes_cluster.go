@@ -60,7 +60,8 @@ var (
 	// [Unavailable partitions](recovery.md#unavailable-partitions).
 	PartitionsUnavailable = define("partitions-unavailable", Replication, Warning)
 
-	// Partitions have replicas that are not in sync.
+	// Partitions have fewer in-sync replicas than their replication factor. A replica that a reassignment is still adding does
+	// not count as missing.
 	//
 	// By itself: The replicas rejoin when the cause is gone.
 	//

@@ -19,7 +19,8 @@ func Cluster(c *admin.Cluster) string {
 		}
 		return []any{n.ID, n.Address, n.Rack, string(n.Quorum), n.Replicas, n.InSync, n.Leaders}
 	})
-	return fmt.Sprintf("cluster %s, %s\n", c.ID, human.Count(c.Partitions, "partition")) + indent(nodes) + problems(c.Problems) + repairSummary(c.Repair)
+	return fmt.Sprintf("cluster %s, %s\n", c.ID, human.Count(c.Partitions, "partition")) + indent(nodes) + problems(c.Problems) +
+		reassignmentCount(c.Reassignments) + repairSummary(c.Repair)
 }
 
 // problems returns the message and the code of each problem. Its consequences, its detail, and a remedy that is not part of the
@@ -48,9 +49,14 @@ func withCode(text string, p admin.Problem) string { return fmt.Sprintf("%s [%s]
 func Health(h *admin.Health) string {
 	text := problems(h.Problems)
 	if h.Healthy() {
-		text = fmt.Sprintf("healthy: %s, %s, %s with all replicas in sync\n",
-			human.Count(h.Brokers, "broker"), human.Count(h.Voters, "voter"), human.Count(h.Partitions, "partition"))
+		inSync := " with all replicas in sync"
+		if h.Reassignments > 0 {
+			inSync = ", none under-replicated"
+		}
+		text = fmt.Sprintf("healthy: %s, %s, %s%s\n",
+			human.Count(h.Brokers, "broker"), human.Count(h.Voters, "voter"), human.Count(h.Partitions, "partition"), inSync)
 	}
+	text += reassignmentCount(h.Reassignments)
 	list := slices.Clone(h.Warnings)
 	for _, p := range h.Notices {
 		if i := slices.Index(list, p.Message); i >= 0 {
@@ -70,6 +76,9 @@ func ReassignmentPlan(plan *admin.ReassignmentPlan) string {
 		return warnings(plan.Warnings) + "nothing to move\n"
 	}
 	text := moveTable(plan.Moves) + brokerChanges(plan.Changes) + throttles(plan.Throttles) + warnings(plan.Warnings) + moveTotals(plan.Moves)
+	if plan.Running > 0 {
+		text += subject(plan.Running, "move", "is", "are") + " running already\n"
+	}
 	if slices.ContainsFunc(plan.Moves, func(m admin.Move) bool { return len(m.To) < len(m.From) }) {
 		text += "internal topics lose replicas because too few brokers remain; " +
 			"to let them grow again later, delete the cluster-wide config " + admin.ManualFactorsKey + "\n"

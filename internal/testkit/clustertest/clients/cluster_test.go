@@ -130,7 +130,9 @@ func TestFinishInterruptedReassignment(t *testing.T) {
 		}})
 		f.fails(err, context.DeadlineExceeded, "")
 		f.equal(reports, []admin.ReassignProgress{{Remaining: 1}, {Elapsed: 5 * time.Second, Remaining: 1}})
-		f.fails(errorOf(f.admin.PlanRebalance(f.Context())), nil, "a reassignment of 1 partition is already running")
+		repeated, err := f.admin.PlanDrain(f.Context(), source)
+		f.must(err)
+		f.equal([]any{repeated.Moves, repeated.Changes[source-1].After, repeated.Running}, []any{plan.Moves, admin.BrokerLoad{}, 1})
 		f.equal(len(f.describeTopic("t").Configs), 2) // the leader and the follower throttle
 		throttles, err := f.admin.PreviewFinishReassignments(f.Context())
 		f.must(err)

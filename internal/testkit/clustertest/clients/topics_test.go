@@ -145,7 +145,9 @@ func TestChangeReplicationFactor(t *testing.T) {
 		if left < 1000 {
 			f.Errorf("progress reports %d bytes left to copy", left)
 		}
-		f.fails(errorOf(f.admin.PlanAlterTopics(ctx, admin.AlterOptions{Replicas: 3}, "slow")), nil, "slow-0 is already being reassigned to 2 replicas")
+		replacement, err := f.admin.PlanAlterTopics(ctx, admin.AlterOptions{Replicas: 3}, "slow")
+		f.must(err)
+		f.equal([]any{replacement.Moves[0].From, replacement.Moves[0].To[:2]}, []any{plan.Moves[0].From, plan.Moves[0].To})
 
 		// Another topic does not wait for that reassignment, and its new partitions get the new factor.
 		plan, err = f.admin.PlanAlterTopics(ctx, admin.AlterOptions{Replicas: 3, Partitions: 4}, "a")

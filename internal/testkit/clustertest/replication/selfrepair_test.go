@@ -307,14 +307,15 @@ func TestSelfRepairInternalTopics(t *testing.T) {
 }
 
 // An absent broker interrupts the plan for a new one, even if that plan is moving its only partition.
-// Rebalance names the plan that it has to wait for.
+// A rebalance continues the move that is running.
 func TestSelfRepairUrgentWorkComesFirst(t *testing.T) {
 	harness.WithRepair(t, 1, 3, harness.StuckRepair, func(c *harness.RepairCluster) {
 		c.Fill([]int32{1, 2}, []int32{1, 2}, []int32{1, 3})
 		c.AddBroker()
 		c.Want("reason", c.AwaitMoves().Plan.Reason, selfrepair.NewBroker)
-		_, err := c.Admin.PlanRebalance(c.Context())
-		c.Want("rebalance", err, "self-repair is moving replicas to new broker 4: wait for it, or run `gregor cluster repair cancel`")
+		plan, err := c.Admin.PlanRebalance(c.Context())
+		c.Must(err)
+		c.Want("the rebalance fills broker 4", plan.Changes[3].After.Replicas > 0, true)
 		c.Kill(3)
 		c.AwaitStatus("only the move from broker 3", func(s *selfrepair.Status) bool { return len(s.Moves) == 1 && s.Moves[0].From == 3 })
 		overview, err := c.Admin.DescribeCluster(c.Context())
