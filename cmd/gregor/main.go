@@ -11,21 +11,31 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools"
+	"github.com/gregor-kafka/gregor/internal/client/kafkatools/serverstart"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/launch"
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	var code int
-	if t, args, ok := kafkatools.Find(os.Args); ok {
-		code = t.Main(ctx, tool.Host(), args)
-	} else {
-		code = execute(ctx, rootCommandFor(os.Args[1:]))
-	}
-	stop()
-	if code != 0 {
+	if code := runProgram(); code != 0 {
 		os.Exit(code)
 	}
+}
+
+// runProgram runs the command line of this process, and returns the exit code.
+func runProgram() int {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	t, args, isTool := kafkatools.Find(os.Args)
+	serves := !isTool && len(os.Args) > 1 && os.Args[1] == "serve"
+	if serves || t.Name == serverstart.Name {
+		ctx, stop = launch.HandleSignals(ctx, os.Stderr)
+		defer stop()
+	}
+	if isTool {
+		return t.Main(ctx, tool.Host(), args)
+	}
+	return execute(ctx, rootCommandFor(os.Args[1:]))
 }
 
 // execute runs the command line of root, reports its error, and returns the exit code.

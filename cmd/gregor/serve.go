@@ -43,8 +43,8 @@ func serveCommand() *cobra.Command {
 		Use:   "serve [FILE]",
 		Short: "Run a broker",
 		Long: `Run a broker. Without arguments it keeps its data in ./gregor-data, which it creates if needed, and serves
-clients on 127.0.0.1:9092. FILE is a server.properties, as for --config. SIGINT or SIGTERM starts a clean
-shutdown. The log goes to standard error.
+clients on 127.0.0.1:9092. FILE is a server.properties, as for --config. SIGINT, SIGTERM or SIGHUP starts a
+clean shutdown, and SIGQUIT prints the goroutines. The log goes to standard error.
 
 --dev adds a schema registry on 127.0.0.1:8081 and a web console that allows changes on 127.0.0.1:9080, and
 prints a link that signs in one browser, which stays signed in across restarts. Otherwise it changes only

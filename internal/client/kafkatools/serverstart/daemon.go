@@ -17,7 +17,7 @@ const consoleFile = "kafkaServer.out"
 // nodes of a new cluster wait for each other.
 func startDaemon(env *tool.Env, configFile string, args []string) int {
 	if err := spawn(env, configFile, args); err != nil {
-		env.Errorln(name + ": cannot start the daemon: " + err.Error())
+		env.Errorln(Name + ": cannot start the daemon: " + err.Error())
 		return 1
 	}
 	return 0
@@ -36,7 +36,7 @@ func spawn(env *tool.Env, configFile string, args []string) error {
 		return fmt.Errorf("%w; set LOG_DIR to a directory for %s", err, consoleFile)
 	}
 	defer console.Close()
-	child := &exec.Cmd{Path: binary, Args: append([]string{name}, args...), Stdout: console, Stderr: console, SysProcAttr: detached()}
+	child := &exec.Cmd{Path: binary, Args: append([]string{Name}, args...), Stdout: console, Stderr: console, SysProcAttr: detached()}
 	if err := child.Start(); err != nil {
 		return err
 	}

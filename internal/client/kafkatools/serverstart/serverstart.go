@@ -1,4 +1,4 @@
-// Package serverstart is kafka-server-start: it runs a node from a server.properties file.
+// Package serverstart is kafka-server-start, which runs a node from a server.properties file, and kafka-server-stop.
 package serverstart
 
 import (
@@ -18,10 +18,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/launch"
 )
 
-const (
-	name  = "kafka-server-start"
-	usage = "USAGE: " + name + ".sh [-daemon] server.properties [--override property=value]*"
-)
+// Name is the name of the tool that Main runs.
+const Name = "kafka-server-start"
+
+const usage = "USAGE: " + Name + ".sh [-daemon] server.properties [--override property=value]*"
 
 // Main runs the tool. As in Kafka, the log goes to standard output.
 func Main(ctx context.Context, env *tool.Env, args []string) int {
