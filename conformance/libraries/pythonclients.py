@@ -240,8 +240,30 @@ class Aiokafka(KafkaPython):
         self.wait(self.client.stop)
 
 
+def lock_code_generation() -> None:
+    """Makes kafka-python generate its response classes and decoders in one thread at a time.
+
+    If two of its clients do that at once, the process can no longer decode that response, whichever broker sends it.
+    """
+    lock = threading.RLock()
+
+    def locked(generate: Callable[..., object]) -> Callable[..., object]:
+        def call(*args: object, **options: object) -> object:
+            with lock:
+                return generate(*args, **options)
+
+        return call
+
+    versions = importlib.import_module("kafka.protocol.api_message").VersionSubscriptable
+    versions.__getitem__ = locked(versions.__getitem__)
+    structs = importlib.import_module("kafka.protocol.schemas.fields.struct").StructField
+    structs.compiled_decode_from = locked(structs.compiled_decode_from)
+
+
 def main(library: str, brokers: str) -> None:
     client = {"librdkafka": Librdkafka, "kafka-python": KafkaPython, "aiokafka": Aiokafka}[library]
+    if client is KafkaPython:
+        lock_code_generation()
     for line in sys.stdin:
         match line.split():
             case ["pause"]:
