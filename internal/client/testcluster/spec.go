@@ -14,6 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/launch"
 )
 
+const policySuffix = ".policy.class.name"
+
 // A Spec describes a cluster. The zero value is one node with a PLAINTEXT listener on a free port.
 type Spec struct {
 	Nodes   int   // 0 for as many as NodeIDs or Ports has, or else 1
@@ -34,6 +36,7 @@ type Spec struct {
 // normalized returns a copy that has Nodes and NodeIDs, and no setting that stands for another field.
 func (s Spec) normalized() (Spec, error) {
 	s.Settings = maps.Clone(s.Settings)
+	maps.DeleteFunc(s.Settings, holdsAnyway)
 	if s.Nodes == 0 {
 		s.Nodes = max(1, len(s.NodeIDs), len(s.Ports))
 	}
@@ -58,6 +61,21 @@ func (s Spec) normalized() (Spec, error) {
 		return s, fmt.Errorf("the node IDs are %v: want %d different ones that are not negative", s.NodeIDs, s.Nodes)
 	}
 	return s, nil
+}
+
+// holdsAnyway reports whether a setting only asks for what a cluster does without it. Such a setting is not an error, although
+// other values of its key can be.
+func holdsAnyway(key, value string) bool {
+	value = strings.TrimSpace(value)
+	switch key {
+	case "host.name", "advertised.host.name":
+		return slices.Contains([]string{"", "localhost", loopback}, value)
+	case "port":
+		return value == "0" // a free port
+	case "ssl.client.auth":
+		return value == "none"
+	}
+	return value == "" && strings.HasSuffix(key, policySuffix)
 }
 
 // takeNodeSettings moves Kafka's keys for the ID and the listeners of a single node to the fields for them.
@@ -124,7 +142,7 @@ func checkKey(key string) error {
 		return fmt.Errorf("%q is not a valid key", key)
 	}
 	if k, known := config.Lookup(config.ScopeBroker, key); known {
-		if k.Ignored != nil && strings.HasSuffix(key, ".policy.class.name") { // a policy would reject requests
+		if k.Ignored != nil && strings.HasSuffix(key, policySuffix) { // a policy would reject requests
 			return fmt.Errorf("%s would have no effect in gregor, because %s", key, k.Ignored.Because)
 		}
 		return nil

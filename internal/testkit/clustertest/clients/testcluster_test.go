@@ -28,6 +28,17 @@ func TestLayoutHasChosenAddressesAndIDs(t *testing.T) {
 	f(testcluster.Spec{Settings: map[string]string{"listeners": "A://:1, B://:2", "listener.security.protocol.map": "A:PLAINTEXT,B:SSL"}}, "1 A://:1,B://:2")
 }
 
+func TestLayoutAcceptsSettingsThatHoldAnyway(t *testing.T) {
+	settings := map[string]string{
+		"port": "0", "host.name": "localhost", "advertised.host.name": "127.0.0.1", "ssl.client.auth": "none", "create.topic.policy.class.name": "",
+	}
+	for _, nodes := range []int{1, 3} {
+		if _, err := testcluster.NewLayout(testcluster.Spec{Nodes: nodes, Settings: settings}, t.TempDir()); err != nil {
+			t.Errorf("%d nodes: %v", nodes, err)
+		}
+	}
+}
+
 func TestLayoutRejectsWhatWouldNotApply(t *testing.T) {
 	f := func(spec testcluster.Spec, want string) {
 		t.Helper()
