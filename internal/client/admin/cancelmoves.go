@@ -19,11 +19,14 @@ type Cancellation struct {
 
 // PlanCancellation returns the running reassignments of the selected partitions, or of all if there is no selection.
 func (c *Client) PlanCancellation(ctx context.Context, selected ...Selection) (*Cancellation, error) {
-	s, err := c.selectPartitions(ctx, selected)
+	running, err := reassignmentsFrom(ctx, c.kafka)
 	if err != nil {
 		return nil, err
 	}
-	running, err := reassignmentsFrom(ctx, c.kafka)
+	if len(selected) == 0 { // also those of topics that the user may not describe
+		return &Cancellation{Moves: append([]Move{}, running.sorted()...)}, nil
+	}
+	s, err := c.selectPartitions(ctx, selected)
 	if err != nil {
 		return nil, err
 	}
