@@ -71,9 +71,7 @@ const freeListener = "listeners=PLAINTEXT://127.0.0.1:0\n"
 
 func TestSignalsAsInKafka(t *testing.T) {
 	t.Parallel()
-	if signal.Ignored(syscall.SIGHUP) {
-		t.Skip("the children of this process inherit that SIGHUP is ignored")
-	}
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // under nohup, the children would otherwise inherit that it is ignored
 	for _, command := range []string{"serve", "kafka-server-start"} {
 		p := startServer(t, freeListener, "exec gregor "+command+" server.properties")
 		p.await("the startup", p.ready)

@@ -70,7 +70,8 @@ func (b *Broker) entrance(c *config.Broker) channels.Entrance {
 // node's name only once its health check passes. After a failure, serveSocket tries again and reports the error.
 func (b *Broker) serveSocketEarly(_ context.Context, c *config.Broker) error {
 	dirs := logdir.BrokerConfig(c).Dirs
-	if b.mode.Clustered() && b.env.FS == nil && len(dirs) > 0 && vfs.MkdirAll(b.fs, dirs[0], 0o755) == nil {
+	hasSocket := b.env.FS == nil && len(dirs) > 0 // only the host's file system can hold one
+	if b.mode.Clustered() && hasSocket && vfs.MkdirAll(b.fs, dirs[0], 0o755) == nil {
 		_ = b.web.ServeSocketIfFree(dirs[0])
 	}
 	return nil

@@ -29,7 +29,9 @@ func configSuggestions(kind admin.ConfigKind) (list []suggestion) {
 	for _, k := range config.Keys(scope) {
 		dynamic := k.Dynamic == config.ClusterWide || k.Dynamic == config.PerBroker && kind == admin.BrokerConfigs
 		needsListener := strings.HasPrefix(k.Name, "ssl.") || strings.HasPrefix(k.Name, "sasl.")
-		if settable := scope == config.ScopeTopic || dynamic && !needsListener; settable && !k.Internal && !k.Old() && k.Ignored == nil {
+		settable := scope == config.ScopeTopic || dynamic && !needsListener
+		useful := !k.Internal && !k.Old() && k.Ignored == nil
+		if settable && useful {
 			list = append(list, suggestion{Value: k.Name, Label: k.Allowed(), About: k.Doc, Values: strings.Join(k.Choices(), " ")})
 		}
 	}

@@ -61,8 +61,8 @@ func headerFamilies() []headerFamily {
 
 func (f headerFamily) has(name string) bool {
 	rest, ofOrigin := strings.CutPrefix(name, f.origin)
-	return ofOrigin && (rest == "topic" || rest == "partition" || rest == "offset") ||
-		slices.ContainsFunc(f.others, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	locatesOrigin := ofOrigin && slices.Contains([]string{"topic", "partition", "offset"}, rest)
+	return locatesOrigin || slices.ContainsFunc(f.others, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // withoutErrorHeaders returns a copy of the headers that lacks those of all headerFamilies.

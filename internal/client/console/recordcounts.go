@@ -28,7 +28,9 @@ type topicExtent struct {
 }
 
 func (e topicExtent) countable() bool {
-	return e.offsets > 0 && e.offsets <= countedTopicOffsets && e.size >= 0 && e.size <= countedTopicBytes
+	known := e.offsets > 0 && e.size >= 0
+	small := e.offsets <= countedTopicOffsets && e.size <= countedTopicBytes
+	return known && small
 }
 
 // recordCounts holds the record counts of a session, so that a topic is read again only after it has changed.
@@ -75,7 +77,8 @@ func (c *recordCounts) due(topics []topicExtent) map[string]topicExtent {
 	for _, t := range topics {
 		known := c.mu.known[t.name]
 		current := known.of == t && (known.records >= 0 || time.Since(known.at) < countRetry)
-		if t.countable() && !current && t.size <= room && len(due) < countedTopics {
+		fits := t.size <= room && len(due) < countedTopics
+		if t.countable() && !current && fits {
 			due[t.name], room = t, room-t.size
 		}
 	}

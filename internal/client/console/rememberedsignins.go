@@ -17,7 +17,7 @@ import (
 const rememberedAgeMax = 7 * 24 * time.Hour
 
 // rememberedSignIns keeps the cookies that links have set in a file, so that they outlast the process. The file has only their
-// digests. Whoever can write it could still add a cookie, so it counts only while it is private to its owner.
+// digests. A user who can write the file could add a cookie, so it is ignored unless only its owner has access.
 //
 // A nil *rememberedSignIns remembers nothing.
 type rememberedSignIns struct {
@@ -67,9 +67,12 @@ func (m *rememberedSignIns) read() signInTimes {
 		return signInTimes{}
 	}
 	private := info.Mode().Perm()&0o077 == 0 || runtime.GOOS == "windows" // where a file inherits the ACL of its directory
+	if !private {
+		return signInTimes{}
+	}
 	var times signInTimes
 	text, err := os.ReadFile(m.path)
-	if !private || err != nil || json.Unmarshal(text, &times) != nil || times == nil {
+	if err != nil || json.Unmarshal(text, &times) != nil || times == nil {
 		return signInTimes{}
 	}
 	maps.DeleteFunc(times, func(_ string, set time.Time) bool { return time.Since(set) >= rememberedAgeMax })
@@ -79,7 +82,7 @@ func (m *rememberedSignIns) read() signInTimes {
 // write replaces the file with a new one, so that no earlier permissions carry over. It does not sync, so a power loss can
 // undo the latest sign-ins and sign-outs.
 func (m *rememberedSignIns) write(times signInTimes) error {
-	temporary := m.path + ".tmp"
+	temporary := m.path + ".tmp" // only an interrupted write leaves one, and the earlier file is then still in place
 	if err := os.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -106,7 +106,8 @@ func (l *Layout) checkPrincipals() error {
 		_, name := b.Principal.Split()
 		_, declared := l.spec.Users[name]
 		hasCertificate := l.usesTLS() && strings.Contains(name, "=")
-		if !declared && !hasCertificate && name != "*" && name != "ANONYMOUS" {
+		needsNoLogin := name == "*" || name == "ANONYMOUS"
+		if !declared && !hasCertificate && !needsNoLogin {
 			return fmt.Errorf("the ACL for %q would have no effect, because there is no such user", name)
 		}
 	}

@@ -41,7 +41,8 @@ func (l *Layout) prepareSecurity(dir string) (err error) {
 		return err
 	}
 	hasOtherAddresses := len(s.Listeners) > 0 || s.Settings[advertisedKey] != ""
-	if l.usesTLS() || l.usesSASL() || l.hasAuthorizer() || hasOtherAddresses {
+	secured := l.usesTLS() || l.usesSASL() || l.hasAuthorizer()
+	if secured || hasOtherAddresses { // the nodes may be unable to use the test's listeners
 		l.own = listener{name: ownListener, protocol: "SASL_PLAINTEXT", host: loopback, ports: make([]int, s.Nodes)}
 		l.controller.protocol = cmp.Or(pairs(s.Settings[protocolsKey])[controllerListener], l.own.protocol)
 		l.password = rand.Text()
