@@ -58,6 +58,7 @@ func checkHealth(c *call) error {
 
 const (
 	reassignmentTraffic  = "the reassignment traffic that each broker sends and fetches"
+	executeMoves         = "apply the plan and wait until it completes, instead of only printing it"
 	reassignmentsDone    = "all reassignments are complete"
 	reassignmentsRunning = "reassignments that have started keep running; run `gregor cluster finish --keep-throttles` to wait for them, or `gregor cluster cancel` to undo them"
 )
@@ -74,13 +75,29 @@ no replica to a cordoned broker, and respects free space. It shows what changes 
 	}, o.apply(func(c *call) (*admin.ReassignmentPlan, error) { return c.client.PlanRebalance(c.ctx) }))
 	drain := f.add(&cobra.Command{
 		Use: "drain NODE...", Short: "Move all replicas off the given brokers, even if they are offline",
+		Long: `Move all replicas off the given brokers, even if they are offline.
+
+From then on, new topics, rebalances and self-repair give them no replicas, unless a new topic needs more brokers
+than the others. That ends with "gregor cluster undrain", "unregister" or a "cancel" of the moves. A rebalance
+also fills a drained broker again if it has restarted and is empty.`,
 		Args:    cobra.MatchAll(cobra.MinimumNArgs(1), nodeIDs(&leaving)),
 		Example: "  gregor cluster drain 3\n  gregor cluster drain 3 --execute --throttle 50MB",
 	}, o.apply(func(c *call) (*admin.ReassignmentPlan, error) { return c.client.PlanDrain(c.ctx, leaving...) }))
 	for _, sub := range []*cobra.Command{rebalance, drain} {
-		addExecuteFlags("apply the plan and wait until it completes, instead of only printing it", sub)
+		addExecuteFlags(executeMoves, sub)
 		addThrottleFlag(sub, &o.throttle, reassignmentTraffic)
 	}
+	var returning []int32
+	addChangeFlags(f.add(&cobra.Command{
+		Use: "undrain NODE...", Short: "Let drained brokers get new replicas again",
+		Args:    cobra.MatchAll(cobra.MinimumNArgs(1), nodeIDs(&returning)),
+		Example: "  gregor cluster undrain 3",
+	}, destructive(render.Changes, func(c *call) ([]admin.Change, error) { return c.client.PlanUndrain(c.ctx, returning...) }, func(c *call) error {
+		if err := c.client.Undrain(c.ctx, returning...); err != nil {
+			return err
+		}
+		return c.done("the brokers get new replicas again; `gregor cluster rebalance` moves existing ones to them")
+	})))
 	var keepThrottles bool
 	preview := func(c *call) ([]admin.Change, error) {
 		if keepThrottles {
@@ -91,11 +108,10 @@ no replica to a cordoned broker, and respects free space. It shows what changes 
 	finish := f.add(&cobra.Command{
 		Use: "finish", Short: "Wait for running reassignments, then remove all replication throttles", Args: cobra.NoArgs,
 		Long: `Wait for all running partition reassignments, elect the preferred leaders, and remove the replication
-throttles of all topics and brokers, including those that you have set yourself. Run it after a drain, a
-rebalance or a change of the replication factor was interrupted.
+throttles of all topics and brokers, including those that you have set yourself.
 
-If you have throttles of your own, pass --keep-throttles, and then run the commands that the interrupted
-command has printed.`,
+To keep your own throttles, pass --keep-throttles. gregor's controller ends the throttle of an interrupted
+command by itself. On Apache Kafka, run the commands that the interrupted one has printed.`,
 		Example: "  gregor cluster finish\n  gregor cluster finish --keep-throttles",
 	}, destructive(render.Changes, preview, func(c *call) error {
 		complete := c.client.FinishReassignments
@@ -124,6 +140,11 @@ func (o *reassignFlags) apply(makePlan func(*call) (*admin.ReassignmentPlan, err
 		}
 		if err != nil {
 			return err
+		}
+		if len(plan.Moves) == 0 && isSet(c.cmd, "execute") {
+			if err := c.client.MarkDrained(c.ctx, plan, admin.ReassignOptions{Notice: c.notice}); err != nil {
+				return err
+			}
 		}
 		if len(plan.Moves) == 0 {
 			return write(c, render.ReassignmentPlan, plan)

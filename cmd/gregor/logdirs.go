@@ -26,6 +26,7 @@ and its lag is the number of offsets that remain to be copied.`,
 		return c.client.DescribeReplicas(c.ctx, nodes, selected...)
 	})).Flags().Int32SliceVar(&nodes, "node", nil, "show only the replicas on the brokers with these `ids`")
 	addLogDirsMove(f)
+	addLogDirsRebalance(f)
 	return f.Command
 }
 
@@ -50,11 +51,46 @@ space over the other directories that are not cordoned. To cancel a move, move t
 			}
 			return nil
 		}),
-	}, plannedChange[*admin.DirMovePlan]{
+	}, dirMoves(&throttle, func(c *call) (*admin.DirMovePlan, error) { return c.client.PlanDirMoves(c.ctx, o) }).run)
+	cmd.Flags().StringVar(&o.From, "from", "", "move only the replicas in this log `directory`")
+	cmd.Flags().StringVar(&o.To, "to", "", "log `directory` to move the replicas to")
+	addThrottleFlag(cmd, &throttle, dirTraffic)
+	addChangeFlags(cmd)
+}
+
+const dirTraffic = "the broker's copying between its directories"
+
+func addLogDirsRebalance(f *adminFamily) {
+	var node []int32
+	var throttle uint64
+	moves := dirMoves(&throttle, func(c *call) (*admin.DirMovePlan, error) { return c.client.PlanDirRebalance(c.ctx, node[0]) })
+	cmd := f.add(&cobra.Command{
+		Use: "rebalance NODE", Short: "Spread the replicas of a broker over its log directories",
+		Long: `Move replicas between the log directories of one broker, so that each has a share of the bytes in proportion to
+the size of its disk. Run it after you have added a disk. Cordoned directories are left as they are.`,
+		Example: "  gregor log-dirs rebalance 1\n  gregor log-dirs rebalance 1 --execute --throttle 50MB",
+		Args:    cobra.MatchAll(cobra.ExactArgs(1), nodeIDs(&node)),
+	}, func(c *call) error {
+		if isSet(c.cmd, "execute") {
+			return moves.run(c)
+		}
+		plan, err := moves.plan(c)
+		if err == nil {
+			_, err = approvePlan(c, moves.planText, plan)
+		}
+		return err
+	})
+	addThrottleFlag(cmd, &throttle, dirTraffic)
+	addExecuteFlags(executeMoves, cmd)
+}
+
+// dirMoves returns the work of a command that moves replicas between log directories.
+func dirMoves(throttle *uint64, makePlan func(*call) (*admin.DirMovePlan, error)) plannedChange[*admin.DirMovePlan] {
+	return plannedChange[*admin.DirMovePlan]{
 		plan: func(c *call) (*admin.DirMovePlan, error) {
-			plan, err := c.client.PlanDirMoves(c.ctx, o)
+			plan, err := makePlan(c)
 			if err == nil {
-				err = c.client.PlanDirThrottle(c.ctx, plan, throttle)
+				err = c.client.PlanDirThrottle(c.ctx, plan, *throttle)
 			}
 			if err != nil {
 				return nil, err
@@ -65,7 +101,7 @@ space over the other directories that are not cordoned. To cancel a move, move t
 			if len(plan.Moves) == 0 {
 				return nil
 			}
-			err := c.client.MoveReplicas(c.ctx, plan, c.moving(throttle))
+			err := c.client.MoveReplicas(c.ctx, plan, c.moving(*throttle))
 			if c.ctx.Err() != nil && err != nil {
 				c.notice("moves that have started keep running; `gregor log-dirs describe` shows them")
 			}
@@ -73,9 +109,5 @@ space over the other directories that are not cordoned. To cancel a move, move t
 		},
 		planText: render.DirMovePlan, doneText: render.MovedReplicas,
 		empty: func(plan *admin.DirMovePlan) bool { return len(plan.Moves) == 0 },
-	}.run)
-	cmd.Flags().StringVar(&o.From, "from", "", "move only the replicas in this log `directory`")
-	cmd.Flags().StringVar(&o.To, "to", "", "log `directory` to move the replicas to")
-	addThrottleFlag(cmd, &throttle, "the broker's copying between its directories")
-	addChangeFlags(cmd)
+	}
 }

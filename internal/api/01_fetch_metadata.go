@@ -38,10 +38,15 @@ func (s *Server) fetchMetadata(ctx context.Context, r *Request, req *kmsg.FetchR
 	if len(a.Ancestry) > 0 {
 		resp.UnknownTags.Set(extension.AncestryTag, a.Ancestry.Encode())
 	}
-	if host, port, ok := quorum.SplitAddress(a.Leader.Address); ok && r.Version >= 16 {
+	if host, port, ok := s.leaderEndpoint(r, a.Leader); ok && r.Version >= 16 {
 		resp.Brokers = []kmsg.FetchResponseBroker{{NodeID: a.Leader.ID, Host: host, Port: int32(port)}}
 	}
 	return resp, nil
+}
+
+// leaderEndpoint returns where the sender of a request reaches the active controller.
+func (s *Server) leaderEndpoint(r *Request, l quorum.LeaderAndEpoch) (host string, port uint16, ok bool) {
+	return quorum.SplitAddress(s.Quorum.AddressOn(r.Listener, quorum.Voter{ID: l.ID, Address: l.Address}))
 }
 
 // isMetadataLogFetch reports whether a request is only for the metadata partition, with a plausible offset and epoch.

@@ -149,7 +149,7 @@ func TestReassignments(t *testing.T) {
 		t.Errorf("during the reassignment: %+v", p)
 	}
 	f(1, 0, nil, nil)
-	if p := s.Metadata().Topic("t").Partitions[0]; !slices.Equal(p.Replicas, []int32{1}) || isReassigning(p) {
+	if p := s.Metadata().Topic("t").Partitions[0]; !slices.Equal(p.Replicas, []int32{1}) || p.Reassigning() {
 		t.Errorf("after the cancellation: %+v", p)
 	}
 }

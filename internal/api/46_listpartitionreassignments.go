@@ -2,10 +2,12 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -24,6 +26,10 @@ func (s *Server) listPartitionReassignments(ctx context.Context, r *Request, req
 			return nil, err
 		}
 	}
+	if _, found := extension.Find(&req.UnknownTags, extension.DrainTag); found {
+		drained, _ := json.Marshal(controller.DrainedBrokers(img)) // cannot fail for this type
+		resp.UnknownTags.Set(extension.DrainTag, drained)
+	}
 	requested := req.Topics
 	if requested == nil {
 		requested = everyPartition(img)
@@ -33,7 +39,7 @@ func (s *Server) listPartitionReassignments(ctx context.Context, r *Request, req
 		result.Topic = a.Topic
 		for _, number := range a.Partitions {
 			p := img.Partition(topic.Partition{Topic: a.Topic, Partition: number})
-			if p == nil || !isReassigning(p) {
+			if p == nil || !p.Reassigning() {
 				continue
 			}
 			partition := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
@@ -59,9 +65,4 @@ func everyPartition(img *metadata.Image) []kmsg.ListPartitionReassignmentsReques
 		topics = append(topics, t)
 	}
 	return topics
-}
-
-// isReassigning reports whether a partition has an ongoing reassignment.
-func isReassigning(p *metadata.Partition) bool {
-	return len(p.AddingReplicas) > 0 || len(p.RemovingReplicas) > 0
 }

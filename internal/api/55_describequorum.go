@@ -41,11 +41,15 @@ func (s *Server) describeQuorum(_ context.Context, _ *Request, req *kmsg.Describ
 		addNodeProblems(&p.UnknownTags, s.NodeProblems())
 	}
 	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: req.Topics[0].Topic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}}}
-	names := s.Config().List("controller.listener.names") // voters are reached through the first one
 	for _, v := range s.Quorum.Voters() {
-		if host, port, ok := quorum.SplitAddress(v.Address); ok && len(names) > 0 {
-			listener := kmsg.DescribeQuorumResponseNodeListener{Name: names[0], Host: host, Port: port}
-			resp.Nodes = append(resp.Nodes, kmsg.DescribeQuorumResponseNode{NodeID: v.ID, Listeners: []kmsg.DescribeQuorumResponseNodeListener{listener}})
+		node := kmsg.DescribeQuorumResponseNode{NodeID: v.ID}
+		for _, name := range s.Config().ControllerListeners() {
+			if host, port, ok := quorum.SplitAddress(s.Quorum.AddressOn(name, v)); ok {
+				node.Listeners = append(node.Listeners, kmsg.DescribeQuorumResponseNodeListener{Name: name, Host: host, Port: port})
+			}
+		}
+		if len(node.Listeners) > 0 {
+			resp.Nodes = append(resp.Nodes, node)
 		}
 	}
 	return resp, nil

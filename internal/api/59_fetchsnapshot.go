@@ -36,7 +36,7 @@ func (s *Server) fetchSnapshot(_ context.Context, r *Request, req *kmsg.FetchSna
 	p.SnapshotID.EndOffset, p.SnapshotID.Epoch = requested.SnapshotID.EndOffset, requested.SnapshotID.Epoch
 	p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = a.Leader.ID, a.Leader.Epoch
 	resp.Topics = []kmsg.FetchSnapshotResponseTopic{{Topic: name, Partitions: []kmsg.FetchSnapshotResponseTopicPartition{p}}}
-	if host, port, ok := quorum.SplitAddress(a.Leader.Address); ok && r.Version >= 1 {
+	if host, port, ok := s.leaderEndpoint(r, a.Leader); ok && r.Version >= 1 {
 		resp.NodeEndpoints = []kmsg.FetchSnapshotResponseNodeEndpoint{{NodeID: a.Leader.ID, Host: host, Port: port}}
 	}
 	return resp, nil

@@ -49,7 +49,7 @@ func (s *Server) describeControllers(ctx context.Context, r *Request, req *kmsg.
 	}
 	resp.ControllerID = s.Quorum.Leader().ID
 	for _, v := range s.Quorum.Voters() {
-		if host, port, ok := quorum.SplitAddress(v.Address); ok {
+		if host, port, ok := quorum.SplitAddress(s.Quorum.AddressOn(r.Listener, v)); ok {
 			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: v.ID, Host: host, Port: int32(port)})
 		}
 	}

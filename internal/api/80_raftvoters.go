@@ -56,7 +56,7 @@ func (s *Server) removeRaftVoter(ctx context.Context, r *Request, req *kmsg.Remo
 }
 
 // updateRaftVoter records a controller's endpoints and returns the current leader (KIP-853).
-func (s *Server) updateRaftVoter(ctx context.Context, _ *Request, req *kmsg.UpdateRaftVoterRequest) (*kmsg.UpdateRaftVoterResponse, error) {
+func (s *Server) updateRaftVoter(ctx context.Context, r *Request, req *kmsg.UpdateRaftVoterRequest) (*kmsg.UpdateRaftVoterResponse, error) {
 	voter := quorum.VoterInfo{Identity: quorum.Identity{NodeID: req.VoterID, DirectoryID: req.VoterDirectoryID}}
 	for _, l := range req.Listeners {
 		voter.Endpoints = append(voter.Endpoints, metadata.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port})
@@ -72,7 +72,7 @@ func (s *Server) updateRaftVoter(ctx context.Context, _ *Request, req *kmsg.Upda
 	default:
 		err = s.Quorum.UpdateVoter(ctx, voter)
 	}
-	host, port, _ := quorum.SplitAddress(leader.Address)
+	host, port, _ := s.leaderEndpoint(r, leader)
 	resp.ErrorCode = errcode.Of(err)
 	resp.CurrentLeader = kmsg.UpdateRaftVoterResponseCurrentLeader{LeaderID: leader.ID, LeaderEpoch: leader.Epoch, Host: host, Port: int32(port)}
 	return resp, nil

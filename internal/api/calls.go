@@ -123,6 +123,7 @@ func (s *Server) serveControllerCall(ctx context.Context, req *kmsg.AssignReplic
 		{tag: extension.RegistryProgressTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.StoreRegistryProgress) }},
 		{tag: extension.MirrorChangeTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.ChangeMirror) }},
 		{tag: extension.UndeleteChangeTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.ChangeDeleted) }},
+		{tag: extension.EndThrottlesTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.EndThrottles) }},
 	} {
 		body, found := extension.Find(&req.UnknownTags, call.tag)
 		if !found || len(req.Directories) > 0 {

@@ -144,6 +144,8 @@ type Controller interface {
 	StoreRegistryProgress(context.Context, extension.RegistryProgress) (extension.RegistryProgress, error)
 	ChangeMirror(context.Context, mirrorstate.Change) (mirrorstate.Result, error)
 	ChangeDeleted(context.Context, undeletestate.Change) (undeletestate.Result, error)
+	EndThrottles(context.Context, extension.EndThrottles) (int, error)
+	ChangeDrains(context.Context, extension.DrainChange) error
 	PendingElections(ctx context.Context, partitions []topic.Partition, withReplicas bool) ([]bestlog.Status, error)
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
 	AlterClientQuotas(ctx context.Context, list []controller.QuotaChange, validateOnly bool) ([]error, error)

@@ -152,6 +152,7 @@ type Broker struct {
 	sampler sampler.Sampler
 
 	diagnostics *web.Diagnostics
+	probed      atomic.Pointer[member.Member] // member, for the health checks, which begin before it is set
 }
 
 // Start starts all components and returns when the node is serving. On error nothing is left running. It starts over
@@ -194,10 +195,10 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	if o.Config.IsBroker() {
 		steps = append(steps,
 			b.makeLinks, b.makeTier, b.makeKeeper, b.makeReplicas, b.makeRegistry, b.makeMirrors, b.register, b.endEarlyAccess, b.loadLogs, b.checkRollback, b.watchSetAside, b.followMetadata,
-			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.serve, b.serveRegistry, b.tier.StartBackup,
+			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.watchThrottles, b.serve, b.serveRegistry, b.tier.StartBackup,
 		)
 	} else {
-		steps = append(steps, b.watchSetAside, b.runAsController)
+		steps = append(steps, b.watchSetAside, b.watchThrottles, b.runAsController)
 	}
 	for _, step := range steps {
 		if err := step(ctx, o.Config); err != nil {

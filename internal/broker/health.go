@@ -115,16 +115,27 @@ func (b *Broker) healthInSync() web.Health {
 // rejoinedCheck returns the readiness check for an orchestrator, which routes clients by it and restarts the next node
 // when it succeeds. It fails until the node has once been ready and provided all the redundancy that it can. After that
 // the node's errors are only warnings, because a running node still serves reads, and full disks or a lost quorum would
-// otherwise leave clients without any node. For the same reason the check does not wait for a node whose disk is full.
+// otherwise leave clients without any node.
+//
+// The check does not wait for what this node cannot change, because the rest of the rollout may be the remedy: for controllers
+// that are down, for space on a full disk, or for the decision about a partition whose only disk is lost.
 func (b *Broker) rejoinedCheck() func() web.Health {
 	var rejoined atomic.Bool
 	return func() web.Health {
 		h := b.health()
+		isJoining := !rejoined.Load() && (h.State == web.Starting || h.State == web.Running)
+		if m := b.probed.Load(); isJoining && m != nil && m.WaitsForDownVoters() {
+			h.Excused = true
+			return h.Tolerated()
+		}
 		if h.State != web.Running {
 			return h
 		}
 		if rejoined.Load() || b.disks.Full() {
 			return h.Tolerated()
+		}
+		if problems.OnlyLacksLostDisks(b.replicas) {
+			h = h.Tolerated(problem.DiskLost)
 		}
 		if n := problems.CatchingUp(b.quorum.Image(), b.NodeID()); n > 0 {
 			h.Add(problem.CatchingUp.New(fmt.Sprintf("replicas that are still catching up: %d", n), waitRemedy))

@@ -26,10 +26,14 @@ func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error)
 		HasMetadata:  func() bool { return recovered || metalog.HasMetadata(b.fs, c.MetadataLogDir()) },
 		NewClusterID: b.newClusterID, PresetID: b.presetID.RequiredBy != "", Fail: b.fail, Logger: b.logger, Started: &b.started,
 	})
-	if err != nil || b.mode == mode.Observer {
+	if err != nil {
 		return err
 	}
 	m := b.member
+	b.probed.Store(m)
+	if b.mode == mode.Observer {
+		return nil
+	}
 	if err := m.Bind(ctx, c, b.pools, b.recovery.Handler(m)); err != nil {
 		return err
 	}

@@ -61,7 +61,14 @@ func (b *Broker) checkOwnership(c *config.Broker, found logdir.Inspection) error
 	if b.mode.Clustered() {
 		b.member.SetClusterID(found.ClusterID)
 	}
-	return b.dirs.Check(c, e, b.recovery.Permissions())
+	may := b.recovery.Permissions()
+	if err := b.dirs.Check(c, e, may); err != nil {
+		return err
+	}
+	if b.dirs.Result.Refetches && !may.AcceptLoss {
+		q.AwaitLostLog()
+	}
+	return nil
 }
 
 // snapshotBytes returns metadata.log.max.record.bytes.between.snapshots, or 0 if it is not set. Kafka's default of 20

@@ -12,7 +12,17 @@ import (
 
 const protocolMapKey = "listener.security.protocol.map"
 
-// ControllerListeners returns controller.listener.names. Nodes connect to controllers through the first one.
+// ControllerListener returns the name of the listener through which this node connects to controllers, which is the first of
+// controller.listener.names. It returns "" if there is none.
+func (b *Broker) ControllerListener() string {
+	names := b.ControllerListeners()
+	if len(names) == 0 {
+		return ""
+	}
+	return names[0]
+}
+
+// ControllerListeners returns controller.listener.names.
 func (b *Broker) ControllerListeners() []string {
 	names, _ := b.Get("controller.listener.names")
 	return SplitList(strings.ToUpper(names))
@@ -121,7 +131,7 @@ func (b *Broker) checkControllerMechanism() error {
 	if !b.Mode().Controller() || !b.HasOthers() || !strings.HasPrefix(b.String(key), "SCRAM-") {
 		return nil
 	}
-	if protocol, err := b.ProtocolOf(b.ControllerListeners()[0]); !protocol.SASL() {
+	if protocol, err := b.ProtocolOf(b.ControllerListener()); !protocol.SASL() {
 		return err
 	}
 	return &ValueError{Key: key, Value: b.String(key), Want: "PLAIN, OAUTHBEARER or TLS client certificates: SCRAM credentials are stored in the metadata log, which the controllers can replicate only after they have authenticated"}

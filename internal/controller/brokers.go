@@ -235,6 +235,7 @@ func unregisterBroker(img *metadata.Image, id int32, rules *Rules) ([]metadata.R
 	records := changes.each(img.PartitionsOf(id), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		return changes.afterRestart(t, p, Registration{ID: id}, true) // a later broker with this ID has none of its data
 	})
+	records = append(records, endDrains(img, []int32{id})...)
 	return append(records, &metadata.UnregisterBrokerRecord{BrokerID: id, BrokerEpoch: b.Epoch}), nil
 }
 

@@ -37,6 +37,8 @@ type AlterConfig struct {
 	Replace  bool
 	Changes  []ConfigChange
 	Direct   bool // the request came to the controller listener, so no broker has checked it
+
+	Temporary bool // the throttles among the changes end with the running moves
 }
 
 // AlterConfigs changes configurations and returns one error (or nil) for each resource, in order. The changes to one
@@ -61,12 +63,18 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 			continue
 		}
 		changed, err := alterConfig(img, r, &g.Rules)
-		results[i] = err
+		var tracked []metadata.Record
+		if err == nil {
+			tracked, err = trackThrottles(img, r, changed, g.now)
+		}
+		if results[i] = err; err != nil {
+			continue
+		}
 		overrides, err := overrideRecords(img, r.Resource, changed, &g)
 		if err != nil {
 			return nil, nil, err
 		}
-		records = append(records, slices.Concat(changed, overrides, localGroupConfigs(img, r.Resource, changed))...)
+		records = append(records, slices.Concat(changed, tracked, overrides, localGroupConfigs(img, r.Resource, changed))...)
 	}
 	for _, r := range records {
 		if c := r.(*metadata.ConfigRecord); c.ResourceType == metadata.ResourceTopic && c.Name == minISRKey && c.Value != nil {

@@ -78,7 +78,7 @@ func growInternalTopics(img *metadata.Image, rules *Rules) (records []metadata.R
 		}
 		factor := s.wanted(img, rules)
 		lacks := func(p *metadata.Partition) bool { // without a leader, an unclean election could choose the new, empty replica
-			return len(p.Replicas) < factor && !reassigning(p) && p.Leader != metadata.NoLeader
+			return len(p.Replicas) < factor && !p.Reassigning() && p.Leader != metadata.NoLeader
 		}
 		if !slices.ContainsFunc(t.Partitions, lacks) {
 			continue
@@ -150,7 +150,7 @@ func (s internalSetting) raiseMinISR(img *metadata.Image, rules *Rules) []metada
 		return nil
 	}
 	value := s.wanted(img, rules)
-	if current >= value || slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.ISR) <= value || reassigning(p) }) {
+	if current >= value || slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.ISR) <= value || p.Reassigning() }) {
 		return nil
 	}
 	return []metadata.Record{&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: s.topic, Name: minISRKey, Value: new(strconv.Itoa(value))}}

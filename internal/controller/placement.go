@@ -13,7 +13,8 @@ import (
 
 // A placer assigns replicas to the brokers of one Image. It spreads the replicas of a partition over as many racks as
 // possible. Within that constraint it prefers active brokers to fenced ones, and then brokers that have received fewer
-// replicas. Active brokers take turns as the leader. Brokers whose log directories are all cordoned get no replicas.
+// replicas. Active brokers take turns as the leader. Brokers whose log directories are all cordoned get no replicas,
+// and drained brokers get some only if the others are too few.
 // (It replaces Kafka class StripedReplicaPlacer, but produces different assignments.)
 type placer struct {
 	img        *metadata.Image
@@ -23,6 +24,7 @@ type placer struct {
 	next       int // the turn of the next partition's leader
 
 	unwritable []int32 // brokers whose disks are full or stalled
+	drained    []int32 // brokers that are not among the candidates yet
 }
 
 // A candidate is a broker that accepts new replicas.
@@ -35,21 +37,32 @@ type candidate struct {
 // newPlacer returns a placer that treats the unwritable brokers like fenced ones, unless no other broker could lead.
 func newPlacer(img *metadata.Image, random *rand.Rand, unwritable ...int32) *placer {
 	p := &placer{img: img, unwritable: unwritable}
-	byRack := candidatesByRack(img)
-	if len(unwritable) > 0 && len(p.alternateRacks(byRack, true)) == 0 {
-		p.unwritable = nil
+	for _, b := range DrainedBrokers(img) {
+		p.drained = append(p.drained, b.ID)
 	}
-	p.racks = len(byRack)
-	for _, active := range []bool{true, false} {
-		p.candidates = append(p.candidates, p.alternateRacks(byRack, active)...)
-		if active {
-			p.active = len(p.candidates)
-		}
-	}
+	p.listCandidates()
 	if p.active > 0 {
 		p.next = random.IntN(p.active)
 	}
 	return p
+}
+
+func (p *placer) listCandidates() {
+	byRack := candidatesByRack(p.img, p.drained)
+	if len(p.unwritable) > 0 && len(p.alternateRacks(byRack, true)) == 0 {
+		p.unwritable = nil
+	}
+	p.racks = len(byRack)
+	p.candidates = p.alternateRacks(byRack, true)
+	p.active = len(p.candidates)
+	p.candidates = append(p.candidates, p.alternateRacks(byRack, false)...)
+}
+
+// withDrained returns a placer that also uses the drained brokers, as it would fenced ones.
+func (p *placer) withDrained() *placer {
+	all := &placer{img: p.img, unwritable: slices.Concat(p.unwritable, p.drained), next: p.next}
+	all.listCandidates()
+	return all
 }
 
 // alternateRacks lists either the active or the inactive brokers: the first of each rack, then the second of each, and
@@ -73,10 +86,10 @@ func (p *placer) alternateRacks(racks [][]*metadata.Broker, active bool) (list [
 }
 
 // candidatesByRack lists the brokers of each rack that accept new replicas.
-func candidatesByRack(img *metadata.Image) [][]*metadata.Broker {
+func candidatesByRack(img *metadata.Image, drained []int32) [][]*metadata.Broker {
 	byRack := map[string][]*metadata.Broker{}
 	for _, b := range img.Brokers() {
-		if b.Cordoned() {
+		if b.Cordoned() || slices.Contains(drained, b.ID) {
 			continue
 		}
 		rack := ""
@@ -94,6 +107,9 @@ func candidatesByRack(img *metadata.Image) [][]*metadata.Broker {
 
 // choose returns the brokers of partitions [first, first+count).
 func (p *placer) choose(first, count, factor int) ([][]int32, error) {
+	if tooFew := factor > len(p.candidates) || p.active == 0; tooFew && len(p.drained) > 0 {
+		return p.withDrained().choose(first, count, factor) // a client must not fail because of a drain
+	}
 	switch all, brokers := len(p.img.Brokers()), len(p.candidates); {
 	case factor > all:
 		return nil, tooFewBrokers(factor, all, "")

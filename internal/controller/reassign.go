@@ -28,6 +28,7 @@ func alterReassignments(img *metadata.Image, list []Reassignment, mayResize bool
 	changes := newPartitionChanges(img, rules, nil)
 	changed := map[topic.Partition]bool{}
 	var manual manualChoices
+	var wanted []int32
 	for i, a := range list {
 		c, err := changes.reassigned(a, mayResize)
 		if err == nil && changed[a.Partition] {
@@ -38,6 +39,7 @@ func alterReassignments(img *metadata.Image, list []Reassignment, mayResize bool
 			continue
 		}
 		changed[a.Partition] = true
+		wanted = append(wanted, wantedAgain(c.before, a)...)
 		if a.Replicas != nil && len(a.Replicas) < len(targetReplicas(c.before)) {
 			manual.factor(a.Topic, len(a.Replicas))
 		}
@@ -48,7 +50,7 @@ func alterReassignments(img *metadata.Image, list []Reassignment, mayResize bool
 			}
 		}
 	}
-	return append(records, manual.records(img, rules)...), results, nil
+	return slices.Concat(records, manual.records(img, rules), endDrains(img, wanted)), results, nil
 }
 
 // reassigned validates one reassignment and returns its change.
@@ -95,11 +97,6 @@ func (s *partitionChanges) checkTarget(p *metadata.Partition, target []int32) er
 	return nil
 }
 
-// reassigning reports whether a reassignment of the partition is in progress.
-func reassigning(p *metadata.Partition) bool {
-	return len(p.AddingReplicas) > 0 || len(p.RemovingReplicas) > 0
-}
-
 // targetReplicas returns the replicas that a partition has once its reassignment, if any, completes.
 func targetReplicas(p *metadata.Partition) []int32 { return exclude(p.Replicas, p.RemovingReplicas) }
 
@@ -131,7 +128,7 @@ func (c *partitionChange) completeReassignment() {
 // cancelled removes the adding replicas of a reassignment. If the partition depends on them, the topic must allow unclean
 // leader election.
 func (s *partitionChanges) cancelled(t *metadata.Topic, p *metadata.Partition, at topic.Partition) (*partitionChange, error) {
-	if !reassigning(p) {
+	if !p.Reassigning() {
 		return nil, reject(NoReassignmentInProgress, "No partition reassignment is in progress. %s is not being reassigned.", at)
 	}
 	c := s.of(t, p)

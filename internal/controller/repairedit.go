@@ -46,7 +46,7 @@ func (e *repairEdit) start(m repairMove) bool {
 	t, p := m.find(e.img)
 	target := e.img.Broker(m.To)
 	movable := p != nil && slices.Equal(p.Replicas, m.Before) && mayRepair(p, m.Reason, m.From)
-	targetAccepts := target.Active() && !target.Cordoned()
+	targetAccepts := target.Active() && !target.Cordoned() && !isDrained(e.img, m.To)
 	sourceReturned := m.Reason == selfrepair.AbsentBroker && e.img.Broker(m.From).Active()
 	if !movable || !targetAccepts || sourceReturned {
 		return false
@@ -61,7 +61,7 @@ func (e *repairEdit) start(m repairMove) bool {
 // mayRepair reports whether the replica of a partition on the broker from may be moved now. The partition needs a leader
 // to copy from. Unless that replica is lost, the move also waits until all other replicas are in sync.
 func mayRepair(p *metadata.Partition, reason selfrepair.Reason, from int32) bool {
-	if p.Leader == metadata.NoLeader || reassigning(p) || recovering(p) {
+	if p.Leader == metadata.NoLeader || p.Reassigning() || recovering(p) {
 		return false
 	}
 	return reason == selfrepair.AbsentBroker || !slices.ContainsFunc(p.Replicas, func(id int32) bool { return id != from && !slices.Contains(p.ISR, id) })
@@ -77,9 +77,9 @@ func (e *repairEdit) collect() {
 			return "", false
 		case p == nil:
 			return "its topic was deleted", true
-		case !reassigning(p) && slices.Contains(p.Replicas, m.To) && !slices.Contains(p.Replicas, m.From):
+		case !p.Reassigning() && slices.Contains(p.Replicas, m.To) && !slices.Contains(p.Replicas, m.From):
 			return "", true
-		case !reassigning(p) && slices.Equal(union(p.Replicas, nil), union(m.Before, nil)):
+		case !p.Reassigning() && slices.Equal(union(p.Replicas, nil), union(m.Before, nil)):
 			cancel = cancel || e.state.working(m.Reason) != nil
 			return "an operator cancelled its reassignment", true
 		}

@@ -95,7 +95,7 @@ func (p *repairPlanner) load(percent int, movable func(*plannedPartition) bool) 
 			// A partition with fewer replicas than min.insync.replicas needs all of them in sync, including a new one.
 			planned := plannedPartition{partition, partitionID{t.ID, int32(n)}, len(partition.Replicas) < minISR}
 			replicas := partition.Replicas
-			if reassigning(partition) {
+			if partition.Reassigning() {
 				replicas = targetReplicas(partition)
 			}
 			p.partitions = append(p.partitions, planned)
@@ -218,7 +218,7 @@ func (p *repairPlanner) fill() {
 	later := false // a partition that cannot move now will be able to
 	p.load(p.DiskPercent-diskMargin, func(q *plannedPartition) bool {
 		movable := mayRepair(q.Partition, selfrepair.NewBroker, -1)
-		later = later || !movable && !q.fixed && q.Leader != metadata.NoLeader && (reassigning(q.Partition) || len(include(q.Replicas, p.gone)) == 0)
+		later = later || !movable && !q.fixed && q.Leader != metadata.NoLeader && (q.Partition.Reassigning() || len(include(q.Replicas, p.gone)) == 0)
 		return movable && !q.fixed
 	})
 	if !p.cluster.HasRoom() { // then no plan for a filling disk can undo these moves

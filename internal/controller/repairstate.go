@@ -121,7 +121,7 @@ func (s *repairState) planRuns() bool {
 func (s *repairState) otherReassignments(img *metadata.Image) (n int) {
 	for t := range img.Topics() {
 		for _, p := range t.Partitions {
-			if reassigning(p) {
+			if p.Reassigning() {
 				n++
 			}
 		}

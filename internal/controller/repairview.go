@@ -228,9 +228,10 @@ func (w *repairWatch) observeBroker(v *repairView, b *metadata.Broker, now time.
 		v.waiting = append(v.waiting, fmt.Sprintf("broker %d has not reported its disks yet", b.ID))
 	}
 	_, avoided := w.avoid[b.ID]
+	closed := b.Cordoned() || isDrained(v.img, b.ID)
 	neverReports := report == nil && active >= reportWait
 	reportedRecently := report != nil && now.Sub(report.received) <= reportAgeMax
-	accepts := !avoided && !b.Cordoned()
+	accepts := !avoided && !closed
 	if accepts && (neverReports || reportedRecently) {
 		v.targets = append(v.targets, b.ID)
 	}
@@ -241,7 +242,7 @@ func (w *repairWatch) observeBroker(v *repairView, b *metadata.Broker, now time.
 		}
 	}
 	switch left := v.patience() - active; {
-	case v.state.Known == nil || slices.Contains(v.state.Known, b.ID) || b.Cordoned() || v.state.isCancelled(selfrepair.NewBroker, b.ID):
+	case v.state.Known == nil || slices.Contains(v.state.Known, b.ID) || closed || v.state.isCancelled(selfrepair.NewBroker, b.ID):
 	case left <= 0 || slices.Contains(v.state.working(selfrepair.NewBroker), b.ID) && w.clock == active:
 		v.arrived = append(v.arrived, b.ID)
 	default:

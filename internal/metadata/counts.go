@@ -83,7 +83,7 @@ func (e *edit) count(p *Partition, sign int) {
 		switch p.Leader {
 		case id:
 			c.Leaders += sign
-			if len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
+			if p.Reassigning() {
 				c.Reassigning += sign
 			}
 		case NoLeader:

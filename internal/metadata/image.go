@@ -141,6 +141,11 @@ func (b *Broker) Cordoned() bool {
 	return len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, open)
 }
 
+// Reassigning reports whether a reassignment of the partition is in progress.
+func (p *Partition) Reassigning() bool {
+	return len(p.AddingReplicas) > 0 || len(p.RemovingReplicas) > 0
+}
+
 // Online reports whether a broker is registered and unfenced, and has its replica of p in an online log directory.
 func (i *Image) Online(p *Partition, broker int32) bool {
 	b := i.brokers[broker]

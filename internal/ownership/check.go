@@ -82,8 +82,11 @@ type Result struct {
 	Errors     []error // the startup must stop if there are any
 	TakeOver   bool    // this node must replace the other voters, which the operator has permitted
 	AcceptLoss bool    // metadata is missing, and the startup may continue without it
-	Warnings   []string
-	Image      *metadata.Image // the image on which Decide is based
+	// Refetches is set with AcceptLoss if the other nodes are expected to have the missing metadata. A controller must then
+	// neither vote nor stand for election until it has that metadata, or controllers that all lack a disk would form an empty cluster.
+	Refetches bool
+	Warnings  []string
+	Image     *metadata.Image // the image on which Decide is based
 
 	partitions *partitions
 }
@@ -111,10 +114,11 @@ func Check(e Inputs, may Permissions) Result {
 		v.Warnings = append(v.Warnings, "this node is configured without a vote, but its metadata log lists it as a voter; it starts only if the controllers have removed its vote since")
 	}
 	losses := lossErrors(&e)
-	if refetches(&e) && len(losses) > 0 {
+	v.Refetches = len(losses) > 0 && refetches(&e, may)
+	if v.Refetches {
 		v.Warnings = append(v.Warnings, "the local copy of the metadata log, "+e.Metadata.Dir+", is missing or incomplete; fetching it again from the controllers")
 	}
-	reject(may.AcceptLoss || refetches(&e), &v.AcceptLoss, losses)
+	reject(may.AcceptLoss || v.Refetches, &v.AcceptLoss, losses)
 	v.Errors = append(v.Errors, featureErrors(&e)...)
 	v.checkZooKeeper(&e, may)
 	v.checkTiered(&e, may.LocalOnly)

@@ -104,8 +104,19 @@ func TestLostCopyOfMetadata(t *testing.T) {
 		t.Errorf("a broker without a vote: %v, warnings %q", v.Err(), v.Warnings)
 	}
 	e.Mode = mode.Voter
+	if v := Check(*e, Permissions{}); v.Err() != nil || !v.Refetches {
+		t.Errorf("one of several voters: %v, refetches: %t", v.Err(), v.Refetches)
+	}
+	if v := Check(*e, Permissions{TakeOver: true}); v.Err() == nil {
+		t.Error("a voter takes over without its log")
+	}
+	e.Mode = mode.OnlyVoter
 	if v := Check(*e, Permissions{}); v.Err() == nil {
-		t.Error("a voter starts without its log")
+		t.Error("the only voter starts without its log")
+	}
+	e.Mode, e.Metadata.EndOffsets = mode.Voter, []metalog.RecordedEnd{{End: 7}}
+	if v := Check(*e, Permissions{}); v.Err() == nil {
+		t.Error("a voter starts with the remains of a log")
 	}
 }
 

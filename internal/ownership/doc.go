@@ -20,6 +20,7 @@
 //   - On a node that shares the metadata, the partitions are checked once it has caught up with the quorum.
 //   - Metadata counts as lost only on grounds that no crash can produce. A torn tail after every recorded end offset is
 //     a normal result of a crash.
+//   - A node that shares the metadata fetches a missing log again, even if its other disks have partitions.
 //   - If this node has the only copy of the metadata, a partition is renamed to -stray only for a reason that the
 //     metadata gives: its topic was deleted, its replica was moved away, or its id belongs to another topic. A
 //     partition that the metadata does not know is skipped and stays in place.

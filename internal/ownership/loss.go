@@ -75,8 +75,17 @@ func truncatedLogError(m *metalog.Inspection) error {
 		ErrRejected, m.Dir, m.End, torn, most.Path, most.Detail, acceptLossFlag)
 }
 
-// refetches reports whether missing metadata is harmless because it can be fetched again. An observer holds only a copy
-// of the log, on which no other node relies. A log in the wrong directory and an unknown cluster id are still errors.
-func refetches(e *Inputs) bool {
-	return e.Mode == mode.Observer && e.Logs.ClusterKnown && len(e.OtherMetadata) == 0
+// refetches reports whether missing metadata is harmless because it can be fetched again. A log in the wrong directory and
+// an unknown cluster id are still errors.
+func refetches(e *Inputs, may Permissions) bool {
+	if !e.Logs.ClusterKnown || len(e.OtherMetadata) > 0 {
+		return false
+	}
+	if e.Mode == mode.Observer {
+		return true // no other node relies on an observer's copy
+	}
+	// A controller without any trace of a log is on a new disk, and waits for a leader (see Result.Refetches). The remains of a
+	// log show a damaged disk instead, whose entries the other voters may have counted on.
+	newDisk := e.Metadata.Empty && len(e.Metadata.EndOffsets) == 0
+	return e.Mode == mode.Voter && newDisk && !may.TakeOver
 }

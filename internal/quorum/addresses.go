@@ -20,7 +20,7 @@ func (q *Quorum) locate(id int32) (address string, directory uuid.UUID, err erro
 	p := q.opts.peers
 	voter, votes := q.VoterInfo(id)
 	address = q.loggedAddress(voter)
-	if moved, found := q.moves.Load(move{id, voter.Address()}); found {
+	if moved, found := q.moves.Load(move{id, q.addressOf(voter)}); found {
 		address = moved.(string)
 	}
 	if heard := q.leaderHint.Load(); address == "" && heard != nil && heard.ID == id {
@@ -38,9 +38,32 @@ func (q *Quorum) locate(id int32) (address string, directory uuid.UUID, err erro
 	return address, voter.DirectoryID, nil
 }
 
+// addressOf returns the one of a controller's addresses that this node connects to.
+func (q *Quorum) addressOf(voter VoterInfo) string { return voter.AddressFor(q.opts.peers.Listener) }
+
+// AddressOn returns the host:port of a voter for another node or a client that has connected to the named controller listener,
+// or "" if that is unknown. An address of another listener would not do, because it may have another security protocol.
+func (q *Quorum) AddressOn(listener string, v Voter) string {
+	if listener == q.opts.peers.Listener {
+		return v.Address
+	}
+	logged, _ := q.VoterInfo(v.ID)
+	if registered := q.Image().Controllers()[v.ID]; registered != nil && q.log.KRaftVersion() == 0 {
+		logged.Endpoints = nil // static voters are not in the log
+		for _, e := range registered.EndPoints {
+			logged.Endpoints = append(logged.Endpoints, metadata.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
+		}
+	}
+	// Otherwise the voter has moved since, or the log is from the original of this copy.
+	if !logged.HasAddress(v.Address) {
+		return ""
+	}
+	return logged.AddressOn(listener)
+}
+
 // loggedAddress returns a voter's address in the log, or "" if this cluster is a copy and the address may be that of its original.
 func (q *Quorum) loggedAddress(voter VoterInfo) string {
-	p, address := q.opts.peers, voter.Address()
+	p, address := q.opts.peers, q.addressOf(voter)
 	if p.CopyName != "" && !slices.Contains(p.Bootstrap, address) && !slices.Contains(p.Voters, Voter{voter.NodeID, address}) {
 		return ""
 	}
@@ -60,7 +83,7 @@ func (q *Quorum) checkNotCopiedAway(ctx context.Context, brokerAddress string) e
 		}
 	}
 	for _, v := range q.Voters() {
-		if logged, _ := q.VoterInfo(v.ID); slices.Contains(configured, logged.Address()) {
+		if logged, _ := q.VoterInfo(v.ID); slices.ContainsFunc(configured, logged.HasAddress) {
 			return nil
 		}
 	}
@@ -82,7 +105,7 @@ func (q *Quorum) checkNotCopiedAway(ctx context.Context, brokerAddress string) e
 func (q *Quorum) findLoggedVoter(ctx context.Context, addresses []string) string {
 	for _, n := range q.neighbors(ctx, addresses) {
 		voter, _ := q.VoterInfo(n.node)
-		if n.runsAs(voter.Identity) && n.facts.Address == voter.Address() && lineage.Compare(q.Summary(), n.facts.Summary) == nil {
+		if n.runsAs(voter.Identity) && voter.HasAddress(n.facts.Address) && lineage.Compare(q.Summary(), n.facts.Summary) == nil {
 			return n.address
 		}
 	}
@@ -92,7 +115,7 @@ func (q *Quorum) findLoggedVoter(ctx context.Context, addresses []string) string
 // hasMoved reports whether the log has another address for this node, as a voter or else as a broker. It must precede Start.
 func (q *Quorum) hasMoved(brokerAddress string) bool {
 	if self, votes := q.VoterInfo(q.opts.NodeID); votes && q.mode.Controller() {
-		return self.Address() != q.OwnVoterInfo().Address()
+		return !self.HasAddress(q.OwnVoterInfo().Address())
 	}
 	var registered []metadata.BrokerEndpoint
 	if b := q.Image().Broker(q.opts.NodeID); b != nil {
@@ -123,11 +146,12 @@ type move struct {
 func (q *Quorum) findMoves(others []neighbor) {
 	for _, n := range others {
 		voter, _ := q.VoterInfo(n.node)
-		stays := slices.ContainsFunc(others, func(o neighbor) bool { return o.node == n.node && o.address == voter.Address() })
-		switch key := (move{n.node, voter.Address()}); {
+		logged := q.addressOf(voter)
+		stays := slices.ContainsFunc(others, func(o neighbor) bool { return o.node == n.node && o.address == logged })
+		switch key := (move{n.node, logged}); {
 		case stays:
 			q.moves.Delete(key)
-		case n.runsAs(voter.Identity) && n.facts.Address == n.address && lineage.Compare(q.Summary(), n.facts.Summary) == nil:
+		case n.runsAs(voter.Identity) && n.facts.advertises(n.address) && lineage.Compare(q.Summary(), n.facts.Summary) == nil:
 			q.moves.Store(key, n.address)
 		}
 	}
@@ -136,7 +160,7 @@ func (q *Quorum) findMoves(others []neighbor) {
 // forgetMoves drops the moves that the log has, so that a voter can return to its earlier address.
 func (q *Quorum) forgetMoves() {
 	for key := range q.moves.Range {
-		if voter, _ := q.VoterInfo(key.(move).voter); voter.Address() != key.(move).from {
+		if voter, _ := q.VoterInfo(key.(move).voter); q.addressOf(voter) != key.(move).from {
 			q.moves.Delete(key)
 		}
 	}

@@ -23,6 +23,8 @@ type admission struct {
 	seen    atomic.Pointer[sighting]        // nil unless the controller is held back
 	split   atomic.Pointer[problem.Problem] // see SplitProblems
 
+	lostLog bool // see AwaitLostLog; constant from Admit on
+
 	// These fields belong to Admit, and then to watchNeighbors.
 	watch  bool
 	stored *sighting // the content of sightingFile
@@ -75,6 +77,14 @@ func (q *Quorum) Admit(ctx context.Context, brokerAddress string) error {
 	}
 }
 
+// AwaitLostLog tells a controller with an empty log that it once had one. It then takes no part in elections until it has
+// followed a leader. Call it before Admit.
+func (q *Quorum) AwaitLostLog() { q.admission.lostLog = q.mode.Controller() }
+
+// withholdsVote reports whether this controller still lacks the log that it has lost. Its directory ID may be unchanged, so the
+// others would count its vote, and it could elect a candidate that lacks committed entries of the lost log.
+func (q *Quorum) withholdsVote() bool { return q.admission.lostLog && !q.hasFollowed() }
+
 // neighborAddresses returns the addresses of all controllers, or none if this node knows only its own.
 func (q *Quorum) neighborAddresses() []string {
 	all := slices.DeleteFunc(q.Addresses(), func(address string) bool { return address == "" })
@@ -101,7 +111,8 @@ func (q *Quorum) review(others []neighbor) {
 		return
 	}
 	err := q.keepSighting(seen)
-	if seen != nil && !catchesUp && time.Since(a.logged) >= conflictLifetime {
+	waitsAlone := seen == nil && a.lostLog || seen != nil && !catchesUp
+	if waitsAlone && time.Since(a.logged) >= conflictLifetime {
 		a.logged = time.Now()
 		q.opts.Logger.Warn("this controller does not stand for election", "err", errors.Join(q.heldBack(), err))
 	}
@@ -138,7 +149,12 @@ func (q *Quorum) heldBack() error {
 	s := q.admission.seen.Load()
 	formed := q.history.scan.Formed || q.Image().Feature(metadata.MetadataVersion) != 0
 	switch {
-	case s == nil || q.hasFollowed():
+	case q.hasFollowed():
+		return nil
+	case s == nil && q.admission.lostLog:
+		return problem.EmptyController.New(fmt.Sprintf("%s has no metadata log, but this node's log directories have partitions, so it waits for a controller that has the metadata", q.opts.Dir),
+			`check that all disks are mounted, and start the other voters, or see "Lost quorum" in docs/recovery.md; to start an empty cluster, restart this node once with --accept-metadata-loss`).Err()
+	case s == nil:
 		return nil
 	case !formed:
 		return problem.EmptyController.New(fmt.Sprintf("this controller has no metadata, and has seen an existing cluster at %s, so it does not form a new one", s.Address),

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
@@ -15,9 +16,11 @@ import (
 type Facts struct {
 	Summary   lineage.Summary `json:"claim"`
 	Directory string          `json:"directory"` // id of the metadata directory
-	Address   string          `json:"address"`   // advertised host:port
+	Address   string          `json:"address"`   // advertised host:port of the first controller listener
 	Started   bool            `json:"started"`   // the node takes part in the quorum
 	HasLeader bool            `json:"hasLeader"` // the node is the leader or follows one
+
+	Addresses []string `json:"addresses,omitempty"` // of all controller listeners; earlier releases send none
 
 	Process string  `json:"process,omitempty"` // random for each startup; lets a node recognize itself
 	Branch  *Branch `json:"branch,omitempty"`  // nil without a leader
@@ -35,12 +38,18 @@ func (q *Quorum) Facts() *Facts {
 		return new(Facts)
 	}
 	f := &Facts{Summary: q.Summary(), Started: q.admission.started.Load()}
-	f.Address = VoterInfo{Endpoints: q.opts.peers.Endpoints}.Address()
+	own := VoterInfo{Endpoints: q.opts.peers.Endpoints}
+	f.Address, f.Addresses = own.Address(), own.Addresses()
 	if f.Started {
 		f.Directory, f.HasLeader = q.identity().DirectoryID.String(), q.Leader().ID >= 0
 		f.Branch, f.Process = q.branch(), q.network.offers.process
 	}
 	return f
+}
+
+// advertises reports whether the controller advertises a listener at the given host:port.
+func (f *Facts) advertises(address string) bool {
+	return f.Address == address || slices.Contains(f.Addresses, address)
 }
 
 func (f *Facts) appendTo(b []byte) []byte {

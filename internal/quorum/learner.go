@@ -76,7 +76,9 @@ func (q *Quorum) replicateTo(s VoterInfo) {
 	if !q.learners.add(s) {
 		return
 	}
-	link := newLink(q.opts.NodeID, func(ctx context.Context, _ int32) (net.Conn, error) { return q.handshake(ctx, s.Address(), s.Identity) })
+	link := newLink(q.opts.NodeID, func(ctx context.Context, _ int32) (net.Conn, error) {
+		return q.handshake(ctx, q.addressOf(s), s.Identity)
+	})
 	l := &learnerStream{q: q, to: s.Identity, epoch: q.state.Epoch(), transport: q.transportOver(link), next: q.raft.CommitIndex() + 1}
 	q.done.Go(func() {
 		defer q.learners.remove(s.Identity)

@@ -107,10 +107,10 @@ func (q *Quorum) AddVoter(ctx context.Context, s VoterInfo) error {
 		case !learns || !q.keepsUp(q.progress.observer(s.Identity)):
 			return fmt.Errorf("%w: %v is not a running controller that has caught up with the metadata log", ErrVotersNotReady, s.Identity)
 		}
-		if s.Address() != reported.Address() { // this address has not been tested yet
-			nc, err := q.handshake(ctx, s.Address(), s.Identity)
+		if address := q.addressOf(s); address != q.addressOf(reported) { // this address has not been tested yet
+			nc, err := q.handshake(ctx, address, s.Identity)
 			if err != nil {
-				return fmt.Errorf("%w: %v at %s: %w", ErrVotersNotReady, s.Identity, s.Address(), err)
+				return fmt.Errorf("%w: %v at %s: %w", ErrVotersNotReady, s.Identity, address, err)
 			}
 			nc.Close()
 		}

@@ -65,18 +65,18 @@ func (q *Quorum) neighbors(ctx context.Context, addresses []string) (list []neig
 func (q *Quorum) isCopy(ctx context.Context, caller Identity, address string) bool {
 	voter, _ := q.VoterInfo(caller.NodeID)
 	switch {
-	case voter.Identity != caller || voter.Address() == address || q.loggedAddress(voter) == "":
+	case voter.Identity != caller || voter.HasAddress(address) || q.loggedAddress(voter) == "":
 		return false
 	case voter.Identity == q.identity():
-		return address != q.OwnVoterInfo().Address()
+		return !q.OwnVoterInfo().HasAddress(address)
 	}
-	found := q.neighbors(ctx, []string{voter.Address()})
-	return len(found) > 0 && found[0].runsAs(voter.Identity) && found[0].facts.Address != address
+	found := q.neighbors(ctx, []string{q.addressOf(voter)})
+	return len(found) > 0 && found[0].runsAs(voter.Identity) && !found[0].facts.advertises(address)
 }
 
 // IsRunning reports whether a voter responds at its address with its own directory.
 func (q *Quorum) IsRunning(ctx context.Context, voter VoterInfo) bool {
-	found := q.neighbors(ctx, []string{voter.Address()})
+	found := q.neighbors(ctx, []string{q.addressOf(voter)})
 	return len(found) > 0 && found[0].runsAs(voter.Identity)
 }
 

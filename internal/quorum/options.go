@@ -79,6 +79,8 @@ type Peers struct {
 	// FirstRecords are appended to the feature levels when this node bootstraps a cluster.
 	FirstRecords []metadata.Record
 
+	// Listener is the name of the controller listener that Dial is for.
+	Listener string
 	// Dial connects to the controller listener of another voter, and authenticates if the listener requires it.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 

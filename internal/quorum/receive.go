@@ -86,8 +86,16 @@ func (t *networkTransport) route(rpc raft.RPC) error {
 		}
 		q.activity.receive(r.Entries)
 	case *raft.RequestVoteRequest:
+		if q.withholdsVote() {
+			rpc.Respond(&raft.RequestVoteResponse{RPCHeader: q.header(), Term: r.Term}, nil)
+			return nil
+		}
 		q.admitCandidate(&r.RPCHeader, r.LastLogIndex, r.LastLogTerm)
 	case *raft.RequestPreVoteRequest:
+		if q.withholdsVote() {
+			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: q.header(), Term: r.Term}, nil)
+			return nil
+		}
 		if rejection := t.watch.screenPreVote(r); rejection != nil {
 			rpc.Respond(rejection, nil)
 			return nil

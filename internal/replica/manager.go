@@ -125,6 +125,7 @@ type Manager struct {
 	started        time.Time
 	applied        bool // the first Apply has ended
 	events         [NumEvents]atomic.Int64
+	lastLogGone    map[topic.Partition]bool // see lastLeaderChangesDisk; only Apply uses it
 	tasks          sync.WaitGroup
 	unrepaired     atomic.Pointer[repairFailures] // result of the repairer's last round
 	repairRequests chan struct{}                  // holds at most one request for an early round
@@ -165,7 +166,7 @@ func NewManager(o Options) *Manager {
 	if o.LagTimeMaxMs == 0 {
 		o.LagTimeMaxMs = 30_000
 	}
-	m := &Manager{o: o, started: time.Now()}
+	m := &Manager{o: o, started: time.Now(), lastLogGone: map[topic.Partition]bool{}}
 	m.stoppedAtStartup = sync.OnceValue(func() map[topic.Partition]int64 { return o.Logs.ReplicaList(checkpoint.StoppedReplicas) })
 	m.adding.atStartup = sync.OnceValue(func() map[topic.Partition]int64 { return o.Logs.ReplicaList(checkpoint.AddingReplicas) })
 	m.topics.init()

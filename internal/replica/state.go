@@ -126,7 +126,7 @@ func (s *PartitionState) UnderReplicated() bool {
 
 // EnoughInSync reports whether the ISR has at least min.insync.replicas members, capped at the number of replicas.
 func (s *PartitionState) EnoughInSync(minISR int) bool {
-	return len(s.ISR) >= min(minISR, len(s.assigned.Replicas))
+	return len(s.ISR) >= topic.RequiredISR(minISR, len(s.assigned.Replicas))
 }
 
 // Commits reports whether an append is committed immediately, because the leader is the only replica.

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
 // A TopicStat identifies a per-topic counter.
@@ -105,6 +103,7 @@ const (
 	FailedISRUpdates
 	LeaderElections
 	UncleanLeaderElections
+	LossyLeaderElections // the unclean ones that may have lost committed records
 	SegmentsRepaired
 	RemoteStateLoads // by followers that start after the records in remote storage
 	FailedRemoteStateLoads
@@ -113,19 +112,6 @@ const (
 
 // Count returns how often an event has occurred since startup.
 func (m *Manager) Count(e Event) int64 { return m.events[e].Load() }
-
-func (m *Manager) countElections(d *metadata.Delta) {
-	for _, t := range d.ChangedTopics {
-		for _, c := range t.Partitions() {
-			if leader := c.New.Leader; c.Old != nil && leader != c.Old.Leader && leader != metadata.NoLeader {
-				m.events[LeaderElections].Add(1)
-				if !slices.Contains(c.Old.ISR, leader) && !slices.Contains(c.Old.ELR, leader) && c.New.RecoveryState == metadata.Recovering {
-					m.events[UncleanLeaderElections].Add(1)
-				}
-			}
-		}
-	}
-}
 
 // A Lag is how far a follower lags behind this broker.
 type Lag struct {

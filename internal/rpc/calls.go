@@ -101,6 +101,13 @@ func (c *ClusterController) ChangeDeleted(ctx context.Context, change undeletest
 	return fromController(askController(ctx, c, jsonCall{tag: extension.UndeleteChangeTag, unsupported: ErrNoUndelete}, change, c.Controller.ChangeDeleted))
 }
 
+var errNoTemporaryThrottles = errors.New("the active controller does not end throttles, because it runs Apache Kafka or an earlier release")
+
+// EndThrottles asks the active controller to undo temporary throttles.
+func (c *ClusterController) EndThrottles(ctx context.Context, end extension.EndThrottles) (int, error) {
+	return askController(ctx, c, jsonCall{tag: extension.EndThrottlesTag, unsupported: errNoTemporaryThrottles}, end, c.Controller.EndThrottles)
+}
+
 // StoreRegistryProgress sends the schema registry's progress to the active controller.
 func (c *ClusterController) StoreRegistryProgress(ctx context.Context, w extension.RegistryProgress) (extension.RegistryProgress, error) {
 	return askController(ctx, c, jsonCall{tag: extension.RegistryProgressTag, unsupported: errNoRegistryProgress}, w, c.Controller.StoreRegistryProgress)

@@ -28,6 +28,9 @@ var (
 	groupWithoutOffsets = gauge("gregor_group_without_offsets",
 		"1 for a group that has consumers but no committed offset, so that its lag is unknown. Absent for other groups."+ifCurrent, "group")
 
+	groupUnread = gauge("gregor_group_topic_unsubscribed",
+		"1 for a topic in which a group has committed offsets, but to which none of its members subscribes. Absent for other topics, and for groups without members."+ifCurrent, "group", "topic")
+
 	groupsLeftOut = gauge("gregor_groups_without_series",
 		"Groups that have no per-group series, because their ID is longer than 255 bytes or not UTF-8, or because the broker coordinates more than 100,000 groups or 2,000,000 offsets.")
 	offsetsLeftOut = gauge("gregor_group_offsets_without_series",
@@ -144,6 +147,12 @@ func writeGroups(w *metrics.Writer, s *lag.Snapshot, shown shownOffsets) {
 	for _, d := range s.Groups {
 		if lag.ConsumesWithoutOffsets(d) {
 			w.Int(1, d.Group)
+		}
+	}
+	w.Begin(groupUnread)
+	for _, t := range s.Topics {
+		if t.Unread {
+			w.Int(1, t.Group, t.Topic.Name)
 		}
 	}
 	w.Begin(groupRebalances)

@@ -23,6 +23,9 @@ var (
 	logsLeftOut = gauge("gregor_partitions_without_samples",
 		"Partitions that have no per-partition series, because the broker has more than gregor.metrics.max.partitions.")
 
+	afterCrash = gauge("gregor_started_after_crash",
+		"1 if this process has found logs that the previous one did not shut down cleanly, otherwise 0.")
+
 	producerCount = gauge("kafka_server_replicamanager_produceridcount",
 		"Producer IDs tracked by the logs of this broker. Updated once a minute.")
 	flushTimes = histogram("kafka_log_logflushstats_logflushrateandtimems",
@@ -58,6 +61,7 @@ func logStates(logs []*commitlog.Log) []logState {
 // Logs collects the metrics of the log directories: partitions, disk space, corruption and loading progress.
 func Logs(m *logdir.Manager, limits SeriesLimits, remote func() []reader.Corruption, needsOperator func(*discard.Entry) bool) Collector {
 	return func(w *metrics.Writer) {
+		w.Single(afterCrash, number(m.StartedAfterCrash()))
 		dirs := m.Dirs()
 		var logs []*commitlog.Log
 		for i := range dirs {

@@ -47,6 +47,8 @@ var (
 			"Partition leader changes in the cluster."),
 		replica.UncleanLeaderElections: counter("kafka_controller_controllerstats_uncleanleaderelections_total",
 			"Unclean leader elections, in which the new leader may have lacked committed records."),
+		replica.LossyLeaderElections: counter("gregor_lossy_leader_elections_total",
+			"Unclean leader elections that could not compare all replicas, or that found committed records missing. A crash of all nodes that loses nothing does not count."),
 		replica.SegmentsRepaired: counter("gregor_segments_healed_total",
 			"Corrupt segments that were repaired with batches from other replicas."),
 		replica.RemoteStateLoads: counter("kafka_server_brokertopicmetrics_buildremotelogauxstaterequests_total",
@@ -93,7 +95,7 @@ func stateOf(p *replica.Partition) replicaState {
 		s.underReplicated = state.UnderReplicated()
 	}
 	if s.leading && !s.offline {
-		s.minISR = min(int32(log.Config().MinInsyncReplicas), s.replicas)
+		s.minISR = int32(topic.RequiredISR(log.Config().MinInsyncReplicas, int(s.replicas)))
 	}
 	return s
 }

@@ -39,6 +39,7 @@ func (s State) String() string {
 type Health struct {
 	State    State
 	Problems []problem.Problem
+	Excused  bool // the check passes although the broker may not be running yet
 }
 
 // Add appends problems.
@@ -47,14 +48,14 @@ func (h *Health) Add(list ...problem.Problem) { h.Problems = append(h.Problems, 
 // Reasons says why the broker is not ready.
 func (h Health) Reasons() []string { return problem.Lines(h.Problems, problem.Error) }
 
-// Ready reports whether the broker is running and has no problem of severity Error.
-func (h Health) Ready() bool { return h.State == Running && len(h.Reasons()) == 0 }
+// Ready reports whether the broker is running or excused, and has no problem of severity Error.
+func (h Health) Ready() bool { return (h.State == Running || h.Excused) && len(h.Reasons()) == 0 }
 
-// Tolerated returns h with its errors lowered to warnings.
-func (h Health) Tolerated() Health {
+// Tolerated returns h with its errors lowered to warnings: those with the given codes, or all.
+func (h Health) Tolerated(codes ...problem.Code) Health {
 	h.Problems = slices.Clone(h.Problems)
 	for i, p := range h.Problems {
-		if p.Severity == problem.Error {
+		if p.Severity == problem.Error && (codes == nil || slices.Contains(codes, p.Code)) {
 			h.Problems[i].Severity = problem.Warning
 		}
 	}

@@ -56,7 +56,7 @@ func anonymousListeners(c *config.Broker) (names []string) {
 }
 
 func votesAnonymously(c *config.Broker) bool {
-	name := c.ControllerListeners()[0]
+	name := c.ControllerListener()
 	protocol, _ := c.ProtocolOf(name) // validated at startup
 	return protocol == security.Plaintext || protocol == security.SSL && c.Channel(name).String("ssl.client.auth") == "none"
 }

@@ -40,11 +40,11 @@ func (cs *Set) makeDialers(ctx context.Context, c *config.Broker) (err error) {
 	if !c.Mode().Clustered() {
 		return nil
 	}
-	if names := c.ControllerListeners(); len(names) > 0 {
-		if err := cs.secureDialer(ctx, c, &cs.ToControllers, names[0], c.String("sasl.mechanism.controller.protocol")); err != nil {
-			return fmt.Errorf("cannot set up authentication to controllers (listener %s, sasl.mechanism.controller.protocol): %w", names[0], err)
+	if name := c.ControllerListener(); name != "" {
+		if err := cs.secureDialer(ctx, c, &cs.ToControllers, name, c.String("sasl.mechanism.controller.protocol")); err != nil {
+			return fmt.Errorf("cannot set up authentication to controllers (listener %s, sasl.mechanism.controller.protocol): %w", name, err)
 		}
-		cs.warnOfOwnPrincipal(c, &cs.ToControllers, names[0])
+		cs.warnOfOwnPrincipal(c, &cs.ToControllers, name)
 	}
 	if name := c.InterBrokerListener(); cs.Find(name) != nil && c.IsBroker() {
 		if err := cs.secureDialer(ctx, c, &cs.ToBrokers, name, c.String("sasl.mechanism.inter.broker.protocol")); err != nil && c.HasOthers() {

@@ -65,6 +65,9 @@ type Member struct {
 	cluster atomic.Pointer[string]     // the cluster ID; "" if the node is new, nil until that is known
 	serving atomic.Pointer[api.Server] // handles the controller listeners; nil until the quorum has started
 
+	refusals    refusals
+	discovering atomic.Bool // DiscoverVoters is waiting for the other controllers
+
 	kafka     kafkaVoters
 	registrar *controllerRegistrar // nil unless the node is a controller
 	joined    chan struct{}        // closed when quorum is set
@@ -122,7 +125,7 @@ func (m *Member) QuorumPeers(c *config.Broker, found *logdir.Inspection, takeOve
 	p := &quorum.Peers{
 		Voters: m.voters, Bootstrap: m.bootstrap, Dial: m.dial, Tuning: m.tuning, TakeOver: takeOver,
 		Discovered: len(c.List("controller.quorum.voters")) == 0, CopyName: c.String("gregor.copy.name"),
-		FastFailover: m.fastElections(found.ClusterID),
+		FastFailover: m.fastElections(found.ClusterID), Listener: c.ControllerListener(),
 	}
 	if m.mode == mode.Observer {
 		p.Source = &rpc.MetadataSource{ClusterID: found.ClusterID, Request: m.Fetches.Request}
@@ -170,6 +173,8 @@ func (m *Member) DiscoverVoters(ctx context.Context, restored bool) error {
 	if len(m.voters) > 0 || m.HasMetadata() && !restored {
 		return nil
 	}
+	m.discovering.Store(true)
+	defer m.discovering.Store(false)
 	b := m.bootstrapper()
 	b.Restored = restored
 	voters, err := b.Discover(ctx, m.bootstrap)
@@ -197,7 +202,11 @@ func (m *Member) dial(ctx context.Context, address string) (net.Conn, error) {
 	if len(m.Sockets) > 0 && address == m.Sockets[0].Socket.Addr().String() {
 		name = m.Addr()
 	}
-	return m.opts.Channels.ToControllers.Dial(ctx, address, name)
+	nc, err := m.opts.Channels.ToControllers.Dial(ctx, address, name)
+	if err == nil || ctx.Err() == nil { // an attempt that was given up shows nothing
+		m.refusals.observe(address, err, time.Now())
+	}
+	return nc, err
 }
 
 // fastElections returns the quorum's options for gregor.fast.failover.enable, or nil if that is false.

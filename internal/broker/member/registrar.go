@@ -163,7 +163,7 @@ func (k *controllerRegistrar) announce(ctx context.Context, leader quorum.Leader
 	k.known, k.votes = true, votes
 	lost, listed := k.quorum.VoterInfo(own.NodeID)
 	replaces := listed && !lost.DirectoryID.IsZero() && lost.Identity != own.Identity
-	inheritsVote := replaces && k.mayReplace && lost.Address() == own.Address()
+	inheritsVote := replaces && k.mayReplace && lost.HasAddress(own.Address())
 	switch {
 	case votes:
 		k.wantsVote.Store(false)

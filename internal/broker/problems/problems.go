@@ -70,6 +70,19 @@ func OfflineReplicas(replicas *replica.Manager) []problem.Problem {
 	return []problem.Problem{code.New(cause, "the broker's log has the cause of each")}
 }
 
+// OnlyLacksLostDisks reports whether each offline replica is the only one of its partition, and was on a disk that is gone.
+func OnlyLacksLostDisks(replicas *replica.Manager) bool {
+	if replicas == nil {
+		return false
+	}
+	for _, err := range replicas.Offline() {
+		if !errors.Is(err, replica.ErrOnlyDiskMissing) {
+			return false
+		}
+	}
+	return true
+}
+
 // SetAside reports directories that may hold committed records which the cluster does not serve. The node stays ready.
 // A dedicated controller passes nil for replicas.
 func SetAside(logs *logdir.Manager, replicas *replica.Manager) []problem.Problem {

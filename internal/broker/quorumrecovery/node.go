@@ -87,7 +87,7 @@ type Node struct {
 // Prepare reads what earlier runs have left for this startup. It writes nothing.
 func (r *Node) Prepare(c *config.Broker, opts Options) (err error) {
 	r.opts, r.config = opts, c
-	r.Agent = recoverer.NewAgent(r, c.InterBrokerListener(), 5*r.fetchTimeout())
+	r.Agent = recoverer.NewAgent(r, recoverer.Listeners{Broker: c.InterBrokerListener(), Controller: c.ControllerListener()}, 5*r.fetchTimeout())
 	meta, _ := checkpoint.ReadMetaProperties(r.opts.FS, r.path(checkpoint.MetaPropertyFile)) // package logdir reports errors
 	o := metalog.Options{
 		FS: r.opts.FS, Dir: c.MetadataLogDir(), NodeID: int32(c.Int("node.id")), ClusterID: meta.ClusterID, DirectoryID: meta.DirectoryID,

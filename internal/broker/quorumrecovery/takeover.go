@@ -46,7 +46,7 @@ func otherVoters(found metalog.Inspection, self int32) (ids []int32) {
 func (r *Node) applyOverrides(ctx context.Context, s Startup) (err error) {
 	found, permitted := s.Quorum().Inspection(), s.Dirs.Result
 	others := otherVoters(found, s.Logs.NodeID())
-	acceptsLoss := permitted.AcceptLoss && r.order == nil
+	acceptsLoss := permitted.AcceptLoss && !permitted.Refetches && r.order == nil
 	if acceptsLoss {
 		r.opts.Logger.Warn("metadata was lost; continuing with the remaining metadata (--accept-metadata-loss)", "log", found.Dir, "end", s.Quorum().NextOffset())
 	}

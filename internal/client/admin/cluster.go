@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/security/visibility"
 )
@@ -25,15 +26,16 @@ type clusterState struct {
 	quorum          kmsg.DescribeQuorumResponseTopicPartition
 	quorumErr       error
 	topicIDs        topicIDs
-	hidden          visibility.Hidden  // see loadHidden
-	unchecked       []int32            // offline brokers, if it is unknown where hidden replicas are
-	storageProblems []brokerProblem    // set only by survey
-	elections       []Problem          // likewise
-	unavailable     []Problem          // likewise
-	repair          *selfrepair.Status // likewise; nil unless self-repair is on
-	running         runningMoves       // set by planningState, and by survey if an ISR lacks a replica
-	cordoned        map[int32]bool     // brokers that accept no new replicas; set only by planningState
-	storage         dirListing         // set only by plan
+	hidden          visibility.Hidden         // see loadHidden
+	unchecked       []int32                   // offline brokers, if it is unknown where hidden replicas are
+	storageProblems []brokerProblem           // set only by survey
+	elections       []Problem                 // likewise
+	unavailable     []Problem                 // likewise
+	repair          *selfrepair.Status        // likewise; nil unless self-repair is on
+	running         runningMoves              // set by planningState, and by survey if an ISR lacks a replica
+	cordoned        map[int32]bool            // brokers that accept no new replicas; set only by planningState
+	drained         []extension.DrainedBroker // set only by planningState
+	storage         dirListing                // set only by plan
 }
 
 // controllerTimeout limits the wait for the active controller. A broker would keep looking for one for a minute.

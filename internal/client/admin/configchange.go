@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
 // A ConfigEdit is a requested change to one config.
@@ -65,6 +66,9 @@ type ConfigPlan struct {
 	Changes  []ConfigChange `json:"changes"`
 	edits    []ConfigEdit
 	topicIDs topicIDs // has the resource, if that is a topic
+
+	temporary bool // see extension.TemporaryTag
+	tracked   bool // set by sendConfigs if the controller will undo the temporary edits
 }
 
 // Changed returns the number of configs that the plan changes.
@@ -197,6 +201,7 @@ func (c *Client) sendConfigs(ctx context.Context, plans []*ConfigPlan, validateO
 			if err := responseError(r.ErrorCode, r.ErrorMessage); plan != nil && err != nil {
 				failures = errors.Join(failures, plan.Resource.failure(err))
 			} else if plan != nil {
+				_, plan.tracked = extension.Find(&r.UnknownTags, extension.TemporaryTag)
 				accepted = append(accepted, plan)
 			}
 		}
@@ -210,6 +215,9 @@ func (c *Client) sendConfigs(ctx context.Context, plans []*ConfigPlan, validateO
 func (p *ConfigPlan) request() kmsg.IncrementalAlterConfigsRequestResource {
 	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceName: p.Resource.Name}
 	r.ResourceType, _ = p.Resource.Kind.protocol()
+	if p.temporary {
+		r.UnknownTags.Set(extension.TemporaryTag, nil)
+	}
 	for _, e := range p.edits {
 		edit := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: e.Key, Op: e.Op}
 		if e.Op != kmsg.IncrementalAlterConfigOpDelete {

@@ -20,9 +20,10 @@ import (
 
 // Moves is the result of DescribeMoves.
 type Moves struct {
-	Reassignments []RunningMove      `json:"reassignments"` // sorted by partition
-	DirMoves      []RunningDirMove   `json:"dirMoves"`      // sorted by partition and broker
-	Throttles     []Throttle         `json:"throttles"`     // of the brokers that have one
+	Reassignments []RunningMove      `json:"reassignments"`     // sorted by partition
+	DirMoves      []RunningDirMove   `json:"dirMoves"`          // sorted by partition and broker
+	Throttles     []Throttle         `json:"throttles"`         // of the brokers that have one
+	Drained       []int32            `json:"drained,omitempty"` // the brokers that get no new replicas
 	Repair        *selfrepair.Status `json:"repair,omitempty"`
 }
 
@@ -103,7 +104,7 @@ func (c *Client) DescribeMoves(ctx context.Context) (m *Moves, incomplete, err e
 	m, err = &Moves{Reassignments: []RunningMove{}, DirMoves: []RunningDirMove{}, Throttles: []Throttle{}}, errNoBroker
 	for range ids {
 		if i := <-responded; !found[i].silent {
-			running, m.Repair, err = c.controllerMoves(ctx, s.brokers[ids[i]])
+			running, err = c.controllerMoves(ctx, s.brokers[ids[i]], m)
 			break
 		}
 	}
@@ -122,24 +123,31 @@ func (c *Client) DescribeMoves(ctx context.Context) (m *Moves, incomplete, err e
 	return m, incomplete, nil
 }
 
-// controllerMoves returns the running reassignments, and the status of self-repair if the cluster has that.
-func (c *Client) controllerMoves(ctx context.Context, through kgo.BrokerMetadata) (runningMoves, *selfrepair.Status, error) {
+// controllerMoves returns the running reassignments, and adds to m what only gregor's controller has.
+func (c *Client) controllerMoves(ctx context.Context, through kgo.BrokerMetadata, m *Moves) (runningMoves, error) {
 	spare, release, err := c.spareConnection(addressOf(through))
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer release()
 	running, err := promptly(ctx, func(ctx context.Context) (runningMoves, error) {
 		return reassignmentsFrom(ctx, spare)
 	})
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	status, err := repairStatusFrom(ctx, spare)
+	drained, err := drainedBrokers(ctx, spare)
+	if err != nil {
+		return running, err
+	}
+	for _, b := range drained {
+		m.Drained = append(m.Drained, b.ID)
+	}
+	m.Repair, err = repairStatusFrom(ctx, spare)
 	if errors.Is(err, ErrNoSelfRepair) {
 		err = nil
 	}
-	return running, status, err
+	return running, err
 }
 
 // collect adds the moves and the throttles. found is parallel to ids.

@@ -36,7 +36,7 @@ func (running runningMoves) metadataStatus(name string, p *kmsg.MetadataResponse
 	switch {
 	case p.Leader < 0:
 		return StatusOffline
-	case len(p.ISR) < min(minISR, len(p.Replicas)): // the leader counts the adding replicas too
+	case len(p.ISR) < topic.RequiredISR(minISR, len(p.Replicas)):
 		return StatusUnderMinISR
 	case topic.UnderReplicated(p.Replicas, adding, p.ISR):
 		return StatusUnderReplicated

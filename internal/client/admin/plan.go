@@ -31,7 +31,7 @@ func newPlanner(s *clusterState) *planner {
 	p := &planner{racks: map[int32]string{}, load: map[int32]int{}}
 	for _, id := range slices.Sorted(maps.Keys(s.brokers)) {
 		p.racks[id] = rackOf(s.brokers[id])
-		if !s.cordoned[id] {
+		if !s.isClosed(id) {
 			p.targets = append(p.targets, id)
 		}
 	}

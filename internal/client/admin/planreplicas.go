@@ -47,7 +47,7 @@ func (p *planner) resize(moves []Move, details []kadm.PartitionDetail, factor in
 		for len(m.To) < factor {
 			free := slices.DeleteFunc(slices.Clone(p.targets), func(id int32) bool { return slices.Contains(m.To, id) })
 			if len(free) == 0 {
-				return fmt.Errorf("%v cannot have %d replicas with %s online and not cordoned: add a broker first",
+				return fmt.Errorf("%v cannot have %d replicas with %s online, not cordoned and not drained: add a broker first",
 					m.Partition, factor, human.Count(len(p.targets), "broker"))
 			}
 			id := slices.MinFunc(free, func(a, b int32) int { return cmp.Or(p.sameRack(m, -1, a)-p.sameRack(m, -1, b), lighter(a, b)) })

@@ -27,6 +27,7 @@ type ReassignmentPlan struct {
 	Throttles []ThrottleChange `json:"throttles,omitempty"` // set by PlanReassignThrottle
 	Running   int              `json:"running,omitempty"`   // the moves that had started before
 
+	leaving []int32  // the brokers that Reassign marks as drained
 	brokers []int32  // the online brokers, of which Reassign throttles those that take part
 	topics  []string // if not nil, Reassign waits only for these topics, and elects no leaders in others
 
@@ -65,14 +66,28 @@ func (c *Client) PlanDrain(ctx context.Context, brokers ...int32) (*Reassignment
 	drains := func(m Move) bool {
 		return slices.ContainsFunc(brokers, func(id int32) bool { return slices.Contains(m.From, id) })
 	}
-	return c.plan(ctx, drains, func(s *clusterState) ([]Move, error) { return planDrain(s, brokers, c.automaticTopics(ctx, s)...) })
+	var warnings []string
+	plan, err := c.plan(ctx, drains, func(s *clusterState) ([]Move, error) {
+		mayShrink := c.automaticTopics(ctx, s)
+		moves, err := planDrain(s, brokers, mayShrink...)
+		if err == nil {
+			return moves, nil
+		}
+		// If the broker that was to replace another one has failed, that one has to stay.
+		warnings = s.reopenUnfinished(brokers)
+		return planDrain(s, brokers, mayShrink...)
+	})
+	if err == nil {
+		plan.leaving, plan.Warnings = brokers, append(plan.Warnings, warnings...)
+	}
+	return plan, err
 }
 
 // PlanRebalance plans to give all brokers about the same replicas, bytes and preferred leaders.
 func (c *Client) PlanRebalance(ctx context.Context) (*ReassignmentPlan, error) {
 	var warnings []string
 	plan, err := c.plan(ctx, func(Move) bool { return true }, func(s *clusterState) ([]Move, error) {
-		warnings = append(s.fullBrokers(), s.hiddenWarnings()...)
+		warnings = slices.Concat(s.refillRestarted(), s.fullBrokers(), s.hiddenWarnings())
 		return planRebalance(s)
 	})
 	if err == nil {
@@ -102,15 +117,19 @@ func (c *Client) plan(ctx context.Context, needs func(Move) bool, compute func(*
 	return plan, nil
 }
 
-// planningState returns all partitions except those of probes, the running moves, the online brokers, and which of those are cordoned.
+// planningState returns all partitions except those of probes, the running moves, the online brokers, and which of those are cordoned or drained.
 func (c *Client) planningState(ctx context.Context) (*clusterState, error) {
 	running, err := reassignmentsFrom(ctx, c.kafka)
 	if err != nil {
 		return nil, err
 	}
+	drained, err := drainedBrokers(ctx, c.kafka)
+	if err != nil {
+		return nil, err
+	}
 	s, err := c.loadMetadata(ctx)
 	if err == nil {
-		s.running = running
+		s.running, s.drained = running, drained
 		s.dropProbeTopics(ctx, c.kafka)
 		l, _ := c.listDirs(ctx, s.brokerIDs(), []topic.Partition{}) // if this fails, the controller rejects a cordoned broker
 		s.cordoned = l.cordonedBrokers()
@@ -127,6 +146,8 @@ type ReassignOptions struct {
 	Notice           func(line string)      // optional; says which throttles are set and restored
 	Progress         func(ReassignProgress) // optional
 	ProgressInterval time.Duration          // 0 for five seconds
+
+	tracked bool // the cluster will end the throttle that withThrottle has set
 }
 
 // ReassignProgress is reported periodically while replicas are being moved.
@@ -143,6 +164,9 @@ const resourcesPerRequest = 1000
 // Reassign starts the moves of a plan, waits for them, elects the preferred leaders and restores the throttles that it has
 // changed. If it fails or ctx ends, the moves that it started keep running, and AwaitReassignments waits for them.
 func (c *Client) Reassign(ctx context.Context, plan *ReassignmentPlan, o ReassignOptions) error {
+	if err := c.MarkDrained(ctx, plan, o); err != nil {
+		return err
+	}
 	return c.withThrottle(ctx, c.reassignmentWork(plan.brokers, plan.Moves, o.Throttle), o, func() error { return c.reassign(ctx, plan, o) })
 }
 
@@ -242,7 +266,7 @@ func (c *Client) FinishReassignments(ctx context.Context, o ReassignOptions) err
 	for _, t := range all {
 		edits[t.Resource] = append(edits[t.Resource], ConfigEdit{Key: t.Key, Op: kmsg.IncrementalAlterConfigOpDelete})
 	}
-	if _, err := c.editThrottles(ctx, all, nil, edits); err != nil {
+	if _, err := c.editThrottles(ctx, throttleEdits{changes: all, edits: edits}); err != nil {
 		return fmt.Errorf("remove the throttles: %w", err)
 	}
 	return nil

@@ -26,7 +26,7 @@ func (s *clusterState) balanceInput(fillMax int) *balance.Cluster {
 			}
 		}
 		for id, b := range s.brokers {
-			list = append(list, balance.Broker{ID: id, Rack: rackOf(b), Closed: s.cordoned[id], Room: balance.RoomOn(disks[id], fillMax)})
+			list = append(list, balance.Broker{ID: id, Rack: rackOf(b), Closed: s.isClosed(id), Room: balance.RoomOn(disks[id], fillMax)})
 		}
 		return list
 	}
@@ -82,12 +82,12 @@ func planDrain(s *clusterState, leaving []int32, mayShrink ...string) (moves []M
 	}
 	nodes := s.nodes()
 	for _, id := range leaving {
-		if nodes[id] == nil && !s.running.involve(id) {
+		if known := nodes[id] != nil || s.running.involve(id) || s.isDrained(id); !known {
 			return nil, fmt.Errorf("node %d is not an online broker and has no replicas: want one of %v", id, slices.Sorted(maps.Keys(nodes)))
 		}
 	}
 	leaves := func(id int32) bool { return slices.Contains(leaving, id) }
-	targets := slices.DeleteFunc(s.brokerIDs(), func(id int32) bool { return leaves(id) || s.cordoned[id] })
+	targets := slices.DeleteFunc(s.brokerIDs(), func(id int32) bool { return leaves(id) || s.isClosed(id) })
 	c := s.balanceInput(drainFillMax)
 	replaced, stuck := balance.Replace(c, leaving)
 	after := map[int][]int32{}
@@ -104,7 +104,7 @@ func planDrain(s *clusterState, leaving []int32, mayShrink ...string) (moves []M
 			return nil, fmt.Errorf("no remaining broker has free space for a replica of %v (%s): add a broker or disk space first",
 				partitionID(s.partitions[i]), human.Bytes(p.Size))
 		case len(targets) == 0 || !slices.Contains(mayShrink, p.Topic):
-			id, remedy := partitionID(s.partitions[i]), "add a broker first"
+			id, remedy := partitionID(s.partitions[i]), "add a broker first"+s.drainRemedy(leaving...)
 			if len(s.running[id].AddingReplicas) > 0 {
 				remedy += fmt.Sprintf(", or run `gregor cluster cancel %s` to undo its running reassignment", id.Topic)
 			}

@@ -105,7 +105,7 @@ func rateChanges(broker int32, rate uint64, keys ...string) (list []ThrottleChan
 
 // planThrottle compares the wanted configs with the present ones.
 //
-// Kafka has no place to record that a config is temporary. So while throttled moves run on a broker, its rate may be an
+// A config does not show that it is temporary. So while throttled moves run on a broker, its rate may be an
 // operator's, or that of another or an interrupted command. The plan keeps such a rate, because restoring it later could make a
 // temporary value permanent, and would prevent the other command from restoring the operator's.
 func (c *Client) planThrottle(ctx context.Context, w throttledWork) ([]ThrottleChange, error) {
@@ -199,18 +199,29 @@ func ownValue(t ThrottleChange, present resourceConfigs) (_ *string, isSet bool)
 	return described.Value, true
 }
 
-// editThrottles applies edits to the resources of the changes, waits until the brokers know them, and returns the resources
-// that it has changed.
-func (c *Client) editThrottles(ctx context.Context, changes []ThrottleChange, present resourceConfigs, edits map[ConfigResource][]ConfigEdit) (map[ConfigResource]bool, error) {
-	edited := map[ConfigResource]bool{}
+// throttleEdits are edits of throttle configs.
+type throttleEdits struct {
+	changes []ThrottleChange // name the resources
+	present resourceConfigs
+	edits   map[ConfigResource][]ConfigEdit
+
+	// temporary lets the controller undo the edits after the moves. Edits that restore a value are temporary too, because that
+	// value may be the leftover of an interrupted command.
+	temporary bool
+}
+
+// editThrottles applies the edits, waits until the brokers know them, and returns the plans of the resources that it has changed.
+func (c *Client) editThrottles(ctx context.Context, e throttleEdits) (map[ConfigResource]*ConfigPlan, error) {
+	edited := map[ConfigResource]*ConfigPlan{}
 	var mu sync.Mutex // guards edited
-	err := eachThrottleGroup(changes, func(resources []ConfigResource) error {
+	err := eachThrottleGroup(e.changes, func(resources []ConfigResource) error {
 		var plans []*ConfigPlan
 		for _, r := range resources {
-			plan, err := planConfigs(r, present[r], edits[r], true)
+			plan, err := planConfigs(r, e.present[r], e.edits[r], true)
 			if err != nil {
 				return err
 			}
+			plan.temporary = e.temporary
 			plans = append(plans, plan)
 		}
 		accepted, err := c.sendConfigs(ctx, plans, false)
@@ -220,7 +231,7 @@ func (c *Client) editThrottles(ctx context.Context, changes []ThrottleChange, pr
 		mu.Lock()
 		defer mu.Unlock()
 		for _, plan := range accepted {
-			edited[plan.Resource] = true
+			edited[plan.Resource] = plan
 		}
 		return err
 	})
@@ -228,7 +239,8 @@ func (c *Client) editThrottles(ctx context.Context, changes []ThrottleChange, pr
 }
 
 // withThrottle sets the throttle of some moves, calls move, and restores the earlier configs. If move fails or ctx ends while
-// the moves are running, they keep their throttle. o.Notice learns what is set, what is restored, and how to restore the rest.
+// the moves are running, they keep their throttle, and gregor's controller ends it after them. o.Notice learns what is set,
+// what is restored, and how to restore the rest.
 func (c *Client) withThrottle(ctx context.Context, w throttledWork, o ReassignOptions, move func() error) error {
 	plan, err := c.planThrottle(ctx, w)
 	if err != nil {
@@ -253,15 +265,17 @@ func (c *Client) withThrottle(ctx context.Context, w throttledWork, o ReassignOp
 	if err != nil {
 		return fmt.Errorf("read the throttles: %w", err)
 	}
-	if _, err := c.editThrottles(ctx, changes, present, edits); err != nil {
+	edited, err := c.editThrottles(ctx, throttleEdits{changes: changes, present: present, edits: edits, temporary: true})
+	if err != nil {
 		return errors.Join(fmt.Errorf("set the throttle: %w", err), c.restoreThrottle(ctx, changes, nil, o))
 	}
+	o.tracked = !slices.ContainsFunc(changes, func(t ThrottleChange) bool { return !edited[t.Resource].tracked })
 	err = move()
 	checking, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
 	defer cancel()
 	own, busy, unknown := w.running(checking)
 	if err != nil && (own || unknown != nil) {
-		o.throttleRemains("the throttle stays for the moves that keep running; when they are complete, restore the earlier configs with", changes)
+		o.throttleRemains("the throttle stays for the moves that keep running", changes)
 		return err
 	}
 	return errors.Join(err, c.restoreThrottle(ctx, changes, busy, o))
@@ -297,10 +311,10 @@ func (c *Client) restoreThrottle(ctx context.Context, changes []ThrottleChange, 
 	}
 	writing, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
 	defer cancel()
-	edited, writeErr := c.editThrottles(writing, undone, present, edits)
+	edited, writeErr := c.editThrottles(writing, throttleEdits{changes: undone, present: present, edits: edits, temporary: true})
 	for _, t := range undone {
 		switch {
-		case !edited[t.Resource]:
+		case edited[t.Resource] == nil:
 			failed = append(failed, t)
 		case t.isList():
 			o.notice(fmt.Sprintf("throttle: %v %s no longer lists %s", t.Resource, t.Key, t.Value))
@@ -308,11 +322,14 @@ func (c *Client) restoreThrottle(ctx context.Context, changes []ThrottleChange, 
 			o.notice(fmt.Sprintf("throttle: %v %s is %s again", t.Resource, t.Key, *cmp.Or(t.Old, new("unset"))))
 		}
 	}
-	o.throttleRemains("some rates stay, because other moves use them; when those are complete, remove the rates with", shared)
+	o.throttleRemains("some rates stay, because other moves use them", shared)
 	if len(failed) == 0 {
 		return nil
 	}
-	o.throttleRemains("some configs could not be restored; when their brokers respond, restore them with", failed)
+	o.throttleRemains("some throttle configs could not be restored yet", failed)
+	if o.tracked {
+		return nil
+	}
 	return fmt.Errorf("restore the throttles: %w", errors.Join(readErr, writeErr))
 }
 
@@ -322,11 +339,16 @@ func (o ReassignOptions) notice(text string) {
 	}
 }
 
-// throttleRemains reports the commands that take the changes back, if there are any.
+// throttleRemains reports changes that are left, if there are any, and the commands that take them back unless the cluster does.
 func (o ReassignOptions) throttleRemains(heading string, changes []ThrottleChange) {
-	if len(changes) > 0 {
-		o.notice(heading + ":")
+	switch {
+	case len(changes) == 0:
+		return
+	case o.tracked:
+		o.notice(heading + "; the cluster restores the earlier configs by itself when no move is running")
+		return
 	}
+	o.notice(heading + "; when the moves are complete and the brokers respond, restore the earlier configs with:")
 	for _, t := range changes {
 		o.notice("  " + t.undoCommand())
 	}

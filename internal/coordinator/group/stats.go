@@ -56,6 +56,7 @@ type Detail struct {
 type CommittedTopic struct {
 	Name    string
 	Offsets []Committed
+	Unread  bool // the group has members, and none of them subscribes to the topic
 }
 
 // Committed is one committed offset of a group.
@@ -120,6 +121,7 @@ func (s *Shard) stats(budget *detailBudget) (stats Stats) {
 // detail omits the offsets of deleted topics, and the negative offsets with which clients withdraw a commit.
 func (g *group) detail(img *metadata.Image, shares []TopicPartitions) Detail {
 	d := Detail{Listing: g.listing(), Members: g.size(), Rebalances: g.rebalanceCount, Shares: shares}
+	isUnread := g.unreadTopics()
 	for name, partitions := range g.offsets {
 		list, valid := make([]Committed, len(partitions)), ofTopic(img, name, uuid.Zero)
 		for i, o := range partitions {
@@ -130,10 +132,34 @@ func (g *group) detail(img *metadata.Image, shares []TopicPartitions) Detail {
 		}
 		list = slices.DeleteFunc(list, func(c Committed) bool { return c.Offset < 0 })
 		if len(list) > 0 {
-			d.Topics = append(d.Topics, CommittedTopic{name, list})
+			d.Topics = append(d.Topics, CommittedTopic{Name: name, Offsets: list, Unread: isUnread(name)})
 		}
 	}
 	return d
+}
+
+// unreadTopics returns the test for CommittedTopic.Unread. It decodes the subscriptions of a classic group only once.
+func (g *group) unreadTopics() func(topic string) bool {
+	never := func(string) bool { return false }
+	switch {
+	case g.size() == 0 || len(g.offsets) == 0 || !g.knowsSubscriptions():
+		return never
+	case g.kind() != typeClassic:
+		return func(topic string) bool { return !g.isSubscribed(topic) }
+	}
+	subscribed := map[string]bool{}
+	for _, m := range g.members {
+		for _, p := range m.protocols[:min(1, len(m.protocols))] { // all protocols of a member name the same topics
+			topics, err := subscription(p.Metadata)
+			if err != nil {
+				return never
+			}
+			for _, name := range topics {
+				subscribed[name] = true
+			}
+		}
+	}
+	return func(topic string) bool { return !subscribed[topic] }
 }
 
 // RebalanceTimes returns the histogram of the time from the start of a rebalance until the group is Stable or Empty

@@ -39,7 +39,7 @@ func withoutSecrets(value []byte, sure bool) []byte {
 		r.Salt, r.StoredKey, r.ServerKey = []byte(hiddenBytes), []byte(hiddenBytes), []byte(hiddenBytes)
 		return metadata.Append(nil, r, 0)
 	case *metadata.ConfigRecord: // an unknown key is treated as a password, as in DescribeConfigs
-		if r.Name == extension.HistoryIDKey || r.Name == extension.RegistryProgressKey || suspension.IsKey(r.Name) || isMirrorState(r) {
+		if r.Name == extension.HistoryIDKey || r.Name == extension.RegistryProgressKey || suspension.IsKey(r.Name) || isPublicState(r) {
 			return value
 		}
 		if r.ResourceType == metadata.ResourceBroker && r.Value != nil && config.MayBeSecret(config.ScopeBroker, r.Name, *r.Value) {
@@ -60,7 +60,7 @@ func (l *logDump) hide(r *record.Record) {
 	}
 }
 
-// isMirrorState reports whether a record is about a mirror. Those have references instead of secrets.
-func isMirrorState(r *metadata.ConfigRecord) bool {
-	return r.ResourceType == metadata.ResourceBroker && r.ResourceName == extension.MirrorBroker
+// isPublicState reports whether a record is about a mirror. Those have references instead of secrets.
+func isPublicState(r *metadata.ConfigRecord) bool {
+	return r.ResourceType == metadata.ResourceBroker && (r.ResourceName == extension.MirrorBroker || r.ResourceName == extension.MovesBroker)
 }

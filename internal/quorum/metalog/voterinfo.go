@@ -1,6 +1,7 @@
 package metalog
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -29,8 +30,8 @@ func (i Identity) HasDirectory(directory uuid.UUID) bool {
 	return i.DirectoryID.IsZero() || i.DirectoryID == directory
 }
 
-// A VoterInfo describes a current or future voter as a VotersRecord does (KIP-853). Other nodes connect to its first
-// endpoint.
+// A VoterInfo describes a current or future voter as a VotersRecord does (KIP-853). It has an endpoint for each of its
+// controller listeners, and the first is the one that it uses itself.
 type VoterInfo struct {
 	Identity
 	Endpoints []metadata.Endpoint
@@ -46,7 +47,39 @@ func (s VoterInfo) Address() string {
 	if len(s.Endpoints) == 0 {
 		return ""
 	}
-	return net.JoinHostPort(s.Endpoints[0].Host, strconv.Itoa(int(s.Endpoints[0].Port)))
+	return addressOf(s.Endpoints[0])
+}
+
+// Addresses returns the host:port of each endpoint.
+func (s VoterInfo) Addresses() (list []string) {
+	for _, e := range s.Endpoints {
+		list = append(list, addressOf(e))
+	}
+	return list
+}
+
+// HasAddress reports whether one of the endpoints is at the given host:port.
+func (s VoterInfo) HasAddress(address string) bool { return slices.Contains(s.Addresses(), address) }
+
+// AddressOn returns the host:port of the listener with the given name, or "" if the voter has none.
+func (s VoterInfo) AddressOn(listener string) string {
+	for _, e := range s.Endpoints {
+		if e.Name == listener {
+			return addressOf(e)
+		}
+	}
+	return ""
+}
+
+// AddressFor returns where a node reaches this voter if it connects through the named listener. The name decides, because
+// the node speaks that listener's security protocol. Nodes may also call one listener by different names, so the first
+// endpoint stands in for a name that the voter lacks.
+func (s VoterInfo) AddressFor(listener string) string {
+	return cmp.Or(s.AddressOn(listener), s.Address())
+}
+
+func addressOf(e metadata.Endpoint) string {
+	return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
 }
 
 // Equal reports whether two voters have the same identity and endpoints.

@@ -34,20 +34,25 @@ type Host interface {
 
 // An Agent is one node's part in a recovery. Its methods may be called concurrently.
 type Agent struct {
-	host           Host
-	brokerListener string
-	electionTime   time.Duration
-	key            string // see verify
+	host         Host
+	listeners    Listeners
+	electionTime time.Duration
+	key          string // see verify
 
 	coordinating chan struct{} // holds a token during a Request
 	storing      chan struct{} // holds a token while an Order is stored
 	notices      *noticeTable
 }
 
-// NewAgent returns the Agent of a node. brokerListener is inter.broker.listener.name, and electionTime is how long a
-// running majority of the voters may take to elect a leader.
-func NewAgent(host Host, brokerListener string, electionTime time.Duration) *Agent {
-	return &Agent{host, brokerListener, electionTime, rand.Text(), make(chan struct{}, 1), make(chan struct{}, 1), &noticeTable{byNode: map[int32]notice{}}}
+// Listeners names the listeners through which a node connects to others.
+type Listeners struct {
+	Broker     string // inter.broker.listener.name
+	Controller string // the first of controller.listener.names
+}
+
+// NewAgent returns the Agent of a node. electionTime is how long a running majority of the voters may take to elect a leader.
+func NewAgent(host Host, listeners Listeners, electionTime time.Duration) *Agent {
+	return &Agent{host, listeners, electionTime, rand.Text(), make(chan struct{}, 1), make(chan struct{}, 1), &noticeTable{byNode: map[int32]notice{}}}
 }
 
 // A Peer is a listener of another node.
@@ -71,6 +76,8 @@ type Report struct {
 	HeardEpoch     int32 `json:"heardEpoch"` // the newest quorum epoch, even if the log has no batch of it
 	NextProducerID int64 `json:"nextProducerId"`
 	Leads          bool  `json:"leads,omitempty"` // its own metadata makes it the leader of a partition
+
+	controllerAddress string // where the coordinator reaches this node's controller listener
 
 	via *Peer  // nil for the coordinator itself
 	key string // of a controller, if it has revealed one
@@ -192,7 +199,7 @@ func (a *Agent) report(o metalog.Options, c *metalog.Copy) Report {
 		r.Voters = nil
 	}
 	for _, v := range c.Voters {
-		r.Voters, r.Peers = append(r.Voters, v.NodeID), append(r.Peers, Peer{v.NodeID, v.Address(), true})
+		r.Voters, r.Peers = append(r.Voters, v.NodeID), append(r.Peers, Peer{v.NodeID, v.AddressFor(a.listeners.Controller), true})
 	}
 	for _, b := range c.Image.Brokers() {
 		r.Peers = append(r.Peers, a.listenersOf(b)...)
@@ -210,7 +217,7 @@ func (a *Agent) report(o metalog.Options, c *metalog.Copy) Report {
 func (a *Agent) listenersOf(b *metadata.Broker) (all []Peer) {
 	for _, e := range b.Endpoints {
 		p := Peer{ID: b.ID, Address: net.JoinHostPort(e.Host, fmt.Sprint(e.Port))}
-		if e.Name == a.brokerListener {
+		if e.Name == a.listeners.Broker {
 			return []Peer{p}
 		}
 		all = append(all, p)

@@ -14,7 +14,8 @@ import (
 
 // isOwnKey reports whether a config holds gregor's own state instead of a user's setting.
 func isOwnKey(key string) bool {
-	return suspension.IsKey(key) || lineage.IsDeletionKey(key) || key == extension.RegistryProgressKey || strings.HasPrefix(key, extension.UndeleteKeyPrefix)
+	inTable := strings.HasPrefix(key, extension.UndeleteKeyPrefix) || strings.HasPrefix(key, extension.MovesKeyPrefix)
+	return inTable || suspension.IsKey(key) || lineage.IsDeletionKey(key) || key == extension.RegistryProgressKey
 }
 
 // lostConfigs names the configs that other sets and that kept lacks or sets differently.

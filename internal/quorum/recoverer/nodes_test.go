@@ -137,7 +137,7 @@ func run(t *testing.T, name string, nodes []*node, test func(*testing.T, *networ
 			for _, n := range nodes {
 				fsys, dir := metatest.MemDir(t)
 				n.options = metalog.Options{FS: fsys, Dir: dir, NodeID: n.ID, ClusterID: "c", Mode: mode.Observer, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}
-				n.network, n.agent, w.nodes[n.ID] = w, NewAgent(n, "BROKERS", electionTime), n
+				n.network, n.agent, w.nodes[n.ID] = w, NewAgent(n, Listeners{Broker: "BROKERS"}, electionTime), n
 				if n.log != emptyLog {
 					n.install(n.log)
 				}

@@ -47,6 +47,7 @@ func (a *Agent) request(ctx context.Context, to *Peer, timeout time.Duration, r 
 	defer nc.Close()
 	err = recoveryplan.Call(ctx, nc, extension.RecoverNodeKey, r, &resp)
 	resp.Report.via, resp.Report.key = to, resp.Key
+	resp.Report.controllerAddress = resp.Report.Self.AddressFor(a.listeners.Controller)
 	return resp, err
 }
 
@@ -93,7 +94,7 @@ func (a *Agent) surveyOnce(ctx context.Context) (*survey, error) {
 func (s *survey) unasked(asked map[string]bool) (peers []Peer) {
 	for _, r := range s.reports {
 		for _, p := range slices.Backward(r.Peers) { // the configured addresses come first, and may lack the node ID
-			if !asked[p.Address] && (s.wants(p.ID, p) || p.Controller && p.Address != s.report(p.ID).Self.Address()) {
+			if !asked[p.Address] && (s.wants(p.ID, p) || p.Controller && !s.report(p.ID).Self.HasAddress(p.Address)) {
 				asked[p.Address], peers = true, append(peers, p)
 			}
 		}
@@ -190,7 +191,7 @@ func (r *Report) controllerListener() *Peer {
 	if !r.viaBrokerListener() {
 		return r.via
 	}
-	return &Peer{ID: r.ID, Address: r.Self.Address(), Controller: true}
+	return &Peer{ID: r.ID, Address: r.controllerAddress, Controller: true}
 }
 
 // fetchHeads downloads the metadata of the heads.

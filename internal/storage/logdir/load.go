@@ -278,6 +278,7 @@ func (l *loader) prepare(d *dir, found listing) (err error) {
 		d.park(at.Partition, at.Path, errNotLoaded)
 	}
 	if !d.startedClean && len(found.live) > 0 {
+		m.afterCrash.Store(true)
 		m.logger.Info("unclean shutdown detected; recovering logs from their recovery points", "dir", d.path, "logs", len(found.live))
 	}
 	d.mu.Lock()

@@ -30,6 +30,7 @@ type Manager struct {
 	previousEpoch int64 // set by Open
 	brokerEpoch   atomic.Int64
 	ignoresCase   atomic.Bool // set by Open
+	afterCrash    atomic.Bool // see StartedAfterCrash
 
 	progress      progress
 	deletions     deletions
@@ -173,3 +174,6 @@ func (m *Manager) setConfig(l *commitlog.Log, c commitlog.Config) {
 		m.cfg.Cleaner.Abort(l.Partition())
 	}
 }
+
+// StartedAfterCrash reports whether Load has found logs that were not shut down cleanly.
+func (m *Manager) StartedAfterCrash() bool { return m.afterCrash.Load() }

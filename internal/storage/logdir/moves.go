@@ -13,6 +13,9 @@ func (m *Manager) Future(p topic.Partition) *commitlog.Log {
 	return e.log
 }
 
+// HasFutures reports whether any partition is being moved.
+func (m *Manager) HasFutures() bool { return len(m.registry.allFutures(nil)) > 0 }
+
 // Move starts to move a partition to the log directory at path, and replaces any move of it that is in progress. Moving
 // it to its current directory cancels the move. If the partition does not exist, Move records path as the directory in
 // which to create it, and returns ErrUnknownPartition.

@@ -18,3 +18,7 @@ func ReplicationFactor(replicas, adding []int32) int {
 func UnderReplicated(replicas, adding, isr []int32) bool {
 	return len(isr) < ReplicationFactor(replicas, adding)
 }
+
+// RequiredISR returns how many in-sync replicas a partition needs to accept writes with acks=all. As in Kafka, min.insync.replicas
+// is capped at the number of replicas, including those that a reassignment is adding.
+func RequiredISR(minISR, replicas int) int { return min(minISR, replicas) }

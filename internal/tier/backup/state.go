@@ -82,6 +82,9 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 			if v.ResourceType == metadata.ResourceBroker && (v.ResourceName == extension.MirrorBroker || v.ResourceName == extension.UndeleteBroker) { // the tier lacks their logs
 				continue
 			}
+			if v.ResourceType == metadata.ResourceBroker && v.ResourceName == extension.MovesBroker { // a rebuilt cluster has no moves
+				continue
+			}
 			if !withSecrets && v.ResourceType == metadata.ResourceBroker && v.Name != extension.RegistryProgressKey &&
 				config.MayBeSecret(config.ScopeBroker, v.Name, *v.Value) {
 				m.Omitted = append(m.Omitted, "the broker config "+v.Name)

@@ -31,6 +31,7 @@ type GroupTopic struct {
 	Group   string
 	Topic   *Topic
 	Offsets []group.Committed // sorted by partition
+	Unread  bool              // see group.CommittedTopic
 }
 
 // A Topic holds the end offsets of a topic.
@@ -131,7 +132,7 @@ func (s *Snapshot) listTopics(img *metadata.Image) map[string]*Topic {
 			}
 			if len(list) > 0 {
 				t.markUnused(list)
-				s.Topics = append(s.Topics, GroupTopic{d.Group, t, list})
+				s.Topics = append(s.Topics, GroupTopic{Group: d.Group, Topic: t, Offsets: list, Unread: c.Unread})
 			}
 		}
 	}

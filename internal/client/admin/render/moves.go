@@ -31,6 +31,9 @@ func Moves(m *admin.Moves) string {
 			return []any{t.Broker, size(t.Leader), size(t.Follower), size(t.LogDirs)}
 		}))
 	}
+	for _, id := range m.Drained {
+		text += fmt.Sprintf("broker %d is drained, and gets no new replicas\n", id)
+	}
 	if m.Repair != nil && m.Repair.Enabled {
 		text += repairSummary(m.Repair)
 	}

@@ -104,6 +104,7 @@ func TestDrainAndRebalance(t *testing.T) {
 		f.equal(f.replicasPerNode(), []int{3, 3, 0})
 		f.equal(f.describeTopic("t").Configs, map[string]string{}) // the throttle is gone
 
+		f.must(f.admin.Undrain(ctx, 3))
 		plan, err = f.admin.PlanRebalance(ctx)
 		f.must(err)
 		f.must(f.admin.Reassign(ctx, plan, admin.ReassignOptions{}))

@@ -83,13 +83,8 @@ func (m *slowMove) said(f *fixture, text string) {
 	}
 }
 
-func (m *slowMove) runPrintedCommands(f *fixture) {
-	for _, line := range m.notices {
-		if command, ok := strings.CutPrefix(line, "  gregor configs "); ok {
-			f.configs("%s", command)
-		}
-	}
-}
+// awaitCleanup waits for as long as the controller leaves a temporary throttle in place.
+func awaitCleanup() { time.Sleep(15 * time.Second) }
 
 func withSlowCluster(t *testing.T, nodes int, test func(*fixture)) {
 	withCluster(t, nodes, "replica.fetch.max.bytes=1100", test)
@@ -151,8 +146,9 @@ func TestThrottleAfterInterruption(t *testing.T) {
 		next.said(f, key+" stays 100: running moves use it")
 
 		f.must(f.admin.AwaitReassignments(f.Context(), admin.ReassignOptions{}))
-		m.runPrintedCommands(f)
-		f.equal(f.throttles(), map[string]string{key: "7000", "topic:t " + leaderList: "", "topic:t " + followerList: ""})
+		m.said(f, "the cluster restores the earlier configs by itself")
+		awaitCleanup()
+		f.equal(f.throttles(), map[string]string{key: "7000"})
 	})
 }
 
@@ -167,7 +163,7 @@ func TestThrottleOfTwoMovesAtOnce(t *testing.T) {
 		f.must(first.wait())
 		f.equal(f.throttles()[fmt.Sprintf("broker:%d %s", second.from, leaderRate)], "100") // the second move is still limited
 		f.must(second.wait())
-		first.runPrintedCommands(f)
+		awaitCleanup()
 		f.equal(f.throttles(), before)
 	})
 }
@@ -208,11 +204,57 @@ func TestThrottleOfBrokerThatGoesDown(t *testing.T) {
 		m, follower := &slowMove{plan: plan, to: plan.Moves[0].Added()[0]}, plan.Moves[0].From[1]
 		f.configs("set broker:%d %s=7000", m.to, followerRate)
 		f.configs("set broker:%d %s=8000", follower, followerRate)
+		before := f.throttles()
 		m.start(f.Context(), f, 500)
 		f.cluster.Node(int(follower)).Kill()
-		f.fails(m.wait(), nil, fmt.Sprintf("restore the throttles: broker:%d", follower))
-		f.equal(f.throttles(), map[string]string{fmt.Sprintf("broker:%d %s", m.to, followerRate): "7000"})
-		m.said(f, fmt.Sprintf("gregor configs set broker:%d %s=8000", follower, followerRate))
+		f.must(m.wait())
+		m.said(f, "could not be restored yet")
+		awaitCleanup()
+		f.cluster.Node(int(follower)).Start()
+		awaitCleanup()
+		f.equal(f.throttles(), before)
+	})
+}
+
+// The throttle lasts as long as the move, also under a new controller. What the operator has set meanwhile stays.
+func TestThrottleEndsWithoutItsCommand(t *testing.T) {
+	withSlowCluster(t, 3, func(f *fixture) {
+		m := f.planSlowMove("t")
+		f.produce("t", 20, 1000)
+		f.configs("set topic:t %s=5:1", leaderList)
+		ctx, interrupt := context.WithCancel(f.Context())
+		m.start(ctx, f, 100)
+		interrupt()
+		f.fails(m.wait(), context.Canceled, "")
+		f.configs("set topic:t %s+=7:1", followerList)
+		f.configs("set broker:%d %s=100", m.from, followerRate) // the command's value, but now the operator's
+		for id := 1; id <= 3; id++ {
+			f.cluster.Node(id).Stop()
+			f.cluster.Node(id).Start()
+			awaitCleanup()
+		}
+		f.equal(f.throttles()[fmt.Sprintf("broker:%d %s", m.to, followerRate)], "100")
+		f.must(f.admin.AwaitReassignments(f.Context(), admin.ReassignOptions{}))
+		awaitCleanup()
+		f.equal(f.throttles(), map[string]string{
+			"topic:t " + leaderList: "5:1", "topic:t " + followerList: "7:1", fmt.Sprintf("broker:%d %s", m.from, followerRate): "100",
+		})
+	})
+}
+
+// A command that starts while the throttle of an interrupted one is still set must not make that permanent.
+func TestThrottleOfEarlierCommandIsNotRestored(t *testing.T) {
+	withSlowCluster(t, 2, func(f *fixture) {
+		m, next := f.planSlowMove("t"), f.planSlowMove("u")
+		ctx, interrupt := context.WithCancel(f.Context())
+		m.start(ctx, f, 100)
+		interrupt()
+		f.fails(m.wait(), context.Canceled, "")
+		f.must(f.admin.AwaitReassignments(f.Context(), admin.ReassignOptions{}))
+		next.start(f.Context(), f, 200)
+		f.must(next.wait())
+		awaitCleanup()
+		f.equal(f.throttles(), map[string]string{})
 	})
 }
 

@@ -170,6 +170,31 @@ func TestSeriesLimits(t *testing.T) {
 	})
 }
 
+func TestUnsubscribedTopicIsMarked(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3, harness.OneCoordinator)
+		client := c.FillOnePerNode()
+		c.Commit(client, "empty", 1)
+		for _, topic := range []string{"t", "other"} {
+			c.Commit(client, "consumer-"+topic, 1)
+			c.WantCode("heartbeat", harness.Request[*kmsg.ConsumerGroupHeartbeatResponse](c, 1, 9092, 1, &kmsg.ConsumerGroupHeartbeatRequest{
+				Group: "consumer-" + topic, MemberID: "a", RebalanceTimeoutMillis: 1000, SubscribedTopicNames: []string{topic},
+				Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+			}).ErrorCode, nil)
+			c.Commit(client, "classic-"+topic, 1)
+			subscription := (&kmsg.ConsumerMemberMetadata{Topics: []string{topic}}).AppendTo(nil)
+			c.WantCode("join", harness.Request[*kmsg.JoinGroupResponse](c, 1, 9092, 3, &kmsg.JoinGroupRequest{
+				Group: "classic-" + topic, SessionTimeoutMillis: 30_000, RebalanceTimeoutMillis: 30_000, ProtocolType: "consumer",
+				Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription}},
+			}).ErrorCode, nil)
+		}
+		c.WantSeries(c.IDs(), "gregor_group_topic_unsubscribed", `
+			{group="classic-other",topic="t"} 1
+			{group="consumer-other",topic="t"} 1`)
+	})
+}
+
 func TestExporterCountsMembersOfBothProtocols(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

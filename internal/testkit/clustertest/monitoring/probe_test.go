@@ -151,3 +151,41 @@ func TestRejoinedAsVoter(t *testing.T) {
 		c.Want(body, status, 200)
 	})
 }
+
+// A rollout must reach controllers that keep crashing, but must stop at a node that cannot reach running ones.
+func TestRejoinedDoesNotWaitForDownVoters(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3, harness.WithHTTP, "initial.broker.registration.timeout.ms=600000")
+		statusAfter := func(d time.Duration) int {
+			time.Sleep(d)
+			status, _ := c.Get(3, "/health/rejoined")
+			return status
+		}
+		c.Kill(1, 2, 3)
+		c.Link(3, 1).Cut()
+		started := make(chan error)
+		go func() { started <- c.TryStart(3) }()
+		c.Want("while one voter may be running", statusAfter(time.Minute), 503)
+		c.Network.Heal()
+		c.Want("while the voters may be restarting", statusAfter(10*time.Second), 503)
+		c.Want("while the voters are down", statusAfter(30*time.Second), 200)
+		ready, _ := c.Get(3, "/health")
+		c.Want("/health", ready, 503)
+		c.Start(1, 2)
+		c.Must(<-started)
+		c.Want("with a quorum", statusAfter(15*time.Second), 200)
+	})
+}
+
+func TestRejoinedDoesNotWaitForLostPartition(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3, harness.WithHTTP)
+		c.CreateFilled(3)
+		c.LoseDisks(3)
+		c.Start(3)
+		c.AwaitHealth(3, "disk-lost", time.Minute)
+		time.Sleep(15 * time.Second)
+		status, body := c.Get(3, "/health/rejoined")
+		c.Want(body, status, 200)
+	})
+}
