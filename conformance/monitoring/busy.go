@@ -48,8 +48,8 @@ func (s *suite) checkBusyCluster(ctx context.Context, c *cluster) error {
 	for _, panel := range s.panels {
 		report("the panel "+panel.Title+" has data", eventually(func() error { return panel.hasData(s.prometheus, c) }))
 	}
-	firing := func(name string, want []string, allowed ...string) {
-		report(name, eventually(func() error { return s.wantAlerts(c, want, allowed...) }))
+	firing := func(name string, want []string) {
+		report(name, steadily(func() error { return s.wantAlerts(c, want) }))
 	}
 	firing("no alert fires for a healthy cluster", nil)
 	if err := target.command(ctx, "mirror", "delete", "old", "--delete-topics"); err != nil {
@@ -60,23 +60,18 @@ func (s *suite) checkBusyCluster(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	firing("alerts fire for a full disk",
-		[]string{"GregorDiskFull", "GregorDiskAlmostFull", "GregorNodeNotReady", "GregorHealthError", "GregorUnderReplicatedPartitions"},
-		"GregorOfflineReplicas")
+	firing("one alert fires for a full disk", []string{"GregorDiskFull"})
 	if err := os.Remove(filler); err != nil {
 		return err
 	}
-	firing("they end when the disk has space again", nil)
+	firing("it ends when the disk has space again", nil)
 	stopLoad()
 
 	signalNodes(syscall.SIGTERM, c.nodes[2])
-	firing("alerts fire for under-replicated partitions",
-		[]string{"GregorNodeDown", "GregorVoterUnreachable", "GregorBrokerFenced", "GregorUnderReplicatedPartitions"})
+	firing("one alert fires for a node that is down", []string{"GregorNodeDown"})
 	signalNodes(syscall.SIGKILL, c.nodes[1])
-	firing("alerts fire for a lost quorum", lostQuorumAlerts,
-		// These fire once __remote_log_metadata has been unavailable for some time.
-		"GregorTierMetadataFailing", "GregorTierPartitionsFailing", "GregorHealthWarning")
+	firing("one alert fires for a lost quorum", lostQuorumAlerts)
 	signalNodes(syscall.SIGKILL, c.nodes[0])
-	firing("alerts fire when all nodes are down", lostClusterAlerts)
+	firing("one alert fires when all nodes are down", lostClusterAlerts)
 	return nil
 }

@@ -151,6 +151,18 @@ func eventually(f func() error) error {
 	}
 }
 
+// steadily is like eventually, but f must keep succeeding for longer than a broker's session, because an effect follows its cause.
+func steadily(f func() error) error {
+	return eventually(func() error {
+		for end := time.Now().Add(12 * time.Second); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
+			if err := f(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // start starts a process that writes to standard error, and that is killed when ctx or this process ends.
 func start(ctx context.Context, name string, args ...string) (*exec.Cmd, error) {
 	cmd := exec.CommandContext(ctx, name, args...)

@@ -38,7 +38,7 @@ type outage struct {
 }
 
 var outages = []outage{
-	{"all nodes die", syscall.SIGKILL, true, func(c *cluster, _ roles) []*node { return c.nodes }},
+	{"all nodes die", syscall.SIGKILL, false, func(c *cluster, _ roles) []*node { return c.nodes }},
 	{"the active controller dies", syscall.SIGKILL, false, func(_ *cluster, r roles) []*node { return []*node{r.controller} }},
 	{"the active controller hangs", syscall.SIGSTOP, true, func(_ *cluster, r roles) []*node { return []*node{r.controller} }},
 	{"the group coordinator dies", syscall.SIGKILL, true, func(_ *cluster, r roles) []*node { return []*node{r.coordinator} }},
@@ -53,8 +53,8 @@ var outages = []outage{
 }
 
 var (
-	lostClusterAlerts = []string{"GregorNodeDown", "GregorClusterDown"}
-	lostQuorumAlerts  = []string{"GregorNodeDown", "GregorQuorumLost", "GregorNodeNotReady", "GregorMetadataStale"}
+	lostClusterAlerts = []string{"GregorClusterDown"}
+	lostQuorumAlerts  = []string{"GregorQuorumLost"}
 )
 
 // expectedAlerts returns the alerts for a cluster with the topics of createData, in which some nodes are down.
@@ -68,17 +68,10 @@ func expectedAlerts(c *cluster, down []*node) []string {
 	case up(isVoter) <= len(c.where(isVoter))/2:
 		return lostQuorumAlerts
 	}
-	alerts := []string{"GregorNodeDown"}
-	if slices.ContainsFunc(down, isVoter) {
-		alerts = append(alerts, "GregorVoterUnreachable")
+	if slices.ContainsFunc(down, isBroker) { // each broker has the only replica of a partition
+		return []string{"GregorNodeDown", "GregorOfflinePartitions"}
 	}
-	if slices.ContainsFunc(down, isBroker) {
-		alerts = append(alerts, "GregorBrokerFenced", "GregorOfflinePartitions")
-		if up(isBroker) > 0 {
-			alerts = append(alerts, "GregorUnderReplicatedPartitions", "GregorUnderMinISR", "GregorHealthWarning", "GregorConsumerLagUnknown")
-		}
-	}
-	return alerts
+	return []string{"GregorNodeDown"}
 }
 
 // partitionPanels must not show 0 while a broker is down or the quorum is lost.
@@ -109,7 +102,7 @@ func (s *suite) checkOutages(ctx context.Context, c *cluster) error {
 		done[key] = true
 		signalNodes(o.signal, victims...)
 		want := expectedAlerts(c, victims)
-		report(fmt.Sprintf("%v: %s: %v fire", c, o.name, want), eventually(func() error { return s.showsOutage(c, want) }))
+		report(fmt.Sprintf("%v: %s: %v fire", c, o.name, want), steadily(func() error { return s.showsOutage(c, want) }))
 		if o.signal == syscall.SIGSTOP {
 			signalNodes(syscall.SIGCONT, victims...)
 		} else if err := startNodes(ctx, victims); err != nil {
@@ -121,12 +114,12 @@ func (s *suite) checkOutages(ctx context.Context, c *cluster) error {
 	return nil
 }
 
-// afterCrash fires for 15 minutes once the only in-sync replica of a partition has returned from a crash.
-const afterCrash = "GregorUncleanLeaderElection"
+// repeatedCrashes fires once the outages have killed a node three times.
+const repeatedCrashes = "GregorNodeRestarting"
 
 func (s *suite) showsOutage(c *cluster, want []string) error {
-	err := s.wantAlerts(c, want, afterCrash)
-	if slices.Contains(want, "GregorVoterUnreachable") && !slices.Contains(want, "GregorBrokerFenced") {
+	err := s.wantAlerts(c, want, repeatedCrashes)
+	if slices.Equal(want, []string{"GregorNodeDown"}) {
 		return err // one dedicated controller is down, which affects no partition
 	}
 	for _, p := range s.panels {
@@ -147,7 +140,7 @@ func (s *suite) awaitHealthy(c *cluster) (r roles, err error) {
 		if err == nil && len(current) < len(c.nodes) {
 			err = fmt.Errorf("%d of %d nodes are current and have no under-replicated partition", len(current), len(c.nodes))
 		}
-		return cmp.Or(s.wantAlerts(c, nil, afterCrash), err, controllerErr, coordinatorErr)
+		return cmp.Or(s.wantAlerts(c, nil, repeatedCrashes), err, controllerErr, coordinatorErr)
 	})
 	return r, err
 }

@@ -12,6 +12,10 @@ tests:
         values: 1x19 stale _x19 1x20
       - series: 'up{job="j", instance="a"}'
         values: 1x19 0x19 1x20
+      - series: 'gregor_info{job="j", instance="b", cluster_id="c", node_id="2"}'
+        values: 1x60
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="b"}'
+        values: 2x60
       - series: 'up{job="j", instance="kafka"}'
         values: 0x60
     alert_rule_test:
@@ -66,6 +70,8 @@ tests:
   - name: GregorNodeNotReady
     interval: 1m
     input_series:
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x60
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: 1x60
       - series: 'gregor_ready{job="j", instance="a"}'
@@ -99,6 +105,56 @@ tests:
               summary: "Node a is not ready."
               runbook: docs/problems.md#gregornodenotready
       - {alertname: GregorNodeNotReady, eval_time: 59m, exp_alerts: []}
+  - name: GregorNodeRestarting, but not for planned restarts
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'process_start_time_seconds{job="j", instance="a"}'
+        values: 0x9 600x4 900x4 1200x40
+      - series: 'gregor_started_after_crash{job="j", instance="a"}'
+        values: 0x9 1x50
+      - series: 'gregor_info{job="j", instance="planned", cluster_id="c", node_id="2"}'
+        values: 1x60
+      - series: 'process_start_time_seconds{job="j", instance="planned"}'
+        values: 0x4 300x2 480x2 660x2 840x2 1020x43
+      - series: 'gregor_started_after_crash{job="j", instance="planned"}'
+        values: 1x4 0x55
+    alert_rule_test:
+      - {alertname: GregorNodeRestarting, eval_time: 19m, exp_alerts: []}
+      - alertname: GregorNodeRestarting
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Node 1 keeps restarting."
+              runbook: docs/problems.md#gregornoderestarting
+      - {alertname: GregorNodeRestarting, eval_time: 59m, exp_alerts: []}
+  - name: GregorMemoryLow
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_memory_heap_limit_bytes{job="j", instance="a"}'
+        values: 100x60
+      - series: 'go_memstats_heap_alloc_bytes{job="j", instance="a"}'
+        values: 20 90 90 90 20 90 90 90 20 90 90 90 20 66x26 20x20
+      - series: 'gregor_info{job="j", instance="unlimited", cluster_id="c", node_id="2"}'
+        values: 1x60
+      - series: 'gregor_memory_heap_limit_bytes{job="j", instance="unlimited"}'
+        values: 0x60
+      - series: 'go_memstats_heap_alloc_bytes{job="j", instance="unlimited"}'
+        values: 66x60
+    alert_rule_test:
+      - {alertname: GregorMemoryLow, eval_time: 21m, exp_alerts: []}
+      - alertname: GregorMemoryLow
+        eval_time: 24m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Node 1 permanently uses 66% of its heap limit, so load can get it killed."
+              runbook: docs/problems.md#gregormemorylow
+      - {alertname: GregorMemoryLow, eval_time: 59m, exp_alerts: []}
   - name: GregorHealthError
     interval: 1m
     input_series:
@@ -125,6 +181,8 @@ tests:
   - name: GregorHealthWarning
     interval: 1m
     input_series:
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x60
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: 1x60
       - series: 'gregor_health_problems{job="j", instance="a", kind="security", severity="warning"}'
@@ -146,6 +204,8 @@ tests:
   - name: a problem with a code
     interval: 1m
     input_series:
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x60
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: 1x10
       - series: 'gregor_health_problems{job="j", instance="a", kind="mirror", severity="warning"}'
@@ -180,7 +240,7 @@ tests:
       - alertname: GregorQuorumLost
         eval_time: 21m
         exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: c}
+          - exp_labels: {severity: critical, cluster_id: c, code: no-controller}
             exp_annotations:
               summary: "No node knows of an active controller, so the metadata cannot change."
               runbook: docs/problems.md#no-controller
@@ -197,7 +257,7 @@ tests:
       - alertname: GregorQuorumLost
         eval_time: 21m
         exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: c}
+          - exp_labels: {severity: critical, cluster_id: c, code: no-controller}
             exp_annotations:
               summary: "No node knows of an active controller, so the metadata cannot change."
               runbook: docs/problems.md#no-controller
@@ -226,7 +286,7 @@ tests:
       - alertname: GregorQuorumLost
         eval_time: 21m
         exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: c}
+          - exp_labels: {severity: critical, cluster_id: c, code: no-controller}
             exp_annotations:
               summary: "No node knows of an active controller, so the metadata cannot change."
               runbook: docs/problems.md#no-controller
@@ -274,7 +334,7 @@ tests:
       - alertname: GregorVoterUnreachable
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: c, voter: "3"}
+          - exp_labels: {severity: warning, cluster_id: c, voter: "3", code: voter-lagging}
             exp_annotations:
               summary: "Voter 3 does not respond, so the quorum tolerates one failure less."
               runbook: docs/problems.md#voter-lagging
@@ -282,6 +342,8 @@ tests:
   - name: GregorMetadataStale
     interval: 1m
     input_series:
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x60
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: 1x60
       - series: 'gregor_metadata_current{job="j", instance="a"}'
@@ -291,7 +353,7 @@ tests:
       - alertname: GregorMetadataStale
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", code: metadata-stale}
             exp_annotations:
               summary: "Node 1 has no current metadata, and omits the metrics of its partitions and groups."
               runbook: docs/problems.md#metadata-stale
@@ -316,7 +378,7 @@ tests:
       - alertname: GregorBrokerFenced
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: c}
+          - exp_labels: {severity: warning, cluster_id: c, code: node-offline}
             exp_annotations:
               summary: "Fenced brokers: 2."
               runbook: docs/problems.md#node-offline
@@ -341,7 +403,7 @@ tests:
       - alertname: GregorOfflinePartitions
         eval_time: 21m
         exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: c}
+          - exp_labels: {severity: critical, cluster_id: c, code: partitions-offline}
             exp_annotations:
               summary: "Partitions without a leader: 2."
               runbook: docs/problems.md#partitions-offline
@@ -362,7 +424,7 @@ tests:
       - alertname: GregorOfflinePartitions
         eval_time: 21m
         exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: c}
+          - exp_labels: {severity: critical, cluster_id: c, code: partitions-offline}
             exp_annotations:
               summary: "Partitions without a leader: 2."
               runbook: docs/problems.md#partitions-offline
@@ -385,7 +447,7 @@ tests:
       - alertname: GregorUnderMinISR
         eval_time: 21m
         exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: c}
+          - exp_labels: {severity: critical, cluster_id: c, code: writes-failing}
             exp_annotations:
               summary: "Partitions that reject writes with acks=all: 5."
               runbook: docs/problems.md#writes-failing
@@ -408,7 +470,7 @@ tests:
       - alertname: GregorUnderReplicatedPartitions
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: c}
+          - exp_labels: {severity: warning, cluster_id: c, code: under-replicated}
             exp_annotations:
               summary: "Under-replicated partitions: 5."
               runbook: docs/problems.md#under-replicated
@@ -484,7 +546,7 @@ tests:
       - alertname: GregorOfflineReplicas
         eval_time: 22m
         exp_alerts:
-          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", code: replicas-offline}
             exp_annotations:
               summary: "Replicas without a usable log on node 1: 3."
               runbook: docs/problems.md#replicas-offline
@@ -522,7 +584,7 @@ tests:
       - alertname: GregorDiskFull
         eval_time: 21m
         exp_alerts:
-          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data}
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data, code: disk-full}
             exp_annotations:
               summary: "/data on node 1 is full and rejects writes."
               runbook: docs/problems.md#disk-full
@@ -541,7 +603,7 @@ tests:
       - alertname: GregorDiskStalled
         eval_time: 21m
         exp_alerts:
-          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data}
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data, code: disk-stalled}
             exp_annotations:
               summary: "/data on node 1 does not respond."
               runbook: docs/problems.md#disk-stalled
@@ -560,7 +622,7 @@ tests:
       - alertname: GregorLogDirectoryOffline
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data}
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data, code: disk-offline}
             exp_annotations:
               summary: "/data on node 1 has failed."
               runbook: docs/problems.md#disk-offline
@@ -579,7 +641,7 @@ tests:
       - alertname: GregorCorruptSegments
         eval_time: 35m
         exp_alerts:
-          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", code: records-corrupt}
             exp_annotations:
               summary: "Corrupt ranges in the segments of node 1: 2."
               runbook: docs/problems.md#records-corrupt
@@ -598,7 +660,7 @@ tests:
       - alertname: GregorDataSetAside
         eval_time: 35m
         exp_alerts:
-          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", code: records-set-aside}
             exp_annotations:
               summary: "Directories that node 1 has set aside: 2."
               runbook: docs/problems.md#records-set-aside
@@ -653,7 +715,7 @@ tests:
       - alertname: GregorTierStoreFailing
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", code: tier-store-failing}
             exp_annotations:
               summary: "Node 1 cannot write to its object store or read from it."
               runbook: docs/problems.md#tier-store-failing
@@ -670,7 +732,7 @@ tests:
       - alertname: GregorTierReadsFailing
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", code: tier-reads-failing}
             exp_annotations:
               summary: "Partitions whose remote records node 1 cannot read: 1."
               runbook: docs/problems.md#tier-reads-failing
@@ -687,7 +749,7 @@ tests:
       - alertname: GregorTierObjectsCorrupt
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", code: tier-objects-corrupt}
             exp_annotations:
               summary: "Partitions in which node 1 has found corrupt or missing remote objects: 1."
               runbook: docs/problems.md#tier-objects-corrupt
@@ -704,7 +766,7 @@ tests:
       - alertname: GregorTierRequestsStalled
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", code: tier-requests-stalled}
             exp_annotations:
               summary: "Uploads and deletions of objects that make no progress on node 1: 1."
               runbook: docs/problems.md#tier-requests-stalled
@@ -721,7 +783,7 @@ tests:
       - alertname: GregorTierFrozen
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", code: tier-frozen}
             exp_annotations:
               summary: "Node 1 cannot match its tier with its disks and metadata."
               runbook: docs/problems.md#tier-frozen
@@ -729,6 +791,8 @@ tests:
   - name: GregorTierMetadataFailing
     interval: 1m
     input_series:
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x60
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: 1x60
       - series: 'gregor_tier_metadata_failing{job="j", instance="a"}'
@@ -738,7 +802,7 @@ tests:
       - alertname: GregorTierMetadataFailing
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", code: tier-metadata-failing}
             exp_annotations:
               summary: "Node 1 cannot create or read __remote_log_metadata."
               runbook: docs/problems.md#tier-metadata-failing
@@ -746,6 +810,8 @@ tests:
   - name: GregorTierPartitionsFailing
     interval: 1m
     input_series:
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x60
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: 1x60
       - series: 'gregor_tier_failing_partitions{job="j", instance="a"}'
@@ -757,7 +823,7 @@ tests:
       - alertname: GregorTierPartitionsFailing
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", code: tier-partitions-failing}
             exp_annotations:
               summary: "Partitions whose uploads or remote deletions keep failing on node 1: 1."
               runbook: docs/problems.md#tier-partitions-failing
@@ -777,7 +843,7 @@ tests:
       - alertname: GregorTierUploadsLagging
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", code: tier-uploads-lagging}
             exp_annotations:
               summary: "Partitions that node 1 writes faster than it uploads them: 1."
               runbook: docs/problems.md#tier-uploads-lagging
@@ -819,6 +885,8 @@ tests:
   - name: GregorConsumerLagUnknown
     interval: 1m
     input_series:
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x60
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: 1x60
       - series: 'gregor_group_lag_unknown_partitions{job="j", instance="a", leader="2"}'
@@ -959,7 +1027,7 @@ tests:
       - alertname: GregorMirrorFailed
         eval_time: 21m
         exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: c, mirror: m}
+          - exp_labels: {severity: critical, cluster_id: c, mirror: m, code: mirror-failed}
             exp_annotations:
               summary: "Partitions of mirror m have failed, and no longer follow the source."
               runbook: docs/problems.md#mirror-failed
@@ -976,7 +1044,7 @@ tests:
       - alertname: GregorMirrorLagUnknown
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: c, mirror: m}
+          - exp_labels: {severity: warning, cluster_id: c, mirror: m, code: mirror-stalled}
             exp_annotations:
               summary: "The lag of mirror m is unknown, so records may not be copied."
               runbook: docs/problems.md#mirror-stalled
@@ -993,7 +1061,7 @@ tests:
       - alertname: GregorMirrorBehind
         eval_time: 30m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: c, mirror: m}
+          - exp_labels: {severity: warning, cluster_id: c, mirror: m, code: mirror-behind}
             exp_annotations:
               summary: "Mirror m is 10m 0s behind its source."
               runbook: docs/problems.md#mirror-behind
@@ -1016,7 +1084,7 @@ tests:
       - alertname: GregorMirrorMissedRecords
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: c, mirror: m}
+          - exp_labels: {severity: critical, cluster_id: c, mirror: m, code: mirror-missed-records}
             exp_annotations:
               summary: "The source of mirror m has deleted records before they were copied."
               runbook: docs/problems.md#mirror-missed-records
@@ -1033,7 +1101,7 @@ tests:
       - alertname: GregorMirrorGroupsNotCopied
         eval_time: 30m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: c, mirror: m}
+          - exp_labels: {severity: warning, cluster_id: c, mirror: m, code: mirror-groups-failing}
             exp_annotations:
               summary: "Mirror m cannot copy the offsets of groups."
               runbook: docs/problems.md#mirror-groups-failing
@@ -1053,5 +1121,175 @@ tests:
       - expr: count by (alertname, namespace) (ALERTS{alertname=~"GregorNodeDown|GregorClusterDown", alertstate="firing"})
         eval_time: 170m
         exp_samples:
-          - {labels: '{alertname="GregorNodeDown", namespace="prod"}', value: 1}
           - {labels: '{alertname="GregorClusterDown", namespace="prod"}', value: 1}
+  # The remaining tests list all alerts that ever fire, with the durations of the rules.
+  - name: a dead node
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x40
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x40
+      - series: 'gregor_metadata_current{job="j", instance="a"}'
+        values: 1x40
+      - series: 'gregor_info{job="j", instance="b", cluster_id="c", node_id="2"}'
+        values: 1x9 stale
+      - series: 'up{job="j", instance="b"}'
+        values: 1x9 0x30
+      - series: 'gregor_quorum_voter_reachable{job="j", instance="a", voter="2"}'
+        values: 1x9 0x30
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{job="j", instance="a"}'
+        values: 0x9 3x30
+      - series: 'gregor_follower_lag_seconds{job="j", instance="a", follower="2"}'
+        values: 0x9 60+60x30
+      - series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="j", instance="a"}'
+        values: 0x9 1x30
+    promql_expr_test:
+      - expr: count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="GregorNodeDown"}', value: 1}
+  - name: a dead node, and a fenced one that is not scraped
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x40
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x40
+      - series: 'gregor_metadata_current{job="j", instance="a"}'
+        values: 1x40
+      - series: 'gregor_info{job="j", instance="b", cluster_id="c", node_id="2"}'
+        values: 1x9 stale
+      - series: 'up{job="j", instance="b"}'
+        values: 1x9 0x30
+      - series: 'gregor_quorum_voter_reachable{job="j", instance="a", voter="2"}'
+        values: 1x9 0x30
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{job="j", instance="a"}'
+        values: 0x9 3x30
+      - series: 'gregor_follower_lag_seconds{job="j", instance="a", follower="2"}'
+        values: 0x9 60+60x30
+      - series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="j", instance="a"}'
+        values: 0x9 2x30
+    promql_expr_test:
+      - expr: count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="GregorNodeDown"}', value: 1}
+          - {labels: '{alertname="GregorBrokerFenced"}', value: 1}
+  - name: a dead node, and a ready follower that lags
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x40
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x40
+      - series: 'gregor_metadata_current{job="j", instance="a"}'
+        values: 1x40
+      - series: 'gregor_info{job="j", instance="b", cluster_id="c", node_id="2"}'
+        values: 1x9 stale
+      - series: 'up{job="j", instance="b"}'
+        values: 1x9 0x30
+      - series: 'gregor_quorum_voter_reachable{job="j", instance="a", voter="2"}'
+        values: 1x9 0x30
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{job="j", instance="a"}'
+        values: 0x9 3x30
+      - series: 'gregor_follower_lag_seconds{job="j", instance="a", follower="2"}'
+        values: 0x9 60+60x30
+      - series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="j", instance="a"}'
+        values: 0x9 1x30
+      - series: 'gregor_info{job="j", instance="c", cluster_id="c", node_id="3"}'
+        values: 1x40
+      - series: 'gregor_ready{job="j", instance="c"}'
+        values: 1x40
+      - series: 'gregor_follower_lag_seconds{job="j", instance="a", follower="3"}'
+        values: 0x9 60+60x30
+    promql_expr_test:
+      - expr: count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="GregorNodeDown"}', value: 1}
+          - {labels: '{alertname="GregorUnderReplicatedPartitions"}', value: 1}
+  - name: a full disk
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x40
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x40
+      - series: 'gregor_metadata_current{job="j", instance="a"}'
+        values: 1x40
+      - series: 'gregor_info{job="j", instance="b", cluster_id="c", node_id="2"}'
+        values: 1x40
+      - series: 'gregor_ready{job="j", instance="b"}'
+        values: 1x9 0x30
+      - series: 'gregor_log_directory_full{job="j", instance="b", logdirectory="/d"}'
+        values: 0x9 1x30
+      - series: 'gregor_log_directory_free_bytes{job="j", instance="b", logdirectory="/d"}'
+        values: 50x9 1x30
+      - series: 'gregor_log_directory_total_bytes{job="j", instance="b", logdirectory="/d"}'
+        values: 100x40
+      - series: 'gregor_problems{job="j", instance="b", code="disk-full", kind="disk", severity="error"}'
+        values: _x10 1x30
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{job="j", instance="a"}'
+        values: 0x9 3x30
+    promql_expr_test:
+      - expr: count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="GregorDiskFull"}', value: 1}
+  - name: a crash of all nodes that loses nothing
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x40
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x40
+      - series: 'gregor_metadata_current{job="j", instance="a"}'
+        values: 1x40
+      - series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="j", instance="a"}'
+        values: 0x9 5x30
+      - series: 'gregor_lossy_leader_elections_total{job="j", instance="a"}'
+        values: 0x40
+    promql_expr_test:
+      - expr: count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples: []
+  - name: an election that may lose records
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x40
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x40
+      - series: 'gregor_metadata_current{job="j", instance="a"}'
+        values: 1x40
+      - series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="j", instance="a"}'
+        values: 0x9 5x30
+      - series: 'gregor_lossy_leader_elections_total{job="j", instance="a"}'
+        values: 0x9 1x30
+    promql_expr_test:
+      - expr: count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="GregorUncleanLeaderElection"}', value: 1}
+  - name: offsets in a topic that the group no longer reads
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x40
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 1x40
+      - series: 'gregor_metadata_current{job="j", instance="a"}'
+        values: 1x40
+      - series: 'kafka_consumergroup_lag{job="j", instance="a", consumergroup="g", topic="t", partition="0"}'
+        values: 5+5x40
+      - series: 'kafka_consumergroup_current_offset{job="j", instance="a", consumergroup="g", topic="t", partition="0"}'
+        values: 7x40
+      - series: 'kafka_consumergroup_members{job="j", instance="a", consumergroup="g"}'
+        values: 1x40
+      - series: 'gregor_group_topic_unsubscribed{job="j", instance="a", group="g", topic="t"}'
+        values: 1x40
+    promql_expr_test:
+      - expr: count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples: []

@@ -6,14 +6,23 @@
 #
 # A node omits the gauges that depend on the metadata while it has no controller, and a dead node reports nothing. The
 # availability rules fire in these cases, so that missing series are never taken for good news.
+#
+# One trouble raises one alert. A rule for an effect ends with "unless ... ALERTS", and is silent while the alert for its cause
+# is active. If you delete that alert, the effect alerts again. Only offline partitions and rejected writes are reported beside
+# their cause, because clients notice them. The label "code" names the problem that an alert stands for.
 groups:
   - name: gregor-availability
     rules:
+      # The nodes that Prometheus has seen, unless their whole cluster has an alert.
+      - record: gregor:node_of_working_cluster
+        expr: |
+          present_over_time(gregor_info[7d])
+          unless on (namespace, cluster_id) (ALERTS{alertname="GregorClusterDown"} or ALERTS{alertname="GregorQuorumLost", alertstate="firing"})
       # A replaced pod has a new address, but keeps its name.
       - alert: GregorNodeDown
         expr: |
-          (up == 0 and on (job, instance) present_over_time(gregor_info[7d]))
-          or (up{pod!=""} == 0 and on (job, namespace, pod) present_over_time(gregor_info[7d]))
+          (up == 0 and on (job, instance) gregor:node_of_working_cluster)
+          or (up{pod!=""} == 0 and on (job, namespace, pod) gregor:node_of_working_cluster)
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -42,14 +51,42 @@ groups:
       # A node that waits for the others of a new cluster has neither gregor_ready nor gregor_info yet.
       - alert: GregorNodeNotReady
         expr: |
-          (gregor_ready == 0)
-          * on (job, instance) group_left (cluster_id, node_id) gregor_info
-          or on (job, instance) (gregor_quorum_available == 0 unless on (job, instance) gregor_info)
+          (
+            (gregor_ready == 0)
+            * on (job, instance) group_left (cluster_id, node_id) gregor_info
+            or on (job, instance) (gregor_quorum_available == 0 unless on (job, instance) gregor_info)
+          )
+          unless on (job, instance) ALERTS{
+            alertname=~"Gregor(DiskFull|DiskStalled|LogDirectoryOffline|OfflineReplicas|HealthError|MetadataStale|NodeRestarting)", alertstate="firing"
+          }
+          unless on (job, instance) (present_over_time(gregor_info[7d]) unless gregor:node_of_working_cluster)
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ or $labels.node_id $labels.instance }} is not ready."
           runbook: docs/problems.md#gregornodenotready
+      # Planned restarts do not count, unless they are too many for any procedure.
+      - alert: GregorNodeRestarting
+        expr: |
+          (
+            changes((process_start_time_seconds and on (job, instance) gregor_started_after_crash == 1)[30m:15s]) >= 2
+            or changes(process_start_time_seconds[30m]) >= 8
+          )
+          * on (job, instance) group_left (cluster_id, node_id) topk by (job, instance) (1, present_over_time(gregor_info[1d]))
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node_id }} keeps restarting."
+          runbook: docs/problems.md#gregornoderestarting
+      # The lowest value is close to what the node cannot free. It needs as much again between two garbage collections.
+      - alert: GregorMemoryLow
+        expr: |
+          (min_over_time(go_memstats_heap_alloc_bytes[5m]) / (gregor_memory_heap_limit_bytes > 0) > 0.5)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node_id }} permanently uses {{ $value | humanizePercentage }} of its heap limit, so load can get it killed."
+          runbook: docs/problems.md#gregormemorylow
       # A node that is starting or has lost the controller is the subject of the other rules in this group. Earlier
       # releases report only the kind of a problem.
       - alert: GregorHealthError
@@ -59,6 +96,7 @@ groups:
             or on (job, instance, kind) gregor_health_problems{severity="error", kind!~"startup|membership"} > 0
           )
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
+          unless on (namespace, cluster_id, node_id, code) ALERTS{code!="", alertname!~"GregorHealth.*"}
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -71,6 +109,9 @@ groups:
             or on (job, instance, kind) gregor_health_problems{severity="warning"} > 0
           )
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
+          unless on (namespace, cluster_id, code) ALERTS{code!="", alertname!~"GregorHealth.*"}
+          unless on (namespace, cluster_id, code) label_replace(ALERTS{alertname="GregorOfflinePartitions"}, "code", "writes-failing", "", "")
+          unless on (namespace, cluster_id) ALERTS{alertname="GregorQuorumLost", alertstate="firing"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -85,7 +126,7 @@ groups:
             * on (job, instance) group_left (cluster_id) gregor_info
           )
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, code: no-controller}
         annotations:
           summary: "No node knows of an active controller, so the metadata cannot change."
           runbook: docs/problems.md#no-controller
@@ -100,14 +141,29 @@ groups:
         annotations:
           summary: "{{ $value }} active controllers report the same cluster ID, so one can hide an outage of another."
           runbook: docs/problems.md#gregorseveralactivecontrollers
+      # The nodes that have an alert which explains why the cluster misses them.
+      - record: gregor:node_absent
+        expr: |
+          group by (namespace, cluster_id, node_id) (
+            ALERTS{alertname=~"GregorNodeNotReady|GregorMetadataStale", alertstate="firing", node_id!=""}
+            or (
+              (
+                (gregor:node_of_working_cluster and on (job, instance) ALERTS{alertname="GregorNodeDown"})
+                or (gregor:node_of_working_cluster{pod!=""} and on (job, namespace, pod) ALERTS{alertname="GregorNodeDown"})
+              )
+              unless on (namespace, cluster_id, node_id) gregor_info
+            )
+          )
       - alert: GregorVoterUnreachable
         expr: |
           group by (namespace, cluster_id, voter) (
             (gregor_quorum_voter_reachable == 0)
             * on (job, instance) group_left (cluster_id) gregor_info
           )
+          unless on (namespace, cluster_id, voter) label_replace(gregor:node_absent, "voter", "$1", "node_id", "(.*)")
+          unless on (namespace, cluster_id) ALERTS{alertname="GregorBrokerFenced"}
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, code: voter-lagging}
         annotations:
           summary: "Voter {{ $labels.voter }} does not respond, so the quorum tolerates one failure less."
           runbook: docs/problems.md#voter-lagging
@@ -115,8 +171,9 @@ groups:
         expr: |
           (gregor_metadata_current == 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
+          unless on (namespace, cluster_id) ALERTS{alertname="GregorQuorumLost", alertstate="firing"}
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, code: metadata-stale}
         annotations:
           summary: "Node {{ $labels.node_id }} has no current metadata, and omits the metrics of its partitions and groups."
           runbook: docs/problems.md#metadata-stale
@@ -127,9 +184,11 @@ groups:
             kafka_controller_kafkacontroller_fencedbrokercount
             * on (job, instance) group_left (cluster_id) gregor_info
             and on (job, instance) (gregor_metadata_current == 1 or kafka_controller_kafkacontroller_activecontrollercount == 1)
-          ) > 0
+          ) > on (namespace, cluster_id) (
+            count by (namespace, cluster_id) (gregor:node_absent) or 0 * group by (namespace, cluster_id) (gregor_info)
+          )
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, code: node-offline}
         annotations:
           summary: "Fenced brokers: {{ $value }}."
           runbook: docs/problems.md#node-offline
@@ -143,7 +202,7 @@ groups:
             and on (job, instance) (gregor_metadata_current == 1 or kafka_controller_kafkacontroller_activecontrollercount == 1)
           ) > 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, code: partitions-offline}
         annotations:
           summary: "Partitions without a leader: {{ $value }}."
           runbook: docs/problems.md#partitions-offline
@@ -153,8 +212,9 @@ groups:
             kafka_server_replicamanager_underminisrpartitioncount
             * on (job, instance) group_left (cluster_id) gregor_info
           ) > 0
+          unless on (namespace, cluster_id) ALERTS{alertname="GregorOfflinePartitions"}
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, code: writes-failing}
         annotations:
           summary: "Partitions that reject writes with acks=all: {{ $value }}."
           runbook: docs/problems.md#writes-failing
@@ -164,8 +224,19 @@ groups:
             kafka_server_replicamanager_underreplicatedpartitions
             * on (job, instance) group_left (cluster_id) gregor_info
           ) > 0
+          unless on (namespace, cluster_id) (
+            (
+              gregor:node_absent
+              or ALERTS{alertname=~"Gregor(BrokerFenced|UnderMinISR|DiskFull|DiskStalled|LogDirectoryOffline|OfflineReplicas|HealthError)"}
+            )
+            # A follower that lags although it is ready is another trouble.
+            unless on (namespace, cluster_id) (
+              label_replace((gregor_follower_lag_seconds > 60) * on (job, instance) group_left (cluster_id) gregor_info, "node_id", "$1", "follower", "(.*)")
+              and on (namespace, cluster_id, node_id) (gregor_info and on (job, instance) gregor_ready == 1)
+            )
+          )
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, code: under-replicated}
         annotations:
           summary: "Under-replicated partitions: {{ $value }}."
           runbook: docs/problems.md#under-replicated
@@ -180,16 +251,16 @@ groups:
         annotations:
           summary: "Self-repair has work that it cannot do."
           runbook: docs/problems.md#gregorselfrepairblocked
+      # Kafka's counter includes the elections after a crash that lost nothing, but earlier releases have no other.
+      - record: gregor:lossy_leader_elections:total
+        expr: gregor_lossy_leader_elections_total or kafka_controller_controllerstats_uncleanleaderelections_total and on (job, instance) gregor_info
       - alert: GregorUncleanLeaderElection
         expr: |
           max by (namespace, cluster_id) (
             (
-              increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m]) > 0
+              increase(gregor:lossy_leader_elections:total[15m]) > 0
               # An election during a broker's startup precedes its first scrape, so increase() does not count it.
-              or (
-                kafka_controller_controllerstats_uncleanleaderelections_total > 0
-                and on (job, instance) time() - process_start_time_seconds < 900
-              )
+              or (gregor:lossy_leader_elections:total > 0 and on (job, instance) time() - process_start_time_seconds < 900)
             )
             * on (job, instance) group_left (cluster_id) gregor_info
           )
@@ -201,8 +272,9 @@ groups:
         expr: |
           (kafka_server_replicamanager_offlinereplicacount > 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
+          unless on (job, instance) gregor_problems{code=~"disk-.*", severity="error"}
         for: 2m
-        labels: {severity: warning}
+        labels: {severity: warning, code: replicas-offline}
         annotations:
           summary: "Replicas without a usable log on node {{ $labels.node_id }}: {{ $value }}."
           runbook: docs/problems.md#replicas-offline
@@ -212,6 +284,7 @@ groups:
         expr: |
           (gregor_log_directory_free_bytes / gregor_log_directory_total_bytes < 0.1)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
+          unless on (job, instance, logdirectory) ALERTS{alertname="GregorDiskFull"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -222,7 +295,7 @@ groups:
           (gregor_log_directory_full == 1)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, code: disk-full}
         annotations:
           summary: "{{ $labels.logdirectory }} on node {{ $labels.node_id }} is full and rejects writes."
           runbook: docs/problems.md#disk-full
@@ -231,7 +304,7 @@ groups:
           (gregor_log_directory_stalled == 1)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, code: disk-stalled}
         annotations:
           summary: "{{ $labels.logdirectory }} on node {{ $labels.node_id }} does not respond."
           runbook: docs/problems.md#disk-stalled
@@ -239,7 +312,7 @@ groups:
         expr: |
           (kafka_log_logmanager_logdirectoryoffline == 1)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
-        labels: {severity: critical}
+        labels: {severity: critical, code: disk-offline}
         annotations:
           summary: "{{ $labels.logdirectory }} on node {{ $labels.node_id }} has failed."
           runbook: docs/problems.md#disk-offline
@@ -248,7 +321,7 @@ groups:
           (gregor_log_quarantined_stretches > 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 15m
-        labels: {severity: warning}
+        labels: {severity: warning, code: records-corrupt}
         annotations:
           summary: "Corrupt ranges in the segments of node {{ $labels.node_id }}: {{ $value }}."
           runbook: docs/problems.md#records-corrupt
@@ -257,7 +330,7 @@ groups:
           (gregor_set_aside_unserved_directories > 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 15m
-        labels: {severity: warning}
+        labels: {severity: warning, code: records-set-aside}
         annotations:
           summary: "Directories that node {{ $labels.node_id }} has set aside: {{ $value }}."
           runbook: docs/problems.md#records-set-aside
@@ -284,7 +357,7 @@ groups:
           (gregor_tier_store_failing > 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, code: tier-store-failing}
         annotations:
           summary: "Node {{ $labels.node_id }} cannot write to its object store or read from it."
           runbook: docs/problems.md#tier-store-failing
@@ -293,7 +366,7 @@ groups:
           (gregor_tier_unreadable_partitions > 0 unless gregor_tier_store_failing > 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, code: tier-reads-failing}
         annotations:
           summary: "Partitions whose remote records node {{ $labels.node_id }} cannot read: {{ $value }}."
           runbook: docs/problems.md#tier-reads-failing
@@ -302,7 +375,7 @@ groups:
           (gregor_tier_corrupt_partitions > 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, code: tier-objects-corrupt}
         annotations:
           summary: "Partitions in which node {{ $labels.node_id }} has found corrupt or missing remote objects: {{ $value }}."
           runbook: docs/problems.md#tier-objects-corrupt
@@ -311,7 +384,7 @@ groups:
           (gregor_tier_stalled_requests > 0 unless gregor_tier_store_failing > 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, code: tier-requests-stalled}
         annotations:
           summary: "Uploads and deletions of objects that make no progress on node {{ $labels.node_id }}: {{ $value }}."
           runbook: docs/problems.md#tier-requests-stalled
@@ -320,7 +393,7 @@ groups:
           (gregor_tier_frozen > 0 unless gregor_tier_store_failing > 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, code: tier-frozen}
         annotations:
           summary: "Node {{ $labels.node_id }} cannot match its tier with its disks and metadata."
           runbook: docs/problems.md#tier-frozen
@@ -328,8 +401,9 @@ groups:
         expr: |
           (gregor_tier_metadata_failing > 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
+          unless on (namespace, cluster_id) ALERTS{alertname="GregorQuorumLost", alertstate="firing"}
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, code: tier-metadata-failing}
         annotations:
           summary: "Node {{ $labels.node_id }} cannot create or read __remote_log_metadata."
           runbook: docs/problems.md#tier-metadata-failing
@@ -337,8 +411,9 @@ groups:
         expr: |
           (gregor_tier_failing_partitions > 0 unless gregor_tier_store_failing > 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
+          unless on (namespace, cluster_id) ALERTS{alertname="GregorQuorumLost", alertstate="firing"}
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, code: tier-partitions-failing}
         annotations:
           summary: "Partitions whose uploads or remote deletions keep failing on node {{ $labels.node_id }}: {{ $value }}."
           runbook: docs/problems.md#tier-partitions-failing
@@ -347,7 +422,7 @@ groups:
           (gregor_tier_lagging_partitions > 0 unless gregor_tier_store_failing > 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, code: tier-uploads-lagging}
         annotations:
           summary: "Partitions that node {{ $labels.node_id }} writes faster than it uploads them: {{ $value }}."
           runbook: docs/problems.md#tier-uploads-lagging
@@ -361,6 +436,7 @@ groups:
               kafka_consumergroup_lag > 1
               and delta(kafka_consumergroup_current_offset[5m]) == 0
               and on (job, instance, consumergroup) kafka_consumergroup_members > 0
+              unless on (job, instance, consumergroup, topic) label_replace(gregor_group_topic_unsubscribed, "consumergroup", "$1", "group", "(.*)")
             )
             * on (job, instance) group_left (cluster_id) gregor_info
           )
@@ -378,6 +454,7 @@ groups:
             )
             * on (job, instance) group_left (cluster_id, node_id) gregor_info
           )
+          unless on (namespace, cluster_id) ALERTS{alertname=~"GregorOfflinePartitions|GregorQuorumLost", alertstate="firing"}
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -442,7 +519,7 @@ groups:
             gregor_mirror_partitions{state="failed"} * on (job, instance) group_left (cluster_id) gregor_info
           ) > 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, code: mirror-failed}
         annotations:
           summary: "Partitions of mirror {{ $labels.mirror }} have failed, and no longer follow the source."
           runbook: docs/problems.md#mirror-failed
@@ -452,7 +529,7 @@ groups:
             gregor_mirror_lag_unknown_partitions * on (job, instance) group_left (cluster_id) gregor_info
           ) > 0
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, code: mirror-stalled}
         annotations:
           summary: "The lag of mirror {{ $labels.mirror }} is unknown, so records may not be copied."
           runbook: docs/problems.md#mirror-stalled
@@ -462,7 +539,7 @@ groups:
             gregor_mirror_lag_seconds * on (job, instance) group_left (cluster_id) gregor_info
           ) > 300
         for: 10m
-        labels: {severity: warning}
+        labels: {severity: warning, code: mirror-behind}
         annotations:
           summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source."
           runbook: docs/problems.md#mirror-behind
@@ -481,7 +558,7 @@ groups:
           and on (namespace, cluster_id) (
             gregor_problems{code="mirror-missed-records", severity="warning"} * on (job, instance) group_left (cluster_id) gregor_info
           )
-        labels: {severity: critical}
+        labels: {severity: critical, code: mirror-missed-records}
         annotations:
           summary: "The source of mirror {{ $labels.mirror }} has deleted records before they were copied."
           runbook: docs/problems.md#mirror-missed-records
@@ -491,7 +568,7 @@ groups:
             gregor_mirror_groups_sync_failing * on (job, instance) group_left (cluster_id) gregor_info
           ) > 0
         for: 10m
-        labels: {severity: warning}
+        labels: {severity: warning, code: mirror-groups-failing}
         annotations:
           summary: "Mirror {{ $labels.mirror }} cannot copy the offsets of groups."
           runbook: docs/problems.md#mirror-groups-failing
