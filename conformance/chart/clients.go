@@ -81,13 +81,17 @@ func (c *cluster) startVerifier() *session {
 
 // startVerifierOfTopic is like startVerifier, if the topic and its ACLs exist.
 func (c *cluster) startVerifierOfTopic() *session {
+	return c.startVerifierAt(c.bootstrapServer(), topic)
+}
+
+func (c *cluster) startVerifierAt(bootstrap, name string) *session {
 	c.startClientPod()
 	c.upload(must(os.Executable()), "chart")
 	if c.secured {
 		c.upload("gregor-certs/ca.crt", trustFile)
 		c.upload("users/app", passwordFile)
 	}
-	cmd := c.command(c.ctx, "exec kubectl exec -i client -- /client/chart verifier "+c.bootstrapServer())
+	cmd := c.command(c.ctx, "exec kubectl exec -i client -- /client/chart verifier "+bootstrap+" "+name)
 	cmd.Stderr = os.Stderr
 	s := &session{must(cmd.StdinPipe()), bufio.NewReader(must(cmd.StdoutPipe()))}
 	try(cmd.Start())

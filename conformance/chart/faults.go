@@ -288,3 +288,37 @@ func scheduledBackups(c *cluster) {
 	c.gregor("topics delete-records orders --before end --yes")
 	contains(c.backUp("later", "Complete"), "warning: keeping backup")
 }
+
+// raiseMemoryLimit makes all pods start with a limit under which the kernel kills them.
+func raiseMemoryLimit(c *cluster) {
+	c.install(chartPath, "checkBeforeUpgrade: false") // the Job has the limit of the nodes
+	c.settle(3)
+	c.gregor("topics create many --partitions 3000")
+	c.upgrade("--set resources.requests.memory=16Mi,resources.limits.memory=16Mi")
+	c.follow("Restart all pods at once")
+	for pod := range 3 {
+		c.await(fmt.Sprintf("kubectl get pod gregor-%d -o jsonpath={.status.containerStatuses[0].lastState.terminated.exitCode}", pod), "137")
+	}
+	c.upgrade("--set resources.limits.memory=512Mi,checkBeforeUpgrade=true")
+	c.settle(3)
+}
+
+func removalIsRejected(c *cluster) {
+	c.install(chartPath, "{}")
+	c.settle(3)
+	c.upgrade("--set replicas=4")
+	c.settle(4)
+	c.gregor("topics create orders --partitions 8")
+	contains(c.fails(upgradeCommand("--set replicas=3")), "gregor cluster drain 3 --execute")
+	c.fails("helm rollback gregor 1")
+	contains(c.sh("kubectl logs job/gregor-check"), "gregor cluster drain 3 --execute")
+	c.sh("helm rollback gregor 2") // the rejected rollback counts as pending until then
+	contains(c.fails(upgradeCommand("--set replicas=1")), "gregor cluster remove-voter 2")
+	c.settle(4)
+	c.gregor("cluster drain 3 --execute")
+	c.gregor("topics create later --partitions 8")
+	c.upgrade("--set replicas=3")
+	c.sh("kubectl wait --for=delete --timeout=2m pod gregor-3")
+	c.gregor("cluster unregister 3 --wait")
+	c.settle(3)
+}

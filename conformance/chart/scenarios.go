@@ -158,6 +158,40 @@ func securityChanges(c *cluster) {
 	c.startVerifier().do(finishCommand)
 }
 
+// secureRunningCluster always has a client that writes, on the port that the manual names for the step.
+func secureRunningCluster(c *cluster) {
+	const heading = "Secure a running cluster"
+	c.install(chartPath, "{}")
+	c.settle(3)
+	v := c.startVerifier()
+	c.createSecrets()
+	for block, port := range []string{":9192", ":9092"} {
+		v.reportGap(fmt.Sprintf("in part %d of the security change", block+1), func() { c.follow(heading, block) })
+		v.do(finishCommand)
+		name := fmt.Sprint(topic, block)
+		c.gregor(fmt.Sprintf("topics create %s --partitions %d", name, partitions))
+		c.gregor("acls add app read,write topic:" + name)
+		v = c.startVerifierAt(strings.Replace(c.bootstrapServer(), ":9092", port, 1), name)
+	}
+	v.reportGap("at the end of the security change", func() { c.follow(heading, 2) })
+	c.settle(3)
+	v.do(finishCommand)
+	c.fails("kubectl exec client -- gregor topics list --timeout 5s -b " + c.bootstrapServer())
+	require(!strings.Contains(c.sh("kubectl exec gregor-0 -- cat /run/gregor/server.properties"), "ANONYMOUS"), "anonymous clients are still super users")
+}
+
+func changeNodePassword(c *cluster) {
+	c.createSecrets()
+	c.install(chartPath, securedValues)
+	c.settle(3)
+	v := c.startVerifier()
+	v.reportGap("while the password of the nodes changes", func() { c.follow("Change the password of the nodes") })
+	c.sh("kubectl delete pod gregor-1")
+	c.settle(3)
+	v.do(finishCommand)
+	require(!strings.Contains(c.sh("kubectl exec gregor-0 -- cat /run/gregor/controller.jaas"), "user_node="), "the controllers accept the old user")
+}
+
 func upgradeFrom(c *cluster, release string) {
 	c.createSecrets()
 	c.install(filepath.Join(c.releases, release, chartPath), securedValues, "--set-string image.tag=release-"+release)

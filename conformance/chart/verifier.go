@@ -41,6 +41,7 @@ const (
 // A verifier produces numbered records with idempotence and acks=all.
 type verifier struct {
 	bootstrap     string
+	topic         string
 	producer      *kgo.Client
 	transactional *kgo.Client
 	stop          context.CancelFunc
@@ -56,7 +57,7 @@ type verifier struct {
 
 func runVerifier(args []string) {
 	ctx, stop := context.WithCancel(context.Background())
-	v := &verifier{bootstrap: args[0], stop: stop, stopped: make(chan struct{})}
+	v := &verifier{bootstrap: args[0], topic: args[1], stop: stop, stopped: make(chan struct{})}
 	v.producer = v.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
 	go v.produce(ctx)
 	commands := map[string]func() string{
@@ -98,7 +99,7 @@ func dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
 func (v *verifier) produce(ctx context.Context) {
 	defer close(v.stopped)
 	for n := 0; ctx.Err() == nil; n++ {
-		r := &kgo.Record{Topic: topic, Partition: int32(n % partitions), Value: []byte(strconv.Itoa(n))}
+		r := &kgo.Record{Topic: v.topic, Partition: int32(n % partitions), Value: []byte(strconv.Itoa(n))}
 		v.producer.Produce(context.Background(), r, v.acknowledge)
 		time.Sleep(20 * time.Millisecond)
 	}
@@ -179,7 +180,7 @@ func (v *verifier) finish() string {
 	defer cancel()
 	try(v.producer.Flush(ctx))
 	for p, n := range v.counts() { // a duplicate of the last record would move the end
-		r := must(v.producer.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: int32(p)}).First())
+		r := must(v.producer.ProduceSync(ctx, &kgo.Record{Topic: v.topic, Partition: int32(p)}).First())
 		require(r.Offset == int64(n), "partition %d has %d records, but has acknowledged %d", p, r.Offset, n)
 	}
 	v.producer.Close()
@@ -190,7 +191,7 @@ func (v *verifier) finish() string {
 func (v *verifier) read() string {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	consumer := v.client(kgo.ConsumeTopics(topic))
+	consumer := v.client(kgo.ConsumeTopics(v.topic))
 	defer consumer.Close()
 	var read [partitions]int
 	for want := v.counts(); read != want; {

@@ -25,7 +25,8 @@ config: {}
 nodeConfig: {}
 #  "2": {num.replica.fetchers: 4}
 
-# A Job checks the configuration with the new image and Secrets before an upgrade or a rollback changes anything.
+# A Job checks the configuration with the new image and Secrets before an upgrade or a rollback changes anything. It also
+# rejects the removal of a pod that has replicas or a vote.
 checkBeforeUpgrade: true
 
 # The text of a file for "gregor apply", with topics, users, ACLs and quotas. A pod applies it whenever it changes, and deletes
@@ -46,6 +47,14 @@ auth:
   secretName: ""
   # With authentication, users other than admin and node may only do what ACLs allow.
   acls: true
+  # The super users of the nodes, which need passwords in the Secret. Nodes sign in as the first, and accept all. See
+  # "Change the password of the nodes" in docs/kubernetes.md.
+  nodeUsers: [node]
+
+# Turns on TLS or authentication without an outage. See "Secure a running cluster" in docs/kubernetes.md.
+securityChange:
+  from: PLAINTEXT  # the security protocol so far: PLAINTEXT, SSL or SASL_PLAINTEXT
+  step: 0          # 1 to 4 during the change, otherwise 0
 
 registry:
   # Serves the schema registry on the port 8081 of each node and of the Service, with the TLS and the users of the Kafka listeners.
@@ -124,7 +133,7 @@ priorityClassName: ""
 
 # The startup and liveness probes only check that the process responds, which it also does during a log recovery and
 # without a quorum. The readiness probe also waits until a restarted node's replicas are in sync, and then succeeds
-# for as long as the node runs.
+# for as long as the node runs. It does not wait for controllers that keep crashing, so that an update can reach them.
 startupProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 150}
 livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
 readinessProbe: {periodSeconds: 3, timeoutSeconds: 3, failureThreshold: 3}

@@ -3,13 +3,14 @@
 #
 #   pod.sh serve FLAG...         runs this pod's node
 #   pod.sh await_stop SECONDS    waits until the node can be stopped
-#   pod.sh check COUNT           checks the configuration of that many nodes
+#   pod.sh check COUNT OLD NAME  checks that COUNT nodes can replace the OLD ones of the StatefulSet NAME
 #   pod.sh check_file            checks apply.yaml against the running cluster
 #   pod.sh apply                 applies apply.yaml, and then idles
 #
 # They write the files that the configuration refers to into memory. No password becomes part of a command line.
 set -euo pipefail
 config=/etc/gregor/config users=/etc/gregor/users out=/run/gregor turn_port=9645
+read -ra node_users <<<"${CHART_NODE_USERS:-node}"
 
 fail() {
   echo "gregor: $*" >&2
@@ -32,7 +33,7 @@ broker_hosts() { gregor cluster describe --json --timeout 5s 2>/dev/null | sed -
 
 # read_password USER sets the variable password. Line ends after it are dropped, because editors and echo add them.
 read_password() {
-  [ -f "$users/$1" ] || fail "the Secret of auth.secretName has no key $1; it needs the passwords of the users admin and node"
+  [ -f "$users/$1" ] || fail "the Secret of auth.secretName has no key $1; it needs the passwords of the users admin and ${node_users[*]}"
   password=$(<"$users/$1")
   password=${password%$'\r'}
   case $password in
@@ -40,13 +41,19 @@ read_password() {
   esac
 }
 
-# jaas MODULE USER [OPTION] prints a JAAS entry. OPTION is a further option that gets the password.
-jaas() {
+# option NAME USER prints an option of a JAAS entry that has the user's password.
+option() {
   read_password "$2"
   password=${password//\\/\\\\}
-  password=${password//\"/\\\"}
-  printf 'org.apache.kafka.common.security.%s required username="%s" password="%s"' "$1" "$2" "$password"
-  [ $# -lt 3 ] || printf ' %s="%s"' "$3" "$password"
+  printf ' %s="%s"' "$1" "${password//\"/\\\"}"
+}
+
+# jaas MODULE USER [ACCEPTED...] prints a JAAS entry that signs in as USER, and lets the ACCEPTED users sign in.
+jaas() {
+  local user
+  printf 'org.apache.kafka.common.security.%s required username="%s"' "$1" "$2"
+  option password "$2"
+  for user in "${@:3}"; do option "user_$user" "$user"; done
   printf ';'
 }
 
@@ -54,8 +61,8 @@ write_credentials() (
   [ -d "$users" ] || exit 0
   umask 077
   jaas scram.ScramLoginModule admin >"$out/admin.jaas"
-  jaas scram.ScramLoginModule node >"$out/node.jaas"
-  jaas plain.PlainLoginModule node user_node >"$out/controller.jaas"
+  jaas scram.ScramLoginModule "${node_users[0]}" >"$out/node.jaas"
+  jaas plain.PlainLoginModule "${node_users[0]}" "${node_users[@]}" >"$out/controller.jaas"
   for file in "$users"/*; do
     read_password "${file##*/}"
     printf 'SCRAM-SHA-%s=[name=%s,password="%s"]\n' 256 "${file##*/}" "$password" 512 "${file##*/}" "$password"
@@ -156,7 +163,7 @@ await_stop() {
       log WARN "stopping, because the node has been unhealthy for $((SECONDS - healthy)) seconds"
       return
     fi
-    [ ! -d "$users" ] || (jaas scram.ScramLoginModule admin >"$out/admin.jaas") || true # the password may have changed
+    [ ! -d "$users" ] || (entry=$(jaas scram.ScramLoginModule admin) && echo -n "$entry" >"$out/admin.jaas") || true # the password may have changed
     code=1 why=${told:-another pod is about to stop}
     if take_turn; then
       why=$(gregor cluster can-stop "${POD_NAME##*-}" --timeout 10s 2>&1) && return
@@ -182,6 +189,27 @@ check() {
     node_config "$id" >"$out/node-$id.properties"
     report=$(gregor config check "$out/node-$id.properties" 2>&1) || fail "node $id would not start:"$'\n'"$report"
   done
+  check_removal "$@"
+}
+
+# check_removal COUNT OLD NAME fails if a pod that is about to be removed has replicas or a vote. OLD can be wrong, because a
+# rollback uses the manifests of an earlier day, and some tools render them without the cluster. So the DNS is asked too.
+check_removal() {
+  local end=$1 nodes needed
+  while [[ $(look_up "$3-$end.$CHART_DOMAIN") == *$'\nAddress: '* ]]; do end=$((end + 1)); done
+  [ "$end" -gt "$1" ] || [ "$2" -gt "$1" ] || return 0
+  if ! nodes=$(gregor cluster describe --json --timeout 30s 2>"$out/error"); then
+    [ "$end" -gt "$1" ] || return 0
+    fail "replicas=$1 removes pods, but the cluster cannot tell whether they are drained: $(<"$out/error")"$'\n'"Set replicas=$end."
+  fi
+  needed=$(awk -v from="$1" -v to=$((end > $2 ? end : $2)) '
+    { gsub(/[",:]/, "") }
+    $1 == "problems" || $1 == "repair" { exit }
+    $1 == "id" { id = $2 + 0; removed = id >= from && id < to }
+    removed && $1 == "quorum" { print "node " id " is a voter: run gregor cluster remove-voter " id }
+    removed && $1 == "replicas" && $2 > 0 { print "broker " id " still has " $2 " replicas: run gregor cluster drain " id " --execute" }' <<<"$nodes")
+  [ -z "$needed" ] ||
+    fail "replicas=$1 would remove pods that the cluster needs:"$'\n'"$needed"$'\n'"To keep them, set replicas=$((end > $2 ? end : $2)). See \"Scale\" in docs/kubernetes.md."
 }
 
 # A partition cannot be removed, so an earlier file must still apply after a rollback. The pod can restart at any time, and

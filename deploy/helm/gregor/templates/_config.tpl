@@ -40,8 +40,6 @@ ID can be the text {id}, which stands for any node that is not a controller. pod
 */}}
 {{- define "gregor.fixedConfig" -}}
 {{- $root := index . 0 }}{{ $id := index . 1 }}{{ $values := $root.Values -}}
-{{- $name := include "gregor.name" $root }}{{ $domain := include "gregor.domain" $root -}}
-{{- $host := printf "%s-%v.%s" $name $id $domain }}{{ $protocol := include "gregor.protocol" $root -}}
 {{- $controllers := int (min 3 $values.replicas) }}{{ $isController := and (kindIs "int" $id) (lt $id $controllers) -}}
 {{ include "gregor.sharedConfig" $root }}
 node.id: {{ quote $id }}
@@ -56,49 +54,15 @@ gregor.registry.tls: {{ eq . "https" }}
 gregor.registry.compatibility.level: {{ . }}
 {{- end }}
 {{- end }}
-listeners:
-  - CLIENT://:9092
-  - INTERNAL://:9094
-  {{- if $isController }}
-  - CONTROLLER://:9093
-  {{- end }}
-  {{- if $values.external.type }}
-  - EXTERNAL://:9095
-  {{- end }}
-advertised.listeners:
-  - CLIENT://{{ $host }}:9092
-  - INTERNAL://{{ $host }}:9094
-  {{- if $isController }}
-  - CONTROLLER://{{ $host }}:9093
-  {{- end }}
-  {{- if $values.external.type }}
-  - {{ printf "EXTERNAL://%s" (include "gregor.externalAddress" .) | quote }}
-  {{- end }}
-listener.security.protocol.map: CLIENT:{{ $protocol }},INTERNAL:{{ $protocol }},CONTROLLER:{{ $protocol }}{{ if $values.external.type }},EXTERNAL:{{ $protocol }}{{ end }}
-inter.broker.listener.name: INTERNAL
-controller.listener.names: CONTROLLER
-{{- /* A new cluster forms only if all of these are empty, so a node that has lost its volume joins the others. */}}
-controller.quorum.bootstrap.servers:
-  {{- range until $controllers }}
-  - {{ $name }}-{{ . }}.{{ $domain }}:9093
-  {{- end }}
+{{ include "gregor.listenerConfig" (list $root $id $isController) }}
 {{- with $values.rack.names }}
 broker.rack: {{ if kindIs "int" $id }}{{ index . (mod $id (len .)) | toJson }}{{ else }}"{rack}"{{ end }}
 {{- end }}
 {{- if $values.rack.podLabel }}
 broker.rack: ${env:RACK}
 {{- end }}
-{{- if $values.auth.secretName }}
-sasl.mechanism.inter.broker.protocol: SCRAM-SHA-512
-listener.name.internal.sasl.enabled.mechanisms: SCRAM-SHA-512
-listener.name.internal.scram-sha-512.sasl.jaas.config: ${dir:/run/gregor:node.jaas}
-{{- /* SCRAM users are stored in the metadata, which is not available until the controllers have connected. */}}
-sasl.mechanism.controller.protocol: PLAIN
-listener.name.controller.sasl.enabled.mechanisms: PLAIN
-listener.name.controller.plain.sasl.jaas.config: ${dir:/run/gregor:controller.jaas}
-{{- if $values.auth.acls }}
+{{- if and $values.auth.secretName $values.auth.acls }}
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-{{- end }}
 {{- end }}
 {{- end }}
 
@@ -130,7 +94,10 @@ sasl.enabled.mechanisms: SCRAM-SHA-512,SCRAM-SHA-256
 {{- end -}}
 {{- end -}}
 {{- if and $values.auth.secretName $values.auth.acls -}}
-{{- $_ := set $config "super.users" (list "User:admin" "User:node" (get $config "super.users") | compact | join ";") -}}
+{{- $super := list "User:admin" -}}
+{{- range include "gregor.nodeUsers" $root | splitList " " }}{{ $super = append $super (printf "User:%s" .) }}{{ end -}}
+{{- if (include "gregor.security" $root | fromYaml).anonymous }}{{ $super = append $super "User:ANONYMOUS" }}{{ end -}}
+{{- $_ := set $config "super.users" (append $super (get $config "super.users") | compact | join ";") -}}
 {{- end -}}
 {{- range $key, $value := $fixed }}{{ $_ := set $config $key $value }}{{ end -}}
 {{- include "gregor.properties" $config -}}
@@ -146,8 +113,9 @@ SCRAM-SHA-{{ and (contains "SCRAM-SHA-256" $enabled) (not (contains "SCRAM-SHA-5
 {{/* The client properties of the command line in a pod. */}}
 {{- define "gregor.adminProperties" -}}
 {{- $config := include "gregor.sharedConfig" . | fromYaml -}}
-{{- $_ := set $config "security.protocol" (include "gregor.protocol" .) -}}
-{{- if .Values.auth.secretName -}}
+{{- $protocol := (include "gregor.security" . | fromYaml).usedProtocol -}}
+{{- $_ := set $config "security.protocol" $protocol -}}
+{{- if hasPrefix "SASL_" $protocol -}}
 {{- $_ := set $config "sasl.mechanism" (include "gregor.clientMechanism" .) -}}
 {{- $_ := set $config "sasl.jaas.config" "${dir:/run/gregor:admin.jaas}" -}}
 {{- end -}}

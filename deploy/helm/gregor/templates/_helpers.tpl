@@ -39,16 +39,12 @@ a UUID, and their base64 has no character that the URL alphabet lacks.
 {{- .Values.clusterId | default (printf "%s/%s" .Release.Namespace (include "gregor.name" .) | sha256sum | trunc 16 | b64enc | trimSuffix "==") -}}
 {{- end }}
 
-{{- define "gregor.protocol" -}}
-{{ if .Values.auth.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
-{{- end }}
-
 {{/*
 The URL scheme of the schema registry, or nothing if it is off. The value can be missing, because helm upgrade --reuse-values
 does not add the defaults of a newer chart.
 */}}
 {{- define "gregor.registryScheme" -}}
-{{ if (.Values.registry | default dict).enabled }}http{{ if .Values.tls.secretName }}s{{ end }}{{ end }}
+{{ if (.Values.registry | default dict).enabled }}http{{ if hasSuffix "SSL" (include "gregor.security" . | fromYaml).protocol }}s{{ end }}{{ end }}
 {{- end }}
 
 {{/* A host as it is written before a port. */}}

@@ -41,6 +41,7 @@ securityContext: {{- toYaml . | nindent 2 }}
 - name: HOST_IP
   valueFrom: {fieldRef: {fieldPath: status.hostIP}}
 - {name: CHART_DOMAIN, value: {{ include "gregor.domain" $root | quote }}}
+- {name: CHART_NODE_USERS, value: {{ include "gregor.nodeUsers" $root | quote }}}
 - {name: CHART_LOG_FORMAT, value: {{ $root.Values.log.format }}}
 # These two let "kubectl exec POD -- gregor ..." connect as the administrator.
 - {name: GREGOR_BROKER, value: {{ index . 1 | quote }}}
@@ -109,7 +110,7 @@ spec:
         {{- if $values.rack.podLabel }}
         - {name: RACK, value: any}
         {{- end }}
-        {{- include "gregor.env" (list $root (printf "%s.%s.svc.%s:9092" (include "gregor.name" $root) $root.Release.Namespace $values.clusterDomain)) | nindent 8 }}
+        {{- include "gregor.env" (list $root (printf "%s.%s.svc.%s:%s" (include "gregor.name" $root) $root.Release.Namespace $values.clusterDomain (include "gregor.commandPort" $root))) | nindent 8 }}
       {{- if eq (index . 1) "apply" }}
       readinessProbe:
         exec: {command: [test, -e, /run/gregor/applied]}

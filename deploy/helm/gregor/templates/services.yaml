@@ -36,6 +36,9 @@ spec:
   selector: {{- include "gregor.selectorLabels" . | nindent 4 }}
   ports:
     - {name: tcp-client, port: 9092, targetPort: client}
+    {{- if (include "gregor.security" . | fromYaml).hasTwins }}
+    - {name: tcp-client2, port: 9192, targetPort: 9192}
+    {{- end }}
     {{- with include "gregor.registryScheme" . }}
     - {name: {{ . }}-registry, port: 8081, targetPort: registry}
     {{- end }}

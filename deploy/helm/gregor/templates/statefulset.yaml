@@ -72,7 +72,7 @@ spec:
             - name: RACK
               valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" . | quote }}}}
             {{- end }}
-            {{- include "gregor.env" (list . (printf "$(POD_NAME).%s:9092" (include "gregor.domain" .))) | nindent 12 }}
+            {{- include "gregor.env" (list . (printf "$(POD_NAME).%s:%s" (include "gregor.domain" .) (include "gregor.commandPort" .))) | nindent 12 }}
           ports:
             - {name: client, containerPort: 9092}
             - {name: controller, containerPort: 9093}
