@@ -42,6 +42,8 @@ unit_serves() {
 owners_are_set() {
   [ "$(stat -c '%U:%G %a' /usr/bin/gregor $config /var/lib/gregor)" = $'root:root 755\nroot:gregor 640\ngregor:gregor 750' ]
   [ "$(id -u gregor)" -lt 1000 ]
+  [ -s /usr/share/gregor/alerts.yaml ]
+  [ -s /usr/share/gregor/dashboard.json ]
 }
 
 # systemd-analyze exits with 0 for some mistakes, such as an unknown key.
@@ -49,6 +51,23 @@ unit_verifies() {
   local output
   output=$(systemd-analyze verify $unit 2>&1)
   [[ $output != *gregor* ]]
+}
+
+# takes_over_kafka follows "Take over a Kafka installation", with the lines of the manual in the package.
+takes_over_kafka() {
+  local override=/etc/systemd/system/gregor.service.d/override.conf command
+  useradd --system --user-group kafka
+  install -d -o kafka -g kafka /var/lib/kafka /etc/kafka "${override%/*}"
+  printf '%s\n' node.id=7 process.roles=broker,controller log.dirs=/var/lib/kafka controller.listener.names=CONTROLLER \
+    listeners=PLAINTEXT://127.0.0.2:19092,CONTROLLER://127.0.0.2:19093 controller.quorum.voters=7@127.0.0.2:19093 >/etc/kafka/server.properties
+  dpkg-deb --fsys-tarfile given/old/*.deb | tar -xO ./usr/share/doc/gregor/docs/install.md | sed -n '/^```ini$/,/^```$/{/^```/!p}' >$override
+  unit_verifies
+  read -ra command < <(sed -z 's/\\\n//g' $override | sed -n 's/ \$[A-Z_]*//g; s/^ExecStart=\//\//p')
+  setpriv --reuid "$(sed -n 's/^User=//p' $override)" --regid kafka --init-groups "${command[@]}" &
+  broker=$!
+  trap 'kill "$broker"; wait "$broker"; rm -r /etc/systemd/system/gregor.service.d' EXIT
+  gregor health --http 127.0.0.1:9644 --in-sync --wait --timeout 60s
+  [ "$(stat -c %U /var/lib/kafka/meta.properties)" = kafka ]
 }
 
 tools_are_outside_the_path() {
@@ -67,7 +86,7 @@ config_was_kept() {
 
 only_data_is_left() {
   local path
-  for path in /usr/bin/gregor /usr/lib/gregor /usr/share/doc/gregor $unit /etc/systemd/system/multi-user.target.wants/gregor.service; do
+  for path in /usr/bin/gregor /usr/lib/gregor /usr/share/gregor /usr/share/doc/gregor $unit /etc/systemd/system/multi-user.target.wants/gregor.service; do
     [ ! -e "$path" ]
     [ ! -L "$path" ]
   done
@@ -157,6 +176,7 @@ deb)
   step "systemd-analyze verify accepts the unit" unit_verifies
   step "Kafka's tool names work and are not in /usr/bin" tools_are_outside_the_path dpkg --listfiles gregor
   step "the unit's command serves a producer and a consumer" unit_serves 1
+  step "the service takes over the user and the paths of Kafka" takes_over_kafka
   step "an upgrade keeps the edited configuration and the records" deb_upgrades
   step "removal keeps the data and the configuration" deb_is_removed
   step "a purge keeps the data" deb_is_purged

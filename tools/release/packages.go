@@ -75,6 +75,8 @@ func (r *release) packageContents(b binary, format kind) (contents files.Content
 		r.sourceFile(configFile, "deploy/systemd/server.properties"),
 		r.sourceFile("/usr/lib/systemd/system/gregor.service", "deploy/systemd/gregor.service"),
 		r.sourceFile("/usr/lib/sysusers.d/gregor.conf", "deploy/systemd/gregor.sysusers"),
+		r.sourceFile("/usr/share/gregor/alerts.yaml", "deploy/monitoring/alerts.yaml"),
+		r.sourceFile("/usr/share/gregor/dashboard.json", "deploy/monitoring/dashboard.json"),
 		generatedFile("/usr/share/bash-completion/completions/gregor", r.extras.completions["bash"]),
 		generatedFile("/usr/share/fish/vendor_completions.d/gregor.fish", r.extras.completions["fish"]),
 		generatedFile(zshDir+"_gregor", r.extras.completions["zsh"]))
