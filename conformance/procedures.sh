@@ -175,7 +175,7 @@ procedure_lost_quorum() {
   kill -STOP "$TRIO_LOAD" && sleep 1 && trio_healthy && trio_kill 2 3 && rm -r "$TRIO/state/2" "$TRIO/state/3" || return 1
   for id in 2 3; do configure "$id" gregor.await.recovery=true; done
   trio_start "$GREGOR" 2 3 && sleep 3 && CONTROLLER=1 interrupted 2 0.1 cluster recover --execute &&
-    repeated 'has an active controller|nothing to recover' cluster recover --execute && kill -CONT "$TRIO_LOAD"
+    repeated 'the quorum works' cluster recover --execute && kill -CONT "$TRIO_LOAD"
 }
 
 has_records() { [ "$(operator consume "$1" --from beginning --to-end | wc -l)" = 1200 ]; }

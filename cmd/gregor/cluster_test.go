@@ -58,6 +58,10 @@ func TestClusterCommand(t *testing.T) {
 	f("cluster drain 3 --execute --throttle 1000000", "all reassignments are complete\n$")
 	eventually("cluster describe", `\n  3 .* (voter|controller) +0 +0 +0\n$`)
 	eventually("topics describe t", "replication factor 2\n") // and no throttle
+	f("cluster rebalance", "broker 3 gets no replicas, because it is drained.*\nnothing to move\n$")
+	f("cluster moves", "^broker 3 is drained")
+	f("cluster undrain 3", "^the brokers get new replicas again")
+	f("log-dirs rebalance 3", "broker 3 has only one log directory")
 	f("cluster rebalance --execute", "(?s)BROKER +RACK +REPLICAS +LEADERS +SIZE +COPIES\n.*  3 +- +0 -> 4 +0 -> 2 .*4 replicas are copied.*reassignments are complete\n$")
 	eventually("cluster describe", `(.* 4 +4 +[123]\n){3}$`)
 	f("cluster rebalance", "^nothing to move\n$")

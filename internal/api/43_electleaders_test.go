@@ -158,7 +158,7 @@ func TestReassignments(t *testing.T) {
 func TestIsReassigning(t *testing.T) {
 	f := func(adding, removing []int32, want bool) {
 		t.Helper()
-		if got := isReassigning(&metadata.Partition{AddingReplicas: adding, RemovingReplicas: removing}); got != want {
+		if got := (&metadata.Partition{AddingReplicas: adding, RemovingReplicas: removing}).Reassigning(); got != want {
 			t.Errorf("adding %v, removing %v: got %v, want %v", adding, removing, got, want)
 		}
 	}

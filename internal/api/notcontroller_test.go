@@ -55,6 +55,14 @@ func (e *inactiveController) ChangeDeleted(context.Context, undeletestate.Change
 	return undeletestate.Result{}, e.reject()
 }
 
+func (e *inactiveController) EndThrottles(context.Context, extension.EndThrottles) (int, error) {
+	return 0, e.reject()
+}
+
+func (e *inactiveController) ChangeDrains(context.Context, extension.DrainChange) error {
+	return e.reject()
+}
+
 func (e *inactiveController) StoreRegistryProgress(context.Context, extension.RegistryProgress) (extension.RegistryProgress, error) {
 	return extension.RegistryProgress{}, e.reject()
 }

@@ -49,7 +49,7 @@ func weightOf(r Replica) int64 { return r.Size + replicaWeight }
 func planDirRebalance(l dirListing, broker int32) (*DirMovePlan, error) {
 	dirs := openDirs(l.dirs)
 	if len(dirs) < 2 {
-		return nil, fmt.Errorf("broker %d has no two log directories that are online and not cordoned: add one to log.dirs, and restart the broker", broker)
+		return nil, fmt.Errorf("broker %d has only one log directory that is online and not cordoned: add another to log.dirs, and restart the broker", broker)
 	}
 	plan := &DirMovePlan{Broker: broker, Moves: []DirMove{}}
 	running := map[topic.Partition]RunningDirMove{}
