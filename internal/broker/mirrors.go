@@ -22,7 +22,7 @@ func (b *Broker) makeMirrors(_ context.Context, c *config.Broker) error {
 			Dial: b.env.Network.Dial, ReadFile: b.env.ReadFile, SecretDirs: c.MirrorSecretDirs(),
 			ResponseMax: sourceFetchMax + c.Int("socket.request.max.bytes"), // one batch may exceed the requested size
 		},
-		Cleaner: b.cleaner, Transactions: b.coordinators.Transactions,
+		Config: b.settings.Now, Cleaner: b.cleaner, Transactions: b.coordinators.Transactions,
 		EnsureOffsetsTopic: b.ensureOffsetsTopic, Now: b.env.Now, Logger: b.logger,
 	})
 	return nil

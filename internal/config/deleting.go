@@ -6,19 +6,28 @@ import "slices"
 type deletingKey struct {
 	broker, topic string                 // its names; topic may be empty
 	keepsAsMuch   func(a, b string) bool // whether the value a keeps all that the value b keeps
+	policy        string                 // the cleanup policy without which it has no effect, if any
+	forNewRecords bool                   // it does not affect the records that are already stored
 }
 
+// The cleanup policies.
+const (
+	deletePolicy  = "delete"
+	compactPolicy = "compact"
+)
+
+// deletingKeys is the only list of these settings. Mirrors, restores and the check for older metadata all use it.
 var deletingKeys = []deletingKey{
-	{"log.retention.ms", "retention.ms", isAsHigh},
-	{"log.retention.bytes", "retention.bytes", isAsHigh},
-	{"log.cleaner.delete.retention.ms", "delete.retention.ms", isAsHigh},
-	{"log.cleaner.min.compaction.lag.ms", "min.compaction.lag.ms", isAsHigh},
-	{"log.cleaner.max.compaction.lag.ms", "max.compaction.lag.ms", isAsHigh},
-	{"offsets.retention.minutes", "", isAsHigh},
-	{"log.cleanup.policy", "cleanup.policy", isSubset},
-	{"log.message.timestamp.type", "message.timestamp.type", isSame},
-	{"gregor.compaction.strategy", "gregor.compaction.strategy", isSame},
-	{"gregor.compaction.strategy.header", "gregor.compaction.strategy.header", isSame},
+	{broker: "log.cleanup.policy", topic: policyKey, keepsAsMuch: isSubset},
+	{broker: "log.retention.ms", topic: timeLimitKey, keepsAsMuch: isAsHigh, policy: deletePolicy},
+	{broker: "log.retention.bytes", topic: sizeLimitKey, keepsAsMuch: isAsHigh, policy: deletePolicy},
+	{broker: "log.cleaner.min.compaction.lag.ms", topic: "min.compaction.lag.ms", keepsAsMuch: isAsHigh, policy: compactPolicy},
+	{broker: "log.cleaner.max.compaction.lag.ms", topic: "max.compaction.lag.ms", keepsAsMuch: isAsHigh, policy: compactPolicy},
+	{broker: "log.cleaner.delete.retention.ms", topic: "delete.retention.ms", keepsAsMuch: isAsHigh, policy: compactPolicy},
+	{broker: "gregor.compaction.strategy", topic: "gregor.compaction.strategy", keepsAsMuch: isSame, policy: compactPolicy},
+	{broker: "gregor.compaction.strategy.header", topic: "gregor.compaction.strategy.header", keepsAsMuch: isSame, policy: compactPolicy},
+	{broker: "log.message.timestamp.type", topic: "message.timestamp.type", keepsAsMuch: isSame, forNewRecords: true},
+	{broker: "offsets.retention.minutes", keepsAsMuch: isAsHigh},
 }
 
 func findDeletingKey(name string) int {

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -122,23 +122,15 @@ func expiredBelow(p *replica.Partition, configs map[string]string, now time.Time
 	if err != nil {
 		return 0
 	}
-	return log.ExpiredBelow(limitOf(configs, "retention.ms"), limitOf(configs, "retention.bytes"), now)
-}
-
-// limitOf returns a config's value, which is negative if there is no limit.
-func limitOf(configs map[string]string, key string) int64 {
-	value, err := strconv.ParseInt(configs[key], 10, 64)
-	if err != nil {
-		return -1
-	}
-	return value
+	limitMs, limitBytes := config.Retention(configs).Limits()
+	return log.ExpiredBelow(limitMs, limitBytes, now)
 }
 
 // mayHaveExpired reports whether the source's retention explains that it lacks the records after the end of a copy.
 func mayHaveExpired(p partitionView, hosted *replica.Partition) bool {
 	complete := max(hosted.MirrorStatus().CaughtUp, p.caughtUp(offsetsOf(hosted).End))
-	retention := limitOf(p.state.Configs, "retention.ms")
-	return limitOf(p.state.Configs, "retention.bytes") >= 0 || retention >= 0 && time.Now().UnixMilli()-complete >= retention
+	limitMs, limitBytes := config.Retention(p.state.Configs).Limits()
+	return limitBytes >= 0 || limitMs >= 0 && time.Now().UnixMilli()-complete >= limitMs
 }
 
 // explainDeletion sets the status of a partition whose topic is Gone. cause is errDeleted or errRecreated.
@@ -172,8 +164,7 @@ func delayedDeletions(v *mirrorView, copies []*topicView) (notices []string) {
 		for _, key := range slices.Sorted(maps.Keys(t.state.Pending)) {
 			configs = append(configs, fmt.Sprintf("%s=%s of %s", key, t.state.Configs[key], t.Name))
 		}
-		unlimited := t.configs["retention.ms"] == "-1" && t.configs["retention.bytes"] == "-1" && !compacts(t.configs)
-		if unlimited && v.DelayMs == nil && v.LocalRetention {
+		if config.Retention(t.configs).Unlimited() && v.DelayMs == nil && v.LocalRetention {
 			growing = append(growing, t.Name)
 		}
 	}

@@ -1,9 +1,9 @@
 package mirror
 
 import (
-	"strconv"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -13,11 +13,10 @@ import (
 // retainedFrom returns the offset of the first record that is within the retention.ms of configs, or the log end if there is none.
 // It returns the log start offset if no record expires, or if that is unknown.
 func retainedFrom(p *replica.Partition, configs map[string]string) int64 {
-	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
+	ms, _ := config.Retention(configs).Limits()
 	log, _, errLog := p.LeaderLog()
 	o := offsetsOf(p)
-	hasTimeLimit := err == nil && ms >= 0
-	if !hasTimeLimit || errLog != nil || !log.Config().Delete {
+	if ms < 0 || errLog != nil || !log.Config().Delete {
 		return o.LogStart
 	}
 	kept, found, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(time.Now().UnixMilli()-ms, 0), Isolation: commitlog.ReadLogEnd})

@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
@@ -61,7 +60,7 @@ func (m *Manager) checkFailback(ctx context.Context, cluster *source.Cluster, na
 		theirs := maps.Clone(configs[p.ID().Topic].Values)
 		maps.DeleteFunc(theirs, func(key, _ string) bool { return slices.Contains(overrides, key) })
 		policy := (&mirrorstate.Mirror{Definition: *d}).Policy(overrides)
-		err := checkAdoption(p, theirs)
+		err := checkAdoption(p, m.o.Config().Topic(img.TopicConfigs(p.ID().Topic)).Retention(), theirs)
 		if err == nil && policy.FollowsStart && policy.Delay == 0 {
 			err = checkSourceStart(p, starts[p.ID()], theirs)
 		}
@@ -103,8 +102,8 @@ func checkSourceStart(p *replica.Partition, start source.Offset, configs map[str
 
 // checkAdoption rejects a partition that has an open transaction, because its producer could still commit although the source
 // decides what becomes of its records. It also rejects one whose records the source's configs would delete earlier.
-func checkAdoption(p *replica.Partition, configs map[string]string) error {
-	log, _, err := p.LeaderLog()
+func checkAdoption(p *replica.Partition, own config.Retention, configs map[string]string) error {
+	_, _, err := p.LeaderLog()
 	if err != nil {
 		return nil // its leader checks it
 	}
@@ -112,21 +111,13 @@ func checkAdoption(p *replica.Partition, configs map[string]string) error {
 		return fmt.Errorf("%v has an open transaction of producer %d on this cluster; stop that producer, and wait until the transaction "+
 			"times out (gregor transactions list)", p.ID(), open[0].ProducerID)
 	}
-	c, policy := log.Config(), configs["cleanup.policy"]
-	addsDeletion := strings.Contains(policy, "delete") && !c.Delete
-	addsCompaction := strings.Contains(policy, "compact") && !c.Compact
-	if addsDeletion || addsCompaction {
-		return fmt.Errorf("topic %s has cleanup.policy=%.40s at the source, so the failback would delete records that this cluster keeps; "+
-			"make the two policies equal", p.ID().Topic, policy)
+	next := maps.Clone(own)
+	maps.Copy(next, configs)
+	changes := own.ShortenedBy(next)
+	if len(changes) == 0 {
+		return nil
 	}
-	for i, key := range []string{"retention.ms", "retention.bytes"} {
-		own := []int64{c.RetentionMs, c.RetentionBytes}[i]
-		theirs, err := strconv.ParseInt(configs[key], 10, 64)
-		keepsLess := theirs >= 0 && (own < 0 || theirs < own)
-		if err == nil && c.Delete && keepsLess {
-			return fmt.Errorf("topic %s has %s=%d here, but %d at the source, so the failback would delete older records; "+
-				"make the two equal", p.ID().Topic, key, own, theirs)
-		}
-	}
-	return nil
+	key := changes[0].Key
+	return fmt.Errorf("topic %s has %s=%s here, but %.100s at the source, so the failback would delete records that this cluster keeps; "+
+		"make the two equal", p.ID().Topic, key, own[key], next[key])
 }

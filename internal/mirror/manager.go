@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/extension"
@@ -27,6 +28,7 @@ import (
 // Options are the components that a Manager uses. All fields are required.
 type Options struct {
 	NodeID       int32
+	Config       func() *config.Broker // the current one
 	Replicas     *replica.Manager
 	Cleaner      *cleaner.Manager
 	Groups       *group.Coordinator

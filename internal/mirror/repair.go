@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -86,14 +87,10 @@ func (l *link) changeRepair(p partitionView, c mirrorstate.RepairChange) error {
 
 var errRepairStale = errors.New("the partition has changed meanwhile")
 
-func compacts(configs map[string]string) bool {
-	return strings.Contains(configs["cleanup.policy"], "compact")
-}
-
 // unrepaired returns the replicas that may have keys that the source has deleted. A topic without compaction keeps them anyway.
 func (p partitionView) unrepaired() []int32 {
 	r := p.own().Repair
-	if r.End == 0 || !compacts(p.configs) && p.state.Pending["cleanup.policy"] == 0 {
+	if r.End == 0 || !config.Retention(p.configs).Compacts() && p.state.Pending["cleanup.policy"] == 0 {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(p.Partitions[p.index].Replicas), func(id int32) bool { return !r.Awaits(id) })
@@ -147,7 +144,7 @@ const fromSource = -1
 // repairFrom returns the broker with whose log a replica must compare its own. ok is false if the replica has nothing to do now.
 func (p partitionView) repairFrom(self int32) (broker int32, ok bool) {
 	r, at := p.own().Repair, p.Partitions[p.index]
-	requested := r.End != 0 && compacts(p.configs)
+	requested := r.End != 0 && config.Retention(p.configs).Compacts()
 	switch {
 	case !requested || !slices.Contains(at.ISR, self) || p.own().Recovering:
 		return 0, false

@@ -64,7 +64,7 @@ func NewApplied(img *metadata.Image, ancestry metalog.Ancestry, c *config.Broker
 			continue
 		}
 		retention := RetentionOf(c, own)
-		if retention != a.Default {
+		if !retention.equal(a.Default) {
 			a.Topics[resource.Name] = retention
 		}
 	}

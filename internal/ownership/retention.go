@@ -1,65 +1,79 @@
 package ownership
 
 import (
-	"fmt"
-	"slices"
-	"strings"
+	"bytes"
+	"encoding/json"
+	"maps"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 )
 
-// A Retention holds the effective settings by which a topic's records are deleted.
+const tieredKey = "remote.storage.enable"
+
+// A Retention holds the effective settings by which a topic's records are deleted. A file of an earlier release lacks some keys.
 type Retention struct {
-	Policy             string `json:"cleanup.policy"`
-	Ms                 int64  `json:"retention.ms"`
-	Bytes              int64  `json:"retention.bytes"`
-	MinCompactionLagMs int64  `json:"min.compaction.lag.ms"`
-	TombstoneMs        int64  `json:"delete.retention.ms"`
-	Tiered             bool   `json:"remote.storage.enable,omitempty"`
+	Configs config.Retention
+	Tiered  bool // a log that is no longer tiered gives up its remote records
 }
 
 // RetentionOf returns the Retention of a topic with the given configs.
 func RetentionOf(c *config.Broker, own map[string]string) Retention {
 	t := c.Topic(own)
-	return Retention{
-		Policy: strings.Join(t.List("cleanup.policy"), ","), Ms: t.Long("retention.ms"), Bytes: t.Long("retention.bytes"),
-		MinCompactionLagMs: t.Long("min.compaction.lag.ms"), TombstoneMs: t.Long("delete.retention.ms"), Tiered: t.Bool("remote.storage.enable"),
-	}
+	return Retention{Configs: t.Retention(), Tiered: t.Bool(tieredKey)}
 }
 
-func (r Retention) has(policy string) bool {
-	return slices.Contains(strings.Split(r.Policy, ","), policy)
+func (r Retention) equal(other Retention) bool {
+	return r.Tiered == other.Tiered && maps.Equal(r.Configs, other.Configs)
 }
 
 // ReplacedPolicy reports whether each of the two cleanup policies deletes records that the other keeps.
 func (r Retention) ReplacedPolicy(next Retention) bool {
-	return r.addsPolicyTo(next) && next.addsPolicyTo(r)
+	before, after := r.Configs.Policy(), next.Configs.Policy()
+	return config.DeletesMore("cleanup.policy", before, after) && config.DeletesMore("cleanup.policy", after, before)
 }
 
-func (r Retention) addsPolicyTo(other Retention) bool {
-	return config.DeletesMore("cleanup.policy", r.Policy, other.Policy)
-}
-
-// ShortenedBy returns the changes to next, as key=value, after which it keeps all records that r keeps. None of them deletes
-// a record that next keeps, because either of the two may be what the user wants.
+// ShortenedBy is config.Retention.ShortenedBy with the loss of tiering. It returns the changes as key=value.
 func (r Retention) ShortenedBy(next Retention) (list []string) {
-	switch {
-	case r.ReplacedPolicy(next):
-		list = append(list, "cleanup.policy=")
-	case next.addsPolicyTo(r):
-		list = append(list, "cleanup.policy="+r.Policy)
+	for _, change := range r.Configs.ShortenedBy(next.Configs) {
+		list = append(list, change.String())
 	}
-	limit := func(policy, key string, before, after int64) {
-		if r.has(policy) && next.has(policy) && config.DeletesMore(key, fmt.Sprint(after), fmt.Sprint(before)) {
-			list = append(list, fmt.Sprintf("%s=%d", key, before))
-		}
-	}
-	limit("delete", "retention.ms", r.Ms, next.Ms)
-	limit("delete", "retention.bytes", r.Bytes, next.Bytes)
-	limit("compact", "min.compaction.lag.ms", r.MinCompactionLagMs, next.MinCompactionLagMs)
-	limit("compact", "delete.retention.ms", r.TombstoneMs, next.TombstoneMs)
 	if r.Tiered && !next.Tiered {
-		list = append(list, "remote.storage.enable=true")
+		list = append(list, tieredKey+"=true")
 	}
 	return list
+}
+
+// MarshalJSON returns an object with a member for each key. Earlier releases need the limits as JSON numbers.
+func (r Retention) MarshalJSON() ([]byte, error) {
+	members := map[string]any{}
+	for key, value := range r.Configs {
+		members[key] = value
+		if k, known := config.Lookup(config.ScopeTopic, key); known && k.Type == config.TypeLong {
+			members[key] = json.Number(value)
+		}
+	}
+	if r.Tiered {
+		members[tieredKey] = true
+	}
+	return json.Marshal(members)
+}
+
+// UnmarshalJSON is the inverse of MarshalJSON.
+func (r *Retention) UnmarshalJSON(data []byte) error {
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	var members map[string]any
+	if err := decoder.Decode(&members); err != nil {
+		return err
+	}
+	*r = Retention{Configs: config.Retention{}, Tiered: members[tieredKey] == true}
+	for key, member := range members {
+		switch value := member.(type) {
+		case string:
+			r.Configs[key] = value
+		case json.Number:
+			r.Configs[key] = value.String()
+		}
+	}
+	return nil
 }

@@ -1,24 +1,50 @@
 package ownership
 
 import (
-	"strings"
+	"encoding/json"
+	"slices"
 	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/config"
 )
 
-func TestRetentionShortenedBy(t *testing.T) {
-	f := func(lost, next Retention, want string) {
-		t.Helper()
-		got := strings.Join(lost.ShortenedBy(next), " ")
-		if got != want {
-			t.Errorf("%+v to %+v: got %q, want %q", lost, next, got, want)
-		}
+// retention05 is the type with which gregor 0.5 reads and writes a Retention.
+type retention05 struct {
+	Policy             string `json:"cleanup.policy"`
+	Ms                 int64  `json:"retention.ms"`
+	Bytes              int64  `json:"retention.bytes"`
+	MinCompactionLagMs int64  `json:"min.compaction.lag.ms"`
+	TombstoneMs        int64  `json:"delete.retention.ms"`
+	Tiered             bool   `json:"remote.storage.enable,omitempty"`
+}
+
+func recode(t *testing.T, from, into any) {
+	t.Helper()
+	data, err := json.Marshal(from)
+	if err == nil {
+		err = json.Unmarshal(data, into)
 	}
-	f(Retention{Policy: "delete", Ms: -1, Bytes: 9}, Retention{Policy: "delete", Ms: 5, Bytes: 8}, "retention.ms=-1 retention.bytes=9")
-	f(Retention{Policy: "delete", Ms: 5, Bytes: 8}, Retention{Policy: "delete", Ms: -1, Bytes: 9}, "")
-	f(Retention{Policy: "delete"}, Retention{Policy: "compact"}, "cleanup.policy=")
-	f(Retention{Policy: "compact"}, Retention{Policy: "delete"}, "cleanup.policy=")
-	f(Retention{Policy: "compact"}, Retention{}, "")
-	f(Retention{Policy: "compact"}, Retention{Policy: "compact,delete"}, "cleanup.policy=compact")
-	f(Retention{Policy: "compact,delete", Ms: 9}, Retention{Policy: "compact", Ms: 1}, "")
-	f(Retention{Policy: "compact", MinCompactionLagMs: 9, TombstoneMs: 7}, Retention{Policy: "compact"}, "min.compaction.lag.ms=9 delete.retention.ms=7")
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRetentionKeepsItsFormat(t *testing.T) {
+	own := map[string]string{"retention.ms": "9223372036854775807", "remote.storage.enable": "true", "gregor.compaction.strategy.header": "7"}
+	current := RetentionOf(config.Default(), own)
+	var same, upgraded Retention
+	var old retention05
+	recode(t, current, &same)
+	recode(t, current, &old)
+	recode(t, old, &upgraded)
+	if !same.equal(current) {
+		t.Errorf("got %v, want %v", same, current)
+	}
+	if want := (retention05{"delete", 1<<63 - 1, -1, 0, 86400000, true}); old != want {
+		t.Errorf("0.5 reads %+v, want %+v", old, want)
+	}
+	want := []string{"retention.ms=9223372036854775807", "remote.storage.enable=true"}
+	if got := upgraded.ShortenedBy(RetentionOf(config.Default(), nil)); !slices.Equal(got, want) {
+		t.Errorf("after a file of 0.5: got %q, want %q", got, want)
+	}
 }

@@ -2,6 +2,7 @@ package source
 
 import (
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/config"
 )
 
 // Configs are the configs of a topic of the source.
@@ -118,9 +121,9 @@ func (c *Configs) translateNoCleanup() {
 	if c.Values["cleanup.policy"] != "none" {
 		return
 	}
-	c.Values["cleanup.policy"], c.Values["retention.ms"], c.Values["retention.bytes"] = "delete", "-1", "-1"
+	maps.Copy(c.Values, config.UnlimitedRetention())
 	if slices.Contains(c.Overrides, "cleanup.policy") {
-		c.Overrides = append(c.Overrides, "retention.ms", "retention.bytes")
+		c.Overrides = append(c.Overrides, config.LimitKeys()...)
 	}
 }
 

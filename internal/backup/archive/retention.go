@@ -13,24 +13,21 @@ import (
 )
 
 const (
-	retentionMsKey    = "retention.ms"
-	retentionBytesKey = "retention.bytes"
-	cleanupPolicyKey  = "cleanup.policy"
-	minISRKey         = "min.insync.replicas"
+	minISRKey = "min.insync.replicas"
 
 	// expiryMargin is how long restored records must survive retention for a restore to need no consent.
 	expiryMargin = time.Hour
 )
 
 // Compacted reports whether the topic is known to be compacted.
-func (t *Topic) Compacted() bool { return strings.Contains(t.Configs[cleanupPolicyKey], "compact") }
+func (t *Topic) Compacted() bool { return config.Retention(t.Configs).Compacts() }
 
 // RestoredConfigs returns the configs to set on a restored topic with the given number of replicas: the topic's own, those
 // whose effective value was not gregor's default, and those that delete records. The new brokers' defaults therefore
 // never delete more. A topic with unknown configs gets unlimited retention. The warnings name what was changed.
 func (t *Topic) RestoredConfigs(replicas int) (configs map[string]string, warnings []string) {
 	if t.Configs == nil {
-		return map[string]string{retentionMsKey: "-1", retentionBytesKey: "-1", cleanupPolicyKey: "delete"},
+		return config.UnlimitedRetention(),
 			[]string{fmt.Sprintf("topic %s has unlimited retention and no compaction, because its configs are unknown", t.Name)}
 	}
 	configs = map[string]string{}
@@ -61,9 +58,9 @@ func (t *Topic) RestoredConfigs(replicas int) (configs map[string]string, warnin
 			warnings = append(warnings, fmt.Sprintf("the config %.100s of topic %s was skipped: %v", key, t.Name, err))
 		}
 	}
-	for _, key := range []string{retentionMsKey, retentionBytesKey} {
+	for _, key := range config.LimitKeys() {
 		if configs[key] == "" {
-			configs[key] = "-1"
+			configs[key] = config.NoLimit
 		}
 	}
 	minISR, _ := strconv.Atoi(configs[minISRKey])
@@ -81,7 +78,7 @@ func isDefault(key, value string) bool {
 
 // matters reports whether a config was set on the topic or deletes records.
 func (t *Topic) matters(key string) bool {
-	return slices.Contains(t.Overrides, key) || key == retentionMsKey || key == retentionBytesKey || key == cleanupPolicyKey
+	return slices.Contains(t.Overrides, key) || slices.Contains(config.RetentionKeys(), key)
 }
 
 // Expiring is a range of restored offsets that retention deletes as soon as the new cluster runs.
@@ -93,6 +90,16 @@ type Expiring struct {
 	Segments    int    `json:"segments"`
 	Bytes       int64  `json:"bytes"`
 	Setting     string `json:"setting"` // as key=value
+}
+
+// ExpiringOf returns the Segments, Bytes and Setting of the spans of a log that are expired at a time.
+func ExpiringOf(r config.Retention, spans []config.Span, now time.Time) Expiring {
+	count, limit := r.Expired(spans, now)
+	e := Expiring{Segments: count, Setting: limit.String()}
+	for _, s := range spans[:count] {
+		e.Bytes += s.Bytes
+	}
+	return e
 }
 
 // Consent is the user's choice for restored records that retention would delete. At most one field is set.
@@ -107,34 +114,23 @@ var ErrNoConsent = errors.New("add --keep-all to restore with unlimited retentio
 // Apply changes the restored configs of a topic as the user has chosen. It returns the objects with records that
 // retention may still delete within an hour from now. Pass those of all topics to Check before writing anything.
 func (c Consent) Apply(t *Topic, configs map[string]string, now time.Time) (list []Expiring, warnings []string) {
-	effective := config.Default().Topic(configs)
-	if !slices.Contains(effective.List(cleanupPolicyKey), "delete") || !slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.End > p.Start }) {
+	retention := config.Default().Topic(configs).Retention()
+	hasRecords := slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.End > p.Start })
+	if !retention.Deletes() || !hasRecords {
 		return nil, nil
 	}
 	if c.KeepAll {
-		for _, key := range []string{retentionMsKey, retentionBytesKey} {
-			if effective.Long(key) >= 0 {
-				warnings = append(warnings, fmt.Sprintf("topic %[1]s has %[2]s=-1 instead of %[3]d, because --keep-all was given; "+
-					"to bring the limit back, run: gregor configs set topic:%[1]s %[2]s=%[3]d", t.Name, key, effective.Long(key)))
-			}
-			configs[key] = "-1"
-		}
-		return nil, warnings
+		return nil, retention.LiftLimits(configs, t.Name, "--keep-all was given")
 	}
-	limitMs, limitBytes := effective.Long(retentionMsKey), effective.Long(retentionBytesKey)
 	for i, p := range t.Partitions {
-		e, size := Expiring{Topic: t.Name, Partition: int32(i), FirstOffset: p.Start}, p.Bytes()
-		for _, o := range p.Needed() {
-			if limitMs >= 0 && o.MinTimestamp >= 0 && now.Add(expiryMargin).UnixMilli()-o.MinTimestamp > limitMs {
-				e.Setting = fmt.Sprintf("%s=%d", retentionMsKey, limitMs)
-			} else if limitBytes >= 0 && size-e.Bytes > limitBytes {
-				e.Setting = fmt.Sprintf("%s=%d", retentionBytesKey, limitBytes)
-			} else {
-				break
-			}
-			e.LastOffset, e.Segments, e.Bytes = min(o.Last, p.End-1), e.Segments+1, e.Bytes+o.Size
+		objects := p.Needed()
+		spans := make([]config.Span, len(objects))
+		for n, o := range objects {
+			spans[n] = config.Span{Bytes: o.Size, TimestampMs: o.MinTimestamp}
 		}
-		if e.Segments > 0 {
+		if e := ExpiringOf(retention, spans, now.Add(expiryMargin)); e.Segments > 0 {
+			e.Topic, e.Partition = t.Name, int32(i)
+			e.FirstOffset, e.LastOffset = p.Start, min(objects[e.Segments-1].Last, p.End-1)
 			list = append(list, e)
 		}
 	}

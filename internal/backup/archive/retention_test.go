@@ -67,7 +67,7 @@ func TestExpiringRecords(t *testing.T) {
 		t.Helper()
 		p := &Partition{End: 15, Objects: []Object{{First: 0, Last: 9, Size: 100}, {First: 10, Last: 19, Size: 100, MinTimestamp: 1000}}}
 		adjust(p)
-		configs := map[string]string{cleanupPolicyKey: policy, retentionMsKey: ms, retentionBytesKey: bytes}
+		configs := map[string]string{"cleanup.policy": policy, "retention.ms": ms, "retention.bytes": bytes}
 		list, warnings := c.Apply(&Topic{Partitions: []*Partition{p}}, configs, time.UnixMilli(2000).Add(-expiryMargin))
 		got := strings.Repeat("!", len(warnings))
 		for _, e := range list {

@@ -54,7 +54,7 @@ func describeRollback(r ownership.Rollback, img *metadata.Image, c *config.Broke
 		lost, current := r.Shortened[name], ownership.RetentionOf(c, img.TopicConfigs(name))
 		commands = append(commands, fmt.Sprintf("gregor configs set topic:%s %s", name, strings.Join(lost.ShortenedBy(current), " ")))
 		if lost.ReplacedPolicy(current) {
-			commands = append(commands, fmt.Sprintf("%s then keeps all records until you choose its policy, which was %s in the lost metadata", name, lost.Policy))
+			commands = append(commands, fmt.Sprintf("%s then keeps all records until you choose its policy, which was %s in the lost metadata", name, lost.Configs.Policy()))
 		}
 	}
 	cause := fmt.Sprintf("retention and compaction are suspended, because the metadata has gone back to settings that delete more records; topics: %d", len(r.Shortened))

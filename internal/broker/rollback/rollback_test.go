@@ -28,7 +28,7 @@ func TestDescribeRewind(t *testing.T) {
 			}
 		}
 	}
-	forever := ownership.Retention{Policy: "delete", Ms: -1, Bytes: -1}
+	forever := ownership.Retention{Configs: config.UnlimitedRetention()}
 	many := map[string]ownership.Retention{}
 	for i := range 21 {
 		many[fmt.Sprint("t", i)] = forever
@@ -36,7 +36,7 @@ func TestDescribeRewind(t *testing.T) {
 	f(ownership.Rollback{}, 0, 0)
 	f(ownership.Rollback{RecoveryEpoch: 1}, 1, 0, "gregor cluster recover")
 	f(ownership.Rollback{Shortened: map[string]ownership.Retention{"a": forever}}, 1, 1, "topic:a retention.ms=-1; to give them up")
-	f(ownership.Rollback{Shortened: map[string]ownership.Retention{"a": {Policy: "compact"}}}, 1, 1, "topic:a cleanup.policy=;", "which was compact")
+	f(ownership.Rollback{Shortened: map[string]ownership.Retention{"a": {Configs: config.Retention{"cleanup.policy": "compact"}}}}, 1, 1, "topic:a cleanup.policy=;", "which was compact")
 	f(ownership.Rollback{RecoveryEpoch: 1, Shortened: many}, 2, 20, "topics: 21")
 }
 

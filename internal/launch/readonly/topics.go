@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
@@ -165,7 +166,7 @@ func (v *View) describeTopics() {
 		case compacted[t.name]: // the policy explains the gaps, and the lag keeps a copy from compacting on a guess
 			t.configs = map[string]string{"cleanup.policy": "compact", "min.compaction.lag.ms": strconv.FormatInt(math.MaxInt64, 10)}
 		default: // a mirror or a restore copies the configs, and must not delete records on a guess
-			t.configs = map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}
+			t.configs = config.NoLimits()
 		}
 	}
 }

@@ -1,6 +1,9 @@
 package mirrorstate
 
 import (
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -107,10 +110,9 @@ const DeadLettersKey = "errors.deadletterqueue.group.enable"
 // ConfigKeys returns the topic configs that a mirror copies. The others concern placement, replication, throttles, tiered storage
 // or validation, which depend on the cluster.
 func ConfigKeys() []string {
-	return []string{
-		"cleanup.policy", "compression.type", "delete.retention.ms", DeadLettersKey, "gregor.compaction.strategy", "gregor.compaction.strategy.header",
-		"max.compaction.lag.ms", "max.message.bytes", "message.timestamp.after.max.ms", "message.timestamp.before.max.ms",
-		"message.timestamp.type", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "retention.bytes", "retention.ms", "segment.bytes",
-		"segment.ms",
-	}
+	keys := append(config.RetentionKeys(),
+		"compression.type", DeadLettersKey, "max.message.bytes", "message.timestamp.after.max.ms", "message.timestamp.before.max.ms",
+		"message.timestamp.type", "min.cleanable.dirty.ratio", "segment.bytes", "segment.ms")
+	slices.Sort(keys)
+	return keys
 }

@@ -2,12 +2,10 @@ package mirrorstate
 
 import (
 	"maps"
-	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -49,11 +47,11 @@ func (t *Topic) Follow(source *SourceTopic, local map[string]string, overrides [
 			continue
 		}
 		pending[key] = t.Pending[key]
-		if pending[key] == 0 || keepingBoth(key, t.Configs[key], value) != value {
+		if pending[key] == 0 || config.KeepingBoth(key, t.Configs[key], value) != value {
 			pending[key] = now.UnixMilli()
 		}
 		if set && (source.Stale || !p.Due(pending[key], now)) {
-			value = keepingBoth(key, own, value)
+			value = config.KeepingBoth(key, own, value)
 		}
 		if !set || value != own {
 			changes[key] = value
@@ -69,30 +67,4 @@ func (t *Topic) Settle(local map[string]string) {
 		own, set := local[key]
 		return set && own == t.Configs[key]
 	})
-}
-
-// keepingBoth returns a value of a config that keeps the records that either of two values keeps. That is next, unless next
-// deletes more than current.
-func keepingBoth(key, current, next string) string {
-	switch key {
-	case "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms":
-		if limitOf(next) < limitOf(current) {
-			return current
-		}
-	case "gregor.compaction.strategy", "gregor.compaction.strategy.header":
-		return current
-	case "cleanup.policy":
-		items := strings.Split(next, ",")
-		return strings.Join(slices.DeleteFunc(items, func(item string) bool { return !strings.Contains(current, strings.TrimSpace(item)) }), ",")
-	}
-	return next
-}
-
-// limitOf parses a limit. A negative or invalid one is the highest.
-func limitOf(value string) int64 {
-	limit, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
-	if err != nil || limit < 0 {
-		return math.MaxInt64
-	}
-	return limit
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -28,7 +29,7 @@ func (m *Mirror) Policy(overrides []string) Policy {
 	if m.DelayMs == nil {
 		return Policy{Delay: m.Delay(), FollowsStart: !m.LocalRetention, LocalRetention: m.LocalRetention}
 	}
-	pinned := slices.Contains(overrides, "retention.ms") || slices.Contains(overrides, "retention.bytes")
+	pinned := slices.ContainsFunc(config.LimitKeys(), func(key string) bool { return slices.Contains(overrides, key) })
 	return Policy{Delay: m.Delay(), FollowsStart: !pinned, LocalRetention: m.LocalRetention || pinned, Pinned: pinned}
 }
 

@@ -3,12 +3,12 @@ package restore
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -16,13 +16,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 
-const (
-	retentionMsKey    = "retention.ms"
-	retentionBytesKey = "retention.bytes"
-
-	// backupLagMax is for how long uploads can continue past the offsets in a backup that is still being written.
-	backupLagMax = time.Hour
-)
+// backupLagMax is for how long uploads can continue past the offsets in a backup that is still being written.
+const backupLagMax = time.Hour
 
 // planRetention makes sure that only settings of the lost cluster delete records, and reports what they will delete.
 func (p *plan) planRetention(ctx context.Context) error {
@@ -146,13 +141,8 @@ func (p *plan) defaultRecords() (records []metadata.Record) {
 
 // keepAll gives a topic unlimited retention.
 func (p *plan) keepAll(t *plannedTopic, own config.Topic, because string) {
-	for _, key := range []string{retentionMsKey, retentionBytesKey} {
-		limit := own.Long(key)
-		if limit < 0 {
-			continue
-		}
-		t.configs[key] = "-1"
-		p.warnf("topic %s has %s=-1 instead of %d, because %s; to bring the limit back, run: gregor configs set topic:%[1]s %[2]s=%[3]d", t.name, key, limit, because)
+	for _, warning := range own.Retention().LiftLimits(t.configs, t.name, because) {
+		p.warnf("%s", warning)
 	}
 }
 
@@ -162,27 +152,18 @@ func (t *plannedTopic) hasSegments() bool {
 
 // expiring returns the oldest segments of each partition that exceed a limit of c at the given time.
 func (t *plannedTopic) expiring(c config.Topic, now time.Time) (list []Expiring) {
-	if !slices.Contains(c.List("cleanup.policy"), "delete") {
-		return nil
-	}
-	limitMs, limitBytes := c.Long(retentionMsKey), c.Long(retentionBytesKey)
+	retention := c.Retention()
 	for _, log := range t.partitions {
-		e, size := Expiring{Topic: t.name, Partition: log.id.Index, FirstOffset: log.start}, log.summary().Bytes
-		for _, u := range log.segments {
-			newestMs := u.MaxTimestamp
-			if newestMs < 0 {
-				newestMs = u.EventTimestamp
+		spans := make([]config.Span, len(log.segments))
+		for i, u := range log.segments {
+			spans[i] = config.Span{Bytes: u.Size, Whole: true, TimestampMs: u.MaxTimestamp}
+			if u.MaxTimestamp < 0 {
+				spans[i].TimestampMs = u.EventTimestamp
 			}
-			if limitMs >= 0 && now.UnixMilli()-newestMs > limitMs {
-				e.Setting = fmt.Sprintf("%s=%d", retentionMsKey, limitMs)
-			} else if limitBytes >= 0 && size-e.Bytes-u.Size >= limitBytes {
-				e.Setting = fmt.Sprintf("%s=%d", retentionBytesKey, limitBytes)
-			} else {
-				break
-			}
-			e.LastOffset, e.Segments, e.Bytes = u.End, e.Segments+1, e.Bytes+u.Size
 		}
-		if e.Segments > 0 {
+		if e := archive.ExpiringOf(retention, spans, now); e.Segments > 0 {
+			e.Topic, e.Partition = t.name, log.id.Index
+			e.FirstOffset, e.LastOffset = log.start, log.segments[e.Segments-1].End
 			list = append(list, e)
 		}
 	}

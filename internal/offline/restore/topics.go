@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -121,7 +122,8 @@ func (p *plan) addFound(found *foundTopic) {
 		if t != nil {
 			p.warnf("topic %s (ID %s) was skipped: a later topic has the same name", t.name, t.id)
 		}
-		t = &plannedTopic{name: found.name, id: found.id, configs: map[string]string{tieredKey: "true", "retention.ms": "-1", "retention.bytes": "-1"}}
+		t = &plannedTopic{name: found.name, id: found.id, configs: config.NoLimits()}
+		t.configs[tieredKey] = "true"
 		t.grow(count, defaultFactor)
 		p.topics[t.name] = t
 		if p.survey.backup != nil {

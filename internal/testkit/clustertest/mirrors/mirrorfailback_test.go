@@ -68,7 +68,7 @@ func TestFailbackKeepsLongerRetention(t *testing.T) {
 	harness.WithSites(t, 1, 1, func(a, b *harness.Site) {
 		failOver(a, b, func() { b.SetTopicConfig("t", "retention.ms", "3600000") })
 		back := mirroring.Request{Action: mirroring.Create, Execute: true, Definition: &mirroring.Definition{Bootstrap: b.Addresses(), Topics: ".*", Failback: true}}
-		a.Want("rejected", strings.Contains(a.TryMirror(back).Error, "would delete older records"), true)
+		a.Want("rejected", strings.Contains(a.TryMirror(back).Error, "would delete records that this cluster keeps"), true)
 		b.SetTopicConfig("t", "retention.ms", a.TopicConfig("t", "retention.ms"))
 		a.Want("error", a.TryMirror(back).Error, "")
 
@@ -85,10 +85,10 @@ func TestFailbackKeepsRecordsThatTheSourceRemoves(t *testing.T) {
 		back := mirroring.Request{Action: mirroring.Create, Execute: true, Definition: &mirroring.Definition{Bootstrap: b.Addresses(), Topics: ".*", Failback: true}}
 		wantRejected := func(text string) { a.WantOne([]string{a.TryMirror(back).Error}, text) }
 		b.SetTopicConfig("t", "cleanup.policy", "compact")
-		wantRejected("cleanup.policy=compact at the source")
+		wantRejected("cleanup.policy=delete here, but compact at the source")
 		b.SetTopicConfig("t", "cleanup.policy", "delete")
 		a.SetTopicConfig("t", "cleanup.policy", "compact")
-		wantRejected("cleanup.policy=delete at the source")
+		wantRejected("cleanup.policy=compact here, but delete at the source")
 		a.SetTopicConfig("t", "cleanup.policy", "delete")
 
 		b.Must(b.DeleteBefore("t", 1))
