@@ -58,19 +58,11 @@ func (p Policy) choose(list []*Entry) (map[string]bool, error) {
 		case kept[e] || e.maybeNewest:
 		case e.State == Unreadable && !IsLost(e.err): // it may be the last complete one
 			return nil, e.err
-		case p.MaybeMonths && !p.minutesPlausible(rest, e):
-			n := int64(p.KeepWithin.Minutes())
-			return nil, fmt.Errorf("--keep-within %[1]dm means minutes, and would delete backup %[2]s: write %[3]dd for months, or 0h%[1]dm for minutes", n, e.ID, 31*n)
 		default:
 			doomed[e.ID] = true
 		}
 	}
 	return doomed, nil
-}
-
-// minutesPlausible reports whether a KeepWithin of minutes fits the schedule of list, given that it deletes e.
-func (p Policy) minutesPlausible(list []*Entry, e *Entry) bool {
-	return usualInterval(list) <= p.KeepWithin && len(list) > 2 && list[len(list)-1].Taken.Sub(e.Taken) < p.KeepWithin+day
 }
 
 // keep adds the newest backup of list to kept, and those that a rule keeps.
@@ -136,8 +128,12 @@ func keepPeriods(list []*Entry, kept map[*Entry]bool, n int, period func(time.Ti
 	}
 }
 
-// warnings returns what is implausible about the backups that stay.
+// warnings returns what is implausible about the policy, and about the backups that stay.
 func (p Policy) warnings(list []*Entry, doomed map[string]bool) (warnings []string) {
+	if p.MaybeMonths { // not an error, because scheduled prunes rely on this spelling of minutes
+		n := int64(p.KeepWithin.Minutes())
+		warnings = append(warnings, fmt.Sprintf("--keep-within %[1]dm means minutes: write %[2]dd for months, or 0h%[1]dm to avoid this warning", n, 31*n))
+	}
 	first := len(list) - p.countWithin(list)
 	for i, e := range list {
 		if doomed[e.ID] {
