@@ -21,14 +21,50 @@ func TestEachSerializerGetsItsMessageIndexes(t *testing.T) {
 		n.takeOver(versionRecord("confluent", 1, 1, withEntry), versionRecord("gregor", 1, 2, schema(orderWithMap, protobuf)))
 		javascript := n.With("Confluent-Client-Version", "javascript/1.10.1")
 		n.WantID("confluent", descriptor, 1)
-		javascript.WantError("POST /subjects/confluent", descriptor, 40403)
+		javascript.WantError("POST /subjects/confluent", descriptor, 40403, "register the .proto file")
 		n.Want("POST /subjects/confluent/versions?normalize=true", withEntry, `{"id":2}`)
 
-		n.WantError("POST /subjects/gregor", descriptor, 40403)
+		n.Want("POST /subjects/gregor", descriptor, `{"id":2}`)
 		n.WantID("gregor", descriptor, 3)
+		n.Want("POST /subjects/gregor", descriptor, `{"id":3}`)
 		n.WantID("gregor", withEntry, 3)
 		javascript.Want("POST /subjects/gregor", descriptor, `{"id":2}`)
 		javascript.WantID("gregor", descriptor, 4) // with ID 2, a Go client would read its records as map entries
+	})
+}
+
+func TestRegisteredFileServesProducersThatCannotAddAVersion(t *testing.T) {
+	withStoppedNode(t, func(n *node) {
+		descriptor, file := schema(orderDescriptor, protobuf), schema(orderWithMap, protobuf)
+		withoutRefunds := schema(orderStart+"  map<string, string> labels = 1;\n  message Paid { string cents = 1; }\n}\n", protobuf)
+		n.takeOver(versionRecord("frozen", 1, 1, file), versionRecord("evolved", 1, 1, file), versionRecord("evolved", 2, 2, withoutRefunds))
+		n.Must("PUT /mode/frozen", `{"mode":"READONLY"}`)
+		for _, subject := range []string{"frozen", "evolved"} {
+			for _, query := range []string{"", "?normalize=true"} {
+				n.Want("POST /subjects/"+subject+query, descriptor, `{"id":1,"version":1}`)
+				n.Want("POST /subjects/"+subject+"/versions"+query, descriptor, `{"id":1,"version":1}`)
+			}
+		}
+		n.Want("POST /compatibility/subjects/evolved/versions", descriptor, `{"is_compatible":true}`)
+		n.Want("POST /compatibility/subjects/evolved/versions/2", descriptor, `{"is_compatible":false}`)
+		n.WantError("POST /subjects/frozen/versions", withoutRefunds, 42205)
+
+		// A producer that can add a version gets its own indexes, and the file is found in that version too.
+		n.WantID("python", descriptor, 3)
+		n.Want("POST /subjects/python", file, `{"id":3}`)
+	})
+}
+
+// The producer refers to the version of the import that has its indexes, whereas the pipeline has referred to the file.
+func TestImportWithOtherIndexesIsEquivalent(t *testing.T) {
+	withStoppedNode(t, func(n *node) {
+		importer := func(version int) string {
+			return schema(`syntax = "proto3"; import "shop.proto"; message Event { shop.Order order = 1; }`, protobuf,
+				fmt.Sprintf(`"references":[{"name":"shop.proto","subject":"shop","version":%d}]`, version))
+		}
+		n.takeOver(versionRecord("shop", 1, 1, schema(orderWithMap, protobuf)), versionRecord("events", 1, 2, importer(1)))
+		n.WantID("shop", schema(orderDescriptor, protobuf), 3)
+		n.Want("POST /subjects/events", importer(2), `{"id":2}`)
 	})
 }
 

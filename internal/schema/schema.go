@@ -60,7 +60,7 @@ type Compiled interface {
 
 	// Meanings identifies the schema without its spelling. With normalize, the order that Canonical sorts does not count either,
 	// and the result is that of the normalized text. The first digest is the schema's own. Any others are those of schemas that a
-	// registry may have stored for it, and by which its records are read correctly.
+	// registry may have stored for it, the closest first.
 	Meanings(normalize bool) []Digest
 
 	// Compare adds to c the reasons why this schema cannot read data of writer, which has the same format.

@@ -48,7 +48,7 @@ func (m *protoMessage) decodePayload(b *typed.Builder, id schema.Identifier, dat
 	selected.read(b, payload)
 	result := built(b, "protobuf", withSchemaID(string(selected.descriptor.FullName()), id), data)
 	if other != "" {
-		result.Warning = fmt.Sprintf("decoded as %s, but the message is %s if its producer counts map entries in the message indexes, as Confluent's clients for Python and Go do", result.Schema, other)
+		result.Warning = fmt.Sprintf("decoded as %s, but the message is %s if its producer counts map entries in another way in the message indexes, as Confluent's clients for Python and Go do", result.Schema, other)
 	}
 	return result
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
+	"github.com/gregor-kafka/gregor/internal/schema/protobuf"
 )
 
 // A candidate is a Submission that has been prepared for a subject.
@@ -15,6 +16,7 @@ type candidate struct {
 	subject       string
 	submitted     string
 	compiled      schema.Compiled
+	size          int // of compiled
 	meanings
 	invalid error // why it may match a stored version, but may not become a new one
 	wanted  selection
@@ -81,11 +83,19 @@ func (r *Registry) Lookup(subject string, s Submission, which Visibility) (*stor
 	}
 	c.anyOrder = true
 	c.wanted.configured, c.wanted.repeats = false, 0 // both concern only registrations
-	if v := r.find(c, s, versions); v != nil {
-		return c.wanted.bestFit(v, versions), nil
+	v := r.find(c, s, versions)
+	if v == nil {
+		v = r.findLoosely(c, versions)
 	}
-	if c.compiled == nil {
+	p, isProtobuf := c.compiled.(*protobuf.Schema)
+	switch {
+	case v != nil:
+		return c.wanted.bestFit(v, versions), nil
+	case c.compiled == nil:
 		return nil, c.invalid
+	case isProtobuf && p.DependsOnCounting():
+		return nil, Errorf(SchemaNotFound, "Schema not found. If the subject has this file, that version numbers its nested messages "+
+			"in another way than this client; register the .proto file and look it up with normalization, or let the client register it.")
 	}
 	return nil, Errorf(SchemaNotFound, "Schema not found")
 }

@@ -34,7 +34,11 @@ func (r *Registry) Check(subject string, number int32, s Submission) (messages [
 	if c.invalid != nil {
 		return nil, c.invalid
 	}
-	return r.incompatibilities(c, versions)
+	messages, err = r.incompatibilities(c, versions)
+	if number == 0 && len(messages) > 0 && r.findLoosely(c, versions) != nil { // registering it would return that version
+		return nil, nil
+	}
+	return messages, err
 }
 
 // incompatibilities compares a valid candidate with those of the versions that the subject's config selects. It describes

@@ -33,13 +33,14 @@ func (r *Registry) compile(c *candidate, request Submission, lenient bool) {
 			s, _ = r.Compiler.compile(c.Type, source)
 		}
 	}
+	subjectNormalizes := config.Get("normalize").IsTrue()
 	if p, ok := s.Compiled.(*protobuf.Schema); ok && !lenient { // an import has records whose indexes must stay
-		s.Compiled = p.For(protobuf.Request{Normalize: request.Normalize, SkipsEntries: request.SkipsMapEntries, Lookup: c.anyOrder})
+		s.Compiled = p.For(protobuf.Request{Normalize: request.Normalize, SubjectNormalizes: subjectNormalizes, SkipsEntries: request.SkipsMapEntries})
 	}
-	normalize := request.Normalize || config.Get("normalize").IsTrue()
+	normalize := request.Normalize || subjectNormalizes
 	if s.Compiled != nil {
 		err = cmp.Or(err, r.Compiler.print(s, func() {
-			c.compiled, c.Text = s.Compiled, s.Canonical(normalize)
+			c.compiled, c.size, c.Text = s.Compiled, s.size, s.Canonical(normalize)
 			c.meanings = meanings{s.Meanings(false), s.Meanings(true), c.anyOrder || normalize}
 		}))
 	}
@@ -92,6 +93,26 @@ func (r *Registry) find(c *candidate, s Submission, versions []*store.Version) *
 	if v := c.newestWithText(versions); v != nil {
 		return v
 	}
+	return r.findByMeaning(c, versions)
+}
+
+// findLoosely is for a client that would otherwise fail, after find has returned nil. It accepts a Protobuf schema whose map
+// entries have other message indexes, because that is still the file that the client has sent.
+func (r *Registry) findLoosely(c *candidate, versions []*store.Version) *store.Version {
+	p, ok := c.compiled.(*protobuf.Schema)
+	if !ok || !p.DependsOnCounting() && len(c.References) == 0 {
+		return nil
+	}
+	p = p.ForLookup()
+	c.compiled = p
+	if r.Compiler.print(sized{p, c.size}, func() { c.ordered, c.normalized = p.Meanings(false), p.Meanings(true) }) != nil {
+		return nil // the task keeps the error
+	}
+	return r.findByMeaning(c, versions)
+}
+
+// findByMeaning prefers a version with the same references to one with equivalent ones.
+func (r *Registry) findByMeaning(c *candidate, versions []*store.Version) *store.Version {
 	if v := r.closest(c, versions, nil); v != nil || len(c.References) == 0 {
 		return v
 	}

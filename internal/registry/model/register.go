@@ -42,9 +42,9 @@ func (r *Registry) Register(change *store.Change, subject string, s Submission) 
 	case id > 0:
 		return nil, Errorf(NotPermitted, "Subject %s is not in import mode, so a request cannot choose the ID.", subject)
 	case mode == Import:
-		return nil, Errorf(NotPermitted, "Subject %s is in import mode, so a request needs an ID.", subject)
+		return r.unlessFoundLoosely(c, live, Errorf(NotPermitted, "Subject %s is in import mode, so a request needs an ID.", subject))
 	case mode != ReadWrite:
-		return nil, readOnly(subject)
+		return r.unlessFoundLoosely(c, live, readOnly(subject))
 	case c.invalid != nil:
 		return nil, c.invalid
 	}
@@ -61,7 +61,7 @@ func (r *Registry) Register(change *store.Change, subject string, s Submission) 
 		return nil, err
 	}
 	if len(messages) > 0 {
-		return nil, incompatible(subject, messages)
+		return r.unlessFoundLoosely(c, live, incompatible(subject, messages))
 	}
 	if v.Schema, err = r.schemaFor(store.ContextOf(subject), c.Content); err != nil {
 		return nil, err
@@ -73,6 +73,15 @@ func (r *Registry) Register(change *store.Change, subject string, s Submission) 
 		}
 	}
 	return v, nil
+}
+
+// unlessFoundLoosely returns the reason why a candidate cannot become a new version, unless the subject has it with other message
+// indexes. A producer that registers its schema at startup must keep working with a file that is already registered.
+func (r *Registry) unlessFoundLoosely(c *candidate, live []*store.Version, rejection error) (*store.Version, error) {
+	if v := c.wanted.bestFit(r.findLoosely(c, live), live); v != nil {
+		return v, nil
+	}
+	return nil, rejection
 }
 
 // nextNumber skips the numbers of missing versions that are still referenced, because the referrers would get another meaning.

@@ -13,4 +13,7 @@
 //   - The text of a descriptor has an empty placeholder for each of them that precedes another message, and has nested messages
 //     before fields. Wire and protoc then count alike. protoc would reject the written-out entry that Confluent's registry prints.
 //   - A text that arrives with written-out entries, as from Java, keeps them. Its normalized form has placeholders.
+//
+// A registration gets a version with the positions of its client. A lookup cannot add one, so it also finds the same declarations
+// with other positions (otherNumberings). Decoding and validation therefore consider each message that a record can mean (messagesAt).
 package protobuf

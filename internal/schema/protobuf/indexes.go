@@ -1,8 +1,8 @@
 package protobuf
 
 import (
-	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -17,7 +17,13 @@ const (
 	asProtoc            // as in code that was generated from the text, where a map entry is at the place of its field
 	withoutEntry        // as Confluent's JavaScript client counts
 	countings
+
+	// asUnknownSource is as protoc counts in any source that has this text. A text does not tell where the map fields were.
+	asUnknownSource = countings
 )
+
+// isHidden reports whether a message is a map entry or a group, which only some serializers count.
+func (n *node) isHidden() bool { return n.isEntry || n.inline }
 
 // orderComment marks a canonical text that has nested messages before fields, so that it is printed in that order again.
 const orderComment = "// Nested messages come first, so that they keep their message indexes.\n"
@@ -73,11 +79,14 @@ func (l *linker) assignIndexes(scope *node) {
 	if all == nil {
 		all = written
 	}
+	for i := 1; i < len(written); i++ {
+		l.fixesIndexes = l.fixesIndexes || written[i-1].isHidden() && !written[i].isHidden()
+	}
 	scope.messages = [countings][]*node{written, all, slices.DeleteFunc(slices.Clone(all), func(m *node) bool { return m.isEntry })}
 }
 
-// maySkipEntries reports whether map entries shift an index, but neither way of counting then selects another declared message.
-// Each shifted index must be past the messages of the text without entries, and right for a reader that counts as protoc does.
+// maySkipEntries reports whether map entries shift an index, but a client that does not count them then selects no other declared
+// message, only entries. Readers fail on such a record instead of misreading it, and Select finds its message.
 func (f *File) maySkipEntries() (shifted bool) {
 	for scope := range f.nodes() {
 		if scope.kind != messageNode {
@@ -108,22 +117,68 @@ func (f *File) indexed() *File {
 	return f
 }
 
-// messagesAt returns the message that indexes select in each way of counting. It is nil if an earlier way has the same one.
-func (f *File) messagesAt(indexes []int) (found [countings]*node) {
-	for counting := range found {
-		m := f.indexed().root
-		for _, i := range indexes {
-			if i >= len(m.messages[counting]) {
-				m = nil
-				break
+// messagesAt yields each message that indexes can select, with the first way of counting that selects it. A lookup gives a schema
+// that does not fix its indexes to the clients of every source with the same declarations, so its hidden messages can be anywhere.
+// The search for those cases ends early if the budget is exhausted.
+func (f *File) messagesAt(indexes []int, budget *schema.Budget) iter.Seq2[int, *node] {
+	return func(yield func(int, *node) bool) {
+		var found [countings]*node
+		file := f.indexed()
+		for counting := range found {
+			if m := file.root.messageAt(indexes, counting); m != nil && !slices.Contains(found[:], m) {
+				found[counting] = m
+				if !yield(counting, m) {
+					return
+				}
 			}
-			m = m.messages[counting][i]
 		}
-		if m != nil && m.kind == messageNode && !m.isEntry && !slices.Contains(found[:], m) {
-			found[counting] = m
+		if !file.fixesIndexes && len(indexes) > 0 {
+			file.root.reach(indexes, budget, func(m *node) bool { return slices.Contains(found[:], m) || yield(asUnknownSource, m) })
 		}
 	}
-	return found
+}
+
+// messageAt returns the message that indexes select in one way of counting, or nil if that is not the type of a record.
+func (n *node) messageAt(indexes []int, counting int) *node {
+	for _, i := range indexes {
+		if i >= len(n.messages[counting]) {
+			return nil
+		}
+		n = n.messages[counting][i]
+	}
+	if n.kind != messageNode || n.isEntry {
+		return nil
+	}
+	return n
+}
+
+// reach visits the messages that indexes select if the hidden messages of each scope, which must be its last, take any positions.
+// It returns false as soon as visit does, or the budget is exhausted.
+func (n *node) reach(indexes []int, budget *schema.Budget, visit func(*node) bool) bool {
+	if len(indexes) == 0 {
+		return visit(n)
+	}
+	all, index := n.messages[asWritten], indexes[0]
+	if index >= len(all) {
+		return true
+	}
+	declared := len(all)
+	for declared > 0 && all[declared-1].isHidden() {
+		declared--
+	}
+	hidden := all[declared:]
+	if !budget.Spend(1 + len(hidden)) {
+		return false
+	}
+	shifted := all[max(0, index-len(hidden)):min(index+1, declared)] // by none to all of the hidden messages
+	for _, list := range [...][]*node{shifted, hidden} {
+		for _, m := range list {
+			if !m.isEntry && !m.reach(indexes[1:], budget, visit) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 func noMessage(indexes []int) error {
@@ -133,33 +188,40 @@ func noMessage(indexes []int) error {
 // Select returns the message of a record. If serializers disagree on the indexes, it prefers a message that has all fields of the
 // payload. other names a second message if neither the schema nor the payload rules it out.
 func (f *File) Select(indexes []int, payload []byte) (_ protoreflect.MessageDescriptor, other string, _ error) {
-	found := f.messagesAt(indexes)
-	if found[asProtoc] != nil || found[withoutEntry] != nil {
-		fitting := found
-		for i, m := range found {
-			if m != nil && (checker{schema.NewBudget(nil, schema.PayloadSteps(len(payload))), true}).message(m, payload) != nil {
-				fitting[i] = nil
-			}
-		}
-		if cmp.Or(fitting[:]...) != nil {
-			found = fitting
-		}
+	type choice struct {
+		counting int
+		message  *node
 	}
-	m := cmp.Or(found[:]...)
-	if m == nil {
+	choices := make([]choice, 0, countings)
+	for counting, m := range f.messagesAt(indexes, schema.NewBudget(nil, schema.RequestStepsMax)) {
+		choices = append(choices, choice{counting, m})
+	}
+	if len(choices) == 0 {
 		return nil, "", noMessage(indexes)
 	}
-	if found[asWritten] != nil && found[asProtoc] != nil {
-		other = found[asProtoc].fullName
+	if len(choices) > 1 {
+		budget := schema.NewBudget(nil, countings*schema.PayloadSteps(len(payload)))
+		fitting := slices.DeleteFunc(slices.Clone(choices), func(c choice) bool {
+			return checker{budget, true}.message(c.message, payload) != nil && budget.Err() == nil // a limit rules nothing out
+		})
+		if len(fitting) > 0 {
+			choices = fitting
+		}
 	}
-	d, err := descriptorOf[protoreflect.MessageDescriptor](m)
+	// A client that skips entries does not get a schema with fixed indexes if it would select another message; see maySkipEntries.
+	if len(choices) > 1 && (choices[1].counting != withoutEntry || !f.indexed().fixesIndexes) {
+		other = choices[1].message.fullName
+	}
+	d, err := descriptorOf[protoreflect.MessageDescriptor](choices[0].message)
 	return d, other, err
 }
 
+// recordNameSteps limits the search for a record's name, which no request pays for.
+const recordNameSteps = 1000
+
 // RecordName implements schema.Compiled.
 func (s *Schema) RecordName(indexes []int) string {
-	found := s.messagesAt(indexes)
-	if m := cmp.Or(found[:]...); m != nil {
+	for _, m := range s.messagesAt(indexes, schema.NewBudget(nil, recordNameSteps)) {
 		return m.fullName
 	}
 	return ""

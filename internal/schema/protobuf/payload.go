@@ -47,10 +47,7 @@ func (n *node) accepts(wire protowire.Type) bool {
 
 // Check implements schema.Compiled. Fields that the schema lacks are valid, because applications pass them on.
 func (s *Schema) Check(indexes []int, payload []byte, budget *schema.Budget) (first error) {
-	for _, m := range s.messagesAt(indexes) {
-		if m == nil {
-			continue
-		}
+	for _, m := range s.messagesAt(indexes, budget) {
 		err := checker{Budget: budget}.message(m, payload)
 		if err == nil {
 			return nil
@@ -58,7 +55,7 @@ func (s *Schema) Check(indexes []int, payload []byte, budget *schema.Budget) (fi
 		first = cmp.Or(first, err)
 	}
 	if first == nil {
-		return noMessage(indexes)
+		return cmp.Or(budget.Err(), noMessage(indexes))
 	}
 	return first
 }

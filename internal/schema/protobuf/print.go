@@ -20,6 +20,8 @@ type style struct {
 	asWire      bool // strings as Wire reads them, and no weak imports
 	keptOnly    bool // only the options that Confluent's registry takes from a descriptor
 	sortedFully bool // constants as Confluent's registry sorts them, which can change the default
+	skipGroups  bool // groups do not count in the message indexes
+	counting    int  // the order of the nested messages
 }
 
 // A printer writes the layout of Confluent's registry.
@@ -91,6 +93,8 @@ func (p *printer) declaration(n *node) {
 	switch n.kind {
 	case messageNode:
 		switch {
+		case p.meaning && n.inline && !n.isEntry: // unlike an entry, a group can be the type of a record
+			p.write("placeholder for ", n.name, "\n")
 		case p.meaning && (p.isInline(n) || n.isPlaceholder):
 			p.write("placeholder\n")
 		case p.isInline(n):
@@ -135,7 +139,9 @@ func (p *printer) isInline(m *node) bool { return m.inline || m.isEntry && p.res
 
 // messagesOf returns the messages that need a declaration or a placeholder.
 func (p *printer) messagesOf(scope *node) []*node {
-	list := slices.DeleteFunc(slices.Clone(scope.messages[asWritten]), func(m *node) bool { return p.skipEntries && m.isEntry && p.isInline(m) })
+	list := slices.DeleteFunc(slices.Clone(scope.messages[p.counting]), func(m *node) bool {
+		return p.isInline(m) && (m.isEntry && p.skipEntries || !m.isEntry && p.skipGroups)
+	})
 	for len(list) > 0 && p.isInline(list[len(list)-1]) {
 		list = list[:len(list)-1]
 	}

@@ -22,6 +22,8 @@ type Request struct {
 	// Normalize is set if the client itself asks for normalization. Confluent's Java serializer then sends written-out map entries
 	// as usual, but does not count them in its message indexes.
 	Normalize bool
+	// SubjectNormalizes is set if the subject's config asks for normalization, which the client does not know.
+	SubjectNormalizes bool
 	// SkipsEntries is set if the client does not count the map entries of a descriptor.
 	SkipsEntries bool
 	// Lookup is set if the client fails without a match, instead of getting a new version.
@@ -30,6 +32,13 @@ type Request struct {
 
 // For returns the schema as the client of a request means it.
 func (s *Schema) For(r Request) *Schema { return &Schema{s.File, s.fromDescriptor, r} }
+
+// ForLookup returns the schema for the same request with Lookup set.
+func (s *Schema) ForLookup() *Schema {
+	r := s.request
+	r.Lookup = true
+	return s.For(r)
+}
 
 // skipsEntries reports whether the client's message indexes do not count the map entries that have an index in s.
 func (s *Schema) skipsEntries() bool {
@@ -51,23 +60,30 @@ func (f *File) print(s style) string {
 	return text.String()
 }
 
-// Meanings implements schema.Compiled. Each digest covers the message indexes, and is followed by the digest of what Confluent's
-// registry stores for it, if that loses something.
+// Meanings implements schema.Compiled. The first digests cover the message indexes. A lookup also gets those of the same
+// declarations with other indexes.
 func (s *Schema) Meanings(normalize bool) (digests []schema.Digest) {
-	countings := []bool{s.skipsEntries()}
-	// An earlier gregor stored every descriptor without its entries, and Confluent's registry stores every one with them.
-	if s.request.Lookup && s.fromDescriptor && s.maySkipEntries() {
-		countings = append(countings, !s.skipsEntries())
+	for _, d := range s.digests(style{skipEntries: s.skipsEntries()}, normalize) {
+		digests = append(digests, s.withOrder(d)...)
 	}
-	for _, skip := range countings {
-		own := style{resolved: true, sorted: normalize, meaning: true, skipEntries: skip}
-		lossy := own
-		lossy.asWire, lossy.keptOnly, lossy.sortedFully = !s.fromDescriptor, s.fromDescriptor, normalize && s.request.Normalize
-		for _, d := range slices.Compact([]schema.Digest{s.digest(own), s.digest(lossy)}) {
-			digests = append(digests, s.withOrder(d, skip)...)
+	if s.request.Lookup {
+		for _, numbering := range s.otherNumberings() {
+			for _, d := range s.digests(numbering, normalize) {
+				digests = append(digests, d, withMessagesFirst(d))
+			}
 		}
 	}
-	return slices.Compact(digests)
+	return digests
+}
+
+// digests returns the digest of the schema with a numbering of its messages, and that of what Confluent's registry stores for it,
+// if that loses something.
+func (s *Schema) digests(numbering style, normalize bool) []schema.Digest {
+	own := numbering
+	own.resolved, own.sorted, own.meaning = true, normalize, true
+	lossy := own
+	lossy.asWire, lossy.keptOnly, lossy.sortedFully = !s.fromDescriptor, s.fromDescriptor, normalize && s.request.Normalize
+	return slices.Compact([]schema.Digest{s.digest(own), s.digest(lossy)})
 }
 
 // LooseMeaningsOf returns the normalized Meanings that an import has if the client sends it in the same way as s. A registration

@@ -23,6 +23,7 @@ type File struct {
 
 	keepsOrder      bool // see orderComment
 	hasPlaceholders bool // a map entry or a group has taken the index of one
+	fixesIndexes    bool // a map entry or a group has an index before that of a declared message; see messagesAt
 	needsRepair     bool // an option has a spelling that Wire cannot read
 
 	linking, linked bool
