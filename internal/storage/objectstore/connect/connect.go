@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/s3"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -26,8 +27,8 @@ type Env struct {
 	ReadFile func(path string) ([]byte, error)
 
 	Private bool        // see objectstore.NewPrivateFolder
-	Patient bool        // see s3.Env
-	Waiting func(error) // see s3.Env
+	Patient bool        // see httpstore.Env
+	Waiting func(error) // see httpstore.Env
 }
 
 // Open returns the store of t, without using it. Release it with objectstore.Close. The store does not add t.Prefix to
@@ -39,7 +40,7 @@ func Open(t *config.Tier, env Env) (objectstore.Store, error) {
 	if t.S3 == nil {
 		return objectstore.NewFolder(env.FS, t.Folder), nil
 	}
-	store, err := s3.New(*t.S3, s3.Env{Dial: env.Dial, ReadFile: env.ReadFile, Patient: env.Patient, Waiting: env.Waiting})
+	store, err := s3.New(*t.S3, httpstore.Env{Dial: env.Dial, ReadFile: env.ReadFile, Patient: env.Patient, Waiting: env.Waiting})
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +62,7 @@ const ProbeTimeout = 3 * time.Second
 // Probe writes, reads and deletes a small object, whose name includes that of the node. It returns a *SettingError if a
 // setting is wrong, and another error if the store is unavailable.
 func Probe(ctx context.Context, store objectstore.Store, t *config.Tier, node string) error {
-	ctx, cancel := context.WithTimeout(s3.WithoutRetries(ctx), ProbeTimeout)
+	ctx, cancel := context.WithTimeout(httpstore.WithoutRetries(ctx), ProbeTimeout)
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- roundTrip(ctx, store, t.Prefix+"gregor-probe-"+node) }() // a hanging file system ignores ctx
@@ -79,7 +80,7 @@ func roundTrip(ctx context.Context, store objectstore.Store, key string) error {
 	// because S3 denies the read of a missing key without the permission to list.
 	if body, err := store.Get(ctx, key, 0, 0); err == nil {
 		body.Close()
-	} else if e, ok := errors.AsType[*s3.Error](err); ok && e.Setting == s3.Bucket {
+	} else if e, ok := errors.AsType[*httpstore.Error](err); ok && e.Setting == httpstore.Bucket {
 		return err
 	}
 	if err := store.Put(ctx, key, strings.NewReader(content), int64(len(content))); err != nil {
@@ -98,8 +99,8 @@ func roundTrip(ctx context.Context, store objectstore.Store, key string) error {
 
 // Blame wraps an error of the store of t in a *SettingError if it points to a wrong setting.
 func Blame(t *config.Tier, err error) error {
-	if e, ok := errors.AsType[*s3.Error](err); ok {
-		if e.Setting != s3.NoSetting {
+	if e, ok := errors.AsType[*httpstore.Error](err); ok {
+		if e.Setting != httpstore.NoSetting {
 			return &SettingError{cmp.Or(e.Key, t.Key), err}
 		}
 		return err

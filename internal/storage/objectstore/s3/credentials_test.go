@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -101,7 +102,7 @@ func TestTemporaryCredentialsAreRenewed(t *testing.T) {
 		time.Sleep(59 * time.Minute)
 		s.must(store.Delete(s.Context(), "a"))
 		time.Sleep(2 * time.Minute)
-		if e, _ := errors.AsType[*Error](store.Delete(s.Context(), "a")); e == nil || e.Setting != NoSetting {
+		if e, _ := errors.AsType[*httpstore.Error](store.Delete(s.Context(), "a")); e == nil || e.Setting != httpstore.NoSetting {
 			s.Errorf("got %#v, want a failure that blames no setting", e)
 		}
 	}, "AWS_CONTAINER_CREDENTIALS_FULL_URI="+testEndpoint+"/container")

@@ -13,7 +13,7 @@ import (
 // openAsAWS returns a store whose HTTPS requests reach the in-memory server too, in plain text. It resolves no name.
 func (s *server) openAsAWS() *Store {
 	store := s.open()
-	t := store.transport.http
+	t := store.transport.HTTP
 	t.Proxy, t.DialTLSContext = nil, t.DialContext
 	return store
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -96,7 +97,7 @@ func TestRoleIsRenewedInItsRegion(t *testing.T) {
 		}
 		s.fail(1000, "POST", page(404, "404 page not found"))
 		time.Sleep(time.Hour)
-		if e, _ := errors.AsType[*Error](store.Delete(s.Context(), "a")); e == nil || e.Setting != NoSetting {
+		if e, _ := errors.AsType[*httpstore.Error](store.Delete(s.Context(), "a")); e == nil || e.Setting != httpstore.NoSetting {
 			s.Errorf("got %#v, want a failure that blames no setting", e)
 		}
 	})
@@ -144,7 +145,7 @@ func TestHangingSourceIsNotCalledAgainAtOnce(t *testing.T) {
 		s.fail(1000, "POST", func(_ http.ResponseWriter, r *http.Request) { r.ParseForm(); <-r.Context().Done() })
 		store := s.open()
 		for range 3 {
-			if err := store.Delete(WithoutRetries(s.Context()), "a"); err == nil {
+			if err := store.Delete(httpstore.WithoutRetries(s.Context()), "a"); err == nil {
 				s.Error("a deletion without credentials has succeeded")
 			}
 		}

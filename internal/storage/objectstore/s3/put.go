@@ -10,20 +10,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
 )
 
 const (
-	maxParts        = 10_000
-	concurrentParts = 4
-	abortTimeout    = 2 * time.Second // limits how long a failed upload delays a shutdown
-	hashBufferSize  = 256 << 10
+	maxParts     = 10_000
+	abortTimeout = 2 * time.Second // limits how long a failed upload delays a shutdown
 
 	opComplete = "complete the upload of"
 )
@@ -60,61 +57,15 @@ func (s *Store) send(ctx context.Context, key string, data *io.SectionReader, re
 	if s.config.Checksums {
 		hashes = io.MultiWriter(weak, strong)
 	}
-	if _, err := io.CopyBuffer(hashes, &source{ctx: ctx, data: data}, make([]byte, min(data.Size()+1, hashBufferSize))); err != nil {
+	if err := httpstore.Hash(ctx, hashes, data); err != nil {
 		return fmt.Errorf("put %s: %w", key, err)
 	}
 	sums := checksums{md5: base64.StdEncoding.EncodeToString(weak.Sum(nil))}
 	if s.config.Checksums {
 		sums.sha256 = hex.EncodeToString(strong.Sum(nil))
 	}
-	return s.do(ctx, "put", key, func(ctx context.Context, c *client) error {
-		r := &source{ctx: ctx, data: data}
-		err := request(ctx, c, r, sums)
-		if failure := r.detach(); failure != nil {
-			return permanentError{failure}
-		}
-		return err
-	})
-}
-
-// A source reads the bytes of one request. net/http may read a body after the response has arrived, which detach
-// prevents, because the caller of Put may close its file by then.
-type source struct {
-	ctx  context.Context
-	data *io.SectionReader
-
-	mu       sync.Mutex
-	position int64
-	detached bool
-	err      error // of data
-}
-
-func (r *source) Read(p []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	switch {
-	case r.position == r.data.Size():
-		return 0, io.EOF
-	case r.detached:
-		return 0, io.ErrClosedPipe
-	case r.ctx.Err() != nil:
-		return 0, r.ctx.Err()
-	}
-	p = p[:min(int64(len(p)), r.data.Size()-r.position)]
-	n, err := r.data.ReadAt(p, r.position)
-	r.position += int64(n)
-	if n < len(p) {
-		r.err = fmt.Errorf("read the source: %w", err)
-	}
-	return n, r.err
-}
-
-// detach ends all reading, and returns the error of the data, if any.
-func (r *source) detach() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.detached = true
-	return r.err
+	o := s.begin("put", key)
+	return s.caller.Send(ctx, o.Operation, data, func(ctx context.Context, r io.Reader) error { return request(ctx, o.client(), r, sums) })
 }
 
 // putParts stores an object with a multipart upload, in parts of equal size except for the last. It aborts an upload
@@ -143,33 +94,19 @@ func (s *Store) putParts(ctx context.Context, key string, body io.ReaderAt, size
 }
 
 func (s *Store) sendParts(ctx context.Context, key, id string, body io.ReaderAt, size int64) ([]minio.CompletePart, error) {
-	partSize := max(s.config.PartSize, (size+maxParts-1)/maxParts)
-	parts := make([]minio.CompletePart, (size+partSize-1)/partSize)
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	var next atomic.Int64
-	var workers sync.WaitGroup
-	for range min(concurrentParts, len(parts)) {
-		workers.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(parts)) && ctx.Err() == nil; i = next.Add(1) - 1 {
-				data := io.NewSectionReader(body, i*partSize, min(partSize, size-i*partSize))
-				err := s.send(ctx, key, data, func(ctx context.Context, c *client, r io.Reader, sums checksums) error {
-					o := minio.PutObjectPartOptions{Md5Base64: sums.md5, Sha256Hex: sums.sha256, DisableContentSha256: true}
-					part, err := c.PutObjectPart(ctx, s.config.Bucket, key, id, int(i+1), r, data.Size(), o)
-					parts[i] = (minio.CompletePart{PartNumber: int(i + 1), ETag: part.ETag})
-					if err == nil && part.ETag == "" {
-						return errNoETag
-					}
-					return err
-				})
-				if err != nil {
-					fail(err)
-				}
+	data := httpstore.Split(body, size, s.config.PartSize, maxParts)
+	parts := make([]minio.CompletePart, len(data))
+	return parts, httpstore.SendParts(ctx, data, func(ctx context.Context, i int) error {
+		return s.send(ctx, key, data[i], func(ctx context.Context, c *client, r io.Reader, sums checksums) error {
+			o := minio.PutObjectPartOptions{Md5Base64: sums.md5, Sha256Hex: sums.sha256, DisableContentSha256: true}
+			part, err := c.PutObjectPart(ctx, s.config.Bucket, key, id, i+1, r, data[i].Size(), o)
+			parts[i] = minio.CompletePart{PartNumber: i + 1, ETag: part.ETag}
+			if err == nil && part.ETag == "" {
+				return errNoETag
 			}
+			return err
 		})
-	}
-	workers.Wait()
-	return parts, context.Cause(ctx)
+	})
 }
 
 // complete finishes a multipart upload of data. If a response is lost, the retry finds no upload, so the object decides.
@@ -200,7 +137,7 @@ func (s *Store) holds(ctx context.Context, key string, data *io.SectionReader) b
 	defer body.Close()
 	got, want := sha256.New(), sha256.New()
 	if _, err = io.Copy(got, body); err == nil {
-		_, err = io.Copy(want, &source{ctx: ctx, data: data})
+		err = httpstore.Hash(ctx, want, data)
 	}
 	return err == nil && bytes.Equal(got.Sum(nil), want.Sum(nil))
 }

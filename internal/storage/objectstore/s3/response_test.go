@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 )
 
@@ -79,7 +80,7 @@ func TestGatewayPagesAreOutages(t *testing.T) {
 				s.must(storetest.Write(ctx, store, "a", "text"))
 				s.fail(1000, op.match, fault)
 				err := op.call()
-				if e, _ := errors.AsType[*Error](err); e == nil || e.Setting != NoSetting || errors.Is(err, objectstore.ErrNotFound) {
+				if e, _ := errors.AsType[*httpstore.Error](err); e == nil || e.Setting != httpstore.NoSetting || errors.Is(err, objectstore.ErrNotFound) {
 					s.Errorf("%s, always %s: got %v, want an outage", op.name, name, err)
 				}
 				s.fail(1, op.match, fault)

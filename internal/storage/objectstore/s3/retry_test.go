@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 )
 
@@ -30,7 +31,7 @@ func TestCommandsOutlastOutages(t *testing.T) {
 	run(t, func(s *server) {
 		text := numbers(100_000)
 		store := s.with(text)
-		store.env.Patient = true
+		store.caller.Env.Patient = true
 		for _, fault := range []http.HandlerFunc{respond(503, "SlowDown"), disconnect} {
 			s.outage(5*time.Minute, fault)
 			s.must(storetest.Write(s.Context(), store, "b", "text"))
@@ -60,16 +61,16 @@ func TestWhenRetriesEnd(t *testing.T) {
 		}
 		f("a broker", respond(503, "SlowDown"), 0, true)
 		store = s.open()
-		store.env.Patient = true
+		store.caller.Env.Patient = true
 		f("a wrong port", disconnect, 0, true)
 		f("a wrong server", http.NotFound, 0, true)
 		f("a wrong bucket", respond(404, "NoSuchBucket"), 0, false)
-		f("a long outage", respond(503, "SlowDown"), outageTime, true)
+		f("a long outage", respond(503, "SlowDown"), httpstore.OutageTime, true)
 		f("the same outage", respond(503, "SlowDown"), 0, true)
 		s.inject(nil)
 		s.wantRead(store, 0, -1, "text")
 		f("a revoked credential", respond(403, "AccessDenied"), 0, false)
-		f("the next outage", disconnect, outageTime, true)
+		f("the next outage", disconnect, httpstore.OutageTime, true)
 	})
 }
 
@@ -82,9 +83,9 @@ func TestSlowCompletion(t *testing.T) {
 				for range spaces {
 					io.WriteString(w, " ")
 					w.(http.Flusher).Flush()
-					time.Sleep(completionTimeout / 2)
+					time.Sleep(httpstore.CompletionTimeout / 2)
 				}
-				time.Sleep(completionTimeout / 3)
+				time.Sleep(httpstore.CompletionTimeout / 3)
 				w.Write(body)
 			}))
 			s.must(storetest.Write(s.Context(), store, "a", text))
@@ -107,7 +108,7 @@ func TestArchivedObject(t *testing.T) {
 	run(t, func(s *server) {
 		s.fail(1, "", respond(403, "InvalidObjectState"))
 		_, err := s.open().Get(s.Context(), "a", 0, -1)
-		if e, _ := errors.AsType[*Error](err); !errors.Is(err, objectstore.ErrArchived) || e.Setting != NoSetting {
+		if e, _ := errors.AsType[*httpstore.Error](err); !errors.Is(err, objectstore.ErrArchived) || e.Setting != httpstore.NoSetting {
 			s.Errorf("got %#v", err)
 		}
 	})

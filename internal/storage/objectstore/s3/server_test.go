@@ -15,6 +15,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -77,7 +78,7 @@ func (s *server) must(err error) {
 }
 
 func (s *server) open() *Store {
-	store, err := New(s.config, Env{
+	store, err := New(s.config, httpstore.Env{
 		Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return s.client.Dial(ctx, network, "store:9000")
 		},

@@ -1,12 +1,10 @@
 // Package s3 implements objectstore.Store on S3 and compatible stores, with minio-go.
 //
-// minio-go signs the requests, parses the responses and obtains temporary credentials. This package adds what long
-// transfers need:
+// minio-go signs the requests, parses the responses and obtains temporary credentials. Package httpstore adds retries and
+// what long transfers need. This package adds the following:
 //
-//   - Every request must make progress, or it is cancelled (transport.go).
 //   - A response that is not S3's, such as a gateway's error page, counts as an outage (response.go).
-//   - A failed request is signed again and retried with exponential backoff (retry.go).
-//   - A broken download resumes where it broke, and Content-Range decides what a response holds (get.go).
+//   - A failed request is signed again, with the region that the store names or with new credentials (retry.go).
 //   - Every upload carries Content-MD5, and no newer checksum header, which some stores reject (put.go).
 //
 // It also chooses AWS's host names (endpoint.go), and resolves the roles and processes of profiles (profile.go).
@@ -21,7 +19,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -35,32 +32,20 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
 )
-
-// Env is what a Store uses of its machine.
-type Env struct {
-	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
-	ReadFile func(path string) ([]byte, error)
-
-	// Patient makes operations wait for the end of an outage. It is meant for commands, which end at their first error.
-	Patient bool
-	// Waiting, if not nil, gets the error of each operation that begins such a wait. It may be called concurrently.
-	Waiting func(error)
-}
 
 // A Store is a bucket. It starts no goroutine except those of its connections.
 type Store struct {
 	config      config.S3
-	env         Env
+	caller      httpstore.Caller
 	endpoint    *url.URL
-	transport   *transport
+	transport   *httpstore.Transport
 	provider    *provider
 	credentials *credentials.Credentials
 
 	client        atomic.Pointer[client] // replaced when the store names the region of the bucket
 	singleDeletes atomic.Bool            // the store has no DeleteObjects
-	found         atomic.Bool            // a response has shown that the endpoint is a store
-	givenUp       atomic.Bool            // an operation has failed for outageTime, and none has succeeded since
 }
 
 // getenv returns the first of AWS's variables that is not empty, and its name.
@@ -74,7 +59,7 @@ func getenv(names ...string) (value, name string) {
 }
 
 // New returns the store that c describes. It sends no request.
-func New(c config.S3, env Env) (_ *Store, err error) {
+func New(c config.S3, env httpstore.Env) (_ *Store, err error) {
 	if value, name := getenv("AWS_REGION", "AWS_DEFAULT_REGION"); c.Region == "" && value != "" {
 		c.Region, c.Keys.Region = value, name
 	}
@@ -85,7 +70,8 @@ func New(c config.S3, env Env) (_ *Store, err error) {
 		}
 		c.Keys.Endpoint = name
 	}
-	s := &Store{config: c, env: env}
+	s := &Store{config: c}
+	s.caller = httpstore.Caller{Env: env, CallTimeout: c.CallTimeout, AttemptTimeout: c.AttemptTimeout, Describe: s.describe}
 	if s.endpoint, err = url.Parse(cmp.Or(c.Endpoint, "https://"+globalHost)); err != nil {
 		return nil, fmt.Errorf("%s: %w", c.Keys.Endpoint, err)
 	}
@@ -103,7 +89,7 @@ func New(c config.S3, env Env) (_ *Store, err error) {
 }
 
 // Close closes the idle connections.
-func (s *Store) Close() { s.transport.http.CloseIdleConnections() }
+func (s *Store) Close() { s.transport.HTTP.CloseIdleConnections() }
 
 // pageSize is the largest number of keys in one listing or deletion.
 const pageSize = 1000
@@ -189,7 +175,7 @@ func (s *Store) deleteBatch(ctx context.Context, keys []string) map[string]bool 
 	if len(keys) == 1 || s.singleDeletes.Load() {
 		return nil
 	}
-	ctx, cancel := withLimit(ctx, cmp.Or(s.config.AttemptTimeout, s.config.CallTimeout))
+	ctx, cancel := httpstore.WithLimit(ctx, cmp.Or(s.config.AttemptTimeout, s.config.CallTimeout))
 	defer cancel()
 	results, err := s.client.Load().RemoveObjectsWithIter(ctx, s.config.Bucket, func(yield func(minio.ObjectInfo) bool) {
 		for _, key := range keys {

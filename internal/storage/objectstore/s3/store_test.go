@@ -15,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 )
 
@@ -41,7 +42,7 @@ func TestRetries(t *testing.T) {
 		if err := store.Delete(s.Context(), "a"); err == nil || err.Error() != "delete s3://logs/a: SlowDown: injected" || time.Since(began) < 3*time.Second {
 			s.Errorf("got %v after %v", err, time.Since(began))
 		}
-		s.wantRequests("", maxAttempts)
+		s.wantRequests("", httpstore.MaxAttempts)
 		if all := s.seen(""); all[0].Header.Get("Authorization") == all[len(all)-1].Header.Get("Authorization") {
 			s.Error("a retry was not signed again")
 		}
@@ -81,7 +82,7 @@ func TestDownloadResumes(t *testing.T) {
 			w.(http.Flusher).Flush()
 		}
 		s.fail(100, "", s.relay(func(w http.ResponseWriter, _ *http.Request, body []byte) { flush(w, body[:min(len(body), 40_000)]) }))
-		s.wantRead(store, 0, -1, text) // with more breaks than maxAttempts
+		s.wantRead(store, 0, -1, text) // with more breaks than httpstore.MaxAttempts
 		s.wantRequests("GET", 10)
 		s.wantRead(store, 5, 100_000, text[5:100_005])
 
@@ -237,14 +238,15 @@ func TestErrorsBlameSettings(t *testing.T) {
 		for _, c := range []struct {
 			status int
 			code   string
-			want   Setting
+			want   httpstore.Setting
 		}{
-			{404, "NoSuchBucket", Bucket}, {403, "SignatureDoesNotMatch", Credentials}, {403, "AccessDenied", Credentials},
-			{400, "AuthorizationHeaderMalformed", Region}, {400, "ExpiredToken", NoSetting}, {403, "RequestTimeTooSkewed", NoSetting}, {503, "SlowDown", NoSetting},
+			{404, "NoSuchBucket", httpstore.Bucket}, {403, "SignatureDoesNotMatch", httpstore.Credentials}, {403, "AccessDenied", httpstore.Credentials},
+			{400, "AuthorizationHeaderMalformed", httpstore.Region}, {400, "ExpiredToken", httpstore.NoSetting},
+			{403, "RequestTimeTooSkewed", httpstore.NoSetting}, {503, "SlowDown", httpstore.NoSetting},
 		} {
 			s.fail(100, "", respond(c.status, c.code))
-			_, err := store.Get(WithoutRetries(s.Context()), "a", 0, 1)
-			if e, ok := errors.AsType[*Error](err); !ok || e.Setting != c.want || e.Code != c.code || errors.Is(err, objectstore.ErrNotFound) {
+			_, err := store.Get(httpstore.WithoutRetries(s.Context()), "a", 0, 1)
+			if e, ok := errors.AsType[*httpstore.Error](err); !ok || e.Setting != c.want || e.Code != c.code || errors.Is(err, objectstore.ErrNotFound) {
 				s.Errorf("%s: got %#v", c.code, err)
 			}
 			s.wantRequests("", 1)
@@ -271,7 +273,7 @@ func TestRegionOfBucket(t *testing.T) {
 		s.wantRead(s.with("text"), 0, -1, "text")
 		s.wantRequests("", 3)
 		s.config.Region = "us-west-2"
-		if e, _ := errors.AsType[*Error](s.open().Delete(s.Context(), "a")); e == nil || e.Key != "region.key" || !strings.Contains(e.Error(), "is in eu-west-1") {
+		if e, _ := errors.AsType[*httpstore.Error](s.open().Delete(s.Context(), "a")); e == nil || e.Key != "region.key" || !strings.Contains(e.Error(), "is in eu-west-1") {
 			s.Errorf("got %#v", e)
 		}
 	})
