@@ -52,15 +52,37 @@ func (o *operation) fix(err error, e *httpstore.Error) bool {
 			s.client.CompareAndSwap(o.used, moved)
 		}
 		return err == nil
-	case !o.renewed && e.Code != "" && (e.Setting == httpstore.Credentials || isExpired(e.Code)) && s.provider.renewable():
+	case !s.provider.renewable():
+	case !o.renewed && e.Code != "" && (e.Setting == httpstore.Credentials || isExpired(e.Code)):
 		o.renewed = true
 		s.credentials.Expire()
 		return true
+	case isExpired(e.Code): // the source may have new credentials after the backoff
+		s.credentials.Expire()
 	}
 	return false
 }
 
-func isExpired(code string) bool { return code == "ExpiredToken" || code == "TokenRefreshRequired" }
+func isExpired(code string) bool {
+	return code == "ExpiredToken" || code == "ExpiredTokenException" || code == "TokenRefreshRequired"
+}
+
+// isTransient reports whether a response asks for a retry. That includes all codes and statuses that minio-go would retry,
+// whose lists are not exported. Either is enough, because stores send a code such as Throttling with status 400 or 403.
+func isTransient(r minio.ErrorResponse) bool {
+	const clientClosedRequest = 499 // from nginx
+	switch r.Code {
+	case "SlowDown", "SlowDownRead", "SlowDownWrite", "Throttling", "ThrottlingException", "RequestLimitExceeded", "RequestThrottled",
+		"KMS.ThrottlingException", "InternalError", "ServiceUnavailable", "RequestError", "RequestTimeout", "OperationAborted",
+		"BadDigest", "IncompleteBody", "ExpiredToken", "ExpiredTokenException":
+		return true
+	}
+	switch r.StatusCode {
+	case http.StatusRequestTimeout, http.StatusTooManyRequests, clientClosedRequest:
+		return true
+	}
+	return r.StatusCode >= 500 && r.StatusCode != http.StatusNotImplemented
+}
 
 // describe classifies the failure of one attempt.
 func (s *Store) describe(what string, err error) *httpstore.Error {
@@ -91,7 +113,10 @@ func (s *Store) describe(what string, err error) *httpstore.Error {
 
 // classify returns the Error, without a text, of a response to a client that signs for a region.
 func classify(r minio.ErrorResponse, region string) *httpstore.Error {
-	e := &httpstore.Error{Code: r.Code, Status: r.StatusCode}
+	e := &httpstore.Error{Code: r.Code, Status: r.StatusCode, Transient: isTransient(r)}
+	if e.Transient {
+		return e
+	}
 	switch r.Code {
 	case minio.NoSuchBucket, minio.InvalidBucketName:
 		e.Setting = httpstore.Bucket
@@ -103,9 +128,7 @@ func classify(r minio.ErrorResponse, region string) *httpstore.Error {
 		e.Cause = objectstore.ErrArchived
 	case "InvalidToken":
 		e.Setting = httpstore.Credentials
-	case "ExpiredToken", "TokenRefreshRequired", "RequestTimeTooSkewed": // not a matter of the configuration
-	case "SlowDown", "InternalError", "ServiceUnavailable", "RequestTimeout", "OperationAborted", "BadDigest", "IncompleteBody":
-		e.Transient = true
+	case "TokenRefreshRequired", "RequestTimeTooSkewed": // not a matter of the configuration
 	default:
 		switch status := r.StatusCode; {
 		case r.Region != "" && r.Region != region:
@@ -116,8 +139,8 @@ func classify(r minio.ErrorResponse, region string) *httpstore.Error {
 			e.Transient = true
 		case status/100 == 3, status == http.StatusMethodNotAllowed, status == http.StatusNotImplemented:
 			e.Setting = httpstore.Endpoint
-		default: // a status below 300 is that of an error inside a successful response
-			e.Transient = status < 300 || status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
+		case status < 300: // an error inside a successful response
+			e.Transient = true
 		}
 	}
 	return e

@@ -5,8 +5,11 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/minio/minio-go/v7"
 
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
@@ -110,6 +113,44 @@ func TestArchivedObject(t *testing.T) {
 		_, err := s.open().Get(s.Context(), "a", 0, -1)
 		if e, _ := errors.AsType[*httpstore.Error](err); !errors.Is(err, objectstore.ErrArchived) || e.Setting != httpstore.NoSetting {
 			s.Errorf("got %#v", err)
+		}
+	})
+}
+
+// minio-go does not export what it would retry, so a client of its own gets the same responses.
+func TestRetriesWhatTheLibraryRetries(t *testing.T) {
+	run(t, func(s *server) {
+		store := s.with("text")
+		library, err := minio.NewCore(store.endpoint.Host, &minio.Options{Creds: store.credentials, Region: defaultRegion, Transport: store.transport, MaxRetries: 2})
+		s.must(err)
+		f := func(status int, code string) (retried bool) {
+			s.fail(1, "", respond(status, code))
+			if library.RemoveObject(s.Context(), "logs", "b", minio.RemoveObjectOptions{}) != nil {
+				return false
+			}
+			s.fail(1, "", respond(status, code))
+			if err := store.Delete(s.Context(), "b"); err != nil {
+				s.Errorf("status %d is not retried: %v", status, err)
+			}
+			s.wantRequests("DELETE", 2)
+			return true
+		}
+		for _, code := range []string{
+			"RequestError", "RequestTimeout", "Throttling", "ThrottlingException", "RequestLimitExceeded", "RequestThrottled", "InternalError",
+			"ExpiredToken", "ExpiredTokenException", "SlowDown", "SlowDownWrite", "SlowDownRead",
+		} {
+			if !f(400, code) || !f(403, code) {
+				s.Errorf("minio-go no longer retries %s", code)
+			}
+		}
+		var statuses []int
+		for status := 400; status < 600; status++ {
+			if f(status, "Other") && f(status, "InvalidToken") {
+				statuses = append(statuses, status)
+			}
+		}
+		if !slices.Contains(statuses, 499) {
+			s.Errorf("minio-go retries only the statuses %v", statuses)
 		}
 	})
 }
