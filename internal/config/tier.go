@@ -92,6 +92,10 @@ type S3 struct {
 	StorageClass string
 	PartSize     int64
 
+	// Encryption is the server-side encryption that each upload asks for: AES256, aws:kms or aws:kms:dsse. "" leaves it to the
+	// bucket. KMSKeyID is "" for the key that AWS manages.
+	Encryption, KMSKeyID string
+
 	// CallTimeout limits an operation with its retries, and AttemptTimeout one request. 0 means no limit.
 	CallTimeout, AttemptTimeout time.Duration
 

@@ -107,6 +107,9 @@ func parseBucketURL(text string) (s *S3, prefix string, _ error) {
 			return nil, "", err
 		}
 	}
+	if s.KMSKeyID != "" && !strings.HasPrefix(s.Encryption, "aws:kms") {
+		return nil, "", errors.New("parameter sse-kms-key-id: want sse=aws:kms or sse=aws:kms:dsse with it")
+	}
 	return s, prefix, nil
 }
 
@@ -123,12 +126,17 @@ func (s *S3) setParameter(name string, values []string) error {
 		s.PathStyle, ok, want = new(value == "true"), value == "true" || value == "false", "true or false"
 	case "ca-file":
 		s.CAFile, ok, want = value, value != "", "the path of a PEM file"
+	case "sse":
+		s.Encryption, want = value, "AES256, aws:kms or aws:kms:dsse"
+		ok = value == "AES256" || value == "aws:kms" || value == "aws:kms:dsse"
+	case "sse-kms-key-id":
+		s.KMSKeyID, ok, want = value, value != "" && isWord(value, ":/_-."), "the ID, ARN or alias of a KMS key"
 	case "credentials":
 		s.Credentials, s.Keys.Credentials = CredentialSource(value), TierKey
 		ok = s.Credentials == CredentialsDefault || slices.Contains(slices.Collect(maps.Values(credentialClasses())), s.Credentials)
 		want = "default, chain, environment, web-identity, profile, container, instance or anonymous"
 	default:
-		return fmt.Errorf("unknown parameter %.40q: want endpoint, region, path-style, credentials or ca-file", name)
+		return fmt.Errorf("unknown parameter %.40q: want endpoint, region, path-style, credentials, ca-file, sse or sse-kms-key-id", name)
 	}
 	if !ok || len(values) > 1 {
 		return fmt.Errorf("parameter %s: want one value, which is %s", name, want)

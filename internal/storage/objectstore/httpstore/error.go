@@ -21,6 +21,7 @@ const (
 	Region
 	Endpoint
 	StorageClass
+	Encryption
 )
 
 // An Error is a failed operation. Its text holds no secret.

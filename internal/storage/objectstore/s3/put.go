@@ -35,7 +35,7 @@ func (s *Store) Put(ctx context.Context, key string, body io.ReaderAt, size int6
 	if size < 0 {
 		return fmt.Errorf("put %s: invalid size %d", key, size)
 	}
-	options := minio.PutObjectOptions{StorageClass: s.config.StorageClass, DisableContentSha256: true}
+	options := minio.PutObjectOptions{StorageClass: s.config.StorageClass, ServerSideEncryption: serverSide(&s.config), DisableContentSha256: true}
 	if size > s.config.PartSize {
 		return s.putParts(ctx, key, body, size, options)
 	}

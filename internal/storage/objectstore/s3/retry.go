@@ -9,6 +9,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
 )
@@ -96,6 +97,9 @@ func (s *Store) describe(what string, err error) *httpstore.Error {
 		if _, missing := errors.AsType[missingObject](err); missing {
 			e.Setting, e.Cause = httpstore.NoSetting, objectstore.ErrNotFound
 		}
+		if s.config.Encryption != "" && rejectsEncryption(e.Code) {
+			e.Setting = httpstore.Encryption
+		}
 		if e.Setting == httpstore.Region && response.Region != "" {
 			detail += " (the bucket is in " + response.Region + ")"
 		}
@@ -105,7 +109,7 @@ func (s *Store) describe(what string, err error) *httpstore.Error {
 	keys := s.config.Keys
 	e.Key = map[httpstore.Setting]string{
 		httpstore.Credentials: s.provider.origin(), httpstore.Region: keys.Region, httpstore.Endpoint: keys.Endpoint,
-		httpstore.StorageClass: keys.StorageClass,
+		httpstore.StorageClass: keys.StorageClass, httpstore.Encryption: config.TierKey,
 	}[e.Setting]
 	e.Text = what + ": " + httpstore.Printable(s.provider.redact(detail))
 	return e
