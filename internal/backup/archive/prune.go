@@ -72,8 +72,19 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (*Pr
 	case err != nil:
 		return nil, fmt.Errorf("%w; nothing was deleted", err)
 	}
-	_, err = objectstore.AbortUploads(ctx, r.store, r.place.Prefix+dataDir, now.Add(-pendingLife))
-	return p, err
+	return p, r.abortUploads(ctx, p, now)
+}
+
+// abortUploads frees the parts that interrupted backups have left. That needs permissions of its own, which many policies
+// leave out. The backups are pruned by then, so a denial is only a warning.
+func (r *Repository) abortUploads(ctx context.Context, p *Pruning, now time.Time) error {
+	_, err := objectstore.AbortUploads(ctx, r.store, r.place.Prefix+dataDir, now.Add(-pendingLife))
+	if errors.Is(err, objectstore.ErrDenied) {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("unfinished uploads were not removed; permit s3:ListBucketMultipartUploads and "+
+			"s3:AbortMultipartUpload, or give the bucket a lifecycle rule that aborts them: %v", err))
+		return nil
+	}
+	return err
 }
 
 // include adds what an earlier attempt, which may be nil, has deleted.

@@ -18,6 +18,8 @@ var (
 	ErrInvalidKey = errors.New("invalid object key")
 	// ErrUnavailable means that an outage has outlasted the store's retries. The operation may succeed later.
 	ErrUnavailable = errors.New("object store is unavailable")
+	// ErrDenied means that the store knows the credentials, but does not permit them the operation.
+	ErrDenied = errors.New("access denied")
 	// ErrArchived means that an object exists, but cannot be read in its storage class.
 	ErrArchived = errors.New("the object is in an archive storage class; move it to a class that can be read at once")
 )

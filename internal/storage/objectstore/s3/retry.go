@@ -130,6 +130,11 @@ func classify(r minio.ErrorResponse, region string) *httpstore.Error {
 		e.Setting = httpstore.StorageClass
 	case "InvalidObjectState":
 		e.Cause = objectstore.ErrArchived
+	case minio.AccessDenied:
+		e.Setting, e.Cause = httpstore.Credentials, objectstore.ErrDenied
+		if r.Region != "" && r.Region != region {
+			e.Setting = httpstore.Region
+		}
 	case "InvalidToken":
 		e.Setting = httpstore.Credentials
 	case "TokenRefreshRequired", "RequestTimeTooSkewed": // not a matter of the configuration
