@@ -20,7 +20,7 @@ func Hash(ctx context.Context, hash io.Writer, data *io.SectionReader) error {
 }
 
 // Send is Do for a request with a body. Each attempt gets a new reader of data, which nothing reads after Send returns.
-func (c *Caller) Send(ctx context.Context, op Operation, data *io.SectionReader, request func(context.Context, io.Reader) error) error {
+func (c *Caller) Send(ctx context.Context, op Operation, data *io.SectionReader, request func(context.Context, io.ReadSeeker) error) error {
 	return c.Do(ctx, op, func(ctx context.Context) error {
 		r := &source{ctx: ctx, data: data}
 		err := request(ctx, r)
@@ -61,6 +61,23 @@ func (r *source) Read(p []byte) (int, error) {
 		r.err = fmt.Errorf("read the source: %w", err)
 	}
 	return n, r.err
+}
+
+// Seek implements io.Seeker, with which a client learns the size of the body.
+func (r *source) Seek(offset int64, whence int) (int64, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch whence {
+	case io.SeekCurrent:
+		offset += r.position
+	case io.SeekEnd:
+		offset += r.data.Size()
+	}
+	if offset < 0 || offset > r.data.Size() {
+		return 0, fmt.Errorf("seek to position %d of %d bytes", offset, r.data.Size())
+	}
+	r.position = offset
+	return offset, nil
 }
 
 // detach ends all reading, and returns the error of the data, if any.

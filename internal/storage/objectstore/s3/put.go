@@ -65,7 +65,9 @@ func (s *Store) send(ctx context.Context, key string, data *io.SectionReader, re
 		sums.sha256 = hex.EncodeToString(strong.Sum(nil))
 	}
 	o := s.begin("put", key)
-	return s.caller.Send(ctx, o.Operation, data, func(ctx context.Context, r io.Reader) error { return request(ctx, o.client(), r, sums) })
+	return s.caller.Send(ctx, o.Operation, data, func(ctx context.Context, r io.ReadSeeker) error {
+		return request(ctx, o.client(), struct{ io.Reader }{r}, sums) // minio-go would rewind it for retries of its own
+	})
 }
 
 // putParts stores an object with a multipart upload, in parts of equal size except for the last. It aborts an upload
