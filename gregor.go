@@ -43,8 +43,8 @@ type Options struct {
 	// HTTP is the host:port on which to serve /metrics and /health. If it is not empty, it overrides
 	// gregor.http.listener. By default there is no HTTP port.
 	HTTP string
-	// Tier turns on tiered storage and names its store, as s3://BUCKET/PREFIX or file:///PATH. If it is not empty, it
-	// overrides gregor.tier. Only topics with remote.storage.enable=true are tiered.
+	// Tier turns on tiered storage and names its store, as s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX or
+	// file:///PATH. If it is not empty, it overrides gregor.tier. Only topics with remote.storage.enable=true are tiered.
 	Tier string
 
 	// Environment lists variables as "NAME=value", usually those of os.Environ. If it is not nil, the broker reads its
@@ -223,7 +223,7 @@ func (b *Broker) HTTPURL() string { return b.b.HTTPURL() }
 // RegistryURL returns the address of the broker's schema registry, or "" if it serves none. Package schemaregistry adds one.
 func (b *Broker) RegistryURL() string { return b.b.RegistryURL() }
 
-// TierURL returns the store of tiered storage as s3://BUCKET/PREFIX or file:///PATH, or "" if the node uses none.
+// TierURL returns the store of tiered storage as a URL without parameters, or "" if the node uses none.
 func (b *Broker) TierURL() string { return b.b.TierURL() }
 
 // DataDirs returns the absolute paths of the data directories.

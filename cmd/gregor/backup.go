@@ -19,7 +19,7 @@ import (
 )
 
 func backupCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "backup", Short: "Back up a running cluster to a folder or S3, and restore it"}
+	cmd := &cobra.Command{Use: "backup", Short: "Back up a running cluster to a folder, S3 or Azure, and restore it"}
 	cmd.AddCommand(backupCreateCommand(), backupListCommand(), backupDescribeCommand(), backupVerifyCommand(), backupPruneCommand(), backupRestoreCommand())
 	for _, sub := range cmd.Commands() {
 		annotate(sub, scheduledKey, "true")

@@ -18,9 +18,9 @@ const backupResponseMax = 512 << 20
 func backupCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create URL", Short: "Back up a running cluster, gregor or Kafka", Args: cobra.ExactArgs(1),
-		Long: `Back up a running cluster, gregor or Apache Kafka, with a client's permissions. URL is a folder, or
-s3://BUCKET/PREFIX. The backup has the record batches as they are, the topic configs, group offsets, ACLs, quotas
-and schemas. It has no passwords.
+		Long: `Back up a running cluster, gregor or Apache Kafka, with a client's permissions. URL is a folder,
+s3://BUCKET/PREFIX or azure://ACCOUNT/CONTAINER/PREFIX. The backup has the record batches as they are, the topic
+configs, group offsets, ACLs, quotas and schemas. It has no passwords.
 
 The command copies only what earlier backups at the URL lack, and continues where an interrupted one stopped.
 If it cannot read something, it lists that, and the backup is partial. See docs/backup.md.`,

@@ -76,14 +76,19 @@ their Kafka credentials. If the broker has no authentication, the banner has a l
 (docs/schema-registry.md). Its users and permissions are the broker's.
 
 --tier turns on tiered storage. Topics with remote.storage.enable=true then move their older segments to an S3
-bucket or a folder (docs/tiered-storage.md). The credentials of a bucket come from AWS's usual variables and
-files. Its URL takes these parameters, after ? and separated by &:
+bucket, an Azure container or a folder (docs/tiered-storage.md). The credentials of a bucket come from AWS's usual
+variables and files. Its URL takes these parameters, after ? and separated by &:
 
   endpoint=URL        a server other than AWS (default: AWS_ENDPOINT_URL)
   region=NAME         the bucket's region (default: AWS_REGION, or else the one that the store names)
   credentials=chain   also allows the role of the container or the instance
   path-style=BOOL     puts the bucket in the path instead of the host name (default: depends on the endpoint)
   ca-file=FILE        trusts these PEM certificates instead of the system's
+  sse=ALGORITHM       asks for server-side encryption: AES256, aws:kms or aws:kms:dsse
+  sse-kms-key-id=ARN  the KMS key for that
+
+The credentials of a container come from AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN or a workload identity. Its URL
+takes endpoint, ca-file and credentials=managed-identity.
 
 --apply creates and alters topics, users, ACLs and quotas as "gregor apply" does, at each startup. The node is
 not ready until that has succeeded (docs/configuration.md#apply-a-file).
@@ -126,7 +131,7 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	cmd.MarkFlagsMutuallyExclusive("add-scram", "join")
 	f.StringVar(&o.HTTP, "http", "", "serve /metrics, /health and the web console on this `host:port`; sets gregor.http.listener")
 	f.StringVar(&s.registry, "registry", "", "serve a schema registry with Confluent's API on this `host:port`; sets "+config.RegistryListenerKey)
-	f.StringVar(&o.Tier, "tier", "", "store of tiered storage, as a `URL`: s3://BUCKET/PREFIX or file:///PATH; sets "+config.TierKey)
+	f.StringVar(&o.Tier, "tier", "", "store of tiered storage, as a `URL`: s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX or file:///PATH; sets "+config.TierKey)
 	f.BoolVar(&o.TakeOverAsOnlyVoter, "take-over-as-only-voter", false, "make this node the only voter of the controller quorum; the other voters must never start again with their old data")
 	f.BoolVar(&o.AcceptMetadataLoss, "accept-metadata-loss", false, "start with an incomplete metadata log; partitions that it does not list stay on disk but are not loaded")
 	f.BoolVar(&o.PutAsideStrays, "rename-strays", false, "add the suffix -stray to every partition directory that the metadata does not assign to this broker, however many there are")

@@ -56,7 +56,7 @@ type bucketFlags struct {
 // addBucketFlags gives a command --tier, --config and --set.
 func addBucketFlags(cmd *cobra.Command) *bucketFlags {
 	b, f := new(bucketFlags), cmd.Flags()
-	f.StringVar(&b.url, "tier", "", "the bucket, as a `URL`: s3://BUCKET/PREFIX or file:///PATH")
+	f.StringVar(&b.url, "tier", "", "the bucket, as a `URL`: s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX or file:///PATH")
 	f.StringVarP(&b.file, "config", "c", "", "a broker's configuration `file`, which names the bucket, its credentials and its encryption keys")
 	f.StringArrayVarP(&b.set, "set", "s", nil, "broker config, as `key=value`; overrides --config and can be repeated")
 	return b

@@ -17,7 +17,7 @@ const (
 	secretValues = `(?i)PRIVATE KEY-----` +
 		`|://[^/?#\s,;]*@` + // a URL with credentials
 		`|://[^/\s:\[,;]*:\d*[^\d/\s,;?&].*@` + // the same with a password that is not escaped
-		`|(password|secret|token|\suser_[^\s=]+|[?&][\w.-]*(key|sig|signature))\s*=\s*["']?[^\s"';&=]` // a JAAS option or a URL's parameter
+		`|(password|secret|token|accountkey|sharedaccesssignature|^sig|\suser_[^\s=]+|[?&][\w.-]*(key|sig|signature))\s*=\s*["']?[^\s"';&=]` // a JAAS option, a URL's parameter, or one of Azure's secrets
 
 	// publicSettings matches KEY=VALUE if the key can hold a secret but this value has none.
 	publicSettings = `(?s)^[^=]*(=\s*$|\.url=\s*https?://|\.certificate(s|\.chain)=.*CERTIFICATE-----|jaas\.config=\s*[\w.]+LoginModule\s+required\s*;\s*$)`

@@ -15,17 +15,18 @@ const TierKey = "gregor.tier"
 // A Tier is the static configuration of tiered storage: the store, the format of its objects, and the metadata topic.
 // Kafka's own remote.* keys, some of which are dynamic, are read from the Broker. A Tier must not be modified.
 type Tier struct {
-	// URL names the store in messages, as s3://BUCKET/PREFIX or file:///PATH. It holds no secret.
+	// URL names the store in messages, as s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX or file:///PATH. It holds no secret.
 	URL string
-	// Key is the configuration key that names the bucket or the folder.
+	// Key is the configuration key that names the bucket, the container or the folder.
 	Key string
 	// Optional is set if a release that ignored these keys may have started the node. A store that rejects the settings
 	// then prevents the startup only if there are tiered topics.
 	Optional bool
 
-	// Exactly one of Folder and S3 is set.
+	// Exactly one of Folder, S3 and Azure is set.
 	Folder string
 	S3     *S3
+	Azure  *Azure
 
 	// LocalLayout selects the layout of Kafka's LocalTieredStorage instead of that of Aiven's plugin. Folder then
 	// contains the directory kafka-tiered-storage.
@@ -143,10 +144,21 @@ func (b *Broker) WithoutTier(problem error) *Broker {
 	return &next
 }
 
+// IsFolder reports whether the store is a folder, and not a service.
+func (t *Tier) IsFolder() bool { return t.S3 == nil && t.Azure == nil }
+
+// serviceURL returns the URL, without parameters, of a store that is not a folder.
+func (t *Tier) serviceURL() string {
+	if t.Azure != nil {
+		return "azure://" + t.Azure.Account + "/" + t.Azure.Container + "/" + t.Prefix
+	}
+	return "s3://" + t.S3.Bucket + "/" + t.Prefix
+}
+
 // Location identifies the keys of a tier, regardless of its endpoint and the working directory.
 func (t *Tier) Location() string {
-	if t.S3 != nil {
-		return "s3://" + t.S3.Bucket + "/" + t.Prefix
+	if !t.IsFolder() {
+		return t.serviceURL()
 	}
 	folder, err := filepath.Abs(t.Folder)
 	if err != nil {
@@ -156,7 +168,7 @@ func (t *Tier) Location() string {
 }
 
 // MovedTo returns a tier at another URL that has t's compression, encryption and other settings. An S3 URL without
-// parameters also keeps t's endpoint and credentials.
+// parameters also keeps t's endpoint and credentials, and so does an Azure URL of the same account.
 func (t *Tier) MovedTo(url string) (*Tier, error) {
 	place, err := ParseTierURL(url)
 	if err != nil {
@@ -164,12 +176,17 @@ func (t *Tier) MovedTo(url string) (*Tier, error) {
 	}
 	moved := *t
 	moved.URL, moved.Key, moved.Folder, moved.S3, moved.Prefix, moved.LocalLayout = place.URL, place.Key, place.Folder, place.S3, place.Prefix, false
+	moved.Azure = place.Azure
 	if t.LocalLayout {
 		moved.ChunkSize = place.ChunkSize
 	}
 	if t.S3 != nil && place.S3 != nil && !strings.Contains(url, "?") {
 		moved.S3 = new(*t.S3)
 		moved.S3.Bucket = place.S3.Bucket
+	}
+	if t.Azure != nil && place.Azure != nil && t.Azure.Account == place.Azure.Account && !strings.Contains(url, "?") {
+		moved.Azure = new(*t.Azure)
+		moved.Azure.Container = place.Azure.Container
 	}
 	return &moved, nil
 }

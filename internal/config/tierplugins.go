@@ -15,6 +15,7 @@ import (
 const (
 	aivenClass   = "io.aiven.kafka.tieredstorage.RemoteStorageManager"
 	s3Class      = "io.aiven.kafka.tieredstorage.storage.s3.S3Storage"
+	azureClass   = "io.aiven.kafka.tieredstorage.storage.azure.AzureBlobStorage"
 	folderClass  = "io.aiven.kafka.tieredstorage.storage.filesystem.FileSystemStorage"
 	localClass   = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage"
 	catalogClass = "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager"
@@ -45,7 +46,8 @@ func (p *tierReader) tier() *Tier {
 			p.fail(TierKey, fmt.Errorf("%s (--tier): %w", TierKey, err))
 			return nil
 		}
-		p.conflict(rsm+"storage.backend.class", rsm+"storage.root", rsm+"storage.s3.bucket.name", rsm+"key.prefix", rsm+"dir")
+		p.conflict(rsm+"storage.backend.class", rsm+"storage.root", rsm+"storage.s3.bucket.name", rsm+"storage.azure.container.name",
+			rsm+"key.prefix", rsm+"dir")
 		if class != aivenClass {
 			p.conflict(storageClassKey)
 		}
@@ -89,6 +91,12 @@ func (p *tierReader) backend(t *Tier, rsm string) {
 		if !isBucketName(t.S3.Bucket) {
 			p.reject(t.Key, wantBucket)
 		}
+	case azureClass:
+		t.Key = rsm + "storage.azure.container.name"
+		t.Azure = &Azure{Container: p.text(t.Key), Credentials: AzureDefault}
+		if !isContainerName(t.Azure.Container) {
+			p.reject(t.Key, wantContainer)
+		}
 	case folderClass:
 		t.Key = rsm + "storage.root"
 		t.Folder = p.required(t.Key, "the directory of the objects")
@@ -96,11 +104,13 @@ func (p *tierReader) backend(t *Tier, rsm string) {
 		p.reject(key, s3Class+" with "+rsm+"storage.s3.endpoint.url=https://storage.googleapis.com and an HMAC key, "+
 			"because gregor reaches Google Cloud Storage through its S3 interface")
 	default:
-		p.reject(key, s3Class+" or "+folderClass+", because gregor implements no other backend")
+		p.reject(key, s3Class+", "+azureClass+" or "+folderClass+", because gregor implements no other backend")
 	}
 	t.Prefix = p.text(rsm + "key.prefix")
 	if !isKeyPrefix(t.Prefix) || t.Folder != "" && (strings.HasPrefix(t.Prefix, "/") || strings.Contains(t.Prefix, "//")) {
 		p.reject(rsm+"key.prefix", wantPrefix)
+	} else if t.Azure != nil && !isBlobPrefix(t.Prefix) {
+		p.reject(rsm+"key.prefix", wantAzurePrefix)
 	}
 }
 
@@ -127,6 +137,9 @@ func (p *tierReader) aiven(t *Tier, rsm string) {
 	if t.S3 != nil {
 		p.s3(t.S3, rsm+"storage.")
 		p.credentials(t.S3, rsm+"storage.aws.")
+	}
+	if t.Azure != nil {
+		p.azure(t.Azure, rsm+"storage.azure.")
 	}
 	p.unneeded(rsm, "fetch.chunk.cache.", "fetch.indexes.cache.", "fetch.manifest.cache.", "metrics.", "storage.overwrite.enabled")
 	if p.boolean(rsm+"key.prefix.mask", false) {

@@ -14,7 +14,7 @@ const (
 	defaultChunkSize = 4 << 20
 	defaultPartSize  = 25 << 20
 
-	wantTierURL = "want s3://BUCKET/PREFIX or file:///PATH"
+	wantTierURL = "want s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX or file:///PATH"
 )
 
 // ParseTierURL returns the store that a value of gregor.tier names, with default settings. An error does not repeat the
@@ -28,6 +28,8 @@ func ParseTierURL(text string) (*Tier, error) {
 		t.Folder, err = parseFolderURL(rest)
 	case "s3":
 		t.S3, t.Prefix, err = parseBucketURL(text)
+	case "azure":
+		t.Azure, t.Prefix, err = parseContainerURL(text)
 	case "gs", "gcs":
 		err = errors.New("want s3://BUCKET/PREFIX?endpoint=https://storage.googleapis.com and an HMAC key, because gregor reaches Google Cloud Storage through its S3 interface")
 	default:
@@ -41,8 +43,8 @@ func ParseTierURL(text string) (*Tier, error) {
 }
 
 func (t *Tier) setURL() {
-	if t.S3 != nil {
-		t.URL = "s3://" + t.S3.Bucket + "/" + t.Prefix
+	if !t.IsFolder() {
+		t.URL = t.serviceURL()
 		return
 	}
 	path, err := filepath.Abs(t.Folder)
@@ -91,21 +93,12 @@ func parseBucketURL(text string) (s *S3, prefix string, _ error) {
 	if !isBucketName(u.Host) {
 		return nil, "", errors.New("want " + wantBucket + " after s3://; give a server as a parameter, as in s3://BUCKET/PREFIX?endpoint=http://HOST:PORT")
 	}
-	if prefix = strings.Trim(u.Path, "/"); prefix != "" {
-		prefix += "/"
-	}
-	if !isKeyPrefix(prefix) || strings.Contains(prefix, "//") {
-		return nil, "", errors.New("want " + wantPrefix)
-	}
-	parameters, err := url.ParseQuery(u.RawQuery)
-	if err != nil {
-		return nil, "", errors.New("want parameters of the form ?NAME=VALUE&NAME=VALUE")
+	if prefix, err = parsePrefix(u.Path); err != nil {
+		return nil, "", err
 	}
 	s = &S3{Bucket: u.Host, PartSize: defaultPartSize, Credentials: CredentialsDefault}
-	for _, name := range slices.Sorted(maps.Keys(parameters)) {
-		if err := s.setParameter(name, parameters[name]); err != nil {
-			return nil, "", err
-		}
+	if err := setParameters(u.RawQuery, s.setParameter); err != nil {
+		return nil, "", err
 	}
 	if s.KMSKeyID != "" && !strings.HasPrefix(s.Encryption, "aws:kms") {
 		return nil, "", errors.New("parameter sse-kms-key-id: want sse=aws:kms or sse=aws:kms:dsse with it")
@@ -113,10 +106,38 @@ func parseBucketURL(text string) (s *S3, prefix string, _ error) {
 	return s, prefix, nil
 }
 
-func (s *S3) setParameter(name string, values []string) error {
-	var ok bool
-	var want string
-	switch value := values[0]; name {
+// parsePrefix returns the prefix that the path of a URL stands for, which ends with a slash unless it is empty.
+func parsePrefix(path string) (prefix string, _ error) {
+	if prefix = strings.Trim(path, "/"); prefix != "" {
+		prefix += "/"
+	}
+	if !isKeyPrefix(prefix) || strings.Contains(prefix, "//") {
+		return "", errors.New("want " + wantPrefix)
+	}
+	return prefix, nil
+}
+
+// setParameters passes each parameter of a URL to set, which returns an error for an unknown name, and otherwise describes the
+// valid values and reports whether it got one.
+func setParameters(query string, set func(name, value string) (want string, ok bool, _ error)) error {
+	parameters, err := url.ParseQuery(query)
+	if err != nil {
+		return errors.New("want parameters of the form ?NAME=VALUE&NAME=VALUE")
+	}
+	for _, name := range slices.Sorted(maps.Keys(parameters)) {
+		want, ok, err := set(name, parameters[name][0])
+		if err != nil {
+			return err
+		}
+		if !ok || len(parameters[name]) > 1 {
+			return fmt.Errorf("parameter %s: want one value, which is %s", name, want)
+		}
+	}
+	return nil
+}
+
+func (s *S3) setParameter(name, value string) (want string, ok bool, _ error) {
+	switch name {
 	case "endpoint":
 		s.Endpoint, ok = ParseEndpointURL(value)
 		s.Keys.Endpoint, want = TierKey, wantEndpoint
@@ -125,7 +146,7 @@ func (s *S3) setParameter(name string, values []string) error {
 	case "path-style":
 		s.PathStyle, ok, want = new(value == "true"), value == "true" || value == "false", "true or false"
 	case "ca-file":
-		s.CAFile, ok, want = value, value != "", "the path of a PEM file"
+		s.CAFile, ok, want = value, value != "", wantCAFile
 	case "sse":
 		s.Encryption, want = value, "AES256, aws:kms or aws:kms:dsse"
 		ok = value == "AES256" || value == "aws:kms" || value == "aws:kms:dsse"
@@ -136,18 +157,16 @@ func (s *S3) setParameter(name string, values []string) error {
 		ok = s.Credentials == CredentialsDefault || slices.Contains(slices.Collect(maps.Values(credentialClasses())), s.Credentials)
 		want = "default, chain, environment, web-identity, profile, container, instance or anonymous"
 	default:
-		return fmt.Errorf("unknown parameter %.40q: want endpoint, region, path-style, credentials, ca-file, sse or sse-kms-key-id", name)
+		return "", false, fmt.Errorf("unknown parameter %.40q: want endpoint, region, path-style, credentials, ca-file, sse or sse-kms-key-id", name)
 	}
-	if !ok || len(values) > 1 {
-		return fmt.Errorf("parameter %s: want one value, which is %s", name, want)
-	}
-	return nil
+	return want, ok, nil
 }
 
 const (
 	wantBucket   = "a bucket name of 3 to 63 letters, digits, dots and hyphens"
 	wantPrefix   = "a prefix of at most 600 bytes without control characters, and without . or .. or an empty name between slashes"
 	wantEndpoint = "http://HOST[:PORT] or https://HOST[:PORT], without a path or credentials"
+	wantCAFile   = "the path of a PEM file"
 	wantRegion   = "a region such as us-east-1"
 )
 

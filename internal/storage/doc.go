@@ -5,7 +5,7 @@
 //	cleaner, compaction    which log to compact, and when; the compaction of one log
 //	commitlog              one partition's log: append, read, roll, flush, truncate and repair
 //	recovery               loads a partition's directory in three stages: scan, plan and apply
-//	remote, objectstore    the objects of a remote segment, and their cache; a folder or S3
+//	remote, objectstore    the objects of a remote segment, and their cache; a folder, S3 or Azure
 //	logmatch               the one comparison of two copies of a log
 //	discard                the reasons for destroying data, and the directories that are set aside instead
 //	txnindex               which transactions are aborted, undecided or open

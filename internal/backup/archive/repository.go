@@ -50,13 +50,13 @@ func (e *ObjectError) Unwrap() error { return e.Err }
 
 // Options name a repository.
 type Options struct {
-	// URL is s3://BUCKET/PREFIX with the parameters of gregor.tier, file:///PATH, or the path of a folder.
+	// URL is a value of gregor.tier, or the path of a folder.
 	URL string
 	// KeyFiles are PEM files with RSA private keys. The first one encrypts new objects.
 	KeyFiles []string
 
 	FS    vfs.FS                                                               // holds folders and key files; nil means the host's
-	Dial  func(ctx context.Context, network, address string) (net.Conn, error) // needed for S3
+	Dial  func(ctx context.Context, network, address string) (net.Conn, error) // needed for S3 and Azure
 	Store objectstore.Store                                                    // if not nil, it replaces the store of URL
 
 	Waiting func(error) // if not nil, it is told that a request waits for the end of an outage

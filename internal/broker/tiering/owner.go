@@ -20,7 +20,7 @@ import (
 func (ts *Tier) makeGate(c *config.Broker, ungated *remote.Storage) {
 	t := c.Tier()
 	ts.Gate = owner.NewGate(owner.Options{
-		NodeID: ts.opts.Logs.NodeID(), Catalog: ts.catalog, Storage: ungated, URL: t.URL, Folder: t.S3 == nil, Logger: ts.opts.Logger,
+		NodeID: ts.opts.Logs.NodeID(), Catalog: ts.catalog, Storage: ungated, URL: t.URL, Folder: t.IsFolder(), Logger: ts.opts.Logger,
 		Cluster: gateCluster{ts, filepath.Join(c.MetadataLogDir(), checkpoint.TierUsed), t.Metadata.Partitions},
 	})
 }

@@ -1,5 +1,6 @@
 // Package objectstore defines the interface to an object store, and implements it on a folder. It knows nothing of
-// segments. Package s3 implements the interface on S3, and package storetest in memory, with faults.
+// segments. Packages s3 and azure implement the interface on S3 and Azure Blob Storage, and package storetest in
+// memory, with faults.
 package objectstore
 
 import (
@@ -89,7 +90,7 @@ func Clip(offset, length, size int64) (start, end int64) {
 	return start, start + min(length, size-start)
 }
 
-// maxKeyLength is S3's limit.
+// maxKeyLength is the limit of S3 and of Azure.
 const maxKeyLength = 1024
 
 // CheckKey rejects a key that is empty or too long, or that a file system or an HTTP proxy could resolve to another key.

@@ -8,7 +8,7 @@ var (
 	// free space.
 	//
 	// What to do: Check the store, the network and the credentials, or mount the folder. `unexpected response` means
-	// that the endpoint is not S3, or that a gateway has responded with its own page.
+	// that the endpoint is not S3 or Azure, or that a gateway has responded with its own page.
 	TierStoreFailing = define("tier-store-failing", TieredStorage, Warning)
 
 	// Uploads or deletions make no progress, although the store accepts a small object.

@@ -49,10 +49,13 @@ var neverImports = map[string][]string{
 }
 
 // storage lists the folders of the storage engine, and those that it is built on. Their only libraries are storageLibraries,
-// except in s3Client.
+// except in s3Client and azureClient.
 var storage = []string{"internal/support", "internal/config", "internal/storage", "vfs", "record", "segment"}
 
-const s3Client = "internal/storage/objectstore/s3"
+const (
+	s3Client    = "internal/storage/objectstore/s3"
+	azureClient = "internal/storage/objectstore/azure"
+)
 
 var storageLibraries = []string{
 	"github.com/golang/snappy",
@@ -69,6 +72,7 @@ var importers = map[string][]string{
 	"github.com/hanwen/go-fuse/v2/fuse": {"bench"},
 	"github.com/spf13/cobra":            {"cmd"},
 	"github.com/minio/minio-go/v7":      {s3Client},
+	"github.com/Azure/azure-sdk-for-go": {azureClient},
 }
 
 // knowsCodes lists the folders that may use the protocol's error codes.

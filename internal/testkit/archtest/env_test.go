@@ -60,6 +60,7 @@ var takesFromProcess = map[string]string{
 	"internal/security/sasl/jaas.Runtime.property":            "only for a JAAS file that asks for the user's home or the working directory",
 	"internal/security/sasl/kerberos.Options.readTicketCache": "only for a JAAS entry that asks for the ticket cache of the process",
 
+	"internal/storage/objectstore/azure.getenv":            "Azure's variables, which azidentity also reads from the process; the configuration takes precedence",
 	"internal/storage/objectstore/s3.getenv":               "AWS's variables, which minio-go also reads from the process; the configuration takes precedence",
 	"internal/storage/objectstore/s3.readProfiles":         "AWS's shared files, which minio-go also reads from the process; the configuration takes precedence",
 	"internal/storage/objectstore/s3.runCredentialProcess": "only for an AWS profile that names a program",

@@ -31,7 +31,7 @@ func (i imported) check() string {
 	if isStandard(i.path) {
 		return ""
 	}
-	if withinAny(i.pkg, storage) && i.pkg != s3Client && !withinAny(i.path, storageLibraries) {
+	if withinAny(i.pkg, storage) && i.pkg != s3Client && i.pkg != azureClient && !withinAny(i.path, storageLibraries) {
 		return "a storage package imports only " + join(storageLibraries)
 	}
 	for library, allowed := range importers {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/objectstore/azure"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/httpstore"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/s3"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -33,14 +34,18 @@ type Env struct {
 
 // Open returns the store of t, without using it. Release it with objectstore.Close. The store does not add t.Prefix to
 // keys.
-func Open(t *config.Tier, env Env) (objectstore.Store, error) {
-	if t.S3 == nil && env.Private {
-		return objectstore.NewPrivateFolder(env.FS, t.Folder), nil
+func Open(t *config.Tier, env Env) (store objectstore.Store, err error) {
+	web := httpstore.Env{Dial: env.Dial, ReadFile: env.ReadFile, Patient: env.Patient, Waiting: env.Waiting}
+	switch {
+	case t.S3 != nil:
+		store, err = s3.New(*t.S3, web)
+	case t.Azure != nil:
+		store, err = azure.New(*t.Azure, web)
+	case env.Private:
+		store = objectstore.NewPrivateFolder(env.FS, t.Folder)
+	default:
+		store = objectstore.NewFolder(env.FS, t.Folder)
 	}
-	if t.S3 == nil {
-		return objectstore.NewFolder(env.FS, t.Folder), nil
-	}
-	store, err := s3.New(*t.S3, httpstore.Env{Dial: env.Dial, ReadFile: env.ReadFile, Patient: env.Patient, Waiting: env.Waiting})
 	if err != nil {
 		return nil, err
 	}
