@@ -156,6 +156,7 @@ func (c chart) checkRejections() {
 		`config: {gregor.console.schema.registry.url: "https://${env:U}:x@a"}`:   "url would be readable",
 		`config: {sasl.jaas.config: 'A required user_a="${env:A}" user_b="x";'}`: "jaas.config would be readable",
 		`backup: {schedule: "@daily", url: "s3://id:x@bucket"}`:                  "backup.envSecretName",
+		`backup: {schedule: "@daily", url: "azure://acme/logs?sv=1&sig=x"}`:      "backup.envSecretName",
 
 		`external: {type: NodePort, hosts: [a, b]}`:       "external.hosts has 2 entries",
 		`{replicas: 1, config: {min.insync.replicas: 2}}`: "min.insync.replicas=2 needs more brokers",

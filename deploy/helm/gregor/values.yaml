@@ -94,13 +94,13 @@ resources:
 # Runs "gregor backup create" and "gregor backup prune" as a CronJob.
 backup:
   schedule: ""       # in cron syntax, such as "0 3 * * *"; empty for no backups
-  url: ""            # s3://BUCKET/PREFIX, or a folder below /backups/ with claimName
+  url: ""            # s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX, or a folder below /backups/ with claimName
   keep: 7            # the number of newest backups to keep; if this and the next three are 0, all are kept
   keepDaily: 0       # also keep one backup for each of this many days,
   keepWeekly: 0      # weeks
   keepMonthly: 0     # and months
   args: []           # further flags of "gregor backup create", such as [--throttle, 50MiB]
-  envSecretName: ""  # a Secret with variables such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+  envSecretName: ""  # a Secret with variables such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AZURE_STORAGE_KEY
   keySecretName: ""  # a Secret whose key.pem encrypts the backups
   claimName: ""      # an existing PersistentVolumeClaim, which is mounted at /backups
   # Adds a PrometheusRule, with serviceMonitor.labels, that fires if no backup has completed for this long. It needs the

@@ -6,8 +6,8 @@
 {{- if include "gregor.isSecret" (list "url" $url) -}}
 {{- fail "the credentials in backup.url or restore.url would be readable in the pods' arguments; use backup.envSecretName" -}}
 {{- end -}}
-{{- if and (not (hasPrefix "s3://" $url)) (not (and $backup.claimName (regexMatch "^/backups/[^.]" $url))) -}}
-{{- fail "backup.url and restore.url must start with s3://, or be a folder below /backups/ together with backup.claimName" -}}
+{{- if and (not (regexMatch "^(s3|azure)://" $url)) (not (and $backup.claimName (regexMatch "^/backups/[^.]" $url))) -}}
+{{- fail "backup.url and restore.url must start with s3:// or azure://, or be a folder below /backups/ together with backup.claimName" -}}
 {{- end -}}
 envFrom: [{{ with $backup.envSecretName }}{secretRef: {name: {{ quote . }}}}{{ end }}]
 volumeMounts: [
