@@ -1,6 +1,6 @@
 # The variables and functions are shared with lib.sh, which shellcheck does not see.
 # shellcheck shell=bash disable=SC2034,SC2153,SC2317,SC2329
-# Backups of a loaded cluster; sourced by run. PARTS can name gregor, kafka and streams, and KAFKA_NODES is the size of Kafka's cluster.
+# Backups of a loaded cluster; sourced by run. PARTS can name gregor, kafka, azure and streams, and KAFKA_NODES is the size of Kafka's cluster.
 
 # shellcheck source=/dev/null
 . ./tiered/store.sh
@@ -75,7 +75,7 @@ is_busy() {
   [ "$(kcat -C -q -b "$BROKER" -t balances -p 0 -o beginning -c 1 -f '%o')" -gt 0 ]
 }
 
-gregor_backup() { with_secret "$S3_SECRET" "$GREGOR" backup "$@"; }
+gregor_backup() { with_secret "$STORE_SECRET" "$GREGOR" backup "$@"; }
 
 take_backups() { # ROUND URL...
   local url
@@ -100,23 +100,23 @@ restores() {
 prunes() { gregor_backup prune "$1" --keep 1 && gregor_backup verify "$1" && [ "$(gregor_backup list "$1" | wc -l)" = 2 ]; }
 
 backup_part() { # gregor|kafka ID...
-  local folder=$BACKUP/$1-backups bucket round
-  bucket=$(s3_url "logs/$1")
+  local folder=$BACKUP/$1-$STORE-backups bucket round
+  bucket=$(store_url "logs/$1")
   check "$1: a cluster of $(($# - 1)) runs transfers" open_bank "$@"
-  for round in 1 2 3; do check "$1: backup $round to a folder and to SeaweedFS" take_backups "$round" "$folder" "$bucket"; done
+  for round in 1 2 3; do check "$1: backup $round to a folder and to $STORE" take_backups "$round" "$folder" "$bucket"; done
   erase_bank "$BACKUP/source"
   for round in 1 2 3; do
     check "$1: backup $round restores from the folder" restores "$folder" "$round" gregor 1
-    check "$1: backup $round restores from SeaweedFS" restores "$bucket" "$round" gregor 1
+    check "$1: backup $round restores from $STORE" restores "$bucket" "$round" gregor 1
   done
   check "$1: Kafka opens a restored directory" restores "$folder" 3 kafka 1
-  check "$1: a prune in SeaweedFS keeps the last backup intact" prunes "$bucket"
+  check "$1: a prune in $STORE keeps the last backup intact" prunes "$bucket"
   check "$1: it restores to three nodes" restores "$bucket" 1 gregor 1 2 3
 }
 
 prepare_bank() { go build -o "$BACKUP/bank" ./backup && new_store; }
 
-choose_parts gregor kafka streams || return
+choose_parts gregor kafka azure streams || return
 rm -rf "$BACKUP" && mkdir -p "$BACKUP"
 if has_part gregor || has_part kafka; then check "the bank is built, and SeaweedFS runs" prepare_bank; fi
 if has_part gregor; then backup_part gregor 1 2 3; fi
@@ -125,4 +125,10 @@ if has_part kafka; then
   backup_part kafka "${KAFKA_IDS[@]}"
 fi
 stop "${STORE_PID:-}" -KILL
+if has_part azure; then
+  use_store Azurite
+  check "the bank is built, and Azurite runs" prepare_bank
+  backup_part gregor 1 2 3
+  stop "${STORE_PID:-}" -KILL
+fi
 if has_part streams; then streams_part; fi

@@ -1,7 +1,7 @@
 # The variables and functions are shared with lib.sh, which shellcheck does not see.
 # shellcheck shell=bash disable=SC2034,SC2153,SC2317,SC2329
-# Tiered storage; sourced by run. gregor tiers to SeaweedFS, and shares a LocalTieredStorage folder with a real Kafka.
-# PARTS can name s3, restore, previous, in-place, mixed, metadata and retention.
+# Tiered storage; sourced by run. gregor tiers to SeaweedFS and Azurite, and shares a LocalTieredStorage folder with a real Kafka.
+# PARTS can name s3, azure, restore, previous, in-place, mixed, metadata and retention.
 
 # shellcheck source=/dev/null
 . ./tiered/metadata.sh
@@ -55,28 +55,28 @@ reads_all() { timeout 120 kcat -C -q -e -b "$BROKER" -t "$1" -o beginning -X che
 
 tiers_and_reads() { await 120 only_remote "$1" "$2" && reads_all "$2"; } # DIR TOPIC
 
-# The S3 part.
+# The parts s3 and azure.
 
-restart_on_s3() {
-  stop "${S3_GREGOR:-}"
-  with_secret "$S3_SECRET" start_gregor "$TIERED/s3" --tier "$(s3_url)" "${TIER_KEYS[@]/#/--set=}" \
-    --set rsm.config.storage.s3.multipart.upload.part.size=5242880 "$@"
+restart_on_store() {
+  stop "${STORE_GREGOR:-}"
+  with_secret "$STORE_SECRET" start_gregor "$TIERED/data" --tier "$(store_url)" "${TIER_KEYS[@]/#/--set=}" \
+    --set "rsm.config.storage.$PART_SIZE_KEY=5242880" "$@"
   local status=$?
-  S3_GREGOR=$GREGOR_PID
+  STORE_GREGOR=$GREGOR_PID
   return $status
 }
 
 # is_rejected SECRET BUCKET PATTERN. Callers repeat it, because a store that responds too slowly counts as down.
 is_rejected() {
   rm -rf "$TIERED/rejected"
-  ! with_secret "$1" timeout 10 "$GREGOR" serve --data "$TIERED/rejected" --listen 127.0.0.1:0 --tier "$(s3_url "$2")" >"$TIERED/rejected.txt" 2>&1 &&
+  ! with_secret "$1" timeout 10 "$GREGOR" serve --data "$TIERED/rejected" --listen 127.0.0.1:0 --tier "$(store_url "$2")" >"$TIERED/rejected.txt" 2>&1 &&
     tee -a "$LOG" <"$TIERED/rejected.txt" && grep -q "$3" "$TIERED/rejected.txt" && [ ! -e "$TIERED/rejected" ]
 }
 
-objects_of() { s3_request "logs?list-type=2&prefix=prod%2F$1-" | { grep -o '<Key>[^<]*' || true; }; }
+objects_of() { list_bucket logs "prod/$1-" | { grep -o '<Key>[^<]*' || true; }; }
 
-tiers_to_s3() {
-  restart_on_s3 && tiered_topic small && send small 5000 && tiers_and_reads "$TIERED/s3" small &&
+tiers_to_store() {
+  restart_on_store && tiered_topic small && send small 5000 && tiers_and_reads "$TIERED/data" small &&
     objects_of small | grep '/0/00000000000000000000-.*\.rsm-manifest'
 }
 
@@ -84,42 +84,57 @@ tiers_to_s3() {
 uploads_parts() {
   local key
   tiered_topic large 20000000 && "$GREGOR" topics alter large -b "$BROKER" -c local.retention.ms=-2 && send large 12000 &&
-    "$GREGOR" topics alter large -b "$BROKER" -c local.retention.ms=1 && tiers_and_reads "$TIERED/s3" large || return 1
+    "$GREGOR" topics alter large -b "$BROKER" -c local.retention.ms=1 && tiers_and_reads "$TIERED/data" large || return 1
   key=$(objects_of large | sed -n 's/<Key>\(.*\.log\)$/\1/p')
-  s3_request "logs/$key" -o "$TIERED/00000000000000000000.log" -D - | grep -i '^etag: .*-3' && "$GREGOR" dump "$TIERED/00000000000000000000.log" | tail -n 1
+  has_three_parts "logs/$key" && store_request "logs/$key" -o "$TIERED/00000000000000000000.log" &&
+    "$GREGOR" dump "$TIERED/00000000000000000000.log" | tail -n 1
 }
 
 compresses() {
-  restart_on_s3 --set rsm.config.compression.enabled=true --set rsm.config.chunk.size=100000 --set rsm.config.storage.aws.checksum.check.enabled=true &&
-    abort_some small && await 120 only_remote "$TIERED/s3" small && restart_on_s3 && reads_all small
+  restart_on_store --set rsm.config.compression.enabled=true --set rsm.config.chunk.size=100000 --set rsm.config.storage.aws.checksum.check.enabled=true &&
+    abort_some small && await 120 only_remote "$TIERED/data" small && restart_on_store && reads_all small
 }
 
 reports_store() { "$GREGOR" cluster health -b "$BROKER" | grep -i 'store\|tier'; }
 
 store_is_down() {
-  stop "$STORE_PID" -KILL
-  send small 3000 && await 120 reports_store && restart_on_s3 && send small 1000 && ! only_remote "$TIERED/s3" small
+  stop "$STORE_PID" "$CRASH_SIGNAL"
+  send small 3000 && await 120 reports_store && restart_on_store && send small 1000 && ! only_remote "$TIERED/data" small
 }
 
-store_is_back() { start_store && tiers_and_reads "$TIERED/s3" small && reads_all large && await 120 "$GREGOR" cluster health -b "$BROKER"; }
+store_is_back() { start_store && tiers_and_reads "$TIERED/data" small && reads_all large && await 120 "$GREGOR" cluster health -b "$BROKER"; }
 
-has_no_objects() { s3_request "logs?list-type=2&prefix=prod%2F$1-" >"$TIERED/listing" && ! grep '<Key>' "$TIERED/listing"; }
+has_no_objects() { list_bucket logs "prod/$1-" >"$TIERED/listing" && ! grep '<Key>' "$TIERED/listing"; }
 
 deletes_objects() { "$GREGOR" topics delete small -b "$BROKER" --yes && await 120 has_no_objects small && reads_all large; }
 
-tiered_s3() {
-  next "SeaweedFS starts" new_store
-  next "a missing bucket is rejected" await 60 is_rejected "$S3_SECRET" missing 'gregor.tier: .*NoSuchBucket'
-  next "a wrong secret is rejected" await 60 is_rejected "wrong-$S3_SECRET" logs 'AWS_ACCESS_KEY_ID: .*SignatureDoesNotMatch'
-  next "gregor uploads segments and reads them back" tiers_to_s3
+tiered_store() {
+  rm -rf "$TIERED/data"
+  next "$STORE starts" new_store
+  next "a missing bucket is rejected" await 60 is_rejected "$STORE_SECRET" missing "$NO_BUCKET"
+  next "a wrong secret is rejected" await 60 is_rejected "wrong000" logs "$WRONG_SECRET"
+  next "gregor uploads segments and reads them back" tiers_to_store
   next "a large segment is uploaded in parts" uploads_parts
   next "compressed segments with an aborted transaction are read after a restart" compresses
   next "without the store, gregor reports it, restarts and keeps its records" store_is_down
   next "with the store back, the uploads catch up" store_is_back
   next "deleting a topic deletes its objects" deletes_objects
-  next "the log shows no secret" eval "! grep -c '$S3_SECRET' '$LOG'"
-  stop "${S3_GREGOR:-}"
+  next "the log shows no secret" eval "! grep -cF '$STORE_SECRET' '$LOG'"
+  stop "${STORE_GREGOR:-}"
   stop "${STORE_PID:-}" -KILL # a clean shutdown takes 30 seconds
+}
+
+# reads_with_sas: a broker that has a shared access signature in place of the key reads and uploads, and logs no signature.
+reads_with_sas() {
+  stop "${ARCHIVE_PID:-}"
+  AZURE_STORAGE_KEY='' AZURE_STORAGE_SAS_TOKEN=$AZURITE_SAS start_gregor "$TIERED/lost-restored" --tier "$(store_url lost)" "${TIER_KEYS[@]/#/--set=}"
+  ARCHIVE_PID=$GREGOR_PID
+  send archive 1500 && tiers_and_reads "$TIERED/lost-restored" archive && ! grep -cF "${AZURITE_SAS##*sig=}" "$LOG"
+}
+
+azure_restore() {
+  tiered_restore
+  next "a broker works with a shared access signature" reads_with_sas
 }
 
 # The parts with Kafka.
@@ -201,11 +216,13 @@ tiered_suite() {
   local part release failed POLL=0.5
   next() { [ "$FAILED" -gt "$failed" ] || check "tiered, $part: $1" "${@:2}"; } # each step builds on the earlier ones
   rm -rf "$TIERED" && mkdir -p "$TIERED" || return 1
-  choose_parts s3 restore previous in-place mixed metadata retention || return
+  choose_parts s3 azure restore previous in-place mixed metadata retention || return
   for part in "${CHOSEN_PARTS[@]}"; do
     failed=$FAILED
+    use_store SeaweedFS
     case $part in
-      s3) tiered_s3 ;;
+      s3) tiered_store ;;
+      azure) use_store Azurite && tiered_store; with_store azure_restore ;;
       restore) with_store tiered_restore ;;
       previous) for release in 0.4 ${LONG:+0.3}; do from_release "$release" with_store tiered_previous; done ;;
       retention) tiered_retention ;;

@@ -1,38 +1,47 @@
 # shellcheck shell=bash disable=SC2034,SC2153
-# SeaweedFS, with its files in the folder TIERED; sourced by the suites tiered and backup.
+# An object store with its files in the folder TIERED; sourced by the suites tiered and backup. A container of Azurite counts
+# as a bucket.
 
-S3_SECRET=conformance-secret
+# shellcheck source=/dev/null
+. ./tiered/seaweedfs.sh
+# shellcheck source=/dev/null
+. ./tiered/azurite.sh
 
-s3_request() { # PATH [CURL_FLAGS...]
-  curl -fsS -m 10 --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u "test:$S3_SECRET" -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
-    "${@:2}" "http://127.0.0.1:${S3_PORTS[0]}/$1"
+# use_store SeaweedFS|Azurite selects the store for the functions below, and sets these variables:
+#   STORE_SECRET   the secret that the store accepts
+#   CRASH_SIGNAL   ends the store at once, without losing what it has acknowledged
+#   PART_SIZE_KEY  the key of Aiven's plugin for the size of an upload's parts
+#   NO_BUCKET, WRONG_SECRET   patterns of gregor's errors at startup
+use_store() {
+  STORE=$1
+  "use_${STORE,,}"
 }
 
-# start_store runs SeaweedFS on the loopback interface and without telemetry, neither of which is its default.
+# new_store installs the store, and starts it with only the bucket "logs".
+new_store() { rm -rf "$TIERED/store" && need curl && "install_${STORE,,}" && start_store; }
+
 start_store() {
-  local dir=$TIERED/store p=("${S3_PORTS[@]}")
-  mkdir -p "$dir" || return 1
-  (cd "$dir" && AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=$S3_SECRET exec weed server -dir="$dir" -ip=127.0.0.1 -ip.bind=127.0.0.1 \
-    -master.telemetry=false -master.peers=none -master.port="${p[1]}" -master.port.grpc="${p[2]}" -volume.port="${p[3]}" \
-    -volume.port.grpc="${p[4]}" -filer.port="${p[5]}" -filer.port.grpc="${p[6]}" -s3 -s3.port="${p[0]}" -s3.port.grpc="${p[7]}" \
-    -s3.port.iceberg=0 -master.volumeSizeLimitMB=256 -volume.max=100 -volume.preStopSeconds=0 -volume.minFreeSpace=10MiB \
-    -filer.localSocket=f.sock -s3.localSocket=s.sock) >>"$dir.log" 2>&1 &
+  mkdir -p "$TIERED/store" || return 1
+  (cd "$TIERED/store" && "exec_${STORE,,}") >>"$TIERED/store.log" 2>&1 &
   STORE_PID=$!
   PIDS+=($!)
-  await 120 store_works || { tail "$dir.log" && return 1; }
-}
-
-# new_store installs SeaweedFS, and starts it without objects.
-new_store() {
-  read -ra S3_PORTS < <(free_port 8)
-  rm -rf "$TIERED/store" && need curl && from_conda_forge seaweedfs && start_store
+  await 120 store_works || { tail "$TIERED/store.log" && return 1; }
 }
 
 store_works() {
-  s3_request logs -X PUT # fails if the bucket exists
-  s3_request logs/ready -X PUT -d ready
+  make_bucket logs # fails if the bucket exists
+  store_request logs/ready -X PUT -d ready
 }
 
-s3_url() { echo "s3://${1:-logs}/prod?endpoint=http://127.0.0.1:${S3_PORTS[0]}&region=us-east-1"; }
+store_url() { "${STORE,,}_url" "${1:-logs}"; } # [BUCKET], with the prefix prod
+store_request() { "${STORE,,}_request" "$@"; } # PATH [CURL_FLAGS...]
+make_bucket() { "${STORE,,}_make_bucket" "$1"; }
+list_bucket() { "${STORE,,}_list" "$1" "${2:-}"; } # BUCKET [PREFIX] prints XML with the elements Key and ETag
+has_three_parts() { "${STORE,,}_has_three_parts" "$1"; } # BUCKET/KEY
 
-with_secret() { AWS_EC2_METADATA_DISABLED=true AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=$1 AWS_SESSION_TOKEN='' "${@:2}"; }
+# with_secret SECRET COMMAND... gives static credentials to a command, so that it asks no other source.
+with_secret() {
+  AWS_EC2_METADATA_DISABLED=true AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=$1 AWS_SESSION_TOKEN='' AZURE_STORAGE_KEY=$1 "${@:2}"
+}
+
+use_store SeaweedFS
