@@ -132,9 +132,22 @@ reads_with_sas() {
   send archive 1500 && tiers_and_reads "$TIERED/lost-restored" archive && ! grep -cF "${AZURITE_SAS##*sig=}" "$LOG"
 }
 
+# Without its variables the test skips itself, which does not count here.
+passes_contract() {
+  make_bucket contract && AZURITE_URL=$(store_url contract) AZURITE_KEY=$STORE_SECRET AZURITE_SAS=$AZURITE_SAS \
+    go -C .. test -count 1 -v -run '^TestAzurite$' ./internal/storage/objectstore/azure | tee -a "$LOG" | grep '^--- PASS'
+}
+
 azure_restore() {
   tiered_restore
   next "a broker works with a shared access signature" reads_with_sas
+  next "the client passes the tests of a store" passes_contract
+}
+
+tiered_azure() {
+  use_store Azurite
+  tiered_store
+  with_store azure_restore
 }
 
 # The parts with Kafka.
@@ -222,7 +235,7 @@ tiered_suite() {
     use_store SeaweedFS
     case $part in
       s3) tiered_store ;;
-      azure) use_store Azurite && tiered_store; with_store azure_restore ;;
+      azure) tiered_azure ;;
       restore) with_store tiered_restore ;;
       previous) for release in 0.4 ${LONG:+0.3}; do from_release "$release" with_store tiered_previous; done ;;
       retention) tiered_retention ;;
