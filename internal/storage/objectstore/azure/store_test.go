@@ -171,6 +171,23 @@ func TestBrokenDownload(t *testing.T) {
 	})
 }
 
+// An empty range is valid only at the end of the object, where Azurite sends it.
+func TestEmptyContentRange(t *testing.T) {
+	run(t, func(s *server) {
+		store := s.open(testURL)
+		for header, valid := range map[string]bool{"bytes 10-9/10": true, "bytes 10-9/20": false, "bytes 10-9/*": false, "bytes 10-5/10": false} {
+			s.fail(100, "", func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("X-Ms-Request-Id", "1")
+				w.Header().Set("Content-Range", header)
+				w.WriteHeader(http.StatusPartialContent)
+			})
+			if got, err := storetest.Read(s.Context(), store, "a", 10, 5); got != "" || (err == nil) != valid {
+				s.Errorf("%s: got %q and %v, want success: %v", header, got, err, valid)
+			}
+		}
+	})
+}
+
 func TestListing(t *testing.T) {
 	run(t, func(s *server) {
 		store := s.open(testURL)

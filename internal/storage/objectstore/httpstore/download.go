@@ -128,7 +128,8 @@ func contentRange(header string, length int64) (start, size int64, _ error) {
 	if total == "*" {
 		size, err3 = -1, nil
 	}
-	if errors.Join(err1, err2, err3) != nil || last < start || size >= 0 && last >= size || length >= 0 && length != last-start+1 {
+	atEnd := start == size && last == size-1 // Azurite sends this empty range in place of status 416
+	if errors.Join(err1, err2, err3) != nil || last < start && !atEnd || size >= 0 && last >= size || length >= 0 && length != last-start+1 {
 		return 0, 0, fmt.Errorf("a response of %d bytes has the Content-Range %q", length, header)
 	}
 	return start, size, nil
