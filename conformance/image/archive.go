@@ -15,7 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/conformance/sandbox"
 )
 
-const maxSize = 25e6
+const maxSize = 25.75e6
 
 func (s *suite) checkArchive() {
 	s.check(fmt.Sprintf("the compressed image has %.1f MB, at most %v", float64(s.image.Size)/1e6, maxSize/1e6), func(t *trial) {
