@@ -30,6 +30,8 @@ func extensionRows() []extensionRow {
 	rows := []extensionRow{
 		{kmsg.ApiVersions, extension.HistorySummaryTag, "", everyone},
 		{kmsg.AlterPartitionAssignments, extension.SelfRepairTag, "resume", operators},
+		{kmsg.AlterPartitionAssignments, extension.DrainTag, `{"brokers":[1]}`, operators},
+		{kmsg.IncrementalAlterConfigs, extension.TemporaryTag, "", topicOwners},
 		{kmsg.AlterReplicaLogDirs, extension.SetAsideTag, "/none", operators},
 		{kmsg.DescribeCluster, extension.HealthTag, "in-sync", everyone},
 		{kmsg.DescribeCluster, extension.GroupViewTag, "orders", onlyRoot},
@@ -75,14 +77,14 @@ func extensionRows() []extensionRow {
 		}
 	}
 	add(kmsg.AssignReplicasToDirs, onlyRoot, extension.SelfRepairTag, extension.LogPositionsTag, extension.RegistryProgressTag,
-		extension.WithdrawalTag, extension.MirrorChangeTag, extension.UndeleteChangeTag)
+		extension.WithdrawalTag, extension.MirrorChangeTag, extension.UndeleteChangeTag, extension.EndThrottlesTag)
 	add(kmsg.BrokerHeartbeat, onlyRoot, extension.UnwritableTag, extension.ContactsTag, extension.SuspectsTag, extension.RollbackTag,
 		extension.StalledDirsTag, extension.FrozenRolesTag)
 	add(kmsg.DescribeLogDirs, clusterViewers, extension.StorageProblemsTag, extension.ProblemsTag, extension.SetAsideTag)
 	add(kmsg.Fetch, topicOwners, extension.CorruptEndTag, extension.BrokerReadTag, extension.KeepsCopyTag)
 	add(kmsg.ListOffsets, topicViewers, extension.KeepsCopyTag)
 	add(kmsg.Fetch, onlyRoot, extension.AncestryTag, extension.FollowerFullTag)
-	add(kmsg.ListPartitionReassignments, clusterViewers, extension.SelfRepairTag, extension.ElectionStatusTag)
+	add(kmsg.ListPartitionReassignments, clusterViewers, extension.SelfRepairTag, extension.ElectionStatusTag, extension.DrainTag)
 	return rows
 }
 
@@ -113,7 +115,7 @@ func (r extensionRow) request() kmsg.Request {
 
 func (r extensionRow) setTag(message reflect.Value) {
 	message.FieldByName("UnknownTags").Addr().Interface().(*kmsg.Tags).Set(r.tag, []byte(r.value))
-	for _, name := range []string{"Directories", "Topics", "Partitions"} {
+	for _, name := range []string{"Directories", "Resources", "Topics", "Partitions"} {
 		if list := message.FieldByName(name); list.IsValid() && list.Len() > 0 && list.Index(0).Kind() == reflect.Struct {
 			r.setTag(list.Index(0))
 		}

@@ -67,7 +67,8 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 		if err == nil {
 			tracked, err = trackThrottles(img, r, changed, g.now)
 		}
-		if results[i] = err; err != nil {
+		results[i] = err
+		if err != nil {
 			continue
 		}
 		overrides, err := overrideRecords(img, r.Resource, changed, &g)

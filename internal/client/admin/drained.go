@@ -107,7 +107,10 @@ func (c *Client) PlanUndrain(ctx context.Context, brokers ...int32) ([]Change, e
 			err = checkOnline(online, id)
 		}
 	}
-	return changes, err
+	if err != nil {
+		return nil, err
+	}
+	return changes, nil
 }
 
 // Undrain lets drained brokers get new replicas again. It moves none.

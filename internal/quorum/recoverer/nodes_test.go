@@ -97,7 +97,11 @@ func broker(id int32, log *metalog.Copy) *node {
 }
 
 func controller(id int32, log *metalog.Copy) *node {
-	return broker(id, log).with(func(n *node) { n.Controller, n.Self = true, voterOf(id) })
+	return broker(id, log).with(func(n *node) {
+		n.Controller = true
+		n.Self = voterOf(id)
+		n.controllerAddress = n.Self.AddressFor("CONTROLLER")
+	})
 }
 
 func (n *node) with(change func(*node)) *node {

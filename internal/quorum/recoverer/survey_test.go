@@ -96,7 +96,7 @@ func TestSurvey(t *testing.T) {
 	f("majority without a leader", "1+key 2+key (3)(4)(5)", electionTime, asIs, controller(1, older), controller(2, older))
 	f("standalone", "1+key ", 0, func(n *node) { n.options.Mode = mode.Standalone }, controller(1, older), broker(4, newer))
 	f("former voter that is only a broker", "1+key 3 (2)(4)(5)", electionTime, asIs, controller(1, older), broker(3, older))
-	f("unknown inter-broker listener", "1+key 4 (2)(3)(5)", 0, func(n *node) { n.agent.brokerListener = "" }, controller(1, older), broker(4, newer))
+	f("unknown inter-broker listener", "1+key 4 (2)(3)(5)", 0, func(n *node) { n.agent.listeners.Broker = "" }, controller(1, older), broker(4, newer))
 	f("node that has sent a notice", "1+key 9 (2)(3)(4)(5)", 0, func(n *node) {
 		n.agent.notices.add(notice{From: Peer{ID: 9, Address: "broker:9"}})
 	}, controller(1, older), broker(9, newer))

@@ -11,7 +11,7 @@ func TestTotalIsPartialWithoutCommittedOffsets(t *testing.T) {
 		offsets := []group.Committed{{Partition: 1, Offset: 2}}
 		topic := &Topic{unused: make([]bool, len(ends)), ends: ends}
 		topic.markUnused(offsets)
-		return (&Snapshot{Groups: groups, Topics: []GroupTopic{{"g", topic, offsets}}}).Total()
+		return (&Snapshot{Groups: groups, Topics: []GroupTopic{{Group: "g", Topic: topic, Offsets: offsets}}}).Total()
 	}
 	f := func(name string, want bool, ends []int64, groups ...group.Detail) {
 		t.Helper()

@@ -81,7 +81,8 @@ func listTwoPages(t *testing.T, store *Store) {
 		got = append(got, o.Key)
 		return nil
 	})
-	if slices.Sort(got); err != nil || !slices.Equal(got, keys) {
+	slices.Sort(got)
+	if err != nil || !slices.Equal(got, keys) {
 		t.Errorf("got %d keys and %v, want the %d that were written", len(got), err, len(keys))
 	}
 	if err := store.Delete(t.Context(), keys...); err != nil {

@@ -149,7 +149,8 @@ func (s *Store) listPage(ctx context.Context, prefix, marker string) (objects []
 		options.Marker = &marker
 	}
 	page, err := s.client.list(ctx, options)
-	switch next = valueOr(page.NextMarker, ""); {
+	next = valueOr(page.NextMarker, "")
+	switch {
 	case err != nil:
 		return nil, "", err
 	case page.Segment == nil: // the SDK accepts any XML document, or none
