@@ -47,8 +47,8 @@ func addMirrorAlter(f *adminFamily) {
 	cmd := f.add(&cobra.Command{
 		Use: "alter MIRROR", Short: "Change the source's address or credentials, the selection or the limits of a mirror", Args: cobra.ExactArgs(1),
 		Long: `Change the source's address or credentials, the selection or the limits of a mirror. Settings without a flag
-keep their values. --from-config replaces all client properties. An empty value removes --from-config, --exclude or
---groups, and 0 removes --throttle. The source must remain the same cluster.`,
+keep their values. --from-config replaces all client properties. An empty value removes --from-config, --exclude,
+--groups or --without, and 0 removes --throttle. The source must remain the same cluster.`,
 		Example: "  gregor mirror alter old --throttle 50MB\n  gregor mirror alter old --topics '.*' --exclude 'test-.*' --acls=false --dry-run",
 	}, func(c *call) error {
 		m, err := c.client.DescribeMirror(c.ctx, c.args[0], "")
@@ -112,6 +112,7 @@ func (d *definitionFlags) register(cmd *cobra.Command) (names []string) {
 	f.StringVar(&g.Groups, "groups", "", "copy the offsets of the groups whose whole name matches this `regex` (default: all groups)")
 	f.BoolVar(&g.ACLs, "acls", false, "also copy ACLs")
 	f.BoolVar(&g.Quotas, "quotas", false, "also copy client quotas")
+	f.StringSliceVar(&g.Without, "without", nil, "be ready for a failover although this cluster lacks the source's users, acls, schemas or user:NAME, as a comma-separated `list`")
 	f.BoolVar(&g.Failback, "failback", false, "take over local topics that have the source's topic IDs, and copy only the difference")
 	f.Int16Var(&g.ReplicationFactor, "replication-factor", 0, "`replicas` of each new copy (default: the cluster's default)")
 	f.Func("retention", "`source` deletes only records that the source has deleted; local also applies each topic's retention here (default: source)", func(text string) error {
@@ -155,6 +156,7 @@ func (d *definitionFlags) merge(c *call, into mirroring.Definition) (mirroring.D
 		"groups":             func() { into.Groups = g.Groups },
 		"acls":               func() { into.ACLs = g.ACLs },
 		"quotas":             func() { into.Quotas = g.Quotas },
+		"without":            func() { into.Without = g.Without },
 		"failback":           func() { into.Failback = g.Failback },
 		"replication-factor": func() { into.ReplicationFactor = g.ReplicationFactor },
 		"retention":          func() { into.LocalRetention = g.LocalRetention },

@@ -22,10 +22,23 @@ func (b *Broker) makeMirrors(_ context.Context, c *config.Broker) error {
 			Dial: b.env.Network.Dial, ReadFile: b.env.ReadFile, SecretDirs: c.MirrorSecretDirs(),
 			ResponseMax: sourceFetchMax + c.Int("socket.request.max.bytes"), // one batch may exceed the requested size
 		},
-		Config: b.settings.Now, Cleaner: b.cleaner, Transactions: b.coordinators.Transactions,
+		Config: b.settings.Now, FreeBytes: b.freeBytes, Cleaner: b.cleaner, Transactions: b.coordinators.Transactions,
 		EnsureOffsetsTopic: b.ensureOffsetsTopic, Now: b.env.Now, Logger: b.logger,
 	})
 	return nil
+}
+
+// freeBytes returns how much the log directories can take before they reject appends, or nil if that is unknown.
+func (b *Broker) freeBytes() *int64 {
+	spaces := b.logs.Spaces()
+	if len(spaces) == 0 {
+		return nil
+	}
+	var free int64
+	for _, s := range spaces {
+		free += max(s.Free-s.Reserve, 0)
+	}
+	return &free
 }
 
 // sourceFetchMax is the largest size to which a fetcher grows its requests.

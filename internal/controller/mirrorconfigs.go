@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 )
@@ -14,17 +15,65 @@ func (d *mirrorDecision) followConfigs(t *metadata.Topic, own *mirrorstate.Topic
 	after := d.withValid(t.Name, local, own.Follow(source, local, overrides, policy, d.g.now))
 	own.Settle(after)
 	own.LocalRetention = policy.LocalRetention
-
-	before, touched := d.img.TopicConfigs(t.Name), map[string]bool{}
-	for key, value := range after {
-		old, set := before[key]
-		if !set || old != value {
-			touched[key] = true
-		}
-	}
-	d.records = append(d.records, configRecords(topicResource(t.Name), before, after, touched)...)
+	d.records = append(d.records, d.configChanges(t, after)...)
 	d.store(mirrorstate.TopicKey(t.ID), own)
 	d.store(mirrorstate.OverridesKey(t.ID), mirrorstate.Overrides{Keys: overrides})
+}
+
+// configChanges returns the records that give a topic exactly these configs.
+func (d *mirrorDecision) configChanges(t *metadata.Topic, after map[string]string) []metadata.Record {
+	before, touched := d.img.TopicConfigs(t.Name), map[string]bool{}
+	for key := range before {
+		_, stays := after[key]
+		touched[key] = !stays
+	}
+	for key, value := range after {
+		old, set := before[key]
+		touched[key] = !set || old != value
+	}
+	maps.DeleteFunc(touched, func(_ string, changed bool) bool { return !changed })
+	return configRecords(topicResource(t.Name), before, after, touched)
+}
+
+// handOver returns the records that give a topic its configs for the time after the promotion, and updates s. The caller must
+// store s.
+func (d *mirrorDecision) handOver(t *metadata.Topic, s *mirrorstate.Topic, defaults mirrorstate.Defaults) []metadata.Record {
+	if s.Handover.IsZero() {
+		return nil
+	}
+	after, _ := mirrorstate.PromotedConfigs(d.img, t, defaults)
+	if d.g.validate(topicResource(t.Name), after) != nil { // a default contradicts a config of the topic, so none is removed
+		after = d.withValid(t.Name, d.img.TopicConfigs(t.Name), after)
+	}
+	s.Handover.Deferred = nil
+	if defaults.Complete { // otherwise a repetition of the command can do the rest
+		s.Handover.Inherited = nil
+		s.Unset = nil
+	}
+	return d.configChanges(t, after)
+}
+
+// addConfigs adds changes of topic configs, and the partition changes that follow from them. Those must see the leader epochs
+// that the decision has raised.
+func (d *mirrorDecision) addConfigs(configs []metadata.Record) error {
+	if len(configs) == 0 {
+		return nil
+	}
+	img, _, err := d.img.Apply(d.records, d.img.Offset, d.img.Epoch)
+	if err != nil {
+		return err
+	}
+	moved, err := configuredPartitions(img, configs, &d.g.Rules)
+	d.records = slices.Concat(d.records, configs, moved)
+	return err
+}
+
+// unsetKeys returns the ConfigKeys that a topic does not have.
+func unsetKeys(img *metadata.Image, t *metadata.Topic) []string {
+	return slices.DeleteFunc(mirrorstate.ConfigKeys(), func(key string) bool {
+		_, set := img.TopicConfigs(t.Name)[key]
+		return set
+	})
 }
 
 // withValid returns a topic's configs with those changes that this cluster accepts.
@@ -51,7 +100,8 @@ func (d *mirrorDecision) withValid(name string, local, changes map[string]string
 func overrideRecords(img *metadata.Image, r metadata.ConfigResource, changed []metadata.Record, g *decisionContext) ([]metadata.Record, error) {
 	t := img.Topic(r.Name)
 	own := mirrorstate.TopicOf(img, t)
-	if r.Type != metadata.ResourceTopic || len(changed) == 0 || own == nil || own.Configs == nil || own.InDrill() {
+	followsSource := own != nil && own.State == mirroring.Mirroring && own.Configs != nil
+	if r.Type != metadata.ResourceTopic || len(changed) == 0 || !followsSource {
 		return nil, nil
 	}
 	after, _, err := img.Apply(changed, img.Offset, img.Epoch)
@@ -73,6 +123,6 @@ func overrideRecords(img *metadata.Image, r metadata.ConfigResource, changed []m
 	}
 	slices.Sort(overrides)
 	d := mirrorDecision{img: after, g: g, mirror: mirrorstate.MirrorOf(img, own.Mirror)}
-	d.followConfigs(t, own, &mirrorstate.SourceTopic{Configs: own.Configs, Stale: true}, local, overrides)
+	d.followConfigs(t, own, &mirrorstate.SourceTopic{Configs: own.Configs, Handover: own.Handover, Stale: true}, local, overrides)
 	return d.records, nil
 }

@@ -74,7 +74,7 @@ func (s *topicSync) topic(t *mirrorstate.SourceTopic, adopt bool) error {
 	}
 	adopts := !own.ReadOnly()
 	if adopts {
-		own = &mirrorstate.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), Adopted: true}
+		own = &mirrorstate.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), Adopted: true, Unset: unsetKeys(s.img, local)}
 		s.records = forgetPartitions(s.records, s.img, local)
 	}
 	s.prepareSchemas(t.Name)
@@ -130,7 +130,7 @@ func (s *topicSync) create(t *mirrorstate.SourceTopic) error {
 	}
 	s.store(mirrorstate.TopicKey(id), mirrorstate.Topic{
 		Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), OwnID: t.ID.IsZero(), LocalRetention: s.mirror.LocalRetention,
-		Configs: followed,
+		Configs: followed, Handover: t.Handover,
 	})
 	s.records = append(s.records, releaseID(s.img, id)...)
 	s.names.add(t.Name)
@@ -175,14 +175,24 @@ func (d *mirrorDecision) ownTopic(id uuid.UUID) (*metadata.Topic, *mirrorstate.T
 
 // promote ends the copying of topics in a new leader epoch. Their leaders then write markers, and report PromotedAt.
 func (d *mirrorDecision) promote(p *mirrorstate.Promotion) error {
+	var configs []metadata.Record
 	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(p.Topics), uuid.Compare)) {
 		t, s := d.ownTopic(id)
 		if s.InDrill() {
 			return mirrorstate.DrillError(d.name)
 		}
-		if s != nil && s.State == mirroring.Mirroring {
-			d.promoteTopic(t, s, p.Planned)
+		if s == nil {
+			continue
 		}
+		configs = append(configs, d.handOver(t, s, p.Defaults)...)
+		if s.State == mirroring.Mirroring {
+			d.promoteTopic(t, s, p.Planned)
+		} else {
+			d.store(mirrorstate.TopicKey(id), s)
+		}
+	}
+	if err := d.addConfigs(configs); err != nil {
+		return err
 	}
 	if p.Close {
 		d.mirror.Closed = true

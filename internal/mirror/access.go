@@ -30,8 +30,8 @@ func (l *link) syncAccessIfCoordinator() {
 }
 
 func (l *link) surveyAccessIfCoordinator() {
-	if v := l.view.Load(); l.coordinates(v) {
-		l.access.Survey(l.ctx, &v.Definition)
+	if l.coordinates(l.view.Load()) {
+		l.access.Survey(l.ctx)
 	}
 }
 

@@ -64,6 +64,7 @@ func (m *Manager) serve(ctx context.Context, r mirroring.Request, resp *mirrorin
 		}
 		return nil
 	case r.Action == mirroring.Create && r.Local != nil:
+		resp.FreeBytes = m.o.FreeBytes()
 		return m.checkSource(ctx, r.Name, r.Definition)
 	case r.Action == mirroring.Create && r.Definition != nil && r.Definition.Backup != "":
 		return m.beginRestore(ctx, c, l, resp)
@@ -146,6 +147,8 @@ func (l *link) answer(ctx context.Context, c command, resp *mirroring.Response) 
 		groups, err := l.answerDrill(ctx, c.Local.Drill)
 		resp.DrillGroups = groups
 		return err
+	case c.Local.Defaults:
+		resp.Defaults = l.m.o.Config().TopicDefaults()
 	case c.Local.AwaitDrill:
 		return l.awaitDrill(ctx)
 	case c.Local.LowerGroups != nil:

@@ -37,7 +37,7 @@ type discovered struct {
 	err          error
 	failingSince time.Time
 	skipped      map[string]string // why a selected topic is not copied or not up to date, by name
-	hasSchemas   bool              // the source has the topic of a schema registry
+	hasSchemas   bool              // the source has a schema registry's topic with records, and the mirror does not select it
 	validated    map[string]bool   // the topics with schema validation at the source
 }
 
@@ -99,7 +99,7 @@ func (l *link) discover(ctx context.Context, o discoverOptions) discovered {
 	}
 	if err == nil {
 		o.retry, r.contact, r.skipped = r.skipped, began.UnixMilli(), map[string]string{}
-		r.hasSchemas = md.Topics[topic.Schemas] != nil
+		r.hasSchemas = l.hasUnselectedSchemas(ctx, md)
 		errAbsences := l.followAbsences(ctx, md) // first, so that state.OldestPresent tells new topics from earlier ones
 		err = errors.Join(errAbsences, l.syncTopics(ctx, md, o, &r))
 	}
@@ -115,6 +115,15 @@ func (l *link) discover(ctx context.Context, o discoverOptions) discovered {
 	}
 	d.store(r)
 	return r
+}
+
+// hasUnselectedSchemas returns discovered.hasSchemas. A topic whose end is unknown counts as having records.
+func (l *link) hasUnselectedSchemas(ctx context.Context, md *source.Metadata) bool {
+	if md.Topics[topic.Schemas] == nil || l.view.Load().selection.Topic(topic.Schemas) {
+		return false
+	}
+	id := topic.Partition{Topic: topic.Schemas}
+	return l.cluster.Offsets(ctx, md, []topic.Partition{id}, source.HighWatermark)[id].Offset != 0
 }
 
 // selected returns the topics of the source that a mirror selects, sorted by name.
@@ -134,15 +143,12 @@ func sourceTopic(t *source.Topic, configs map[string]string) mirrorstate.SourceT
 		s.Epochs = append(s.Epochs, p.Epoch)
 	}
 	for _, key := range mirrorstate.ConfigKeys() {
-		if value, ok := configs[key]; ok && len(value) <= configValueMax {
+		if value, ok := configs[key]; ok && len(value) <= mirrorstate.ConfigValueMax {
 			s.Configs[key] = value
 		}
 	}
 	return s
 }
-
-// configValueMax keeps a state.Topic below state.ValueMax, whatever the source sends.
-const configValueMax = 255
 
 // isBehind reports whether a copy lacks partitions, needs higher leader epochs, or is not of this topic.
 func (t *topicView) isBehind(s *source.Topic) bool {
@@ -160,7 +166,8 @@ func (t *topicView) isBehind(s *source.Topic) bool {
 // lacksConfigs reports whether the source's configs have changed, or a copy has to take one over.
 func (t *topicView) lacksConfigs(s *mirrorstate.SourceTopic) bool {
 	trial := *t.state
-	return !maps.Equal(s.Configs, t.state.Configs) || len(trial.Follow(s, t.configs, t.overrides, t.policy, time.Now())) > 0
+	changed := !maps.Equal(s.Configs, t.state.Configs) || !s.Handover.Equal(t.state.Handover)
+	return changed || len(trial.Follow(s, t.configs, t.overrides, t.policy, time.Now())) > 0
 }
 
 // candidates returns the topics whose copies may need a change. A topic that has a copy is followed even if it is no longer selected.
@@ -209,10 +216,13 @@ func (l *link) syncTopics(ctx context.Context, md *source.Metadata, o discoverOp
 			continue // the defaults could delete or compact the wrong records
 		}
 		stale := c.Err != nil || local != nil && md.IsRescue()
+		handover := mirrorstate.HandoverOf(c.Values, c.Overrides)
 		if stale {
 			c.Values = local.state.Configs
+			handover = local.state.Handover
 		}
 		s := sourceTopic(t, c.Values)
+		s.Handover = handover
 		s.Stale = stale
 		if !slices.Contains(c.Overrides, mirrorstate.DeadLettersKey) && (local == nil || local.state.Configs[mirrorstate.DeadLettersKey] == "") {
 			delete(s.Configs, mirrorstate.DeadLettersKey)

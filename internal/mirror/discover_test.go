@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -57,9 +58,10 @@ func TestDiscover(t *testing.T) {
 	row("new config", retention, true, "configs:{retention.ms:7}", "")
 	row("configs not due", both(retention, after(configInterval-1)), false, "", "")
 	row("configs due", both(retention, after(configInterval)), false, "retention.ms:7", "")
-	row("config not copied", sets("min.insync.replicas", "2"), true, "", "")
-	row("longest value", sets("compression.type", strings.Repeat("x", configValueMax)), true, "compression.type:x", "")
-	row("value too long", sets("compression.type", strings.Repeat("x", configValueMax+1)), true, "", "")
+	row("config for the promotion", sets("min.insync.replicas", "2"), true, "configs:{},handover:{deferred:{min.insync.replicas:2}}", "")
+	row("config not copied", sets("leader.replication.throttled.replicas", "*"), true, "", "")
+	row("longest value", sets("compression.type", strings.Repeat("x", mirrorstate.ConfigValueMax)), true, "compression.type:x", "")
+	row("value too long", sets("compression.type", strings.Repeat("x", mirrorstate.ConfigValueMax+1)), true, "", "")
 	row("override stays", both(both(retention, copied), func(f *fixture) { f.configure("retention.ms", "8") }), true, "", "")
 	row("override removed", both(retention, copied), true, "retention.ms:7", "")
 	row("read-only source", both(retention, sourceIsRescue), true, "", "")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
@@ -92,6 +93,8 @@ func (l *link) drill(ctx context.Context, c command) (*mirroring.Promotion, erro
 	if err != nil {
 		return nil, err
 	}
+	// A drill's topics keep the configs of a copy, because they become copies again.
+	p.Warnings = slices.DeleteFunc(p.Warnings, func(text string) bool { return strings.HasPrefix(text, mirroring.ConfigWarning) })
 	for _, t := range v.matching(c.pattern) {
 		if t.state.State != mirroring.Mirroring && !t.state.InDrill() {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("topic %s was promoted earlier, so the end of the drill does not restore it", t.Name))

@@ -78,7 +78,7 @@ func newFixture(t *testing.T) *fixture {
 	f.must(err)
 	f.must(logs.Load(t.Context(), logdir.LoadOptions{}))
 	m := NewManager(Options{
-		NodeID: 1, Config: config.Default, Controller: f, Peers: f, Source: source.Options{Dial: f.remote.dial}, Budget: func(l replica.Leader) replica.Leader { return l },
+		NodeID: 1, Config: config.Default, FreeBytes: func() *int64 { return nil }, Controller: f, Peers: f, Source: source.Options{Dial: f.remote.dial}, Budget: func(l replica.Leader) replica.Leader { return l },
 		Replicas: replica.NewManager(replica.Options{NodeID: 1, Logs: logs, LogConfig: func(string) commitlog.Config { return commitlog.DefaultConfig() }}),
 		Now:      time.Now, Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
 	})

@@ -29,6 +29,7 @@ import (
 type Options struct {
 	NodeID       int32
 	Config       func() *config.Broker // the current one
+	FreeBytes    func() *int64         // of all log directories, or nil if that is unknown
 	Replicas     *replica.Manager
 	Cleaner      *cleaner.Manager
 	Groups       *group.Coordinator

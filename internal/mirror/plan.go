@@ -57,8 +57,9 @@ func (m *Manager) plan(ctx context.Context, c command, existing *link) (*mirrori
 	p.listLeftOver()
 	ctx, cancel = context.WithTimeout(ctx, planTimeout+statusTimeout)
 	defer cancel()
-	checks := []func(context.Context){p.checkBrokers, p.checkConfigs, p.checkReads, p.checkCycle, p.countRecords, p.countBytes, p.countGroups, p.checkAccess, p.checkHidden}
+	checks := []func(context.Context){p.checkBrokers, p.checkConfigsAndSizes, p.checkReads, p.checkCycle, p.countRecords, p.countGroups, p.checkAccess, p.checkHidden}
 	m.pool.Each(len(checks), func(i int) { checks[i](ctx) })
+	p.checkSpace()
 	p.plan.Problems, p.plan.Warnings = distinct(p.plan.Problems), distinct(p.plan.Warnings)
 	return &p.plan, nil
 }
@@ -172,16 +173,19 @@ func (p *planner) listLeftOver() {
 	}
 }
 
-// checkBrokers has each broker try the source.
+// checkBrokers has each broker try the source, and adds up their free space.
 func (p *planner) checkBrokers(ctx context.Context) {
+	free := new(int64)
 	for _, a := range p.m.askAll(ctx, mirroring.Request{Action: mirroring.Create, Name: p.c.Name, Definition: p.c.Definition}, mirroring.Query{}) {
 		if a.err != nil {
 			p.problem("broker %d: %v", a.broker, a.err)
 		}
+		free = addKnown(free, a.FreeBytes)
 	}
+	p.plan.FreeBytes = free
 }
 
-func (p *planner) checkConfigs(ctx context.Context) {
+func (p *planner) checkConfigsAndSizes(ctx context.Context) {
 	configs, err := p.cluster.Configs(ctx, namesOf(p.topics))
 	if err != nil {
 		p.problem("cannot read the configs of the topics: %v", err)
@@ -192,10 +196,13 @@ func (p *planner) checkConfigs(ctx context.Context) {
 		if c.Err != nil {
 			p.problem("topic %.249q: %v", t.Name, c.Err)
 		}
+		deferred := mirrorstate.HandoverOf(c.Values, c.Overrides).Deferred
 		p.plan.Topics[i].SkippedConfigs = slices.DeleteFunc(slices.Sorted(slices.Values(c.Overrides)), func(key string) bool {
-			return slices.Contains(mirrorstate.ConfigKeys(), key)
+			_, isDeferred := deferred[key]
+			return isDeferred || slices.Contains(mirrorstate.ConfigKeys(), key)
 		})
 	}
+	p.countBytes(ctx, configs)
 }
 
 // checkReads fetches from one partition of each topic, because no other request shows the right to read.
@@ -250,12 +257,7 @@ func (p *planner) checkCycle(ctx context.Context) {
 }
 
 func (p *planner) countRecords(ctx context.Context) {
-	var partitions []topic.Partition
-	for _, t := range p.topics {
-		for n := range t.Partitions {
-			partitions = append(partitions, topic.Partition{Topic: t.Name, Partition: int32(n)})
-		}
-	}
+	partitions := partitionsOf(p.topics)
 	starts, ends := p.cluster.Offsets(ctx, p.md, partitions, source.Start), p.cluster.Offsets(ctx, p.md, partitions, source.HighWatermark)
 	for i, t := range p.topics {
 		records := new(int64)
@@ -270,16 +272,13 @@ func (p *planner) countRecords(ctx context.Context) {
 	}
 }
 
-func (p *planner) countBytes(ctx context.Context) {
-	sizes, err := p.cluster.Sizes(ctx, p.md, namesOf(p.topics))
-	if err != nil {
-		p.warn("the sizes of the topics are unknown: %v", err)
-	}
-	for i, t := range p.topics {
-		if size, ok := sizes[t.Name]; ok {
-			p.plan.Topics[i].Bytes = &size
+func partitionsOf(topics []*source.Topic) (list []topic.Partition) {
+	for _, t := range topics {
+		for n := range t.Partitions {
+			list = append(list, topic.Partition{Topic: t.Name, Partition: int32(n)})
 		}
 	}
+	return list
 }
 
 func (p *planner) countGroups(ctx context.Context) {

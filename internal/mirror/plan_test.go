@@ -2,12 +2,14 @@ package mirror
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -46,7 +48,7 @@ func TestPlan(t *testing.T) {
 	row("cycle", failback, both(promoted, sourceIsCopy(0)), "promote it there first", adopts)
 	row("broker unreachable", failback, both(promoted, func(f *fixture) { f.stopSource(2) }), "cannot reach broker 2 of the source", adopts)
 	row("open transaction", failback, both(openTransaction, promoted), "open transaction of producer 7", adopts)
-	row("shorter retention", failback, sets("retention.ms", "1"), "the failback would delete older records", adopts)
+	row("shorter retention", failback, sets("retention.ms", "1"), "the failback would delete records that this cluster keeps", adopts)
 	row("deleted records wait for the delay", failback, startsAt(1), "", adopts)
 	row("source has deleted records", mirroring.Definition{Failback: true, DelayMs: new(int64(0))}, startsAt(1), "deleted the offsets 0 to 0 of t-0", adopts)
 	row("source has no offset in common", failback, startsAt(5), "", adopts)
@@ -64,7 +66,7 @@ func TestPlan(t *testing.T) {
 func TestAlter(t *testing.T) {
 	row := func(name string, prepare func(*fixture), execute bool, want, changes string) {
 		scenario(t, name, func(f *fixture) {
-			f.remote.topics["u"] = &fakeTopic{id: idU, partitions: 2, start: 1, end: 4, configs: map[string]string{"retention.ms": "1", "preallocate": "true"}}
+			f.remote.topics["u"] = &fakeTopic{id: idU, partitions: 2, start: 1, end: 4, configs: map[string]string{"retention.ms": "1", "preallocate": "true", "local.retention.ms": "1"}}
 			prepare(f)
 			wantText(f.T, f.serve(mirroring.Request{Action: mirroring.Alter, Definition: &f.mirror.Definition, Execute: execute}), want)
 			f.wantChanges(changes)
@@ -75,7 +77,7 @@ func TestAlter(t *testing.T) {
 	}
 	const checked = "validateOnly:true}]"
 	row("dry run", unchanged, false, "topics:[{name:t,partitions:1,records:5,bytes:null,existing:true},"+
-		"{name:u,partitions:2,records:6,bytes:null,skippedConfigs:[preallocate]}],groups:0}", checked)
+		"{name:u,partitions:2,records:6,bytes:null,skippedConfigs:[local.retention.ms]}],groups:0}", checked)
 	row("executed", unchanged, true, "{plan:", "validateOnly:true},{mirror:m,created:1,alter:...sync:[{name:u")
 	row("paused", paused, true, "{plan:", "topics:t|u}}]")
 	row("recreated", func(f *fixture) { f.atSource(func(t *fakeTopic) { t.id[1]++ }) }, false, "groups:0,warnings:[topic...created it again", checked)
@@ -96,15 +98,13 @@ func TestAdoption(t *testing.T) {
 	scenario(t, "configs", func(f *fixture) {
 		row := func(policy string, retention int64, key, value, want string) {
 			f.Helper()
-			c := f.log().Config()
-			c.Delete, c.Compact, c.RetentionMs, c.RetentionBytes = strings.Contains(policy, "delete"), strings.Contains(policy, "compact"), retention, 2*retention
-			f.log().SetConfig(c)
-			wantText(f.T, checkAdoption(f.hosted(), map[string]string{key: value}), want)
+			own := config.Retention{"cleanup.policy": policy, "retention.ms": fmt.Sprint(retention), "retention.bytes": fmt.Sprint(2 * retention)}
+			wantText(f.T, checkAdoption(f.hosted(), own, map[string]string{key: value}), want)
 		}
 		row("delete", 10, "cleanup.policy", "delete", "")
 		row("compact,delete", 10, "cleanup.policy", "compact", "")
-		row("delete", 10, "cleanup.policy", "compact,delete", "make the two policies equal")
-		row("compact", 10, "cleanup.policy", "delete", "make the two policies equal")
+		row("delete", 10, "cleanup.policy", "compact,delete", "make the two equal")
+		row("compact", 10, "cleanup.policy", "delete", "make the two equal")
 		row("delete", 10, "retention.ms", "10", "")
 		row("delete", 0, "retention.ms", "1", "")
 		row("delete", 10, "retention.ms", "-1", "")
@@ -130,4 +130,18 @@ func TestAdoption(t *testing.T) {
 		wantText(f.T, []bool{adopts("n", "t", idT), adopts("m", "t", idT), adopts("m", "u", idU), adopts("m", "u", idT), adopts("m", "v", idT)},
 			"[true,false,true,false,false]")
 	})
+}
+
+func TestPlanComparesSizesWithFreeSpace(t *testing.T) {
+	f := func(free int64, want string, topics ...mirroring.PlannedTopic) {
+		t.Helper()
+		p := planner{m: &Manager{o: Options{Config: config.Default}}, c: command{Request: mirroring.Request{Definition: &mirroring.Definition{ReplicationFactor: 3}}}}
+		p.plan = mirroring.Plan{Topics: topics, FreeBytes: &free}
+		p.checkSpace()
+		if got := strings.Join(p.plan.Warnings, ""); (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	f(300, "", mirroring.PlannedTopic{Bytes: new(int64(100))}, mirroring.PlannedTopic{Bytes: new(int64(100)), Existing: true})
+	f(299, "need 300 B for 3 replicas, but the brokers have only 299 B free", mirroring.PlannedTopic{Bytes: new(int64(100))}, mirroring.PlannedTopic{})
 }

@@ -41,6 +41,8 @@ func (l *link) promote(ctx context.Context, c command) (*mirroring.Promotion, er
 	if more := len(p.Obstacles) - obstaclesMax; more > 0 {
 		p.Obstacles = append(p.Obstacles[:obstaclesMax], fmt.Sprintf("and %d more", more))
 	}
+	h := l.planHandover(ctx, c)
+	p.Warnings = append(p.Warnings, h.warnings...)
 	switch {
 	case !c.Execute:
 		p.Done = isPromoted(l.view.Load(), p.Topics)
@@ -48,9 +50,11 @@ func (l *link) promote(ctx context.Context, c command) (*mirroring.Promotion, er
 	case len(p.Obstacles) > 0:
 		return p, fmt.Errorf("nothing was promoted: %s", p.Obstacles[0])
 	}
-	if err := l.beginPromotion(ctx, c, p.Topics); err != nil {
+	if err := l.beginPromotion(ctx, c, p.Topics, h); err != nil {
 		return p, err
 	}
+	img, _, _ := l.m.current()
+	p.Warnings = append(p.Warnings, h.deviations(img)...)
 	l.logger.Info("promoting mirrored topics", "topics", len(p.Topics), "planned", planned)
 	p.Done = l.awaitView(ctx, func(v *mirrorView) bool { return isPromoted(v, p.Topics) })
 	l.addOutcome(ctx, c, p)
@@ -63,7 +67,8 @@ func failoverWarnings(v *mirrorView, s *mirroring.Mirror) []string {
 	list := slices.Concat(s.Problems, s.Notices)
 	for _, r := range s.Risks {
 		i, code := slices.Index(list, r.Text), problem.Code(r.Code)
-		if i >= 0 && (code == problem.MirrorAccessDiffers || code == problem.MirrorTombstonesLate) {
+		outlasts := code == problem.MirrorAccessDiffers || code == problem.MirrorSchemasMissing || code == problem.MirrorTombstonesLate
+		if i >= 0 && outlasts {
 			list[i] = strings.TrimPrefix(r.Text, v.named(""))
 		}
 	}
@@ -314,7 +319,7 @@ func (l *link) syncAllGroups(ctx context.Context) mirroring.Groups {
 }
 
 // beginPromotion stores the promotion of the topics that were examined. Without a pattern, it also closes the mirror.
-func (l *link) beginPromotion(ctx context.Context, c command, examined []mirroring.Topic) error {
+func (l *link) beginPromotion(ctx context.Context, c command, examined []mirroring.Topic, h handover) error {
 	v, planned := l.view.Load(), c.Action == mirroring.Promote
 	topics := slices.DeleteFunc(pending(v, c), func(t *topicView) bool {
 		_, found := slices.BinarySearchFunc(examined, t.Name, func(t mirroring.Topic, name string) int { return strings.Compare(t.Name, name) })
@@ -323,13 +328,21 @@ func (l *link) beginPromotion(ctx context.Context, c command, examined []mirrori
 	if len(topics) < len(pending(v, c)) {
 		return errors.New("nothing was promoted, because the mirror has just found new topics; run the command again")
 	}
+	for _, t := range v.topics {
+		if t.state.State != mirroring.Mirroring && h.configs[t.ID] != nil {
+			topics = append(topics, t)
+		}
+	}
 	for done := false; !done; {
 		var ids []uuid.UUID
-		for partitions := 0; len(topics) > 0 && partitions < changesMax; topics = topics[1:] {
-			ids, partitions = append(ids, topics[0].ID), partitions+len(topics[0].Partitions)
+		for records := 0; len(topics) > 0 && records < changesMax; topics = topics[1:] {
+			t := topics[0]
+			ids = append(ids, t.ID)
+			records += len(t.Partitions) + len(t.state.Handover.Inherited) + len(t.state.Handover.Deferred)
 		}
 		done = len(topics) == 0
-		_, err := l.commit(ctx, mirrorstate.Change{Promote: &mirrorstate.Promotion{Topics: ids, Planned: planned, Close: done && c.pattern == nil}})
+		promotion := &mirrorstate.Promotion{Topics: ids, Planned: planned, Close: done && c.pattern == nil, Defaults: h.defaults}
+		_, err := l.commit(ctx, mirrorstate.Change{Promote: promotion})
 		if err != nil {
 			return fmt.Errorf("the promotion may have begun; run the command again: %w", err)
 		}

@@ -116,7 +116,7 @@ func TestPromotionCommands(t *testing.T) {
 
 	scenario(t, "a topic appears after the check", func(f *fixture) {
 		f.addU(1)
-		wantText(f.T, f.l.beginPromotion(f.Context(), command{}, []mirroring.Topic{{Name: "t"}}), "has just found new topics")
+		wantText(f.T, f.l.beginPromotion(f.Context(), command{}, []mirroring.Topic{{Name: "t"}}, handover{}), "has just found new topics")
 		f.wantChanges("")
 	})
 }

@@ -180,18 +180,23 @@ func (c *check) topics(unreachable bool) {
 func (c *check) schemas() {
 	d := c.l.discovery.result()
 	img, _, _ := c.l.m.current()
+	if c.v.Waives(mirroring.WithoutSchemas) {
+		return
+	}
 	switch copied := mirrorstate.TopicOf(img, img.Topic(topic.Schemas)) != nil; {
 	case d.hasSchemas && !copied && !c.v.selection.Topic(topic.Schemas):
-		c.add(problem.MirrorSchemasMissing.New("the source's schemas are not copied", "if clients need them, add _schemas to the mirror's topics"), true)
+		remedy := "add _schemas to the mirror's topics; if no client needs them, run gregor mirror alter " + c.v.name + " --without schemas"
+		c.add(problem.MirrorSchemasMissing.New("the source's schemas are not copied", remedy), true)
 	case c.v.byName[topic.Schemas] != nil && !registrystate.Enabled(img):
-		c.add(problem.MirrorSchemasMissing.New("no broker serves the copied schemas", "enable the schema registry, or start your own after a failover"), true)
+		c.add(problem.MirrorSchemasMissing.New("no broker serves the copied schemas", "enable the schema registry, or start your own after a failover").AsNotice(), true)
 	}
 	names := c.v.namesWhere(func(t *topicView) bool {
 		return d.validated[t.Name] && c.selects(t.Name) && t.state.ReadOnly() && config.SchemaValidationKey(t.configs) == ""
 	})
 	if len(names) > 0 {
 		cause := "topics with schema validation only at the source: " + someOf(names)
-		c.add(problem.MirrorSchemasMissing.New(cause, "set confluent.value.schema.validation or confluent.key.schema.validation on the copies"), true)
+		remedy := "set confluent.value.schema.validation or confluent.key.schema.validation on the copies"
+		c.add(problem.MirrorSchemasMissing.New(cause, remedy).AsNotice(), true)
 	}
 }
 
@@ -201,10 +206,10 @@ func (c *check) access() {
 		remedy := "the earlier copies stay in effect; check the source and the mirror's rights (" + manual + ")"
 		c.add(problem.MirrorAccessFailing.New(cause, remedy), time.Since(s.FailingSince) >= stallMax)
 	}
-	missing := c.l.access.Missing()
+	missing := c.l.access.Missing(&c.v.Definition)
 	for _, cause := range slices.Concat(s.Notices, missing.Notices) {
 		code := problem.MirrorAccessSkipped
-		if cause == s.Unenforced {
+		if cause == s.Unenforced && !c.v.Waives(mirroring.WithoutACLs) {
 			code = problem.MirrorAccessDiffers
 		}
 		c.add(code.New(cause, "see "+manual), true)

@@ -76,7 +76,7 @@ func (m *Manager) planRestore(c command) (topics []mirrorstate.SourceTopic, _ *m
 			plan.Problems = append(plan.Problems, fmt.Sprintf("topic %.249q: %v", t.Name, err))
 		}
 		if !resumed {
-			topics = append(topics, mirrorstate.SourceTopic{Name: t.Name, Epochs: t.Epochs, Configs: t.Configs, ReplicasMin: int16(min(max(t.Replicas, 0), brokers))})
+			topics = append(topics, restoredTopic(t, brokers))
 		}
 		plan.Topics = append(plan.Topics, mirroring.PlannedTopic{Name: t.Name, Partitions: len(t.Epochs), Existing: resumed})
 	}
@@ -84,6 +84,19 @@ func (m *Manager) planRestore(c command) (topics []mirrorstate.SourceTopic, _ *m
 		plan.Problems = append(plan.Problems, fmt.Sprintf("the replication factor is %d, but this cluster has %d running brokers", factor, brokers))
 	}
 	return topics, plan
+}
+
+// restoredTopic returns what the controller needs to create a topic. Of the inherited configs it has only those that a copy has.
+func restoredTopic(t mirroring.RestoredTopic, brokers int) mirrorstate.SourceTopic {
+	configs := maps.Clone(t.Configs)
+	maps.DeleteFunc(configs, func(key, _ string) bool {
+		_, inherited := t.Inherited[key]
+		return inherited && !slices.Contains(mirrorstate.ConfigKeys(), key)
+	})
+	return mirrorstate.SourceTopic{
+		Name: t.Name, Epochs: t.Epochs, Configs: configs, Handover: mirrorstate.HandoverOf(t.Inherited, nil),
+		ReplicasMin: int16(min(max(t.Replicas, 0), brokers)),
+	}
 }
 
 // checkAction rejects the actions that do not apply to this kind of mirror.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -75,8 +74,8 @@ func listingError(code int16, right string) error {
 // usersTimeout limits ScramUsers.
 const usersTimeout = 5 * time.Second
 
-// ScramUsers returns the sorted names of the users that have SCRAM credentials.
-func (c *Cluster) ScramUsers(ctx context.Context) (users []string, _ error) {
+// ScramUsers returns the mechanisms of each user that has SCRAM credentials.
+func (c *Cluster) ScramUsers(ctx context.Context) (mechanisms map[string][]int8, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, usersTimeout)
 	defer cancel()
 	// Kafka does not respond to an unauthorized request for all users. DescribeAcls needs the same right, and does respond.
@@ -91,12 +90,15 @@ func (c *Cluster) ScramUsers(ctx context.Context) (users []string, _ error) {
 	if err := listingError(resp.ErrorCode, describeClusterRight); err != nil {
 		return nil, err
 	}
+	mechanisms = map[string][]int8{}
 	for _, result := range resp.Results {
 		if err := listingError(result.ErrorCode, describeClusterRight); err != nil {
 			return nil, fmt.Errorf("user %.200q: %w", result.User, err)
 		}
-		users = append(users, result.User)
+		mechanisms[result.User] = nil
+		for _, credential := range result.CredentialInfos {
+			mechanisms[result.User] = append(mechanisms[result.User], credential.Mechanism)
+		}
 	}
-	slices.Sort(users)
-	return users, nil
+	return mechanisms, nil
 }

@@ -27,13 +27,16 @@ const (
 	Start Bound = iota
 	HighWatermark
 	LastStable
+	LocalStart // the first offset that is on the leader's disk, and not only in its tier
 )
 
-// The special timestamps of ListOffsets, and the newest version that the mirror needs.
+// The special timestamps of ListOffsets, and the newest versions that the mirror needs.
 const (
-	latest             = -1
-	earliest           = -2
-	listOffsetsVersion = 6
+	latest               = -1
+	earliest             = -2
+	earliestLocal        = -4
+	listOffsetsVersion   = 6
+	earliestLocalVersion = 8
 )
 
 // Offsets returns an entry for each of the partitions. It sends one request to each leader in md, concurrently.
@@ -78,7 +81,11 @@ func newListOffsetsRequest() *kmsg.ListOffsetsRequest {
 
 func (c *Cluster) offsetsAt(ctx context.Context, md *Metadata, leader int32, partitions []topic.Partition, which Bound) map[topic.Partition]Offset {
 	req, timestamp := newListOffsetsRequest(), int64(latest)
+	version := int16(listOffsetsVersion)
 	switch which {
+	case LocalStart:
+		timestamp = earliestLocal
+		version = earliestLocalVersion
 	case Start:
 		timestamp = earliest
 	case LastStable:
@@ -92,7 +99,10 @@ func (c *Cluster) offsetsAt(ctx context.Context, md *Metadata, leader int32, par
 		t, epoch := &req.Topics[len(req.Topics)-1], md.Topics[tp.Topic].Partitions[tp.Partition].Epoch
 		t.Partitions = append(t.Partitions, c.offsetQuery(tp.Partition, epoch, timestamp))
 	}
-	resp, err := c.Request(ctx, leader, req, listOffsetsVersion)
+	resp, err := c.Request(ctx, leader, req, version)
+	if err == nil && which == LocalStart && resp.GetVersion() < earliestLocalVersion { // it has taken the value for a timestamp
+		err = omitted("the first local offset")
+	}
 	results, missing := make(map[topic.Partition]Offset, len(partitions)), Offset{-1, cmp.Or(err, omitted("the offset"))}
 	for _, tp := range partitions {
 		results[tp] = missing

@@ -99,6 +99,16 @@ func (o *Options) jaasEntry(c config.Channel) (jaas.Entry, error) {
 	return entry, nil
 }
 
+// User returns the name with which the latest connection has authenticated, or "" if its settings have none.
+func (c *Cluster) User() string {
+	s := c.settings.Load()
+	if s == nil || s.mechanism == nil {
+		return ""
+	}
+	entry, _ := jaas.Parse(s.values[jaasKey]) // load has checked it
+	return entry.Option("username")
+}
+
 // dial connects to a broker of the source and authenticates.
 func (c *Cluster) dial(ctx context.Context, address string) (net.Conn, error) {
 	s, err := c.o.load()

@@ -97,7 +97,7 @@ func TestRewindBetweenBackups(t *testing.T) {
 			later.add(timestamp, nil)
 		}
 		for i, l := range []*testLog{logOf(10, 20), later} {
-			topic := &Topic{Name: "t", Configs: map[string]string{cleanupPolicyKey: policy}, Partitions: []*Partition{{Start: int64(i) * start}}}
+			topic := &Topic{Name: "t", Configs: map[string]string{"cleanup.policy": policy}, Partitions: []*Partition{{Start: int64(i) * start}}}
 			m := &Manifest{ClusterID: "cluster", Time: time.UnixMilli(25 + 30*int64(i)), Topics: []*Topic{topic}}
 			if err := r.Write(t.Context(), m, func(string, int32) []byte { return l.bytes }); err != nil {
 				t.Fatal(err)

@@ -23,8 +23,8 @@ const (
 func (t *Topic) Compacted() bool { return config.Retention(t.Configs).Compacts() }
 
 // RestoredConfigs returns the configs to set on a restored topic with the given number of replicas: the topic's own, those
-// whose effective value was not gregor's default, and those that delete records. The new brokers' defaults therefore
-// never delete more. A topic with unknown configs gets unlimited retention. The warnings name what was changed.
+// whose effective value was not gregor's default, and those that delete records. The caller moves the Inherited ones
+// back to the cluster where that is safe. A topic with unknown configs gets unlimited retention. The warnings name what was changed.
 func (t *Topic) RestoredConfigs(replicas int) (configs map[string]string, warnings []string) {
 	if t.Configs == nil {
 		return config.UnlimitedRetention(),
@@ -71,9 +71,22 @@ func (t *Topic) RestoredConfigs(replicas int) (configs map[string]string, warnin
 	return configs, warnings
 }
 
+// Inherited returns the values that the topic had from its brokers, and that a restore with the given configs has not changed.
+func (t *Topic) Inherited(restored map[string]string) map[string]string {
+	inherited := map[string]string{}
+	for key, value := range t.Configs {
+		own, isSet := restored[key]
+		unchanged := isSet && own == value || !isSet && isDefault(key, value)
+		if unchanged && !slices.Contains(t.Overrides, key) {
+			inherited[key] = value
+		}
+	}
+	return inherited
+}
+
 func isDefault(key, value string) bool {
-	builtIn, _ := config.Default().Topic(nil).Get(key)
-	return value == builtIn
+	builtIn, known := config.Default().Topic(nil).Get(key)
+	return known && value == builtIn
 }
 
 // matters reports whether a config was set on the topic or deletes records.

@@ -43,7 +43,7 @@ func TestRestoreToTimeMissesNothing(t *testing.T) {
 		var m *Manifest
 		for i, text := range []string{earlier, later} {
 			l, start := parseLog(text)
-			topic := &Topic{Name: "t", Configs: map[string]string{cleanupPolicyKey: policy}, Partitions: []*Partition{{Start: start, End: l.end}}}
+			topic := &Topic{Name: "t", Configs: map[string]string{"cleanup.policy": policy}, Partitions: []*Partition{{Start: start, End: l.end}}}
 			m = &Manifest{ClusterID: "cluster", Time: time.UnixMilli(25 + 30*int64(i)), Topics: []*Topic{topic}}
 			m.Groups = []Group{{ID: "g", Offsets: []Offset{{Topic: "t", Offset: max(1, int64(i)*l.end)}}}}
 			if text != "" {
@@ -97,7 +97,7 @@ func TestRestoreToTimeUndoesChanges(t *testing.T) {
 	r := open(t, storetest.New())
 	for i, text := range []string{"10 20", ". 20 30"} {
 		l, _ := parseLog(text)
-		configs := map[string]string{cleanupPolicyKey: []string{"delete", "compact"}[i], retentionMsKey: fmt.Sprint(1000 + i)}
+		configs := map[string]string{"cleanup.policy": []string{"delete", "compact"}[i], "retention.ms": fmt.Sprint(1000 + i)}
 		m := &Manifest{Time: time.UnixMilli(25 + 30*int64(i)), Topics: []*Topic{{Name: "t", Configs: configs, Partitions: []*Partition{{}}}}}
 		m.Groups = []Group{{ID: "g", Offsets: []Offset{{Topic: "t", Offset: int64(2 - i)}}}}
 		must(0, r.Write(t.Context(), m, func(string, int32) []byte { return l.bytes }))

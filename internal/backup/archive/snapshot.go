@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A Selection says what to restore. The zero value is the newest backup with all of its topics.
@@ -22,6 +24,7 @@ type Selection struct {
 // with group offsets that are within those logs. Transactions may be open at the ends; see Transactions.AbortMarkers.
 type Snapshot struct {
 	Manifest
+	Schemas  *Topic `json:"-"` // the backup's _schemas, even if it is not selected; nil if it has none
 	Moved    []MovedOffset
 	Warnings []string // include the gaps and notes of the manifest
 }
@@ -82,6 +85,7 @@ func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, err
 		}
 		want.filter(earlier)
 	}
+	s.Schemas = s.Topic(topic.Schemas)
 	want.filter(&s.Manifest)
 	for _, gap := range s.Gaps {
 		if gap.Topic == "" || want.selects(gap.Topic, "") || s.Topic(gap.Topic) != nil {

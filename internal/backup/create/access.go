@@ -3,6 +3,7 @@ package create
 import (
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"slices"
 
@@ -49,7 +50,7 @@ func (r *run) readACLs(ctx context.Context) (list []archive.ACL) {
 	}
 	users, _ := r.Cluster.ScramUsers(ctx) // the manual says that no backup has credentials
 	if len(users) > 0 {
-		r.addNote(archive.NoPasswords + "; after restoring a cluster, create the SCRAM users again: " + abbreviate(users))
+		r.addNote(archive.NoPasswords + "; after restoring a cluster, create the SCRAM users again: " + abbreviate(slices.Sorted(maps.Keys(users))))
 	}
 	return list
 }

@@ -89,6 +89,7 @@ func (c *Client) RestoreTopics(ctx context.Context, o TopicRestore, execute bool
 	if err != nil {
 		return &r.result, err
 	}
+	r.result.Warnings = append(r.result.Warnings, r.schemaWarnings(ctx)...)
 	if !execute {
 		return &r.result, r.reportReplicas(ctx)
 	}
@@ -118,7 +119,7 @@ func (r *topicRestorer) plan() {
 		}
 		r.result.Expiring, r.result.Warnings = append(r.result.Expiring, expiring...), slices.Concat(r.result.Warnings, changed, kept)
 		fmt.Fprintf(choices, "%q %q", t.Name, configs)
-		wanted := mirroring.RestoredTopic{Name: renamed.Name, Configs: configs}
+		wanted := mirroring.RestoredTopic{Name: renamed.Name, Configs: configs, Inherited: t.Inherited(configs)}
 		listed := RestoredTopic{Name: wanted.Name, From: t.Name, Partitions: len(t.Partitions)}
 		for _, p := range t.Partitions {
 			fmt.Fprintln(choices, p.Start, p.End)
@@ -193,6 +194,7 @@ func (r *topicRestorer) complete(ctx context.Context) error {
 	}
 	if err == nil {
 		r.countMarkers(after.Topics)
+		r.addConfigWarnings(after.Warnings)
 		_, err = r.c.DeleteMirror(ctx, r.create.Name, false, true)
 	}
 	return err
@@ -212,6 +214,15 @@ func (r *topicRestorer) reportReplicas(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// addConfigWarnings adds those warnings of a promotion to the result that say how the topics differ from the backup.
+func (r *topicRestorer) addConfigWarnings(warnings []string) {
+	for _, text := range warnings {
+		if strings.HasPrefix(text, mirroring.ConfigWarning) {
+			r.result.Warnings = append(r.result.Warnings, text)
+		}
+	}
 }
 
 // countMarkers adds the markers of a promotion to the result.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -29,6 +30,10 @@ type Definition struct {
 	ACLs   bool `json:"acls,omitempty"`
 	Quotas bool `json:"quotas,omitempty"`
 
+	// Without lists what this cluster lacks on purpose, so that the mirror is ready anyway: WithoutUsers, WithoutACLs,
+	// WithoutSchemas, or WithoutUser and a name.
+	Without []string `json:"without,omitempty"`
+
 	// LocalRetention applies each topic's retention to the copy, even to records that the source still has.
 	LocalRetention bool `json:"localRetention,omitempty"`
 
@@ -41,6 +46,25 @@ type Definition struct {
 	ReplicationFactor int16 `json:"replicationFactor,omitempty"` // 0 for the cluster's default
 	BytesPerSecond    int64 `json:"bytesPerSecond,omitempty"`    // for each broker; 0 for no limit
 	MemoryBytes       int64 `json:"memoryBytes,omitempty"`       // for fetch responses on each broker; 0 for DefaultMemoryBytes
+}
+
+// The items of Definition.Without.
+const (
+	WithoutUsers   = "users"
+	WithoutACLs    = "acls"
+	WithoutSchemas = "schemas"
+	WithoutUser    = "user:" // with its password and its ACLs
+)
+
+// Waives reports whether Without has an item.
+func (d Definition) Waives(item string) bool { return slices.Contains(d.Without, item) }
+
+func checkWithout(item string) error {
+	name, isUser := strings.CutPrefix(item, WithoutUser)
+	if isUser && name != "" || slices.Contains([]string{WithoutUsers, WithoutACLs, WithoutSchemas}, item) {
+		return nil
+	}
+	return fmt.Errorf("without %.300q: want users, acls, schemas or user:NAME", item)
 }
 
 // The default and the lowest value of Definition.MemoryBytes.
@@ -90,6 +114,11 @@ func (d *Definition) Check() error {
 		return fmt.Errorf("bandwidth limit %d: want a positive number of bytes per second", d.BytesPerSecond)
 	case d.MemoryBytes != 0 && d.MemoryBytes < MemoryBytesMin:
 		return fmt.Errorf("memory limit %d: want at least %d bytes", d.MemoryBytes, MemoryBytesMin)
+	}
+	for _, item := range d.Without {
+		if err := checkWithout(item); err != nil {
+			return err
+		}
 	}
 	for _, address := range d.Bootstrap {
 		host, port, err := net.SplitHostPort(address)

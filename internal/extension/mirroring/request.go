@@ -79,6 +79,8 @@ type Query struct {
 
 	Drill *DrillQuery `json:"drill,omitempty"` // see Response.DrillGroups
 
+	Defaults bool `json:"defaults,omitempty"` // see Response.Defaults
+
 	// AwaitDrill delays the response while the broker is serving the action Drill.
 	AwaitDrill bool `json:"awaitDrill,omitempty"`
 }
@@ -113,6 +115,11 @@ type Response struct {
 	// Drilled comes with Copies, and lists the topics whose new records the end of a drill will discard.
 	Drilled []string `json:"drilled,omitempty"`
 
+	// Defaults are the configs that a topic without its own has on the receiver.
+	Defaults map[string]string `json:"defaults,omitempty"`
+	// FreeBytes is how much the receiver's log directories can still take. It answers a Query with the action Create.
+	FreeBytes *int64 `json:"freeBytes,omitempty"`
+
 	// Positions are those of the Query, each lowered to the high watermark and with the leader epoch of the preceding record.
 	// The offset is -1 if the broker cannot tell.
 	Positions []Position `json:"positions,omitempty"`
@@ -126,6 +133,10 @@ type Plan struct {
 	Groups          *int           `json:"groups"`
 	DelayMs         *int64         `json:"delayMs,omitempty"` // that of the Definition, after the broker has applied the default
 
+	// NeededBytes is the size of all replicas of the new copies, and FreeBytes the space on all running brokers.
+	NeededBytes *int64 `json:"neededBytes,omitempty"`
+	FreeBytes   *int64 `json:"freeBytes,omitempty"`
+
 	Problems []string `json:"problems,omitempty"` // with any of these, Execute fails
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -136,6 +147,9 @@ type PlannedTopic struct {
 	Partitions int    `json:"partitions"`
 	Records    *int64 `json:"records"` // the difference of the offsets
 	Bytes      *int64 `json:"bytes"`   // of one replica
+
+	// RemoteBytes is the part of Bytes that only the source's tier has. It is an estimate.
+	RemoteBytes int64 `json:"remoteBytes,omitempty"`
 
 	Existing       bool     `json:"existing,omitempty"` // the local topic is or becomes the copy
 	SkippedConfigs []string `json:"skippedConfigs,omitempty"`
@@ -178,6 +192,9 @@ type Promotion struct {
 	Warnings  []string `json:"warnings,omitempty"`
 	Done      bool     `json:"done"` // all of Topics are writable
 }
+
+// ConfigWarning begins the warnings of a Promotion that say how the configs of topics differ from the source's.
+const ConfigWarning = "configs of "
 
 // A Deletion lists what happens to the topics of a mirror that is deleted.
 type Deletion struct {

@@ -13,6 +13,10 @@ type RestoredTopic struct {
 	Epochs  []int32           `json:"epochs"` // the highest leader epoch in each partition's batches, or -1
 	Configs map[string]string `json:"configs"`
 
+	// Inherited are the values that the topic had from its brokers. The promotion lets them follow this cluster's defaults where
+	// that does no harm. Earlier releases ignore them.
+	Inherited map[string]string `json:"inherited,omitempty"`
+
 	// Replicas is the replication factor in the backup. Unless the Definition sets one, the topic gets at least that many
 	// replicas, as far as brokers are running. Earlier releases ignore it.
 	Replicas int `json:"replicas,omitempty"`

@@ -39,10 +39,11 @@ type Deletion struct {
 
 // A SourceTopic is a topic of the source. The controller creates its copy or brings it up to date.
 type SourceTopic struct {
-	Name    string            `json:"name"`
-	ID      uuid.UUID         `json:"id"`      // zero if the source has no topic IDs
-	Epochs  []int32           `json:"epochs"`  // the leader epoch of each partition, or -1
-	Configs map[string]string `json:"configs"` // the effective values of the configs that are copied
+	Name     string            `json:"name"`
+	ID       uuid.UUID         `json:"id"`      // zero if the source has no topic IDs
+	Epochs   []int32           `json:"epochs"`  // the leader epoch of each partition, or -1
+	Configs  map[string]string `json:"configs"` // the effective values of the configs that are copied
+	Handover Handover          `json:"handover,omitzero"`
 	// Stale means that the source has not confirmed Configs, so pending ones must wait.
 	Stale bool `json:"stale,omitempty"`
 
@@ -60,6 +61,8 @@ type Promotion struct {
 	Topics  []uuid.UUID `json:"topics"`
 	Planned bool        `json:"planned,omitempty"`
 	Close   bool        `json:"close,omitempty"` // see Mirror.Closed
+
+	Defaults Defaults `json:"defaults,omitzero"` // for PromotedConfigs
 }
 
 // A PartitionChange changes a Partition. Except for Recover, it applies only in LeaderEpoch. Followers ask only for Repair.
@@ -107,8 +110,7 @@ func EpochFor(own, source int32) int32 {
 // DeadLettersKey is copied only once the source has set it on a topic, because it has the same default in every cluster.
 const DeadLettersKey = "errors.deadletterqueue.group.enable"
 
-// ConfigKeys returns the topic configs that a mirror copies. The others concern placement, replication, throttles, tiered storage
-// or validation, which depend on the cluster.
+// ConfigKeys returns the topic configs that a copy has from the start. See Handover for the others.
 func ConfigKeys() []string {
 	keys := append(config.RetentionKeys(),
 		"compression.type", DeadLettersKey, "max.message.bytes", "message.timestamp.after.max.ms", "message.timestamp.before.max.ms",

@@ -57,7 +57,9 @@ func (t *Topic) Follow(source *SourceTopic, local map[string]string, overrides [
 			changes[key] = value
 		}
 	}
-	t.Configs, t.Pending = source.Configs, pending
+	t.Configs = source.Configs
+	t.Handover = source.Handover
+	t.Pending = pending
 	return changes
 }
 

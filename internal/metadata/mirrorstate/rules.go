@@ -73,7 +73,7 @@ func Conflict(img *metadata.Image, mirror string, t *SourceTopic, adopt bool) er
 	case len(local.Partitions) > len(t.Epochs):
 		return fmt.Errorf("the local topic has %d partitions, and the source's only %d; add partitions at the source", len(local.Partitions), len(t.Epochs))
 	case strings.EqualFold(strings.TrimSpace(img.TopicConfigs(t.Name)["remote.storage.enable"]), "true"):
-		return errors.New("the local topic uses tiered storage, which a mirrored topic cannot")
+		return errors.New("the local topic uses tiered storage, which a mirrored topic cannot; see docs/mirroring.md#fail-back-to-a-tiered-primary")
 	}
 	return nil
 }

@@ -49,6 +49,10 @@ type Topic struct {
 	Configs map[string]string `json:"configs,omitempty"`
 	// Pending says since when the source has had each of the Configs that the copy has not taken over yet.
 	Pending map[string]int64 `json:"pending,omitempty"`
+	// Handover remains until the promotion has applied all of it.
+	Handover Handover `json:"handover,omitzero"`
+	// Unset are the ConfigKeys that an Adopted topic did not have before.
+	Unset []string `json:"unset,omitempty"`
 	// Gone is when the source was found to have deleted the topic, or 0.
 	Gone int64 `json:"gone,omitempty"`
 

@@ -25,11 +25,11 @@ func Check(ctx context.Context, o Options, d *mirroring.Definition) Status {
 		_, err := r.wantedQuotas(ctx)
 		r.report("quotas", err)
 	}
-	u, err := readUncopied(ctx, o.Source, d)
+	u, err := readUncopied(ctx, o.Source)
 	if err != nil {
 		r.notice("cannot tell whether this cluster has the source's SCRAM users: %v", err)
 	}
-	missing := u.missingIn(o.Image())
+	missing := u.missingIn(o, d)
 	r.Notices = slices.Concat(r.Notices, missing.Problems, missing.Notices)
 	return r.Status
 }

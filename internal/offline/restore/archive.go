@@ -125,6 +125,7 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 	if err := consent.Check(p.report.Expiring); err != nil {
 		return nil, err
 	}
+	p.inheritDefaults(s.Topics)
 	return p, p.planMetadata()
 }
 

@@ -51,8 +51,9 @@ type plan struct {
 	groups               backup.Groups
 	report               *Report
 
-	defaults      config.Defaults // nil without a backup
-	defaultsKnown bool            // none of them stands for an unknown value
+	defaults       config.Defaults   // nil without a backup
+	defaultsKnown  bool              // none of them stands for an unknown value
+	clusterConfigs map[string]string // the dynamic defaults of a cluster that is restored from an archive
 }
 
 func newPlan(ctx context.Context, o *Options, s *survey) (_ *plan, err error) {

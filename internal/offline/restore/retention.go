@@ -118,11 +118,14 @@ func (p *plan) chooseDefaults(stale string) (complete bool) {
 
 // defaultRecords returns the records that give the new cluster its defaults. They follow the configs of the backup.
 func (p *plan) defaultRecords() (records []metadata.Record) {
-	if p.defaults == nil {
-		return nil
-	}
 	set := func(key, value string) {
 		records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: key, Value: &value})
+	}
+	for _, key := range slices.Sorted(maps.Keys(p.clusterConfigs)) {
+		set(key, p.clusterConfigs[key])
+	}
+	if len(p.defaults) == 0 {
+		return records
 	}
 	set(config.RestoredDefaultsKey, p.defaults.String())
 	dynamic := p.old.Image.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})

@@ -108,21 +108,21 @@ var (
 	// What to do: [End the drill](mirroring.md#run-a-drill).
 	MirrorDrill = define("mirror-drill", Mirror, Warning)
 
-	// Applications of the source could not authenticate here, or this cluster would not enforce its ACLs.
+	// Applications of the source could not authenticate here or would be denied, or this cluster would not enforce its ACLs.
 	//
 	// By itself: It does not end.
 	//
 	// What to do: Create the source's SCRAM users here, because passwords cannot be copied. If the source has an
-	// authorizer, enable one here.
+	// authorizer, enable one here, and give the mirror `--acls`. [State with `--without`](mirroring.md#monitoring) what is missing on purpose.
 	MirrorAccessDiffers = define("mirror-access-differs", Mirror, Warning)
 
-	// The source's schemas are not copied, served or enforced here.
+	// The source's schemas are not copied. It is a notice if they are only not served or not enforced here.
 	//
 	// By itself: It does not end.
 	//
 	// What to do: If clients need them, add `_schemas` to the mirror's topics, enable the registry, and set the
-	// validation configs on the copies.
-	MirrorSchemasMissing = define("mirror-schemas-missing", Mirror, Notice)
+	// validation configs on the copies. Otherwise give the mirror `--without schemas`.
+	MirrorSchemasMissing = define("mirror-schemas-missing", Mirror, Warning)
 
 	// Topics are read-only while they are restored from a backup.
 	//

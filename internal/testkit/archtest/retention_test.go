@@ -18,6 +18,7 @@ var namesRetentionKeys = map[string]string{
 	"internal/storage/commitlog/retention.go": "names the limit that has deleted a segment",
 	"internal/tier/reason.go":                 "names the limit that has deleted a segment",
 	"internal/extension/logview/log.go":       "names the limit that will delete a segment",
+	"internal/mirror/repair.go":               "compares keys only under one compaction strategy",
 	"internal/source/configs.go":              "translates the values of other vendors",
 	"internal/client/admin/loadgen/topic.go":  "configures its own topic",
 	"internal/launch/readonly/topics.go":      "configures topics whose metadata is lost",

@@ -217,6 +217,9 @@ func definitionRows(d mirroring.Definition) [][]string {
 		copies += ", quotas"
 	}
 	rows := [][]string{{"copies:", human.Printable(copies)}, {"retention:", MirrorRetention(d)}}
+	if len(d.Without) > 0 {
+		rows = append(rows, []string{"ready without:", commaList(d.Without)})
+	}
 	if d.BytesPerSecond > 0 {
 		rows = append(rows, []string{"throttle:", human.Bytes(d.BytesPerSecond) + "/s for each broker"})
 	}

@@ -24,7 +24,7 @@ func MirrorPlan(p *admin.MirrorPlan) string {
 				local = "yes"
 			}
 			return []any{t.Name, t.Partitions, known(t.Records, integer), known(t.Bytes, human.Bytes), local, strings.Join(t.SkippedConfigs, ",")}
-		}) + "\n" + plannedTotal(p)
+		}) + "\n" + plannedTotal(p) + plannedSpace(p)
 	}
 	return text + labelled("warning", p.Warnings) + labelled("problem", p.Problems)
 }
@@ -41,6 +41,13 @@ func plannedTotal(p *admin.MirrorPlan) string {
 	}
 	return fmt.Sprintf("total: %s, %s; size of one replica: %s; groups: %s\n", human.Count(len(p.Topics), "topic"), human.Count(partitions, "partition"),
 		known(size, human.Bytes), known(p.Groups, func(n int) string { return fmt.Sprint(n) }))
+}
+
+func plannedSpace(p *admin.MirrorPlan) string {
+	if p.FreeBytes == nil && p.NeededBytes == nil {
+		return ""
+	}
+	return fmt.Sprintf("disk space for the new replicas: %s; free: %s\n", known(p.NeededBytes, human.Bytes), known(p.FreeBytes, human.Bytes))
 }
 
 func offsetRange(first, end int64) string {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -138,7 +139,8 @@ func (s *Site) StoreTopics(adjust func(*archive.Manifest), names ...string) *Sto
 		start, batches, _ := s.Fetch(topic.Partition{Topic: name}, 0)
 		logs[name] = slices.Concat(batches...)
 		configs := map[string]string{"retention.ms": "86400000", "max.message.bytes": "2000000", "unclean.leader.election.enable": "true"}
-		m.Topics = append(m.Topics, &archive.Topic{Name: name, Configs: configs, Partitions: []*archive.Partition{{Replicas: []int32{11}, Start: start}}})
+		partitions := []*archive.Partition{{Replicas: []int32{11}, Start: start}}
+		m.Topics = append(m.Topics, &archive.Topic{Name: name, Configs: configs, Overrides: slices.Sorted(maps.Keys(configs)), Partitions: partitions})
 		m.Groups[0].Offsets = append(m.Groups[0].Offsets, archive.Offset{Topic: name, Offset: 2})
 	}
 	if adjust != nil {

@@ -226,16 +226,9 @@ func TestMirrorCopiesQuotas(t *testing.T) {
 
 func TestMirrorPlanListsMissingUsers(t *testing.T) {
 	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
-		add := func(s *harness.Site, user string) {
-			s.Admin(func(a *kadm.Client) {
-				altered, err := a.AlterUserSCRAMs(s.Context(), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
-				s.Must(err)
-				s.Must(altered.Error())
-			})
-		}
-		add(source, "alice")
-		add(source, "bob")
-		add(target, "bob")
+		addUser(source, "alice", kadm.ScramSha256)
+		addUser(source, "bob", kadm.ScramSha256)
+		addUser(target, "bob", kadm.ScramSha256)
 		target.WantOne(target.MirrorFrom(source, nil).Warnings, `SCRAM users of the source: "alice"; create`)
 	})
 }

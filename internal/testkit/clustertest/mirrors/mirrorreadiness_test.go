@@ -89,12 +89,6 @@ func TestDeletedTopicsConcernOnlyThemselves(t *testing.T) {
 
 func TestReadinessNamesWhatIsNotCopied(t *testing.T) {
 	withRegistrySites(t, "", 1, func(_ *harness.RegistryCluster, source, target *harness.Site) {
-		addUser := func(s *harness.Site, name string) {
-			s.Admin(func(a *kadm.Client) {
-				_, err := a.AlterUserSCRAMs(s.Context(), nil, []kadm.UpsertSCRAM{{User: name, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
-				s.Must(err)
-			})
-		}
 		source.RestartWith(harness.WithSuperUser)
 		target.RestartWith(harness.WithSuperUser)
 		source.Create("_schemas", 1, "cleanup.policy=compact")
@@ -104,23 +98,16 @@ func TestReadinessNamesWhatIsNotCopied(t *testing.T) {
 		awaitReady(target)
 		target.Want("dead letters", target.TopicConfig("t", "errors.deadletterqueue.group.enable"), "true")
 
-		addUser(source, "alice")
-		source.ChangeACLs(true, "Allow alice Write Topic t")
+		source.ChangeACLs(true, "Deny alice Write Topic t")
 		source.Must(source.DeleteBefore("t", 1))
 		source.SetTopicConfig("t", "retention.ms", "9999999")
 		time.Sleep(time.Minute)
-		for _, text := range []string{"schemas are not copied", "validation only at the source: t", "--acls copies them", `"alice"; create`, "deleted records of t", "retention.ms=9999999 of t"} {
+		for _, text := range []string{"validation only at the source: t", "--acls copies them", "deleted records of t", "retention.ms=9999999 of t"} {
 			target.WantOne(awaitReady(target).Notices, text)
 			for _, action := range []mirroring.Action{mirroring.Promote, mirroring.Failover} {
 				target.WantOne(target.TryMirror(mirroring.Request{Action: action}).Promotion.Warnings, text)
 			}
 		}
-
-		addUser(target, "bob")
-		target.ChangeACLs(true, "Allow alice Write Topic t")
-		target.Want("risks", risks(target.Status()), "[mirror-access-differs]")
-		addUser(target, "alice")
-		target.Want("ready", target.Status().Ready, true)
 	})
 }
 
