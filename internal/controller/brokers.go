@@ -75,7 +75,8 @@ func (s *sessions) register(img *metadata.Image, r Registration, g decisionConte
 	registered := registrationRecord(r, g.nextOffset, old)
 	changes := newPartitionChanges(img, &g.Rules, brokerOf(registered))
 	unclean := old == nil || old.Epoch != r.PreviousEpoch
-	return append([]metadata.Record{registered}, changes.each(img.PartitionsOf(r.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+	records := append([]metadata.Record{registered}, continueDrain(img, r.ID, g.nextOffset)...)
+	return append(records, changes.each(img.PartitionsOf(r.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		return changes.afterRestart(t, p, r, unclean)
 	})...), g.nextOffset, nil
 }

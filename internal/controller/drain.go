@@ -13,7 +13,7 @@ import (
 // A drain is an operator's intent to empty a broker. Kafka's cordon cannot express it, because only a running broker can be
 // cordoned, and only since metadata.version 4.3. Unlike a cordon, a drain rejects nothing: it only steers the choice of brokers.
 type drain struct {
-	Epoch int64 `json:"epoch"` // of the broker when the drain began
+	Epoch int64 `json:"epoch"` // of the broker when it last had replicas
 }
 
 var drainTable = metadata.Table[drain]{Resource: MovesResource, Prefix: extension.DrainedKeyPrefix}
@@ -49,11 +49,24 @@ func (c *Controller) ChangeDrains(ctx context.Context, change extension.DrainCha
 func beginDrains(img *metadata.Image, brokers []int32) (records []metadata.Record) {
 	for _, id := range union(brokers, nil) {
 		if b := img.Broker(id); b != nil {
-			text, _ := json.Marshal(drain{Epoch: b.Epoch}) // cannot fail for this type
-			records = append(records, setConfig(MovesResource, drainKey(id), string(text)))
+			records = append(records, drainRecord(id, b.Epoch))
 		}
 	}
 	return records
+}
+
+func drainRecord(broker int32, epoch int64) metadata.Record {
+	text, _ := json.Marshal(drain{Epoch: epoch}) // cannot fail for this type
+	return setConfig(MovesResource, drainKey(broker), string(text))
+}
+
+// continueDrain returns the records for a broker that registers with a new epoch. A restart before it is empty is a crash in the
+// middle of its drain, and not the maintenance for which it was drained.
+func continueDrain(img *metadata.Image, broker int32, epoch int64) []metadata.Record {
+	if !isDrained(img, broker) || img.ReplicaCounts(broker).Replicas == 0 {
+		return nil
+	}
+	return []metadata.Record{drainRecord(broker, epoch)}
 }
 
 func endDrains(img *metadata.Image, brokers []int32) (records []metadata.Record) {

@@ -27,7 +27,7 @@ type DrainChange struct {
 // A DrainedBroker is left out when the controller or a command chooses brokers for new replicas.
 type DrainedBroker struct {
 	ID        int32 `json:"id"`
-	Restarted bool  `json:"restarted"` // since the drain began
+	Restarted bool  `json:"restarted"` // since it has been empty
 }
 
 const inMovesConfigs = "ConfigRecord of broker " + MovesBroker

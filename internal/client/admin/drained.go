@@ -14,6 +14,21 @@ import (
 
 // drainedBrokers returns the brokers that are marked as drained. Kafka and earlier releases have none.
 func drainedBrokers(ctx context.Context, from kmsg.Requestor) (list []extension.DrainedBroker, _ error) {
+	text, err := askForDrains(ctx, from)
+	if text != nil {
+		err = errors.Join(err, json.Unmarshal(text, &list))
+	}
+	return list, err
+}
+
+// remembersMoves reports whether the active controller is known to keep drains and temporary throttles.
+func remembersMoves(ctx context.Context, from kmsg.Requestor) bool {
+	text, err := askForDrains(ctx, from)
+	return err == nil && text != nil
+}
+
+// askForDrains returns the value of extension.DrainTag, or nil if the controller does not know it.
+func askForDrains(ctx context.Context, from kmsg.Requestor) ([]byte, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{} // nil would list all
 	req.UnknownTags.Set(extension.DrainTag, nil)
@@ -21,10 +36,8 @@ func drainedBrokers(ctx context.Context, from kmsg.Requestor) (list []extension.
 	if err != nil {
 		return nil, err
 	}
-	if text, found := extension.Find(&resp.UnknownTags, extension.DrainTag); found {
-		err = json.Unmarshal(text, &list)
-	}
-	return list, errors.Join(responseError(resp.ErrorCode, resp.ErrorMessage), err)
+	text, _ := extension.Find(&resp.UnknownTags, extension.DrainTag)
+	return text, responseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
 // isClosed reports whether a plan must not give a broker new replicas.

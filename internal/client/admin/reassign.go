@@ -197,7 +197,41 @@ func (c *Client) reassign(ctx context.Context, plan *ReassignmentPlan, o Reassig
 		return err
 	}
 	c.awaitMoves(ctx, plan.Moves)
+	if err := c.checkMoved(ctx, plan); err != nil {
+		return err
+	}
 	return c.electAfterMoves(ctx, plan)
+}
+
+// checkMoved fails if a move has ended without its result, because someone has cancelled or replaced it. A script may remove a
+// broker as soon as its drain succeeds.
+func (c *Client) checkMoved(ctx context.Context, plan *ReassignmentPlan) error {
+	if len(plan.Moves) == 0 {
+		return nil
+	}
+	s, err := c.selectPartitions(ctx, nil)
+	if err != nil {
+		return fmt.Errorf("check the result of the moves: %w", err)
+	}
+	targets := map[topic.Partition][]int32{}
+	for _, m := range plan.Moves {
+		targets[m.Partition] = m.To
+	}
+	var missed []topic.Partition
+	for _, p := range s.partitions {
+		target, planned := targets[partitionID(p)]
+		done := slices.Equal(slices.Sorted(slices.Values(p.Replicas)), slices.Sorted(slices.Values(target)))
+		if len(plan.leaving) > 0 { // any other broker will do
+			done = !slices.ContainsFunc(plan.leaving, func(id int32) bool { return slices.Contains(p.Replicas, id) })
+		}
+		if planned && !done {
+			missed = append(missed, partitionID(p))
+		}
+	}
+	if len(missed) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d of %d moves were cancelled or replaced, such as that of %v; repeat the command to plan them again", len(missed), len(plan.Moves), missed[0])
 }
 
 // awaitMoves waits until the brokers list the new replicas of completed moves.

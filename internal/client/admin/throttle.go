@@ -40,6 +40,8 @@ type ThrottleChange struct {
 	Old      *string        `json:"old"`            // the resource's own value; nil if it has none or inherits one
 	Value    string         `json:"value"`          // the rate, or the entries that are added to the list
 	Kept     string         `json:"kept,omitempty"` // if not empty, the config is not changed, for this reason
+
+	leftover bool // Old may be the rate of an interrupted command, so only the controller knows what to restore
 }
 
 func (t ThrottleChange) isList() bool { return t.Resource.Kind == TopicConfigs }
@@ -50,6 +52,8 @@ func (t ThrottleChange) String() string {
 	switch {
 	case t.Kept != "":
 		return fmt.Sprintf("%s stays %s: %s", subject, *cmp.Or(t.Old, new("unchanged")), t.Kept)
+	case t.leftover:
+		return fmt.Sprintf("%s is %s instead of %s during the moves, and the cluster restores your own value afterwards", subject, t.Value, *t.Old)
 	case t.isList():
 		return fmt.Sprintf("%s also lists %s during the moves", subject, t.Value)
 	}
@@ -107,12 +111,13 @@ func rateChanges(broker int32, rate uint64, keys ...string) (list []ThrottleChan
 //
 // A config does not show that it is temporary. So while throttled moves run on a broker, its rate may be an
 // operator's, or that of another or an interrupted command. The plan keeps such a rate, because restoring it later could make a
-// temporary value permanent, and would prevent the other command from restoring the operator's.
+// temporary value permanent, and would prevent the other command from restoring the operator's. A repeated command
+// may replace the rate of its own moves, if the controller remembers the operator's.
 func (c *Client) planThrottle(ctx context.Context, w throttledWork) ([]ThrottleChange, error) {
 	if len(w.wanted) == 0 {
 		return nil, nil
 	}
-	_, busy, err := w.running(ctx)
+	own, busy, err := w.running(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read the throttles: %w", err)
 	}
@@ -120,6 +125,7 @@ func (c *Client) planThrottle(ctx context.Context, w throttledWork) ([]ThrottleC
 	if err != nil {
 		return nil, fmt.Errorf("read the throttles: %w", err)
 	}
+	mayReplace := own && remembersMoves(ctx, c.kafka)
 	plan := slices.Clone(w.wanted)
 	for i := range plan {
 		t := &plan[i]
@@ -136,6 +142,8 @@ func (c *Client) planThrottle(ctx context.Context, w throttledWork) ([]ThrottleC
 			if t.Value == "" || slices.Contains(listed, "*") {
 				t.Kept = "it already includes the replicas that move"
 			}
+		case isSet && busy[broker] && mayReplace:
+			t.leftover = true
 		case isSet && busy[broker]:
 			t.Kept = "running moves use it, so it may be the temporary rate of another or an interrupted command; `gregor configs set` changes it"
 		}
@@ -296,6 +304,7 @@ func (c *Client) restoreThrottle(ctx context.Context, changes []ThrottleChange, 
 		}
 		edit, needed := t.undo(now)
 		switch broker, isBroker := t.Resource.node(); {
+		case t.leftover:
 		case present[t.Resource] == nil && t.isList() && errors.Is(readErr, kerr.UnknownTopicOrPartition): // deleted meanwhile
 		case present[t.Resource] == nil:
 			failed = append(failed, t)

@@ -168,14 +168,19 @@ func checkDuplicates(found []listing, isCopy func(FoundPartition) bool) error {
 		func(l listing) []FoundPartition { return l.future },
 	} {
 		first := make(map[topic.Partition]string)
+		var duplicates []error
 		for _, l := range found {
 			for _, at := range kind(l) {
 				other, ok := first[at.Partition]
 				if ok && (isCopy == nil || !isCopy(at) && !isCopy(FoundPartition{Path: other})) {
-					return fmt.Errorf("%w: partition %v exists in both %s and %s; move one of them out of the log directories", ErrDuplicate, at.Partition, other, at.Path)
+					const format = "%w: partition %v exists in both %s and %s; move one of them out of the log directories"
+					duplicates = append(duplicates, fmt.Errorf(format, ErrDuplicate, at.Partition, other, at.Path))
 				}
 				first[at.Partition] = at.Path
 			}
+		}
+		if len(duplicates) > 0 {
+			return errors.Join(duplicates...) // all of them, because a disk that returns can have hundreds
 		}
 	}
 	return nil

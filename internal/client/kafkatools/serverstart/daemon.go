@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
+	"syscall"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 )
@@ -36,6 +38,7 @@ func spawn(env *tool.Env, configFile string, args []string) error {
 		return fmt.Errorf("%w; set LOG_DIR to a directory for %s", err, consoleFile)
 	}
 	defer console.Close()
+	signal.Ignore(syscall.SIGHUP) // the child inherits this, as under the nohup of Kafka's script
 	child := &exec.Cmd{Path: binary, Args: append([]string{Name}, args...), Stdout: console, Stderr: console, SysProcAttr: detached()}
 	if err := child.Start(); err != nil {
 		return err

@@ -272,3 +272,34 @@ func TestThrottleOfMoreReplicasThanAConfigHolds(t *testing.T) {
 		f.equal(len(f.throttles()), 1)
 	})
 }
+
+func TestRepeatedCommandReplacesItsThrottle(t *testing.T) {
+	withSlowCluster(t, 2, func(f *fixture) {
+		m := f.planSlowMove("t")
+		f.configs("set broker:%d %s=7000", m.to, followerRate)
+		ctx, interrupt := context.WithCancel(f.Context())
+		m.start(ctx, f, 10)
+		interrupt()
+		f.fails(m.wait(), context.Canceled, "")
+
+		m.start(f.Context(), f, 200)
+		key := fmt.Sprintf("broker:%d %s", m.to, followerRate)
+		f.equal(f.throttles()[key], "200")
+		f.must(m.wait())
+		awaitCleanup()
+		f.equal(f.throttles(), map[string]string{key: "7000"})
+	})
+}
+
+func TestCancelledMoveFailsItsCommand(t *testing.T) {
+	withSlowCluster(t, 2, func(f *fixture) {
+		m := f.planSlowMove("t")
+		m.start(f.Context(), f, 100)
+		cancellation, err := f.admin.PlanCancellation(f.Context())
+		f.must(err)
+		f.must(f.admin.CancelReassignments(f.Context(), cancellation))
+		if err := m.wait(); err == nil || !strings.Contains(err.Error(), "1 of 1 moves were cancelled or replaced") {
+			f.Errorf("got %v", err)
+		}
+	})
+}

@@ -77,6 +77,19 @@ func TestRebalanceRefillsRestartedBroker(t *testing.T) {
 	})
 }
 
+func TestCrashDuringDrainIsNoMaintenance(t *testing.T) {
+	withDrainedBroker(t, func(c *harness.TestCluster, operator *admin.Client) {
+		c.Want("a topic that needs all brokers", newTopicUses4(c, "wide", 4), true)
+		c.Node(4).Stop()
+		c.Node(4).Start()
+		c.AwaitFenced(1, 4, false, time.Minute)
+		(&harness.Site{TestCluster: c, Nodes: []int{1}}).Drop("wide") // as if its replicas had moved
+		plan, err := operator.PlanRebalance(c.Context())
+		c.Must(err)
+		c.Want("a rebalance", addsTo4(plan), false)
+	})
+}
+
 func TestDrainEndsWithTheRegistration(t *testing.T) {
 	withDrainedBroker(t, func(c *harness.TestCluster, operator *admin.Client) {
 		c.Node(4).Stop()
