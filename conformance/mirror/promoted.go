@@ -61,8 +61,16 @@ func (s *suite) writeAfterMarkers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if last := entries[len(entries)-1]; !last.Marker || last.LeaderEpoch <= entries[0].LeaderEpoch {
-			return fmt.Errorf("%s ends with %+v, want a marker in a new leader epoch", topic, last)
+		ends, err := s.target.admin.ListEndOffsets(ctx, topic)
+		if err := cmp.Or(err, ends.Error()); err != nil {
+			return err
+		}
+		// Consumers get placeholders for these markers, so only their offsets show them.
+		last := entries[len(entries)-1]
+		end := ends[topic][last.Partition]
+		hasMarkers := last.Marker || end.Offset > last.Offset+1
+		if !hasMarkers || end.LeaderEpoch <= entries[0].LeaderEpoch {
+			return fmt.Errorf("%s ends at %+v after %+v, want markers in a new leader epoch", topic, end, last)
 		}
 		if err := s.target.appends(ctx, topic); err != nil {
 			return err
