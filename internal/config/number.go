@@ -2,10 +2,11 @@ package config
 
 import (
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/gregor-kafka/gregor/internal/support/lazy"
 )
 
 // trim removes leading and trailing ASCII spaces and control characters, as Java's String.trim does.
@@ -34,7 +35,7 @@ func asciiDigit(r rune) rune {
 }
 
 // javaDouble matches what Double.parseDouble accepts, except NaN.
-var javaDouble = regexp.MustCompile(`^[+-]?(Infinity|` +
+var javaDouble = lazy.Regexp(`^[+-]?(Infinity|` +
 	`([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?[fFdD]?|` +
 	`0[xX]([0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)[pP][+-]?[0-9]+[fFdD]?)$`)
 
@@ -42,7 +43,7 @@ var javaDouble = regexp.MustCompile(`^[+-]?(Infinity|` +
 // infinity. It rejects NaN, which would pass every range check.
 func parseJavaDouble(text string) (float64, bool) {
 	text = trim(text)
-	if !javaDouble.MatchString(text) {
+	if !javaDouble().MatchString(text) {
 		return 0, false
 	}
 	x, err := strconv.ParseFloat(strings.TrimRight(text, "fFdD"), 64)

@@ -16,6 +16,9 @@ import (
 // interruptTimeout limits the wait for a startup that has been interrupted.
 const interruptTimeout = 10 * time.Second
 
+// releaseDelay keeps the release of what startup has touched from slowing the first requests.
+const releaseDelay = 250 * time.Millisecond
+
 // Prepare sets up the process for the nodes that it will run until ctx ends. o must have a logger.
 func Prepare(ctx context.Context, o gregor.Options) {
 	memlimit.Apply()
@@ -58,6 +61,9 @@ func Start(ctx context.Context, o gregor.Options) (*gregor.Broker, error) {
 		case <-time.After(interruptTimeout):
 			return nil, fmt.Errorf("startup did not stop within %v of the interrupt", interruptTimeout)
 		}
+	}
+	if r.err == nil {
+		time.AfterFunc(releaseDelay, memlimit.ReleaseBinary)
 	}
 	if errors.Is(r.err, context.Canceled) && o.Logger != nil {
 		o.Logger.Info("node stopped before its startup was complete")

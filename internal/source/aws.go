@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"regexp"
 	"strings"
 
 	franzsasl "github.com/twmb/franz-go/pkg/sasl"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
+	"github.com/gregor-kafka/gregor/internal/support/lazy"
 )
 
 const (
@@ -73,11 +73,11 @@ func (m onlyMSK) Authenticate(ctx context.Context, address string) (franzsasl.Se
 }
 
 // mskHost has the form of a region in it, so that it does not match the S3 bucket "kafka".
-var mskHost = regexp.MustCompile(`^[a-z0-9.-]+\.kafka(-serverless)?\.[a-z]{2}(-[a-z]+)+-[0-9]+\.amazonaws\.com(\.cn)?$`)
+var mskHost = lazy.Regexp(`^[a-z0-9.-]+\.kafka(-serverless)?\.[a-z]{2}(-[a-z]+)+-[0-9]+\.amazonaws\.com(\.cn)?$`)
 
 func checkMSK(address string) error {
 	host, _, _ := net.SplitHostPort(address)
-	if host = strings.ToLower(host); !mskHost.MatchString(host) {
+	if host = strings.ToLower(host); !mskHost().MatchString(host) {
 		return fmt.Errorf("the broker's AWS credentials are only for Amazon MSK, and %.300q is not one of its addresses; %s", address, awsRemedy)
 	}
 	return nil

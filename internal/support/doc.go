@@ -13,5 +13,6 @@
 //	properties, textfile  Java's properties syntax; the encodings of the files that people save
 //	neterr, winfs         socket errors on every platform; Unix rules for open files on Windows
 //	random, invariant     seedable random streams; assertions
+//	lazy                  regular expressions that are compiled on first use
 //	human                 formatting for display
 package support

@@ -3,7 +3,7 @@ package web
 import "github.com/gregor-kafka/gregor/internal/support/metrics"
 
 var (
-	memoryHeapLimit = gauge("gregor_memory_heap_limit_bytes", "Memory that the broker divides among its pools: GOMEMLIMIT, or 80 % of the control group's limit; 0 if there is neither.")
+	memoryHeapLimit = gauge("gregor_memory_heap_limit_bytes", "Memory that the broker divides among its pools: GOMEMLIMIT, or up to 80 % of the control group's limit; 0 if there is neither.")
 	memoryUsed      = gauge("gregor_memory_used_bytes", "Memory that is used or reserved in a pool, such as index_pages or offset_maps.", "pool")
 	memoryLimit     = gauge("gregor_memory_limit_bytes", "Limit of gregor_memory_used_bytes; 0 if the pool has none.", "pool")
 	memoryScans     = gauge("gregor_memory_scan_buffer_bytes", "Buffers in which the process is verifying or searching batches. A read that waits for a thread has none.")

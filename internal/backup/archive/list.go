@@ -52,7 +52,7 @@ func (e *Entry) has(suffix string) bool {
 func (r *Repository) scan(ctx context.Context) (map[string]*Entry, error) {
 	entries := map[string]*Entry{}
 	err := r.list(ctx, backupsDir, func(o objectstore.Object) error {
-		match := documentKey.FindStringSubmatch(o.Key)
+		match := documentKey().FindStringSubmatch(o.Key)
 		if match == nil {
 			return nil
 		}
@@ -128,7 +128,7 @@ func (r *Repository) unlisted(ctx context.Context, list []*Entry, suspects map[s
 		delete(suspects, e.ID)
 	}
 	for _, id := range slices.Sorted(maps.Keys(suspects)) {
-		if !idSyntax.MatchString(id) {
+		if !idSyntax().MatchString(id) {
 			continue
 		}
 		key := keyOf(id, manifestSuffix)

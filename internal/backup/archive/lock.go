@@ -40,7 +40,7 @@ func (r *Repository) awaitPrunes(ctx context.Context, key string, write func() e
 		}
 		var newest time.Time
 		err := r.list(ctx, locksDir, func(o objectstore.Object) error {
-			if lockKey.MatchString(o.Key) && o.Modified.After(newest) {
+			if lockKey().MatchString(o.Key) && o.Modified.After(newest) {
 				newest = o.Modified
 			}
 			return nil
@@ -116,7 +116,7 @@ func (l *lock) acquire(ctx context.Context) (time.Time, error) {
 	running := false
 	err = l.r.list(ctx, locksDir, func(o objectstore.Object) error {
 		switch {
-		case o.Key == l.key || !lockKey.MatchString(o.Key):
+		case o.Key == l.key || !lockKey().MatchString(o.Key):
 		case now.Sub(o.Modified).Abs() > lockLife:
 			expired = append(expired, o.Key)
 		default:

@@ -2,10 +2,10 @@ package archive
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/support/lazy"
 	"github.com/gregor-kafka/gregor/internal/support/random"
 )
 
@@ -23,10 +23,10 @@ const (
 )
 
 var (
-	idSyntax    = regexp.MustCompile(`^` + idPattern + `$`)
-	documentKey = regexp.MustCompile(`^backups/(` + idPattern + `)(\.manifest|\.summary|\.pending|\.deleting)$`)
-	lockKey     = regexp.MustCompile(`^locks/` + idPattern + `$`)
-	dataKey     = regexp.MustCompile(`^data/[\w.-]+\.topic/\d+/\d{20}-(` + idPattern + `)-\d+\.log$`)
+	idSyntax    = lazy.Regexp(`^` + idPattern + `$`)
+	documentKey = lazy.Regexp(`^backups/(` + idPattern + `)(\.manifest|\.summary|\.pending|\.deleting)$`)
+	lockKey     = lazy.Regexp(`^locks/` + idPattern + `$`)
+	dataKey     = lazy.Regexp(`^data/[\w.-]+\.topic/\d+/\d{20}-(` + idPattern + `)-\d+\.log$`)
 )
 
 // newID returns the ID of a backup or a lock.
@@ -49,7 +49,7 @@ func writerOf(key string) string {
 	if !strings.HasPrefix(key, dataDir) {
 		return ""
 	}
-	match := dataKey.FindStringSubmatch(key)
+	match := dataKey().FindStringSubmatch(key)
 	if match == nil {
 		return ""
 	}

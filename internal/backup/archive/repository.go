@@ -237,7 +237,7 @@ func (r *Repository) unseal(key string, data []byte) ([]byte, error) {
 
 // Load reads and validates the manifest of a backup.
 func (r *Repository) Load(ctx context.Context, id string) (*Manifest, error) {
-	if !idSyntax.MatchString(id) {
+	if !idSyntax().MatchString(id) {
 		return nil, fmt.Errorf("%.100q is not the ID of a backup; see gregor backup list", id)
 	}
 	return r.load(ctx, id, manifestSuffix)

@@ -97,7 +97,7 @@ func (r *Repository) dataSizes(ctx context.Context, exclusive bool) (map[string]
 		switch {
 		case writerOf(o.Key) != "":
 			sizes[o.Key] = o.Size
-		case exclusive && !documentKey.MatchString(o.Key) && !lockKey.MatchString(o.Key) && o.Key != "" && !strings.HasSuffix(o.Key, "/"):
+		case exclusive && !documentKey().MatchString(o.Key) && !lockKey().MatchString(o.Key) && o.Key != "" && !strings.HasSuffix(o.Key, "/"):
 			foreign = fmt.Errorf("%s is not empty and holds no backup: it has %.300q; choose an empty folder or prefix", r.URL(), o.Key)
 		}
 		return foreign

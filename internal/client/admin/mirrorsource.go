@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/support/lazy"
 	"github.com/gregor-kafka/gregor/internal/support/properties"
 	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
@@ -23,7 +23,7 @@ type MirrorSource struct {
 	Files   []string // the absolute paths of the files that every broker needs
 }
 
-var providerReference = regexp.MustCompile(`\$\{(env|file|dir|directory):[^}]*\}`)
+var providerReference = lazy.Regexp(`\$\{(env|file|dir|directory):[^}]*\}`)
 
 // ReadMirrorSource reads the client properties file for the source of a mirror. It keeps the keys that apply to a mirror, replaces
 // each secret by a reference to the file, and makes the paths of stores absolute. As in Kafka, a relative path starts at the working
@@ -54,7 +54,7 @@ func ReadMirrorSource(file string) (*MirrorSource, error) {
 		case !mirroring.Applies(key), value == "" && config.IsSecretKey(key):
 			continue
 		case value == "" || mirroring.IsReference(value):
-		case providerReference.MatchString(value):
+		case providerReference().MatchString(value):
 			return nil, fmt.Errorf("%s: %s has a reference that a mirror cannot resolve: the whole value must be ${file:PATH:KEY} or ${directory:DIR:FILE}", file, key)
 		case config.IsSecret(key, value):
 			value = "${file:" + path + ":" + key + "}"

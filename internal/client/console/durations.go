@@ -2,10 +2,10 @@ package console
 
 import (
 	"fmt"
-	"regexp"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/support/lazy"
 )
 
 // formatDuration writes a duration in its largest unit and the next one, as in "7 days" or "1 minute 30 seconds".
@@ -40,12 +40,12 @@ func formatAge(d time.Duration) string {
 }
 
 // compactDuration matches a result of human.Duration that stands as a word.
-var compactDuration = regexp.MustCompile(`\b(\d+d\d+h|\d+h\d+m(0s)?|(\d+m)?\d+s|\d+ms)\b`)
+var compactDuration = lazy.Regexp(`\b(\d+d\d+h|\d+h\d+m(0s)?|(\d+m)?\d+s|\d+ms)\b`)
 
 // spellDurations applies formatDuration to the durations in a broker's sentence, such as "in 7d0h". The command line prints the
 // same sentences, and its format is stable.
 func spellDurations(sentence string) string {
-	return compactDuration.ReplaceAllStringFunc(sentence, func(word string) string {
+	return compactDuration().ReplaceAllStringFunc(sentence, func(word string) string {
 		if d, ok := admin.ParseAge(word); ok {
 			return formatDuration(d)
 		}

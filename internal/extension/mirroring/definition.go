@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/support/lazy"
 )
 
 // A Definition says what a mirror copies, and from where.
@@ -87,11 +89,11 @@ func (d Definition) Delay() time.Duration {
 	return time.Duration(*d.DelayMs) * time.Millisecond
 }
 
-var validName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
+var validName = lazy.Regexp(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
 
 // CheckName returns an error unless name can be the name of a mirror.
 func CheckName(name string) error {
-	if !validName.MatchString(name) {
+	if !validName().MatchString(name) {
 		return fmt.Errorf("mirror name %.80q: want 1 to 64 letters, digits, dots, underscores or hyphens, starting with a letter or digit", name)
 	}
 	return nil

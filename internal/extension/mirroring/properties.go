@@ -1,8 +1,9 @@
 package mirroring
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/support/lazy"
 )
 
 // Applies reports whether a mirror uses a key of a Kafka client properties file. Definition.Properties may have no others.
@@ -18,11 +19,11 @@ type Reference struct {
 	Path, Name string
 }
 
-var referenceSyntax = regexp.MustCompile(`^\$\{(file|directory):([^{}\n]+):([^{}:\n]+)\}$`)
+var referenceSyntax = lazy.Regexp(`^\$\{(file|directory):([^{}\n]+):([^{}:\n]+)\}$`)
 
 // ParseReference parses a value that consists of one reference.
 func ParseReference(value string) (Reference, bool) {
-	m := referenceSyntax.FindStringSubmatch(strings.TrimSpace(value))
+	m := referenceSyntax().FindStringSubmatch(strings.TrimSpace(value))
 	if m == nil {
 		return Reference{}, false
 	}

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/lazy"
 	"github.com/gregor-kafka/gregor/internal/support/probetopic"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -22,13 +22,13 @@ func Copyable(name string) bool {
 
 // vendorTopics matches the topics in which other vendors' brokers keep their own state, metrics and probes. The groups are the
 // vendors' names. The topics of ksqlDB also start with _confluent, but they belong to applications.
-var vendorTopics = regexp.MustCompile(`^__?(?:(redpanda)[._]|(amazon)_msk_canary|(?:internal_)?(confluent)[-_.]` +
+var vendorTopics = lazy.Regexp(`^__?(?:(redpanda)[._]|(amazon)_msk_canary|(?:internal_)?(confluent)[-_.]` +
 	`(?:alerts|balancer|command|controlcenter|license|link-metadata|metadata-auth|metrics|monitoring|only|support|telemetry|tier-state))`)
 
 // Selects reports whether a mirror copies a new topic of its source. It copies a vendor's own topic only if its pattern names that
 // vendor, because such a topic may be unreadable, and its writers cannot be stopped for a promotion.
 func Selects(s mirroring.Selection, name string) bool {
-	vendor := vendorTopics.FindStringSubmatch(name)
+	vendor := vendorTopics().FindStringSubmatch(name)
 	return Copyable(name) && s.Topic(name) && (vendor == nil || s.Mentions(cmp.Or(vendor[1:]...)))
 }
 

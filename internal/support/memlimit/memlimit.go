@@ -11,8 +11,11 @@ import (
 // kernel memory that is charged to the process, such as socket buffers.
 const heapPercent = 80
 
-// Apply sets the soft memory limit of the Go runtime to 80 % of the control group's limit, if there is one. The garbage
-// collector then runs more often near the limit, so that the kernel does not kill the process. GOMEMLIMIT in the
+// restMin is what that rest needs, however small the group is.
+const restMin = 20 << 20
+
+// Apply sets the soft memory limit of the Go runtime to at most 80 % of the control group's limit, if there is one. The
+// garbage collector then runs more often near the limit, so that the kernel does not kill the process. GOMEMLIMIT in the
 // environment takes precedence. Apply is meant for a process that runs a broker and nothing else.
 //
 // GOGC is left at Go's default, because the hot paths allocate so little that a higher value saves no CPU
@@ -26,7 +29,7 @@ func Apply() {
 	}
 }
 
-// Heap returns how many bytes the Go runtime may use: the smaller of its soft memory limit and 80 % of the control
+// Heap returns how many bytes the Go runtime may use: the smaller of its soft memory limit and its part of the control
 // group's limit. It returns 0 if there is neither.
 func Heap() int64 {
 	group := cgroupHeap()
@@ -35,7 +38,12 @@ func Heap() int64 {
 	return lower(runtimeLimitLocked(), group)
 }
 
-func cgroupHeap() int64 { return cgroupLimit(os.DirFS("/")) / 100 * heapPercent }
+func cgroupHeap() int64 { return heapWithin(cgroupLimit(os.DirFS("/"))) }
+
+// heapWithin returns the heap limit for a control group's limit. A tiny group gets half, because no split would be enough there.
+func heapWithin(group int64) int64 {
+	return min(group/100*heapPercent, max(group-restMin, group/2))
+}
 
 // lower returns the lower of two limits, where 0 means no limit.
 func lower(a, b int64) int64 {

@@ -43,6 +43,7 @@ var takesFromProcess = map[string]string{
 	"internal/support/memlimit.Threads":            defaultEnv,
 	"internal/support/memlimit.AddOffHeap":         "memory outside the heap counts against the limit of the whole process",
 	"internal/support/memlimit.Apply":              "called by the program that runs a broker, never by the broker",
+	"internal/support/memlimit.ReleaseBinary":      "called by the program that runs a broker, never by the broker",
 	"internal/support/memlimit.ReleaseUnused":      "called by the program that runs a broker, never by the broker",
 	"internal/storage/record.lease":                "frees the memory of the process, whose budget it draws on, before a very large allocation",
 	"vfs.osFS":                                     defaultEnv,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/support/lazy"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -151,13 +151,13 @@ func (e *Exported) readACLs(ctx context.Context, client *admin.Client) error {
 	return err
 }
 
-var wordBoundary = regexp.MustCompile(`([a-z])([A-Z])`)
+var wordBoundary = lazy.Regexp(`([a-z])([A-Z])`)
 
 // exportACL returns the item for a binding, and whether it stands for exactly that binding. It does not for a literal name
 // that ends in *, for example.
 func exportACL(b acl.Binding) (item ExportedACL, expressible bool) {
 	word := func(w fmt.Stringer) string {
-		return strings.ToLower(wordBoundary.ReplaceAllString(w.String(), "$1-$2"))
+		return strings.ToLower(wordBoundary().ReplaceAllString(w.String(), "$1-$2"))
 	}
 	item = ExportedACL{User: string(b.Principal), Operations: []string{word(b.Operation)}, Resource: word(b.Type), Deny: b.Permission == acl.Deny}
 	if b.Type != acl.Cluster {

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package memlimit
+
+// ReleaseBinary has an effect only on Linux.
+func ReleaseBinary() {}
