@@ -150,7 +150,7 @@ tests:
       - alertname: GregorMemoryLow
         eval_time: 24m
         exp_alerts:
-          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", code: memory-short}
             exp_annotations:
               summary: "Node 1 permanently uses 66% of its heap limit, so load can get it killed."
               runbook: docs/problems.md#gregormemorylow

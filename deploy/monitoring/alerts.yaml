@@ -83,7 +83,7 @@ groups:
           (min_over_time(go_memstats_heap_alloc_bytes[5m]) / (gregor_memory_heap_limit_bytes > 0) > 0.5)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, code: memory-short}
         annotations:
           summary: "Node {{ $labels.node_id }} permanently uses {{ $value | humanizePercentage }} of its heap limit, so load can get it killed."
           runbook: docs/problems.md#gregormemorylow

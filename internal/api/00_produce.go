@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/api/silentnode"
+	"github.com/gregor-kafka/gregor/internal/api/spool"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
@@ -43,6 +44,7 @@ type produceWork struct {
 	internal      bool // the client may produce to internal topics
 	transactional bool // the request has a transactional ID
 	flexible      bool
+	spooled       *spool.File // nil if the record sets are in the request's body
 
 	topic       produceTopic
 	setIndex    int               // the index of the current record set in the request
@@ -93,7 +95,11 @@ func (s *Server) produce(ctx context.Context, r *Request, w *wire.Response) erro
 	p.ctx, p.r, p.internal, p.received = ctx, r, r.ClientID == adminClientID, r.Received
 	p.client = promptedClient(r)
 	p.number = p.client.BeginProduce(p.version)
+	p.spooled, _ = r.Spooled.(*spool.File)
 	body, err := p.check(r.Body)
+	if err == nil && p.spooled != nil {
+		err = r.Reserve(p.spooled.Memory())
+	}
 	if err == nil && p.transactional {
 		r.Account.Waiting(true)
 		err = p.verify(ctx, body, w)
@@ -211,11 +217,11 @@ func (p *produceWork) run(d *wire.Decoder, w *wire.Response) {
 		w.Buf = wire.AppendArrayLen(w.Buf, partitions, p.flexible)
 		for at := range partitions {
 			rest := *d
-			i, set := p.readSet(d)
+			i, field := p.readSet(d)
 			if p.cold == nil && (topics > 1 || partitions > 1) && p.isCold(i) {
 				p.appendCold(rest, partitions-at, topics-t-1)
 			}
-			p.partition(i, set, w)
+			p.partition(i, field, w)
 			p.setIndex++
 		}
 		if p.flexible {
@@ -262,26 +268,27 @@ func (t *produceTopic) appendTo(b []byte, p *produceWork) []byte {
 	return wire.AppendString(b, t.name, p.flexible)
 }
 
-// readSet reads a partition index and its record set.
-func (p *produceWork) readSet(d *wire.Decoder) (i int32, set []byte) {
-	i, set = d.Int32(), d.Bytes(p.flexible)
+// readSet reads a partition index and the field with its record set; see load.
+func (p *produceWork) readSet(d *wire.Decoder) (i int32, field []byte) {
+	i, field = d.Int32(), d.Bytes(p.flexible)
 	if p.flexible {
 		d.SkipTags()
 	}
-	return i, set
+	return i, field
 }
 
 // partition appends one record set and writes that partition's entry in the response.
-func (p *produceWork) partition(i int32, set []byte, w *wire.Response) {
+func (p *produceWork) partition(i int32, field []byte, w *wire.Response) {
 	w.Buf = binary.BigEndian.AppendUint32(w.Buf, uint32(i))
 	mark := w.Mark()
-	info, to, err := p.appendOnce(i, set)
+	info, to, err := p.appendOnce(i, field)
+	head, size := p.peek(field)
 	if p.topic.hosted != nil {
-		countProduced(p.topic.hosted.StatsOf(i), len(set), info, err)
+		countProduced(p.topic.hosted.StatsOf(i), size, info, err)
 	}
 	if err != nil {
 		p.failed = err
-		p.noteRejection(i, set, err)
+		p.noteRejection(i, head, err)
 		p.writeError(w, i, err)
 		return
 	}
@@ -302,12 +309,12 @@ func (p *produceWork) partition(i int32, set []byte, w *wire.Response) {
 	case p.version >= 8:
 		w.Buf = append(w.Buf, 0, 0, 0, 0, 0xff, 0xff)
 	}
-	p.maybeWait(mark, to, info, set)
+	p.maybeWait(mark, to, info, head)
 }
 
 // maybeWait records that an append cannot be acknowledged yet. With acks=all it must be committed, which includes any
 // sync that flush.messages requires. With acks=1 it must be synced if that is required, and this broker must still be the leader.
-func (p *produceWork) maybeWait(mark int, to appendedTo, info commitlog.AppendInfo, set []byte) {
+func (p *produceWork) maybeWait(mark int, to appendedTo, info commitlog.AppendInfo, head []byte) {
 	waits := p.acks == 1 && (info.FlushTo > 0 || to.replaceable)
 	if p.acks == -1 {
 		done, err := to.partition.Committed(to.tenure, info.LastOffset+1)
@@ -315,18 +322,18 @@ func (p *produceWork) maybeWait(mark int, to appendedTo, info commitlog.AppendIn
 	}
 	if waits {
 		wait := produceWait{mark: mark, p: to.partition, tenure: to.tenure, end: info.LastOffset + 1, syncs: info.FlushTo > 0}
-		wait.producer, wait.promptable = p.promptable(set)
+		wait.producer, wait.promptable = p.promptable(head)
 		p.waits = append(p.waits, wait)
 	}
 }
 
 // appendOnce appends a record set, or returns the stored result if appendCold has already appended it.
-func (p *produceWork) appendOnce(i int32, set []byte) (commitlog.AppendInfo, appendedTo, error) {
+func (p *produceWork) appendOnce(i int32, field []byte) (commitlog.AppendInfo, appendedTo, error) {
 	if p.setIndex < len(p.cold) && p.cold[p.setIndex].done {
 		r := &p.cold[p.setIndex]
 		return r.info, r.to, r.err
 	}
-	return p.append(&p.topic, i, set, p.setIndex == 0)
+	return p.append(&p.topic, i, field, p.setIndex == 0)
 }
 
 // appendedTo identifies the partition that a record set was appended to, and the period of leadership.
@@ -339,7 +346,12 @@ type appendedTo struct {
 
 // append appends a record set unless the request has timed out. The first record set of a request is appended even
 // then, so that every request makes progress.
-func (p *produceWork) append(t *produceTopic, i int32, set []byte, first bool) (info commitlog.AppendInfo, to appendedTo, err error) {
+func (p *produceWork) append(t *produceTopic, i int32, field []byte, first bool) (info commitlog.AppendInfo, to appendedTo, err error) {
+	set, err := p.load(t, i, field)
+	if err != nil {
+		return info, to, err
+	}
+	defer p.unload(set)
 	partition, err := p.admit(t, i, set)
 	if err != nil {
 		return info, to, err
@@ -365,6 +377,19 @@ func (p *produceWork) append(t *produceTopic, i int32, set []byte, first bool) (
 
 // admit checks authorization, acks and the format of a record set, and returns the partition to append it to.
 func (p *produceWork) admit(t *produceTopic, i int32, set []byte) (*replica.Partition, error) {
+	partition, err := p.admitPartition(t, i)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkSet(set); err != nil {
+		return partition, err
+	}
+	name := partition.ID().Topic
+	return partition, cmp.Or(p.checkRemoteLogMetadata(name, set), p.checkSchemaRecords(name, set))
+}
+
+// admitPartition is the part of admit that does not need the records.
+func (p *produceWork) admitPartition(t *produceTopic, i int32) (*replica.Partition, error) {
 	if t.denied != nil {
 		return nil, t.denied
 	}
@@ -378,11 +403,7 @@ func (p *produceWork) admit(t *produceTopic, i int32, set []byte) (*replica.Part
 	if topic.IsInternal(partition.ID().Topic) && !p.internal {
 		return nil, errInternalTopic
 	}
-	if err := p.checkSet(set); err != nil {
-		return partition, err
-	}
-	name := partition.ID().Topic
-	return partition, cmp.Or(p.checkRemoteLogMetadata(name, set), p.checkSchemaRecords(name, set))
+	return partition, nil
 }
 
 // isLate reports whether the request's timeout has passed. Kafka appends the records regardless, but the client then

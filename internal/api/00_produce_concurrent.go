@@ -21,7 +21,7 @@ type coldResult struct {
 type coldSet struct {
 	topic     produceTopic
 	partition int32
-	set       []byte
+	field     []byte
 	setIndex  int
 }
 
@@ -41,9 +41,9 @@ func (p *produceWork) appendCold(d wire.Decoder, partitions, topics int) {
 	var sets []coldSet
 	for {
 		for range partitions {
-			i, set := p.readSet(&d)
+			i, field := p.readSet(&d)
 			if p.isCold(i) {
-				sets = append(sets, coldSet{p.topic, i, set, index})
+				sets = append(sets, coldSet{p.topic, i, field, index})
 			}
 			index++
 		}
@@ -64,7 +64,7 @@ func (p *produceWork) appendCold(d wire.Decoder, partitions, topics int) {
 	p.s.pool.Each(len(sets), func(n int) {
 		s := &sets[n]
 		r := &p.cold[s.setIndex]
-		r.info, r.to, r.err = p.append(&s.topic, s.partition, s.set, n == 0)
+		r.info, r.to, r.err = p.append(&s.topic, s.partition, s.field, n == 0)
 		r.done = true
 	})
 }

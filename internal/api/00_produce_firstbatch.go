@@ -41,10 +41,10 @@ type dueFirstBatches struct {
 }
 
 // firstBatchOf returns the first batch of the producer that has sent a record set, and the sequence of the set. ok is false if the
-// set has no producer.
+// set has no producer. It reads only the batch header.
 func firstBatchOf(t *produceTopic, partition int32, set []byte) (first firstBatch, sequence int32, ok bool) {
-	b, err := record.First(set)
-	if err != nil || b.Magic() < 2 || b.ProducerID() < 0 {
+	b := record.Batch(set)
+	if len(b) < record.HeaderSize || b.Magic() != 2 || b.ProducerID() < 0 {
 		return first, 0, false
 	}
 	first = firstBatch{partition: partition, producer: b.ProducerID(), epoch: b.ProducerEpoch()}

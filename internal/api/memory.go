@@ -60,7 +60,7 @@ func (s *Server) reserveOwn(r *Request, n int64) error {
 
 func (s *Server) addOwnCost(r *Request, n int64) error {
 	r.Cost += n
-	most := min(s.RequestMemoryMax, proportionBase+proportionFactor*int64(len(r.Body)))
+	most := min(s.RequestMemoryMax, proportionBase+proportionFactor*int64(max(len(r.Body), r.Size)))
 	if r.Cost > most && s.Config().Long("gregor.request.max.memory.bytes") > 0 {
 		most = s.RequestMemoryMax
 	}

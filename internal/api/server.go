@@ -97,6 +97,9 @@ type Deps struct {
 	RequestMemoryMax int64 // gregor.request.max.memory.bytes; 0 means DefaultRequestMemoryMax
 	ConversionMemory int64 // for records that are converted for old clients; 0 means DefaultConversionMemory
 
+	// TelemetryMemory limits the series that clients push; 0 means no limit.
+	TelemetryMemory int64
+
 	Quotas      *quota.Manager                                                        // nil disables quotas
 	LookupNetIP func(ctx context.Context, network, host string) ([]netip.Addr, error) // if nil, no host name resolves
 
@@ -227,7 +230,7 @@ func newServer(d Deps, forControllers bool) *Server {
 		d.Logger = slog.New(slog.DiscardHandler)
 	}
 	if d.Telemetry == nil {
-		d.Telemetry = telemetry.NewReceiver(telemetry.LimitsOf(d.Config()), d.Metadata, d.Now, d.Logger)
+		d.Telemetry = telemetry.NewReceiver(telemetry.LimitsOf(d.Config(), d.TelemetryMemory), d.Metadata, d.Now, d.Logger)
 	}
 	s := &Server{Deps: d, forControllers: forControllers, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(d.ConversionMemory)}
 	s.listings = &listingCache{}

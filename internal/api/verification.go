@@ -200,16 +200,10 @@ func (p *produceWork) verify(ctx context.Context, body []byte, w *wire.Response)
 		p.readTopic(&d)
 		v.expected = d.ArrayLen(p.flexible, 5)
 		for range v.expected {
-			i, set := p.readSet(&d)
-			b, err := record.First(set)
-			if err != nil || b.Magic() != 2 || !b.IsTransactional() {
-				continue
-			}
-			if p.denied = p.s.require(p.r, acl.Write, acl.TransactionalID, v.id); p.denied != nil {
+			i, field := p.readSet(&d)
+			p.collect(&v, i, field)
+			if p.denied != nil {
 				return nil
-			}
-			if partition, err := p.admit(&p.topic, i, set); err == nil && formatOf(partition) == 2 {
-				p.s.addToVerification(&v, partition, record.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence()})
 			}
 		}
 		if p.flexible {
@@ -224,6 +218,27 @@ func (p *produceWork) verify(ctx context.Context, body []byte, w *wire.Response)
 	p.s.verify(ctx, &v)
 	p.admissions = v.admissions
 	return nil
+}
+
+// collect authorizes a transactional batch, and adds its partition to a verification. The append reports any other error.
+func (p *produceWork) collect(v *verification, i int32, field []byte) {
+	head, _ := p.peek(field)
+	b := record.Batch(head)
+	if len(b) < record.HeaderSize || b.Magic() != 2 || !b.IsTransactional() {
+		return
+	}
+	p.denied = p.s.require(p.r, acl.Write, acl.TransactionalID, v.id)
+	if p.denied != nil {
+		return
+	}
+	set, err := p.load(&p.topic, i, field)
+	if err != nil {
+		return
+	}
+	defer p.unload(set)
+	if partition, err := p.admit(&p.topic, i, set); err == nil && formatOf(partition) == 2 {
+		p.s.addToVerification(v, partition, record.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence()})
+	}
 }
 
 // admission returns the verification result for a record set that admit has accepted.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/api/spool"
 	"github.com/gregor-kafka/gregor/internal/broker/budget"
 	"github.com/gregor-kafka/gregor/internal/broker/connlimit"
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
@@ -26,10 +27,12 @@ func (b *Broker) makeClientGate(_ context.Context, c *config.Broker) error {
 	if !c.IsBroker() {
 		return nil
 	}
+	largeRequests := &spool.Spool{FS: b.fs, Dirs: b.spoolDirs, SetMax: b.pools.RecordSetMax(c)}
 	server := wire.NewServer(b.pools.WithLimits(c, wire.Config{
 		Handler:            b.recovery.Handler(&b.gate),
 		Security:           b.channels.ListenerSecurity(b.listeners, &b.gate),
 		MaxRequestSize:     c.Int("socket.request.max.bytes"),
+		Spool:              largeRequests.Read,
 		IdleTimeout:        c.Milliseconds("connections.max.idle.ms"),
 		SendBufferBytes:    socketBuffer(c, "socket.send.buffer.bytes"),
 		ReceiveBufferBytes: socketBuffer(c, "socket.receive.buffer.bytes"),
@@ -78,6 +81,7 @@ func (b *Broker) newAPI() *api.Server {
 		NodeProblems: b.recovery.Agent.NodeProblems,
 		Problems:     func() []problem.Problem { return b.health().Problems }, Service: b.service,
 		ConversionMemory: budget.ConversionShare.Of(b.env.Memory()),
+		TelemetryMemory:  budget.TelemetryShare.Of(b.env.Memory()),
 
 		Holds:      b.serveHolds,
 		Health:     b.describeHealth,
@@ -111,6 +115,7 @@ func (b *Broker) makeQuotas(c *config.Broker) {
 	b.quotas = quota.NewManager(settings.QuotaWindows(c), quota.Windows{
 		Count: c.Int("controller.quota.window.num"), Size: time.Duration(c.Int("controller.quota.window.size.seconds")) * time.Second,
 	})
+	b.quotas.SetSensorMemory(int(budget.QuotaSensorsShare.Of(b.env.Memory())))
 	b.web.Collect(web.Quotas(b.quotas))
 }
 

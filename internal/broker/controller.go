@@ -33,6 +33,7 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	}
 	b.settings.Load(q.Image())
 	q.Subscribe(b.settings.WarnOfNoEffect)
+	q.Subscribe(b.logMemoryShortage())
 	b.channels.FollowUsers(q)
 	b.followACLsAndQuotas(c)
 	rules := b.settings.Rules()

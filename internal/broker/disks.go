@@ -53,6 +53,20 @@ func (b *Broker) metadataStalled() bool {
 	return ok && b.mode.Clustered() && stall.Waited > b.timings.MetadataStall
 }
 
+// spoolDirs returns the log directories that can take new records. There are none before the broker serves its clients.
+func (b *Broker) spoolDirs() (paths []string) {
+	if b.server.Load() == nil || b.isReadOnly() {
+		return nil
+	}
+	for _, d := range b.logs.Statuses() {
+		writable := d.Err == nil && !d.Full && !b.disks.Blocks(d.ID)
+		if d.HoldsLogs && writable {
+			paths = append(paths, d.Path)
+		}
+	}
+	return paths
+}
+
 // reconfigureLogs applies the log manager's dynamic settings.
 func (b *Broker) reconfigureLogs() {
 	b.logs.Reconfigure(logdir.BrokerConfig(b.settings.Now()))

@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/broker/problems"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -75,12 +76,25 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 			lifecycle.QuorumRemedy))
 	}
 	if b.replicas != nil {
+		h.Add(problems.Memory(b.image(), b.NodeID(), b.descriptorUse().ConnectionsUsed, b.env.Memory())...)
 		h.Add(b.mirrors.Problems()...)
 		led := problems.Leaderships{Logs: b.logs, Replicas: b.replicas}
 		h.Add(led.Unrepaired()...)
 		h.Add(led.MissingOldest()...)
 		h.Add(problems.Gaps(b.replicas, b.env.Now())...)
 		h.Add(led.Uncommitted()...)
+	}
+}
+
+// logMemoryShortage returns a subscriber of the metadata that logs when new partitions begin to make memory short.
+func (b *Broker) logMemoryShortage() func(*metadata.Image, *metadata.Delta) {
+	wasShort := false
+	return func(img *metadata.Image, _ *metadata.Delta) {
+		list := problems.Memory(img, b.logs.NodeID(), 0, b.env.Memory())
+		if len(list) > 0 && !wasShort {
+			b.logger.Warn("memory is short", "cause", list[0].Cause, "remedy", list[0].Remedy)
+		}
+		wasShort = len(list) > 0
 	}
 }
 

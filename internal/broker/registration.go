@@ -36,6 +36,7 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 		r.Features = append(r.Features, controller.AnnouncedTierSettings(t.Metadata.ReplicationFactor(math.MaxInt), t.Metadata.MinISR(math.MaxInt))...)
 	}
 	r.Features = append(r.Features, b.registry.Features()...)
+	r.Features = append(r.Features, controller.AnnounceHeapLimit(b.env.Memory())...)
 	r.Features = append(r.Features, mirrorstate.Announce())
 	r.Features = append(r.Features, undeletestate.Announce(b.gracePeriod(c))...)
 	if b.timings.DetectsSilence {

@@ -37,7 +37,14 @@ func announcement(key string, value int) metadata.BrokerFeature {
 
 // announced returns a broker's value of a key, or 0 for a broker that announces none, such as one of Apache Kafka.
 func announced(b *metadata.Broker, key string) int {
-	name := extension.SettingFeaturePrefix + key
+	return featureLevel(b, extension.SettingFeaturePrefix+key)
+}
+
+// featureLevel returns the highest level that a broker supports, or 0. The broker may be nil.
+func featureLevel(b *metadata.Broker, name string) int {
+	if b == nil {
+		return 0
+	}
 	if i := slices.IndexFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == name }); i >= 0 {
 		return int(b.Features[i].MaxSupportedVersion)
 	}

@@ -60,6 +60,7 @@ func createTopics(img *metadata.Image, topics []NewTopic, g decisionContext) ([]
 		names.foldCase(img)
 	}
 	var manual manualChoices
+	memory := capacity{img: img}
 	source := g.source()
 	place := newPlacer(img, rand.New(source), g.sessions.unwritable()...)
 	for i := range topics {
@@ -76,6 +77,9 @@ func createTopics(img *metadata.Image, topics []NewTopic, g decisionContext) ([]
 		created, result, err := createTopic(img, t, uuid.From(source), place, &g.Rules)
 		if err == nil {
 			err = g.checkRoom(t.Name, len(records)+int(result.Partitions))
+		}
+		if err == nil {
+			err = memory.admit(t.Name, created)
 		}
 		if err == nil {
 			err = g.mutations.use(int(result.Partitions))

@@ -22,6 +22,7 @@ type topicSync struct {
 	ids     map[uuid.UUID]bool // of the topics created so far
 	random  *rand.ChaCha8
 	place   *placer
+	memory  capacity
 }
 
 func (d *mirrorDecision) sync(topics []mirrorstate.SourceTopic, adopt bool) error {
@@ -33,6 +34,7 @@ func (d *mirrorDecision) sync(topics []mirrorstate.SourceTopic, adopt bool) erro
 	}
 	s := topicSync{mirrorDecision: d, cluster: mirrorstate.ClusterOf(d.img), names: newTopicNames(nil), ids: map[uuid.UUID]bool{}, random: d.g.source()}
 	s.place = newPlacer(d.img, rand.New(s.random), d.g.sessions.unwritable()...)
+	s.memory = capacity{img: d.img}
 	if d.g.IgnoresCase {
 		s.names.foldCase(d.img)
 	}
@@ -145,6 +147,9 @@ func (s *topicSync) addNew(t *mirrorstate.SourceTopic, records []metadata.Record
 			p.LeaderEpoch = max(mirrorstate.EpochFor(0, t.Epochs[p.PartitionID]), s.cluster.LeaderEpoch)
 			p.PartitionEpoch = s.cluster.PartitionEpoch
 		}
+	}
+	if err := s.memory.admit(t.Name, records); err != nil {
+		return err
 	}
 	s.records = append(s.records, records...)
 	return s.g.checkRoom(t.Name, len(s.records))

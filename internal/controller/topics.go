@@ -106,6 +106,7 @@ func createPartitions(img *metadata.Image, topics []PartitionsIncrease, g decisi
 		count[topics[i].Topic]++
 	}
 	place := newPlacer(img, rand.New(g.source()), g.sessions.unwritable()...)
+	memory := capacity{img: img}
 	for i, t := range topics {
 		if count[t.Topic] > 1 {
 			results[i] = reject(InvalidRequest, "Duplicate topic name.")
@@ -117,6 +118,9 @@ func createPartitions(img *metadata.Image, topics []PartitionsIncrease, g decisi
 		}
 		if err == nil {
 			err = g.checkRoom(t.Topic, len(records)+len(added))
+		}
+		if err == nil {
+			err = memory.admit(t.Topic, added)
 		}
 		if err == nil {
 			err = g.mutations.use(len(added))

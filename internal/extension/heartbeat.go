@@ -7,6 +7,7 @@ const (
 	SuspectsTag   = 10_002
 
 	HeartbeatIntervalFeature = "gregor.heartbeat.interval.ms"
+	HeapLimitFeature         = "gregor.heap.limit.mib"
 	SettingFeaturePrefix     = "gregor.setting." // a configuration key follows
 )
 
@@ -30,6 +31,11 @@ var _ = declare(
 		Kind: Feature, In: "BrokerRegistration", Name: HeartbeatIntervalFeature,
 		Codec:   "the highest level is the interval in milliseconds",
 		Purpose: "allows the controller to fence a silent broker before its session expires",
+	},
+	Entry{
+		Kind: Feature, In: "BrokerRegistration", Name: HeapLimitFeature,
+		Codec:   "the highest level is the heap limit in MiB; absent without a limit, or from 32 GiB",
+		Purpose: "the controller rejects new partitions for which the broker lacks the memory",
 	},
 	Entry{
 		Kind: Feature, In: "BrokerRegistration", Name: SettingFeaturePrefix + "KEY",

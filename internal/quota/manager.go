@@ -11,12 +11,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
-// Clients choose their own IDs, so the memory for the sensors of each kind is limited, to about 30,000 sensors with
-// short names. At the limit, new clients that match the same default quota share one sensor.
+// Clients choose their own IDs, so the memory for the sensors of each kind is limited, by default to about 30,000 sensors
+// with short names. At the limit, new clients that match the same default quota share one sensor.
 const (
-	sensorBytes     = 512 // size of a sensor, excluding its names
-	sensorsBytesMax = 16 << 20
-	sensorIdleMax   = time.Hour
+	sensorBytes         = 512 // size of a sensor, excluding its names
+	DefaultSensorMemory = 16 << 20
+	sensorIdleMax       = time.Hour
 )
 
 // A Manager holds the quotas of a node. It is safe for concurrent use.
@@ -35,8 +35,10 @@ type Manager struct {
 
 // A table holds the quotas of one kind.
 type table struct {
+	bytesMax int
+
 	// Invariant: bytes is the sum of Entity.bytes over the keys of sensors, and sensors is empty if limits is. bytes
-	// can exceed sensorsBytesMax, because a shared sensor is created even if there is no room.
+	// can exceed bytesMax, because a shared sensor is created even if there is no room.
 	windows Windows
 	limits  map[Entity]float64 // in recorded units per second
 	sensors map[Entity]*sensor
@@ -49,7 +51,7 @@ func NewManager(windows, ofMutations Windows) *Manager {
 	m := &Manager{}
 	m.mu.changed = make(chan struct{})
 	for k := range m.mu.tables {
-		m.mu.tables[k] = table{windows: windows, limits: map[Entity]float64{}, sensors: map[Entity]*sensor{}, swept: clock()}
+		m.mu.tables[k] = table{bytesMax: DefaultSensorMemory, windows: windows, limits: map[Entity]float64{}, sensors: map[Entity]*sensor{}, swept: clock()}
 	}
 	m.mu.tables[Mutation].windows = ofMutations
 	return m
@@ -127,7 +129,7 @@ func (m *Manager) findLocked(k Kind, client *Entity, entities []Entity, now time
 // for another.
 func (m *Manager) makeRoomLocked(t *table, now time.Duration) bool {
 	idleTime := sensorIdleMax
-	if t.bytes >= sensorsBytesMax {
+	if t.bytes >= t.bytesMax {
 		idleTime = t.windows.Size
 	}
 	if now-t.swept >= idleTime {
@@ -140,7 +142,7 @@ func (m *Manager) makeRoomLocked(t *table, now time.Duration) bool {
 		t.swept = now
 		m.generation.Add(1)
 	}
-	return t.bytes < sensorsBytesMax
+	return t.bytes < t.bytesMax
 }
 
 // Hosts returns the sorted names of the ip entities that are not IP addresses in netip's canonical form.
@@ -195,4 +197,13 @@ func (m *Manager) Read(k Kind) (list []Reading) {
 		s.mu.Unlock()
 	}
 	return list
+}
+
+// SetSensorMemory changes the limit for the sensors of each kind.
+func (m *Manager) SetSensorMemory(bytes int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for k := range m.mu.tables {
+		m.mu.tables[k].bytesMax = bytes
+	}
 }

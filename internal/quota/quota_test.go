@@ -106,7 +106,7 @@ func TestSensorsAreBounded(t *testing.T) {
 			m.begin(nil, "u", fmt.Sprint(i, long)).Produced(1)
 		}
 		late := m.begin(nil, "u", "late")
-		if n := len(m.Read(Produce)); n > sensorsBytesMax/len(long) || late.Produced(1) == 0 {
+		if n := len(m.Read(Produce)); n > DefaultSensorMemory/len(long) || late.Produced(1) == 0 {
 			t.Errorf("%d sensors, or a client without its own sensor was not throttled", n)
 		}
 		if m.begin(known, "u", "known").Produced(1)+m.begin(nil, "u", "named").Produced(1) > 0 {

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -30,6 +31,11 @@ type TopicReader struct {
 	Local   *replica.Manager
 	Remote  BrokerClient
 	Timeout time.Duration // the longest that a leader may wait; must be shorter than the timeout of Remote
+	Memory  int64         // lowers the size of a fetch, unless it is 0
+}
+
+func (l *TopicReader) fetchBytes() int {
+	return int(min(cmp.Or(l.Memory, readerFetchBytes), readerFetchBytes))
 }
 
 // Starts implements catalog.Log.
@@ -115,7 +121,7 @@ func (l *TopicReader) Fetch(ctx context.Context, topicID uuid.UUID, leader int32
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch, req.Topics = -1, -1, []kmsg.FetchRequestTopic{t}
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, readerFetchBytes
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, int32(l.fetchBytes())
 	req.UnknownTags.Set(extension.KeepsCopyTag, nil)
 	resp, err := l.Remote.Request(ctx, leader, req, readerFetchVersion)
 	if err == nil {
@@ -147,7 +153,7 @@ func (l *TopicReader) fetchLocal(ctx context.Context, topicID uuid.UUID, queries
 			TopicID: topicID, Index: q.Partition, Offset: q.Offset, LeaderEpoch: q.LeaderEpoch, LastFetchedEpoch: -1, MaxBytes: readerPartitionBytes,
 		}
 	}
-	req := &replica.FetchRequest{MaxWait: wait, MinBytes: 1, MaxBytes: readerFetchBytes, Isolation: commitlog.ReadUncommitted, Copies: true}
+	req := &replica.FetchRequest{MaxWait: wait, MinBytes: 1, MaxBytes: l.fetchBytes(), Isolation: commitlog.ReadUncommitted, Copies: true}
 	if err := l.Local.Fetch(ctx, req, parts); err != nil {
 		failQueries(queries, l.NodeID, err)
 		return

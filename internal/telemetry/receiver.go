@@ -24,12 +24,21 @@ type Limits struct {
 	Retention                    time.Duration // the least time that series stay after a client's last request
 }
 
-// LimitsOf returns the limits in a broker's configuration.
-func LimitsOf(c *config.Broker) Limits {
+// seriesBytes is the approximate memory of a series with its labels.
+const seriesBytes = 300
+
+// LimitsOf returns the limits in a broker's configuration. Unless it is configured, the number of series fits into memory, which may
+// be 0 for no limit.
+func LimitsOf(c *config.Broker, memory int64) Limits {
+	const seriesKey = "gregor.telemetry.series.max"
+	series := c.Int(seriesKey)
+	if memory > 0 && !c.IsSet(seriesKey) {
+		series = int(min(int64(series), memory/seriesBytes))
+	}
 	return Limits{
 		PushBytes: c.Int("telemetry.max.bytes"), DecompressedBytes: c.Int("gregor.telemetry.decompressed.bytes.max"),
 		Clients: c.Int("gregor.telemetry.clients.max"), Names: c.Int("gregor.telemetry.names.max"),
-		Series: c.Int("gregor.telemetry.series.max"), ClientSeries: c.Int("gregor.telemetry.series.per.client.max"),
+		Series: series, ClientSeries: c.Int("gregor.telemetry.series.per.client.max"),
 		Labels: c.Int("gregor.telemetry.labels.max"), LabelBytes: c.Int("gregor.telemetry.label.bytes.max"),
 		Retention: time.Duration(c.Int("gregor.telemetry.retention.ms")) * time.Millisecond,
 	}

@@ -2,10 +2,12 @@ package budget
 
 import (
 	"cmp"
+	"math/bits"
 
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
+	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 )
@@ -20,31 +22,39 @@ type Share struct {
 	withoutHeap int64 // applies if there is no heap limit; 0: no limit
 }
 
-// This table divides the memory of a broker (docs/internals/resources.md). The fractions add up to 1.
+// ordinaryPool is the smallest pool whose last quarter holds a request or a response with a batch of 1 MB.
+const ordinaryPool = 5 * mebibyte
+
+// This table divides the memory of a broker (docs/internals/resources.md). The fractions add up to 1, but no load fills all pools at once.
 var (
-	requestsShare        = Share{8, 16 * mebibyte, 0, wire.DefaultBufferBytes}
-	responsesShare       = Share{8, 16 * mebibyte, 0, wire.DefaultResponseBytes}
+	requestsShare        = Share{8, ordinaryPool, 0, wire.DefaultBufferBytes}
+	responsesShare       = Share{8, ordinaryPool, 0, wire.DefaultResponseBytes}
 	SessionsShare        = Share{16, 0, 0, 0} // for consumers, and again for followers
-	UnauthenticatedShare = Share{32, 16 * mebibyte, wire.DefaultPendingBytes, wire.DefaultPendingBytes}
-	decompressionShare   = Share{32, 4 * mebibyte, record.DefaultDecompressionMemory, record.DefaultDecompressionMemory}
-	ConversionShare      = Share{32, 4 * mebibyte, api.DefaultConversionMemory, api.DefaultConversionMemory}
+	UnauthenticatedShare = Share{32, 4 * mebibyte, wire.DefaultPendingBytes, wire.DefaultPendingBytes}
+	decompressionShare   = Share{32, 2 * mebibyte, record.DefaultDecompressionMemory, record.DefaultDecompressionMemory}
+	ConversionShare      = Share{32, 2 * mebibyte, api.DefaultConversionMemory, api.DefaultConversionMemory}
 	IndexPagesShare      = Share{16, mebibyte, 16 * mebibyte, 16 * mebibyte}
 	offsetMapsShare      = Share{8, 2 * mebibyte, 0, 0} // see offsetMapBytes
 	replicaFetchShare    = Share{16, 2 * mebibyte, 0, 0}
-	coordinatorLoadShare = Share{32, mebibyte, 0, 0}
-	TierCacheShare       = Share{8, 16 * mebibyte, remote.DefaultCacheSize, remote.DefaultCacheSize} // downloads add half
+	CoordinatorLoadShare = Share{32, mebibyte, 0, 0}
+	TierCacheShare       = Share{8, 6 * mebibyte, remote.DefaultCacheSize, remote.DefaultCacheSize} // downloads add half
 	TierUploadsShare     = Share{16, 4 * mebibyte, 0, 0}
 )
 
-// The schema registry adds these shares. Its work has the limit of one request.
+// Optional features add these shares. The work of the schema registry has the limit of one request.
 var (
-	storedSchemasShare  = Share{4, 16 * mebibyte, 0, 0}
-	schemaCacheShare    = Share{8, 8 * mebibyte, 0, 128 * mebibyte}
-	schemaMessagesShare = Share{16, 6 * mebibyte, 0, 96 * mebibyte}
+	storedSchemasShare  = Share{4, 4 * mebibyte, 0, 0}
+	schemaCacheShare    = Share{8, 2 * mebibyte, 0, 128 * mebibyte}
+	schemaMessagesShare = Share{16, 3 * mebibyte, 0, 96 * mebibyte}
+	TelemetryShare      = Share{16, mebibyte, 0, 0}
+	QuotaSensorsShare   = Share{64, mebibyte, quota.DefaultSensorMemory, quota.DefaultSensorMemory} // for each kind of quota
 )
 
 // oneRequestShare limits a single request, which is charged to the shares of requests and responses.
-var oneRequestShare = Share{4, 16 * mebibyte, 0, api.DefaultRequestMemoryMax}
+var oneRequestShare = Share{4, 8 * mebibyte, 0, api.DefaultRequestMemoryMax}
+
+// tierChunkShare limits the chunks of new remote segments. An upload holds six of them, and a read two.
+var tierChunkShare = Share{64, 256 << 10, 0, 0}
 
 // Of returns the share in bytes. heap is 0 if there is no heap limit.
 func (s Share) Of(heap int64) int64 {
@@ -74,6 +84,19 @@ func newMemoryLimits(c *config.Broker, heap int64) Limits {
 	}
 }
 
+// heldRequestMin lets the requests of all clients with default settings stay in memory, except those of franz-go and sarama, which
+// put a batch for every partition into one request.
+const heldRequestMin = 4 * mebibyte
+
+// heldRequestMax returns the size of the largest request that is read into memory, or 0 if there is no limit. It rejects no request
+// that oneRequest allows, because decoding takes six times the size.
+func heldRequestMax(oneRequest, heap int64) int64 {
+	if heap == 0 {
+		return 0
+	}
+	return max(oneRequest/4, oneRequestShare.Of(heap)/4, heldRequestMin)
+}
+
 const dedupeBufferKey = "log.cleaner.dedupe.buffer.size"
 
 // offsetMapBytes returns the limit of all offset maps together. Even a configured size gets at most half of the heap
@@ -95,7 +118,7 @@ func LoadBufferBytes(c *config.Broker, key string, heap int64) int {
 	if heap == 0 || c.IsSet(key) {
 		return c.Int(key)
 	}
-	return int(min(int64(c.Int(key)), coordinatorLoadShare.Of(heap)/8))
+	return int(min(int64(c.Int(key)), CoordinatorLoadShare.Of(heap)/8))
 }
 
 // RemoteReadsMax limits the background reads of remote segments. Each one holds about two blocks of 1 MiB until a fetch
@@ -105,4 +128,13 @@ func RemoteReadsMax(configured int, cacheSize, heap int64) int {
 		return configured
 	}
 	return int(min(int64(configured), max(cacheSize, TierCacheShare.Of(heap))/(2*mebibyte)))
+}
+
+// TierChunkSize lowers a configured chunk size to what the heap limit allows. Each segment's manifest has its own chunk size.
+func TierChunkSize(configured int, heap int64) int {
+	if heap == 0 {
+		return configured
+	}
+	powerOfTwo := int64(1) << (bits.Len64(uint64(tierChunkShare.Of(heap))) - 1)
+	return int(min(int64(configured), powerOfTwo))
 }

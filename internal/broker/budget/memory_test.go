@@ -21,7 +21,7 @@ func TestMemoryLimits(t *testing.T) {
 	}
 	f("", 0, Limits{512 * mib, 128 * mib, 1024 * mib, 0})
 	f("", 400*mib, Limits{50 * mib, 50 * mib, 100 * mib, 25 * mib})
-	f("", 32*mib, Limits{16 * mib, 16 * mib, 16 * mib, 2 * mib})
+	f("", 32*mib, Limits{5 * mib, 5 * mib, 8 * mib, 2 * mib})
 	f("queued.max.request.bytes=1\ngregor.queued.max.response.bytes=2\ngregor.request.max.memory.bytes=3", 400*mib, Limits{1, 2, 3, 25 * mib})
 }
 

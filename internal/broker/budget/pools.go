@@ -50,7 +50,7 @@ func New(c *config.Broker, env hostenv.Env, logger *slog.Logger) (*Pools, error)
 
 func (p *Pools) divideMemory(c *config.Broker) {
 	p.Caches.Indexes = segment.NewIndexCache(IndexPagesShare.Of(p.heap))
-	p.CoordinatorLoads.SetSize(coordinatorLoadShare.Of(p.heap))
+	p.CoordinatorLoads.SetSize(CoordinatorLoadShare.Of(p.heap))
 	p.TierUploads.SetSize(TierUploadsShare.Of(p.heap))
 	if !c.IsSet("replica.fetch.response.max.bytes") {
 		p.ReplicaFetches.limit = replicaFetchShare.Of(p.heap)
@@ -74,8 +74,17 @@ func (p *Pools) Registry(c *config.Broker) host.Memory {
 // the clients of a combined node cannot use up the memory that its controller needs.
 func (p *Pools) WithLimits(c *config.Broker, w wire.Config) wire.Config {
 	m := newMemoryLimits(c, p.heap)
-	w.BufferBytes, w.ResponseBytes, w.PendingBytes = m.Requests, m.Responses, int(UnauthenticatedShare.Of(p.heap))
+	w.BufferBytes = m.Requests
+	w.ResponseBytes = m.Responses
+	w.PendingBytes = int(UnauthenticatedShare.Of(p.heap))
+	w.HeldMax = heldRequestMax(m.OneRequest, p.heap)
 	return w
+}
+
+// RecordSetMax returns the size of the largest record set in a spooled request. A low gregor.request.max.memory.bytes does not lower it,
+// because that key is about decoding.
+func (p *Pools) RecordSetMax(c *config.Broker) int64 {
+	return max(p.Limits(c).OneRequest, oneRequestShare.Of(p.heap))
 }
 
 // CleanerConfig returns the cleaner's settings within the memory limit. It warns once about each configured buffer size

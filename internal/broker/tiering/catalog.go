@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/broker/budget"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
@@ -23,8 +24,11 @@ func (ts *Tier) makeCatalog(c *config.Broker) {
 	timeout := c.Milliseconds("request.timeout.ms")
 	peers := ts.opts.Peers
 	ts.catalogLog = &rpc.RemoteLogMetadata{
-		TopicReader: rpc.TopicReader{Name: topic.RemoteLogMetadata, NodeID: ts.opts.Logs.NodeID(), Remote: peers, Timeout: timeout / 2},
-		Metadata:    ts.opts.Quorum.Image, Changed: peers.Changed,
+		TopicReader: rpc.TopicReader{
+			Name: topic.RemoteLogMetadata, NodeID: ts.opts.Logs.NodeID(), Remote: peers, Timeout: timeout / 2,
+			Memory: budget.CoordinatorLoadShare.Of(ts.opts.Env.Memory()),
+		},
+		Metadata: ts.opts.Quorum.Image, Changed: peers.Changed,
 		CreateTopic: func(ctx context.Context) error {
 			return ts.opts.TopicCreator.Create(ctx, topic.RemoteLogMetadata, func() controller.NewTopic {
 				return api.NewTopic(ts.opts.Settings.Now(), ts.opts.Quorum.Image(), topic.RemoteLogMetadata)

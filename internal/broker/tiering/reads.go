@@ -42,6 +42,7 @@ func (ts *Tier) readerSettings(c *config.Broker) reader.Settings {
 		LookupTimeout:  c.Milliseconds("remote.list.offsets.request.timeout.ms"),
 		BytesPerSecond: c.Long("remote.log.manager.fetch.max.bytes.per.second"),
 		Reads:          budget.RemoteReadsMax(reads, ts.Storage.Stats().CacheSize, ts.opts.Env.Memory()),
+		ReadBytes:      budget.TierCacheShare.Of(ts.opts.Env.Memory()) / 4,
 	}
 }
 

@@ -68,7 +68,7 @@ func probedStore(ctx context.Context, t *config.Tier, node int, env hostenv.Env,
 // storageOptions returns the format of the objects and the sizes of the cache. It reads the encryption keys.
 func storageOptions(t *config.Tier, env hostenv.Env) (remote.Options, error) {
 	o := remote.Options{
-		Prefix: t.Prefix, ChunkSize: t.ChunkSize, Compress: t.Compression, CompressionHeuristic: t.CompressionHeuristic,
+		Prefix: t.Prefix, ChunkSize: budget.TierChunkSize(t.ChunkSize, env.Memory()), Compress: t.Compression, CompressionHeuristic: t.CompressionHeuristic,
 		EncryptWith: t.EncryptionKeyID, CustomFields: t.CustomMetadata, Keys: map[string]remote.KeyPair{},
 		CacheSize: t.CacheSize, ReadAhead: t.PrefetchSize,
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -47,22 +48,25 @@ type Console struct {
 
 // shared is the state that the Consoles of all profiles have in common.
 type shared struct {
-	first      *Console            // the one that New has returned
-	profiles   map[string]*Console // by name; set by New
-	routes     func() map[string]route
-	renderer   renderer
-	sessions   *sessions
-	remembered *rememberedSignIns // nil without Options.SignInFile
-	links      links
-	attempts   web.Attempts
-	reads      readLimiter   // the searches, downloads and tails of all sessions
-	streams    chan struct{} // one element for each open event stream
+	first       *Console            // the one that New has returned
+	profiles    map[string]*Console // by name; set by New
+	routes      func() map[string]route
+	renderer    renderer
+	sessions    *sessions
+	remembered  *rememberedSignIns // nil without Options.SignInFile
+	links       links
+	attempts    web.Attempts
+	reads       readLimiter   // the searches, downloads and tails of all sessions
+	readQuota   readQuota     // for reads
+	resultBytes int           // see search.Query
+	streams     chan struct{} // one element for each open event stream
 }
 
 // New returns a Console. It contacts no broker. The caller must close it.
 func New(o Options) *Console {
 	c := &Console{o, &shared{routes: sync.OnceValue(routeTable), sessions: newSessions(o.Logger), streams: make(chan struct{}, maxStreams)}}
 	c.first = c
+	c.readQuota, c.resultBytes = readLimitsFor(memlimit.Heap())
 	if o.SignInFile != "" {
 		c.remembered = &rememberedSignIns{path: o.SignInFile}
 	}

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/client/search"
 )
 
 // A readKind is a kind of request that reads records. Each such request opens its own connections and holds fetch
@@ -29,6 +31,25 @@ var (
 	consoleReadQuota = readQuota{[...]int{readSearch: 8, readDownload: 4, readTail: 8}, 20, 200, "in this console"}
 	readKindNames    = [readKinds]string{readSearch: "searches", readDownload: "downloads", readTail: "live tails"}
 )
+
+// readLimitsFor divides a quarter of a heap limit, which may be 0 for none, among the reads of all sessions. It returns their quota,
+// and the size of the records that one of them may hold.
+func readLimitsFor(heap int64) (q readQuota, resultBytes int) {
+	q = consoleReadQuota
+	if heap == 0 {
+		return q, search.ResultBytesMax
+	}
+	const fetchBytes = 3 << 20 // a response, and its decompressed records
+	result := min(max(heap/256, 256<<10), search.ResultBytesMax)
+	affordable := heap / 4 / (fetchBytes + 3*result)
+	all := int64(q.running[readSearch] + q.running[readDownload] + q.running[readTail])
+	least := [readKinds]int{readSearch: 2, readDownload: 1, readTail: 1}
+	for kind, usual := range q.running {
+		q.running[kind] = max(int(int64(usual)*min(affordable, all)/all), least[kind])
+	}
+	q.scope += " with its memory limit"
+	return q, int(result)
+}
 
 // A readLimiter counts reads against a readQuota. The zero value is ready for use.
 type readLimiter struct {
@@ -77,7 +98,7 @@ func (b *leakyBucket) admit(n int, perSecond, burst float64) int {
 func (r *request) startRead(kind readKind) (release func(), err error) {
 	own, all := stateOf[readLimiter](r.session), &r.console.reads
 	if err = own.acquire(kind, sessionReadQuota); err == nil {
-		if err = all.acquire(kind, consoleReadQuota); err == nil {
+		if err = all.acquire(kind, r.console.readQuota); err == nil {
 			return func() { all.release(kind); own.release(kind) }, nil
 		}
 		own.release(kind)

@@ -58,6 +58,7 @@ func (r *request) messageForm() (*messageForm, error) {
 		Oldest:        f.choice("order", f.Order, "newest", "oldest"),
 		ReadCommitted: f.choice("isolation", f.Isolation, "read_uncommitted", "read_committed"),
 		AssumeOrdered: f.choice("timestamps", f.Timestamps, "unordered", "ordered"),
+		ResultBytes:   r.console.resultBytes,
 	}
 	if q := f.query; q.From != nil && q.To != nil && q.To.Before(*q.From) {
 		f.reject("to", errorf(http.StatusBadRequest, "the end of the range, %q, is before its start, %q", f.To, f.From))

@@ -55,6 +55,7 @@ type Query struct {
 	ReadCommitted bool
 	Filter        *filter.Filter
 	Limit         int // the most records to return; 0 for DefaultLimit
+	ResultBytes   int // lowers ResultBytesMax, unless it is 0
 	Budget        Budget
 
 	// Cursor continues an earlier call. It fixes the partitions and their offsets. Limit and Budget may differ from the
@@ -165,3 +166,5 @@ func (q *Query) prepare() error {
 	q.Budget = Budget{cmp.Or(q.Budget.Bytes, DefaultBudgetBytes), cmp.Or(q.Budget.Time, DefaultBudgetTime)}
 	return nil
 }
+
+func (q *Query) resultBytes() int { return min(cmp.Or(q.ResultBytes, ResultBytesMax), ResultBytesMax) }

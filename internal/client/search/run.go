@@ -127,7 +127,7 @@ func (g *page) step(ctx context.Context, queue []*partition) error {
 		if matches, closed := g.closeWindow(p); closed {
 			g.advanced = g.advanced || p == first && (w.batches > 0 || len(w.gaps) > 0 || p.finished())
 			g.merge(matches)
-		} else if p != first && g.openBytes() > ResultBytesMax {
+		} else if p != first && g.openBytes() > g.q.resultBytes() {
 			p.window = nil
 		}
 		return true
@@ -162,7 +162,7 @@ func (g *page) merge(matches []match) {
 		}
 	}
 	keep, size := 1, g.found[0].size
-	for ; keep < min(len(g.found), g.q.Limit) && size+g.found[keep].size <= ResultBytesMax; keep++ {
+	for ; keep < min(len(g.found), g.q.Limit) && size+g.found[keep].size <= g.q.resultBytes(); keep++ {
 		size += g.found[keep].size
 	}
 	g.full = g.full || keep == g.q.Limit || keep < len(g.found)

@@ -116,7 +116,7 @@ func (r *reader) scanBatch(ctx context.Context, p *partition, batch record.Batch
 			if !forward {
 				m.rank, m.before = rank, w.counts
 			}
-			if !w.add(m, forward, r.q.Limit) {
+			if !w.add(m, forward, &r.q) {
 				return false
 			}
 		case !forward && n > 0:

@@ -128,7 +128,7 @@ func (t *tail) poll(ctx context.Context, group []*partition) error {
 			size += m.size
 		}
 		p.rank = firstRank // a tail has no order across deliveries, and its cursor is shorter without ranks
-		return size < ResultBytesMax
+		return size < t.q.resultBytes()
 	})
 	if err != nil || len(t.found) == 0 {
 		return err

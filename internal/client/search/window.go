@@ -65,12 +65,12 @@ func (r *reader) fetchSize(p *partition) int {
 }
 
 // add records a match, and reports whether the window has room for more.
-func (w *window) add(m match, forward bool, limit int) bool {
+func (w *window) add(m match, forward bool, q *Query) bool {
 	w.matches, w.size = append(w.matches, m), w.size+m.size
 	if forward {
-		return len(w.matches) < limit && w.size < ResultBytesMax
+		return len(w.matches) < q.Limit && w.size < q.resultBytes()
 	}
-	for len(w.matches) > limit || w.size > ResultBytesMax && len(w.matches) > 1 {
+	for len(w.matches) > q.Limit || w.size > q.resultBytes() && len(w.matches) > 1 {
 		w.dropped, w.size = new(w.matches[0]), w.size-w.matches[0].size
 		w.matches[0] = match{}
 		w.matches = w.matches[1:]

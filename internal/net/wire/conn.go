@@ -46,6 +46,7 @@ type Conn struct {
 	rd          reader
 	wr          writer      // owned by the responder while responses are queued
 	short       shortWriter // owned like wr
+	byRecord    bool        // owned like wr; see send
 	out         Response
 	req         Request
 	reserved    reservation
@@ -229,11 +230,16 @@ func (c *Conn) handle(frame []byte) error {
 		c.client = string(clientID)
 	}
 	r.ClientID, r.Listener, r.Conn, r.Received = c.client, c.listener, c, metrics.StartStopwatch()
+	r.Spooled = c.in.spooled
+	if r.Spooled != nil {
+		r.Size = c.in.spooledSize
+	}
 	c.out.begin(r.CorrelationID, r.responseHasTags())
 	long := c.in.long != nil
 	c.reserved.open = true
 	err = c.server.cfg.Handler.Handle(c.ctx, r, &c.out)
 	r.Body = nil
+	r.Spooled = nil
 	c.endFrame() // release it now, so that a client that does not read the response does not also hold the request's memory
 	queued := c.queued.Load() > 0
 	c.unpipelined++

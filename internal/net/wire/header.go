@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"time"
 
@@ -28,6 +29,7 @@ type Request struct {
 	Memo          *acl.Memo // owned by the Handler; persists across the requests of a connection
 	Conn          *Conn
 	Body          []byte
+	Spooled       io.Closer         // nil unless Body is an outline; see Spooler. It is valid as long as Body.
 	Received      metrics.Stopwatch // started when the last byte arrived
 	Worked        time.Duration     // time from Received until BeginWait; 0 if BeginWait was not called
 

@@ -17,6 +17,9 @@ type input struct {
 
 	long  *buffer // the frame being handled, when it did not fit into buf
 	share share   // the memory of long, in Server.requests
+
+	spooled     io.Closer // the rest of the frame, if long is only its outline
+	spooledSize int       // of the whole frame
 }
 
 func (in *input) buffered() []byte {
@@ -186,6 +189,9 @@ func (c *Conn) longFrame(size int) ([]byte, error) {
 	}
 	c.readingLong.Store(true)
 	defer c.readingLong.Store(false)
+	if held := c.server.cfg.HeldMax; held > 0 && int64(size) > held {
+		return c.spooledFrame(size)
+	}
 	if err := c.beginLongFrame(size); err != nil {
 		return nil, err
 	}
@@ -275,6 +281,10 @@ func (c *Conn) endFrame() {
 	if c.in.long != nil {
 		putBuffer(c.in.long)
 		c.in.long = nil
+	}
+	if c.in.spooled != nil {
+		_ = c.in.spooled.Close() // nothing needs its contents
+		c.in.spooled = nil
 	}
 	c.in.share.release()
 }

@@ -12,10 +12,17 @@ const copyStep = 256 << 10
 
 // send writes the first n bytes of w with the files that belong between them, and releases those files.
 func (c *Conn) send(w *Response, n int) error {
-	if c.tls != nil && (n > recordSize || len(w.files) > 0) {
-		return c.tls.gather(func() error { return c.write(w, n) })
+	if c.tls == nil || n <= recordSize && len(w.files) == 0 {
+		return c.write(w, n)
 	}
-	return c.write(w, n)
+	// The buffers stay with the connection for as long as its client does not read. Beyond their share, records go out one by one.
+	s := c.server
+	defer s.gathering.Add(-1)
+	c.byRecord = s.gathering.Add(1) > max(s.responses.spareLimit()/(copyStep+gatherSize), 1)
+	if c.byRecord {
+		return c.write(w, n)
+	}
+	return c.tls.gather(func() error { return c.write(w, n) })
 }
 
 func (c *Conn) write(w *Response, n int) error {
@@ -71,8 +78,12 @@ func (c *Conn) sendPieces(s segment.Slice) error {
 // copySlice sends a file range through memory, skipping the first sent bytes.
 func (c *Conn) copySlice(f *file, sent int) error {
 	size := f.slice.Size()
-	for off := sent; off < size; off += copyStep {
-		if err := c.copyPiece(f.slice, off, min(size-off, copyStep)); err != nil {
+	step := copyStep
+	if c.byRecord {
+		step = recordSize
+	}
+	for off := sent; off < size; off += step {
+		if err := c.copyPiece(f.slice, off, min(size-off, step)); err != nil {
 			return err
 		}
 	}

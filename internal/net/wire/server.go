@@ -33,6 +33,8 @@ type Config struct {
 	MaxRequestSize     int                          // socket.request.max.bytes
 	IdleTimeout        time.Duration                // connections.max.idle.ms; negative: never
 	BufferBytes        int64                        // queued.max.request.bytes: all frames above 64 KiB being read or handled
+	HeldMax            int64                        // the largest frame that is read into memory; 0: no limit
+	Spool              Spooler                      // takes larger Produce requests; may be nil
 	ResponseBytes      int64                        // gregor.queued.max.response.bytes: all large responses being built or sent
 	PendingBytes       int                          // all unauthenticated connections
 	SendBufferBytes    int                          // socket buffer size; 0 lets the kernel decide
@@ -86,6 +88,7 @@ type Server struct {
 	warned  atomic.Int64 // one more than the tick of the last descriptor warning; 0 if there was none
 
 	displacedTotal atomic.Int64
+	gathering      atomic.Int64 // connections that are sending a large response with TLS
 
 	requests, responses pool
 	exceeded            exceeded

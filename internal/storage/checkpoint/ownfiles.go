@@ -32,8 +32,9 @@ const (
 	Truncations       = "gregor-truncations"
 	TxnSummaries      = "gregor-txn-summaries"
 
-	// AsideFiles stands for all files with this extension.
+	// These stand for all files with an extension.
 	AsideFiles = "*.aside"
+	SpoolFiles = "*.spool"
 )
 
 // A Place is the kind of directory that holds a file.
@@ -88,6 +89,7 @@ var OwnFiles = []OwnFile{
 	{Scrub, InLogDir, Cache, Text, "JSON and a CRC-32C: when the last scrub ended, where an unfinished one continues, and the known corrupt offsets"},
 	{Reserve, InLogDir, Cache, Binary, "no data; holds disk space for elections and deletions on a full disk; also in metadata.log.dir"},
 	{Socket, InLogDir, Temporary, Binary, "the Unix socket for HTTP requests, in the first directory only"},
+	{SpoolFiles, InLogDir, Temporary, Binary, "the records of a Produce request that is too large for memory; the name is removed as soon as the file is open"},
 	{StoppedReplicas, InLogDir, State, Text, "the replicas that a rollback of the metadata has stopped, each with its last leader epoch"},
 	{Truncations, InLogDir, State, Text, "upper limits for checkpoint entries; exists for a few seconds while many logs are truncated"},
 

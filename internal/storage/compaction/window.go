@@ -44,7 +44,6 @@ const (
 )
 
 const (
-	heldBatchMax     = 4 << 20  // a batch that expands to more is read as a stream
 	listedEntriesMax = 64 << 10 // a stream of more records is read again each time its entries are needed
 	longKeyMin       = 64 << 10 // a key of at least this size is first hashed with SHA-256, which can stream
 )
@@ -94,7 +93,7 @@ func (w *window) loadRecords(b *windowBatch, r *recordReader) (err error) {
 	b.records = b.Batch[record.HeaderSize:]
 	if b.Codec() != record.None {
 		start := len(w.plain)
-		w.plain, err = record.AppendRecords(w.plain, b.Batch, heldBatchMax)
+		w.plain, err = record.AppendRecords(w.plain, b.Batch, record.HeldRecordsMax())
 		if errors.Is(err, record.ErrDecompressedTooLarge) {
 			b.records = nil
 			return w.loadStream(b, r)

@@ -111,6 +111,8 @@ func useOfFile(path string) (u Use, isLog bool) {
 	isSnapshot := strings.Contains(name, checkpoint.ProducersSuffix)
 	isInternal := topic.IsClusterState(parent)
 	switch {
+	case filepath.Ext(name) == filepath.Ext(checkpoint.SpoolFiles):
+		return NewRecords, false
 	case !isInternal && (isIndex || isSnapshot || strings.HasPrefix(name, checkpoint.TxnSummaries)):
 		return Rebuildable, false
 	case strings.HasPrefix(name, checkpoint.PartitionMetadataFile) && useOfDir(filepath.Dir(path)) == NewPartitions:

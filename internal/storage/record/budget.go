@@ -4,26 +4,33 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 const (
 	// DefaultDecompressionMemory is the memory that all operations on compressed batches share by default.
 	DefaultDecompressionMemory = 64 << 20
 
-	// leaseFreeBytes is the memory that each operation may use without the budget. It is enough for a batch that
-	// expands to 1 MiB, so ordinary producers never wait. In a zstd frame that does not state its content size, each
+	// leaseFreeBytes is the memory that an operation may use without the budget, if it gets an allowance. It is enough for a batch
+	// that expands to 1 MiB, so ordinary producers do not wait for large batches. In a zstd frame that does not state its content size, each
 	// compressed block counts as 128 KiB.
 	leaseFreeBytes = 1<<20 + 256<<10
 )
 
 // decompression is the budget of the process.
-var decompression = budget{size: DefaultDecompressionMemory}
+var decompression = newBudget(DefaultDecompressionMemory)
+
+func newBudget(size int64) *budget {
+	b := new(budget)
+	b.size.Store(size)
+	return b
+}
 
 // SetDecompressionMemory changes the size of the budget of the process.
 func SetDecompressionMemory(size int64) {
 	decompression.mu.Lock()
 	defer decompression.mu.Unlock()
-	decompression.size = size
+	decompression.size.Store(size)
 	decompression.grantLocked()
 }
 
@@ -33,11 +40,12 @@ func DecompressionMemory() (used, size int64, waiting int) { return decompressio
 
 // A budget limits the memory of concurrent operations that learn how much they need only while they run. To rule out
 // deadlock, one lease at a time may overdraw the budget, and that lease never waits. The total is therefore at most the
-// size of the budget plus the needs of one operation.
+// size of the budget, as much again for the allowances, and the needs of one operation.
 //
 // A lease must be held for computation only: its holder does no I/O and runs no code of library users.
 type budget struct {
-	size int64 // guarded by mu
+	size       atomic.Int64 // changes under mu
+	allowances atomic.Int64 // the leases that have one
 
 	mu struct {
 		sync.Mutex
@@ -60,12 +68,48 @@ type lease struct {
 	budget  *budget
 	bytes   int64 // reserved by the operation
 	charged int64 // taken from the budget; changes under budget.mu
+	free    int64 // its allowance: leaseFreeBytes or 0
+}
+
+// tryAllowance takes an allowance if there is one left. Otherwise any number of operations that have been preempted, or that wait for
+// an encoder, could each hold their buffers.
+func (b *budget) tryAllowance() bool {
+	most := max(b.size.Load()/leaseFreeBytes, 1)
+	if b.allowances.Add(1) > most {
+		b.allowances.Add(-1)
+		return false
+	}
+	return true
+}
+
+// taskMax returns the most that a decoder's window or an encoder may take. It is a quarter of the heap limit from which the size derives.
+func (b *budget) taskMax() int {
+	return int(min(8*b.size.Load(), windowMax))
+}
+
+// windowLimit returns the most earlier data that the operation may keep for back references.
+func (l *lease) windowLimit() int {
+	if l.budget == nil {
+		return windowMax
+	}
+	return max(l.budget.taskMax(), zstdMediumWindow)
+}
+
+// HeldRecordsMax returns how much a caller should decompress at once. It should read a larger batch as a stream.
+func HeldRecordsMax() int {
+	return int(min(max(decompression.size.Load()/2, heldRecordMax), wholeBlockMax))
 }
 
 // reserve waits until the operation may use n more bytes.
 func (l *lease) reserve(n int) {
+	if l.budget == nil {
+		return
+	}
+	if l.bytes == 0 && l.free == 0 && l.budget.tryAllowance() {
+		l.free = leaseFreeBytes
+	}
 	l.bytes += int64(n)
-	if more := l.bytes - leaseFreeBytes - l.charged; more > 0 && l.budget != nil {
+	if more := l.bytes - l.free - l.charged; more > 0 {
 		l.budget.take(l, more)
 		if more > DefaultDecompressionMemory/2 {
 			// One allocation of this size can overshoot the runtime's memory limit, if the previous one is still resident.
@@ -76,8 +120,11 @@ func (l *lease) reserve(n int) {
 
 // unreserve returns n bytes that the operation no longer uses.
 func (l *lease) unreserve(n int) {
+	if l.budget == nil {
+		return
+	}
 	l.bytes -= int64(n)
-	if less := l.charged - max(l.bytes-leaseFreeBytes, 0); less > 0 {
+	if less := l.charged - max(l.bytes-l.free, 0); less > 0 {
 		l.budget.give(l, less)
 	}
 }
@@ -87,7 +134,11 @@ func (l *lease) release() {
 	if l.charged > 0 {
 		l.budget.give(l, l.charged)
 	}
+	if l.free > 0 {
+		l.budget.allowances.Add(-1)
+	}
 	l.bytes = 0
+	l.free = 0
 }
 
 func (b *budget) take(l *lease, n int64) {
@@ -123,7 +174,7 @@ func (b *budget) grantLocked() {
 		w := b.mu.waiting[i]
 		switch {
 		case b.mu.overdraft == w.lease:
-		case b.mu.used+w.bytes <= b.size:
+		case b.mu.used+w.bytes <= b.size.Load():
 			b.mu.used += w.bytes
 		case b.mu.overdraft == nil:
 			b.mu.overdraft = w.lease
@@ -145,5 +196,5 @@ func (b *budget) state() (used, size int64, waiting int) {
 	if l := b.mu.overdraft; l != nil {
 		used += l.charged
 	}
-	return used, b.size, len(b.mu.waiting)
+	return used, b.size.Load(), len(b.mu.waiting)
 }

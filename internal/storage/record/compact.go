@@ -13,7 +13,7 @@ func AppendRecords(dst []byte, b Batch, limit int) ([]byte, error) {
 	if codec == None || b.Count() == 0 {
 		return append(dst, b[HeaderSize:]...), nil
 	}
-	s := openStream(payload{b[HeaderSize:], codec, 2}, &readOptions{maxTotal: limit, budget: &decompression})
+	s := openStream(payload{b[HeaderSize:], codec, 2}, &readOptions{maxTotal: limit, budget: decompression})
 	defer s.close()
 	start := len(dst)
 	s.read(math.MaxInt64, func(piece []byte) {

@@ -13,7 +13,7 @@ import (
 func TestOrdinaryBatchesBypassTheBudget(t *testing.T) {
 	for _, count := range []int{1, 16, 256, 512} {
 		for name, b := range encodings(t, plain(BuilderOptions{}, count, 1000)) {
-			l := lease{budget: &budget{size: DefaultDecompressionMemory}}
+			l := lease{budget: newBudget(DefaultDecompressionMemory)}
 			var r Reader
 			r.open(b, &readOptions{lease: &l})
 			var charged int64

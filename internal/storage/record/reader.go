@@ -75,7 +75,7 @@ type Reader struct {
 }
 
 // Open puts the Reader before the first record of b. Err reports a failure. The caller must call Close.
-func (r *Reader) Open(b Batch) { r.open(b, &readOptions{maxTotal: Unlimited, budget: &decompression}) }
+func (r *Reader) Open(b Batch) { r.open(b, &readOptions{maxTotal: Unlimited, budget: decompression}) }
 
 func (r *Reader) open(b Batch, o *readOptions) {
 	*r = Reader{b: b, timestampType: b.TimestampType()}

@@ -23,7 +23,7 @@ type rewriter struct {
 
 // newRewriter returns a rewriter. The caller must close it, after its Readers.
 func newRewriter() *rewriter {
-	w := &rewriter{lease: lease{budget: &decompression}}
+	w := &rewriter{lease: lease{budget: decompression}}
 	w.packer.lease = &w.lease
 	return w
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/golang/snappy"
@@ -109,8 +108,8 @@ func (s *stream) beginSnappyStream(block []byte) error {
 	if err != nil {
 		return err
 	}
-	if d.memory > windowMax {
-		return fmt.Errorf("%w: snappy block refers to %d bytes of earlier data, the limit is %d", ErrDecompressedTooLarge, d.memory, windowMax)
+	if limit := s.lease.windowLimit(); d.memory > limit {
+		return windowError("snappy block", d.memory, limit)
 	}
 	s.lease.reserve(d.memory)
 	s.snappy = d

@@ -454,7 +454,7 @@ func TestDownConversionSplitsLargeBatches(t *testing.T) {
 }
 
 func TestBudget(t *testing.T) {
-	b := &budget{size: 100}
+	b := newBudget(100)
 	request := func(l *lease, n int64) *waiter {
 		w := &waiter{lease: l, bytes: n}
 		w.granted.Lock()
@@ -489,7 +489,7 @@ func TestBudget(t *testing.T) {
 // Operations that each need more memory while they hold some all finish, and only one exceeds the budget at a time.
 func TestBudgetConcurrently(t *testing.T) {
 	const step, steps = 1 << 20, 3
-	b := &budget{size: 4 * step}
+	b := newBudget(4 * step)
 	var group sync.WaitGroup
 	for range 50 {
 		group.Go(func() {
@@ -498,7 +498,7 @@ func TestBudgetConcurrently(t *testing.T) {
 			for range steps {
 				l.reserve(step)
 				runtime.Gosched()
-				if used, size, _ := b.state(); used > size+steps*step {
+				if used, size, _ := b.state(); used > size+leaseFreeBytes+steps*step { // it may have no allowance
 					t.Errorf("%d bytes are reserved", used)
 				}
 			}
@@ -509,5 +509,30 @@ func TestBudgetConcurrently(t *testing.T) {
 	group.Wait()
 	if used, _, waiting := b.state(); used != 0 || waiting != 0 {
 		t.Errorf("%d bytes are still reserved, %d operations wait", used, waiting)
+	}
+	if left := b.allowances.Load(); left != 0 {
+		t.Errorf("%d allowances were not returned", left)
+	}
+}
+
+func TestAllowancesAreLimited(t *testing.T) {
+	b := newBudget(2 * leaseFreeBytes)
+	leases := []lease{{budget: b}, {budget: b}, {budget: b}}
+	for i := range leases {
+		leases[i].reserve(100)
+	}
+	if used, _, _ := b.state(); used != 100 {
+		t.Errorf("%d bytes are charged, want those of the third operation", used)
+	}
+}
+
+func TestSmallBudgetLimitsCodecs(t *testing.T) {
+	SetDecompressionMemory(2 << 20)
+	defer SetDecompressionMemory(DefaultDecompressionMemory)
+	if speed := zstdSpeed(19); zstdEncoderBytes[speed] > 8<<20 || zstdConcurrency(speed) != 1 {
+		t.Errorf("level 19 has %d encoders of %d bytes", zstdConcurrency(speed), zstdEncoderBytes[speed])
+	}
+	if l := (lease{budget: decompression}); l.windowLimit() != 16<<20 {
+		t.Errorf("a window may have %d bytes", l.windowLimit())
 	}
 }

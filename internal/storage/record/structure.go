@@ -14,7 +14,7 @@ import (
 // CRC. The error is an *InvalidRecordError.
 func CheckRecords(b Batch, limit int) error {
 	var c cursor
-	c.open(b, &readOptions{maxTotal: limit, budget: &decompression})
+	c.open(b, &readOptions{maxTotal: limit, budget: decompression})
 	defer c.close()
 	w := structure{count: c.count, before: -1}
 	if c.err == nil && (c.s == nil || c.s.isWhole()) {

@@ -45,7 +45,7 @@ type ValidateOptions struct {
 
 // reading returns the limits for decompression. If l is nil, the stream takes a lease of its own.
 func (o *ValidateOptions) reading(l *lease) readOptions {
-	return readOptions{maxTotal: o.MaxDecompressed, maxRecord: o.MaxRecordBytes, lease: l, budget: &decompression}
+	return readOptions{maxTotal: o.MaxDecompressed, maxRecord: o.MaxRecordBytes, lease: l, budget: decompression}
 }
 
 // Validated is a record set that may be appended once Stamp has assigned its offsets.

@@ -3,8 +3,10 @@ package record
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"math/bits"
+	"runtime"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -25,29 +27,45 @@ var zstdCoders struct {
 }
 
 const (
-	zstdBlockMax     = 128 << 10
-	zstdSmallWindow  = 2 << 20 // what Java's producer declares at the default level
-	zstdMediumWindow = 8 << 20 // what levels up to 19 declare at most
-	zstdDecoderBytes = 4 * zstdBlockMax
-	zstdCopySlack    = 64 // the decoder is faster if it may write past the end of its output
+	zstdBlockMax      = 128 << 10
+	zstdOneCallWindow = 1 << 20
+	zstdSmallWindow   = 2 << 20 // what Java's producer declares at the default level
+	zstdMediumWindow  = 8 << 20 // what levels up to 19 declare at most
+	zstdDecoderBytes  = 4 * zstdBlockMax
+	zstdCopySlack     = 64 // the decoder is faster if it may write past the end of its output
 )
 
 // zstdSpeed returns the library's speed for a level. It never returns SpeedUltraCompression, which would make a produce
-// request many times slower.
+// request many times slower, nor a speed whose encoder is too large for the memory limit.
 func zstdSpeed(level int) zstd.EncoderLevel {
 	if level == 0 {
 		level = zstdDefaultLevel
 	}
-	return min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression)
+	speed := min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression)
+	for speed > zstd.SpeedFastest && zstdEncoderBytes[speed] > decompression.taskMax() {
+		speed--
+	}
+	return speed
 }
 
 func appendZstd(dst, src []byte, level int) []byte {
 	speed := zstdSpeed(level)
 	e := &zstdCoders.encoders[speed]
 	e.once.Do(func() {
-		e.Encoder, _ = zstd.NewWriter(nil, zstd.WithEncoderLevel(speed), zstd.WithLowerEncoderMem(true))
+		// The library's default window would keep 8 MiB for each concurrent call, although few batches have more than 1 MiB.
+		e.Encoder, _ = zstd.NewWriter(nil, zstd.WithEncoderLevel(speed), zstd.WithLowerEncoderMem(true), // fails for invalid options only
+			zstd.WithWindowSize(zstdOneCallWindow), zstd.WithEncoderConcurrency(zstdConcurrency(speed)))
 	})
 	return e.EncodeAll(src, dst)
+}
+
+// zstdConcurrency returns how many calls of appendZstd run at once for a speed. The memory of each is never freed.
+func zstdConcurrency(speed zstd.EncoderLevel) int {
+	size := decompression.size.Load()
+	if size >= DefaultDecompressionMemory {
+		return runtime.GOMAXPROCS(0)
+	}
+	return min(runtime.GOMAXPROCS(0), max(int(2*size)/zstdEncoderBytes[speed], 1))
 }
 
 // zstdEncoderBytes is the approximate memory of a stream encoder, by speed.
@@ -238,6 +256,9 @@ func (z *zstdStream) read(dst []byte) (int, error) {
 	z.produced += int64(n)
 	// A block cannot refer to data before the start of the frame, so an early error is not caused by the window.
 	if err != nil && err != io.EOF && z.isReduced() && z.produced+zstdBlockMax > int64(z.window) {
+		if limit := z.lease.windowLimit(); z.frame.WindowSize > uint64(limit) {
+			return n, windowError("zstd frame", int(z.frame.WindowSize), limit)
+		}
 		err = z.open(windowMax)
 	}
 	return n, err
@@ -248,4 +269,12 @@ func (z *zstdStream) closeDecoder() {
 		z.pool.Put(z.decoder)
 	}
 	z.decoder = nil
+}
+
+func windowError(what string, window, limit int) error {
+	err := fmt.Errorf("%w: %s refers to %d bytes of earlier data, the limit is %d", ErrDecompressedTooLarge, what, window, limit)
+	if limit < windowMax {
+		return fmt.Errorf("%w because of the broker's heap limit", err)
+	}
+	return err
 }

@@ -121,4 +121,11 @@ var (
 	//
 	// What to do: Nothing is needed. To free the space now, [accept the hold](data-safety.md#holds).
 	RecordsKept = define("records-kept", SetAside, Notice)
+
+	// A broker's partitions and connections take more than a quarter of its heap limit, so a peak of load can get it killed.
+	//
+	// By itself: It ends if clients disconnect. New partitions are rejected when the partitions alone would take a third.
+	//
+	// What to do: Raise the broker's [memory limit](operations.md#sizing-a-broker), add brokers, or delete topics.
+	MemoryShort = define("memory-short", Memory, Warning)
 )

@@ -77,11 +77,12 @@ const (
 	Security        Kind = "security"
 	SchemaRegistry  Kind = "schema-registry"
 	Mirror          Kind = "mirror"
+	Memory          Kind = "memory"
 )
 
 // Kinds returns all kinds.
 func Kinds() []Kind {
-	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry, Mirror}
+	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry, Mirror, Memory}
 }
 
 // AsNotice returns p as a notice, for a situation in which no client is affected and no data is at risk.

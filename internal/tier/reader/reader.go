@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -29,6 +30,7 @@ type Settings struct {
 	LookupTimeout  time.Duration // remote.list.offsets.request.timeout.ms
 	BytesPerSecond int64         // remote.log.manager.fetch.max.bytes.per.second
 	Reads          int           // background reads at a time: remote.log.reader.threads and max.pending.tasks
+	ReadBytes      int64         // lowers readMax, unless it is 0
 }
 
 // Stats are the counters of a Reader.
@@ -163,7 +165,8 @@ func (r *Reader) Read(s Source, q Query) (commitlog.ReadResult, error) {
 
 // readRemote returns the result of a background read or what the cache has, or else starts a background read.
 func (r *Reader) readRemote(s Source, q Query) (_ records, err error) {
-	q.MaxBytes = int(min(int64(q.MaxBytes), readMax, r.Settings().BytesPerSecond))
+	settings := r.Settings()
+	q.MaxBytes = int(min(int64(q.MaxBytes), readMax, cmp.Or(settings.ReadBytes, readMax), settings.BytesPerSecond))
 	key := taskKey{s.Log, s.Log.LatestEpoch(), q.Offset, q.Isolation}
 	if r.throttled(key, s, q) {
 		return records{}, ErrPending

@@ -1,0 +1,28 @@
+package problems
+
+import (
+	"fmt"
+
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
+)
+
+// ConnectionBytes is the memory of an active connection.
+const ConnectionBytes = 64 << 10
+
+// Memory warns if partitions and connections take more than a quarter of the heap limit, which is 0 if there is none. That is
+// before the controller rejects new partitions.
+func Memory(img *metadata.Image, broker int32, connections int, heap int64) []problem.Problem {
+	state := controller.StateBytes(img, broker) + ConnectionBytes*int64(connections)
+	if heap == 0 || state <= heap/4 {
+		return nil
+	}
+	users := human.Count(img.ReplicaCounts(broker).Replicas, "replica")
+	if connections > 0 {
+		users += " and " + human.Count(connections, "connection")
+	}
+	cause := fmt.Sprintf("%s need a heap limit of %s, but this node has %s", users, human.Bytes(4*state), human.Bytes(heap))
+	return []problem.Problem{problem.MemoryShort.New(cause, "raise its memory limit, add brokers or delete topics")}
+}

@@ -1,0 +1,79 @@
+package controller
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+)
+
+// This file keeps new partitions off brokers that lack the memory for them. It rejects nothing that exists: a broker loads all of its
+// logs, and takes the replicas of a reassignment or an undelete, because the alternative may be to lose them.
+
+// The memory that a broker keeps for each partition (docs/operations.md#sizing-a-broker).
+const (
+	ReplicaBytes   = 8 << 10 // of its own replicas
+	PartitionBytes = 1 << 10 // of the metadata of all partitions in the cluster
+)
+
+// stateDivisor gives the partitions a third of the heap limit. The garbage collector needs as much again, and requests the rest.
+const stateDivisor = 3
+
+// StateBytes returns the memory that the partitions of an image take on a broker.
+func StateBytes(img *metadata.Image, broker int32) int64 {
+	return ReplicaBytes*int64(img.ReplicaCounts(broker).Replicas) + PartitionBytes*int64(img.NumPartitions())
+}
+
+// AnnounceHeapLimit returns the features that a broker adds to its registration for its heap limit, which may be 0 for none.
+func AnnounceHeapLimit(heap int64) []metadata.BrokerFeature {
+	mebibytes := heap >> 20
+	if mebibytes == 0 || mebibytes > math.MaxInt16 {
+		return nil
+	}
+	return []metadata.BrokerFeature{{Name: extension.HeapLimitFeature, MaxSupportedVersion: int16(mebibytes)}}
+}
+
+// A capacity counts the new partitions of one decision.
+type capacity struct {
+	img        *metadata.Image
+	partitions int
+	replicas   map[int32]int // by broker
+}
+
+// admit counts the partitions in the records of one topic, unless they would exceed a broker's memory. Internal topics are
+// exempt, because the existing topics need them.
+func (c *capacity) admit(name string, records []metadata.Record) error {
+	partitions := c.partitions
+	added := map[int32]int{}
+	for _, r := range records {
+		if p, isPartition := r.(*metadata.PartitionRecord); isPartition {
+			partitions++
+			for _, broker := range p.Replicas {
+				added[broker]++
+			}
+		}
+	}
+	exempt := topic.IsBrokerState(name) || name == topic.Schemas
+	for _, broker := range slices.Sorted(maps.Keys(added)) {
+		heap := int64(featureLevel(c.img.Broker(broker), extension.HeapLimitFeature)) << 20
+		replicas := c.replicas[broker] + added[broker]
+		needed := StateBytes(c.img, broker) + ReplicaBytes*int64(replicas) + PartitionBytes*int64(partitions)
+		if heap > 0 && needed > heap/stateDivisor && !exempt {
+			return reject(PolicyViolation, "cannot create the partitions of topic %s: broker %d would have %d replicas, which need a heap limit of %s, "+
+				"but it has %s; raise its memory limit, add brokers or delete topics",
+				name, broker, c.img.ReplicaCounts(broker).Replicas+replicas, human.Bytes(needed*stateDivisor), human.Bytes(heap))
+		}
+	}
+	if c.replicas == nil {
+		c.replicas = map[int32]int{}
+	}
+	for broker, n := range added {
+		c.replicas[broker] += n
+	}
+	c.partitions = partitions
+	return nil
+}
