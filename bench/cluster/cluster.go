@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
+	"github.com/gregor-kafka/gregor/bench/internal/memgroup"
 	"github.com/gregor-kafka/gregor/bench/internal/slowlink"
 	"github.com/gregor-kafka/gregor/internal/net/peer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -44,7 +45,8 @@ type cluster struct {
 	link      *slowlink.Link // set with wiring.link
 	processes [4]*exec.Cmd
 	clients   [4]*peer.Client
-	cleanups  []func() error // run after the processes have ended
+	groups    []memgroup.Group // with -memory, one for each startup of a node
+	cleanups  []func() error   // run after the processes have ended
 
 	commonSteps *int // shared by the servers: how many steps of searchRate all of them have sustained so far
 }
@@ -99,7 +101,8 @@ func (c *cluster) run() {
 	for id := int32(1); id <= c.size; id++ {
 		data := filepath.Join(c.dir, fmt.Sprint(id))
 		c.must(os.WriteFile(data+".properties", fmt.Appendf(nil, properties+"%s", id, data, address(id), address(controllerPorts+id), voters, min(c.size, 2), c.more+c.own[id]), 0o644))
-		cmd := exec.Command(c.command[0], slices.Concat(c.command[1:], []string{data + ".properties"})...)
+		command := c.limited(slices.Concat(c.command, []string{data + ".properties"}))
+		cmd := exec.Command(command[0], command[1:]...)
 		cmd.Stderr = os.Stderr
 		c.must(cmd.Start())
 		c.processes[id], c.clients[id] = cmd, connect(id)

@@ -51,8 +51,8 @@ type server struct {
 var ofFloor = []string{"copy", "latency"}
 
 // notOfKafka lists the measurements that bench/kafka.sh cannot serve: Kafka has no S3 plugin, its heap exceeds the
-// limit of agedlimit, and it does not prompt clients to refresh their metadata.
-var notOfKafka = []string{"tiers3", "tierlatency", "agedlimit", "refresh"}
+// limits of agedlimit and small, and it does not prompt clients to refresh their metadata.
+var notOfKafka = []string{"tiers3", "tierlatency", "agedlimit", "small", "refresh"}
 
 // charted lists the measurements of -chart.replication.
 var charted = []string{"copy", "latency", "outage", "failover", "shutdown"}
@@ -194,11 +194,14 @@ func measure(name string, c *cluster) {
 		c.more, c.wiring = outageProperties, wiring{tls: *outageTLS}
 	case name == "production", name == "distant":
 		c.more, c.wiring = replicatedProperties, wiring{tls: name == "production", link: true}
+	case name == "small":
+		c.wiring = wiring{tls: true}
 	case strings.HasPrefix(name, "share"), name == "shapes":
 		c.more = shareProperties
 	}
 	c.start(tiers[name])
 	defer c.remove()
+	defer c.watchMemory()()
 	run(c)
 }
 

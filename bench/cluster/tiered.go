@@ -45,6 +45,7 @@ func folderTier(c *cluster) string {
 // tiers returns the additional settings of each measurement of tiered storage.
 var tiers = map[string]func(*cluster) string{
 	"tierfolder": folderTier, "tierjoin": folderTier, "uploadfolder": folderTier, "tiers3": s3Tier, "tierlatency": s3Tier, "uploads3": s3Tier,
+	"small": smallProperties,
 }
 
 // createTiered creates a tiered topic on node 1.

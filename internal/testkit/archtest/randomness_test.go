@@ -39,6 +39,7 @@ var drawsFromProcess = map[string]string{
 	"internal/client/kafkatools/console.newGroup":              "the group name of a client that runs outside any broker",
 	"internal/client/admin/records.newMemberID":                "the member ID of a client that runs outside any broker",
 	"cmd/gregor.addRestoreFlags":                               "the IDs of a new cluster, in a command that runs outside any broker",
+	"bench/cluster.smallProperties":                            "the key pair of a benchmark's tier",
 	"bench/cluster.cluster.inflateTier":                        "segment IDs in a benchmark's data",
 	"internal/client/console.Console.NewLink":                  secret,
 	"internal/client/console.sessions.add":                     secret,
