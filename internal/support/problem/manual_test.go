@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write docs/problems.md and docs/runbook.md")
+var update = flag.Bool("update", false, "write docs/problems.md")
 
 const root = "../../../"
 
@@ -98,13 +98,4 @@ func TestEachCodeIsDocumented(t *testing.T) {
 		}
 	}
 	checkPage(t, path, head+begin+entries+"\n"+end+tail)
-}
-
-// The alert rules of earlier releases link to a heading of docs/runbook.md.
-func TestFormerAlertLinksAreDocumented(t *testing.T) {
-	page := "# Runbook\n\n<!-- Generated from the alert rules by \"make generate\". Do not edit. -->\n\nThe runbook is now part of [Problems](problems.md).\n"
-	for _, a := range readAlerts(t) {
-		page += fmt.Sprintf("\n## %s\n\n[Moved](problems.md#%s)\n", a.name, a.entry)
-	}
-	checkPage(t, "docs/runbook.md", page)
 }

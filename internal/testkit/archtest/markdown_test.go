@@ -92,7 +92,7 @@ func TestMarkdownLinks(t *testing.T) {
 	}
 }
 
-// Every page and heading exists that the Go source cites, or that the messages and alerts of a release cite.
+// Every page and heading exists that the Go source cites, or that testdata/cited.txt lists from the messages and alerts of a release.
 func TestCitedPagesExist(t *testing.T) {
 	released, err := os.ReadFile("testdata/cited.txt")
 	if err != nil {
