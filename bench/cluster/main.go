@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command cluster measures gregor, the replication floor (bench/floor) and Apache Kafka side by side on this machine.
-// It prints the tables of docs/performance.md and draws its charts:
+// It prints the tables of docs/performance.md and bench/README.md, and draws the charts:
 //
 //	go -C bench run ./cluster -server 'gregor=../gregor serve --config' -floor /tmp/floor -server 'Kafka=./kafka.sh' -what node,copy
 //

@@ -1,3 +1,3 @@
-// Package mirror has the benchmarks of mirroring; see docs/performance.md. They run the gregor binary on Linux, so that the CPU time
+// Package mirror has the benchmarks of mirroring; see bench/README.md. They run the gregor binary on Linux, so that the CPU time
 // of each broker can be told apart.
 package mirror

@@ -1,5 +1,5 @@
 // Package scale measures what the events of a large cluster cost its controller and its brokers. It has only tests. The
-// network and the disks are in memory, and time is virtual. docs/performance.md has the commands and the results.
+// network and the disks are in memory, and time is virtual. bench/README.md has the commands and the results.
 //
 // The three controllers are always complete nodes. A complete broker needs its own copy of the metadata and a log for each
 // replica, so a hundred of them with 200,000 partitions do not fit into one process. Most brokers can therefore be light:
