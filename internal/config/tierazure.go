@@ -138,7 +138,7 @@ func (a *Azure) SetAccountKey(key string) error {
 func (a *Azure) SetSASToken(token string) error {
 	parameters, err := url.ParseQuery(strings.TrimPrefix(token, "?"))
 	if err != nil || parameters.Get("sig") == "" || strings.Contains(token, "://") {
-		return errors.New("want a shared access signature without its URL, as in sv=...&sig=...")
+		return errors.New("want a shared access signature such as sv=VERSION&sig=SIGNATURE, without its URL")
 	}
 	a.SASToken = security.Hide(parameters.Encode())
 	return nil

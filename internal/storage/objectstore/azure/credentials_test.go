@@ -107,7 +107,9 @@ func TestSASTokenIsSentAndNeverShown(t *testing.T) {
 				s.Errorf("got %s with %v", r.URL, r.Header)
 			}
 		}
-		echo := func(w http.ResponseWriter, r *http.Request) { http.Error(w, r.URL.String()+r.FormValue("sig"), 502) }
+		echo := func(w http.ResponseWriter, r *http.Request) {
+			http.Error(w, r.URL.String()+r.FormValue("sig"), http.StatusBadGateway)
+		}
 		for _, fault := range []http.HandlerFunc{reject(403, "AuthenticationFailed"), echo, disconnect} {
 			s.fail(1000, "", fault)
 			for _, err := range s.everyOperation(store, func() {}) {
