@@ -110,6 +110,7 @@ while_starting() { note_controller && trio_start "$GREGOR" "$1" && sleep 0.5 && 
 procedure_move_address() {
   local ports
   read -ra ports < <(free_port 2)
+  # shellcheck disable=SC2034 # ledger/cluster.sh reads it
   TRIO_PORTS[3]=${ports[0]}
   trio_stop 3 && configure 3 "listeners=PLAINTEXT://$(trio_at 3),CONTROLLER://127.0.0.1:${ports[1]}" && while_starting 3
 }

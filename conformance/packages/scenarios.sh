@@ -60,6 +60,7 @@ takes_over_kafka() {
   install -d -o kafka -g kafka /var/lib/kafka /etc/kafka "${override%/*}"
   printf '%s\n' node.id=7 process.roles=broker,controller log.dirs=/var/lib/kafka controller.listener.names=CONTROLLER \
     listeners=PLAINTEXT://127.0.0.2:19092,CONTROLLER://127.0.0.2:19093 controller.quorum.voters=7@127.0.0.2:19093 >/etc/kafka/server.properties
+  # shellcheck disable=SC2016 # the backquotes are a Markdown fence
   dpkg-deb --fsys-tarfile given/old/*.deb | tar -xO ./usr/share/doc/gregor/docs/install.md | sed -n '/^```ini$/,/^```$/{/^```/!p}' >$override
   unit_verifies
   read -ra command < <(sed -z 's/\\\n//g' $override | sed -n 's/ \$[A-Z_]*//g; s/^ExecStart=\//\//p')
