@@ -61,19 +61,18 @@ func (s *suite) writeAfterMarkers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		ends, err := s.target.admin.ListEndOffsets(ctx, topic)
-		if err := cmp.Or(err, ends.Error()); err != nil {
-			return err
-		}
-		// Consumers get placeholders for these markers, so only their offsets show them.
-		last := entries[len(entries)-1]
-		end := ends[topic][last.Partition]
-		hasMarkers := last.Marker || end.Offset > last.Offset+1
-		if !hasMarkers || end.LeaderEpoch <= entries[0].LeaderEpoch {
-			return fmt.Errorf("%s ends at %+v after %+v, want markers in a new leader epoch", topic, end, last)
-		}
 		if err := s.target.appends(ctx, topic); err != nil {
 			return err
+		}
+		after, err := s.target.read(ctx, topic, uncommitted)
+		if err != nil {
+			return err
+		}
+		// Consumers do not receive markers that end no transaction at the start or the end of a response. Later offsets show them.
+		last, next := entries[len(entries)-1], after[len(entries)]
+		hasMarkers := last.Marker || next.Marker || next.Offset > last.Offset+1
+		if !hasMarkers || next.LeaderEpoch <= entries[0].LeaderEpoch {
+			return fmt.Errorf("%s continues with %+v after %+v, want markers and a new leader epoch between them", topic, next, last)
 		}
 	}
 	return nil
@@ -85,6 +84,7 @@ func (c *cluster) appends(ctx context.Context, topic string) error {
 	before, errBefore := c.read(ctx, topic, committed)
 	errProduce := c.produce(ctx, kgo.NoCompression(), records...)
 	after, errAfter := c.read(ctx, topic, committed)
+	before, after = withoutMarkers(before), withoutMarkers(after)
 	if err := cmp.Or(errBefore, errProduce, errAfter); err != nil || len(after) != len(before)+len(records) {
 		return errors.Join(err, fmt.Errorf("%s has %d new records, want %d", topic, len(after)-len(before), len(records)))
 	}
