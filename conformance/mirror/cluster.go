@@ -165,10 +165,13 @@ func (c *cluster) contents(ctx context.Context, topics ...string) (contents, err
 		if err := cmp.Or(errUncommitted, errCommitted); err != nil {
 			return nil, err
 		}
-		all[topic] = [2][]entry{everything, stable}
+		all[topic] = [2][]entry{slices.DeleteFunc(everything, isPlaceholder), slices.DeleteFunc(stable, isPlaceholder)}
 	}
 	return all, nil
 }
+
+// isPlaceholder reports whether an entry is a promotion's marker that ends no transaction. Kafka sends those, and gregor may not.
+func isPlaceholder(e entry) bool { return e.Marker && e.Timestamp < 0 }
 
 // serves returns an error unless the cluster has exactly these contents.
 func (c *cluster) serves(ctx context.Context, want contents) error {
