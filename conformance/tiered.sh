@@ -210,7 +210,6 @@ kafka_joins() {
 
 # moves_to FROM TO: the new replica starts at the tiered end, so it can serve the older records only from the tier.
 moves_to() {
-  "$GREGOR" cluster undrain "$2" -b "$BROKER" || return 1
   timeout 200 "$GREGOR" cluster drain "$1" --execute -b "$BROKER" && kcat -L -b "$BROKER" -t shared | grep "leader $2," &&
     only_remote "$TIERED/mixed-$2" shared && reads_all shared
 }

@@ -161,7 +161,11 @@ func (r Retention) Expired(spans []Span, now time.Time) (count int, limit Settin
 	}
 	for _, s := range spans {
 		tooOld := limitMs >= 0 && s.TimestampMs >= 0 && now.UnixMilli()-s.TimestampMs > limitMs
-		tooLarge := limitBytes >= 0 && (s.Whole && excess >= s.Bytes || !s.Whole && excess > 0)
+		beyondLimit := excess > 0
+		if s.Whole { // retention.bytes deletes a segment only if the rest of the log still reaches the limit
+			beyondLimit = excess >= s.Bytes
+		}
+		tooLarge := limitBytes >= 0 && beyondLimit
 		switch {
 		case tooOld:
 			limit = Setting{timeLimitKey, fmt.Sprint(limitMs)}

@@ -76,7 +76,10 @@ func (t *Topic) Inherited(restored map[string]string) map[string]string {
 	inherited := map[string]string{}
 	for key, value := range t.Configs {
 		own, isSet := restored[key]
-		unchanged := isSet && own == value || !isSet && isDefault(key, value)
+		unchanged := own == value
+		if !isSet {
+			unchanged = isDefault(key, value)
+		}
 		if unchanged && !slices.Contains(t.Overrides, key) {
 			inherited[key] = value
 		}

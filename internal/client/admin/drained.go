@@ -67,27 +67,27 @@ func (s *clusterState) refillRestarted() (warnings []string) {
 	return warnings
 }
 
-// reopenUnfinished lets a plan use the drained brokers whose moves are still running, except those that are leaving. It returns a
-// warning for each.
-func (s *clusterState) reopenUnfinished(leaving []int32) (warnings []string) {
-	s.drained = slices.DeleteFunc(slices.Clone(s.drained), func(d extension.DrainedBroker) bool {
-		reopens := s.running.involve(d.ID) && !slices.Contains(leaving, d.ID)
-		if reopens {
+// withLastResort calls plan, and repeats it with drained brokers if it fails, as the controller does for a new topic. Those that
+// are not empty yet come first, because the broker that was to replace one may have failed. It returns a warning for each drained
+// broker that the moves need.
+func (s *clusterState) withLastResort(leaving []int32, plan func() ([]Move, error)) (moves []Move, warnings []string, err error) {
+	drained := s.drained
+	isUnfinished := func(d extension.DrainedBroker) bool { return s.running.involve(d.ID) }
+	isAny := func(extension.DrainedBroker) bool { return true }
+	moves, err = plan()
+	for _, reopens := range []func(extension.DrainedBroker) bool{isUnfinished, isAny} {
+		if err == nil {
+			break
+		}
+		s.drained = slices.DeleteFunc(slices.Clone(drained), func(d extension.DrainedBroker) bool { return reopens(d) && !slices.Contains(leaving, d.ID) })
+		moves, err = plan()
+	}
+	for _, d := range drained {
+		if slices.ContainsFunc(moves, func(m Move) bool { return slices.Contains(m.Added(), d.ID) }) {
 			warnings = append(warnings, fmt.Sprintf("the plan gives up the drain of broker %d, because too few other brokers would remain", d.ID))
 		}
-		return reopens
-	})
-	return warnings
-}
-
-// drainRemedy completes the advice to add a broker if a drained one is online, and is empty otherwise.
-func (s *clusterState) drainRemedy(leaving ...int32) string {
-	for _, d := range s.drained {
-		if _, online := s.brokers[d.ID]; online && !slices.Contains(leaving, d.ID) {
-			return fmt.Sprintf(", or run `gregor cluster undrain %d`", d.ID)
-		}
 	}
-	return ""
+	return moves, warnings, err
 }
 
 var errNoDrains = errors.New("the cluster does not remember drains, because its active controller runs Apache Kafka or an earlier release")

@@ -67,15 +67,10 @@ func (c *Client) PlanDrain(ctx context.Context, brokers ...int32) (*Reassignment
 		return slices.ContainsFunc(brokers, func(id int32) bool { return slices.Contains(m.From, id) })
 	}
 	var warnings []string
-	plan, err := c.plan(ctx, drains, func(s *clusterState) ([]Move, error) {
+	plan, err := c.plan(ctx, drains, func(s *clusterState) (moves []Move, err error) {
 		mayShrink := c.automaticTopics(ctx, s)
-		moves, err := planDrain(s, brokers, mayShrink...)
-		if err == nil {
-			return moves, nil
-		}
-		// If the broker that was to replace another one has failed, that one has to stay.
-		warnings = s.reopenUnfinished(brokers)
-		return planDrain(s, brokers, mayShrink...)
+		moves, warnings, err = s.withLastResort(brokers, func() ([]Move, error) { return planDrain(s, brokers, mayShrink...) })
+		return moves, err
 	})
 	if err == nil {
 		plan.leaving, plan.Warnings = brokers, append(plan.Warnings, warnings...)

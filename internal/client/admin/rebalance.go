@@ -104,7 +104,7 @@ func planDrain(s *clusterState, leaving []int32, mayShrink ...string) (moves []M
 			return nil, fmt.Errorf("no remaining broker has free space for a replica of %v (%s): add a broker or disk space first",
 				partitionID(s.partitions[i]), human.Bytes(p.Size))
 		case len(targets) == 0 || !slices.Contains(mayShrink, p.Topic):
-			id, remedy := partitionID(s.partitions[i]), "add a broker first"+s.drainRemedy(leaving...)
+			id, remedy := partitionID(s.partitions[i]), "add a broker first"
 			if len(s.running[id].AddingReplicas) > 0 {
 				remedy += fmt.Sprintf(", or run `gregor cluster cancel %s` to undo its running reassignment", id.Topic)
 			}

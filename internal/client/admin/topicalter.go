@@ -166,12 +166,13 @@ func (c *Client) planReplicationFactor(ctx context.Context, plan *AlterPlan, nam
 			t.Replicas = &CountChange{len(p.Replicas), factor}
 		}
 	}
-	moves, err := planReplicas(s.afterMoves(), names, factor)
+	after := s.afterMoves()
+	moves, warnings, err := after.withLastResort(nil, func() ([]Move, error) { return planReplicas(after, names, factor) })
 	if err != nil {
 		return err
 	}
 	plan.brokers, plan.Moves = s.brokerIDs(), s.running.replacedBy(moves)
-	plan.Warnings = c.minISRWarnings(ctx, plan)
+	plan.Warnings = append(warnings, c.minISRWarnings(ctx, plan)...)
 	return nil
 }
 

@@ -77,6 +77,23 @@ func TestRebalanceRefillsRestartedBroker(t *testing.T) {
 	})
 }
 
+// Scripts move all replicas to another broker and back, or raise a replication factor after a drain.
+func TestDrainedBrokerIsTheLastResort(t *testing.T) {
+	withDrainedBroker(t, func(c *harness.TestCluster, operator *admin.Client) {
+		const warning = "gives up the drain of broker 4"
+		wider, err := operator.PlanAlterTopics(c.Context(), admin.AlterOptions{Replicas: 4}, "old")
+		c.Must(err)
+		c.Want("the warning of topics alter", strings.Contains(strings.Join(wider.Warnings, ""), warning), true)
+		plan, err := operator.PlanDrain(c.Context(), 3)
+		c.Must(err)
+		c.Want("the warning of a drain", strings.Contains(strings.Join(plan.Warnings, ""), warning), true)
+		c.Must(operator.Reassign(c.Context(), plan, admin.ReassignOptions{}))
+		moves, _, err := operator.DescribeMoves(c.Context())
+		c.Must(err)
+		c.Want("drained", moves.Drained, "[3]")
+	})
+}
+
 func TestCrashDuringDrainIsNoMaintenance(t *testing.T) {
 	withDrainedBroker(t, func(c *harness.TestCluster, operator *admin.Client) {
 		c.Want("a topic that needs all brokers", newTopicUses4(c, "wide", 4), true)
