@@ -52,7 +52,7 @@ func TestRegistry(t *testing.T) {
 	for _, c := range []struct {
 		seed   uint64
 		action string
-	}{{6, "disturb the registry"}, {8, "schemas accept-loss"}, {7, "read the notice of skipped schema IDs"}} {
+	}{{6, "disturb the registry"}, {8, "schemas accept-loss"}, {35, "read the notice of skipped schema IDs"}} {
 		r := runSeed(t, c.seed, Options{Registry: true}, nil)
 		if r.Violation != "" || r.Faults[c.action] == 0 {
 			t.Errorf("seed %d: got violation %q after %v, want none after %q", c.seed, r.Violation, r.Faults, c.action)
