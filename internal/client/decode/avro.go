@@ -7,21 +7,22 @@ import (
 	"math"
 
 	"github.com/gregor-kafka/gregor/internal/client/typed"
+	"github.com/gregor-kafka/gregor/internal/schema/avro"
 )
 
 var errTruncated = errors.New("the data ends inside a value")
 
 // An avroReader reads Avro's binary encoding in one pass.
 //
-// The Avro library's decoder is not used, because it builds Go values without a limit on their total size, and a few
+// No Avro library is used, because their decoders build Go values without a limit on their total size, and a few
 // bytes can declare millions of them. Here, the limits of the builder also limit the time.
 type avroReader struct {
 	*typed.Builder
 	data []byte // not yet read
 }
 
-// read starts b, and adds the value that all of data encodes.
-func (t *avroType) read(b *typed.Builder, data []byte) {
+// readAvro starts b, and adds the value that all of data encodes.
+func readAvro(b *typed.Builder, t *avro.Type, data []byte) {
 	b.Start(len(data))
 	r := avroReader{b, data}
 	r.value(t, "")
@@ -33,10 +34,10 @@ func (t *avroType) read(b *typed.Builder, data []byte) {
 	}
 }
 
-// readPayload is read for the data after a schema ID. Confluent's serializer writes top-level bytes without a length.
-func (t *avroType) readPayload(b *typed.Builder, payload []byte) {
-	if t.kind != avroBytes {
-		t.read(b, payload)
+// readAvroPayload is readAvro for the data after a schema ID. Confluent's serializer writes top-level bytes without a length.
+func readAvroPayload(b *typed.Builder, t *avro.Type, payload []byte) {
+	if t.Kind != avro.Bytes {
+		readAvro(b, t, payload)
 		return
 	}
 	b.Start(len(payload))
@@ -81,17 +82,17 @@ func (r *avroReader) index(what string, count int) (int, bool) {
 }
 
 // value reads a value. label is the name of its branch in a union, or "" if it needs none.
-func (r *avroReader) value(t *avroType, label string) {
-	switch t.kind {
-	case avroUnion:
-		if i, ok := r.index("union", len(t.types)); ok {
-			r.value(t.types[i], t.names[i])
+func (r *avroReader) value(t *avro.Type, label string) {
+	switch t.Kind {
+	case avro.Union:
+		if i, ok := r.index("union", len(t.Types)); ok {
+			r.value(t.Types[i], t.Names[i])
 		}
-	case avroRecord:
+	case avro.Record:
 		r.record(t, label)
-	case avroArray:
+	case avro.Array:
 		r.blocks(t, r.Begin(typed.Array))
-	case avroMap:
+	case avro.Map:
 		r.blocks(t, r.Begin(typed.Object))
 	default:
 		v := r.scalar(t)
@@ -102,79 +103,80 @@ func (r *avroReader) value(t *avroType, label string) {
 }
 
 // record reads a record. The label becomes a member, so that the paths of the fields do not depend on it.
-func (r *avroReader) record(t *avroType, label string) {
+func (r *avroReader) record(t *avro.Type, label string) {
 	v := r.Begin(typed.Object)
 	if label != "" && r.Name(typed.TypeMember) {
 		r.Enum(label)
 	}
-	for i := 0; i < len(t.names) && r.Name(t.names[i]); i++ {
-		r.value(t.types[i], "")
+	for i := 0; i < len(t.Names) && r.Name(t.Names[i]); i++ {
+		r.value(t.Types[i], "")
 	}
 	r.End(v)
-	if t.name == variableScaleDecimal {
+	if t.Name == variableScaleDecimal {
 		markVariableScaleDecimal(r.Builder, v)
 	}
 }
 
-func (r *avroReader) scalar(t *avroType) typed.Value {
-	switch t.kind {
-	case avroNull:
+func (r *avroReader) scalar(t *avro.Type) typed.Value {
+	switch t.Kind {
+	case avro.Null:
 		return r.Null()
-	case avroBoolean:
+	case avro.Boolean:
 		if v := r.take(1); len(v) > 0 {
 			if v[0] > 1 {
 				r.Fail(fmt.Errorf("invalid boolean %d", v[0]))
 			}
 			return r.Bool(v[0] == 1)
 		}
-	case avroInt, avroLong:
+	case avro.Int, avro.Long:
 		return r.integer(t)
-	case avroFloat:
+	case avro.Float:
 		if v := r.take(4); len(v) > 0 {
 			return r.Float32(math.Float32frombits(binary.LittleEndian.Uint32(v)))
 		}
-	case avroDouble:
+	case avro.Double:
 		if v := r.take(8); len(v) > 0 {
 			return r.Float64(math.Float64frombits(binary.LittleEndian.Uint64(v)))
 		}
-	case avroString:
+	case avro.String:
 		return r.Text(r.take(r.long()))
-	case avroBytes:
+	case avro.Bytes:
 		return r.binary(t, r.take(r.long()))
-	case avroFixed:
-		return r.binary(t, r.take(int64(t.size)))
-	case avroEnum:
-		if i, ok := r.index("enum", len(t.names)); ok {
-			return r.Enum(t.names[i])
+	case avro.Fixed:
+		return r.binary(t, r.take(int64(t.Size)))
+	case avro.Enum:
+		if i, ok := r.index("enum", len(t.Names)); ok {
+			return r.Enum(t.Names[i])
 		}
 	}
 	return typed.Value{}
 }
 
-func (r *avroReader) integer(t *avroType) typed.Value {
+func (r *avroReader) integer(t *avro.Type) typed.Value {
 	n := r.long()
-	if t.kind == avroInt && n != int64(int32(n)) {
+	if t.Kind == avro.Int && n != int64(int32(n)) {
 		r.Fail(fmt.Errorf("%d is out of range for an int", n))
 	}
 	v := r.Int(n)
-	if t.time.Unit != 0 {
-		markTime(r.Builder, v, t.time)
+	if t.Logical != "" { // the logical types of integers are all times
+		unit, _ := timeType(t.Logical)
+		markTime(r.Builder, v, unit)
 	}
 	return v
 }
 
 // binary adds a value of type bytes or fixed.
-func (r *avroReader) binary(t *avroType, data []byte) typed.Value {
+func (r *avroReader) binary(t *avro.Type, data []byte) typed.Value {
 	switch {
-	case t.logical == "decimal":
-		return r.Decimal(data, t.scale)
-	case t.logical == "uuid" && len(data) == 16:
+	case t.Logical == "decimal":
+		return r.Decimal(data, t.Scale)
+	case t.Logical == "uuid" && len(data) == 16:
 		return r.Text(uuidText(data))
 	}
 	v := r.Bytes(data)
-	switch t.logical {
+	switch t.Logical {
 	case connectDecimal:
-		r.MarkDecimal(v, data, t.scale)
+		r.MarkDecimal(v, data, t.Scale)
 	case "big-decimal": // the unscaled value as bytes, and the scale as an int
 		inner := avroReader{new(typed.Builder), data}
 		if unscaled, scale := inner.take(inner.long()), inner.long(); inner.Err() == nil && len(inner.data) == 0 && scale == int64(int32(scale)) {
@@ -185,7 +187,7 @@ func (r *avroReader) binary(t *avroType, data []byte) typed.Value {
 }
 
 // blocks reads the elements of an array or a map, and ends the container.
-func (r *avroReader) blocks(t *avroType, container typed.Value) {
+func (r *avroReader) blocks(t *avro.Type, container typed.Value) {
 	for count := r.long(); count != 0 && r.Err() == nil; count = r.long() {
 		if count < 0 { // the block's size in bytes follows
 			count = -count
@@ -195,10 +197,10 @@ func (r *avroReader) blocks(t *avroType, container typed.Value) {
 			r.Fail(fmt.Errorf("a block declares %d elements, which is too many", uint64(count)))
 		}
 		for ; count > 0 && r.Err() == nil; count-- {
-			if t.kind == avroMap {
+			if t.Kind == avro.Map {
 				r.Key(r.take(r.long()))
 			}
-			r.value(t.types[0], "")
+			r.value(t.Types[0], "")
 		}
 	}
 	r.End(container)

@@ -9,9 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/avro"
+	library "github.com/twmb/avro"
 
 	"github.com/gregor-kafka/gregor/internal/client/typed"
+	"github.com/gregor-kafka/gregor/internal/schema/avro"
 )
 
 const avroOrderJSON = `{"id":9223372036854775807,"customer":{"name":"Zoë","lastOrder":null},"state":"PAID",` +
@@ -22,12 +23,16 @@ func avroOrder() []byte {
 		1, "x", -1, 2, "y", 0, 1, "w", []byte{0, 0, 0, 0, 0, 0, 0xf8, 0x7f}, 0)
 }
 
-func compileAvro(schema string) (*avroType, string, error) {
-	source, err := parseAvroSource("test.avsc", []byte(schema))
+func compileAvro(schema string) (*avro.Type, string, error) {
+	text, err := avro.ParseText("test.avsc", schema)
 	if err != nil {
 		return nil, "", err
 	}
-	return source.compile(source.tree, nil)
+	t, err := linkAvro(text, nil)
+	if err != nil {
+		return nil, "", err
+	}
+	return t, t.Definition(), nil
 }
 
 func decodeAvro(t *testing.T, schema string, data []byte) Result {
@@ -86,7 +91,7 @@ func TestAvroTypes(t *testing.T) {
 			{"name":"z","type":{"type":"enum","name":"b.E","symbols":["B"]}},{"name":"w","type":{"type":"b.E"}}]}`,
 			map[string]any{"x": "A", "y": "A", "z": "B", "w": "B"}, `{"x":"A","y":"A","z":"B","w":"B"}`},
 	} {
-		data, err := avro.MustParse(c.schema).Encode(c.value)
+		data, err := library.MustParse(c.schema).Encode(c.value)
 		if err != nil {
 			t.Fatal(c.schema, err)
 		}
@@ -98,6 +103,32 @@ func TestAvroSchemasThatJavaAccepts(t *testing.T) {
 	const schema = `/* License: "x" */ {"type":"record","name":"R", // comment
 		"doc":"http://example.com/*", "fields":[{"name":"größe","type":"int","default":null}]}`
 	wantJSON(t, decodeAvro(t, schema, zigzag(1)), `{"größe":1}`)
+}
+
+// Other libraries and older registries accept these, so records may have been written with them.
+func TestAvroSchemasThatJavaRejects(t *testing.T) {
+	for _, fields := range []string{
+		`{"name":"a-b","type":{"type":{"type":"int"}}}`,
+		`{"name":"a-b","type":{"type":["int"]}},{"name":"c","type":"null"}`,
+		`{"name":"a-b","type":"int","order":"up","aliases":"x","doc":1}`,
+	} {
+		data, want := zigzag(1), `{"a-b":1}`
+		if strings.Contains(fields, `["int"]`) {
+			data, want = zigzag(0, 1), `{"a-b":1,"c":null}`
+		}
+		wantJSON(t, decodeAvro(t, `{"type":"record","name":"1.R","aliases":7,"fields":[`+fields+`]}`, data), want)
+	}
+}
+
+func TestAvroDefinitionsAcrossFiles(t *testing.T) {
+	const user = `{"type":"record","name":"a.R","fields":[{"name":"s","type":"S"},{"name":"e","type":"E"}]}`
+	const inner = `{"type":"enum","name":"a.E","doc":"%s","symbols":["%s"]}`
+	c := openFiles(t, writeFiles(t,
+		"user.avsc", user,
+		"one.avsc", fmt.Sprintf(inner, "one", "A"),
+		"two.avsc", fmt.Sprintf(inner, "differs only in its doc", "A"),
+		"null-namespace.avsc", `[{"type":"fixed","name":"S","size":1},{"type":"enum","name":"E","symbols":["B"]}]`))
+	wantJSON(t, decodeAs(t, c, "avro:a.R", zigzag([]byte("a"), 0)), `{"s":"YQ==","e":"A"}`)
 }
 
 // allocated returns the bytes that f allocates.
@@ -171,7 +202,7 @@ func FuzzAvro(f *testing.F) {
 			return
 		}
 		var v any
-		if rest, err := avro.MustParse(linked, avro.WithLaxNames(nil)).Decode(data, &v); len(rest) > 0 {
+		if rest, err := library.MustParse(linked, library.WithLaxNames(nil)).Decode(data, &v); len(rest) > 0 {
 			t.Fatalf("got %s, but the library leaves %d bytes: %v", plainJSON(result), len(rest), err)
 		}
 	})

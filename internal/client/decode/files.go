@@ -1,7 +1,6 @@
 package decode
 
 import (
-	"bytes"
 	"fmt"
 	"io/fs"
 	"os"
@@ -69,7 +68,7 @@ func (f *schemaFiles) addFile(path string) error {
 		text, _ := textfile.Decode(data)
 		if _, err := parseDescriptorSet(data); err == nil {
 			list = &f.descriptorSets
-		} else if text = bytes.TrimSpace(blankComments(text)); len(text) > 0 && strings.IndexByte(`{["`, text[0]) >= 0 {
+		} else if startsLikeAvro(string(text)) {
 			list = &f.avro
 		} else {
 			return fmt.Errorf("%s: not an Avro schema (.avsc), a .proto file or a Protobuf descriptor set", path)
@@ -77,6 +76,21 @@ func (f *schemaFiles) addFile(path string) error {
 	}
 	f.add(list, path)
 	return nil
+}
+
+// startsLikeAvro reports whether a JSON object, array or string follows the comments that Java's Avro library allows.
+func startsLikeAvro(text string) bool {
+	for {
+		text = strings.TrimSpace(text)
+		switch {
+		case strings.HasPrefix(text, "//"):
+			_, text, _ = strings.Cut(text, "\n")
+		case strings.HasPrefix(text, "/*"):
+			_, text, _ = strings.Cut(text[2:], "*/")
+		default:
+			return strings.IndexAny(text, `{["`) == 0
+		}
+	}
 }
 
 // addFolder skips hidden files and folders, such as .git, the "._" files of macOS and the "..data" of a Kubernetes

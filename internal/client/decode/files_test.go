@@ -80,28 +80,29 @@ func TestDescriptorSet(t *testing.T) {
 	}
 }
 
-func TestErrorsNameTheFileAndLine(t *testing.T) {
+func TestErrorsNameTheFileAndPlace(t *testing.T) {
 	const record = "{\"type\":\"record\",\"name\":\"a.R\",\"fields\":[\n{\"name\":\"x\",\"type\":\"int\"},\n"
+	const inFieldY = `a.avsc: invalid Avro schema: record a.R: field "y": `
 	const header = "syntax = \"proto3\";\nimport \"gone.proto\";\nmessage M {\n"
 	for _, c := range []struct {
 		files []string
 		want  string
 	}{
-		{[]string{"a.avsc", record + `]}`}, "a.avsc:3: invalid JSON: invalid character ']'"},
-		{[]string{"a.avsc", record}, "a.avsc:2: invalid JSON: unexpected EOF"},
-		{[]string{"a.avsc", record + "\u00a0]}"}, "a.avsc:3: invalid JSON: invalid character U+00A0"},
+		{[]string{"a.avsc", record + `]}`}, "a.avsc: invalid JSON at line 3, column 1: want a value, not ']'"},
+		{[]string{"a.avsc", record}, "a.avsc: invalid JSON at line 3, column 1: want a value, but the text ends"},
+		{[]string{"a.avsc", record + "\u00a0]}"}, `a.avsc: invalid JSON at line 3, column 1: want a value, not '\u00a0'`},
 		{[]string{"a.proto", "\n"}, "a.proto: the file is empty"},
-		{[]string{"a.avsc", ""}, "a.avsc:1: the Avro schema is empty"},
-		{[]string{"a.avsc", "\"int\"\n\"long\""}, "a.avsc:2: unexpected text"},
-		{[]string{"a.avsc", record + `{"name":"y","type":"Missing"}]}`}, `a.avsc:3: unknown type "a.Missing"`},
-		{[]string{"a.avsc", record + `{"name":"y","type":{"type":"enum","name":"E","symbols":["A","A"]}}]}`}, "a.avsc:3: invalid Avro schema"},
-		{[]string{"a.avsc", record + `{"name":"y","type":{"type":"array"}}]}`}, "a.avsc:3: invalid Avro schema"},
-		{[]string{"a.avsc", record + `{"name":"y"}]}`}, "a.avsc:3: invalid Avro schema"},
-		{[]string{"a.avsc", record + `{"name":"y","type":["int","int"]}]}`}, "a.avsc:3: invalid Avro schema"},
-		{[]string{"a.avsc", record + `{"name":"y","type":"B"}]}`, "b.avsc", "\n" + `{"type":"fixed","name":"a.B"}`}, "b.avsc:2: invalid Avro schema"},
+		{[]string{"a.avsc", ""}, "a.avsc: the Avro schema is empty"},
+		{[]string{"a.avsc", "\"int\"\n\"long\""}, "a.avsc: invalid JSON at line 2, column 1: want the end of the text"},
+		{[]string{"a.avsc", record + `{"name":"y","type":"Missing"}]}`}, `a.avsc: unknown type "a.Missing"`},
+		{[]string{"a.avsc", record + `{"name":"y","type":{"type":"enum","name":"E","symbols":["A","A"]}}]}`}, inFieldY + `enum a.E: the symbol "A" is used twice`},
+		{[]string{"a.avsc", record + `{"name":"y","type":{"type":"array"}}]}`}, inFieldY + "items: a type must be"},
+		{[]string{"a.avsc", record + `{"name":"y"}]}`}, inFieldY + "a type must be"},
+		{[]string{"a.avsc", record + `{"name":"y","type":["int","int"]}]}`}, `a.avsc: invalid Avro schema: field "y": a union contains int twice`},
+		{[]string{"a.avsc", record + `{"name":"y","type":"B"}]}`, "b.avsc", "\n" + `{"type":"fixed","name":"a.B"}`}, `b.avsc: invalid Avro schema: fixed a.B: "size" must be`},
 		{[]string{"a.avsc", `["E"]`, "b.avsc", `{"type":"fixed","name":"E","size":1}`, "c.avsc", `{"type":"fixed","name":"E","size":2}`},
-			`a.avsc:1: the type "E" is ambiguous`},
-		{[]string{"a.avsc", string(nestedArrays(20_000))}, "a.avsc:1: invalid JSON"},
+			`a.avsc: the type "E" is ambiguous`},
+		{[]string{"a.avsc", string(nestedArrays(20_000))}, "a.avsc: invalid JSON at line 1"},
 		{[]string{"a.proto", header + "int32 a = ;\n}"}, "a.proto:4:11: syntax error"},
 		{[]string{"a.proto", header + "Gone g = 1;\n}"}, `a.proto:4:1: field M.g: unknown type "Gone"; these imports were not found: gone.proto`},
 		{[]string{"a.proto", header + "int32 a = 1;\nint32 b = 1;\n}"}, "a.proto:5:"},

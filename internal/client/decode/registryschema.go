@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/schema/avro"
 
 	"github.com/gregor-kafka/gregor/internal/schema/protobuf"
 )
@@ -69,23 +70,23 @@ func (b *registryBundle) compile() (registrySchema, error) {
 }
 
 func (b *registryBundle) compileAvro() (payloadDecoder, error) {
-	root, err := parseAvroSource("schema", []byte(b.root.Text))
+	root, err := avro.ParseText("schema", b.root.Text)
 	if err != nil {
 		return nil, err
 	}
-	others := make([]*avroSource, len(b.dependencies))
+	others := make([]*avro.Text, len(b.dependencies))
 	for i, ref := range b.dependencies {
-		if others[i], err = parseAvroSource(ref.Subject, []byte(ref.Schema.Text)); err != nil {
+		if others[i], err = avro.ParseText(ref.Subject, ref.Schema.Text); err != nil {
 			return nil, err
 		}
 	}
-	t, _, err := root.compile(root.tree, others)
+	t, err := linkAvro(root, others)
 	if err != nil {
 		return nil, err
 	}
-	name := withSchemaID(t.name, b.id)
+	name := withSchemaID(t.Name, b.id)
 	return func(tree *typed.Builder, data, payload []byte) Result {
-		t.readPayload(tree, payload)
+		readAvroPayload(tree, t, payload)
 		return built(tree, "avro", name, data)
 	}, nil
 }

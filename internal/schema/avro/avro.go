@@ -1,5 +1,8 @@
-// Package avro implements Avro schemas for the registry. Parsing, printing and compatibility follow Apache Avro's Java
-// library 1.12 (classes Schema and SchemaCompatibility), because Confluent's registry uses it.
+// Package avro implements Avro schemas. Parsing, printing and compatibility follow Apache Avro's Java library 1.12
+// (classes Schema and SchemaCompatibility), because Confluent's registry uses it.
+//
+// The registry calls Compile. The decoders of records call ParseText and Text.Link, which use the same parser but ignore
+// whatever does not affect decoding.
 package avro
 
 import (

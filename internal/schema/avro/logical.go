@@ -1,7 +1,6 @@
 package avro
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math/big"
@@ -125,6 +124,6 @@ func (n *node) decimal(v *jsontree.Value) ([]byte, error) {
 
 // integerOf returns an attribute that is an integer, with or without quotes, or 0.
 func integerOf(attribute *jsontree.Value) int64 {
-	n, _ := jsontree.NewNumber(cmp.Or(attribute.Digits(), attribute.Str())).Int(32)
+	n, _ := parseInteger(attribute)
 	return n
 }

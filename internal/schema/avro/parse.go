@@ -22,6 +22,7 @@ type parser struct {
 	forward []*node        // the types that were used before their definition
 	checks  []func() error // they need all types to be defined
 	size    int            // of the nodes
+	inField string         // the innermost field that is being parsed, for the errors of checks
 }
 
 func (p *parser) text(text string) (*node, error) {
@@ -94,6 +95,7 @@ func (p *parser) use(name, space string) *node {
 func (p *parser) union(v *jsontree.Value, space string) (*node, error) {
 	p.keep(nodeSize + 16*v.Len())
 	n := &node{kind: union}
+	inField := p.inField
 	for _, item := range v.Items() {
 		branch, err := p.parse(item, space)
 		if err != nil {
@@ -102,20 +104,28 @@ func (p *parser) union(v *jsontree.Value, space string) (*node, error) {
 		n.types = append(n.types, branch)
 	}
 	p.checks = append(p.checks, func() error {
-		seen := map[fullName]bool{}
-		for _, branch := range n.types {
-			if branch.kind == union {
-				return errors.New("a union must not contain a union")
-			}
-			name := cmp.Or(branch.fullName, fullName{name: branch.kind.String()})
-			if seen[name] {
-				return fmt.Errorf("a union contains %.200s twice", branch.label())
-			}
-			seen[name] = true
+		err := checkBranches(n)
+		if err != nil && inField != "" {
+			return fmt.Errorf("field %.100q: %w", inField, err)
 		}
-		return nil
+		return err
 	})
 	return n, nil
+}
+
+func checkBranches(n *node) error {
+	seen := map[fullName]bool{}
+	for _, branch := range n.types {
+		if branch.kind == union {
+			return errors.New("a union must not contain a union")
+		}
+		name := cmp.Or(branch.fullName, fullName{name: branch.kind.String()})
+		if seen[name] {
+			return fmt.Errorf("a union contains %.200s twice", branch.label())
+		}
+		seen[name] = true
+	}
+	return nil
 }
 
 var reserved = []string{"doc", "fields", "items", "name", "namespace", "size", "symbols", "values", "type", "aliases"}
@@ -251,9 +261,12 @@ func (p *parser) field(owner *node, v *jsontree.Value) (f *field, err error) {
 	if err := p.checkName(f.name); err != nil {
 		return nil, err
 	}
+	outer := p.inField
+	p.inField = f.name
 	if f.typ, err = p.parse(v.Get("type"), owner.space); err != nil {
 		return nil, err
 	}
+	p.inField = outer
 	if f.aliases, err = stringsOf(v, "aliases"); err != nil {
 		return nil, err
 	}
