@@ -46,8 +46,13 @@ func Settled(t *testing.T, settings ...string) (c *TestCluster, active, a, b int
 	return c, active, active%3 + 1, (active+1)%3 + 1
 }
 
-// KillNow is like Kill, but does not wait for the goroutines of the dead processes, so that no time passes.
+// KillNow is like Kill, but does not wait for the goroutines of the dead processes, so that no time passes. The nodes
+// die together: none can react to the death of another.
 func (c *TestCluster) KillNow(ids ...int) {
+	// An election takes no virtual time, so a node that is killed second could otherwise still vote.
+	for _, id := range ids {
+		c.Node(id).Machine.Host.Freeze()
+	}
 	for _, id := range ids {
 		c.Node(id).Machine.Kill()
 	}
