@@ -39,8 +39,8 @@ func sampleFetch() *replica.LeaderFetch {
 
 // The hand-written encoder produces the same bytes as kmsg.
 func TestFetchRequest(t *testing.T) {
-	for version := int16(oldestFetch); version <= 18; version++ {
-		r := &fetchRequest{q: sampleFetch(), version: version}
+	for version := int16(FetchByID); version <= 18; version++ {
+		r := &FetchRequest{Query: sampleFetch(), version: version}
 		want := kmsg.NewPtrFetchRequest()
 		want.Version, want.MaxWaitMillis, want.MinBytes, want.MaxBytes, want.SessionID, want.SessionEpoch = version, 500, 1, 10<<20, 99, 3
 		if version <= 14 {
@@ -88,8 +88,8 @@ func sampleResponse(version int16) *kmsg.FetchResponse {
 }
 
 func TestFetchResponse(t *testing.T) {
-	for version := int16(oldestFetch); version <= 18; version++ {
-		r := &fetchResponse{version: version}
+	for version := int16(FetchByID); version <= 18; version++ {
+		r := &FetchResponse{version: version}
 		if err := r.ReadFrom(sampleResponse(version).AppendTo(nil)); err != nil {
 			t.Fatalf("version %d: %v", version, err)
 		}
@@ -99,21 +99,38 @@ func TestFetchResponse(t *testing.T) {
 			{PartitionID: id(1, 2), Diverging: &replica.EpochEnd{Epoch: 3, End: 77}, HighWatermark: 10, LogStart: 8},
 			{PartitionID: id(2, 3), HighWatermark: 10, LogStart: 8, Records: []byte("xyz")},
 		}}
-		if diff := cmp.Diff(want, r.result, cmpopts.EquateEmpty(), cmpopts.EquateErrors()); diff != "" {
+		if diff := cmp.Diff(want, r.Result, cmpopts.EquateEmpty(), cmpopts.EquateErrors()); diff != "" {
 			t.Errorf("version %d: %s", version, diff)
 		}
+	}
+}
+
+func TestFetchAllocatesNothing(t *testing.T) {
+	answer := sampleResponse(17)
+	answer.Topics = answer.Topics[1:]
+	body := answer.AppendTo(nil)
+	r := &FetchRequest{Query: sampleFetch(), version: 17}
+	var buffer []byte
+	allocations := testing.AllocsPerRun(100, func() {
+		buffer = r.AppendTo(buffer[:0])
+		if err := r.ResponseKind().ReadFrom(body); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if allocations != 0 {
+		t.Errorf("got %v allocations, want 0", allocations)
 	}
 }
 
 // Records are not copied.
 func TestRecordsAreViews(t *testing.T) {
 	body := sampleResponse(17).AppendTo(nil)
-	r := &fetchResponse{version: 17}
+	r := &FetchResponse{version: 17}
 	if err := r.ReadFrom(body); err != nil {
 		t.Fatal(err)
 	}
 	clear(body)
-	if got := r.result.Partitions[0].Records; len(got) != 7 || got[0] != 0 {
+	if got := r.Result.Partitions[0].Records; len(got) != 7 || got[0] != 0 {
 		t.Errorf("the records are %q", got)
 	}
 }
@@ -122,11 +139,11 @@ func TestRecordsAreViews(t *testing.T) {
 func TestMalformedFetchResponses(t *testing.T) {
 	body := sampleResponse(17).AppendTo(nil)
 	for n := range body {
-		if err := (&fetchResponse{version: 17}).ReadFrom(body[:n]); !errors.Is(err, ErrMalformed) {
+		if err := (&FetchResponse{version: 17}).ReadFrom(body[:n]); !errors.Is(err, ErrMalformed) {
 			t.Fatalf("%d of %d bytes: %v", n, len(body), err)
 		}
 	}
-	if err := (&fetchResponse{version: 17}).ReadFrom(append(body, 0)); !errors.Is(err, ErrMalformed) {
+	if err := (&FetchResponse{version: 17}).ReadFrom(append(body, 0)); !errors.Is(err, ErrMalformed) {
 		t.Errorf("one trailing byte: got %v, want ErrMalformed", err)
 	}
 }
@@ -135,9 +152,9 @@ func FuzzFetchResponse(f *testing.F) {
 	f.Add(sampleResponse(17).AppendTo(nil))
 	f.Add(sampleResponse(13).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		r := &fetchResponse{version: 17}
-		if r.ReadFrom(body) == nil && len(r.result.Partitions)*partitionBytes > len(body) {
-			t.Errorf("%d partitions in %d bytes", len(r.result.Partitions), len(body))
+		r := &FetchResponse{version: 17}
+		if r.ReadFrom(body) == nil && len(r.Result.Partitions)*partitionBytes > len(body) {
+			t.Errorf("%d partitions in %d bytes", len(r.Result.Partitions), len(body))
 		}
 	})
 }

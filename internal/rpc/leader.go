@@ -20,7 +20,7 @@ type Leader struct {
 	client *peer.Client
 	node   int32 // the follower's node ID
 	level  func() int16
-	fetch  fetchRequest
+	fetch  FetchRequest
 }
 
 // NewLeader returns a Leader that sends requests over client on behalf of the follower node. level returns the current
@@ -34,7 +34,7 @@ func (l *Leader) Close() { l.client.Close() }
 
 // Fetch implements replica.Leader.
 func (l *Leader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.LeaderResponse, error) {
-	l.fetch.q = q
+	l.fetch.Query = q
 	if q.AfterSync {
 		l.client.ExpectBlockingCalls()
 	}
@@ -45,7 +45,7 @@ func (l *Leader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.Le
 	if err != nil {
 		return nil, err
 	}
-	return &resp.(*fetchResponse).result, nil
+	return &resp.(*FetchResponse).Result, nil
 }
 
 // LogOffsets implements replica.Leader.

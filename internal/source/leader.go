@@ -10,15 +10,41 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/net/peer"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// consumerID is the replica ID of a consumer.
-const consumerID = -1
+const consumerID = rpc.ConsumerID
 
 // fetchWaitMax limits a fetch's MaxWait, so that one timeout fits all requests of a connection.
 const fetchWaitMax = 5 * time.Second
+
+// A foreign implements rpc.Foreign for the fetch session of one leader.
+type foreign struct {
+	topicNames
+	view *view
+}
+
+// errCannotRead is shared by all partitions, so that a denial allocates nothing.
+var errCannotRead = denied(readRight)
+
+// TopicName implements rpc.Foreign.
+func (f *foreign) TopicName(id uuid.UUID) string { return f.names[id] }
+
+// TopicID implements rpc.Foreign.
+func (f *foreign) TopicID(name []byte) uuid.UUID { return f.ids[string(name)] }
+
+// CurrentEpoch implements rpc.Foreign.
+func (f *foreign) CurrentEpoch(epoch int32) int32 { return f.view.currentEpoch(epoch) }
+
+// ErrorFor implements rpc.Foreign.
+func (*foreign) ErrorFor(code int16) error {
+	if isDenial(code) {
+		return errCannotRead
+	}
+	return rpc.LeaderError(code)
+}
 
 // A leader implements replica.Leader with the requests of a read_uncommitted consumer.
 type leader struct {
@@ -28,14 +54,19 @@ type leader struct {
 	client   *peer.Client // nil until the address is known
 	closed   bool
 	throttle throttle
-	fetch    fetchRequest
-	byID     bool // the previous Fetch identified topics by ID
+	fetch    rpc.FetchRequest
+	query    replica.LeaderFetch // of fetch
+	foreign  foreign             // of fetch
+	byID     bool                // the previous Fetch identified topics by ID
 }
 
 // Leader returns a new connection to a broker, which the caller must close. The topic IDs of its requests and responses are the
 // local ones. topics returns the name for such an ID, and whether the ID was generated locally and is thus unknown to the source.
 func (c *Cluster) Leader(broker int32, topics func(uuid.UUID) (name string, ownID bool)) replica.Leader {
-	return &leader{cluster: c, broker: broker, fetch: fetchRequest{names: topicNames{lookup: topics}}}
+	l := &leader{cluster: c, broker: broker}
+	l.foreign.lookup = topics
+	l.fetch = rpc.FetchRequest{Query: &l.query, Foreign: &l.foreign}
+	return l
 }
 
 // Close implements replica.Leader.
@@ -97,7 +128,7 @@ func (l *leader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.Le
 	if l.client != nil && q.KeepRecords {
 		l.client.DetachBuffer()
 	}
-	if !l.fetch.names.update(q) {
+	if !l.foreign.update(q) {
 		return &replica.LeaderResponse{Err: replica.ErrSessionTopicID}, nil
 	}
 	for attempt := 1; ; attempt++ {
@@ -106,27 +137,29 @@ func (l *leader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.Le
 			return nil, err
 		}
 		wasByID := l.byID
-		if l.byID = resp.version >= fetchByID; incremental && l.byID != wasByID {
+		if l.byID = resp.GetVersion() >= rpc.FetchByID; incremental && l.byID != wasByID {
 			return &replica.LeaderResponse{Err: replica.ErrSessionTopicID}, nil
 		}
-		resp.result.Withheld = resp.throttleMillis > 0 && resp.result.Err == nil && len(resp.result.Partitions) == 0
+		resp.Result.Withheld = resp.ThrottleMillis > 0 && resp.Result.Err == nil && len(resp.Result.Partitions) == 0
 		// The caller would take a full response without partitions for a fault.
-		if incremental || !resp.result.Withheld || attempt == throttledAttempts {
-			return &resp.result, nil
+		if incremental || !resp.Result.Withheld || attempt == throttledAttempts {
+			return &resp.Result, nil
 		}
 	}
 }
 
-func (l *leader) fetchOnce(ctx context.Context, q *replica.LeaderFetch) (*fetchResponse, error) {
+func (l *leader) fetchOnce(ctx context.Context, q *replica.LeaderFetch) (*rpc.FetchResponse, error) {
 	if err := l.prepare(ctx); err != nil {
 		return nil, err
 	}
 	if q.AfterSync {
 		l.client.ExpectBlockingCalls()
 	}
-	l.fetch.q, l.fetch.view = q, l.cluster.view.Load()
-	version := int16(fetchByID)
-	if l.fetch.names.required {
+	l.query = *q
+	l.query.MaxWait = min(q.MaxWait, fetchWaitMax)
+	l.foreign.view = l.cluster.view.Load()
+	version := int16(rpc.FetchByID) // later versions add nothing for a consumer
+	if l.foreign.required {
 		version--
 	}
 	resp, err := l.client.Repeat(ctx, &l.fetch, version)
@@ -134,7 +167,7 @@ func (l *leader) fetchOnce(ctx context.Context, q *replica.LeaderFetch) (*fetchR
 		return nil, err
 	}
 	l.throttle.observe(resp)
-	return resp.(*fetchResponse), nil
+	return resp.(*rpc.FetchResponse), nil
 }
 
 // request sends a request other than Fetch. The records of the last fetch stay valid.

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/net/peer"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -77,7 +78,7 @@ func newMockLeader(t *testing.T) (*mockSource, replica.Leader) {
 }
 
 func TestFetchIsAConsumersInEveryVersion(t *testing.T) {
-	for version := int16(fetchOldest); version <= 18; version++ {
+	for version := int16(rpc.FetchOldest); version <= 18; version++ {
 		bubble.Test(t, func(t *testing.T) {
 			m, l := newMockLeader(t)
 			m.versions[kmsg.Fetch] = version
@@ -99,8 +100,14 @@ func TestFetchIsAConsumersInEveryVersion(t *testing.T) {
 	}
 }
 
+func responseOf(version int16) *rpc.FetchResponse {
+	req := rpc.FetchRequest{Foreign: &foreign{topicNames: topicNames{ids: map[string]uuid.UUID{"shared": sharedID}}}}
+	req.SetVersion(version)
+	return req.ResponseKind().(*rpc.FetchResponse)
+}
+
 func TestFetchRejectsOldVersions(t *testing.T) {
-	if err := (&fetchResponse{version: fetchOldest - 1}).ReadFrom(nil); !errors.Is(err, peer.ErrVersion) {
+	if err := responseOf(rpc.FetchOldest - 1).ReadFrom(nil); !errors.Is(err, peer.ErrVersion) {
 		t.Errorf("got %v, want ErrVersion", err)
 	}
 }
@@ -213,21 +220,22 @@ func TestEpochEnd(t *testing.T) {
 }
 
 func FuzzFetchResponse(f *testing.F) {
-	for version := int16(fetchOldest); version <= fetchByID; version++ {
+	for version := int16(rpc.FetchOldest); version <= rpc.FetchByID; version++ {
 		req := &kmsg.FetchRequest{Version: version, Topics: []kmsg.FetchRequestTopic{{Topic: "shared", Partitions: make([]kmsg.FetchRequestTopicPartition, 2)}}}
-		f.Add(uint8(version-fetchOldest), echoFetch(req, req.ResponseKind()).AppendTo(nil))
+		f.Add(uint8(version-rpc.FetchOldest), echoFetch(req, req.ResponseKind()).AppendTo(nil))
 	}
 	f.Fuzz(func(t *testing.T, n uint8, body []byte) {
-		r := &fetchResponse{version: fetchOldest + int16(n)%(fetchByID-fetchOldest+1), ids: map[string]uuid.UUID{"shared": sharedID}}
+		r := responseOf(rpc.FetchOldest + int16(n)%(rpc.FetchByID-rpc.FetchOldest+1))
 		err := r.ReadFrom(body)
-		if len(r.result.Partitions) > len(body)/partitionBytes+1 {
-			t.Fatalf("%d bytes gave %d partitions", len(body), len(r.result.Partitions))
+		const partitionBytes = 30 // at least, in any version
+		if len(r.Result.Partitions) > len(body)/partitionBytes+1 {
+			t.Fatalf("%d bytes gave %d partitions", len(body), len(r.Result.Partitions))
 		}
-		reference := kmsg.FetchResponse{Version: r.version}
+		reference := kmsg.FetchResponse{Version: r.GetVersion()}
 		if err != nil || reference.ReadFrom(body) != nil {
 			return
 		}
-		rest := r.result.Partitions
+		rest := r.Result.Partitions
 		for _, topic := range reference.Topics {
 			for _, want := range topic.Partitions {
 				if got := rest[0]; got.Index != want.Partition || got.HighWatermark != want.HighWatermark || string(got.Records) != string(want.RecordBatches) {

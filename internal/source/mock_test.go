@@ -184,3 +184,5 @@ func (m *mockSource) respond(host string, req kmsg.Request) wire.Message {
 	}
 	return m.handle(req, resp)
 }
+
+func int32To(b []byte, v int32) []byte { return binary.BigEndian.AppendUint32(b, uint32(v)) }

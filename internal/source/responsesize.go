@@ -23,7 +23,7 @@ type responseChecker struct {
 
 // check implements peer.Options.CheckResponse.
 func (c *responseChecker) check(resp kmsg.Response, body []byte) error {
-	if _, checksItself := resp.(*fetchResponse); checksItself {
+	if _, checksItself := resp.(*rpc.FetchResponse); checksItself {
 		return nil
 	}
 	d := wire.NewDecoder(body)
