@@ -14,5 +14,6 @@
 //	neterr, winfs         socket errors on every platform; Unix rules for open files on Windows
 //	random, invariant     seedable random streams; assertions
 //	lazy                  regular expressions that are compiled on first use
+//	bytereader            integers and byte strings of binary formats
 //	human                 formatting for display
 package support

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/support/bytereader"
 )
 
 const (
@@ -96,26 +97,6 @@ func (c *cursor) encode(query string) string {
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(data, checksum(data, query)))
 }
 
-// A cursorReader reads varints. After a failure it returns zeros.
-type cursorReader struct {
-	data []byte
-	bad  bool
-}
-
-func (r *cursorReader) uvarint(limit uint64) uint64 {
-	n, size := binary.Uvarint(r.data)
-	if r.bad = r.bad || size <= 0 || n > limit; r.bad {
-		return 0
-	}
-	r.data = r.data[size:]
-	return n
-}
-
-func (r *cursorReader) varint() int64 {
-	n := r.uvarint(math.MaxUint64)
-	return int64(n>>1) ^ -int64(n&1)
-}
-
 // parseCursor validates and decodes untrusted text.
 func parseCursor(text, query string) (*cursor, error) {
 	const header, trailer = 17, 4
@@ -125,26 +106,26 @@ func parseCursor(text, query string) (*cursor, error) {
 	if err != nil || end < header || data[0] != offsetCursor && data[0] != timeCursor || binary.BigEndian.Uint32(data[end:]) != checksum(data[:end], query) {
 		return nil, invalid
 	}
-	r := cursorReader{data: data[header:end]}
-	c := &cursor{topicID: [16]byte(data[1:header]), total: int64(r.uvarint(math.MaxInt64)), skipped: int64(r.uvarint(math.MaxInt64))}
-	rows := make([][columns]int64, r.uvarint(cursorPartitionsMax))
+	r := bytereader.New(data[header:end])
+	c := &cursor{topicID: [16]byte(data[1:header]), total: int64(r.UvarintUpTo(math.MaxInt64)), skipped: int64(r.UvarintUpTo(math.MaxInt64))}
+	rows := make([][columns]int64, r.UvarintUpTo(cursorPartitionsMax))
 	if data[0] == timeCursor {
-		c.times = &admin.TimeRange{First: r.varint(), Last: r.varint()}
+		c.times = &admin.TimeRange{First: r.Varint(), Last: r.Varint()}
 	}
 	_, used := c.layout()
 	for column := range used {
-		for i, value := 0, int64(0); i < len(rows) && !r.bad; {
-			difference, repeats := r.varint(), 0
+		for i, value := 0, int64(0); i < len(rows) && !r.Failed(); {
+			difference, repeats := r.Varint(), 0
 			value += difference
 			if difference == 0 {
-				repeats = int(r.uvarint(uint64(len(rows) - i - 1)))
+				repeats = int(r.UvarintUpTo(uint64(len(rows) - i - 1)))
 			}
 			for last := i + repeats; i <= last; i++ {
 				rows[i][column] = value
 			}
 		}
 	}
-	if r.bad || len(r.data) > 0 || len(rows) == 0 {
+	if r.Failed() || len(r.Rest()) > 0 || len(rows) == 0 {
 		return nil, invalid
 	}
 	for i, row := range rows {

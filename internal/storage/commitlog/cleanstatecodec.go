@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/internal/support/bytereader"
 )
 
 // AppendTo appends the state in a form that ParseCleanState reads.
@@ -41,16 +42,16 @@ func (s *CleanState) AppendFindings(b []byte) []byte {
 
 // ParseFindings reads the findings of s from the start of b and returns the remaining bytes.
 func (s *CleanState) ParseFindings(b []byte) ([]byte, error) {
-	d := stateDecoder{b: b}
-	s.epochsVerified = d.byte() != 0
-	s.timestamps = make([]int64, d.count(1))
+	d := bytereader.New(b)
+	s.epochsVerified = d.Byte() != 0
+	s.timestamps = make([]int64, d.Count(1))
 	for i := range s.timestamps {
-		s.timestamps[i] = d.varint()
+		s.timestamps[i] = d.Varint()
 	}
-	if d.bad {
+	if d.Failed() {
 		return nil, errBadCleanState
 	}
-	return d.b, nil
+	return d.Rest(), nil
 }
 
 // AppendTxnSummaries appends the transaction summaries, in a form that ParseTxnSummaries reads. Like the findings, they
@@ -65,16 +66,15 @@ func (s *CleanState) AppendTxnSummaries(b []byte) []byte {
 
 // ParseTxnSummaries reads the transaction summaries of s from the start of b and returns the remaining bytes.
 func (s *CleanState) ParseTxnSummaries(b []byte) ([]byte, error) {
-	d := stateDecoder{b: b}
-	s.txns = make([]*txnindex.Summary, d.count(1))
-	ok := !d.bad
-	for i := 0; ok && i < len(s.txns); i++ {
-		s.txns[i], d.b, ok = txnindex.ParseSummary(d.b)
+	d := bytereader.New(b)
+	s.txns = make([]*txnindex.Summary, d.Count(1))
+	for i := range s.txns {
+		s.txns[i] = txnindex.ReadSummary(&d)
 	}
-	if !ok {
+	if d.Failed() {
 		return nil, errBadCleanState
 	}
-	return d.b, nil
+	return d.Rest(), nil
 }
 
 func boolByte(v bool) byte {
@@ -89,69 +89,26 @@ var errBadCleanState = errors.New("corrupt clean shutdown state of a log")
 
 // ParseCleanState reads a state from the start of b and returns the remaining bytes.
 func ParseCleanState(b []byte) (*CleanState, []byte, error) {
-	d := stateDecoder{b: b}
+	d := bytereader.New(b)
 	s := &CleanState{}
-	copy(s.topicID[:], d.take(len(s.topicID)))
-	s.end = d.varint()
-	s.producers = d.byte() != 0
-	s.dirModified = d.varint()
-	s.files = make([]fileState, 0, d.count(4))
+	s.topicID = d.UUID()
+	s.end = d.Varint()
+	s.producers = d.Byte() != 0
+	s.dirModified = d.Varint()
+	s.files = make([]fileState, 0, d.Count(4))
 	for range cap(s.files) {
-		f := fileState{kind: fileKind(d.byte()), offset: d.varint(), size: d.varint(), modified: d.varint()}
-		d.bad = d.bad || f.kind >= fileKinds || f.offset < 0
+		f := fileState{kind: fileKind(d.Byte()), offset: d.Varint(), size: d.Varint(), modified: d.Varint()}
+		if f.kind >= fileKinds || f.offset < 0 {
+			d.Fail()
+		}
 		s.files = append(s.files, f)
 	}
-	s.epochs = make([]checkpoint.EpochEntry, 0, d.count(2))
+	s.epochs = make([]checkpoint.EpochEntry, 0, d.Count(2))
 	for range cap(s.epochs) {
-		s.epochs = append(s.epochs, checkpoint.EpochEntry{Epoch: int32(d.varint()), StartOffset: d.varint()})
+		s.epochs = append(s.epochs, checkpoint.EpochEntry{Epoch: int32(d.Varint()), StartOffset: d.Varint()})
 	}
-	if d.bad {
+	if d.Failed() {
 		return nil, nil, errBadCleanState
 	}
-	return s, d.b, nil
-}
-
-// A stateDecoder consumes values from b. Its results are valid only while bad is false.
-type stateDecoder struct {
-	b   []byte
-	bad bool
-}
-
-func (d *stateDecoder) take(n int) []byte {
-	if d.bad || n > len(d.b) {
-		d.bad = true
-		return nil
-	}
-	head := d.b[:n]
-	d.b = d.b[n:]
-	return head
-}
-
-func (d *stateDecoder) byte() byte {
-	b := d.take(1)
-	if !d.bad {
-		return b[0]
-	}
-	return 0
-}
-
-func (d *stateDecoder) varint() int64 {
-	v, n := binary.Varint(d.b)
-	if n <= 0 || d.bad {
-		d.bad = true
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-// count reads a number of elements, each of which takes at least size bytes.
-func (d *stateDecoder) count(size int) int {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 || d.bad || v > uint64(len(d.b)/size) {
-		d.bad = true
-		return 0
-	}
-	d.b = d.b[n:]
-	return int(v)
+	return s, d.Rest(), nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/bytereader"
 )
 
 // A Summary is encoded as signed varints. The file that contains it has the checksum.
@@ -37,45 +38,30 @@ func appendNumbers(b []byte, numbers ...int64) []byte {
 	return b
 }
 
-// ParseSummary reads a summary from the start of b and returns the remaining bytes. ok is false if it is malformed.
-func ParseSummary(b []byte) (m *Summary, rest []byte, ok bool) {
-	d := decoder{b: b}
-	m = d.summary()
-	return m, d.b, !d.bad
-}
-
-// A decoder consumes values from b. Its results are valid only while bad is false.
-type decoder struct {
-	b   []byte
-	bad bool
-}
-
-func (d *decoder) number() int64 {
-	v, n := binary.Varint(d.b)
-	d.b, d.bad = d.b[max(n, 0):], d.bad || n <= 0
-	return v
-}
-
-func (d *decoder) summary() *Summary {
-	n := d.number()
+// ReadSummary reads what AppendSummary has appended. The result is valid unless r has failed.
+func ReadSummary(r *bytereader.Reader) *Summary {
+	n := r.Varint()
 	if n < 0 {
 		return nil
 	}
 	var pages []segment.TxnPage
-	for start := int32(0); n > 0 && !d.bad; n-- {
+	for start := int32(0); n > 0 && !r.Failed(); n-- {
 		p := segment.TxnPage{
-			Start: start, Count: int32(d.number()), Checksum: uint32(d.number()),
-			FirstOffset: d.number(), LastOffset: d.number(), LastStableOffset: d.number(),
+			Start: start, Count: int32(r.Varint()), Checksum: uint32(r.Varint()),
+			FirstOffset: r.Varint(), LastOffset: r.Varint(), LastStableOffset: r.Varint(),
 		}
-		pages, start = append(pages, p), start+p.Count
-		d.bad = d.bad || p.Count <= 0 || p.Count > segment.TxnPageEntries || start < 0
+		pages = append(pages, p)
+		start += p.Count
+		if p.Count <= 0 || p.Count > segment.TxnPageEntries || start < 0 {
+			r.Fail()
+		}
 	}
-	return newSummary(pages, d.txns(), d.txns())
+	return newSummary(pages, readTxns(r), readTxns(r))
 }
 
-func (d *decoder) txns() (list []segment.OpenTxn) {
-	for n := d.number(); n > 0 && !d.bad; n-- {
-		list = append(list, segment.OpenTxn{ProducerID: d.number(), FirstOffset: d.number()})
+func readTxns(r *bytereader.Reader) (list []segment.OpenTxn) {
+	for n := r.Varint(); n > 0 && !r.Failed(); n-- {
+		list = append(list, segment.OpenTxn{ProducerID: r.Varint(), FirstOffset: r.Varint()})
 	}
 	return list
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
+	"github.com/gregor-kafka/gregor/internal/support/bytereader"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -59,12 +60,12 @@ func DecodeSummaryFile(b []byte) (*SummaryFile, error) {
 		return nil, errBadSummaryFile
 	}
 	copy(f.TopicID[:], b[summaryHeader:])
-	d := decoder{b: b[summaryHeader+len(f.TopicID):]}
-	f.Partition = int32(d.number())
-	for len(d.b) > 0 && !d.bad {
-		f.Segments = append(f.Segments, SealedSummary{SegmentID{d.number(), d.number(), d.number(), d.number()}, d.summary()})
+	d := bytereader.New(b[summaryHeader+len(f.TopicID):])
+	f.Partition = int32(d.Varint())
+	for len(d.Rest()) > 0 {
+		f.Segments = append(f.Segments, SealedSummary{SegmentID{d.Varint(), d.Varint(), d.Varint(), d.Varint()}, ReadSummary(&d)})
 	}
-	if d.bad {
+	if d.Failed() {
 		return nil, errBadSummaryFile
 	}
 	return f, nil

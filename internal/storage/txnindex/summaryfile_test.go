@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/bytereader"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -36,12 +37,13 @@ func FuzzParseSummary(f *testing.F) {
 	f.Add(AppendSummary(nil, sampleSummary))
 	f.Add(AppendSummary(nil, nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		want, _, ok := ParseSummary(b)
-		if !ok {
+		r := bytereader.New(b)
+		want := ReadSummary(&r)
+		if r.Failed() {
 			return
 		}
-		got, rest, ok := ParseSummary(AppendSummary(nil, want))
-		if !ok || len(rest) > 0 || !reflect.DeepEqual(got, want) {
+		r = bytereader.New(AppendSummary(nil, want))
+		if got := ReadSummary(&r); r.Failed() || len(r.Rest()) > 0 || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/support/uuid"
+	"github.com/gregor-kafka/gregor/internal/support/bytereader"
 )
 
 // A value of __remote_log_metadata starts with three unsigned varints: the frame version, the kind and the record
@@ -76,9 +76,9 @@ func (c *change) decode(value []byte) error {
 	if value == nil {
 		return errors.New("the value is null")
 	}
-	r := &reader{b: value}
-	frame, kind, version := r.uvarint(), r.uvarint(), r.uvarint()
-	if r.err == nil && (frame != frameVersion || kind > kindPartitionDeletion || version != 0) {
+	r := &reader{bytereader.New(value)}
+	frame, kind, version := r.Uvarint(), r.Uvarint(), r.Uvarint()
+	if !r.Failed() && (frame != frameVersion || kind > kindPartitionDeletion || version != 0) {
 		return fmt.Errorf("unknown record: frame version %d, type %d, version %d", frame, kind, version)
 	}
 	name := c.Topic
@@ -86,35 +86,35 @@ func (c *change) decode(value []byte) error {
 		name = string(b)
 	}
 	*c = change{kind: kind, Segment: remote.Segment{Epochs: c.Epochs[:0]}}
-	c.Partition = remote.Partition{Topic: name, TopicID: r.uuid(), Index: r.int32()}
+	c.Partition = remote.Partition{Topic: name, TopicID: r.UUID(), Index: r.Int32()}
 	r.tags()
 	if kind != kindPartitionDeletion {
-		c.ID = r.uuid()
+		c.ID = r.UUID()
 		r.tags()
 	}
 	last := remote.DeleteFinished
 	switch kind {
 	case kindSegment:
-		c.Start, c.End, c.BrokerID, c.MaxTimestamp, c.EventTimestamp = r.int64(), r.int64(), r.int32(), r.int64(), r.int64()
-		for n := r.uvarint(); n > 1 && r.err == nil; n-- {
-			c.Epochs = append(c.Epochs, checkpoint.EpochEntry{Epoch: r.int32(), StartOffset: r.int64()})
+		c.Start, c.End, c.BrokerID, c.MaxTimestamp, c.EventTimestamp = r.Int64(), r.Int64(), r.Int32(), r.Int64(), r.Int64()
+		for n := r.Uvarint(); n > 1 && !r.Failed(); n-- {
+			c.Epochs = append(c.Epochs, checkpoint.EpochEntry{Epoch: r.Int32(), StartOffset: r.Int64()})
 			r.tags()
 		}
-		c.Size, c.Custom = int64(r.int32()), r.bytes()
+		c.Size, c.Custom = int64(r.Int32()), r.bytes()
 	case kindUpdate:
-		c.BrokerID, c.EventTimestamp, c.Custom = r.int32(), r.int64(), r.bytes()
+		c.BrokerID, c.EventTimestamp, c.Custom = r.Int32(), r.Int64(), r.bytes()
 	case kindPartitionDeletion:
-		c.BrokerID, c.EventTimestamp, last = r.int32(), r.int64(), partitionDeletionFinished
+		c.BrokerID, c.EventTimestamp, last = r.Int32(), r.Int64(), partitionDeletionFinished
 	}
-	state := r.fixed(1)[0]
+	state := r.Byte()
 	c.State = remote.State(state)
 	flag := r.tags()
 	c.TxnIndexEmpty = kind == kindSegment && len(flag) > 0 && flag[0] != 0
 	switch {
-	case r.err != nil:
-		return r.err
-	case len(r.b) > 0:
-		return fmt.Errorf("%d bytes follow the record", len(r.b))
+	case r.Failed():
+		return r.err()
+	case len(r.Rest()) > 0:
+		return fmt.Errorf("%d bytes follow the record", len(r.Rest()))
 	case state > byte(last):
 		return fmt.Errorf("unknown state %d", state)
 	case kind == kindSegment:
@@ -143,57 +143,28 @@ func validate(s *remote.Segment) error {
 
 var errTruncated = errors.New("the record is truncated")
 
-// A reader parses fields. After an error it returns zero values.
-type reader struct {
-	b    []byte
-	err  error
-	zero [16]byte
-}
+// A reader parses the fields of Kafka's flexible encoding.
+type reader struct{ bytereader.Reader }
 
-func (r *reader) take(n uint64) []byte {
-	if n > uint64(len(r.b)) {
-		r.b, r.err = nil, errTruncated
-		return nil
+func (r *reader) err() error {
+	if r.Failed() {
+		return errTruncated
 	}
-	b := r.b[:n:n]
-	r.b = r.b[n:]
-	return b
-}
-
-// fixed returns the next n bytes, at most 16.
-func (r *reader) fixed(n uint64) []byte {
-	if b := r.take(n); b != nil {
-		return b
-	}
-	return r.zero[:n]
-}
-
-func (r *reader) int32() int32    { return int32(binary.BigEndian.Uint32(r.fixed(4))) }
-func (r *reader) int64() int64    { return int64(binary.BigEndian.Uint64(r.fixed(8))) }
-func (r *reader) uuid() uuid.UUID { return uuid.UUID(r.fixed(16)) }
-
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.b, r.err = nil, errTruncated
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
+	return nil
 }
 
 // bytes reads compact nullable bytes.
 func (r *reader) bytes() []byte {
-	if n := r.uvarint(); n > 0 {
-		return r.take(n - 1)
+	if n := r.Uvarint(); n > 0 {
+		return r.Take(n - 1)
 	}
 	return nil
 }
 
 // tags skips a section of tagged fields, and returns the value of tag 0.
 func (r *reader) tags() (first []byte) {
-	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
-		if tag, value := r.uvarint(), r.take(r.uvarint()); tag == 0 {
+	for n := r.Uvarint(); n > 0 && !r.Failed(); n-- {
+		if tag, value := r.Uvarint(), r.Take(r.Uvarint()); tag == 0 {
 			first = value
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/bytereader"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -169,16 +170,16 @@ func (e *entry) append(b []byte) []byte {
 
 func (r *reader) entry() *entry {
 	e := &entry{
-		id: r.uuid(), start: r.int64(), end: r.int64(), maxTimestamp: r.int64(), eventTimestamp: r.int64(),
-		size: r.int32(), brokerID: r.int32(), epoch: r.int32(), state: remote.State(r.fixed(1)[0]),
+		id: r.UUID(), start: r.Int64(), end: r.Int64(), maxTimestamp: r.Int64(), eventTimestamp: r.Int64(),
+		size: r.Int32(), brokerID: r.Int32(), epoch: r.Int32(), state: remote.State(r.Byte()),
 	}
-	flags := r.fixed(1)[0]
+	flags := r.Byte()
 	e.txnIndexEmpty = flags&flagTxnIndexEmpty != 0
 	if flags&flagRare != 0 {
 		custom := r.bytes()
 		var epochs []checkpoint.EpochEntry
-		for n := r.uvarint(); n > 0 && r.err == nil; n-- {
-			epochs = append(epochs, checkpoint.EpochEntry{Epoch: r.int32(), StartOffset: r.int64()})
+		for n := r.Uvarint(); n > 0 && !r.Failed(); n-- {
+			epochs = append(epochs, checkpoint.EpochEntry{Epoch: r.Int32(), StartOffset: r.Int64()})
 		}
 		e.setRare(epochs, custom)
 	}
@@ -210,29 +211,29 @@ func (r *replay) decode(data []byte) error {
 	if end < 0 || crc32c.Checksum(data[:end]) != binary.BigEndian.Uint32(data[end:]) {
 		return errors.New("the checksum is wrong")
 	}
-	in, header := &reader{b: data[:end]}, r.snapshotHeader()
-	if string(in.take(uint64(len(header)))) != string(header) {
+	in, header := &reader{bytereader.New(data[:end])}, r.snapshotHeader()
+	if string(in.Take(uint64(len(header)))) != string(header) {
 		return errors.New("it has another format version, topic ID or partition count")
 	}
 	for _, s := range r.shards {
-		s.at = position{next: in.int64(), base: in.int64(), epoch: in.int32(), crc: uint32(in.int32()), skipped: in.int64()}
-		s.at.checkpoint, s.at.missedBefore = in.int64(), in.int64()
-		for n := in.uvarint(); n > 0 && in.err == nil; n-- {
-			name := remote.Partition{Topic: string(in.bytes()), TopicID: in.uuid(), Index: in.int32()}
-			segments, epochs := in.uvarint(), in.uvarint()
-			p := s.newPartition(name, int(min(segments, uint64(len(in.b)/entryBytesMin))))
-			for ; segments > 0 && in.err == nil; segments-- {
+		s.at = position{next: in.Int64(), base: in.Int64(), epoch: in.Int32(), crc: uint32(in.Int32()), skipped: in.Int64()}
+		s.at.checkpoint, s.at.missedBefore = in.Int64(), in.Int64()
+		for n := in.Uvarint(); n > 0 && !in.Failed(); n-- {
+			name := remote.Partition{Topic: string(in.bytes()), TopicID: in.UUID(), Index: in.Int32()}
+			segments, epochs := in.Uvarint(), in.Uvarint()
+			p := s.newPartition(name, int(min(segments, uint64(len(in.Rest())/entryBytesMin))))
+			for ; segments > 0 && !in.Failed(); segments-- {
 				p.put(in.entry())
 			}
-			for ; epochs > 0 && in.err == nil; epochs-- {
-				p.raise(in.int32(), in.int64())
+			for ; epochs > 0 && !in.Failed(); epochs-- {
+				p.raise(in.Int32(), in.Int64())
 			}
-			if in.uvarint() == 1 {
+			if in.Uvarint() == 1 {
 				p.deleted = in.entry()
 			}
 			s.touch(p)
 		}
 		s.publish()
 	}
-	return in.err
+	return in.err()
 }
