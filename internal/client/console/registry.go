@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
 )
 
 // Limits on loading the details of a list's rows, each of which needs its own requests to the registry.
@@ -112,7 +113,7 @@ func loadDetails[T any](r *request, p *page, rows []*T, load func(context.Contex
 	ctx, cancel := context.WithTimeout(r.ctx, detailsTimeout)
 	defer cancel()
 	var failure atomic.Pointer[error] // the first
-	concurrently(len(rows), func(i int) {
+	parallel.NewPoolOf(detailsConcurrency).Each(len(rows), func(i int) {
 		err := ctx.Err()
 		if err == nil {
 			err = load(ctx, rows[i])
@@ -127,19 +128,6 @@ func loadDetails[T any](r *request, p *page, rows []*T, load func(context.Contex
 	if err := failure.Load(); err != nil {
 		p.note("The values shown as "+unknown+" are unknown", *err)
 	}
-}
-
-// concurrently calls f for each number below n, with at most detailsConcurrency calls at a time, and waits for all.
-func concurrently(n int, f func(int)) {
-	var workers sync.WaitGroup
-	for first := range min(detailsConcurrency, n) {
-		workers.Go(func() {
-			for i := first; i < n; i += detailsConcurrency {
-				f(i)
-			}
-		})
-	}
-	workers.Wait()
 }
 
 // A subjectUse is the topic that the name of a subject implies.

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
 )
 
 func schemaRoutes() []route {
@@ -116,7 +117,7 @@ func (a registryAccess) subjects(topic string) ([]subjectRow, error) {
 // ofTopic returns the rows of a topic's subjects. It loads a schema only if its title decides that.
 func (a registryAccess) ofTopic(topic string, rows []subjectRow) ([]subjectRow, error) {
 	own, errs := make([]subjectRow, len(rows)), make([]error, len(rows))
-	concurrently(len(rows), func(i int) {
+	parallel.NewPoolOf(detailsConcurrency).Each(len(rows), func(i int) {
 		for _, r := range schema.Readings(rows[i].Subject) {
 			var latest *schemas.Schema
 			if r.Topic == topic && r.NeedsTitle() {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
 )
 
 // inventoryMax limits the text of all schemas that a copy holds in memory, for each registry.
@@ -63,7 +64,7 @@ func (c *Client) allSchemas(ctx context.Context, failed func(subject string, err
 	}
 	inv.bySubject = make([][]*Schema, len(inv.subjects))
 	var size atomic.Int64
-	err = each(ctx, len(inv.subjects), func(ctx context.Context, i int) (err error) {
+	err = parallel.NewPool().EachUntilError(ctx, len(inv.subjects), func(ctx context.Context, i int) (err error) {
 		inv.bySubject[i], err = c.StoredVersions(ctx, inv.subjects[i])
 		if err != nil {
 			return failed(inv.subjects[i], err)
@@ -159,7 +160,7 @@ func (inv *inventory) readSettings(ctx context.Context, further []string) error 
 		return err
 	}
 	configs, modes := make([]map[string]any, len(scopes)), make([]string, len(scopes))
-	err := each(ctx, len(scopes), func(ctx context.Context, i int) (err error) {
+	err := parallel.NewPool().EachUntilError(ctx, len(scopes), func(ctx context.Context, i int) (err error) {
 		configs[i], err = inv.client.config(ctx, scopes[i])
 		if _, name := store.Split(scopes[i]); unlessUnknown(err) == nil && name != "" {
 			modes[i], err = inv.client.mode(ctx, scopes[i])

@@ -23,25 +23,10 @@ type Summary struct {
 	Deleted       bool        `json:"deleted"` // all versions are soft-deleted
 }
 
-// each calls do concurrently for the indexes below n. It stops at the first error.
-func each(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	parallel.NewPool().Each(n, func(i int) {
-		if ctx.Err() != nil {
-			return
-		}
-		if err := do(ctx, i); err != nil {
-			cancel(err)
-		}
-	})
-	return context.Cause(ctx)
-}
-
 // Summaries describes subjects. It leaves out those that do not exist.
 func (c *Client) Summaries(ctx context.Context, subjects []string) ([]Summary, error) {
 	list, c := make([]Summary, len(subjects)), c.withoutAliases()
-	err := each(ctx, len(subjects), func(ctx context.Context, i int) error {
+	err := parallel.NewPool().EachUntilError(ctx, len(subjects), func(ctx context.Context, i int) error {
 		s, err := c.Last(ctx, subjects[i])
 		if IsNotFound(err) {
 			return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
 )
 
 // A Preflight compares a running registry with what gregor would serve from its topic.
@@ -79,7 +80,7 @@ func (p *Preflight) Compare(ctx context.Context, running, preview *Client) (err 
 	case len(subjects) == 0:
 		return errors.New("neither it nor the topic has a subject, so there is nothing to compare; check the URL and the cluster")
 	}
-	err = each(ctx, len(subjects), func(ctx context.Context, i int) error { return p.compareSubject(ctx, subjects[i]) })
+	err = parallel.NewPool().EachUntilError(ctx, len(subjects), func(ctx context.Context, i int) error { return p.compareSubject(ctx, subjects[i]) })
 	if err == nil {
 		err = p.compareSettings(ctx)
 	}

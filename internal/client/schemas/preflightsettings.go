@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
 )
 
 // compareSettings compares the config and the mode that apply to each scope. It reports a difference that subjects inherit only for
@@ -16,7 +17,7 @@ import (
 func (p *Preflight) compareSettings(ctx context.Context) error {
 	scopes := union(p.running.scopes(), p.preview.scopes())
 	found := make([][]Finding, len(scopes))
-	err := each(ctx, len(scopes), func(ctx context.Context, i int) error {
+	err := parallel.NewPool().EachUntilError(ctx, len(scopes), func(ctx context.Context, i int) error {
 		for _, name := range []string{"config", "mode"} {
 			theirs, errRunning := p.running.client.effective(ctx, name, scopes[i])
 			own, errPreview := p.preview.client.effective(ctx, name, scopes[i])

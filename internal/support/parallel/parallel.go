@@ -5,6 +5,7 @@
 package parallel
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 )
@@ -59,4 +60,20 @@ func (p *Pool) Each(n int, do func(i int)) {
 		}
 	}
 	work()
+}
+
+// EachUntilError is like Each, but stops at the first error, which it returns. That error also ends the context of the calls
+// that are running.
+func (p *Pool) EachUntilError(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	p.Each(n, func(i int) {
+		if ctx.Err() != nil {
+			return
+		}
+		if err := do(ctx, i); err != nil {
+			cancel(err)
+		}
+	})
+	return context.Cause(ctx)
 }

@@ -16,7 +16,7 @@ import (
 // histories that have diverged do not meet again.
 func (p *partition) compare(ctx context.Context, list []*candidate, x extent) error {
 	list = remaining(list)
-	err := p.each(ctx, len(list), func(ctx context.Context, i int) error {
+	err := p.pool.EachUntilError(ctx, len(list), func(ctx context.Context, i int) error {
 		c := list[i]
 		if c.known || c.last < x.localStart {
 			return nil

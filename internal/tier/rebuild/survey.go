@@ -76,7 +76,7 @@ func (p *partition) readBucket(ctx context.Context, ignored map[uuid.UUID]bool) 
 	}
 	p.listed.Add(int64(len(listed)))
 	found := make([]*candidate, len(listed))
-	err = p.each(ctx, len(listed), func(ctx context.Context, i int) error {
+	err = p.pool.EachUntilError(ctx, len(listed), func(ctx context.Context, i int) error {
 		defer p.read.Add(1)
 		found[i] = &candidate{Segment: listed[i].Segment}
 		if foreign.Has(found[i].ID) {
@@ -119,19 +119,4 @@ func (c *candidate) skipIfCorrupt(err error) error {
 		return nil
 	}
 	return err
-}
-
-// each calls do concurrently for the indexes below n, until one call fails.
-func (p *partition) each(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	p.pool.Each(n, func(i int) {
-		if ctx.Err() != nil {
-			return
-		}
-		if err := do(ctx, i); err != nil {
-			cancel(err)
-		}
-	})
-	return context.Cause(ctx)
 }
