@@ -3,7 +3,6 @@ package consumer
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -15,29 +14,13 @@ import (
 // is unchanged. After compaction, the records of a member can appear in any order, so each of them creates the member
 // if necessary.
 func (g *Group) Replay(r coordinator.Record) (exists bool, err error) {
-	key := kbin.Reader{Src: r.Key}
-	k, _, name := keyType(key.Int16()), key.UnsafeString(), ""
-	if k != keyEpoch && k != keyLegacy && k != keyTargetEpoch {
-		name = key.String()
-	}
-	if !key.Ok() {
-		return true, fmt.Errorf("invalid record key of type %d: %w", k, key.Complete())
-	}
-	if r.Value == nil {
-		g.replayTombstone(k, name)
-		return k != keyEpoch, nil
-	}
-	b := &kbin.Reader{Src: r.Value}
-	if version := b.Int16(); version != 0 {
-		return true, fmt.Errorf("record value of type %d has unsupported version %d; only version 0 is supported", k, version)
-	}
-	apply := g.read(k, name, b)
-	if !b.Ok() {
-		return true, fmt.Errorf("invalid record value of type %d: %w", k, b.Complete())
-	}
-	apply()
-	return true, nil
+	k, err := coordinator.ReplayGroupRecord(r, keyType.hasName, g.replayTombstone, g.read)
+	deleted := err == nil && k == keyEpoch && r.Value == nil
+	return !deleted, err
 }
+
+// hasName reports whether a key has a member ID or a regular expression after the group's ID.
+func (k keyType) hasName() bool { return k != keyEpoch && k != keyLegacy && k != keyTargetEpoch }
 
 func (g *Group) replayTombstone(k keyType, name string) {
 	switch m := g.members[name]; {

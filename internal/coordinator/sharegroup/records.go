@@ -1,7 +1,6 @@
 package sharegroup
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -116,24 +115,23 @@ func (k keyType) hasMember() bool { return k == keyMember || k == keyTarget || k
 // is unchanged. After compaction, the records of a member can appear in any order, so each of them creates the member
 // if necessary.
 func (g *Group) Replay(r coordinator.Record) (exists bool, err error) {
-	key := kbin.Reader{Src: r.Key}
-	k, _, m := keyType(key.Int16()), key.UnsafeString(), Member{}
-	if k.hasMember() {
-		if m.ID = key.String(); g.members[m.ID] != nil {
-			m = *g.members[m.ID]
-		}
+	k, err := coordinator.ReplayGroupRecord(r, keyType.hasMember, g.replayTombstone, g.read)
+	deleted := err == nil && k == keyEpoch && r.Value == nil
+	return !deleted, err
+}
+
+// memberOrNew returns a copy of a member, or a member that has only its ID.
+func (g *Group) memberOrNew(id string) Member {
+	if m := g.members[id]; m != nil {
+		return *m
 	}
-	if !key.Ok() {
-		return true, fmt.Errorf("invalid record key of type %d: %w", k, key.Complete())
-	}
-	if r.Value == nil {
-		g.replayTombstone(k, m)
-		return k != keyEpoch, nil
-	}
-	b, h := &kbin.Reader{Src: r.Value}, g.header
-	if version := b.Int16(); version != 0 {
-		return true, fmt.Errorf("record value of type %d has unsupported version %d; only version 0 is supported", k, version)
-	}
+	return Member{ID: id}
+}
+
+// read decodes a value and returns a function that applies it to the group.
+func (g *Group) read(k keyType, memberID string, b *kbin.Reader) (apply func()) {
+	h := g.header
+	m := g.memberOrNew(memberID)
 	switch k {
 	case keyEpoch:
 		h.Epoch, h.hash = b.Int32(), b.Int64()
@@ -148,17 +146,16 @@ func (g *Group) Replay(r coordinator.Record) (exists bool, err error) {
 	case keyCurrent:
 		m.Epoch, m.PreviousEpoch, _, m.Assigned = b.Int32(), b.Int32(), b.Int8(), consumer.ReadAssignment(b, 0)
 	}
-	if !b.Ok() {
-		return true, fmt.Errorf("invalid record value of type %d: %w", k, b.Complete())
+	return func() {
+		g.header = h
+		if k.hasMember() {
+			g.put(m.ID, &m)
+		}
 	}
-	g.header = h
-	if k.hasMember() {
-		g.put(m.ID, &m)
-	}
-	return true, nil
 }
 
-func (g *Group) replayTombstone(k keyType, m Member) {
+func (g *Group) replayTombstone(k keyType, memberID string) {
+	m := g.memberOrNew(memberID)
 	switch {
 	case k == keyTopics:
 		g.topics = nil
