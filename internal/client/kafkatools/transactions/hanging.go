@@ -9,12 +9,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/argparse"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // partitionsPerRequest limits the size of DescribeProducers responses.
@@ -41,17 +43,23 @@ func hangingCommand(p *argparse.Parser) action {
 			return err
 		}
 		const minute = int64(time.Minute / time.Millisecond)
-		found, err := s.findHanging(ctx, partitions, brokerOf(broker), time.Now().UnixMilli()-timeout.Int(15)*minute)
+		var in kadm.TopicsSet
+		for _, p := range partitions {
+			in.Add(p.Topic, p.Number)
+		}
+		since := time.Now().UnixMilli() - timeout.Int(15)*minute
+		found, err := admin.SearchHanging(ctx, hangingSource{s, brokerOf(broker), since}, in)
 		if err != nil {
 			return err
 		}
 		var rows [][]any
-		for _, p := range found.hanging {
-			rows = append(rows, []any{p.partition.Topic, p.partition.Number, p.ProducerID, p.ProducerEpoch, max(p.CoordinatorEpoch, -1),
-				p.CurrentTxnStartOffset, p.LastTimestamp, (time.Now().UnixMilli() - p.LastTimestamp) / minute})
+		for _, p := range found.Hanging {
+			lastWrite := p.LastWrite.UnixMilli()
+			rows = append(rows, []any{p.Partition.Topic, p.Partition.Partition, p.ProducerID, p.ProducerEpoch, max(p.CoordinatorEpoch, -1),
+				p.FirstOffset, lastWrite, (time.Now().UnixMilli() - lastWrite) / minute})
 		}
 		s.env.PrintTable([]any{"Topic", "Partition", "ProducerId", "ProducerEpoch", "CoordinatorEpoch", "StartOffset", "LastTimestamp", "Duration(min)"}, rows...)
-		return found.incomplete()
+		return incomplete(found)
 	}
 }
 
@@ -76,99 +84,68 @@ func (s session) partitionsOf(ctx context.Context, name *string, broker *int32) 
 	return list, failed(err, "%s", operation)
 }
 
-// openSince returns the producers that have an open transaction and have not written since a time, in ms.
-func (s session) openSince(ctx context.Context, partitions []tool.Partition, broker *int32, since int64) (open []producer, _ error) {
+// incomplete returns an error that names the unchecked transactions, or nil if there are none. Kafka's tool reports them as
+// hanging, although the list of transactional IDs may be incomplete.
+func incomplete(r admin.HangingSearch) error {
+	if len(r.Unchecked) == 0 {
+		return nil
+	}
+	var b strings.Builder
+	for _, p := range r.Unchecked {
+		fmt.Fprintf(&b, "\n  producer %d, from offset %d of partition %s-%d", p.ProducerID, p.FirstOffset, p.Partition.Topic, p.Partition.Partition)
+	}
+	return tool.Tersef("Could not check these open transactions, whose transactional IDs were not found: %v%s", r.Why, b.String())
+}
+
+// A hangingSource implements admin.TransactionSource with the requests and errors of Kafka's tool.
+type hangingSource struct {
+	session
+	broker *int32 // whose replicas are read; nil for the leaders
+	since  int64  // producers that have written since this time, in ms, are ignored
+}
+
+// OpenTransactions implements admin.TransactionSource. The result is sorted by producer ID.
+func (s hangingSource) OpenTransactions(ctx context.Context, in kadm.TopicsSet) (open []admin.HangingTransaction, _ error) {
+	var partitions []tool.Partition
+	in.Sorted().Each(func(name string, number int32) {
+		partitions = append(partitions, tool.Partition{Topic: name, Number: number})
+	})
 	for some := range slices.Chunk(partitions, partitionsPerRequest) {
-		producers, err := s.producers(ctx, broker, some...)
+		producers, err := s.producers(ctx, s.broker, some...)
 		if err != nil {
 			where := "Optional.empty"
-			if broker != nil {
-				where = fmt.Sprintf("Optional[%d]", *broker)
+			if s.broker != nil {
+				where = fmt.Sprintf("Optional[%d]", *s.broker)
 			}
 			return nil, failed(err, "describe producers for %d partitions on broker %s", len(some), where)
 		}
-		open = append(open, slices.DeleteFunc(producers, func(p producer) bool { return p.CurrentTxnStartOffset < 0 || p.LastTimestamp >= since })...)
+		for _, p := range producers {
+			if p.CurrentTxnStartOffset < 0 || p.LastTimestamp >= s.since {
+				continue
+			}
+			open = append(open, admin.HangingTransaction{
+				Partition:        topic.Partition{Topic: p.partition.Topic, Partition: p.partition.Number},
+				FirstOffset:      p.CurrentTxnStartOffset,
+				ProducerID:       p.ProducerID,
+				ProducerEpoch:    int16(p.ProducerEpoch),
+				CoordinatorEpoch: p.CoordinatorEpoch,
+				LastWrite:        time.UnixMilli(p.LastTimestamp),
+			})
+		}
 	}
-	slices.SortFunc(open, func(a, b producer) int {
-		return cmp.Or(cmp.Compare(a.ProducerID, b.ProducerID), a.partition.Compare(b.partition))
+	slices.SortFunc(open, func(a, b admin.HangingTransaction) int {
+		return cmp.Or(cmp.Compare(a.ProducerID, b.ProducerID), a.Partition.Compare(b.Partition))
 	})
 	return open, nil
 }
 
-// A search is the result of find-hanging.
-type search struct {
-	hanging   []producer
-	unchecked []producer // no coordinator lists them, but the lists may be incomplete
-	why       error      // why the lists may be incomplete
-}
-
-// incomplete returns an error that names the unchecked transactions, or nil if there are none.
-func (r *search) incomplete() error {
-	if len(r.unchecked) == 0 {
-		return nil
-	}
-	var b strings.Builder
-	for _, p := range r.unchecked {
-		fmt.Fprintf(&b, "\n  producer %d, from offset %d of partition %s-%d", p.ProducerID, p.CurrentTxnStartOffset, p.partition.Topic, p.partition.Number)
-	}
-	return tool.Tersef("Could not check these open transactions, whose transactional IDs were not found: %v%s", r.why, b.String())
-}
-
-// findHanging searches for open transactions that no coordinator will end. Unlike Kafka's tool, it does not conclude that
-// from a list of transactional IDs that may be incomplete. It reads the partitions again at the end, so that it does not
-// report a transaction that has ended meanwhile.
-func (s session) findHanging(ctx context.Context, partitions []tool.Partition, broker *int32, since int64) (r search, _ error) {
-	open, err := s.openSince(ctx, partitions, broker, since)
-	if err != nil || len(open) == 0 {
-		return r, err
-	}
-	tracked, err := s.trackedPartitions(ctx, producerIDs(open))
-	if err != nil {
-		return r, err
-	}
-	open = slices.DeleteFunc(open, func(p producer) bool { return slices.Contains(tracked[p.ProducerID], p.partition) })
-	if len(open) == 0 {
-		return r, nil
-	}
-	hasID := func(p producer) bool {
-		_, listed := tracked[p.ProducerID]
-		return listed
-	}
-	var untracked []int64
-	if unknown := producerIDs(slices.DeleteFunc(slices.Clone(open), hasID)); len(unknown) > 0 {
-		limited, cancel := context.WithTimeout(ctx, s.client.APITimeout)
-		defer cancel()
-		untracked, r.why = admin.NewClient(s.client.Kafka).UntrackedProducers(limited, unknown)
-	}
-	if open, err = s.stillOpen(ctx, open, broker, since); err != nil {
-		return r, err
-	}
-	for _, p := range open {
-		if hasID(p) || slices.Contains(untracked, p.ProducerID) {
-			r.hanging = append(r.hanging, p)
-		} else if r.why != nil {
-			r.unchecked = append(r.unchecked, p)
-		}
-	}
-	return r, nil
-}
-
-// producerIDs returns the distinct IDs of producers that are sorted by ID.
-func producerIDs(list []producer) (ids []int64) {
-	for _, p := range list {
-		ids = append(ids, p.ProducerID)
-	}
-	return slices.Compact(ids)
-}
-
-// trackedPartitions returns the partitions of each producer's transaction, as its coordinator knows them. It has no entry
-// for a producer whose transactional ID was not found.
-func (s session) trackedPartitions(ctx context.Context, ids []int64) (map[int64][]tool.Partition, error) {
+// TrackedTransactions implements admin.TransactionSource.
+func (s hangingSource) TrackedTransactions(ctx context.Context, ids []int64) (map[int64]admin.TrackedTransaction, error) {
 	listings, err := s.list(ctx, filter{durationMs: -1, producers: ids})
 	if err != nil {
 		return nil, failed(err, "list transactions for %d producers", len(ids))
 	}
-	tracked := map[int64][]tool.Partition{}
+	tracked := map[int64]admin.TrackedTransaction{}
 	for _, l := range listings {
 		d, err := s.describe(ctx, l.TransactionalID)
 		if errors.Is(err, kerr.TransactionalIDNotFound) {
@@ -177,22 +154,18 @@ func (s session) trackedPartitions(ctx context.Context, ids []int64) (map[int64]
 		if err != nil {
 			return nil, failed(err, "describe %d transactions", len(listings))
 		}
-		tracked[l.ProducerID] = d.partitions()
+		x := admin.TrackedTransaction{ID: l.TransactionalID}
+		for _, p := range d.partitions() {
+			x.Partitions.Add(p.Topic, p.Number)
+		}
+		tracked[l.ProducerID] = x
 	}
 	return tracked, nil
 }
 
-// stillOpen returns those of the transactions that have not ended.
-func (s session) stillOpen(ctx context.Context, open []producer, broker *int32, since int64) ([]producer, error) {
-	var partitions []tool.Partition
-	for _, p := range open {
-		partitions = append(partitions, p.partition)
-	}
-	slices.SortFunc(partitions, tool.Partition.Compare)
-	now, err := s.openSince(ctx, slices.Compact(partitions), broker, since)
-	return slices.DeleteFunc(now, func(p producer) bool {
-		return !slices.ContainsFunc(open, func(o producer) bool {
-			return o.partition == p.partition && o.CurrentTxnStartOffset == p.CurrentTxnStartOffset
-		})
-	}), err
+// UntrackedProducers implements admin.TransactionSource.
+func (s hangingSource) UntrackedProducers(ctx context.Context, ids []int64) ([]int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.client.APITimeout)
+	defer cancel()
+	return admin.NewClient(s.client.Kafka).UntrackedProducers(ctx, ids)
 }
