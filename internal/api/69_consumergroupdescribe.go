@@ -14,21 +14,32 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
+// errAssignsHiddenTopic replaces the description of a consumer group or a share group. Kafka has the same text.
+var errAssignsHiddenTopic = errcode.New(kerr.TopicAuthorizationFailed,
+	"The group has described topic(s) that the client is not authorized to describe.")
+
 // consumerGroupDescribe describes groups that use the consumer protocol (KIP-848). Tools fall back to DescribeGroups
 // for groups that it does not find.
 func (s *Server) consumerGroupDescribe(ctx context.Context, r *Request, req *kmsg.ConsumerGroupDescribeRequest) (*kmsg.ConsumerGroupDescribeResponse, error) {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
-	for _, id := range distinct(req.Groups) {
-		d := group.ConsumerDescription{Err: s.checkConsumerProtocol()}
-		if d.Err == nil {
-			var err error
-			d, err = gather(r, func() (group.ConsumerDescription, error) { return s.Groups.DescribeConsumer(ctx, id), nil }, describedEntries)
-			if err != nil {
-				return nil, err
+	groups := groupDescriber[group.ConsumerDescription]{
+		checkEnabled: s.checkConsumerProtocol,
+		read: func(ctx context.Context, id string) group.ConsumerDescription {
+			return s.Groups.DescribeConsumer(ctx, id)
+		},
+		entries: describedEntries,
+		checkTopics: func(d group.ConsumerDescription) error {
+			if slices.ContainsFunc(d.Members, func(m *consumer.Member) bool { return s.hasHidden(r, m) }) {
+				return errAssignsHiddenTopic
 			}
-		}
-		if slices.ContainsFunc(d.Members, func(m *consumer.Member) bool { return s.hasHidden(r, m) }) {
-			d = group.ConsumerDescription{Err: errcode.New(kerr.TopicAuthorizationFailed, "The group has described topic(s) that the client is not authorized to describe.")}
+			return nil
+		},
+		failed: func(err error) group.ConsumerDescription { return group.ConsumerDescription{Err: err} },
+	}
+	for _, id := range distinct(req.Groups) {
+		d, err := groups.describe(ctx, r, id)
+		if err != nil {
+			return nil, err
 		}
 		a := kmsg.ConsumerGroupDescribeResponseGroup{
 			ErrorCode: errcode.OfGroup(d.Err), ErrorMessage: errcode.Message(d.Err), Group: id, State: d.State, Epoch: d.Epoch, AssignmentEpoch: d.TargetEpoch,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
@@ -17,17 +16,22 @@ import (
 // shareGroupDescribe describes the members of share groups.
 func (s *Server) shareGroupDescribe(ctx context.Context, r *Request, req *kmsg.ShareGroupDescribeRequest) (*kmsg.ShareGroupDescribeResponse, error) {
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
-	for _, id := range distinct(req.GroupIDs) {
-		d := group.ShareDescription{Err: s.checkShareGroups()}
-		if d.Err == nil {
-			var err error
-			d, err = gather(r, func() (group.ShareDescription, error) { return s.Groups.DescribeShare(ctx, id), nil }, describedShareEntries)
-			if err != nil {
-				return nil, err
+	groups := groupDescriber[group.ShareDescription]{
+		checkEnabled: s.checkShareGroups,
+		read:         func(ctx context.Context, id string) group.ShareDescription { return s.Groups.DescribeShare(ctx, id) },
+		entries:      describedShareEntries,
+		checkTopics: func(d group.ShareDescription) error {
+			if slices.ContainsFunc(d.Members, func(m *sharegroup.Member) bool { return s.hasHiddenShare(r, m) }) {
+				return errAssignsHiddenTopic
 			}
-		}
-		if slices.ContainsFunc(d.Members, func(m *sharegroup.Member) bool { return s.hasHiddenShare(r, m) }) {
-			d = group.ShareDescription{Err: errcode.New(kerr.TopicAuthorizationFailed, "The group has described topic(s) that the client is not authorized to describe.")}
+			return nil
+		},
+		failed: func(err error) group.ShareDescription { return group.ShareDescription{Err: err} },
+	}
+	for _, id := range distinct(req.GroupIDs) {
+		d, err := groups.describe(ctx, r, id)
+		if err != nil {
+			return nil, err
 		}
 		a := kmsg.ShareGroupDescribeResponseGroup{
 			ErrorCode: errcode.OfGroup(d.Err), ErrorMessage: errcode.Message(d.Err), GroupID: id, GroupState: d.State, GroupEpoch: d.Epoch, AssignmentEpoch: d.TargetEpoch,

@@ -21,17 +21,24 @@ const descriptionNotStored, descriptionError, descriptionAvailable = 1, 2, 3
 func (s *Server) streamsGroupDescribe(ctx context.Context, r *Request, req *kmsg.StreamsGroupDescribeRequest) (*kmsg.StreamsGroupDescribeResponse, error) {
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
 	hidden := func(name string) bool { return !s.authorize(r, acl.Describe, acl.Topic, name) }
-	for _, id := range distinct(req.Groups) {
-		d := group.StreamsDescription{Err: s.checkStreamsProtocol()}
-		if d.Err == nil {
-			var err error
-			d, err = gather(r, func() (group.StreamsDescription, error) { return s.Groups.DescribeStreams(ctx, id), nil }, streamsEntries)
-			if err != nil {
-				return nil, err
+	groups := groupDescriber[group.StreamsDescription]{
+		checkEnabled: s.checkStreamsProtocol,
+		read: func(ctx context.Context, id string) group.StreamsDescription {
+			return s.Groups.DescribeStreams(ctx, id)
+		},
+		entries: streamsEntries,
+		checkTopics: func(d group.StreamsDescription) error {
+			if s.Authorizer != nil && d.Topology != nil && slices.ContainsFunc(d.Topology.Topics(), hidden) {
+				return errcode.New(kerr.TopicAuthorizationFailed, "The described group uses topics that the client is not authorized to describe.")
 			}
-		}
-		if s.Authorizer != nil && d.Topology != nil && slices.ContainsFunc(d.Topology.Topics(), hidden) {
-			d = group.StreamsDescription{Err: errcode.New(kerr.TopicAuthorizationFailed, "The described group uses topics that the client is not authorized to describe.")}
+			return nil
+		},
+		failed: func(err error) group.StreamsDescription { return group.StreamsDescription{Err: err} },
+	}
+	for _, id := range distinct(req.Groups) {
+		d, err := groups.describe(ctx, r, id)
+		if err != nil {
+			return nil, err
 		}
 		g := kmsg.StreamsGroupDescribeResponseGroup{
 			ErrorCode: errcode.OfGroup(d.Err), ErrorMessage: errcode.Message(d.Err), Group: id, State: d.State, Epoch: d.Epoch, AssignmentEpoch: d.TargetEpoch,
