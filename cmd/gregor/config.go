@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -50,7 +51,8 @@ shows each key with its value and the variable that set it. It hides secrets.
 
 An error prevents the startup. A warning marks a setting that is unsafe or probably does not have the
 intended effect. An info line does not affect the exit status. If the file names three or more controllers,
-info lines point out the topic defaults with which one failure loses records.`,
+info lines point out the topic defaults with which one failure loses records. Info lines that begin with
+"upgrade risk" point out what can lose data or stop service after an upgrade.`,
 		Example: `  gregor config check server.properties
   gregor config check server.properties --set node.id=2 --strict
   gregor config check --env`,
@@ -63,6 +65,7 @@ info lines point out the topic defaults with which one failure loses records.`,
 		}
 		broker.Check(c.Broker, c.Report)
 		broker.CheckDirs(vfs.OS, c.Broker, c.Report)
+		broker.CheckUpgrade(vfs.OS, c.Broker, memlimit.Heap(), c.Report)
 		checkDurability(c.Broker, c.Report)
 		result := newConfigCheck(append(args, "environment")[0], c.Report)
 		if readEnv {

@@ -12,17 +12,25 @@ import (
 // ConnectionBytes is the memory of an active connection.
 const ConnectionBytes = 64 << 10
 
+// warningDivisor is the part of the heap limit from which Memory warns.
+const warningDivisor = 4
+
+// HeapForReplicas returns the least heap limit with which Memory does not warn of a broker that has so many replicas.
+func HeapForReplicas(replicas int) int64 {
+	return warningDivisor * (controller.ReplicaBytes + controller.PartitionBytes) * int64(replicas)
+}
+
 // Memory warns if partitions and connections take more than a quarter of the heap limit, which is 0 if there is none. That is
 // before the controller rejects new partitions.
 func Memory(img *metadata.Image, broker int32, connections int, heap int64) []problem.Problem {
 	state := controller.StateBytes(img, broker) + ConnectionBytes*int64(connections)
-	if heap == 0 || state <= heap/4 {
+	if heap == 0 || state <= heap/warningDivisor {
 		return nil
 	}
 	users := human.Count(img.ReplicaCounts(broker).Replicas, "replica")
 	if connections > 0 {
 		users += " and " + human.Count(connections, "connection")
 	}
-	cause := fmt.Sprintf("%s need a heap limit of %s, but this node has %s", users, human.Bytes(4*state), human.Bytes(heap))
+	cause := fmt.Sprintf("%s need a heap limit of %s, but this node has %s", users, human.Bytes(warningDivisor*state), human.Bytes(heap))
 	return []problem.Problem{problem.MemoryShort.New(cause, "raise its memory limit, add brokers or delete topics")}
 }

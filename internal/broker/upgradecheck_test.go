@@ -1,0 +1,45 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+func TestCheckUpgrade(t *testing.T) {
+	fsys := vfs.NewMem()
+	for i := range 1000 {
+		if err := vfs.MkdirAll(fsys, fmt.Sprint("/data/t-", i), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f := func(setting string, heap int64, want string) {
+		t.Helper()
+		c, report := config.Load(config.Input{Defaults: config.NodeDefaults(), Overrides: strings.Fields("log.dirs=/data " + setting)})
+		CheckUpgrade(fsys, c, heap, report)
+		var got []string
+		for _, p := range report.Problems() {
+			if text, isRisk := strings.CutPrefix(p.Err.Error(), "upgrade risk: "); isRisk && p.Severity == config.SeverityInfo {
+				got = append(got, text)
+			}
+		}
+		if len(got) != min(len(want), 1) || !strings.Contains(strings.Join(got, ""), want) {
+			t.Errorf("%s: got %q, want %q", setting, got, want)
+		}
+	}
+	f("", 0, "")
+	f("", 40<<20, "")
+	f("", 32<<20, "the 1000 replicas in the log directories need a heap limit of at least 35 MiB")
+	f("gregor.take.over.as.only.voter=true", 0, "the only voter")
+	f("gregor.accept.metadata.loss=true", 0, "abandon a cluster")
+	f("gregor.accept.remote.log.loss=true", 0, "records in its tier")
+	f("gregor.accept.metadata.loss=false", 0, "")
+	f("unclean.leader.election.enable=true", 0, "only replica")
+	f("log.flush.interval.ms=60000", 0, "unsynced for 1m0s")
+	f("log.flush.interval.ms=1000", 0, "")
+	f("log.flush.interval.ms=9223372036854775807", 0, "")
+	f("log.flush.interval.ms=60000 log.flush.scheduler.interval.ms=3000", 0, "")
+}
