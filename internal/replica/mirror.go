@@ -14,9 +14,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/throttle"
 )
 
-// The leader of a mirrored partition follows the partition's leader in another cluster, with the same fetchers that followers
-// use. This file has what package mirror tells a partition and learns from it. mirrorfetch.go has the steps that differ from a
-// follower's, mirrorcompare.go compares the two logs, and mirrorend.go has recovery and promotion.
+// The leader of a mirrored partition follows the partition's leader in another cluster, with the same fetchers that
+// followers use. This file has what package mirror tells a partition and learns from it. mirrorfetch.go has the steps
+// that differ from a follower's, mirrorcompare.go compares the two logs, and mirrorend.go has recovery and promotion.
 // See docs/decisions/0058-mirroring.md.
 
 // A Source is the other cluster of a mirror.
@@ -25,17 +25,20 @@ type Source struct {
 	Follow FollowOptions
 	Quota  throttle.Throttler
 
-	// Changed must not block. It is called when a partition has failed, and after errors that new metadata of the source may end.
+	// Changed must not block. It is called when a partition has failed, and after errors that new metadata of the
+	// source may end.
 	Changed func()
-	// Skip is called before a partition continues after the offsets [first, end), which the source has deleted. It must confirm
-	// that the source's topic is still the same, and store the range. A *MirrorFailure fails the partition.
+	// Skip is called before a partition continues after the offsets [first, end), which the source has deleted. It must
+	// confirm that the source's topic is still the same, and store the range. A *MirrorFailure fails the partition.
 	Skip func(p *Partition, first, end int64) error
-	// TombstonesKept returns the topic's delete.retention.ms at the source. It may have been lowered while the copy was behind, so the
-	// value must be recent.
+	// TombstonesKept returns the topic's delete.retention.ms at the source. It may have been lowered while the copy was
+	// behind, so the value must be recent.
 	TombstonesKept func(p *Partition) (time.Duration, error)
-	// RequireRepair is called before a partition appends batches up to end, between which tombstones may have expired. It must store that.
+	// RequireRepair is called before a partition appends batches up to end, between which tombstones may have expired.
+	// It must store that.
 	RequireRepair func(p *Partition, end, sourceEnd int64) error
-	// DeposedMax is how long the mirror can go on fetching from a broker that has lost its leadership without knowing it.
+	// DeposedMax is how long the mirror can go on fetching from a broker that has lost its leadership without knowing
+	// it.
 	DeposedMax time.Duration
 }
 
@@ -56,14 +59,18 @@ type MirrorStatus struct {
 	SourceStart, SourceEnd, Contact int64
 	// SourceEpoch is the leader epoch in which the source has reported them, or NoEpoch.
 	SourceEpoch int32
-	// Confirmed is a time at which the source's broker was still the leader, because its high watermark has advanced since.
+	// Confirmed is a time at which the source's broker was still the leader, because its high watermark has advanced
+	// since.
 	Confirmed int64
-	// FirstStart is the SourceStart at which an empty log began. Its first batch may have records that were deleted before.
+	// FirstStart is the SourceStart at which an empty log began. Its first batch may have records that were deleted
+	// before.
 	FirstStart int64
 	// Fetched is when the partition's fetcher last reached the source. That request may have been for other partitions.
 	Fetched int64
 
-	CaughtUp      int64 // the latest time at which this leader's log is known to have had all of the source's records or none, or 0
+	// CaughtUp is the latest time at which this leader's log is known to have had all of the source's records or none,
+	// or 0.
+	CaughtUp      int64
 	Current       int64 // when it last had all records of the broker that it fetches from, or 0
 	LastTimestamp int64 // of the last batch that this leader has copied, or 0
 
@@ -101,8 +108,8 @@ type sourceContact struct {
 	err      error
 }
 
-// Mirror makes the leader of a mirrored partition copy as o says. With nil it stops. Calls for one partition must not be
-// concurrent. It never waits for a disk.
+// Mirror makes the leader of a mirrored partition copy as o says. With nil it stops. Calls for one partition must not
+// be concurrent. It never waits for a disk.
 func (p *Partition) Mirror(o *MirrorOrder) {
 	c := p.mirror.Load()
 	if c == nil && o == nil {
@@ -113,55 +120,72 @@ func (p *Partition) Mirror(o *MirrorOrder) {
 		p.mirror.Store(c)
 	}
 	old := c.order.Swap(o)
-	if (old == nil) != (o == nil) || o != nil && *old != *o {
+	startsOrStops := (old == nil) != (o == nil)
+	orderChanges := old != nil && o != nil && *old != *o
+	if startsOrStops || orderChanges {
 		p.topic.manager.fetchers.follow(p)
 	}
 }
 
 // mirrorOrder returns nil unless a partition in state s must be fetched from a source.
 func (p *Partition) mirrorOrder(s *PartitionState) *MirrorOrder {
-	c, t := p.mirror.Load(), p.topic.mirror.Load()
+	c := p.mirror.Load()
+	t := p.topic.mirror.Load()
+	// The topic's state ends the copying as soon as a promotion begins, even if the order has not been withdrawn yet.
 	copying := t != nil && t.State == mirroring.Mirroring
+	// Only the leader fetches from the source. The other replicas follow the leader.
 	if c == nil || !copying || !s.Leading {
 		return nil
 	}
 	return c.order.Load()
 }
 
-// MirrorStatus never waits for a disk.
+// MirrorStatus returns what the leader knows about its copy. It never waits for a disk.
 func (p *Partition) MirrorStatus() MirrorStatus {
-	c, log := p.mirror.Load(), p.log.Load()
+	c := p.mirror.Load()
+	log := p.log.Load()
 	if c == nil || log == nil {
 		return MirrorStatus{}
 	}
-	corruption := p.beyondRepair(log)
+	corruption := p.beyondRepair(log) // before c.mu, which is never held during another call
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.mu.MirrorStatus
 	if f := c.mu.fetcher; f != nil {
 		contact := f.contact.Load()
 		s.Fetched = contact.sent
-		if s.Verified && log.Offsets().End >= s.SourceEnd { // a fetch session omits the partitions that have not changed
+		// A fetch session omits the partitions that have not changed, so each complete response shows that a log with
+		// all of the source's records still has them all.
+		if s.Verified && log.Offsets().End >= s.SourceEnd {
 			s.Contact = max(s.Contact, contact.complete)
-			s.CaughtUp, s.Current = max(s.CaughtUp, s.Confirmed, s.Contact-f.source.DeposedMax.Milliseconds()), s.Contact
+			// A deposed leader of the source also looks idle, while its successor may compact records that the copy
+			// lacks. So the last DeposedMax counts only as far as it is confirmed.
+			s.CaughtUp = max(s.CaughtUp, s.Confirmed, s.Contact-f.source.DeposedMax.Milliseconds())
+			s.Current = s.Contact
 		}
 		if contact.err != nil {
-			s.Verified, s.Err = false, contact.err
+			s.Verified = false // the next connection may reach another log
+			s.Err = contact.err
 		}
 	}
 	status := *s
+	// Without this, a copy with a corrupt range would report no lag and could be promoted.
 	if status.Failure == nil && corruption != nil {
-		status.Verified, status.Failure = false, corruption
+		status.Verified = false
+		status.Failure = corruption
 	}
 	return status
 }
 
 // beyondRepair returns a failure if the log has a corrupt range, and no other replica from which to repair it.
 func (p *Partition) beyondRepair(log *commitlog.Log) *MirrorFailure {
-	if s := p.state.Load(); !s.Leading || s.leadership != nil {
+	s := p.state.Load()
+	isOnlyReplica := s.Leading && s.leadership == nil
+	if !isOnlyReplica {
 		return nil
 	}
 	for _, q := range log.Quarantine() {
+		// A range that is empty or below the log start offset has no record that a consumer could miss.
 		if q.End > max(q.First, log.Offsets().LogStart) {
 			reason := fmt.Sprintf("the offsets %d to %d are corrupt or missing in the only replica", q.First, q.End-1)
 			return &MirrorFailure{Reason: reason, CopyAgain: true}
@@ -184,12 +208,14 @@ func (c *mirrorCopy) unassign() {
 	if c != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.mu.fetcher, c.mu.Verified, c.mu.Err = nil, false, nil
+		c.mu.fetcher = nil
+		c.mu.Verified = false
+		c.mu.Err = nil
 	}
 }
 
-// applyMirrors updates which of the hosted topics are mirrored. It runs before the partitions change, so a topic is read-only
-// when the leader epoch of a failback begins, and is no longer fetched when that of a promotion does.
+// applyMirrors updates which of the hosted topics are mirrored. It runs before the partitions change, so a topic is
+// read-only when the leader epoch of a failback begins, and is no longer fetched when that of a promotion does.
 func (m *Manager) applyMirrors(d *metadata.Delta) {
 	for _, changed := range mirrorstate.ChangedTopics(d) {
 		if t := m.topics.findID(changed.ID); t != nil {
@@ -199,6 +225,8 @@ func (m *Manager) applyMirrors(d *metadata.Delta) {
 }
 
 func (t *Topic) setMirror(s *mirrorstate.Topic) {
+	// The epoch is kept when the mirror is deleted, because a replica's log may not have passed the promotion yet. See
+	// forgetCopiedProducers.
 	if s != nil {
 		t.promotion.Store(s.Epoch)
 	}

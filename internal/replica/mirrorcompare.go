@@ -18,7 +18,8 @@ import (
 
 // This file compares a mirrored partition with its source.
 
-// eitherCompacts reports whether the copy or its source is compacted. The local cleanup.policy can differ from the source's.
+// eitherCompacts reports whether the copy or its source is compacted. The local cleanup.policy can differ from the
+// source's.
 func (p *Partition) eitherCompacts(log *commitlog.Log) bool {
 	t := p.topic.mirror.Load()
 	return log.Config().Compact || t != nil && strings.Contains(t.Configs["cleanup.policy"], "compact")
@@ -26,7 +27,9 @@ func (p *Partition) eitherCompacts(log *commitlog.Log) bool {
 
 // compareBatches compares what both sides return for an offset: the batch that contains it, the next one, or nil.
 func compareBatches(m *logmatch.Mirrored, ours, theirs record.Batch, offset int64) logmatch.Likeness {
-	ours, theirs = containing(ours, offset), containing(theirs, offset)
+	ours = containing(ours, offset)
+	theirs = containing(theirs, offset)
+	// Only compaction explains why one side has no batch at an offset within its log.
 	if !m.Compacted && (ours == nil || theirs == nil) {
 		return logmatch.Different
 	}
@@ -50,7 +53,8 @@ func firstOffset(b record.Batch) int64 {
 	return first
 }
 
-// overlapsLog reports whether a response starts with offsets that the log has, because the source has changed its batch boundaries.
+// overlapsLog reports whether a response starts with offsets that the log has, because the source has changed its batch
+// boundaries.
 func (w *followedPartition) overlapsLog(records []byte) bool {
 	b, err := record.First(records)
 	log := w.p.log.Load()
@@ -58,7 +62,9 @@ func (w *followedPartition) overlapsLog(records []byte) bool {
 		return false
 	}
 	o := log.Offsets()
-	return o.LogStart < o.End && firstOffset(b) < o.End
+	// An empty log has no batch to compare. It may start inside the first batch, which appendSet handles.
+	hasRecords := o.LogStart < o.End
+	return hasRecords && firstOffset(b) < o.End
 }
 
 // compareLast checks a response against the log's last batch, and returns the records after that batch.
@@ -67,6 +73,7 @@ func (f *fetcher) compareLast(w *followedPartition, records []byte) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
+	// The fetch offset is the log's last offset while w.comparing is set, and otherwise at least the log end offset.
 	last := min(w.Offset, log.Offsets().End-1)
 	theirs, err := record.First(records)
 	for err == nil && theirs.LastOffset() < last {
@@ -82,13 +89,15 @@ func (f *fetcher) compareLast(w *followedPartition, records []byte) ([]byte, err
 	if err == nil {
 		err = f.compareAt(w, log, theirs, last)
 	}
+	// The log already has the offsets up to last. If the source's batch starts after them, all of it is new.
 	if err == nil && firstOffset(theirs) <= last {
 		records, err = recordsFrom(last+1, theirs, records[theirs.Size():])
 	}
 	if err != nil {
 		return nil, err
 	}
-	w.comparing, w.Offset = false, last+1
+	w.comparing = false
+	w.Offset = last + 1
 	return records, nil
 }
 
@@ -99,32 +108,50 @@ func (f *fetcher) compareAt(w *followedPartition, log *commitlog.Log, theirs rec
 		return err
 	}
 	straddles := firstOffset(theirs) <= last && last < theirs.LastOffset()
-	switch likeness := compareBatches(&logmatch.Mirrored{Compacted: w.p.eitherCompacts(log)}, ours, theirs, last); {
-	case likeness == logmatch.Different && ours != nil, straddles && ours == nil:
+	likeness := compareBatches(&logmatch.Mirrored{Compacted: w.p.eitherCompacts(log)}, ours, theirs, last)
+	// A local batch that cannot be read is no sign of divergence.
+	differs := likeness == logmatch.Different && ours != nil
+	// But the caller would append the rest of a straddling batch, whose first part could not be compared.
+	splitsUnverified := straddles && ours == nil
+	switch {
+	case differs || splitsUnverified:
 		return diverged("the source has another record at offset %d", last)
 	case !w.comparing: // the log has been verified on this connection
 		return nil
 	case likeness != logmatch.Same:
+		// Compaction or corruption has left nothing to compare at this offset, so the epochs and earlier batches
+		// decide.
 		return cmp.Or(f.compareEpochs(w, log), f.compareTail(w, last-tailOffsets))
 	case firstOffset(ours) < firstOffset(theirs):
+		// The source has other batch boundaries, and only the end of the local batch has been compared.
 		return f.compareTail(w, firstOffset(ours))
 	}
 	return nil
 }
 
-// recordsFrom returns the part of a batch from an offset on, followed by rest. It decompresses at most record.DefaultMaxDecompressed.
+// recordsFrom returns the part of a batch from an offset on, followed by rest. It decompresses at most
+// record.DefaultMaxDecompressed.
 func recordsFrom(offset int64, b record.Batch, rest []byte) ([]byte, error) {
 	if b.LastOffset() < offset {
 		return rest, nil
 	}
 	producer := record.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence()}
+	// The remaining records keep their sequence numbers, which wrap around to 0. A negative one means that there are
+	// none.
 	if producer.BaseSequence >= 0 {
 		producer.BaseSequence = (producer.BaseSequence + int32(offset-b.BaseOffset())) & math.MaxInt32
 	}
 	horizon, _ := b.DeleteHorizon()
 	part := record.NewBuilder(record.BuilderOptions{
-		Codec: b.Codec(), BaseOffset: offset, LeaderEpoch: new(b.LeaderEpoch()), Producer: &producer, Transactional: b.IsTransactional(),
-		Control: b.IsControl(), TimestampType: b.TimestampType(), AppendTime: b.MaxTimestamp(), DeleteHorizon: horizon,
+		Codec:         b.Codec(),
+		BaseOffset:    offset,
+		LeaderEpoch:   new(b.LeaderEpoch()),
+		Producer:      &producer,
+		Transactional: b.IsTransactional(),
+		Control:       b.IsControl(),
+		TimestampType: b.TimestampType(),
+		AppendTime:    b.MaxTimestamp(),
+		DeleteHorizon: horizon,
 	})
 	for r, err := range b.Records() {
 		if err == nil && r.Offset >= offset {
@@ -134,39 +161,53 @@ func recordsFrom(offset int64, b record.Batch, rest []byte) ([]byte, error) {
 			return nil, fmt.Errorf("offset %d of the source: %w", offset, err)
 		}
 	}
+	// Compaction may have removed the last records. The result must still end at the last offset of b, or the next
+	// fetch would return b again.
 	if part.Count() == 0 {
-		return slices.Concat(record.GapBatch(offset, b.LastOffset(), b.LeaderEpoch(), b.MaxTimestamp()), rest), nil
+		gap := record.GapBatch(offset, b.LastOffset(), b.LeaderEpoch(), b.MaxTimestamp())
+		return slices.Concat(gap, rest), nil
 	}
 	part.SetLastOffset(b.LastOffset())
 	return slices.Concat(part.Build(), rest), nil
 }
 
-// If compaction has removed the last record, compareTail reads this many offsets before it. It reads for at most this long.
+// If compaction has removed the last record, compareTail reads this many offsets before it. It reads for at most this
+// long.
 const (
 	tailOffsets = 1000
 	tailTime    = 2 * time.Second
 )
 
-// compareTail compares the log from an offset on. A source that was restored has reused its leader epochs, so they cannot show a
-// difference.
+// compareTail compares the log from an offset on. A source that was restored has reused its leader epochs, so they
+// cannot show a difference.
 func (f *fetcher) compareTail(w *followedPartition, first int64) error {
 	c := mirroring.Comparison{Next: first}
 	source := SourcePartition{Local: w.p, Leader: f.leader, Epoch: w.LeaderEpoch}
-	err := source.Compare(f.ctx, &c, time.Now().Add(tailTime), func(bytes int) error { f.quota.Charge(bytes); return nil })
+	err := source.Compare(f.ctx, &c, time.Now().Add(tailTime), f.chargeComparison)
 	if c.Difference != "" {
 		return diverged("%s", c.Difference)
 	}
 	return ignoreUnavailable(err)
 }
 
-// compareEpochs checks that the source's log has the leader epoch of the last record up to that record, if the source can tell.
+// chargeComparison charges the bytes that a comparison has read to the mirror's quota. It never waits or fails.
+func (f *fetcher) chargeComparison(bytes int) error {
+	f.quota.Charge(bytes)
+	return nil
+}
+
+// compareEpochs checks that the source's log has the leader epoch of the last record up to that record, if the source
+// can tell.
 func (f *fetcher) compareEpochs(w *followedPartition, log *commitlog.Log) error {
-	id, epoch, end := w.p.ID(), log.LastRecordEpoch(), log.Offsets().End
-	if epoch < 0 || w.LeaderEpoch < 0 {
+	id := w.p.ID()
+	epoch := log.LastRecordEpoch()
+	end := log.Offsets().End
+	if epoch < 0 || w.LeaderEpoch < 0 { // the log or the source has no leader epochs
 		return nil
 	}
 	if epoch > w.LeaderEpoch {
-		return diverged("the source is in leader epoch %d, but offset %d has epoch %d here", w.LeaderEpoch, end-1, epoch)
+		return diverged("the source is in leader epoch %d, but offset %d has epoch %d here",
+			w.LeaderEpoch, end-1, epoch)
 	}
 	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, epoch)
 	if err == nil && logmatch.EpochEndsBefore(theirs.End, end) {
@@ -184,7 +225,13 @@ type SourcePartition struct {
 
 // batches returns the source's batches from the one that contains offset on. They are valid until the next call.
 func (s SourcePartition) batches(ctx context.Context, offset int64, maxBytes int) ([]byte, error) {
-	sent := RequestedPartition{PartitionID: s.Local.PartitionID(), Offset: offset, LogStart: -1, LeaderEpoch: s.Epoch, LastEpoch: -1}
+	sent := RequestedPartition{
+		PartitionID: s.Local.PartitionID(),
+		Offset:      offset,
+		LogStart:    -1,
+		LeaderEpoch: s.Epoch,
+		LastEpoch:   -1,
+	}
 	return fetchOnce(ctx, s.Leader, Follower{ID: -1, BrokerEpoch: NoBrokerEpoch}, sent, maxBytes)
 }
 
@@ -194,13 +241,14 @@ func (s SourcePartition) overlap(ctx context.Context) (log *commitlog.Log, first
 	if err != nil {
 		return nil, 0, 0, err
 	}
-	o, id := log.Offsets(), s.Local.ID()
+	o := log.Offsets()
+	id := s.Local.ID()
 	first, end, err = s.Leader.LogOffsets(ctx, id.Topic, id.Partition, s.Epoch)
 	return log, max(first, o.LogStart), min(end, o.End), err
 }
 
-// PlanRecovery finds the offset up to which the log equals the source's. If there is none, or if compaction may have removed
-// earlier records in favor of those after it, the whole log must be copied again.
+// PlanRecovery finds the offset up to which the log equals the source's. If there is none, or if compaction may have
+// removed earlier records in favor of those after it, the whole log must be copied again.
 func (s SourcePartition) PlanRecovery(ctx context.Context) (keep int64, whole bool, _ error) {
 	log, first, end, err := s.overlap(ctx)
 	if err != nil {
@@ -208,7 +256,9 @@ func (s SourcePartition) PlanRecovery(ctx context.Context) (keep int64, whole bo
 	}
 	low, high := first, end
 	if s.Local.eitherCompacts(log) {
-		low = max(low, log.Offsets().End-1) // the source may have the whole log again
+		// A part of a compacted log cannot be kept, so only the last batch is tested. The source may have the whole log
+		// again.
+		low = max(low, log.Offsets().End-1)
 	}
 	for keep = -1; low < high; { // the logs are equal up to some offset, and differ from there on
 		offset := low + (high-low)/2
@@ -216,6 +266,7 @@ func (s SourcePartition) PlanRecovery(ctx context.Context) (keep int64, whole bo
 		if ignoreUnavailable(err) != nil {
 			return 0, false, err
 		}
+		// A batch that is unreadable or ends after the common offsets cannot be shown to equal the source's.
 		if containing(ours, offset) == nil || ours.NextOffset() > end {
 			high = offset
 			continue
@@ -224,7 +275,8 @@ func (s SourcePartition) PlanRecovery(ctx context.Context) (keep int64, whole bo
 		case err != nil:
 			return 0, false, err
 		case same:
-			keep, low = ours.NextOffset(), ours.NextOffset()
+			keep = ours.NextOffset()
+			low = keep
 		default:
 			high = firstOffset(ours)
 		}
@@ -232,37 +284,65 @@ func (s SourcePartition) PlanRecovery(ctx context.Context) (keep int64, whole bo
 	return max(keep, 0), keep < 0, nil
 }
 
-// hasBatch reports whether the source has all records of one of the log's batches, apart from those below the offset first.
-func (s SourcePartition) hasBatch(ctx context.Context, log *commitlog.Log, ours record.Batch, first int64) (bool, error) {
-	c := comparer{Comparison: &mirroring.Comparison{Next: max(first, firstOffset(ours))}, source: s, log: log, end: ours.NextOffset()}
+// hasBatch reports whether the source has all records of one of the log's batches, apart from those below the offset
+// first.
+func (s SourcePartition) hasBatch(
+	ctx context.Context,
+	log *commitlog.Log,
+	ours record.Batch,
+	first int64,
+) (bool, error) {
+	c := comparer{
+		Comparison: &mirroring.Comparison{Next: max(first, firstOffset(ours))},
+		source:     s,
+		log:        log,
+		end:        ours.NextOffset(),
+	}
 	for !c.done() {
 		if _, err := c.compareNext(ctx, ours.Size()); err != nil {
 			return false, err
 		}
 	}
+	// Compacted counts the batches that could not be compared, which do not show that the source has the records.
 	return c.Difference == "" && c.Compacted == 0, nil
 }
 
 // compareBytes is how much of the source one request of Compare reads.
 const compareBytes = 1 << 20
 
-// Compare reads both sides from c.Next on, up to their common end or the first difference, and updates c. It stops early
-// at the time until. charge limits the bandwidth.
-func (s SourcePartition) Compare(ctx context.Context, c *mirroring.Comparison, until time.Time, charge func(bytes int) error) error {
+// Compare reads both sides from c.Next on, up to their common end or the first difference, and updates c. It stops
+// early at the time until. charge limits the bandwidth.
+func (s SourcePartition) Compare(
+	ctx context.Context,
+	c *mirroring.Comparison,
+	until time.Time,
+	charge func(bytes int) error,
+) error {
 	log, first, end, err := s.overlap(ctx)
 	if err != nil {
 		return err
 	}
+	// The records after a promotion were written by this cluster's clients, so the source cannot have them.
 	if t := s.Local.topic.mirror.Load(); t != nil && t.Epoch > 0 {
 		_, promotedAt := log.EpochEndOffset(t.Epoch - 1)
 		end = min(end, promotedAt)
 	}
 	c.First = max(c.Next, first)
-	both := comparer{Comparison: c, source: s, log: log, end: end, match: logmatch.Mirrored{Compacted: s.Local.eitherCompacts(log)}}
+	both := comparer{
+		Comparison: c,
+		source:     s,
+		log:        log,
+		end:        end,
+		match:      logmatch.Mirrored{Compacted: s.Local.eitherCompacts(log)},
+	}
 	for c.Next = c.First; !both.done(); {
 		size, err := both.compareNext(ctx, compareBytes)
-		if err := errors.Join(err, charge(size)); err != nil || c.Next < end && time.Now().After(until) {
+		if err := errors.Join(err, charge(size)); err != nil {
 			return err
+		}
+		// A comparison that has reached the end is complete, even if the time is up.
+		if c.Next < end && time.Now().After(until) {
+			return nil
 		}
 	}
 	c.Complete = true
@@ -288,6 +368,7 @@ func (c *comparer) compareNext(ctx context.Context, maxBytes int) (size int, _ e
 	if err == nil {
 		err = c.compareSet(set)
 	}
+	// Without progress, the callers would repeat the same fetch.
 	if err == nil && c.Next == began && !c.done() {
 		err = fmt.Errorf("the source returns no record at offset %d", began)
 	}
@@ -298,7 +379,10 @@ func (c *comparer) compareNext(ctx context.Context, maxBytes int) (size int, _ e
 func (c *comparer) compareSet(set []byte) error {
 	began := c.Next
 	for theirs, err := range record.Batches(set) {
-		if c.done() || err != nil && c.Next > began { // the last batch may be cut off
+		// The size limit of a fetch may cut off the last batch. That is an error only if no batch before it was
+		// compared.
+		endsInPartialBatch := err != nil && c.Next > began
+		if c.done() || endsInPartialBatch {
 			break
 		}
 		if err == nil {
@@ -307,6 +391,8 @@ func (c *comparer) compareSet(set []byte) error {
 		if err != nil {
 			return fmt.Errorf("offset %d of the source: %w", c.Next, err)
 		}
+		// One batch of the source can overlap several local ones, because some sources choose the boundaries for each
+		// fetch.
 		for c.Next <= theirs.LastOffset() && !c.done() {
 			if c.ours == nil || c.ours.LastOffset() < c.Next {
 				c.ours, err = batchAt(c.log, c.Next, commitlog.ReadLogEnd, c.ours)
@@ -320,13 +406,17 @@ func (c *comparer) compareSet(set []byte) error {
 	return nil
 }
 
-// countBatch advances to the end of the batch that ends first, or records a difference. It skips a gap that both sides have.
+// countBatch advances to the end of the batch that ends first, or records a difference. It skips a gap that both sides
+// have.
 func (c *comparer) countBatch(ours, theirs record.Batch) {
-	first, next := firstOffset(theirs), theirs.NextOffset()
+	first := firstOffset(theirs)
+	next := theirs.NextOffset()
 	if ours != nil {
 		common := max(first, firstOffset(ours))
-		first, next = min(first, firstOffset(ours)), min(next, ours.NextOffset())
-		if c.match.Compacted && common < next { // a batch that was encoded again starts at its first remaining record
+		first = min(first, firstOffset(ours))
+		next = min(next, ours.NextOffset())
+		// A compacted batch that was encoded again starts at its first remaining record.
+		if c.match.Compacted && common < next {
 			first = common
 		}
 	}

@@ -12,21 +12,23 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// This file has the steps of a fetcher whose leader is in another cluster. The first fetch after each error starts at the log's
-// last record, so that its batch can be compared. A source's log cannot change below its high watermark while the connection and
-// the leader epoch last, so later fetches need no check. No step truncates the log, except to follow the source's log start
-// or to fetch again what a power loss has taken.
+// This file has the steps of a fetcher whose leader is in another cluster. The first fetch after each error starts at
+// the log's last record, so that its batch can be compared. A source's log cannot change below its high watermark while
+// the connection and the leader epoch last, so later fetches need no check. No step truncates the log, except to follow
+// the source's log start or to fetch again what a power loss has taken.
 
 // mirrorStep returns what to do with a response of a source.
 func (f *fetchState) mirrorStep(sent RequestedPartition, a *ResponsePartition) followStep {
 	switch {
 	case f.stepFor(sent.LeaderEpoch, sent.Offset, nil, false) == stepIgnore:
-		return stepIgnore
+		return stepIgnore // the response belongs to an earlier position or leader epoch
 	case isOneOf(a.Err, commitlog.ErrOffsetOutOfRange, segment.ErrCorrupt):
+		// Corruption may mean that the source's oldest segments are missing, which restartMirrored finds out.
 		return stepRestart
 	case a.Err != nil:
 		return stepWait
-	case f.comparing && len(a.Records) == 0 && a.HighWatermark <= f.Offset: // the source may end just before the last record
+	case f.comparing && len(a.Records) == 0 && a.HighWatermark <= f.Offset:
+		// The source may end just before the log's last record. That fetch gets no error, and would wait forever.
 		return stepRestart
 	}
 	return stepAppend
@@ -40,8 +42,10 @@ func (f *fetcher) doMirrored(s *step) {
 	case stepStart:
 		err = f.startMirrored(w)
 	case stepAppend:
-		// The fetcher's contact with the source continues during a slow step, and must not make the partition look current.
+		// The fetcher's contact with the source continues during a slow step, and must not make the partition look
+		// current.
 		f.report(w, func(m *MirrorStatus) {
+			// A deposed leader cannot advance its high watermark, so the broker still led at the previous contact.
 			if m.Verified && s.response.HighWatermark > m.SourceEnd {
 				m.Confirmed = m.Contact
 			}
@@ -61,13 +65,21 @@ func (f *fetcher) doMirrored(s *step) {
 		w.fail()
 	case failed:
 		w.fail()
-		f.report(w, func(s *MirrorStatus) { s.Verified, s.Err, s.Failure = false, nil, w.p.withCause(failure) })
+		f.report(w, func(m *MirrorStatus) {
+			m.Verified = false
+			m.Err = nil
+			m.Failure = w.p.withCause(failure)
+		})
 		f.source.Changed()
 	case err != nil:
-		f.report(w, func(s *MirrorStatus) { s.Verified, s.Err = false, err })
+		f.report(w, func(m *MirrorStatus) {
+			m.Verified = false
+			m.Err = err
+		})
 		f.source.Changed()
 		f.recordResult(w, err)
 	case s.kind == stepAppend && !w.comparing:
+		// Only an append after the comparison resets the backoff. After any other step, the next one may still fail.
 		f.recordResult(w, nil)
 	}
 }
@@ -89,7 +101,7 @@ func (f *fetcher) report(w *followedPartition, change func(*MirrorStatus)) {
 // reachedSource records a response to the request that was sent at the given time.
 func (f *fetcher) reachedSource(sent int64, withheld bool) {
 	c := &sourceContact{sent: sent, complete: sent}
-	if withheld {
+	if withheld { // a response that a quota has emptied does not show that the copy is current
 		c.complete = f.contact.Load().complete
 	}
 	f.contact.Store(c)
@@ -97,14 +109,14 @@ func (f *fetcher) reachedSource(sent int64, withheld bool) {
 
 // lostSource makes each partition compare its last batch again, because the next connection may reach another log.
 func (f *fetcher) lostSource(err error, canceled bool) {
-	if !canceled {
+	if !canceled { // a canceled fetch is no fault of the source
 		last := f.contact.Load()
 		f.contact.Store(&sourceContact{sent: last.sent, complete: last.complete, err: err})
 		f.source.Changed()
 	}
 	for _, w := range f.followed {
 		w.pace.stale = true
-		if !w.pace.busy {
+		if !w.pace.busy { // otherwise its step owns the state, and settle resets it
 			f.resetStale(w)
 		}
 	}
@@ -112,14 +124,16 @@ func (f *fetcher) lostSource(err error, canceled bool) {
 
 // resetStale resets a partition whose connection has failed since it was verified.
 func (f *fetcher) resetStale(w *followedPartition) {
-	if w.pace.stale && w.phase == phaseFetching && !w.comparing {
+	skipsComparison := w.phase == phaseFetching && !w.comparing // in any other state, the comparison is still to come
+	if w.pace.stale && skipsComparison {
 		w.reset(0)
 		f.report(w, func(s *MirrorStatus) { s.Verified = false })
 	}
 	w.pace.stale = false
 }
 
-// asMirror calls f if the partition is still to be fetched in the given assignment. Its state does not change until f returns.
+// asMirror calls f if the partition is still to be fetched in the given assignment. Its state does not change until f
+// returns.
 func (p *Partition) asMirror(in *fetchState, f func(*commitlog.Log, *PartitionState, *MirrorOrder) error) error {
 	p.follows.Lock()
 	defer p.follows.Unlock()
@@ -127,6 +141,7 @@ func (p *Partition) asMirror(in *fetchState, f func(*commitlog.Log, *PartitionSt
 	order := p.mirrorOrder(s)
 	switch {
 	case order == nil || p.assignment.Load() != in.assignment:
+		// The step was queued before the copying stopped, or before the partition got another fetcher or source epoch.
 		return errNotFollowing
 	case err != nil:
 		return err
@@ -136,23 +151,28 @@ func (p *Partition) asMirror(in *fetchState, f func(*commitlog.Log, *PartitionSt
 
 func (f *fetcher) startMirrored(w *followedPartition) error {
 	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, order *MirrorOrder) error {
-		f.report(w, func(*MirrorStatus) {})
+		f.report(w, func(*MirrorStatus) {}) // records the fetcher, whose contact with the source MirrorStatus reads
+		// A failed partition waits for an operator, also if it gets another fetcher.
 		if w.p.MirrorStatus().Failure != nil {
 			return errNotFollowing
 		}
 		if err := w.p.cutLeaderAtHole(s); err != nil { // in case that failed at the election
 			return err
 		}
+		// The source supplies the offsets that a power loss has taken.
 		if err := log.ForgetGaps(); err != nil {
 			return err
 		}
 		o := log.Offsets()
-		w.phase, w.comparing = phaseFetching, o.End > o.LogStart
+		w.phase = phaseFetching
+		w.comparing = o.End > o.LogStart // an empty log has no batch to compare
 		w.setPosition(o.End, -1)
 		if w.comparing {
-			w.Offset--
+			w.Offset-- // so that the source returns the log's last batch
 		}
-		if w.comparing && w.p.caughtUp(order, o.End) == 0 { // after a failback
+		// After a failback, it is unknown when the log last caught up. The check for missed tombstones then starts from
+		// the time of the last batch.
+		if w.comparing && w.p.caughtUp(order, o.End) == 0 {
 			written := lastWritten(log)
 			f.report(w, func(s *MirrorStatus) { s.CaughtUp = max(s.CaughtUp, written) })
 		}
@@ -165,13 +185,14 @@ func (p *Partition) caughtUp(order *MirrorOrder, end int64) int64 {
 	return max(p.MirrorStatus().CaughtUp, p.topic.mirror.Load().CaughtUpTime(order.CaughtUp, end))
 }
 
-// lastWritten returns the timestamp of a log's last batch, or the earliest time if it has none. If the log is a prefix of the
-// source's, all further records of the source are newer.
+// lastWritten returns the timestamp of a log's last batch, or the earliest time if it has none. If the log is a prefix
+// of the source's, all further records of the source are newer.
 func lastWritten(log *commitlog.Log) int64 {
 	last, _ := batchAt(log, log.Offsets().End-1, commitlog.ReadLogEnd, nil) // nil after an error
 	if last == nil {
 		return 1
 	}
+	// A batch may have no timestamp or one in the future, and 0 means "unknown" to the callers.
 	return min(max(last.MaxTimestamp(), 1), time.Now().UnixMilli())
 }
 
@@ -185,7 +206,8 @@ func (p *Partition) withCause(f *MirrorFailure) *MirrorFailure {
 	case f.CopyAgain:
 		return f
 	case t != nil && t.Adopted:
-		return &MirrorFailure{Reason: f.Reason + ", so this cluster has records from before the failback that the source lacks, or the source was truncated or restored"}
+		const cause = ", so this cluster has records from before the failback that the source lacks, or the source was truncated or restored"
+		return &MirrorFailure{Reason: f.Reason + cause}
 	}
 	return &MirrorFailure{Reason: f.Reason + ", so the source was truncated or restored"}
 }
@@ -200,6 +222,8 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sen
 	if w.comparing || w.overlapsLog(records) {
 		records, err = f.compareLast(w, records)
 	}
+	// Nothing may be appended until the log is known to be a prefix of the source's. If the response lacked the batch
+	// to compare, the next one is tried.
 	if err != nil || w.comparing {
 		return err
 	}
@@ -216,9 +240,11 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sen
 		}
 		before := log.Offsets()
 		lastTimestamp := stampEpochs(records, log.LastRecordEpoch())
+		// The partition's own leader epoch must stay far above the copied ones, because clients stall or skip records
+		// if an epoch decreases.
 		err := w.p.appendFetched(log, records, s.LeaderEpoch-metadata.EpochMarginMin, log.AppendMirrored)
 		after := log.Offsets()
-		if after.End != before.End {
+		if after.End != before.End { // also after an error, which may follow some appended batches
 			w.Offset = after.End
 			w.p.publishMirrored(log, s, int(after.End-max(before.End, after.LogStart)), len(records))
 		}
@@ -226,10 +252,14 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sen
 			err = errAwaitsEpoch
 		}
 		f.report(w, func(m *MirrorStatus) {
-			m.Verified, m.Err, m.CaughtUp = err == nil, nil, max(m.CaughtUp, caughtUp)
-			m.SourceStart, m.SourceEnd, m.Contact = a.LogStart, max(a.HighWatermark, after.End), sent
+			m.Verified = err == nil
+			m.Err = nil
+			m.CaughtUp = max(m.CaughtUp, caughtUp)
+			m.SourceStart = a.LogStart
+			m.SourceEnd = max(a.HighWatermark, after.End)
+			m.Contact = sent
 			m.SourceEpoch = w.LeaderEpoch
-			if before.LogStart == before.End {
+			if wasEmpty := before.LogStart == before.End; wasEmpty {
 				m.FirstStart = a.LogStart
 			}
 			if lastTimestamp > 0 {
@@ -243,7 +273,8 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sen
 // lastComplete returns the new MirrorStatus.CaughtUp, or an error if the source cannot continue an empty log.
 func (f *fetcher) lastComplete(w *followedPartition, sourceStart int64) (caughtUp int64, _ error) {
 	log, s, err := w.p.hosted()
-	order, now := w.p.mirrorOrder(s), time.Now().UnixMilli()
+	order := w.p.mirrorOrder(s)
+	now := time.Now().UnixMilli()
 	if err != nil || order == nil {
 		return 0, cmp.Or(err, errNotFollowing)
 	}
@@ -251,6 +282,8 @@ func (f *fetcher) lastComplete(w *followedPartition, sourceStart int64) (caughtU
 	if o.LogStart == o.End {
 		switch {
 		case sourceStart >= o.End || !w.p.isUnproven(order):
+			// An empty log has no record whose tombstone it could miss. It may continue if the source has no records
+			// below its end, or if it is known to have the source's history.
 			return now, nil
 		case sourceStart < 0:
 			return 0, ErrOffsetNotAvailable // the source has not told its log start offset
@@ -260,8 +293,8 @@ func (f *fetcher) lastComplete(w *followedPartition, sourceStart int64) (caughtU
 	return w.p.caughtUp(order, o.End), nil
 }
 
-// prepareGaps returns the batches to append. If tombstones or markers between them may have expired since the time caughtUp, it
-// requires a repair for the tombstones, and replaces the markers.
+// prepareGaps returns the batches to append. If tombstones or markers between them may have expired since the time
+// caughtUp, it requires a repair for the tombstones, and replaces the markers.
 func (f *fetcher) prepareGaps(w *followedPartition, records []byte, caughtUp, sourceEnd int64) ([]byte, error) {
 	end, found := gapsEnd(records, w.Offset)
 	if !found {
@@ -269,64 +302,75 @@ func (f *fetcher) prepareGaps(w *followedPartition, records []byte, caughtUp, so
 	}
 	f.report(w, func(m *MirrorStatus) { m.compactedAt = sourceEnd })
 	log, err := w.p.Log()
+	// An empty log has no record or transaction that a missed tombstone or marker could concern.
 	if err != nil || log.Offsets().LogStart == log.Offsets().End {
 		return records, err
 	}
 	kept, err := f.source.TombstonesKept(w.p)
 	now := time.Now().UnixMilli()
+	// What the copy lacks was written after caughtUp, and the source keeps each tombstone and marker for the time kept.
 	if late := now-caughtUp > kept.Milliseconds(); err != nil || !late {
 		return records, err
 	}
+	// This is stored before the append, because the gaps are not examined again after a crash.
 	if err := f.source.RequireRepair(w.p, end, sourceEnd); err != nil {
 		return nil, err
 	}
 	return f.replaceLostMarkers(w, log, records)
 }
 
-// isUnproven reports whether a failback has taken over the log, and nothing has shown yet that it is a prefix of the source's.
+// isUnproven reports whether a failback has taken over the log, and nothing has shown yet that it is a prefix of the
+// source's.
 func (p *Partition) isUnproven(order *MirrorOrder) bool {
 	t := p.topic.mirror.Load()
 	adopted := t != nil && t.Adopted
 	neverCaughtUp := order != nil && order.CaughtUp.Time == 0
+	// Contact is set by the first response that has passed the comparison. The stored time covers earlier leaders.
 	return adopted && neverCaughtUp && p.MirrorStatus().Contact == 0
 }
 
-var errUnproven = incomplete("this log is from before the failback, and the source's has no record in common with it by which to compare them")
+var errUnproven = incomplete(
+	"this log is from before the failback, and the source's has no record in common with it by which to compare them")
 
 var errAwaitsEpoch = errors.New("waiting for the controller to raise the leader epoch above the source's")
 
-// gapsEnd returns the end of the last batch in or before which compaction has removed offsets from next on. In the old message
-// formats, it notices only the gaps between batches.
+// gapsEnd returns the end of the last batch in or before which compaction has removed offsets from next on. In the old
+// message formats, it notices only the gaps between batches.
 func gapsEnd(set []byte, next int64) (end int64, found bool) {
 	for b, err := range record.Batches(set) {
 		if err != nil {
 			break
 		}
-		if firstOffset(b) > next || b.Magic() >= 2 && b.Count() <= b.LastOffsetDelta() {
-			end, found = b.NextOffset(), true
+		followsGap := firstOffset(b) > next
+		lacksRecords := b.Magic() >= 2 && b.Count() <= b.LastOffsetDelta() // a complete batch has LastOffsetDelta+1
+		if followsGap || lacksRecords {
+			end = b.NextOffset()
+			found = true
 		}
 		next = b.NextOffset()
 	}
 	return end, found
 }
 
-// stampEpochs gives each batch whose leader epoch is missing or has decreased the previous epoch. It returns the timestamp of the
-// last batch.
+// stampEpochs gives each batch whose leader epoch is missing or has decreased the previous epoch. It returns the
+// timestamp of the last batch.
 func stampEpochs(set []byte, previous int32) (lastTimestamp int64) {
 	previous = max(previous, 0)
 	for b, err := range record.Batches(set) {
 		if err != nil {
 			break
 		}
-		if b.Magic() >= 2 && b.LeaderEpoch() < previous {
+		if b.Magic() >= 2 && b.LeaderEpoch() < previous { // the old formats have no field for it
 			b.SetLeaderEpoch(previous)
 		}
-		previous, lastTimestamp = max(previous, b.LeaderEpoch()), b.MaxTimestamp()
+		previous = max(previous, b.LeaderEpoch())
+		lastTimestamp = b.MaxTimestamp()
 	}
 	return lastTimestamp
 }
 
-// publishMirrored does for a change of the leader's log what Append does for a client's records. The caller must hold p.follows.
+// publishMirrored does for a change of the leader's log what Append does for a client's records. The caller must hold
+// p.follows.
 func (p *Partition) publishMirrored(log *commitlog.Log, s *PartitionState, offsets, bytes int) {
 	p.Stats().Add(MessagesIn, offsets)
 	p.Stats().Add(BytesIn, bytes)
@@ -336,8 +380,8 @@ func (p *Partition) publishMirrored(log *commitlog.Log, s *PartitionState, offse
 	p.wakeProduces()
 }
 
-// restartMirrored handles a source that does not have the fetch offset. cause is the error of the fetch. Corruption is skipped
-// only if it is below the source's earliest offset, which means that the source's oldest segments are missing.
+// restartMirrored handles a source that does not have the fetch offset. cause is the error of the fetch. Corruption is
+// skipped only if it is below the source's earliest offset, which means that the source's oldest segments are missing.
 func (f *fetcher) restartMirrored(w *followedPartition, cause error) error {
 	id := w.p.ID()
 	log, err := w.p.Log()
@@ -350,21 +394,28 @@ func (f *fetcher) restartMirrored(w *followedPartition, cause error) error {
 	case err != nil:
 		return err
 	case lost && start <= w.Offset:
-		return cause
+		return cause // the corruption is within the source's log, where it may still be repaired
 	case start < 0 || end < start:
+		// The source has not reported a usable range. The error makes the fetcher try again.
 		return commitlog.ErrOffsetOutOfRange
 	case end < ours:
 		return diverged("the source ends at offset %d, and this copy at %d", end, ours)
 	case start >= ours && log.Offsets().LogStart < ours && w.p.isUnproven(w.p.mirrorOrder(w.p.State())):
+		// The log has records from before a failback, and the source has none of their offsets. Continuing could join
+		// two histories.
 		return errUnproven
 	case start > ours:
 		return f.skipDeleted(w, log, start, lost)
-	case start < ours || !w.comparing:
-		return commitlog.ErrOffsetOutOfRange // the source has changed meanwhile
+	case start < ours:
+		return commitlog.ErrOffsetOutOfRange // the source has changed meanwhile, and has the fetch offset now
+	case !w.comparing:
+		return commitlog.ErrOffsetOutOfRange // likewise, because the fetch was at the log end, where the source starts
 	}
+	// The source starts exactly at the log end. No offset is missed, but only the leader epochs are left to compare.
 	if err := f.compareEpochs(w, log); err != nil {
 		return err
 	}
-	w.comparing, w.Offset = false, start
+	w.comparing = false
+	w.Offset = start
 	return nil
 }

@@ -26,19 +26,34 @@ type Reference struct {
 
 // ReplicaReference connects to another broker's replica. The caller must close its Leader.
 func (p *Partition) ReplicaReference(broker int32) Reference {
-	return Reference{p.topic.manager.o.Follow.Leader(broker, repairerIndex), p.State().LeaderEpoch, func(int) error { return nil }}
+	return Reference{
+		Leader: p.topic.manager.o.Follow.Leader(broker, repairerIndex),
+		Epoch:  p.State().LeaderEpoch,
+		Charge: func(int) error { return nil },
+	}
 }
 
 // A referencePosition is how far a Reference was read, and the highest offsets that it has reported.
 type referencePosition struct{ next, logStart, highWatermark int64 }
 
-// read visits the batches from at.next on, until it reaches end or visit returns false. It skips the offsets below the log start.
-func (r Reference) read(ctx context.Context, p *Partition, at *referencePosition, end int64, maxBytes int, visit func(record.Batch) (bool, error)) error {
+// read visits the batches from at.next on, until it reaches end or visit returns false. It skips the offsets below the
+// log start.
+func (r Reference) read(
+	ctx context.Context,
+	p *Partition,
+	at *referencePosition,
+	end int64,
+	maxBytes int,
+	visit func(record.Batch) (bool, error),
+) error {
 	for at.next < end {
 		set, err := r.fetch(ctx, p, at, maxBytes)
 		if isOneOf(err, commitlog.ErrOffsetOutOfRange, segment.ErrCorrupt) {
-			if start, _, failed := r.Leader.LogOffsets(ctx, p.ID().Topic, p.ID().Partition, r.Epoch); failed == nil && start > at.next {
-				at.next, at.logStart = start, start
+			// The offset may have been deleted, or be in missing oldest segments, which a fetch reports as corruption.
+			start, _, failed := r.Leader.LogOffsets(ctx, p.ID().Topic, p.ID().Partition, r.Epoch)
+			if failed == nil && start > at.next {
+				at.next = start
+				at.logStart = start
 				continue
 			}
 		}
@@ -47,6 +62,7 @@ func (r Reference) read(ctx context.Context, p *Partition, at *referencePosition
 		}
 		began := at.next
 		for b, err := range record.Batches(set) {
+			// A response may end in a partial batch. The next fetch starts at that batch, and fails if it is invalid.
 			if err != nil || b.Verify() != nil {
 				break
 			}
@@ -67,9 +83,19 @@ func (r Reference) read(ctx context.Context, p *Partition, at *referencePosition
 }
 
 func (r Reference) fetch(ctx context.Context, p *Partition, at *referencePosition, maxBytes int) ([]byte, error) {
+	sent := RequestedPartition{
+		PartitionID: p.PartitionID(),
+		Offset:      at.next,
+		LogStart:    -1,
+		LeaderEpoch: r.Epoch,
+		LastEpoch:   -1,
+	}
 	a, err := r.Leader.Fetch(ctx, &LeaderFetch{
-		Follower: Follower{ID: -1, BrokerEpoch: NoBrokerEpoch}, MaxBytes: maxBytes, PartitionMax: maxBytes, SessionEpoch: FinalEpoch,
-		Partitions: []RequestedPartition{{PartitionID: p.PartitionID(), Offset: at.next, LogStart: -1, LeaderEpoch: r.Epoch, LastEpoch: -1}},
+		Follower:     Follower{ID: -1, BrokerEpoch: NoBrokerEpoch},
+		MaxBytes:     maxBytes,
+		PartitionMax: maxBytes,
+		SessionEpoch: FinalEpoch,
+		Partitions:   []RequestedPartition{sent},
 	})
 	switch {
 	case err != nil:
@@ -79,7 +105,8 @@ func (r Reference) fetch(ctx context.Context, p *Partition, at *referencePositio
 	case a.Partitions[0].Err != nil:
 		return nil, a.Partitions[0].Err
 	}
-	at.logStart, at.highWatermark = max(at.logStart, a.Partitions[0].LogStart), max(at.highWatermark, a.Partitions[0].HighWatermark)
+	at.logStart = max(at.logStart, a.Partitions[0].LogStart)
+	at.highWatermark = max(at.highWatermark, a.Partitions[0].HighWatermark)
 	return a.Partitions[0].Records, nil
 }
 
@@ -111,7 +138,7 @@ func summarize(b record.Batch) (list []recordSummary, ok bool) {
 		if records.Value.IsNull() {
 			s.valueBytes = -1
 		}
-		if !records.Key.IsNull() {
+		if !records.Key.IsNull() { // no tombstone can delete a record without a key
 			list = append(list, s)
 		}
 	}
@@ -128,8 +155,8 @@ type Obsolete struct {
 	// absent has one bit for each record that the reference lacks, by offset/64. They are in [first, end).
 	absent     map[int64]uint64
 	first, end int64
-	// deleted has the offsets of the committed tombstones that only the reference has. Replicas compact independently, so after an
-	// election the source can have a tombstone again, and with it the records that it deletes.
+	// deleted has the offsets of the committed tombstones that only the reference has. Replicas compact independently,
+	// so after an election the source can have a tombstone again, and with it the records that it deletes.
 	deleted map[keyDigest]int64
 	open    map[int64][]recordSummary // such tombstones whose marker is still to come, by producer
 
@@ -141,17 +168,29 @@ type Obsolete struct {
 // obsoleteMax is the number of map entries at which FindObsolete stops.
 const obsoleteMax = 1 << 16
 
-// FindObsolete compares the offsets [first, end) of the log with a reference. It stops early at the time until, or to limit its
-// memory. A *MirrorFailure means that the two have different records.
-func (p *Partition) FindObsolete(ctx context.Context, log *commitlog.Log, r Reference, first, end int64, until time.Time) (*Obsolete, error) {
+// FindObsolete compares the offsets [first, end) of the log with a reference. It stops early at the time until, or to
+// limit its memory. A *MirrorFailure means that the two have different records.
+func (p *Partition) FindObsolete(
+	ctx context.Context,
+	log *commitlog.Log,
+	r Reference,
+	first, end int64,
+	until time.Time,
+) (*Obsolete, error) {
 	first = max(first, log.Offsets().LogStart)
 	o := &Obsolete{
-		at: referencePosition{next: first}, first: first, log: log,
-		absent: map[int64]uint64{}, deleted: map[keyDigest]int64{}, open: map[int64][]recordSummary{},
+		at:      referencePosition{next: first},
+		first:   first,
+		log:     log,
+		absent:  map[int64]uint64{},
+		deleted: map[keyDigest]int64{},
+		open:    map[int64][]recordSummary{},
 	}
 	err := r.read(ctx, p, &o.at, end, compareBytes, func(b record.Batch) (bool, error) {
 		err := o.compare(b)
-		return len(o.absent)+len(o.deleted) < obsoleteMax && time.Now().Before(until) || o.Next() == first, err
+		withinLimits := len(o.absent)+len(o.deleted) < obsoleteMax && time.Now().Before(until)
+		// The limits apply only once there is progress, or the next call would start at the same offset.
+		return withinLimits || o.Next() == first, err
 	})
 	if o.at.next >= end {
 		clear(o.open) // a tombstone expires only after its marker, so the copy has not missed these
@@ -168,20 +207,27 @@ func (o *Obsolete) compare(b record.Batch) error {
 		if err != nil {
 			return err
 		}
+		// Of the records that only the reference has, the tombstones matter. They count once their transaction commits.
 		for ; len(theirs) > 0 && (!ok || theirs[0].offset < ours.offset); theirs = theirs[1:] {
-			if theirs[0].valueBytes < 0 && theirs[0].offset >= o.at.next {
+			isTombstone := theirs[0].valueBytes < 0
+			if isTombstone && theirs[0].offset >= o.at.next {
 				o.open[b.ProducerID()] = append(o.open[b.ProducerID()], theirs[0])
 			}
 		}
 		switch {
-		case !ok:
+		case !ok: // the log has no further record up to the end of b
 			o.decideTombstones(b)
 			return nil
 		case len(theirs) > 0 && theirs[0] == ours:
 			theirs = theirs[1:]
 		case len(theirs) > 0 && theirs[0].offset == ours.offset:
 			return incomplete("the source has another record at offset %d", ours.offset)
-		case ours.valueBytes < 0, ours.offset >= first && (!readable || coversLoss(b, o.batch)):
+		case ours.valueBytes < 0:
+		// The reference has removed this tombstone. It stays, because it may still have to delete records here.
+		case ours.offset >= first && !readable:
+		// The reference's batch covers this offset, and may have the record.
+		case ours.offset >= first && coversLoss(b, o.batch):
+		// The reference has lost the record instead of compacting it, so this may be the last copy.
 		default:
 			o.absent[ours.offset/64] |= 1 << (ours.offset % 64)
 			o.end = ours.offset + 1
@@ -191,8 +237,11 @@ func (o *Obsolete) compare(b record.Batch) error {
 
 // coversLoss reports whether theirs fills offsets whose records were lost, and is not what compaction has left of ours.
 func coversLoss(theirs, ours record.Batch) bool {
-	isRemainder := ours.ProducerID() < 0 && theirs.BaseOffset() == ours.BaseOffset() && theirs.LastOffset() == ours.LastOffset()
-	return theirs.Count() == 0 && theirs.ProducerID() < 0 && !isRemainder
+	sameOffsets := theirs.BaseOffset() == ours.BaseOffset() && theirs.LastOffset() == ours.LastOffset()
+	// An emptied batch keeps its offsets and its producer ID, so only one without a producer looks like a placeholder.
+	isRemainder := ours.ProducerID() < 0 && sameOffsets
+	looksLikePlaceholder := theirs.Count() == 0 && theirs.ProducerID() < 0
+	return looksLikePlaceholder && !isRemainder
 }
 
 // nextOwn returns the log's next record in [o.at.next, end).
@@ -201,7 +250,7 @@ func (o *Obsolete) nextOwn(end int64) (_ recordSummary, ok bool, _ error) {
 		for len(o.unseen) > 0 && o.unseen[0].offset < end {
 			s := o.unseen[0]
 			o.unseen = o.unseen[1:]
-			if s.offset >= o.at.next {
+			if s.offset >= o.at.next { // the comparison may start or continue inside a batch
 				return s, true, nil
 			}
 		}
@@ -217,7 +266,7 @@ func (o *Obsolete) nextOwn(end int64) (_ recordSummary, ok bool, _ error) {
 			return recordSummary{}, false, err
 		}
 		o.batch = b
-		o.unseen, _ = summarize(b) // compaction keeps such a batch too
+		o.unseen, _ = summarize(b) // a batch that cannot be decoded stays, as it does in compaction
 	}
 }
 
@@ -228,8 +277,9 @@ func (o *Obsolete) decideTombstones(b record.Batch) {
 		kind, ok := b.ControlType()
 		committed = ok && kind == record.ControlCommit
 	} else if !committed {
-		return
+		return // the marker is still to come
 	}
+	// With another strategy, a tombstone at a later offset does not necessarily supersede a record.
 	if committed && o.log.Config().CompactionStrategy == commitlog.CompactByOffset {
 		for _, s := range o.open[b.ProducerID()] {
 			o.deleted[s.key] = max(o.deleted[s.key], s.offset)
@@ -249,14 +299,18 @@ func (o *Obsolete) Next() int64 {
 
 // Removal returns the obsolete records, if there may be any. They must stay until the replica HasSuccessors.
 func (o *Obsolete) Removal() (_ compaction.Removal, found bool) {
-	first, end := max(o.first, o.at.logStart), o.end
+	// Below its log start offset, the reference lacks records because it has deleted them, not compacted them.
+	first := max(o.first, o.at.logStart)
+	end := o.end
 	for _, offset := range o.deleted {
-		first, end = o.at.logStart, max(end, offset)
+		first = o.at.logStart // a tombstone also deletes the records from before the compared offsets
+		end = max(end, offset)
 	}
-	return compaction.Removal{First: first, End: end, Obsolete: func(r *record.Reader) bool {
+	isObsolete := func(r *record.Reader) bool {
 		absent := o.absent[r.Offset/64]&(1<<(r.Offset%64)) != 0
 		return absent || o.hasLaterDeletion(r)
-	}}, first < end
+	}
+	return compaction.Removal{First: first, End: end, Obsolete: isObsolete}, first < end
 }
 
 // hasLaterDeletion reports whether the key of the current record was deleted at a later offset.
@@ -264,11 +318,17 @@ func (o *Obsolete) hasLaterDeletion(r *record.Reader) bool {
 	return len(o.deleted) > 0 && !r.Key.IsNull() && r.Offset < o.deleted[digestOfKey(r)]
 }
 
-// HasSuccessors reports whether the replica has committed all records in favor of which the reference has removed others. The source
-// may have removed those in turn before they were copied, so its later compactions count too.
+// HasSuccessors reports whether the replica has committed all records in favor of which the reference has removed
+// others. The source may have removed those in turn before they were copied, so its later compactions count too.
 func (p *Partition) HasSuccessors(o *Obsolete) bool {
-	committed, s := o.log.Offsets().HighWatermark, p.State()
+	committed := o.log.Offsets().HighWatermark
+	s := p.State()
 	inSync := slices.Contains(s.ISR, p.topic.manager.o.NodeID)
+	// A successor can be anywhere below the reference's high watermark. Without it, the key would have no record here.
 	reachedReference := inSync && committed >= o.at.highWatermark
-	return reachedReference && (!s.Leading || committed >= min(p.MirrorStatus().compactedAt, p.MirrorStatus().SourceEnd))
+	if !reachedReference {
+		return false
+	}
+	// Only the leader fetches from the source, and sees its later compactions.
+	return !s.Leading || committed >= min(p.MirrorStatus().compactedAt, p.MirrorStatus().SourceEnd)
 }
