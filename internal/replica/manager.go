@@ -68,14 +68,14 @@ type Options struct {
 	// OnLateLog, if not nil, is called when a log has been created after the Apply that assigned its partition.
 	OnLateLog func(*Partition)
 
-	// KeepDeleted, if not nil, takes over the logs of deleted topics that have a grace period. Apply calls it after it has
-	// stopped their replicas, and before it looks for the logs of new ones.
+	// KeepDeleted, if not nil, takes over the logs of deleted topics that have a grace period. Apply calls it after it
+	// has stopped their replicas, and before it looks for the logs of new ones.
 	KeepDeleted func(*metadata.Delta)
 
 	Follow FollowOptions
 
-	// Holds stops the deletions that rely on the metadata. If it is nil, nothing is held, but nothing that was set aside is removed
-	// automatically either.
+	// Holds stops the deletions that rely on the metadata. If it is nil, nothing is held, but nothing that was set
+	// aside is removed automatically either.
 	Holds hold.Gate
 
 	// UncleanElections returns a topic's unclean.leader.election.enable. It may be nil.
@@ -93,7 +93,8 @@ type Options struct {
 	// LeadersAwaitTier makes a leader that may lack uploaded records wait for Partition.Resume.
 	LeadersAwaitTier bool
 
-	// ConfirmTransactions makes leaders hold the producers of UnconfirmedTransactions, which the caller must then resolve.
+	// ConfirmTransactions makes leaders hold the producers of UnconfirmedTransactions, which the caller must then
+	// resolve.
 	ConfirmTransactions bool
 
 	// FastFailover lets requests wait for the fencing of a leader that this broker cannot reach
@@ -131,8 +132,10 @@ type Manager struct {
 	repairRequests chan struct{}                  // holds at most one request for an early round
 	offline        atomic.Pointer[map[topic.Partition]error]
 	shrunk         commitlog.Cursor                      // belongs to ShrinkISRs
-	unusableLog    atomic.Bool                           // a log has failed or was missing since the last check for offline replicas
 	comparedCopies atomic.Pointer[map[string]comparison] // sweeper.tried after its last round; nil without a sweeper
+
+	// unusableLog means that a log has failed or was missing since the last check for offline replicas.
+	unusableLog atomic.Bool
 
 	stopped          stoppedTopics
 	copyAges         sync.Map // from the path of a directory that is set aside to its copyAge
@@ -167,15 +170,21 @@ func NewManager(o Options) *Manager {
 		o.LagTimeMaxMs = 30_000
 	}
 	m := &Manager{o: o, started: time.Now(), lastLogGone: map[topic.Partition]bool{}}
-	m.stoppedAtStartup = sync.OnceValue(func() map[topic.Partition]int64 { return o.Logs.ReplicaList(checkpoint.StoppedReplicas) })
-	m.adding.atStartup = sync.OnceValue(func() map[topic.Partition]int64 { return o.Logs.ReplicaList(checkpoint.AddingReplicas) })
+	m.stoppedAtStartup = sync.OnceValue(func() map[topic.Partition]int64 {
+		return o.Logs.ReplicaList(checkpoint.StoppedReplicas)
+	})
+	m.adding.atStartup = sync.OnceValue(func() map[topic.Partition]int64 {
+		return o.Logs.ReplicaList(checkpoint.AddingReplicas)
+	})
 	m.topics.init()
 	m.fetchers.m = m
 	m.isrs.init(m)
 	if o.AlterPartition != nil {
 		m.alter = m.isrs.send
 	}
-	if o.Holds != nil && o.Follow.Leader != nil { // followers can start before the sweeper
+	// Followers can start before the sweeper's first round, and checkRoomToCopy must already make them wait for it.
+	sweeperCompares := o.Holds != nil && o.Follow.Leader != nil
+	if sweeperCompares {
 		m.comparedCopies.Store(&map[string]comparison{})
 	}
 	m.repairRequests = make(chan struct{}, 1)
@@ -196,10 +205,10 @@ func (m *Manager) Start() {
 			m.findOffline()
 		}
 	})
-	if m.alter != nil {
+	if m.alter != nil { // otherwise only the metadata changes the ISR
 		m.every(time.Duration(m.o.LagTimeMaxMs)*time.Millisecond/2, func(context.Context) { m.ShrinkISRs() })
 	}
-	if m.o.Follow.Leader != nil {
+	if m.o.Follow.Leader != nil { // otherwise no partition is replicated
 		m.tasks.Go(func() { (&repairer{m: m}).run(m.isrs.ctx) })
 		m.every(withdrawnStartInterval, m.adoptLogStarts)
 		m.every(epochSyncInterval, func(ctx context.Context) { syncEpochs(ctx, m.o.Logs.Changed(&synced)) })
@@ -208,7 +217,7 @@ func (m *Manager) Start() {
 			m.storeAdding()
 		})
 	}
-	if m.o.Holds != nil {
+	if m.o.Holds != nil { // without the holds, it is unknown whether a removal is safe
 		m.every(sweepInterval, (&sweeper{m: m}).round)
 	}
 }
@@ -230,6 +239,7 @@ func (p *Partition) revisit() {
 	if log != nil && log.Failed() == nil {
 		log.MarkChanged()
 	} else {
+		// Without a working log, the partition is a case for findOffline.
 		p.topic.manager.unusableLog.Store(true)
 	}
 }
@@ -257,8 +267,8 @@ func (m *Manager) every(interval time.Duration, do func(context.Context)) {
 // nowMs returns the time used for lags and backoffs. It does not jump when the host's clock is set.
 func (m *Manager) nowMs() int64 { return m.started.UnixMilli() + time.Since(m.started).Milliseconds() }
 
-// Close stops the fetchers, the scans, the ISR updates and the periodic tasks, and waits for them. Partitions continue to
-// serve the requests that need no scan.
+// Close stops the fetchers, the scans, the ISR updates and the periodic tasks, and waits for them. Partitions continue
+// to serve the requests that need no scan.
 func (m *Manager) Close() {
 	m.scans.closed.Store(true)
 	m.fetchers.close()
@@ -316,11 +326,13 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	m.image.Store(d.After)
 	m.applyMirrors(d)
 	m.countElections(d)
+	// The old logs must be gone before new ones are created, because a topic may be recreated under the same name.
 	errs := []error{m.deleteOrKeep(d, gone)}
 	var changed []*Partition
 	for _, c := range m.prepare(d.ChangedTopics) {
 		some, err := m.changeTopic(c)
-		changed, errs = append(changed, some...), append(errs, err)
+		changed = append(changed, some...)
+		errs = append(errs, err)
 	}
 	for _, p := range changed { // only after all new leaders have taken over
 		m.fetchers.follow(p)
@@ -333,7 +345,7 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 func (m *Manager) deleteTopics(deleted []*metadata.Topic) (gone []*Partition) {
 	for _, d := range deleted {
 		t := m.topics.findID(d.ID)
-		if t == nil {
+		if t == nil { // this broker hosts no partition of it
 			continue
 		}
 		m.topics.remove(t)
@@ -348,14 +360,14 @@ func (m *Manager) deleteTopics(deleted []*metadata.Topic) (gone []*Partition) {
 	return gone
 }
 
-// remove marks an unpublished partition as removed, wakes the requests that wait on it, and stops its replication. Those
-// requests get err, which tells a deleted partition from one that has moved.
+// remove marks an unpublished partition as removed, wakes the requests that wait on it, and stops its replication.
+// Those requests get err, which tells a deleted partition from one that has moved.
 func (m *Manager) remove(p *Partition, err error) {
 	p.markRemoved(err)
 	if p.rollback.Load() != nil {
 		m.stopped.count(p.topic.Name, -1)
 	}
-	m.fetchers.follow(p)
+	m.fetchers.follow(p) // takes a removed partition out of its fetcher
 	m.o.OnChange(p.ID(), p.State())
 }
 
@@ -374,6 +386,7 @@ func (m *Manager) changeTopic(c topicChange) (changed []*Partition, err error) {
 		p.revisit()
 		m.announce(p)
 	}
+	// The logs go last, when no request or fetcher can change them any more.
 	return changed, errors.Join(append(errs, m.removeReassigned(c.New, gone))...)
 }
 
@@ -381,7 +394,7 @@ func (m *Manager) changeTopic(c topicChange) (changed []*Partition, err error) {
 func (m *Manager) announce(p *Partition) {
 	s := p.State()
 	if p.resigned(s) {
-		s = new(*s)
+		s = new(*s) // a published state is immutable
 		s.Leading = false
 	}
 	m.o.OnChange(p.ID(), s)
@@ -401,10 +414,12 @@ func (m *Manager) partitionsAfter(c topicChange) (list, changed, gone []*Partiti
 			}
 			continue
 		case p == nil:
+			// prepare has created the new replicas in the same order.
 			p = c.added[0].p
 			errs = append(errs, c.added[0].err)
-			list[i], c.added = p, c.added[1:]
-		case p.log.Load() == nil:
+			list[i] = p
+			c.added = c.added[1:]
+		case p.log.Load() == nil: // the change may give an offline replica another disk
 			errs = append(errs, m.hostOnNewDisk(p, change.New))
 		}
 		if p.applyMetadata(change.New, m.o.NodeID) {
@@ -439,8 +454,8 @@ func (m *Manager) Partitions(f func(*Partition)) {
 	}
 }
 
-// LocalHighWatermark returns the high watermark that consumers get from this broker's replica of a partition, whether it leads or
-// follows. It returns false if the broker has no such replica, or if its log is offline.
+// LocalHighWatermark returns the high watermark that consumers get from this broker's replica of a partition, whether
+// it leads or follows. It returns false if the broker has no such replica, or if its log is offline.
 func (m *Manager) LocalHighWatermark(topicID uuid.UUID, index int32) (int64, bool) {
 	if t := m.TopicByID(topicID); t != nil {
 		if p := t.Partition(index); p != nil {

@@ -31,7 +31,8 @@ type followerLog struct {
 	incomplete bool // see commitlog.Log.RestartIncomplete
 	newlyAdded bool // a reassignment is adding this replica, and it has not followed since
 
-	// A power loss has taken unsynced records. If hole is true, it has left later ones, and the first lost offset is holeAt.
+	// A power loss has taken unsynced records. If hole is true, it has left later ones, and the first lost offset is
+	// holeAt.
 	lostUnsynced, hole bool
 	holeAt             int64
 	deleteRetentionMs  int64
@@ -64,33 +65,49 @@ type rejoinPlan struct {
 	awaitRepair bool   // corrupt ranges remain after the action; do not fetch until they are repaired
 }
 
-// unsyncedMax is a generous limit for how long records stay in the page cache. Linux writes them after about 30 seconds.
-// A leader keeps tombstones for delete.retention.ms, and then for as long as a replica is out of sync. So it still has
-// those that a follower has lost from its page cache, unless delete.retention.ms is shorter than this.
+// unsyncedMax is a generous limit for how long records stay in the page cache. Linux writes them after about 30
+// seconds. A leader keeps tombstones for delete.retention.ms, and then for as long as a replica is out of sync. So it
+// still has those that a follower has lost from its page cache, unless delete.retention.ms is shorter than this.
 const unsyncedMax = 2 * time.Minute
 
 // planRejoin decides what a follower does with its log before it starts to fetch.
 func planRejoin(l *followerLog) rejoinPlan {
 	switch {
 	case l.reliedOn:
+		// The controller may elect this replica at any time, so it must keep whatever it has.
 		return rejoinPlan{}
 	case l.recreated:
+		// The empty log starts at its former end. Fetching from there, it would join the ISR without the earlier
+		// records.
 		return rejoinPlan{action: copyLog, reason: "the partition directory was missing at startup"}
 	case l.incomplete:
-		return rejoinPlan{action: copyLog, offset: l.logStart, reason: "a crash or a disk error interrupted the start after the remote records"}
+		// The log has no leader epochs, and may lack its producer state. It starts after the remote records again.
+		return rejoinPlan{
+			action: copyLog,
+			offset: l.logStart,
+			reason: "a crash or a disk error interrupted the start after the remote records",
+		}
 	case l.newlyAdded && l.compacted && l.end > l.logStart:
 		// The log may be left from an earlier assignment that ended while this broker was down, and no replica has kept
 		// tombstones for it since. See addingReplicas.
-		return rejoinPlan{action: copyLog, reason: "the compacted log is older than the reassignment that adds this replica"}
+		return rejoinPlan{
+			action: copyLog,
+			reason: "the compacted log is older than the reassignment that adds this replica",
+		}
 	case l.lostUnsynced && l.compacted && l.deleteRetentionMs < unsyncedMax.Milliseconds():
-		return rejoinPlan{action: copyLog, reason: "delete.retention.ms is so short that the leader may have removed tombstones that a power loss has taken"}
-	case l.hole: // prepareLog plans again for the rest of the log
+		// Without those tombstones, the rest of the log would serve deleted keys forever. See unsyncedMax.
+		return rejoinPlan{
+			action: copyLog,
+			reason: "delete.retention.ms is so short that the leader may have removed tombstones that a power loss has taken",
+		}
+	case l.hole:
+		// A follower fetches only at its log end, so it would never fill the hole. prepareLog plans again for the rest.
 		return rejoinPlan{action: truncateAtHole, offset: l.holeAt, reason: holeReason}
 	case len(l.corrupt) > 0:
 		return l.planForCorruption()
 	case len(l.undecided) > 0:
-		// Repair did not restore the marker, so read_committed consumers of this replica would always get an error for the
-		// transaction. Only committed segments are repaired, even if the checkpointed high watermark is lower.
+		// Repair did not restore the marker, so read_committed consumers of this replica would always get an error for
+		// the transaction. Only committed segments are repaired, even if the checkpointed high watermark is lower.
 		return l.refetch(l.undecided[0], true, "a transaction is undecided because its marker was lost")
 	}
 	return rejoinPlan{}
@@ -102,8 +119,12 @@ func planRejoin(l *followerLog) rejoinPlan {
 func (l *followerLog) planForCorruption() rejoinPlan {
 	awaitRepair := false
 	for _, r := range l.corrupt {
-		if r.end > l.highWatermark || r.end >= l.end || r.status == repairImpossible {
-			plan := l.refetch(r.first, r.first < l.highWatermark, "the log has corrupt batches that cannot be repaired in place")
+		uncommitted := r.end > l.highWatermark // the repairer handles only committed ranges
+		endsLog := r.end >= l.end              // a truncation removes no intact batch
+		if uncommitted || endsLog || r.status == repairImpossible {
+			const reason = "the log has corrupt batches that cannot be repaired in place"
+			plan := l.refetch(r.first, r.first < l.highWatermark, reason)
+			// The earlier ranges remain after a truncation, but not if the whole log is copied.
 			plan.awaitRepair = awaitRepair && plan.action == truncateLog
 			return plan
 		}
@@ -125,25 +146,27 @@ func (l *followerLog) refetch(offset int64, committed bool, reason string) rejoi
 // errAwaitsRepair keeps a follower from fetching, and so out of the ISR, while other replicas may repair its log.
 var errAwaitsRepair = errors.New("waiting for corrupt segments to be repaired from other replicas")
 
-// confirmLeader checks that the leader serves the partition, before a follower gives up the records after a corrupt range
-// or a hole. It also sets w.leaderLacksLost.
-// After a power loss on all nodes, the metadata still names a leader that has crashed too, and this log may win the
-// best-log election.
+// confirmLeader checks that the leader serves the partition, before a follower gives up the records after a corrupt
+// range or a hole. It also sets w.leaderLacksLost. After a power loss on all nodes, the metadata still names a leader
+// that has crashed too, and this log may win the best-log election.
 func (f *fetcher) confirmLeader(w *followedPartition) error {
 	w.leaderLacksLost = false
 	log, s, err := w.p.hosted()
 	hasHoles := err == nil && (len(log.Quarantine()) != 0 || log.HasPendingGaps())
 	if !hasHoles || isReliedOn(s.assigned, f.m.o.NodeID) {
-		return nil // startFollowing reports the error
+		return nil // no records are given up for a hole, and startFollowing reports an error of the log
 	}
 	id := w.p.ID()
 	if end := endOfCommittedLosses(log); end > 0 {
+		// After an unclean election, the leader may never have had the lost offsets. The truncation must then keep a
+		// record of the loss, because no fetch will make up for it.
 		if epoch := log.EpochForOffset(end - 1); epoch >= 0 && !s.assigned.CleanSince(epoch) {
 			theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, epoch)
 			w.leaderLacksLost = err == nil && logmatch.EpochEndsBefore(theirs.End, end)
 			return err
 		}
 	}
+	// Only the error matters: any response shows that the leader serves the partition in this epoch.
 	_, err = f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, w.LeaderEpoch)
 	return err
 }
@@ -161,14 +184,23 @@ func endOfCommittedLosses(log *commitlog.Log) (end int64) {
 
 // prepareLog applies planRejoin to the log. The caller must hold p.follows.
 func (p *Partition) prepareLog(log *commitlog.Log, f *fetchState, v *View) error {
-	m, assigned := p.topic.manager, p.State().assigned
+	m := p.topic.manager
+	assigned := p.State().assigned
 	adding := slices.Contains(assigned.AddingReplicas, m.o.NodeID)
+	// A copy that began in this reassignment has missed no tombstone, so it need not start over after each
+	// interruption.
 	continues := p.beingAdded || m.adding.followedBeforeStartup(p.ID(), f.LeaderEpoch)
 	l := followerLog{
-		logStart: v.LogStart, highWatermark: v.HW, end: v.End,
-		reliedOn: isReliedOn(assigned, m.o.NodeID), compacted: log.Config().Compact, recreated: log.Recreated(),
-		newlyAdded: adding && !continues, incomplete: log.RestartIncomplete(),
-		lostUnsynced: log.HasPendingGaps() && log.Size() > 0, deleteRetentionMs: log.Config().DeleteRetentionMs,
+		logStart:          v.LogStart,
+		highWatermark:     v.HW,
+		end:               v.End,
+		reliedOn:          isReliedOn(assigned, m.o.NodeID),
+		compacted:         log.Config().Compact,
+		recreated:         log.Recreated(),
+		newlyAdded:        adding && !continues,
+		incomplete:        log.RestartIncomplete(),
+		lostUnsynced:      log.HasPendingGaps() && log.Size() > 0,
+		deleteRetentionMs: log.Config().DeleteRetentionMs,
 	}
 	l.holeAt, l.hole = log.FirstHole()
 	if err := p.findDefects(log, &l); err != nil {
@@ -178,24 +210,45 @@ func (p *Partition) prepareLog(log *commitlog.Log, f *fetchState, v *View) error
 	var err error
 	switch plan.action {
 	case truncateAtHole:
-		if err := p.truncate(log, discard.Truncation{Offset: plan.offset, Reason: discard.Unsynced, Detail: plan.reason}); err != nil {
+		t := discard.Truncation{Offset: plan.offset, Reason: discard.Unsynced, Detail: plan.reason}
+		if err := p.truncate(log, t); err != nil {
 			return err
 		}
+		// The log before the hole may have other defects.
 		return p.prepareLog(log, f, new(p.fullView(log, log.Offsets())))
 	case truncateLog:
-		m.o.Logger.Warn("truncating the follower's log to fetch records from the leader again", "partition", p.ID(), "reason", plan.reason,
-			"to", plan.offset, "high watermark", v.HW, "log end", v.End)
-		err = p.truncate(log, discard.Truncation{Offset: plan.offset, Reason: discard.Rebuilt, Detail: plan.reason, Lost: f.leaderLacksLost})
+		m.o.Logger.Warn("truncating the follower's log to fetch records from the leader again",
+			"partition", p.ID(),
+			"reason", plan.reason,
+			"to", plan.offset,
+			"high watermark", v.HW,
+			"log end", v.End)
+		err = p.truncate(log, discard.Truncation{
+			Offset: plan.offset,
+			Reason: discard.Rebuilt,
+			Detail: plan.reason,
+			Lost:   f.leaderLacksLost,
+		})
 	case copyLog:
-		m.o.Logger.Warn("discarding the follower's log to copy it from the leader again", "partition", p.ID(), "reason", plan.reason,
-			"log start", v.LogStart, "log end", v.End)
-		err = p.truncate(log, discard.Truncation{Fully: true, Offset: plan.offset, Reason: discard.Rebuilt, Detail: plan.reason, Lost: f.leaderLacksLost})
+		m.o.Logger.Warn("discarding the follower's log to copy it from the leader again",
+			"partition", p.ID(),
+			"reason", plan.reason,
+			"log start", v.LogStart,
+			"log end", v.End)
+		err = p.truncate(log, discard.Truncation{
+			Fully:  true,
+			Offset: plan.offset,
+			Reason: discard.Rebuilt,
+			Detail: plan.reason,
+			Lost:   f.leaderLacksLost,
+		})
 	}
 	if err != nil {
 		return err
 	}
+	// This is recorded only after the truncation has succeeded, or a retry would keep the log of an earlier assignment.
 	p.beingAdded = adding
-	if adding && l.compacted {
+	if adding && l.compacted { // only a compacted log would be copied again after a restart
 		m.adding.add(p.ID(), f.LeaderEpoch)
 	}
 	if plan.awaitRepair {

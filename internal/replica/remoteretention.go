@@ -7,8 +7,8 @@ func (p *Partition) LeaderEpoch() (epoch int32, leads bool) {
 }
 
 // AdvanceLogStart raises the log start offset for remote retention, at most to the high watermark, and stores it. It
-// returns the lowest log start offset of the in-sync and eligible replicas, or -1 while one of them is unknown. It fails
-// unless this broker leads in the given epoch.
+// returns the lowest log start offset of the in-sync and eligible replicas, or -1 while one of them is unknown. It
+// fails unless this broker leads in the given epoch.
 func (p *Partition) AdvanceLogStart(epoch int32, offset int64) (replicated int64, err error) {
 	log, _, err := p.leading(epoch)
 	if err != nil {
@@ -19,10 +19,12 @@ func (p *Partition) AdvanceLogStart(epoch int32, offset int64) (replicated int64
 		return -1, err
 	}
 	if replicated = log.Offsets().LogStart; replicated > before.LogStart {
-		p.wakeProduces()
+		p.wakeProduces() // DeleteRecords waits on the same list for the low watermark
 	}
 	p.followers.Lock()
 	defer p.followers.Unlock()
 	s := p.State()
-	return s.ReplicatedStart(replicated), s.CheckLeader(epoch)
+	replicated = s.ReplicatedStart(replicated)
+	// The leadership may have ended meanwhile. Without followers in s, the result would then be this log's own start.
+	return replicated, s.CheckLeader(epoch)
 }

@@ -61,6 +61,7 @@ var (
 	errUnreadable = errors.New("the range is also corrupt on the other in-sync replicas")
 )
 
+// statusAfter returns the status of a segment whose repair has failed with err.
 func statusAfter(err error) repairStatus {
 	switch {
 	case isOneOf(err, errNoResponse, commitlog.ErrSegmentsChanged):
@@ -82,22 +83,26 @@ func (p *Partition) lastRepair(base int64) repairAttempts {
 	return repairAttempts{}
 }
 
+// round tries to repair the corrupt segments of the logs that have changed or were corrupt in the previous round.
 func (h *repairer) round(ctx context.Context) {
 	before := h.failed
 	h.failed = repairFailures{}
 	var affected []*Partition
 	h.m.visitChanged(&h.visited, func(p *Partition, changed *commitlog.Log) (again bool) {
+		// A partition whose consumers skip offsets stays in the rounds, so that reviewEarliest can end that after a
+		// repair.
 		if p.skipsBelow.Load() == 0 && len(changed.Quarantine()) == 0 {
 			return false
 		}
 		log, s, err := p.hosted()
 		if err != nil || len(s.Replicas()) < 2 {
-			return true
+			return true // the log may become usable, or get another replica, before the next round
 		}
 		affected = append(affected, p)
 		if h.attemptAll(ctx, p, log, s, before) {
 			p.reviewEarliest()
-			h.attemptAll(ctx, p, log, s, nil) // followers wait for the status of what a partial repair has left
+			// Followers wait for the status of what a partial repair has left, so that is tried without a backoff.
+			h.attemptAll(ctx, p, log, s, nil)
 		}
 		return true
 	})
@@ -107,11 +112,20 @@ func (h *repairer) round(ctx context.Context) {
 	}
 }
 
-// attemptAll tries the committed corrupt segments that have not failed in this round, and reports whether it repaired any.
-func (h *repairer) attemptAll(ctx context.Context, p *Partition, log *commitlog.Log, s *PartitionState, before repairFailures) (repaired bool) {
-	for _, d := range slices.CompactFunc(log.Quarantine(), func(a, b commitlog.Quarantined) bool { return a.Segment == b.Segment }) {
+// attemptAll tries the committed corrupt segments that have not failed in this round, and reports whether it repaired
+// any.
+func (h *repairer) attemptAll(
+	ctx context.Context,
+	p *Partition,
+	log *commitlog.Log,
+	s *PartitionState,
+	before repairFailures,
+) (repaired bool) {
+	inSameSegment := func(a, b commitlog.Quarantined) bool { return a.Segment == b.Segment }
+	for _, d := range slices.CompactFunc(log.Quarantine(), inSameSegment) { // a repair rewrites a whole segment
 		at := corruptSegment{p, d.Segment, s.LeaderEpoch}
 		_, failed := h.failed[at]
+		// The repairer fetches as a consumer, so the other replicas give it only committed records.
 		if !failed && d.End <= log.Offsets().HighWatermark && ctx.Err() == nil {
 			repaired = h.attempt(ctx, at, before[at]) || repaired
 		}
@@ -119,8 +133,10 @@ func (h *repairer) attemptAll(ctx context.Context, p *Partition, log *commitlog.
 	return repaired
 }
 
+// attempt repairs one segment unless its backoff is still running. It records a failure in h.failed.
 func (h *repairer) attempt(ctx context.Context, at corruptSegment, tried repairAttempts) (repaired bool) {
 	isr := at.p.State().ISR
+	// A change of the ISR ends the backoff, because a new member may have the batches.
 	if time.Now().Before(tried.next) && slices.Equal(isr, tried.isr) {
 		h.failed[at] = tried
 		return false
@@ -130,13 +146,19 @@ func (h *repairer) attempt(ctx context.Context, at corruptSegment, tried repairA
 	switch {
 	case err == nil:
 		h.m.events[SegmentsRepaired].Add(1)
-		h.m.o.Logger.Warn("repaired a corrupt segment from other replicas", "partition", at.p.ID(), "segment", at.base)
+		h.m.o.Logger.Warn("repaired a corrupt segment from other replicas",
+			"partition", at.p.ID(),
+			"segment", at.base)
 		return true
-	case tried.first.IsZero():
+	case tried.first.IsZero(): // only the first failure is logged
 		tried.first = time.Now()
-		h.m.o.Logger.Warn("cannot repair a corrupt segment from other replicas yet; retrying", "partition", at.p.ID(), "segment", at.base, "err", err)
+		h.m.o.Logger.Warn("cannot repair a corrupt segment from other replicas yet; retrying",
+			"partition", at.p.ID(),
+			"segment", at.base,
+			"err", err)
 	}
-	tried.next, tried.status = time.Now().Add(min(time.Since(tried.first), repairBackoffMax)), statusAfter(err)
+	tried.next = time.Now().Add(min(time.Since(tried.first), repairBackoffMax))
+	tried.status = statusAfter(err)
 	h.failed[at] = tried
 	return false
 }
@@ -149,7 +171,7 @@ func (m *Manager) repair(ctx context.Context, p *Partition, base int64) error {
 	}
 	sent := RequestedPartition{PartitionID: p.PartitionID(), LogStart: -1, LeaderEpoch: s.LeaderEpoch, LastEpoch: -1}
 	var others []commitlog.RepairSource
-	for _, id := range s.ISR {
+	for _, id := range s.ISR { // any other replica may have diverged
 		if id != m.o.NodeID {
 			other := m.o.Follow.Leader(id, repairerIndex)
 			defer other.Close()
@@ -162,10 +184,13 @@ func (m *Manager) repair(ctx context.Context, p *Partition, base int64) error {
 	compacted := log.Config().Compact
 	err = m.o.Logs.Repair(p.ID(), base, mergeSources(others, compacted))
 	mergeRejected := errors.Is(err, commitlog.ErrNotRepaired) && !errors.Is(err, commitlog.ErrGap)
-	if !compacted || len(others) == 1 || !mergeRejected {
+	// Replicas compact independently. The merge prefers the one with the most records, whose batches may not fit
+	// because it is less compacted than this log. A single other replica may still fit.
+	oneSourceMayFit := compacted && len(others) > 1 && mergeRejected
+	if !oneSourceMayFit {
 		return err
 	}
-	for _, source := range others { // the replica with the most records is less compacted than this one
+	for _, source := range others {
 		if m.o.Logs.Repair(p.ID(), base, source) == nil {
 			return nil
 		}
@@ -176,7 +201,11 @@ func (m *Manager) repair(ctx context.Context, p *Partition, base int64) error {
 // fetchOnce fetches one partition outside a fetch session.
 func fetchOnce(ctx context.Context, from Leader, as Follower, sent RequestedPartition, maxBytes int) ([]byte, error) {
 	a, err := from.Fetch(ctx, &LeaderFetch{
-		Follower: as, MaxBytes: maxBytes, PartitionMax: maxBytes, SessionEpoch: FinalEpoch, Partitions: []RequestedPartition{sent},
+		Follower:     as,
+		MaxBytes:     maxBytes,
+		PartitionMax: maxBytes,
+		SessionEpoch: FinalEpoch,
+		Partitions:   []RequestedPartition{sent},
 	})
 	if err == nil {
 		err = a.Err
@@ -187,7 +216,8 @@ func fetchOnce(ctx context.Context, from Leader, as Follower, sent RequestedPart
 	switch err := a.Partitions[0].Err; {
 	case errors.Is(err, segment.ErrCorrupt):
 		return nil, lacksUpTo(sent.Offset, a.Partitions[0].CorruptEnd)
-	case isOneOf(err, ErrUnknownTopicID, ErrUnknownTopicOrPartition, ErrNotLeaderOrFollower, ErrUnknownLeaderEpoch, ErrFencedLeaderEpoch):
+	case isOneOf(err, ErrUnknownTopicID, ErrUnknownTopicOrPartition, ErrNotLeaderOrFollower,
+		ErrUnknownLeaderEpoch, ErrFencedLeaderEpoch):
 		return nil, fmt.Errorf("%w: %v", errNoResponse, err) // one of the two brokers has stale metadata
 	default: // other errors, such as a denied authorization, do not show that the batches are lost
 		return a.Partitions[0].Records, err
@@ -200,7 +230,7 @@ func fetchOnce(ctx context.Context, from Leader, as Follower, sent RequestedPart
 // it has none. The leader does not wait for the copy of an unregistered broker, which is not expected to return.
 func (p *Partition) lostEverywhere(log *commitlog.Log, err error) (end int64, lost bool) {
 	corrupt, ok := errors.AsType[*segment.CorruptError](err)
-	if !ok || corrupt.End == 0 {
+	if !ok || corrupt.End == 0 { // a range whose end is unknown cannot be skipped
 		return 0, false
 	}
 	noGoodCopy := slices.ContainsFunc(log.Quarantine(), func(d commitlog.Quarantined) bool {
@@ -208,7 +238,7 @@ func (p *Partition) lostEverywhere(log *commitlog.Log, err error) (end int64, lo
 	})
 	img := p.topic.manager.Image()
 	mayHaveIt := func(r ReplicaState) bool {
-		endUnknown := r.LogEnd < 0
+		endUnknown := r.LogEnd < 0 // the follower has not fetched from this leader yet
 		assumedCopy := r.LogEnd >= corrupt.End && !noGoodCopy
 		return img.Broker(r.ID) != nil && (endUnknown || assumedCopy)
 	}
@@ -240,7 +270,8 @@ func (p *Partition) appendEmptyBatch(lostEnd int64, epoch int32) error {
 	if err != nil || log.Offsets().End != lostEnd {
 		return err
 	}
-	if _, err := log.AppendAsFollower(record.GapBatch(lostEnd, lostEnd, epoch, time.Now().UnixMilli()), epoch); err != nil { // AppendAsLeader rejects empty batches
+	empty := record.GapBatch(lostEnd, lostEnd, epoch, time.Now().UnixMilli())
+	if _, err := log.AppendAsFollower(empty, epoch); err != nil { // AppendAsLeader rejects empty batches
 		return err
 	}
 	p.advance(log, s)

@@ -34,18 +34,24 @@ func mergeSources(replicas []commitlog.RepairSource, compacted bool) commitlog.R
 			}
 			corrupt, lacks := errors.AsType[*segment.CorruptError](err)
 			switch {
-			case err == nil && (!compacted || record.Batch(set).BaseOffset() <= offset):
+			case err == nil && !compacted: // usableBatches has rejected any gap
+				return set, nil
+			case err == nil && record.Batch(set).BaseOffset() <= offset:
 				return set, nil
 			case err == nil:
+				// Compaction may explain this gap, but another replica may still have batches in it.
 				if afterGap == nil || record.Batch(set).BaseOffset() < record.Batch(afterGap).BaseOffset() {
 					afterGap = set
 				}
 			case lacks:
+				// Offsets are lost only up to the first one at which any replica has a batch again. 0 is an unknown
+				// end.
 				lostEnd = min(lostEnd, cmp.Or(corrupt.End, lostEnd))
 			case !errors.Is(failed, errNoResponse): // takes precedence, because a retry may succeed
 				failed = err
 			}
 		}
+		// A replica that has failed may have the batches, so neither a gap nor a loss is accepted without it.
 		if failed == nil && afterGap != nil {
 			return afterGap, nil
 		}
@@ -55,10 +61,12 @@ func mergeSources(replicas []commitlog.RepairSource, compacted bool) commitlog.R
 
 var errNotCommitted = errors.New("the other replica has no committed batch at this offset")
 
-// usableBatches returns the batches of a fetch at offset, up to the first that is incomplete, is corrupt or follows a gap.
-// Another replica may have the offsets of a gap, unless compaction explains it. The result is not empty if the error is nil.
+// usableBatches returns the batches of a fetch at offset, up to the first that is incomplete, is corrupt or follows a
+// gap. Another replica may have the offsets of a gap, unless compaction explains it. The result is not empty if the
+// error is nil.
 func usableBatches(set []byte, offset int64, compacted bool) ([]byte, error) {
-	size, stop := 0, errNotCommitted
+	size := 0
+	stop := errNotCommitted
 	for b, err := range record.Batches(set) {
 		if err == nil {
 			err = checkContinues(b, offset, compacted)
@@ -67,7 +75,8 @@ func usableBatches(set []byte, offset int64, compacted bool) ([]byte, error) {
 			stop = err
 			break
 		}
-		size, offset = size+b.Size(), b.NextOffset()
+		size += b.Size()
+		offset = b.NextOffset()
 	}
 	if size == 0 {
 		return nil, stop

@@ -15,13 +15,16 @@ import (
 const repairSpacing = 200 * time.Millisecond
 
 // ErrRepairPending is the retriable error for corrupt or lost offsets that a repair may still restore.
-var ErrRepairPending = errors.New("these offsets are corrupt or missing here, and another replica may still supply them")
+var ErrRepairPending = errors.New(
+	"these offsets are corrupt or missing here, and another replica may still supply them")
 
-// expectsRepair reports whether the log has a committed corrupt range at or after an offset for which the other in-sync replicas
-// have not been heard yet. A later range counts, because it may have the marker of a transaction at that offset.
+// expectsRepair reports whether the log has a committed corrupt range at or after an offset for which the other in-sync
+// replicas have not been heard yet. A later range counts, because it may have the marker of a transaction at that
+// offset.
 func (p *Partition) expectsRepair(log *commitlog.Log, offset int64) bool {
 	committed := log.Offsets().HighWatermark
-	return len(p.State().ISR) > 1 && slices.ContainsFunc(log.Quarantine(), func(d commitlog.Quarantined) bool {
+	hasSource := len(p.State().ISR) > 1 // repair reads only from other in-sync replicas
+	return hasSource && slices.ContainsFunc(log.Quarantine(), func(d commitlog.Quarantined) bool {
 		return offset < d.End && d.End <= committed && p.repairStatusOf(d.Segment) == repairPending
 	})
 }
@@ -36,12 +39,14 @@ func (p *Partition) RequestRepair() bool {
 	}
 	offsets := log.Offsets()
 	possible := slices.ContainsFunc(log.Quarantine(), func(d commitlog.Quarantined) bool {
-		return d.End > offsets.LogStart && d.End <= offsets.HighWatermark && p.repairStatusOf(d.Segment) != corruptEverywhere
+		deleted := d.End <= offsets.LogStart
+		committed := d.End <= offsets.HighWatermark // the repairer handles no other range
+		return !deleted && committed && p.repairStatusOf(d.Segment) != corruptEverywhere
 	})
 	if possible {
 		select {
 		case m.repairRequests <- struct{}{}:
-		default:
+		default: // a round has already been requested
 		}
 	}
 	return possible

@@ -12,19 +12,22 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// mayHaveReusedEpochs reports whether the follower's log is from before a recovery and has not been in sync since. While
-// the metadata went back, two leaders may have written different records in the same leader epoch.
+// mayHaveReusedEpochs reports whether the follower's log is from before a recovery and has not been in sync since.
+// While the metadata went back, two leaders may have written different records in the same leader epoch.
 //
-// It also reports true for a mirrored partition with uncommitted records, because a restored source reuses leader epochs too.
-// The mirror's leader checks the committed records.
+// It also reports true for a mirrored partition with uncommitted records, because a restored source reuses leader
+// epochs too. The mirror's leader checks the committed records.
 func (f *fetcher) mayHaveReusedEpochs(w *followedPartition) bool {
 	log := w.p.log.Load()
 	uncommittedMirror := func() bool {
 		return w.p.topic.mirror.Load() != nil && log != nil && w.Offset > log.Offsets().HighWatermark
 	}
-	return w.LastEpoch >= 0 && (f.isFromBeforeRecovery(w) || uncommittedMirror())
+	hasLastEpoch := w.LastEpoch >= 0 // a log without leader epochs has none that could have been reused
+	return hasLastEpoch && (f.isFromBeforeRecovery(w) || uncommittedMirror())
 }
 
+// isFromBeforeRecovery reports whether a recovery has followed the follower's last record. A replica in the ISR does
+// not count, because it is known to have the leader's history.
 func (f *fetcher) isFromBeforeRecovery(w *followedPartition) bool {
 	return metadata.RecoveredSince(w.LeaderEpoch, w.LastEpoch) && !slices.Contains(w.p.State().ISR, f.m.o.NodeID)
 }
@@ -34,7 +37,8 @@ func (f *fetcher) isFromBeforeRecovery(w *followedPartition) bool {
 func (f *fetcher) compareWithLeader(w *followedPartition) error {
 	id := w.p.ID()
 	common, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, w.LastEpoch)
-	if err != nil || common.Epoch != w.LastEpoch || common.End < w.Offset {
+	leaderHasLastOffset := err == nil && common.Epoch == w.LastEpoch && common.End >= w.Offset
+	if !leaderHasLastOffset {
 		w.uncompared = true
 		return err // the follower truncates first, and then compares again
 	}
@@ -44,6 +48,7 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 			return err
 		}
 	}
+	// If that leaves the log without a leader epoch, it has no last batch to compare.
 	if err := f.setAsideFilledTail(w); err != nil || w.LastEpoch < 0 {
 		return err
 	}
@@ -58,24 +63,35 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 	}
 	return w.p.asFollower(&w.fetchState, func(log *commitlog.Log, _ *View) error {
 		ours, err := batchAt(log, offset, commitlog.ReadLogEnd, nil)
-		if logmatch.Compare(containing(ours, offset), containing(theirs, offset), log.Config().Compact) != logmatch.Different {
+		likeness := logmatch.Compare(containing(ours, offset), containing(theirs, offset), log.Config().Compact)
+		// A batch that is missing on either side, for example after compaction, is no reason to set the log aside.
+		if likeness != logmatch.Different {
 			return ignoreUnavailable(err)
 		}
 		w.setPosition(0, -1)
-		return w.p.truncate(log, discard.Truncation{Fully: true, Reason: discard.Diverged,
-			Detail: fmt.Sprintf("the leader has another record at offset %d, because leader epochs were reused before a recovery or a restore", offset)})
+		detail := fmt.Sprintf(
+			"the leader has another record at offset %d, because leader epochs were reused before a recovery or a restore",
+			offset)
+		return w.p.truncate(log, discard.Truncation{Fully: true, Reason: discard.Diverged, Detail: detail})
 	})
 }
 
 // fetchAt returns the leader's batches from an offset on, including the uncommitted ones.
 func (f *fetcher) fetchAt(w *followedPartition, offset int64, maxBytes int) ([]byte, error) {
-	sent := RequestedPartition{PartitionID: w.p.PartitionID(), Offset: offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: -1}
+	sent := RequestedPartition{
+		PartitionID: w.p.PartitionID(),
+		Offset:      offset,
+		LogStart:    w.p.logStart(),
+		LeaderEpoch: w.LeaderEpoch,
+		LastEpoch:   -1,
+	}
 	return fetchOnce(f.ctx, f.leader, f.self(), sent, maxBytes)
 }
 
 // ignoreUnavailable drops the errors which mean that a batch no longer exists to be compared.
 func ignoreUnavailable(err error) error {
-	if isOneOf(err, commitlog.ErrOffsetOutOfRange, commitlog.ErrOffsetRemote, segment.ErrCorrupt, record.ErrCorrupt, errUnreadable) {
+	if isOneOf(err, commitlog.ErrOffsetOutOfRange, commitlog.ErrOffsetRemote,
+		segment.ErrCorrupt, record.ErrCorrupt, errUnreadable) {
 		return nil
 	}
 	return err

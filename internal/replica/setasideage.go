@@ -20,30 +20,40 @@ type copyAge struct {
 
 // readAge reads a whole directory. Records that cannot be read or have no timestamp are as old as the directory.
 func readAge(ctx context.Context, e *discard.Entry) (_ copyAge, known bool) {
-	newestMs, epoch, size := int64(-1), int32(-1), int64(0)
+	newestMs := int64(-1)
+	epoch := int32(-1)
+	size := int64(0)
 	for b, err := range e.Batches() {
 		if err != nil || ctx.Err() != nil {
 			break
 		}
-		newestMs, epoch, size = max(newestMs, b.MaxTimestamp()), max(epoch, b.LeaderEpoch()), size+int64(b.Size())
+		newestMs = max(newestMs, b.MaxTimestamp())
+		epoch = max(epoch, b.LeaderEpoch())
+		size += int64(b.Size())
 	}
-	if newestMs < 0 || size < e.Size || e.Lost {
+	// Records whose timestamps are unknown may be newer than all that were read, and must not expire with those.
+	hasUnreadRecords := size < e.Size || e.Lost
+	if newestMs < 0 || hasUnreadRecords {
 		newestMs = max(newestMs, cmp.Or(e.Time, time.Now()).UnixMilli())
 	}
 	return copyAge{time.UnixMilli(newestMs), epoch}, e.Err == nil && ctx.Err() == nil
 }
 
+// forgetRemoved drops the cached ages of directories that no longer exist. entries must be sorted by path.
 func (m *Manager) forgetRemoved(entries []*discard.Entry) {
+	comparePath := func(e *discard.Entry, path string) int { return strings.Compare(e.Path, path) }
 	for path := range m.copyAges.Range {
-		if _, found := slices.BinarySearchFunc(entries, path.(string), func(e *discard.Entry, path string) int { return strings.Compare(e.Path, path) }); !found {
+		if _, found := slices.BinarySearchFunc(entries, path.(string), comparePath); !found {
 			m.copyAges.Delete(path)
 		}
 	}
 }
 
-// isOfLiveTopic reports whether e was a part of a topic that still exists, so that the settings of that topic apply to it.
+// isOfLiveTopic reports whether e was a part of a topic that still exists, so that the settings of that topic apply to
+// it.
 func (m *Manager) isOfLiveTopic(e *discard.Entry) bool {
 	t := m.Image().Topic(e.Topic)
+	// A topic that was recreated under the same name has another ID, and settings that were not meant for e.
 	return t != nil && t.ID == e.TopicID && followsTopic(e)
 }
 
@@ -61,6 +71,7 @@ func (s *sweeper) hasExpired(ctx context.Context, e *discard.Entry) bool {
 	if !m.isOfLiveTopic(e) {
 		return false
 	}
+	// The mirror follows a deletion at the source after its delay, which counts from when the records were set aside.
 	if e.Reason == discard.SourceDeleted && !e.Time.IsZero() {
 		img := m.Image()
 		policy := mirrorstate.PolicyOf(img, img.Topic(e.Topic))
@@ -76,22 +87,28 @@ func (s *sweeper) hasExpired(ctx context.Context, e *discard.Entry) bool {
 		m.copyAges.Store(e.Path, age)
 	}
 	c := m.o.LogConfig(e.Topic)
-	pastRetention := c.Delete && c.RetentionMs >= 0 && time.Since(age.(copyAge).newest).Milliseconds() > c.RetentionMs
+	expiresByTime := c.Delete && c.RetentionMs >= 0
+	pastRetention := expiresByTime && time.Since(age.(copyAge).newest).Milliseconds() > c.RetentionMs
+	// Release 0.4 promised to keep what it has set aside, so the note must allow the expiry, and so must the holds.
 	return pastRetention && e.MayExpire() && m.MayExpire(e.Topic)
 }
 
-// NeedsOperator reports whether e may have committed records that the cluster lacks, and whose loss the topic's settings do not
-// accept. m may be nil. It does not wait for a disk.
+// NeedsOperator reports whether e may have committed records that the cluster lacks, and whose loss the topic's
+// settings do not accept. m may be nil. It does not wait for a disk.
 func (m *Manager) NeedsOperator(e *discard.Entry) bool {
 	switch {
 	case e.Empty(): // at most the note of a loss, so there is nothing to save
 		return false
-	case !e.Unserved() || m == nil || !m.isOfLiveTopic(e):
-		return e.Unserved()
+	case !e.Unserved():
+		return false
+	case m == nil || !m.isOfLiveTopic(e):
+		return true // no topic's settings apply to e, so none accept its loss
 	case e.Reason == discard.Diverged || e.Lost:
+		// A topic that allows unclean elections accepts the loss of committed records.
 		return m.o.UncleanElections == nil || !m.o.UncleanElections(e.Topic)
 	}
-	// Clean elections have passed on all committed records, unless a comparison has found some that the cluster cannot serve.
+	// Clean elections have passed on all committed records, unless a comparison has found some that the cluster cannot
+	// serve.
 	stored, known := m.copyAges.Load(e.Path)
 	age, _ := stored.(copyAge)
 	mp := m.Image().Partition(e.ID())

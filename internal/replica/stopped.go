@@ -13,16 +13,17 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// A log that has records of a leader epoch that the metadata does not know shows that the metadata has gone back. The ISR
-// may then name replicas that lack committed records, and new leaders reuse epochs, which hides where logs diverge. Such a
-// replica stops: it is offline and its log stays as it is, until a recovery has raised the epochs.
+// A log that has records of a leader epoch that the metadata does not know shows that the metadata has gone back. The
+// ISR may then name replicas that lack committed records, and new leaders reuse epochs, which hides where logs diverge.
+// Such a replica stops: it is offline and its log stays as it is, until a recovery has raised the epochs.
 
 // A rollbackError is the reason why a replica has stopped.
 type rollbackError struct{ logEpoch int32 }
 
 func (e *rollbackError) Error() string {
-	return fmt.Sprintf("the log, which ends in leader epoch %d, is newer than the cluster metadata, so the replica has stopped to keep its records; "+
-		"run gregor cluster recover", e.logEpoch)
+	return fmt.Sprintf(
+		"the log, which ends in leader epoch %d, is newer than the cluster metadata, so the replica has stopped to keep its records; run gregor cluster recover",
+		e.logEpoch)
 }
 
 func (e *rollbackError) Unwrap() error { return ErrOffline }
@@ -31,20 +32,28 @@ func (e *rollbackError) Unwrap() error { return ErrOffline }
 // because no leader can truncate it.
 func (p *Partition) stopAfterRollback(log *commitlog.Log, mp *metadata.Partition) {
 	stored, listed := p.topic.manager.stoppedAtStartup()[p.ID()]
-	wasStopped := listed && int64(log.LastRecordEpoch()) == stored && !metadata.RecoveredSince(mp.LeaderEpoch, int32(stored))
-	if wasStopped || len(mp.Replicas) > 1 && log.HasRecordsAfter(mp.LeaderEpoch) {
+	// Elections may have overtaken the log's epoch since it stopped, so only the stored list still shows the rollback.
+	// An entry does not apply to a log that has changed since, nor after a recovery.
+	isListedLog := listed && int64(log.LastRecordEpoch()) == stored
+	wasStopped := isListedLog && !metadata.RecoveredSince(mp.LeaderEpoch, int32(stored))
+	replicated := len(mp.Replicas) > 1
+	if wasStopped || replicated && log.HasRecordsAfter(mp.LeaderEpoch) {
 		p.stop(log, mp)
 	}
 }
 
 // stop takes the replica offline, and returns the error that its requests get from now on.
 func (p *Partition) stop(log *commitlog.Log, mp *metadata.Partition) error {
-	m, err := p.topic.manager, &rollbackError{log.LastRecordEpoch()}
-	if p.rollback.Swap(err) == nil {
+	m := p.topic.manager
+	err := &rollbackError{log.LastRecordEpoch()}
+	if p.rollback.Swap(err) == nil { // a replica that has already stopped must not be counted twice
 		m.stopped.count(p.topic.Name, 1)
 		p.wakeFetches()
 	}
-	m.o.Logger.Error("replica has stopped, because the cluster metadata has gone back", "partition", p.ID(), "leader epoch in the metadata", mp.LeaderEpoch, "err", err)
+	m.o.Logger.Error("replica has stopped, because the cluster metadata has gone back",
+		"partition", p.ID(),
+		"leader epoch in the metadata", mp.LeaderEpoch,
+		"err", err)
 	return err
 }
 
@@ -59,7 +68,8 @@ func (p *Partition) resumeIfRecovered(mp *metadata.Partition) {
 // HasStopped reports whether any replica is stopped.
 func (m *Manager) HasStopped() bool { return len(m.StoppedTopics()) > 0 }
 
-// StoppedTopics returns the topics that have a stopped replica, in order. It takes no lock, and the caller must not modify the list.
+// StoppedTopics returns the topics that have a stopped replica, in order. It takes no lock, and the caller must not
+// modify the list.
 func (m *Manager) StoppedTopics() []string {
 	if names := m.stopped.names.Load(); names != nil {
 		return *names
@@ -88,7 +98,7 @@ func (s *stoppedTopics) count(name string, change int) {
 	if s.replicas[name] == 0 {
 		delete(s.replicas, name)
 	}
-	if len(s.replicas) != before {
+	if len(s.replicas) != before { // a topic was added or removed
 		s.names.Store(new(slices.Sorted(maps.Keys(s.replicas))))
 	}
 }
@@ -110,7 +120,8 @@ func (m *Manager) stoppedEpochs() map[topic.Partition]int64 {
 // StoppedByRollback returns the number of stopped replicas, and the highest leader epoch in their logs.
 func (m *Manager) StoppedByRollback() (count int, highestLogEpoch int32) {
 	for _, epoch := range m.stoppedEpochs() {
-		count, highestLogEpoch = count+1, max(highestLogEpoch, int32(epoch))
+		count++
+		highestLogEpoch = max(highestLogEpoch, int32(epoch))
 	}
 	return count, highestLogEpoch
 }

@@ -44,7 +44,8 @@ type stateLoad struct {
 }
 
 var (
-	errNoTier   = errors.New("the leader has the next records only in remote storage, but tiered storage is off for the topic on this broker; check that the broker has the leader's tier settings")
+	errNoTier = errors.New(
+		"the leader has the next records only in remote storage, but tiered storage is off for the topic on this broker; check that the broker has the leader's tier settings")
 	errDiverged = errors.New("the remote segment ends with records that an unclean leader election has discarded")
 )
 
@@ -56,7 +57,8 @@ func (f *fetcher) skipsUploaded(w *followedPartition) bool {
 		return false
 	}
 	o := log.Offsets()
-	return o.LogStart == o.End && t.SkipUploaded()
+	empty := o.LogStart == o.End // the setting applies only to a follower without records (KIP-1023)
+	return empty && t.SkipUploaded()
 }
 
 // beginTieredStart finds out where the follower must continue, and starts to load the state for that offset.
@@ -83,7 +85,8 @@ func (f *fetcher) beginTieredStart(w *followedPartition) error {
 	}
 	ctx, cancel := context.WithTimeout(f.ctx, stateLoadTimeout)
 	load := &stateLoad{started: time.Now(), cancel: cancel, done: make(chan struct{})}
-	w.load, w.phase = load, phaseLoading
+	w.load = load
+	w.phase = phaseLoading
 	p := remote.Partition{Topic: id.Topic, TopicID: w.p.TopicID(), Index: id.Partition}
 	f.m.events[RemoteStateLoads].Add(1)
 	f.m.fetchers.done.Go(func() {
@@ -100,7 +103,9 @@ func (f *fetcher) beginTieredStart(w *followedPartition) error {
 // may not know the latter, and Kafka 4.4 does not return it if all records are uploaded.
 func (f *fetcher) firstToFetch(w *followedPartition) (segment.TimestampOffset, error) {
 	id := w.p.ID()
-	if f.skipsUploaded(w) != w.otherStart {
+	// otherStart reverses the choice, because the remote segment before the usual start is unusable.
+	startsAtTieredEnd := f.skipsUploaded(w) != w.otherStart
+	if startsAtTieredEnd {
 		t, err := f.leader.Lookup(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, commitlog.EarliestPendingUpload)
 		if err != nil || t.Offset >= 0 {
 			return t, err
@@ -115,22 +120,24 @@ func (f *fetcher) firstToFetch(w *followedPartition) (segment.TimestampOffset, e
 
 // epochBefore returns the leader epoch of the offset before t in the leader's log.
 func (f *fetcher) epochBefore(w *followedPartition, t segment.TimestampOffset) (int32, error) {
-	epoch, id := t.LeaderEpoch, w.p.ID()
-	if epoch < 0 {
+	epoch := t.LeaderEpoch
+	id := w.p.ID()
+	if epoch < 0 { // the leader has not reported the epoch of t
 		epoch = w.LeaderEpoch
 	}
-	if epoch == 0 {
+	if epoch == 0 { // there is no earlier epoch to request
 		return 0, nil
 	}
 	earlier, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, epoch-1)
+	// If t is the first offset of its epoch, the offset before it belongs to the earlier one.
 	if err == nil && earlier.Epoch >= 0 && earlier.End >= t.Offset {
 		epoch = earlier.Epoch
 	}
 	return epoch, err
 }
 
-// checkLoad queues the restart of the follower's log if its state has been loaded. Otherwise it sets the time of the next
-// check, which limits how long a fetch of the other partitions may wait at the leader.
+// checkLoad queues the restart of the follower's log if its state has been loaded. Otherwise it sets the time of the
+// next check, which limits how long a fetch of the other partitions may wait at the leader.
 func (f *fetcher) checkLoad(w *followedPartition) {
 	select {
 	case <-w.load.done:
@@ -159,7 +166,10 @@ func (f *fetcher) finishTieredStart(w *followedPartition) {
 	}
 	if err != nil {
 		f.m.events[FailedRemoteStateLoads].Add(1)
-		w.otherStart = w.otherStart != isOneOf(err, errDiverged, segment.ErrCorrupt)
+		// The same remote segment would fail again, so the next attempt starts after another one.
+		if isOneOf(err, errDiverged, segment.ErrCorrupt) {
+			w.otherStart = !w.otherStart
+		}
 		err = fmt.Errorf("start after the remote records: %w", err)
 	}
 	f.recordResult(w, err)
@@ -170,8 +180,10 @@ func (f *fetcher) checkLineage(w *followedPartition, r *commitlog.RemoteState) e
 	if len(r.Epochs) == 0 {
 		return errors.New("the remote segment has no leader epochs")
 	}
-	id, epoch := w.p.ID(), r.Epochs[len(r.Epochs)-1].Epoch
+	id := w.p.ID()
+	epoch := r.Epochs[len(r.Epochs)-1].Epoch
 	leader, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, epoch)
+	// An earlier leader may have uploaded the segment, with a last epoch that this leader lacks or has only in part.
 	if err == nil && (leader.Epoch != epoch || leader.End < r.End) {
 		err = fmt.Errorf("%w: it ends at offset %d in leader epoch %d", errDiverged, r.End-1, epoch)
 	}
@@ -185,14 +197,20 @@ func (p *Partition) restartAfter(f *fetchState, r commitlog.RemoteState) error {
 		p.pauseWakeups() // the log lacks its leader epochs and producers for a moment
 		defer p.resumeWakeups()
 		m := p.topic.manager
+		// Otherwise deleted records would be readable again. The log cannot start after its end, which is r.End.
 		if v.LogStart < r.End {
 			r.LogStart = max(r.LogStart, v.LogStart)
 		}
 		if err := m.o.Logs.RestartAfter(p.ID(), r); err != nil {
 			return err
 		}
-		m.o.Logger.Info("follower continues after the records in remote storage", "partition", p.ID(), "log start", r.LogStart, "local start", r.End, "previous log end", v.End)
-		f.phase, f.WaitUntilMs = phaseFetching, 0
+		m.o.Logger.Info("follower continues after the records in remote storage",
+			"partition", p.ID(),
+			"log start", r.LogStart,
+			"local start", r.End,
+			"previous log end", v.End)
+		f.phase = phaseFetching
+		f.WaitUntilMs = 0
 		f.setPosition(r.End, log.LatestEpoch())
 		return nil
 	})

@@ -11,18 +11,19 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
-// A transaction is unconfirmed if it was open when the log was loaded, or if the log has lost offsets since it began. A power
-// loss may have taken its marker, or its state at the coordinator. The producer's next COMMIT would then commit it too. So a
-// leader accepts neither that nor more records until marker.Resolver has asked the coordinators.
+// A transaction is unconfirmed if it was open when the log was loaded, or if the log has lost offsets since it began. A
+// power loss may have taken its marker, or its state at the coordinator. The producer's next COMMIT would then commit
+// it too. So a leader accepts neither that nor more records until marker.Resolver has asked the coordinators.
 
 // Errors of appends that concern an unconfirmed transaction.
 var (
-	ErrTransactionUnconfirmed = errors.New("the transaction coordinator has not yet confirmed the producer's transaction from before a restart; retry the request")
-	ErrTransactionResolved    = errors.New("the transaction is no longer unconfirmed")
+	ErrTransactionUnconfirmed = errors.New(
+		"the transaction coordinator has not yet confirmed the producer's transaction from before a restart; retry the request")
+	ErrTransactionResolved = errors.New("the transaction is no longer unconfirmed")
 )
 
-// confirmationWait is how long after an election requests wait for confirmations, which normally take milliseconds. Later
-// requests fail at once.
+// confirmationWait is how long after an election requests wait for confirmations, which normally take milliseconds.
+// Later requests fail at once.
 const confirmationWait = time.Second
 
 // loadedTransactions are the transactions that were open when a log was loaded. They are immutable.
@@ -76,8 +77,10 @@ func (u UnconfirmedTransaction) IsOverdue() bool { return time.Now().After(u.set
 // IsOpen reports whether the log has neither a marker for the transaction nor newer records of it.
 func (u UnconfirmedTransaction) IsOpen() bool { return u.isAmong(u.Partition.log.Load().Producers()) }
 
+// isAmong reports whether the transaction is still open and unconfirmed, given the log's producers.
 func (u UnconfirmedTransaction) isAmong(producers []commitlog.ProducerInfo) bool {
 	if u.isAdmitted() {
+		// The whole state must match, because the transaction is unconfirmed only until its admitted producer writes.
 		return slices.Contains(producers, u.ProducerInfo)
 	}
 	return slices.ContainsFunc(producers, u.isSame)
@@ -102,10 +105,12 @@ func (p *Partition) recordLoadedTransactions(log *commitlog.Log) {
 	}
 }
 
-// holdUnconfirmed finds the unconfirmed transactions when this broker starts to lead. The caller must hold p.mu for writing.
+// holdUnconfirmed finds the unconfirmed transactions when this broker starts to lead. The caller must hold p.mu for
+// writing.
 func (p *Partition) holdUnconfirmed(old, s *PartitionState) {
-	m, log := p.topic.manager, p.log.Load()
-	if s.Leading && old != nil && old.Leading {
+	m := p.topic.manager
+	log := p.log.Load()
+	if staysLeader := s.Leading && old != nil && old.Leading; staysLeader { // the set lasts for the whole tenure
 		return
 	}
 	if p.unconfirmed.Swap(nil) != nil {
@@ -113,19 +118,31 @@ func (p *Partition) holdUnconfirmed(old, s *PartitionState) {
 	}
 	confirms := s.Leading && m.o.ConfirmTransactions && log != nil
 	mayLackMarkers := confirms && (p.loaded != nil || log.LastGapEnd() != 0)
+	// The transactions of a read-only mirror belong to the source's coordinators, so this cluster's cannot confirm
+	// them.
 	if !mayLackMarkers || p.topic.mirror.Load().ReadOnly() {
 		return
 	}
 	set := &unconfirmedSet{deadline: time.Now().Add(confirmationWait)}
 	for _, info := range producersInTransaction(log) {
-		u := &UnconfirmedTransaction{ProducerInfo: info, Partition: p, Gap: info.TxnStartOffset < log.LastGapEnd(), set: set, admitted: make(chan struct{})}
+		u := &UnconfirmedTransaction{
+			ProducerInfo: info,
+			Partition:    p,
+			Gap:          info.TxnStartOffset < log.LastGapEnd(),
+			set:          set,
+			admitted:     make(chan struct{}),
+		}
 		u.Intact = !u.Gap && log.RecoveredEnd() == 0
 		u.admit = sync.OnceFunc(func() { close(u.admitted) })
 		wasLoaded := p.loaded != nil && slices.ContainsFunc(p.loaded.open, u.isSame)
+		// An unchanged state shows that the producer has not written since the log was loaded.
 		if wasLoaded && slices.Contains(p.loaded.open, info) {
 			u.idleSince = p.loaded.at
 		}
-		if _, missed := p.missedMarker(log, info); (wasLoaded || u.Gap) && !missed {
+		// The outcome of a transaction that ended while its topic was deleted is known, and writeMissedMarkers ends it.
+		_, missed := p.missedMarker(log, info)
+		mayLackOwnMarker := wasLoaded || u.Gap
+		if mayLackOwnMarker && !missed {
 			set.open.Store(info.ProducerID, u)
 			p.unconfirmed.Store(set)
 		}
@@ -142,11 +159,13 @@ func (p *Partition) holdUnconfirmed(old, s *PartitionState) {
 // UnconfirmedAdded returns a channel that receives a value after UnconfirmedTransactions has gained entries.
 func (m *Manager) UnconfirmedAdded() <-chan struct{} { return m.unconfirmedAdded }
 
-// UnconfirmedTransactions lists the unconfirmed transactions of the partitions that this broker leads. It releases those
-// that have ended, and those of read-only mirrors.
+// UnconfirmedTransactions lists the unconfirmed transactions of the partitions that this broker leads. It releases
+// those that have ended, and those of read-only mirrors.
 func (m *Manager) UnconfirmedTransactions() (list []UnconfirmedTransaction) {
 	for key, value := range m.unconfirmed.Range {
-		p, set, before := key.(*Partition), value.(*unconfirmedSet), len(list)
+		p := key.(*Partition)
+		set := value.(*unconfirmedSet)
+		before := len(list)
 		open := producersInTransaction(p.log.Load())
 		for _, value := range set.open.Range {
 			u := *value.(*UnconfirmedTransaction)
@@ -160,6 +179,7 @@ func (m *Manager) UnconfirmedTransactions() (list []UnconfirmedTransaction) {
 			list = append(list, u)
 		}
 		if len(list) == before {
+			// A new tenure may have stored another set meanwhile, which must stay.
 			p.unconfirmed.CompareAndSwap(set, nil)
 			m.unconfirmed.CompareAndDelete(p, set)
 		}
@@ -187,8 +207,8 @@ func (p *Partition) awaitConfirmed(producerID int64) {
 	}
 }
 
-// checkConfirmed rejects a batch that could add to an unconfirmed transaction, or commit it as part of another one. The caller
-// must hold p.mu.
+// checkConfirmed rejects a batch that could add to an unconfirmed transaction, or commit it as part of another one. The
+// caller must hold p.mu.
 func (p *Partition) checkConfirmed(set []byte, o *AppendOptions) error {
 	unconfirmed := p.unconfirmed.Load()
 	if unconfirmed == nil && !o.IfUnconfirmed {
@@ -198,17 +218,33 @@ func (p *Partition) checkConfirmed(set []byte, o *AppendOptions) error {
 	if err != nil || b.Magic() < 2 {
 		return nil // the log rejects an invalid batch
 	}
-	switch u := unconfirmed.find(b.ProducerID()); {
-	case o.IfUnconfirmed && (u == nil || !u.IsOpen()):
-		return ErrTransactionResolved
-	case o.IfUnconfirmed && u.isAdmitted() && o.TransactionVersion < 2 && !producer.ParseMarker(b).Abort:
-		return ErrTransactionResolved // the coordinator's own COMMIT is not held back, so the next transaction can begin at any time
-	case u == nil || o.IfUnconfirmed || u.isAdmitted():
+	u := unconfirmed.find(b.ProducerID())
+	switch {
+	case o.IfUnconfirmed:
+		return checkResolvingMarker(u, b, o.TransactionVersion)
+	case u == nil || u.isAdmitted():
 		return nil
 	case o.Origin == record.Coordinator && producer.ParseMarker(b).Abort:
-		return nil
+		return nil // an ABORT cannot commit records whose own marker was lost
 	case o.TransactionVersion >= 2 && int(b.ProducerEpoch()) <= int(u.ProducerEpoch)+1:
-		return nil // the marker of this very transaction, or an earlier one that the log rejects
+		// Version 2 raises the producer epoch by one with each marker. So this is the marker of this very transaction,
+		// or an earlier one that the log rejects.
+		return nil
 	}
 	return ErrTransactionUnconfirmed
+}
+
+// checkResolvingMarker rejects the marker b, with which the leader itself ends the transaction u, if it could end
+// another transaction instead. u may be nil.
+func checkResolvingMarker(u *UnconfirmedTransaction, b record.Batch, transactionVersion int16) error {
+	if u == nil || !u.IsOpen() {
+		return ErrTransactionResolved // the transaction has ended or continued since the coordinator responded
+	}
+	// Once the producer is admitted, the coordinator's own COMMIT is not held back, so the next transaction can begin
+	// at any time. Before version 2 it has the same producer epoch, and this COMMIT would apply to it.
+	mayHitNextTransaction := u.isAdmitted() && transactionVersion < 2
+	if mayHitNextTransaction && !producer.ParseMarker(b).Abort {
+		return ErrTransactionResolved
+	}
+	return nil
 }

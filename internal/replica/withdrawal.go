@@ -16,6 +16,7 @@ const offlineInterval = time.Second
 
 // mayHaveOffline reports whether findOffline has anything to find or to clear. If so, the caller must call it.
 func (m *Manager) mayHaveOffline() bool {
+	// The flag is cleared first, in every call. A replica can stop or recover without setting it.
 	return m.unusableLog.Swap(false) || m.HasStopped() || len(m.Offline()) > 0
 }
 
@@ -40,7 +41,8 @@ func (m *Manager) findOffline() {
 	m.offline.Store(&offline)
 }
 
-// Offline returns the replicas that had no usable log at the last check, with the reasons. The caller must not change the map.
+// Offline returns the replicas that had no usable log at the last check, with the reasons. The caller must not change
+// the map.
 func (m *Manager) Offline() map[topic.Partition]error {
 	if offline := m.offline.Load(); offline != nil {
 		return *offline
@@ -48,23 +50,27 @@ func (m *Manager) Offline() map[topic.Partition]error {
 	return nil
 }
 
-// withdrawn reports whether a broker's replica is out of the ISR because it cannot write. It does not fetch, since a Kafka
-// leader would add it to the ISR of an idle partition again.
+// withdrawn reports whether a broker's replica is out of the ISR because it cannot write. It does not fetch, since a
+// Kafka leader would add it to the ISR of an idle partition again.
 func (s *PartitionState) withdrawn(broker int32) bool {
 	dir, _ := s.assigned.Directory(broker)
 	return dir == uuid.Lost && !slices.Contains(s.ISR, broker)
 }
 
-// Resign ends this broker's leadership of a partition in all leader epochs up to the given one, without waiting for Apply.
-// The caller must know that the controller has ended it. Resign takes no lock that an append holds, so it works while the disk hangs:
-// requests are rejected, those that wait for a commit fail, and coordinators unload.
+// Resign ends this broker's leadership of a partition in all leader epochs up to the given one, without waiting for
+// Apply. The caller must know that the controller has ended it. Resign takes no lock that an append holds, so it works
+// while the disk hangs: requests are rejected, those that wait for a commit fail, and coordinators unload.
 func (m *Manager) Resign(id topic.Partition, topicID uuid.UUID, leaderEpoch int32) {
 	p, err := m.Partition(id)
-	if err != nil || p.TopicID() != topicID || !p.raiseLeadsFrom(leaderEpoch+1) {
+	if err != nil || p.TopicID() != topicID { // a topic that was recreated under the same name has its own epochs
 		return
 	}
+	if !p.raiseLeadsFrom(leaderEpoch + 1) { // an earlier call has covered this epoch
+		return
+	}
+	// The broker may already follow, or lead in a later epoch.
 	if p.resigned(p.State()) {
-		p.tenure.Add(1)
+		p.tenure.Add(1) // fails the requests that wait for a commit, even if this broker is elected again
 		m.announce(p)
 		p.wakeAll()
 	}
@@ -81,7 +87,8 @@ func (p *Partition) raiseLeadsFrom(epoch int32) bool {
 	return false
 }
 
-// Resigned reports whether Resign has ended the leadership of a partition that this broker leads according to its metadata.
+// Resigned reports whether Resign has ended the leadership of a partition that this broker leads according to its
+// metadata.
 func (m *Manager) Resigned(id topic.Partition) bool {
 	p, err := m.Partition(id)
 	return err == nil && p.resigned(p.State())

@@ -15,7 +15,7 @@ const withdrawnStartInterval = 15 * time.Second
 // adoptLogStarts applies the leaders' log start offsets to the withdrawn replicas. They do not fetch, so DeleteRecords
 // would otherwise never free the space that they need to rejoin.
 func (m *Manager) adoptLogStarts(ctx context.Context) {
-	if m.Image().ReplicaCounts(m.o.NodeID).Lost == 0 {
+	if m.Image().ReplicaCounts(m.o.NodeID).Lost == 0 { // no replica is withdrawn
 		return
 	}
 	byLeader := map[int32][]*Partition{}
@@ -35,8 +35,9 @@ func (m *Manager) adoptLogStartsOf(ctx context.Context, broker int32, partitions
 	leader := m.o.Follow.Leader(broker, repairerIndex)
 	defer leader.Close()
 	for _, p := range partitions {
-		id, s := p.ID(), p.State()
-		if ctx.Err() != nil || s.Leader != broker {
+		id := p.ID()
+		s := p.State()
+		if ctx.Err() != nil || s.Leader != broker { // the leader may have changed during the earlier requests
 			continue
 		}
 		start, err := leader.Lookup(ctx, id.Topic, id.Partition, s.LeaderEpoch, commitlog.Earliest)
@@ -45,7 +46,10 @@ func (m *Manager) adoptLogStartsOf(ctx context.Context, broker int32, partitions
 		}
 		err = p.adoptStart(s.LeaderEpoch, start.Offset)
 		if err != nil {
-			m.o.Logger.Warn("cannot delete the records that the leader has deleted; retrying", "partition", id, "log start", start.Offset, "err", err)
+			m.o.Logger.Warn("cannot delete the records that the leader has deleted; retrying",
+				"partition", id,
+				"log start", start.Offset,
+				"err", err)
 		}
 	}
 }
@@ -70,12 +74,15 @@ func (p *Partition) adoptStart(epoch int32, start int64) error {
 	p.follows.Lock()
 	defer p.follows.Unlock()
 	log, s, err := p.hosted()
+	// The request to the leader ran without the lock. Meanwhile another leader may have been elected, for whose history
+	// start does not hold, or the replica may have begun to fetch.
 	if err != nil || s.LeaderEpoch != epoch || !p.mayAdoptStart(log, s) {
 		return nil
 	}
 	o := log.Offsets()
-	if start >= o.End {
+	if start >= o.End { // the leader has deleted every record of this log
 		return p.truncate(log, discard.Truncation{Offset: start, Fully: true, Reason: discard.Retention})
 	}
+	// The log start offset cannot pass the high watermark, which does not advance while the replica is withdrawn.
 	return log.IncrementLogStart(min(start, o.HighWatermark))
 }
