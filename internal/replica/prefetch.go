@@ -9,9 +9,10 @@ import (
 )
 
 // One response carries all partitions of a follower's fetcher. If the leader read old records from its disk for that
-// response, the acks=all producers of the other partitions would wait for the disk too. So a partition whose fetch offset
-// is below the high watermark returns no records until a background read has brought them into the page cache. Such a
-// follower is not in sync. The background read is only a hint: the fetch then reads the log as usual, and reports any error.
+// response, the acks=all producers of the other partitions would wait for the disk too. So a partition whose fetch
+// offset is below the high watermark returns no records until a background read has brought them into the page cache.
+// Such a follower is not in sync. The background read is only a hint: the fetch then reads the log as usual, and
+// reports any error.
 
 const (
 	// prefetchWorkers limits the concurrent reads for one fetcher of a follower.
@@ -42,20 +43,26 @@ type prefetchPlan struct {
 	wanted  []*FetchPartition
 }
 
-// awaitsPrefetch reports whether a follower's fetch must return no records of the partition yet. room is the number of bytes
-// that the response and the quota have left for it.
+// awaitsPrefetch reports whether a follower's fetch must return no records of the partition yet. room is the number of
+// bytes that the response and the quota have left for it.
 func (p *Partition) awaitsPrefetch(log *commitlog.Log, f *FetchPartition, req *FetchRequest, room int) bool {
 	o := log.Offsets()
-	if f.Offset >= o.HighWatermark || f.Offset < o.LocalStart() || f.MaxBytes <= 0 || req.MaxBytes <= 0 {
-		return false
+	switch {
+	case f.Offset >= o.HighWatermark:
+		return false // the follower may be in sync, so a delay could hold up acks=all producers
+	case f.Offset < o.LocalStart():
+		return false // the read fails without using the disk
+	case f.MaxBytes <= 0 || req.MaxBytes <= 0:
+		return false // a prefetch would have nothing to read
 	}
-	last, plan := p.lastPrefetch(req.Follower.ID), &req.prefetches
+	last := p.lastPrefetch(req.Follower.ID)
+	plan := &req.prefetches
 	switch {
 	case last != nil && last.state.Load() == prefetchRunning:
 		plan.running = true
 	case last != nil && last.state.Load() == prefetchDone && last.offset == f.Offset:
-		return false
-	case room > 0 && !plan.running:
+		return false // these records have been prefetched
+	case room > 0 && !plan.running: // one round at a time, and only for records that the response can take
 		plan.wanted = append(plan.wanted, f)
 	}
 	return true
@@ -92,17 +99,19 @@ func (plan *prefetchPlan) start(req *FetchRequest) {
 		list[i] = &prefetch{p: f.partition, offset: f.Offset, maxBytes: min(f.MaxBytes, req.MaxBytes)}
 		f.partition.setPrefetch(req.Follower.ID, list[i])
 	}
-	m, maxBytes := list[0].p.topic.manager, req.MaxBytes
+	m := list[0].p.topic.manager
+	maxBytes := req.MaxBytes
 	started := m.fetchers.background(func() { runPrefetches(list, maxBytes) })
 	if !started {
+		// The broker is closing. The fetches must not wait for reads that will never run.
 		for _, f := range list {
 			f.state.Store(prefetchDone)
 		}
 	}
 }
 
-// runPrefetches reads about one response, because more might be evicted before it is sent. It wakes the waiting fetch only
-// at the end, because each wakeup reads all partitions of the fetch again.
+// runPrefetches reads about one response, because more might be evicted before it is sent. It wakes the waiting fetch
+// only at the end, because each wakeup reads all partitions of the fetch again.
 func runPrefetches(list []*prefetch, maxBytes int) {
 	var bytes atomic.Int64
 	forEachConcurrently(len(list), prefetchWorkers, func(i int) {
@@ -131,7 +140,8 @@ func (f *prefetch) read() int {
 		return 0
 	}
 	defer r.Slice.Release()
-	size, chunk := r.Slice.Size(), prefetchStride
+	size := r.Slice.Size()
+	chunk := prefetchStride
 	if size > prefetchStride && pagecache.StartReading(r.Slice, r.Slice.Position(), int64(size)) {
 		chunk = 1 // it is enough to wait for the pages, without copying them
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// throttleRecheck limits how long a throttled fetch waits before it is checked again. The rate, the topic's list of throttled
-// replicas and the ISR can each end the throttling, and a debt at a low rate can last for hours.
+// throttleRecheck limits how long a throttled fetch waits before it is checked again. The rate, the topic's list of
+// throttled replicas and the ISR can each end the throttling, and a debt at a low rate can last for hours.
 const throttleRecheck = 500 * time.Millisecond
 
 // SetThrottles limits the bytes per second that this broker sends to followers and fetches from leaders (KIP-73; Kafka
@@ -30,8 +30,11 @@ func (p *Partition) throttlesOwnFetch() bool {
 	return p.throttles(p.topic.manager.o.NodeID, "follower.replication.throttled.replicas", &p.topic.followerThrottled)
 }
 
+// throttles reports whether follower is out of sync, and the topic config key lists this broker's replica. parsed
+// caches that list.
 func (p *Partition) throttles(follower int32, key string, parsed *atomic.Pointer[throttledReplicas]) bool {
 	if slices.Contains(p.State().ISR, follower) {
+		// Throttling an in-sync replica would delay acks=all producers.
 		return false
 	}
 	m := p.topic.manager
@@ -40,7 +43,7 @@ func (p *Partition) throttles(follower int32, key string, parsed *atomic.Pointer
 		return false
 	}
 	list := parsed.Load()
-	if list == nil || list.text != text {
+	if list == nil || list.text != text { // the config has changed since it was parsed
 		list = parseThrottled(text, m.o.NodeID)
 		parsed.Store(list)
 	}

@@ -21,6 +21,7 @@ func (p *Partition) remoteSource(log *commitlog.Log) reader.Source {
 func (p *Partition) Read(log *commitlog.Log, q reader.Query) (commitlog.ReadResult, error) {
 	read, err := p.readAsConsumer(log, q, (*commitlog.Log).TryRead)
 	if err == commitlog.ErrNotReady || err == ErrRepairPending {
+		// To the caller, a scan or a repair is like a download: it waits for the signal, and tries again.
 		return read, reader.ErrPending
 	}
 	if err != commitlog.ErrOffsetRemote {
@@ -31,7 +32,7 @@ func (p *Partition) Read(log *commitlog.Log, q reader.Query) (commitlog.ReadResu
 
 func (p *Partition) readRemote(log *commitlog.Log, q reader.Query) (commitlog.ReadResult, error) {
 	r := p.topic.manager.o.RemoteReader
-	if r == nil {
+	if r == nil { // this broker has no tiered storage
 		return commitlog.ReadResult{Offsets: log.Offsets()}, commitlog.ErrOffsetOutOfRange
 	}
 	read, err := r.Read(p.remoteSource(log), q)
@@ -39,7 +40,7 @@ func (p *Partition) readRemote(log *commitlog.Log, q reader.Query) (commitlog.Re
 	case err == nil && segment.SliceInMemory(read.Slice) && !read.Slice.FirstBatchIncomplete():
 		stats.Add(RemoteFetchRequests, 1)
 		stats.Add(RemoteFetchBytes, read.Slice.Size())
-	case err != nil && err != reader.ErrPending:
+	case err != nil && err != reader.ErrPending: // a pending read is repeated, and counts when it ends
 		stats.Add(RemoteFetchRequests, 1)
 		stats.Add(RemoteFetchErrors, 1)
 	}
@@ -50,15 +51,18 @@ func (p *Partition) readRemote(log *commitlog.Log, q reader.Query) (commitlog.Re
 // has no records and no error.
 func (p *Partition) fetchRemote(log *commitlog.Log, f *FetchPartition, req *FetchRequest, q reader.Query) {
 	r := &f.Result
-	if r.Read, r.Err = p.readRemote(log, q); r.Err == reader.ErrPending {
-		r.Err, req.awaitsRemote = nil, true
+	r.Read, r.Err = p.readRemote(log, q)
+	if r.Err == reader.ErrPending {
+		r.Err = nil
+		req.awaitsRemote = true
 	}
 }
 
 // hasEnough reports whether a fetch that has read so many bytes can respond. An empty response is never enough while
 // a download or a scan runs, because a consumer that does not want to wait would spin.
 func (r *FetchRequest) hasEnough(bytes int) bool {
-	return bytes >= r.MinBytes && (bytes > 0 || !r.awaitsRemote && !r.awaitsScan)
+	recordsPending := r.awaitsRemote || r.awaitsScan
+	return bytes >= r.MinBytes && (bytes > 0 || !recordsPending)
 }
 
 // waitOf returns how long a fetch may wait after it has read so many bytes. As in Kafka, remote.fetch.max.wait.ms takes
@@ -66,10 +70,11 @@ func (r *FetchRequest) hasEnough(bytes int) bool {
 func (m *Manager) waitOf(req *FetchRequest, bytes int) time.Duration {
 	switch {
 	case req.awaitsScan && bytes == 0 && !req.longPolls():
+		// This client would repeat an empty fetch at once, or conclude that the offsets have no records.
 		return scanWaitMax
 	case !req.awaitsRemote:
 		return req.MaxWait
-	case bytes > 0:
+	case bytes > 0: // the records that were read must not wait longer than the client has asked for
 		return min(req.MaxWait, m.o.RemoteReader.Settings().MaxWait)
 	}
 	return m.o.RemoteReader.Settings().MaxWait
@@ -81,7 +86,8 @@ func (p *Partition) LookupWaits(q Lookup) bool {
 	if log == nil || p.topic.manager.o.RemoteReader == nil {
 		return false
 	}
-	if q.Isolation == commitlog.ReadLogEnd && q.Timestamp <= commitlog.LatestTiered {
+	fromFollower := q.Isolation == commitlog.ReadLogEnd
+	if fromFollower && q.Timestamp <= commitlog.LatestTiered {
 		return false // a follower retries instead, because its other partitions share the connection
 	}
 	return reader.Involved(log, q.Timestamp)
@@ -89,7 +95,11 @@ func (p *Partition) LookupWaits(q Lookup) bool {
 
 // lookupInTiers searches the log, and tiered storage if necessary. Without a deadline in ctx it waits for at most
 // remote.list.offsets.request.timeout.ms.
-func (p *Partition) lookupInTiers(ctx context.Context, log *commitlog.Log, q Lookup) (segment.TimestampOffset, bool, error) {
+func (p *Partition) lookupInTiers(
+	ctx context.Context,
+	log *commitlog.Log,
+	q Lookup,
+) (segment.TimestampOffset, bool, error) {
 	request := commitlog.LookupRequest{Timestamp: q.Timestamp, Isolation: q.Isolation}
 	if !p.LookupWaits(q) {
 		t, ok, err := log.Lookup(request)
@@ -110,16 +120,26 @@ func (m *Manager) RemoteLookupTimeout() time.Duration {
 	return m.o.RemoteReader.Settings().LookupTimeout
 }
 
-// ReadWaiting is like Read, but waits for tiered storage or a scan until the deadline or the end of ctx. The error is then
-// reader.ErrPending.
-func (p *Partition) ReadWaiting(ctx context.Context, log *commitlog.Log, q reader.Query, deadline time.Time) (commitlog.ReadResult, error) {
+// ReadWaiting is like Read, but waits for tiered storage or a scan until the deadline or the end of ctx. The error is
+// then reader.ErrPending.
+func (p *Partition) ReadWaiting(
+	ctx context.Context,
+	log *commitlog.Log,
+	q reader.Query,
+	deadline time.Time,
+) (commitlog.ReadResult, error) {
 	op := p.topic.manager.operations.Get().(*purgatory.Operation)
 	defer p.topic.manager.operations.Put(op)
 	op.Start(1)
 	defer op.Stop()
-	for p.WatchReads(op); ; {
+	p.WatchReads(op) // before the first read, so that no signal is missed
+	for {
 		read, err := p.Read(log, q)
-		if err != reader.ErrPending || op.Wait(ctx, deadline) != purgatory.Signalled || !time.Now().Before(deadline) {
+		if err != reader.ErrPending {
+			return read, err
+		}
+		// The clock is checked too, because repeated signals must not extend the wait past the deadline.
+		if op.Wait(ctx, deadline) != purgatory.Signalled || !time.Now().Before(deadline) {
 			return read, err
 		}
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 // Some reads must first scan a whole segment, for example to verify its transaction index. A request does not do that
-// itself, because its other partitions would wait. A worker repeats the read instead, which leaves the result of the scan
-// in the log, and then wakes the partition's fetches (docs/decisions/0008).
+// itself, because its other partitions would wait. A worker repeats the read instead, which leaves the result of the
+// scan in the log, and then wakes the partition's fetches (docs/decisions/0008).
 
 const (
 	// scanWorkers limits the concurrent scans of a broker.
@@ -62,8 +62,8 @@ type scanQueue struct {
 // A tryRead is commitlog.Log.TryRead or TryReadAsConsumer.
 type tryRead func(*commitlog.Log, int64, int, commitlog.Isolation, segment.FirstBatch) (commitlog.ReadResult, error)
 
-// readLocal is commitlog.Log.Read for a request. After commitlog.ErrNotReady, which it returns unwrapped, the operations
-// that watch the partition's reads are signalled when it is time to try again.
+// readLocal is commitlog.Log.Read for a request. After commitlog.ErrNotReady, which it returns unwrapped, the
+// operations that watch the partition's reads are signalled when it is time to try again.
 func (p *Partition) readLocal(log *commitlog.Log, q reader.Query, try tryRead) (commitlog.ReadResult, error) {
 	scans := &p.topic.manager.scans
 	if scans.blocks(p.scan.Load(), log, q) {
@@ -76,12 +76,13 @@ func (p *Partition) readLocal(log *commitlog.Log, q reader.Query, try tryRead) (
 	if err := scans.submit(p, log, q); err != nil {
 		return read, err
 	}
+	// The last scan did not help, so this request does the work itself.
 	return log.Read(q.Offset, q.MaxBytes, q.Isolation, q.First)
 }
 
 // blocks reports whether a read is known to wait for s, which may be nil. The log would read batches to find that out.
 func (sq *scanQueue) blocks(s *scan, log *commitlog.Log, q reader.Query) bool {
-	if s == nil || s.log != log {
+	if s == nil || s.log != log { // the scan of a log that has since been replaced does not count
 		return false
 	}
 	sq.mu.Lock()
@@ -97,13 +98,14 @@ func (sq *scanQueue) submit(p *Partition, log *commitlog.Log, q reader.Query) er
 	defer sq.mu.Unlock()
 	last := p.scan.Load()
 	switch {
-	case last == nil || last.log != log:
-	case last.ended.IsZero():
+	case last == nil || last.log != log: // there is no scan of this log
+	case last.ended.IsZero(): // the scan is queued or running, and a partition has at most one
 		if len(last.waiters) < scanWaitersMax {
 			last.waiters = append(last.waiters, positionOf(q))
 		}
 		return commitlog.ErrNotReady
 	case time.Since(last.ended) < scanOutcomeAge:
+		// The outcome of the unsuccessful scan applies to one read, and its error only to the read that it repeated.
 		p.scan.Store(nil)
 		if positionOf(last.query) != positionOf(q) {
 			return nil
@@ -152,16 +154,20 @@ func (sq *scanQueue) finish(s *scan, ready bool, err error) {
 	defer sq.mu.Unlock()
 	s.waiters = nil
 	if ready {
-		s.p.scan.CompareAndSwap(s, nil)
+		s.p.scan.CompareAndSwap(s, nil) // the partition may have a new log with a scan of its own
 		return
 	}
-	s.ended, s.err = time.Now(), err
+	s.ended = time.Now()
+	s.err = err
 }
 
 // run repeats the read, and reports whether a request can now get its records or its error without a long scan.
 func (s *scan) run() (ready bool, err error) {
 	q := s.query
-	for i := 0; i < scanAttempts && !ready && cmp.Or(err, s.stopped(0)) == nil; i++ {
+	for range scanAttempts { // compaction can invalidate the result of an attempt
+		if ready || cmp.Or(err, s.stopped(0)) != nil {
+			break
+		}
 		ready, err = s.log.PrepareRead(q.Offset, q.MaxBytes, q.Isolation, q.First, s.stopped)
 	}
 	return ready, cmp.Or(s.stopped(0), err)
@@ -169,7 +175,8 @@ func (s *scan) run() (ready bool, err error) {
 
 // stopped is the pace function of a scan. It returns an error once the broker no longer serves the log.
 func (s *scan) stopped(int) error {
-	if s.p.topic.manager.scans.closed.Load() || s.p.State().Removed || s.p.log.Load() != s.log {
+	closing := s.p.topic.manager.scans.closed.Load()
+	if closing || s.p.State().Removed || s.p.log.Load() != s.log {
 		return ErrNotLeaderOrFollower
 	}
 	return nil
@@ -183,7 +190,8 @@ func (r *FetchRequest) longPolls() bool { return r.MinBytes > 0 && r.MaxWait > 0
 // has no records and no error.
 func (p *Partition) fetchLocal(log *commitlog.Log, f *FetchPartition, req *FetchRequest, q reader.Query) {
 	r := &f.Result
-	if req.Follower != nil && !req.prefetches.enabled { // a repair, or a fetcher without other partitions
+	// A repair, or a fetcher without other partitions, delays nothing else by scanning within its request.
+	if req.Follower != nil && !req.prefetches.enabled {
 		r.Read, r.Err = log.Read(q.Offset, q.MaxBytes, q.Isolation, q.First)
 		return
 	}
@@ -196,7 +204,9 @@ func (p *Partition) fetchLocal(log *commitlog.Log, f *FetchPartition, req *Fetch
 		r.Err = ErrNotLeaderOrFollower // the consumer returns to the leader
 	}
 	if r.Err == commitlog.ErrNotReady || r.Err == ErrRepairPending {
-		r.Err, r.awaitsScan, req.awaitsScan = nil, true, true
+		r.Err = nil
+		r.awaitsScan = true
+		req.awaitsScan = true
 	}
 }
 

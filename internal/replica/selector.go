@@ -9,12 +9,18 @@ func (s *PartitionState) PreferredReplica(rack []byte, offset int64, v *View) in
 	if s.leadership == nil || isInRack(rack, s.Leader, v) {
 		return s.Leader
 	}
-	best, longest := s.Leader, int64(-1)
+	best := s.Leader
+	longest := int64(-1)
 	for i := range s.leadership.followers {
 		r := &s.leadership.followers[i]
-		has := r.LogStart <= offset && offset <= r.LogEnd
-		if has && r.LogEnd > longest && slices.Contains(s.ISR, r.ID) && isInRack(rack, r.ID, v) {
-			best, longest = r.ID, r.LogEnd
+		hasOffset := r.LogStart <= offset && offset <= r.LogEnd
+		if !hasOffset || r.LogEnd <= longest {
+			continue
+		}
+		// A follower outside the ISR may lag without limit.
+		if slices.Contains(s.ISR, r.ID) && isInRack(rack, r.ID, v) {
+			best = r.ID
+			longest = r.LogEnd
 		}
 	}
 	return best

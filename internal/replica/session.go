@@ -64,7 +64,7 @@ type Watermarks struct{ HighWatermark, LastStable, LogStart int64 }
 
 // Watermarks returns the offsets for a partition that has no error.
 func (f *FetchPartition) Watermarks() Watermarks {
-	if f.session.idle {
+	if f.session.idle { // the partition was not read, because it has not changed
 		return f.session.sent
 	}
 	o := f.Result.Read.Offsets
@@ -82,15 +82,19 @@ func (e *sessionEntry) resolvedAs(t *Topic) {
 
 // knownName returns the name that the topic had when the client's session last resolved it, or "".
 func (e *sessionEntry) knownName() string {
-	if t := e.topic; t != nil && t.hosted != nil && !t.session.ofConnection {
+	t := e.topic
+	resolved := t != nil && t.hosted != nil
+	if resolved && !t.session.ofConnection { // the client does not know of its connection's session
 		return t.hosted.Name
 	}
 	return ""
 }
 
 func (s *Session) init() {
-	s.op, s.lastFetchMs = purgatory.New(), new(atomic.Int64)
-	s.byName, s.byID = map[string]*sessionTopic{}, map[uuid.UUID]*sessionTopic{}
+	s.op = purgatory.New()
+	s.lastFetchMs = new(atomic.Int64)
+	s.byName = map[string]*sessionTopic{}
+	s.byID = map[uuid.UUID]*sessionTopic{}
 }
 
 // release detaches a removed session from its partitions.
@@ -121,6 +125,7 @@ func (s *Session) partitions(yield func(*FetchPartition) bool) {
 func (s *Session) topic(name []byte, id uuid.UUID) *sessionTopic {
 	switch t := s.recent; {
 	case t != nil && t.id == id && bytes.Equal(t.name, name):
+		// A request lists the partitions of a topic together, so this saves most lookups.
 	case s.useIDs:
 		s.recent = s.byID[id]
 	default:
@@ -129,7 +134,8 @@ func (s *Session) topic(name []byte, id uuid.UUID) *sessionTopic {
 	return s.recent
 }
 
-// Update copies a partition's request fields into the session, adding the partition if necessary. It returns the session's copy.
+// Update copies a partition's request fields into the session, adding the partition if necessary. It returns the
+// session's copy.
 func (s *Session) Update(f *FetchPartition) *FetchPartition {
 	t := s.topic(f.Name, f.TopicID)
 	if t == nil {
@@ -139,14 +145,24 @@ func (s *Session) Update(f *FetchPartition) *FetchPartition {
 	if own == nil {
 		own = s.addPartition(t, f.Index)
 	}
-	if own.Offset != f.Offset || own.LogStart != f.LogStart || own.LeaderEpoch != f.LeaderEpoch ||
-		own.LastFetchedEpoch != f.LastFetchedEpoch || own.DiskFull != f.DiskFull {
-		own.Offset, own.LogStart, own.LeaderEpoch = f.Offset, f.LogStart, f.LeaderEpoch
-		own.LastFetchedEpoch, own.DiskFull = f.LastFetchedEpoch, f.DiskFull
-		s.activate(own)
+	if !own.repeatsRequestOf(f) {
+		own.Offset = f.Offset
+		own.LogStart = f.LogStart
+		own.LeaderEpoch = f.LeaderEpoch
+		own.LastFetchedEpoch = f.LastFetchedEpoch
+		own.DiskFull = f.DiskFull
+		s.activate(own) // an idle partition is not read, so the change would otherwise have no effect
 	}
 	own.MaxBytes = f.MaxBytes
 	return own
+}
+
+// repeatsRequestOf reports whether f and other have the same request fields. It ignores MaxBytes, which cannot change
+// the result for an idle partition.
+func (f *FetchPartition) repeatsRequestOf(other *FetchPartition) bool {
+	sameOffsets := f.Offset == other.Offset && f.LogStart == other.LogStart
+	sameEpochs := f.LeaderEpoch == other.LeaderEpoch && f.LastFetchedEpoch == other.LastFetchedEpoch
+	return sameOffsets && sameEpochs && f.DiskFull == other.DiskFull
 }
 
 func (s *Session) addTopic(name []byte, id uuid.UUID) *sessionTopic {
@@ -165,10 +181,13 @@ func (s *Session) addPartition(t *sessionTopic, index int32) *FetchPartition {
 	if s.privileged {
 		f.session.follower = &idleFollower{sessionMs: s.lastFetchMs}
 	}
-	t.parts[index], s.active = f, append(s.active, f)
+	t.parts[index] = f
+	s.active = append(s.active, f)
 	s.count++
 	if len(t.parts) > t.capacity {
-		t.capacity, s.capacity, s.peak = t.capacity+1, s.capacity+1, max(s.peak, s.capacity+1)
+		t.capacity++
+		s.capacity++
+		s.peak = max(s.peak, s.capacity)
 	}
 	s.moveToEnd(f)
 	return f
@@ -176,13 +195,16 @@ func (s *Session) addPartition(t *sessionTopic, index int32) *FetchPartition {
 
 func (s *Session) moveToEnd(f *FetchPartition) {
 	s.turns++
-	f.session.turn, s.unsorted = s.turns, true
+	f.session.turn = s.turns
+	s.unsorted = true
 }
 
-// Retain gives the session exactly the listed partitions, which Update has returned, in that order. It returns the list without
-// duplicates.
+// Retain gives the session exactly the listed partitions, which Update has returned, in that order. It returns the list
+// without duplicates.
 func (s *Session) Retain(list []*FetchPartition) []*FetchPartition {
-	before, once := s.turns, list[:0]
+	// Each listed partition gets a turn above before. That marks duplicates here, and the unlisted partitions below.
+	before := s.turns
+	once := list[:0]
 	for _, f := range list {
 		if f.session.turn <= before {
 			s.moveToEnd(f)
@@ -214,13 +236,15 @@ func (s *Session) forget(f *FetchPartition) {
 		f.session.setIdle(false)
 	}
 	f.watch.Stop()
-	f.session.topic, s.unsorted = nil, true
+	f.session.topic = nil
+	s.unsorted = true
 	s.count--
 	delete(t.parts, f.Index)
 	if len(t.parts) == 0 {
 		delete(s.byID, t.id)
 		delete(s.byName, string(t.name))
-		s.recent, s.capacity = nil, s.capacity-t.capacity
+		s.recent = nil // it may be t
+		s.capacity -= t.capacity
 	}
 }
 
@@ -236,21 +260,23 @@ func (f *FetchPartition) Changed() bool {
 // isUrgent reports whether the result has records, an error, a divergence or a preferred replica.
 func (f *FetchPartition) isUrgent() bool {
 	r := &f.Result
-	return r.Err != nil || r.Diverging || r.Redirected || r.Read.Slice.Size() > 0
+	needsReaction := r.Err != nil || r.Diverging || r.Redirected
+	return needsReaction || r.Read.Slice.Size() > 0
 }
 
-// startMoved reports whether the log start offset has advanced since the session's last response. DeleteRecords waits for
-// followers to learn that, so their fetch does not wait.
+// startMoved reports whether the log start offset has advanced since the session's last response. DeleteRecords waits
+// for followers to learn that, so their fetch does not wait.
 func (f *FetchPartition) startMoved() bool {
-	return f.Result.Read.Offsets.LogStart > f.session.sent.LogStart && f.session.sent.LogStart >= 0
+	sentBefore := f.session.sent.LogStart >= 0
+	return f.Result.Read.Offsets.LogStart > f.session.sent.LogStart && sentBefore
 }
 
-// Sent records that the result is sent to the client. A partition that returned records is read last from now on, so that every
-// partition gets a turn.
+// Sent records that the result is sent to the client. A partition that returned records is read last from now on, so
+// that every partition gets a turn.
 func (s *Session) Sent(f *FetchPartition) {
 	r := &f.Result
 	if r.Err != nil || r.Diverging { // a diverging client ignores the watermarks
-		f.session.sent.HighWatermark = -1
+		f.session.sent.HighWatermark = -1 // so that the next result counts as changed, and is sent
 		return
 	}
 	f.session.sent = f.Watermarks()

@@ -9,13 +9,13 @@ import (
 // need not even exist. A session that does not fit is not kept, and its client continues with full fetch requests.
 
 const (
-	// sessionPartitionBytes is the memory of a partition in a session, and sessionTopicBytes that of a topic without its name.
-	sessionPartitionBytes, sessionTopicBytes = 400, 400
+	sessionPartitionBytes = 400  // the memory of a partition in a session
+	sessionTopicBytes     = 400  // that of a topic without its name
+	sessionBytes          = 1024 // that of an empty session
+	sessionVacancyBytes   = 64   // what a forgotten partition leaves behind
 
-	// sessionBytes is the memory of an empty session, and sessionVacancyBytes what a forgotten partition leaves behind.
-	sessionBytes, sessionVacancyBytes = 1024, 64
-
-	// connectionSessionsBytesMax is the memory of consumers' sessions above which connections get none, if there is no other limit.
+	// connectionSessionsBytesMax is the memory of consumers' sessions above which connections get none, if there is no
+	// other limit.
 	connectionSessionsBytesMax = 256 << 20
 
 	// sessionMissingBytesMax limits what the sessions of one kind hold for partitions that are not on this broker.
@@ -30,8 +30,10 @@ type sessionMemory struct {
 
 // memory estimates what a session holds. The caller owns the session.
 func (s *Session) memory() sessionMemory {
-	m := sessionMemory{all: int64(sessionBytes + len(s.rack) + s.count*sessionPartitionBytes + (len(s.byName)+len(s.byID))*sessionTopicBytes)}
-	m.all += int64(s.peak-s.count) * sessionVacancyBytes
+	topicCount := len(s.byName) + len(s.byID)
+	m := sessionMemory{all: int64(sessionBytes + len(s.rack))}
+	m.all += int64(s.count*sessionPartitionBytes + topicCount*sessionTopicBytes)
+	m.all += int64(s.peak-s.count) * sessionVacancyBytes // maps and lists do not shrink
 	var counted *sessionTopic
 	for _, f := range s.active { // a partition that is missing is never idle
 		if f.partition != nil {
@@ -39,7 +41,9 @@ func (s *Session) memory() sessionMemory {
 		}
 		m.missing += sessionPartitionBytes
 		if t := f.session.topic; t != counted { // its name can have any length
-			counted, m.all, m.missing = t, m.all+int64(len(t.name)), m.missing+int64(sessionTopicBytes+len(t.name))
+			counted = t
+			m.all += int64(len(t.name))
+			m.missing += int64(sessionTopicBytes + len(t.name))
 		}
 	}
 	return m
@@ -76,20 +80,25 @@ func (c *Sessions) fitsLocked(s *Session, m sessionMemory, now time.Time) bool {
 	}
 	fits := func() bool {
 		total := c.totalLocked(s)
-		return (limit == 0 || total.all+m.all-s.charged.all <= limit) &&
-			total.missing+m.missing-s.charged.missing <= sessionMissingBytesMax
+		allFits := limit == 0 || total.all+m.all-s.charged.all <= limit
+		missingFits := total.missing+m.missing-s.charged.missing <= sessionMissingBytesMax
+		return allFits && missingFits
 	}
-	if fits() || s.ofConnection {
+	if fits() || s.ofConnection { // the session of a connection evicts no other
 		return fits()
 	}
 	for other, usage := range c.all {
-		if other != s && !usage.busy && now.Sub(usage.lastUsed) > c.o.EvictionAge {
+		unused := !usage.busy && now.Sub(usage.lastUsed) > c.o.EvictionAge
+		if other != s && unused {
 			c.removeLocked(other)
 			c.mu.evictions++
 		}
 	}
 	for _, other := range c.byConnection.Range {
-		if s.privileged || m.all > limit || fits() {
+		// These sessions belong to consumers, so they free nothing for a follower. Nor can they make room for a session
+		// that exceeds the limit by itself.
+		evictionCannotHelp := s.privileged || m.all > limit
+		if evictionCannotHelp || fits() {
 			break
 		}
 		c.removeLocked(other.(*Session))

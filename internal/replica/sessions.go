@@ -15,7 +15,8 @@ import (
 var (
 	ErrSessionNotFound = errors.New("fetch session not found")
 	ErrSessionEpoch    = errors.New("wrong fetch session epoch, or another request is using the session")
-	ErrSessionTopicID  = errors.New("the request and its fetch session disagree on whether topics are identified by name or by id")
+	ErrSessionTopicID  = errors.New(
+		"the request and its fetch session disagree on whether topics are identified by name or by id")
 )
 
 // Epochs of a full fetch.
@@ -31,9 +32,11 @@ const sessionPartitionsMax = 100_000
 type SessionOptions struct {
 	Slots       int              // max.incremental.fetch.session.cache.slots; 0: no sessions
 	EvictionAge time.Duration    // min.incremental.fetch.session.eviction.ms; 0: Kafka's 2 minutes
-	BytesMax    int64            // memory limit for all consumer sessions, and separately for all follower sessions; 0: no limit
 	Now         func() time.Time // nil: time.Now
 	Random      io.Reader        // source of session IDs, which must not fail; nil: the host's
+
+	// BytesMax limits the memory of all consumer sessions, and separately that of all follower sessions. 0 is no limit.
+	BytesMax int64
 }
 
 // Sessions is the fetch session cache. It remembers what each client fetches, so that the client sends only changes.
@@ -46,8 +49,9 @@ type Sessions struct {
 
 	// mu guards the fields below. A fetch takes it only to add, resize or remove a session.
 	//
-	// Invariant: slots counts the sessions that have an ID, and is at most Slots. ofConsumers and ofFollowers are the sums of
-	// charged over the sessions of each kind. A session can be removed while it is busy, and is then no longer charged.
+	// Invariant: slots counts the sessions that have an ID, and is at most Slots. ofConsumers and ofFollowers are the
+	// sums of charged over the sessions of each kind. A session can be removed while it is busy, and is then no longer
+	// charged.
 	mu struct {
 		sync.Mutex
 		slots     int
@@ -142,8 +146,8 @@ func (c *Sessions) Open(parts []FetchPartition, useIDs, privileged bool) *Sessio
 	return s
 }
 
-// OfConnection returns the session that serves a consumer's fetches without a session ID, for a request that has size partitions.
-// The client does not know of it, and it ends with conn. The result is nil if the cache has no room.
+// OfConnection returns the session that serves a consumer's fetches without a session ID, for a request that has size
+// partitions. The client does not know of it, and it ends with conn. The result is nil if the cache has no room.
 func (c *Sessions) OfConnection(conn context.Context, size int, useIDs bool) *Session {
 	s := findSession(&c.byConnection, conn)
 	if s == nil {
@@ -151,6 +155,8 @@ func (c *Sessions) OfConnection(conn context.Context, size int, useIDs bool) *Se
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// The request does without the session if that was evicted, belongs to another request, or has the other kind of
+	// keys.
 	if s.removed || s.usage.busy || s.useIDs != useIDs {
 		return nil
 	}
@@ -158,12 +164,14 @@ func (c *Sessions) OfConnection(conn context.Context, size int, useIDs bool) *Se
 	return s
 }
 
-// add returns a new session as busy, or nil if there is no room. It gets an ID and a slot unless it belongs to a connection.
+// add returns a new session as busy, or nil if there is no room. It gets an ID and a slot unless it belongs to a
+// connection.
 func (c *Sessions) add(s *Session, size int) *Session {
 	if size == 0 || size > sessionPartitionsMax || c.o.Slots == 0 {
 		return nil
 	}
-	s.created, s.epoch = c.o.Now(), 1
+	s.created = c.o.Now()
+	s.epoch = 1
 	s.usage = sessionUsage{busy: true, size: size, lastUsed: s.created}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,7 +179,11 @@ func (c *Sessions) add(s *Session, size int) *Session {
 	if s.ofConnection { // the most that Done can charge, so that not every request builds a session in vain
 		m.all += sessionBytes + int64(size)*sessionTopicBytes
 	}
-	if !c.fitsLocked(s, m, s.created) || !s.ofConnection && c.mu.slots >= c.o.Slots && !c.evictLocked(s) {
+	if !c.fitsLocked(s, m, s.created) {
+		return nil
+	}
+	lacksSlot := !s.ofConnection && c.mu.slots >= c.o.Slots // after fitsLocked, which may have freed slots
+	if lacksSlot && !c.evictLocked(s) {
 		return nil
 	}
 	s.init()
@@ -179,6 +191,7 @@ func (c *Sessions) add(s *Session, size int) *Session {
 		s.unfollow = context.AfterFunc(conn, func() { c.remove(s) })
 		c.byConnection.Store(s.key, s)
 	} else {
+		// 0 means "no session" in the protocol. The shift leaves 31 bits, so the ID is not negative.
 		for s.ID == 0 || findSession(&c.byID, s.ID) != nil {
 			s.ID = int32(random.Uint64(c.o.Random) >> 33)
 		}
@@ -199,22 +212,32 @@ func (c *Sessions) evictLocked(s *Session) bool {
 	var leastPriority int
 	for o, usage := range c.all {
 		if stale == nil || usage.lastUsed.Before(staleSince) {
-			stale, staleSince = o, usage.lastUsed
+			stale = o
+			staleSince = usage.lastUsed
 		}
 		if least == nil || o.priority(usage) < leastPriority {
-			least, leastPriority = o, o.priority(usage)
+			least = o
+			leastPriority = o.priority(usage)
 		}
 	}
 	switch {
 	case s.created.Sub(staleSince) > c.o.EvictionAge:
 		c.removeLocked(stale)
-	case leastPriority < s.priority(s.usage) && (s.privileged && !least.privileged || s.created.Sub(least.created) > c.o.EvictionAge):
+	case leastPriority < s.priority(s.usage) && c.mayDisplace(s, least):
 		c.removeLocked(least)
 	default:
 		return false
 	}
 	c.mu.evictions++
 	return true
+}
+
+// mayDisplace reports whether the new session s may take the slot of one with a lower priority. A young session is
+// protected, so that clients do not keep evicting each other. But replication does not wait for a consumer's session to
+// age.
+func (c *Sessions) mayDisplace(s, other *Session) bool {
+	followerOverConsumer := s.privileged && !other.privileged
+	return followerOverConsumer || s.created.Sub(other.created) > c.o.EvictionAge
 }
 
 // priority ranks followers above consumers, and then large sessions above small ones.
@@ -232,7 +255,7 @@ func (c *Sessions) Acquire(id, epoch int32, useIDs bool) (*Session, error) {
 		return nil, ErrSessionNotFound
 	}
 	if s.useIDs != useIDs {
-		c.remove(s)
+		c.remove(s) // the client starts over with a full fetch, so it will not use this session again
 		return nil, ErrSessionTopicID
 	}
 	s.mu.Lock()
@@ -243,7 +266,8 @@ func (c *Sessions) Acquire(id, epoch int32, useIDs bool) (*Session, error) {
 	case s.usage.busy || s.epoch != epoch:
 		return nil, ErrSessionEpoch
 	}
-	s.usage.busy, s.epoch = true, s.epoch%math.MaxInt32+1
+	s.usage.busy = true
+	s.epoch = s.epoch%math.MaxInt32 + 1 // wraps around to 1, because 0 and -1 mean a full fetch
 	return s, nil
 }
 
@@ -252,7 +276,7 @@ func (c *Sessions) Acquire(id, epoch int32, useIDs bool) (*Session, error) {
 func (c *Sessions) Done(s *Session) int32 {
 	s.end()
 	now := c.o.Now()
-	if m := s.memory(); m != s.measured {
+	if m := s.memory(); m != s.measured { // otherwise the fetch avoids the cache's lock
 		s.measured = m
 		c.resize(s, m, now)
 	}
@@ -260,7 +284,7 @@ func (c *Sessions) Done(s *Session) int32 {
 	defer s.mu.Unlock()
 	s.usage = sessionUsage{size: s.count, lastUsed: now}
 	if s.removed {
-		s.release()
+		s.release() // removeLocked has left that to the request that owned the session
 		return 0
 	}
 	return s.ID
@@ -270,7 +294,9 @@ func (c *Sessions) Done(s *Session) int32 {
 func (c *Sessions) resize(s *Session, m sessionMemory, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.removed || s.count == 0 || s.count > sessionPartitionsMax || !c.fitsLocked(s, m, now) {
+	sizeAllowed := s.count != 0 && s.count <= sessionPartitionsMax
+	// A session that was removed while it was busy must not be charged again.
+	if s.removed || !sizeAllowed || !c.fitsLocked(s, m, now) {
 		c.removeLocked(s)
 		return
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// A sharedLeader is a Leader for concurrent steps, which cannot use the fetcher's connection while a fetch waits on it. It
-// connects on demand, also after Close, and sends one request at a time. Its responses stay valid.
+// A sharedLeader is a Leader for concurrent steps, which cannot use the fetcher's connection while a fetch waits on it.
+// It connects on demand, also after Close, and sends one request at a time. Its responses stay valid.
 type sharedLeader struct {
 	connect func() Leader
 	turn    chan struct{} // full while conn is in use
@@ -53,7 +53,12 @@ func (l *sharedLeader) LogOffsets(ctx context.Context, topic string, index, epoc
 }
 
 // Lookup implements Leader.
-func (l *sharedLeader) Lookup(ctx context.Context, topic string, index, epoch int32, timestamp int64) (segment.TimestampOffset, error) {
+func (l *sharedLeader) Lookup(
+	ctx context.Context,
+	topic string,
+	index, epoch int32,
+	timestamp int64,
+) (segment.TimestampOffset, error) {
 	l.acquire()
 	defer l.release()
 	return l.conn.Lookup(ctx, topic, index, epoch, timestamp)

@@ -126,19 +126,22 @@ func (m *Manager) Lags() map[int32]Lag {
 	m.Partitions(func(p *Partition) {
 		p.followers.Lock()
 		defer p.followers.Unlock()
-		log, s := p.log.Load(), p.State()
+		log := p.log.Load()
+		s := p.State()
 		if log == nil || s.leadership == nil {
 			return
 		}
 		v := p.fullView(log, log.Offsets())
 		for _, r := range s.leadership.followers {
-			lag, has := lags[r.ID], max(r.LogEnd, v.LogStart)
+			lag := lags[r.ID]
+			has := max(r.LogEnd, v.LogStart) // LogEnd is -1 until the follower has fetched
 			if slices.Contains(s.ISR, r.ID) {
 				has = max(has, v.HW)
 			}
 			if has < v.End {
 				lag.Records += v.End - has
-				lag.Time = max(lag.Time, time.Duration(v.NowMs-max(r.lastCaughtUpMs(), s.leadership.sinceMs))*time.Millisecond)
+				sinceMs := max(r.lastCaughtUpMs(), s.leadership.sinceMs)
+				lag.Time = max(lag.Time, time.Duration(v.NowMs-sinceMs)*time.Millisecond)
 			}
 			lags[r.ID] = lag
 		}

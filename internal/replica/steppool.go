@@ -14,12 +14,12 @@ const (
 	otherWorkers  = 16
 )
 
-// smallRecordsMax is the size up to which a step's records may use another quarter of bytesMax. A few partitions that hang
-// with large responses then do not stop those with little traffic.
+// smallRecordsMax is the size up to which a step's records may use another quarter of bytesMax. A few partitions that
+// hang with large responses then do not stop those with little traffic.
 const smallRecordsMax = 64 << 10
 
-// A poolKey separates steps that must not queue after each other: those of different disks, and those of active partitions
-// from the first writes to a large new topic.
+// A poolKey separates steps that must not queue after each other: those of different disks, and those of active
+// partitions from the first writes to a large new topic.
 type poolKey struct {
 	dir    uuid.UUID
 	active bool
@@ -59,22 +59,30 @@ type stepPool struct {
 	}
 }
 
-// A droppedStep is a step whose records did not fit. Its partition stays busy until there is room, and then fetches them again.
+// A droppedStep is a step whose records did not fit. Its partition stays busy until there is room, and then fetches
+// them again.
 type droppedStep struct {
 	*step
 	size int
 }
 
-// hasRoom reports whether size more bytes may be copied. One step may exceed the limit, so that any batch fits eventually.
+// hasRoom reports whether size more bytes may be copied. One step may exceed the limit, so that any batch fits
+// eventually.
 func (p *stepPool) hasRoom(size int) bool {
-	return size == 0 || p.bytes <= p.bytesMax || size <= smallRecordsMax && p.bytes-p.bytesMax < p.bytesMax/4
+	if size == 0 || p.bytes <= p.bytesMax {
+		return true
+	}
+	// Small steps have a reserve, so that a few partitions that hang with large responses do not stop the others.
+	return size <= smallRecordsMax && p.bytes-p.bytesMax < p.bytesMax/4
 }
 
 // add queues a step. It copies the records, because the next fetch overwrites them.
 func (p *stepPool) add(s *step) {
 	size := len(s.response.Records)
 	if !p.hasRoom(size) {
-		s.kind, s.response = stepIgnore, ResponsePartition{}
+		// The records are dropped. The partition stays busy until there is room, and then fetches them again.
+		s.kind = stepIgnore
+		s.response = ResponsePartition{}
 		p.dropped = append(p.dropped, droppedStep{s, size})
 		return
 	}
@@ -128,6 +136,7 @@ func (p *stepPool) take() *step {
 		return nil
 	}
 	s := p.mu.queue[0]
-	p.mu.queue[0], p.mu.queue = nil, p.mu.queue[1:]
+	p.mu.queue[0] = nil // so that the queue's array does not keep the records alive
+	p.mu.queue = p.mu.queue[1:]
 	return s
 }

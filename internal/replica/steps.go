@@ -9,14 +9,16 @@ import (
 //
 //   - The loop runs the steps that are expected to be quick. They need no goroutine and no copy of their records.
 //   - Workers run the steps that are known to sync files, and those of partitions that were slow the last time.
-//   - If a step on the loop is slow nevertheless, it keeps its goroutine. A new goroutine takes over the loop, and gives
-//     the remaining steps to the workers.
+//   - If a step on the loop is slow nevertheless, it keeps its goroutine. A new goroutine takes over the loop, and
+//     gives the remaining steps to the workers.
 //
-// A partition has at most one step at a time. It is busy from the moment that the step is queued until the loop has seen
-// it end, and no fetch request contains it meanwhile. The leader therefore learns only of offsets that have been written.
+// A partition has at most one step at a time. It is busy from the moment that the step is queued until the loop has
+// seen it end, and no fetch request contains it meanwhile. The leader therefore learns only of offsets that have been
+// written.
 
 const (
-	// quickStepMax is the duration above which a step counts as slow. It also limits how long the loop waits for workers.
+	// quickStepMax is the duration above which a step counts as slow. It also limits how long the loop waits for
+	// workers.
 	quickStepMax = 4 * time.Millisecond
 	// overdueMax limits the steps that keep a former goroutine of the loop, because each also keeps a whole response in
 	// memory. At the limit, workers run all steps.
@@ -66,8 +68,13 @@ func (s *step) writesMetadata() bool {
 		return true
 	case stepAppend:
 		a := &s.response
+		// The first append to a log syncs its leader epochs, and one after a corrupt range stores the loss.
 		first := len(a.Records) > 0 && s.w.LastEpoch < 0 && s.w.pace.activeUntil == 0
-		return first || a.CorruptEnd > 0 || a.LogStart > s.w.p.logStart() && s.w.p.mirror.Load() == nil
+		if first || a.CorruptEnd > 0 {
+			return true
+		}
+		// A follower stores a higher log start offset. The leader of a copy does not adopt the source's in this step.
+		return a.LogStart > s.w.p.logStart() && s.w.p.mirror.Load() == nil
 	}
 	return false
 }
@@ -101,8 +108,11 @@ type stepRunner struct {
 }
 
 func (r *stepRunner) init(f *fetcher) {
-	r.f, r.batch, r.ended = f, 1, make(chan struct{}, 1)
-	r.watchdog.takeOver, r.watchdog.realTime = r.takeOver, f.m.o.Follow.RealTime
+	r.f = f
+	r.batch = 1 // 0 in step.awaitedIn means no batch
+	r.ended = make(chan struct{}, 1)
+	r.watchdog.takeOver = r.takeOver
+	r.watchdog.realTime = f.m.o.Follow.RealTime
 	r.pools = map[poolKey]*stepPool{}
 }
 
@@ -115,7 +125,11 @@ func (r *stepRunner) queue(s step) {
 	r.received += len(s.response.Records)
 	r.f.agenda.touch(s.w)
 	r.cautious = r.cautious && r.clock() < r.cautionEnd
-	if s.wasSlow() || s.writesMetadata() || r.cautious || r.overdue >= overdueMax {
+	expectedSlow := s.wasSlow() || s.writesMetadata()
+	// After an overdue step, the disk is probably slow for the others too, and each overdue step keeps a whole
+	// response.
+	loopAvoidsSteps := r.cautious || r.overdue >= overdueMax
+	if expectedSlow || loopAvoidsSteps {
 		r.delegate(s)
 	} else {
 		r.inline = append(r.inline, s)
@@ -127,15 +141,16 @@ func (r *stepRunner) delegate(s step) {
 	r.progressAt = r.clock()
 	dir, _ := s.w.p.State().assigned.Directory(r.f.m.o.NodeID)
 	s.pool = r.poolOf(poolKey{dir: dir, active: r.progressAt < s.w.pace.activeUntil})
-	if !s.wasSlow() {
+	if !s.wasSlow() { // waiting for a slow step would only delay the next fetch
 		s.awaitedIn = r.batch
 		r.awaited++
 	}
 	s.pool.add(&s)
 }
 
-// runQueued runs the steps that are queued for the loop, and waits briefly for those that workers are expected to finish
-// quickly. If it returns false, another goroutine has taken over the loop, and the caller must not use the fetcher again.
+// runQueued runs the steps that are queued for the loop, and waits briefly for those that workers are expected to
+// finish quickly. If it returns false, another goroutine has taken over the loop, and the caller must not use the
+// fetcher again.
 func (r *stepRunner) runQueued() bool {
 	if len(r.inline) > 0 && !r.runInline() {
 		return false
@@ -143,7 +158,9 @@ func (r *stepRunner) runQueued() bool {
 	if r.awaited > 0 {
 		r.awaitQuickSteps()
 	}
-	r.batch, r.awaited, r.received = r.batch+1, 0, 0
+	r.batch++
+	r.awaited = 0
+	r.received = 0
 	return true
 }
 
@@ -155,8 +172,10 @@ func (r *stepRunner) runInline() bool {
 		r.watchdog.enter(s)
 		r.f.do(s)
 		now := r.clock()
-		s.took, began = now-began, now
+		s.took = now - began
+		began = now
 		if !r.watchdog.leave(s) {
+			// Another goroutine has taken over the loop, so this step ends like one of a worker.
 			r.end(s)
 			return false
 		}
@@ -164,11 +183,13 @@ func (r *stepRunner) runInline() bool {
 	}
 	r.watchdog.endBatch(began)
 	clear(r.inline)
-	r.inline, r.next = r.inline[:0], 0
+	r.inline = r.inline[:0]
+	r.next = 0
 	return true
 }
 
-// awaitQuickSteps delays the next fetch by at most quickStepMax. On a fast disk, all partitions then stay in the session.
+// awaitQuickSteps delays the next fetch by at most quickStepMax. On a fast disk, all partitions then stay in the
+// session.
 func (r *stepRunner) awaitQuickSteps() {
 	timer := time.NewTimer(quickStepMax)
 	defer timer.Stop()
@@ -186,14 +207,16 @@ func (r *stepRunner) awaitQuickSteps() {
 func (r *stepRunner) takeOver() {
 	r.overdue++
 	r.progressAt = r.clock()
-	r.cautious, r.cautionEnd = true, r.progressAt+cautionFor
-	r.f.request.KeepRecords = true
+	r.cautious = true
+	r.cautionEnd = r.progressAt + cautionFor
+	r.f.request.KeepRecords = true // the overdue step still reads the last response, which the next must not overwrite
 	r.hold(&r.inline[r.next-1], r.received)
 	r.received = 0
 	for _, s := range r.inline[r.next:] {
 		r.delegate(s)
 	}
-	r.inline, r.next = nil, 0 // the overdue step still uses its element
+	r.inline = nil // the overdue step still uses its element
+	r.next = 0
 	r.f.loop()
 }
 
@@ -229,7 +252,7 @@ func (r *stepRunner) takeEnded() {
 	r.mu.Unlock()
 	for _, s := range ended {
 		r.f.m.fetchers.stepBytes.Add(-int64(s.holds))
-		if s.pool == nil {
+		if s.pool == nil { // it began on the loop, and became overdue
 			r.overdue--
 		} else {
 			s.pool.release(s)
@@ -243,21 +266,26 @@ func (r *stepRunner) takeEnded() {
 	}
 }
 
-// settle records the end of a step. This is the only place where a partition stops being busy, and it does so only after
-// the sync that flush.messages requires. last means that the loop has no other step left, so it can run that sync itself.
+// settle records the end of a step. This is the only place where a partition stops being busy, and it does so only
+// after the sync that flush.messages requires. last means that the loop has no other step left, so it can run that sync
+// itself.
 func (r *stepRunner) settle(s *step, now time.Duration, last bool) {
-	f, w := r.f, s.w
+	f := r.f
+	w := s.w
 	switch {
 	case s.kind == stepSync:
 		w.pace.slowSync = s.took > quickStepMax
 	case len(s.response.Records) > 0:
-		w.pace.slowAppend, w.pace.activeUntil = s.took > quickStepMax, now+activeFor
+		w.pace.slowAppend = s.took > quickStepMax
+		w.pace.activeUntil = now + activeFor
 	}
 	switch {
 	case w.assignment != w.p.assignment.Load():
+		// The partition has left this fetcher during the step, so no request may report its position.
 		w.cancelLoad()
 		w.fail()
 	case s.kind != stepSync && w.syncDue():
+		// The next fetch acknowledges these records to the leader, so the partition stays busy until they are synced.
 		f.request.AfterSync = true
 		sync := step{w: w, kind: stepSync}
 		if last && !sync.wasSlow() {
@@ -272,9 +300,9 @@ func (r *stepRunner) settle(s *step, now time.Duration, last bool) {
 	r.busy--
 }
 
-// pollInterval returns how long a fetch may wait at the leader while partitions are busy. They can rejoin the session only
-// with the next request, and canceling a request would cost the connection and the session. When many are busy, they rejoin
-// in larger groups, because each request makes the leader read all partitions that are not idle.
+// pollInterval returns how long a fetch may wait at the leader while partitions are busy. They can rejoin the session
+// only with the next request, and canceling a request would cost the connection and the session. When many are busy,
+// they rejoin in larger groups, because each request makes the leader read all partitions that are not idle.
 func (r *stepRunner) pollInterval() time.Duration {
 	grouping := min(time.Duration(r.busy)*20*time.Microsecond, 100*time.Millisecond)
 	return max((r.clock()-r.progressAt)/8, grouping, time.Millisecond)

@@ -93,7 +93,8 @@ func (ts *topics) set(t *Topic) {
 		if old := names[t.Name]; old != nil && old.ID != t.ID {
 			panic("BUG: topic " + t.Name + " was added again with a different id")
 		}
-		names[t.Name], ids[t.ID] = t, t
+		names[t.Name] = t
+		ids[t.ID] = t
 	})
 }
 
@@ -110,7 +111,9 @@ func (ts *topics) change(t *Topic, f func(names map[string]*Topic, ids map[uuid.
 	defer ts.mu.Unlock()
 	names := &ts.byName[maphash.String(ts.seed, t.Name)%topicShards]
 	ids := &ts.byID[idShard(t.ID)]
-	newNames, newIDs := copyOf(names.Load()), copyOf(ids.Load())
+	// Readers take no lock, so the change is made to copies.
+	newNames := copyOf(names.Load())
+	newIDs := copyOf(ids.Load())
 	f(newNames, newIDs)
 	names.Store(&newNames)
 	ids.Store(&newIDs)

@@ -14,12 +14,13 @@ const (
 	// records. Steps that do not wait for a disk are more than ten times as fast.
 	workMin   = 20
 	workBytes = 32 << 10
-	// sparseGap is the time between batches above which clearing the alarm after each costs less than letting it expire.
+	// sparseGap is the time between batches above which clearing the alarm after each costs less than letting it
+	// expire.
 	sparseGap = 500 * time.Microsecond
 )
 
-// A watchdog notices when the steps on a fetcher's loop wait for the disk. It measures progress instead of the duration of
-// a batch, because a batch can have 100,000 quick steps.
+// A watchdog notices when the steps on a fetcher's loop wait for the disk. It measures progress instead of the duration
+// of a batch, because a batch can have 100,000 quick steps.
 type watchdog struct {
 	takeOver func() // called on a new goroutine
 	realTime bool   // see alarm.New
@@ -53,7 +54,7 @@ func (d *watchdog) enter(s *step) {
 func (d *watchdog) leave(s *step) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.mu.current != s {
+	if d.mu.current != s { // check has given the loop to another goroutine
 		return false
 	}
 	d.mu.current = nil
@@ -65,21 +66,28 @@ func (d *watchdog) leave(s *step) bool {
 func (d *watchdog) endBatch(now time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	// Between sparse batches, the alarm would expire and wake a thread each time. Between dense ones, clearing it costs
+	// more.
 	if d.mu.armed && now-d.mu.endedAt > sparseGap {
 		d.mu.alarm.Clear()
 		d.mu.armed = false
 	}
-	d.mu.checked, d.mu.endedAt = false, now
+	d.mu.checked = false
+	d.mu.endedAt = now
 }
 
+// check runs when the alarm expires. It takes over the loop if the batch has done too little since the previous check.
 func (d *watchdog) check() {
 	d.mu.Lock()
+	// The first check of a batch cannot decide, because the batch may have begun only a moment ago.
 	overdue := d.mu.current != nil && d.mu.checked && d.mu.work < workMin
 	if overdue {
-		d.mu.current = nil
+		d.mu.current = nil // leave then tells the step's goroutine that it has lost the loop
 	}
 	watching := d.mu.current != nil
-	d.mu.armed, d.mu.checked, d.mu.work = watching, watching, 0
+	d.mu.armed = watching
+	d.mu.checked = watching
+	d.mu.work = 0
 	if watching {
 		d.mu.alarm.Set(watchInterval)
 	}
