@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/periodic"
 	"github.com/gregor-kafka/gregor/internal/support/purgatory"
@@ -326,6 +328,9 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	m.image.Store(d.After)
 	m.applyMirrors(d)
 	m.countElections(d)
+	if invariant.Enabled() {
+		invariant.Assert(m.checkNoLongerHosted(gone))
+	}
 	// The old logs must be gone before new ones are created, because a topic may be recreated under the same name.
 	errs := []error{m.deleteOrKeep(d, gone)}
 	var changed []*Partition
@@ -386,8 +391,24 @@ func (m *Manager) changeTopic(c topicChange) (changed []*Partition, err error) {
 		p.revisit()
 		m.announce(p)
 	}
+	if invariant.Enabled() {
+		invariant.Assert(m.checkNoLongerHosted(gone))
+	}
 	// The logs go last, when no request or fetcher can change them any more.
 	return changed, errors.Join(append(errs, m.removeReassigned(c.New, gone))...)
+}
+
+// checkNoLongerHosted checks the partitions whose logs are about to be deleted or set aside. Invariant: no new request
+// can find them, and their state rejects the requests and follower steps that already have them.
+func (m *Manager) checkNoLongerHosted(gone []*Partition) error {
+	for _, p := range gone {
+		hosted, _ := m.Partition(p.ID())
+		if s := p.State(); hosted == p || !s.Removed || s.Leading {
+			return fmt.Errorf("%v: the log is removed while it is in use (published: %t, removed: %t, leading: %t)",
+				p.ID(), hosted == p, s.Removed, s.Leading)
+		}
+	}
+	return nil
 }
 
 // announce calls OnChange. A broker that has resigned does not lead, although changes from before may still say so.

@@ -2,7 +2,9 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
@@ -11,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // This file has what a leader does to a mirrored partition that is not being fetched: recovery, promotion and the end
@@ -193,10 +196,14 @@ func (p *Partition) EndCopiedProducers(
 			return errNotFollowing
 		}
 		_, promotedAt = log.EpochEndOffset(t.Epoch - 1)
-		markers := endingMarkers(log.Producers(), mayIssue, log.Offsets().End, s.LeaderEpoch, time.Now().UnixMilli())
+		copied := log.Producers()
+		markers := endingMarkers(copied, mayIssue, log.Offsets().End, s.LeaderEpoch, time.Now().UnixMilli())
 		if len(markers) > 0 {
 			err = p.appendFetched(log, markers, s.LeaderEpoch, log.AppendMirrored)
 			p.publishMirrored(log, s, 0, 0)
+		}
+		if err == nil && invariant.Enabled() {
+			invariant.Assert(p.checkCopiedTransactionsEnded(log, copied))
 		}
 		end = log.Offsets().End
 		// The source can no longer supply the offsets that a power loss has taken, and they must not be assigned again.
@@ -213,6 +220,22 @@ func (p *Partition) EndCopiedProducers(
 		return -1, 0, err
 	}
 	return promotedAt, end - promotedAt, p.AwaitCommitted(ctx, tenure, end, time.Now().Add(mirrorCommitTimeout))
+}
+
+// checkCopiedTransactionsEnded checks a log after the markers of a promotion, given its producers from before them.
+// Invariant: none of their transactions is still open. No coordinator of this cluster would end it, so it would block
+// read_committed consumers.
+func (p *Partition) checkCopiedTransactionsEnded(log *commitlog.Log, copied []commitlog.ProducerInfo) error {
+	for _, open := range producersInTransaction(log) {
+		isSame := func(c commitlog.ProducerInfo) bool {
+			return c.ProducerID == open.ProducerID && c.TxnStartOffset == open.TxnStartOffset
+		}
+		if slices.ContainsFunc(copied, isSame) {
+			return fmt.Errorf("%v: the transaction of producer %d from offset %d is still open after the promotion",
+				p.ID(), open.ProducerID, open.TxnStartOffset)
+		}
+	}
+	return nil
 }
 
 // forgetCopiedProducers must be called before batches up to the given leader epoch are appended, except by

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/compaction"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // This file finds the records that a replica of a mirrored partition has only because it has missed their tombstones.
@@ -195,7 +197,24 @@ func (p *Partition) FindObsolete(
 	if o.at.next >= end {
 		clear(o.open) // a tombstone expires only after its marker, so the copy has not missed these
 	}
+	if invariant.Enabled() {
+		invariant.Assert(o.checkAbsentCompared())
+	}
 	return o, err
+}
+
+// checkAbsentCompared checks the records that are to be removed because the reference lacks them. Invariant: each of
+// them is among the offsets that have been compared.
+func (o *Obsolete) checkAbsentCompared() error {
+	for word, marks := range o.absent {
+		lowest := word*64 + int64(bits.TrailingZeros64(marks))
+		highest := word*64 + int64(bits.Len64(marks)) - 1
+		if lowest < o.first || highest >= o.at.next {
+			return fmt.Errorf("the offsets %d and %d count as obsolete, but only [%d, %d) were compared",
+				lowest, highest, o.first, o.at.next)
+		}
+	}
+	return nil
 }
 
 // compare handles the offsets from o.at.next to the end of the reference's next batch.

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // This file handles the records that the source of a mirror has deleted. If it starts after the end of the copy, the
@@ -90,7 +91,19 @@ func (p *Partition) bridgeSkipped(log *commitlog.Log, s *PartitionState, end int
 		gap := record.GapBatch(max(next, end-math.MaxInt32), end-1, epoch, timestamp)
 		err = p.appendFetched(log, gap, s.LeaderEpoch, log.AppendMirrored)
 	}
+	if err == nil && invariant.Enabled() {
+		invariant.Assert(p.checkBridgedTo(log, end))
+	}
 	return err
+}
+
+// checkBridgedTo checks a log after bridgeSkipped. Invariant: it has no unfilled offset below end, at which the
+// source's next batch starts.
+func (p *Partition) checkBridgedTo(log *commitlog.Log, end int64) error {
+	if got := log.Offsets().End; got < end {
+		return fmt.Errorf("%v: the skipped offsets end at %d, but are filled only up to %d", p.ID(), end, got)
+	}
+	return nil
 }
 
 // restartAfterSkipped sets the log aside for the mirror's delay, because the skipped offsets are too few to end its

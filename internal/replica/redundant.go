@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -60,10 +62,16 @@ func (s *sweeper) round(ctx context.Context) {
 		case e.Reason == discard.TopicDeleted || deleted:
 			err = s.m.o.Logs.RemoveSetAside(e.Path, discard.Requested)
 		case s.hasExpired(ctx, e):
+			if invariant.Enabled() {
+				invariant.Assert(checkSweptAsExpired(e))
+			}
 			err = s.m.o.Logs.RemoveSetAside(e.Path, discard.Retention)
 		case s.m.o.Follow.Leader == nil:
 		// This broker cannot read other replicas, which a comparison may need.
 		case s.isRedundant(ctx, e, before[e.Path], short[filepath.Dir(e.Path)]):
+			if invariant.Enabled() {
+				invariant.Assert(checkSweptAsRedundant(e))
+			}
 			err = s.m.o.Logs.RemoveSetAside(e.Path, discard.Redundant)
 		}
 		if err != nil && ctx.Err() == nil {
@@ -73,6 +81,26 @@ func (s *sweeper) round(ctx context.Context) {
 		}
 	}
 	s.m.comparedCopies.Store(new(s.tried))
+}
+
+// checkSweptAsExpired checks a directory that the sweeper removes for its age. Invariant: its records are known to have
+// been a part of their topic, and its note allows their expiry.
+func checkSweptAsExpired(e *discard.Entry) error {
+	if !followsTopic(e) || !e.MayExpire() {
+		return fmt.Errorf("%s expires, but must stay for an operator (reason %q, may expire: %t)",
+			e.Path, e.Reason, e.MayExpire())
+	}
+	return nil
+}
+
+// checkSweptAsRedundant checks a directory that the sweeper removes after a comparison. Invariant: it has nothing that
+// a comparison of batches cannot cover, such as unknown files or the only note of lost records.
+func checkSweptAsRedundant(e *discard.Entry) error {
+	if !e.Comparable() {
+		return fmt.Errorf("%s counts as redundant, but cannot be compared (lost records: %t, error: %v)",
+			e.Path, e.Lost, e.Err)
+	}
+	return nil
 }
 
 // shortOfSpace returns the log directories that are full, or have no room for logs as large as the entries in them.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A follower must not join the ISR with a log that lacks records or holds deleted ones. This file decides what a
@@ -143,6 +145,28 @@ func (l *followerLog) refetch(offset int64, committed bool, reason string) rejoi
 	return rejoinPlan{action: truncateLog, offset: max(offset, l.logStart), reason: reason}
 }
 
+// checkPlan checks the result of planRejoin. Invariants:
+//
+//   - A replica that may be elected keeps its log, and fetches at once.
+//   - A truncation for corruption or a lost marker removes no committed record of a compacted log; see refetch.
+//   - A follower waits for a repair only if it keeps a corrupt range for which one is pending.
+func (l *followerLog) checkPlan(plan rejoinPlan) error {
+	truncatesCommitted := plan.action == truncateLog && plan.offset < l.highWatermark
+	keepsPendingRange := slices.ContainsFunc(l.corrupt, func(r corruptRange) bool {
+		kept := plan.action == keepLog || r.first <= plan.offset
+		return kept && r.status == repairPending
+	})
+	switch {
+	case l.reliedOn && plan != rejoinPlan{}:
+		return fmt.Errorf("the plan %+v changes or delays a replica that may be elected: %+v", plan, *l)
+	case l.compacted && truncatesCommitted:
+		return fmt.Errorf("the plan %+v truncates committed records of a compacted log: %+v", plan, *l)
+	case plan.awaitRepair && !keepsPendingRange:
+		return fmt.Errorf("the plan %+v waits for a repair that is not pending: %+v", plan, *l)
+	}
+	return nil
+}
+
 // errAwaitsRepair keeps a follower from fetching, and so out of the ISR, while other replicas may repair its log.
 var errAwaitsRepair = errors.New("waiting for corrupt segments to be repaired from other replicas")
 
@@ -207,6 +231,9 @@ func (p *Partition) prepareLog(log *commitlog.Log, f *fetchState, v *View) error
 		return err
 	}
 	plan := planRejoin(&l)
+	if invariant.Enabled() {
+		invariant.Assert(l.checkPlan(plan))
+	}
 	var err error
 	switch plan.action {
 	case truncateAtHole:

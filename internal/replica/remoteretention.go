@@ -1,5 +1,11 @@
 package replica
 
+import (
+	"fmt"
+
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
+)
+
 // LeaderEpoch returns the partition's leader epoch, and whether this broker leads in it with a usable log.
 func (p *Partition) LeaderEpoch() (epoch int32, leads bool) {
 	_, s, err := p.elected(NoEpoch)
@@ -25,6 +31,22 @@ func (p *Partition) AdvanceLogStart(epoch int32, offset int64) (replicated int64
 	defer p.followers.Unlock()
 	s := p.State()
 	replicated = s.ReplicatedStart(replicated)
+	if invariant.Enabled() {
+		invariant.Assert(p.checkStartReplicated(s, replicated))
+	}
 	// The leadership may have ended meanwhile. Without followers in s, the result would then be this log's own start.
 	return replicated, s.CheckLeader(epoch)
+}
+
+// checkStartReplicated checks the offset below which the tier may delete segments. Invariant: no in-sync follower
+// starts below it, because such a follower could be elected and would then serve offsets whose records are gone. The
+// caller must hold p.followers.
+func (p *Partition) checkStartReplicated(s *PartitionState, start int64) error {
+	for _, id := range s.ISR {
+		if r := s.follower(id); r != nil && r.LogStart < start {
+			return fmt.Errorf("%v: the log start offset %d counts as replicated, but in-sync broker %d starts at %d",
+				p.ID(), start, id, r.LogStart)
+		}
+	}
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // The values of Partition.tierCheck say where a new leader of a tiered partition must look for records that its log
@@ -145,6 +146,9 @@ func (p *Partition) continueAfterTier(epoch int32, c *commitlog.Continuation) er
 		return err
 	}
 	m := p.topic.manager
+	if invariant.Enabled() {
+		invariant.Assert(p.checkFrozenForTier(log, c))
+	}
 	// RestartAfter destroys the local records, so they are set aside first unless the tier has them all.
 	if !c.Redundant {
 		detail := fmt.Sprintf(
@@ -178,6 +182,21 @@ func (p *Partition) continueAfterTier(epoch int32, c *commitlog.Continuation) er
 		"previous log end", c.Replaces,
 		"ended transactions", len(c.Markers))
 	return log.Flush()
+}
+
+// checkFrozenForTier checks a leader whose log is about to restart after the tier. Invariant: it accepts no append, and
+// its log still ends where the comparison with the tier saw it end. Otherwise the restart could destroy an acknowledged
+// record. The caller must hold p.follows.
+func (p *Partition) checkFrozenForTier(log *commitlog.Log, c *commitlog.Continuation) error {
+	if !log.Tiered() {
+		return nil // tiering was turned off meanwhile, which admits appends again
+	}
+	check := p.tierCheck.Load()
+	if end := log.Offsets().End; check == checkNothing || end != c.Replaces {
+		return fmt.Errorf("%v: the log restarts after the tier with check %d and end %d, but was compared up to %d",
+			p.ID(), check, end, c.Replaces)
+	}
+	return nil
 }
 
 // rejectRequests makes a leader wait for the tier, unless its log no longer ends at end.

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A follower never copies records that the leader has only in remote storage. It empties its log and continues after
@@ -190,6 +191,17 @@ func (f *fetcher) checkLineage(w *followedPartition, r *commitlog.RemoteState) e
 	return err
 }
 
+// checkRestartedAt checks a follower's log after a restart at the end of the remote records. Invariant: the log ends
+// there, because the next fetch reports that offset to the leader as replicated. The high watermark is there too,
+// because only committed records are uploaded.
+func (p *Partition) checkRestartedAt(log *commitlog.Log, remoteEnd int64) error {
+	if o := log.Offsets(); o.End != remoteEnd || o.HighWatermark != remoteEnd {
+		return fmt.Errorf("%v: the remote records end at %d, but the restarted log has end %d and high watermark %d",
+			p.ID(), remoteEnd, o.End, o.HighWatermark)
+	}
+	return nil
+}
+
 // restartAfter empties the follower's log, which continues after the remote records. The follower keeps its log start
 // offset if retention or DeleteRecords has raised it past the one that the leader had before the download.
 func (p *Partition) restartAfter(f *fetchState, r commitlog.RemoteState) error {
@@ -203,6 +215,9 @@ func (p *Partition) restartAfter(f *fetchState, r commitlog.RemoteState) error {
 		}
 		if err := m.o.Logs.RestartAfter(p.ID(), r); err != nil {
 			return err
+		}
+		if invariant.Enabled() {
+			invariant.Assert(p.checkRestartedAt(log, r.End))
 		}
 		m.o.Logger.Info("follower continues after the records in remote storage",
 			"partition", p.ID(),
