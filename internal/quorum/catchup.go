@@ -14,15 +14,15 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
-// catchUpInterval is how often CatchUp repeats a failed request. It also looks that often for the batches of an election or
-// a voter change, which are not published.
+// catchUpInterval is how often CatchUp repeats a failed request. It also looks that often for the batches of an
+// election or a voter change, which are not published.
 const catchUpInterval = 20 * time.Millisecond
 
 var errNoHighWatermark = errors.New("the active controller does not know the high watermark of the metadata log yet")
 
-// CatchUp waits until the subscribers have seen every change that the quorum had committed when it was called. It reads the
-// high watermark of another leader with one Fetch request to leader, which Kafka's controllers serve too. It fails only when ctx
-// is done, and may be called concurrently.
+// CatchUp waits until the subscribers have seen every change that the quorum had committed when it was called. It reads
+// the high watermark of another leader with one Fetch request to leader, which Kafka's controllers serve too. It fails
+// only when ctx is done, and may be called concurrently.
 func (q *Quorum) CatchUp(ctx context.Context, leader Source) error {
 	var end OffsetAndEpoch
 	var err error
@@ -33,6 +33,7 @@ func (q *Quorum) CatchUp(ctx context.Context, leader Source) error {
 		return cmp.Or(err, timeout)
 	}
 	for {
+		// The channel is taken before the check, so that a publication in between is not missed.
 		published := q.machine.publications.next()
 		if q.hasPublished(end) {
 			return nil
@@ -49,7 +50,13 @@ func (q *Quorum) CatchUp(ctx context.Context, leader Source) error {
 // highWatermark returns the end of the committed batches according to the leader, which may be this node.
 func (q *Quorum) highWatermark(ctx context.Context, leader Source) (OffsetAndEpoch, error) {
 	l := q.Leader()
-	r := FetchRequest{Replica: Identity{NodeID: metalog.NoNode}, Epoch: l.Epoch, From: q.LogEnd(), HighWatermark: -1, MaxBytes: 1}
+	r := FetchRequest{
+		Replica:       Identity{NodeID: metalog.NoNode},
+		Epoch:         l.Epoch,
+		From:          q.LogEnd(),
+		HighWatermark: -1,
+		MaxBytes:      1,
+	}
 	var a FetchResponse
 	var err error
 	if q.Leads() {
@@ -69,6 +76,8 @@ func (q *Quorum) hasPublished(end OffsetAndEpoch) bool {
 	if next >= end.Offset {
 		return true
 	}
+	// The image can stay below the high watermark, because the batches of an election or a voter change are not
+	// published. It is then enough that this log has the remaining batches, and that none of them changes the image.
 	if next < q.log.StartOffset() || !q.log.HasPrefix(end) {
 		return false
 	}
@@ -81,8 +90,8 @@ func (q *Quorum) hasPublished(end OffsetAndEpoch) bool {
 	return true
 }
 
-// changesImage reports whether an entry has records other than control records and the NoOpRecord of a new leader's barrier,
-// which raft does not pass to the state machine.
+// changesImage reports whether an entry has records other than control records and the NoOpRecord of a new leader's
+// barrier, which raft does not pass to the state machine.
 func changesImage(entry *raft.Log) bool {
 	if entry.Type != raft.LogCommand {
 		return false

@@ -42,6 +42,8 @@ func (q *Quorum) saveCommits() {
 	for {
 		select {
 		case <-q.commits:
+			// A sync for each commit would double the syncs of a metadata change, so one sync covers all commits within
+			// commitSyncDelay.
 			save(false)
 			if syncDue == nil {
 				syncDue = time.After(commitSyncDelay)
@@ -50,7 +52,8 @@ func (q *Quorum) saveCommits() {
 			save(true)
 			syncDue = nil
 		case <-q.stop:
-			if syncDue != nil || len(q.commits) > 0 {
+			unsynced := syncDue != nil
+			if unsynced || len(q.commits) > 0 {
 				save(true)
 			}
 			return
@@ -60,6 +63,7 @@ func (q *Quorum) saveCommits() {
 
 // recoveredAt returns the epoch of the last recovery in this node's log, or 0.
 func (q *Quorum) recoveredAt() int32 {
+	// A recovery begins at a multiple of RecoveryEpoch(0), so this rounds the committed epoch down to one.
 	epoch := metadata.RecoveryEpoch(q.log.Committed().Epoch) - metadata.RecoveryEpoch(0)
 	if q.log.Ancestry().Point(OffsetAndEpoch{Epoch: epoch}).Stamp == 0 { // failed elections have raised the epoch
 		return 0
@@ -85,18 +89,28 @@ func (q *Quorum) screen(request any) error {
 	default:
 		return nil
 	}
+	// The sender's log ends before the last recovery, so it must neither get a vote nor replace this log.
 	if epoch < uint64(q.recoveredAt()) {
 		return errReplacedQuorum
 	}
 	return nil
 }
 
+// screenLeader returns an error for a leader from before the last recovery, and fails the store if the current leader
+// lacks committed batches of this log.
 func (q *Quorum) screenLeader(r *raft.AppendEntriesRequest) error {
 	//lint:ignore SA1019 raft no longer reads this field, so it carries gregor's position
-	ancestry, recovered := ancestryIn(r.Leader), q.recoveredAt()
-	skipsRecovery := len(ancestry) > 0 && ancestry.Since(recovered)[0].Epoch < recovered && r.Term < uint64(metadata.RecoveryEpoch(recovered))
+	ancestry := ancestryIn(r.Leader)
+	recovered := q.recoveredAt()
+	// A heartbeat has no ancestry, and neither have the requests of earlier releases.
+	lacksRecovery := len(ancestry) > 0 && ancestry.Since(recovered)[0].Epoch < recovered
+	beforeNextRecovery := r.Term < uint64(metadata.RecoveryEpoch(recovered))
 	switch {
-	case r.Term < uint64(recovered), skipsRecovery:
+	case r.Term < uint64(recovered):
+		return errReplacedQuorum
+	case lacksRecovery && beforeNextRecovery:
+		// The replaced quorum has reached this term by elections. CheckLeader would stop this node instead of that
+		// leader.
 		return errReplacedQuorum
 	case r.Term < uint64(q.state.Epoch()):
 		return nil // a deposed leader may lack committed entries, and raft rejects it
@@ -106,6 +120,7 @@ func (q *Quorum) screenLeader(r *raft.AppendEntriesRequest) error {
 
 // stopIfReplaced stops this leader if the error of its request shows that the cluster has continued without it.
 func (q *Quorum) stopIfReplaced(voter raft.ServerAddress, err error) error {
+	// raft's transport carries only the text of an error, so errors.Is would not match.
 	if err != nil && err.Error() == errReplacedQuorum.Error() {
 		return q.log.Diverge("a recovery has replaced this node's quorum, according to node " + string(voter))
 	}
@@ -122,19 +137,27 @@ type olderLeader struct {
 // one that stays for much longer has a majority, and the voters have forgotten the observer's epoch. The observer then
 // stops, or returns to that leader's epoch, in which the next fetch compares the logs.
 func (o *observer) checkOlderLeader(l LeaderAndEpoch, from string) {
-	q, now := o.q, time.Now()
+	q := o.q
+	now := time.Now()
 	located, _, _ := q.locate(l.ID)
 	switch {
-	case l.ID == metalog.NoNode || l.Epoch < max(1, q.recoveredAt()):
+	case l.ID == metalog.NoNode:
+		// The response names no leader.
+	case l.Epoch < max(1, q.recoveredAt()):
+		// There was no response (epoch 0), or a recovery has replaced that leader's quorum.
 	case l.Epoch >= o.leader.Load().Epoch:
 		o.older = olderLeader{}
-	case from != l.Address && from != located: // a follower may be out of date
+	case from != l.Address && from != located:
+		// Only the leader's own response counts, because a follower may be out of date.
 	case l.ID != o.older.id || l.Epoch != o.older.epoch:
-		o.older = olderLeader{l.ID, l.Epoch, now}
+		o.older = olderLeader{id: l.ID, epoch: l.Epoch, since: now}
 	case now.Sub(o.older.since) < max(warnInterval, 5*q.opts.peers.FetchTimeout):
+		// It may be a deposed leader that has not stepped down yet.
 	case l.Epoch < o.endOfEpoch(o.leader.Load().Epoch).Epoch:
+		// This log has batches of a later epoch, which that leader cannot have.
 		_ = q.log.Diverge("the leader at " + from + " is in an earlier epoch") // the caller checks the store
 	default:
+		// This node has only heard of the later epoch, so it loses nothing by returning.
 		o.leader.Store(&LeaderAndEpoch{ID: metalog.NoNode, Epoch: l.Epoch})
 	}
 }

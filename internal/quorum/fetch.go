@@ -59,8 +59,11 @@ func (q *Quorum) Fetch(ctx context.Context, r FetchRequest) (FetchResponse, erro
 	ctx, cancel := context.WithTimeout(ctx, r.MaxWait)
 	defer cancel()
 	for {
-		changed, elected := q.machine.changed.next(), q.LeaderChanged()
+		// The channels are taken first, so that a change during fetchNow is not missed.
+		changed := q.machine.changed.next()
+		elected := q.LeaderChanged()
 		a, err := q.fetchNow(&r, q.snapshots.Newest().End)
+		// A search waits here for the next leader instead of polling, although its response is an error.
 		searching := r.Replica.NodeID < 0 && a.Leader.ID != q.opts.NodeID && !a.Leader.supersedes(r.Epoch)
 		hasData := len(a.Batches) > 0 || a.Diverging != nil || a.Snapshot != nil
 		hasNews := err != nil || hasData || a.HighWatermark > r.HighWatermark
@@ -81,27 +84,35 @@ func (q *Quorum) Fetch(ctx context.Context, r FetchRequest) (FetchResponse, erro
 // fetchNow builds a response from the log and the given end of the newest snapshot. It starts over if a newer snapshot
 // was taken meanwhile, because the batches that were removed for it would otherwise be reported as a divergence.
 func (q *Quorum) fetchNow(r *FetchRequest, snapshot OffsetAndEpoch) (a FetchResponse, err error) {
-	a.HighWatermark, a.LogStart = -1, q.log.StartOffset()
+	a.HighWatermark = -1
+	a.LogStart = q.log.StartOffset()
 	if a.Leader, err = q.leadsIn(r.Epoch); err != nil {
 		return a, err
 	}
 	committed := q.committed()
+	// Until this leader has committed a batch of its own epoch, the previous leader may have reported a higher high
+	// watermark. Kafka's brokers exit if it decreases.
 	if committed.Epoch != r.Epoch {
-		return a, nil // the previous leader may have reported a higher high watermark, and Kafka's brokers exit if it decreases
+		return a, nil
 	}
+	// CatchUp, which sends no node ID, relies on the high watermark, and this node may have been deposed during a
+	// pause.
 	if r.Replica.NodeID < 0 && time.Since(q.QuorumHeard()) >= q.opts.peers.FetchTimeout {
-		return a, nil // CatchUp relies on the high watermark, and this node may have been deposed during a pause
+		return a, nil
 	}
 	a.HighWatermark = committed.Offset
 	a.Ancestry = q.log.Ancestry().Since(r.From.Epoch)
 	switch {
 	case r.From == snapshot || q.log.HasPrefix(r.From):
+		// The observer's log is a prefix of this one. HasPrefix alone would miss an end whose batch the snapshot has
+		// replaced.
 		q.progress.observerAt(r.Replica, r.From.Offset, committed.Offset, q.opts.Now())
 		a.Batches, err = q.log.Read(r.From.Offset, committed.Offset, min(r.MaxBytes, fetchBytesMax))
 	case r.From.Epoch < q.recoveredAt() && a.Ancestry.Divergence(r.From) != nil:
 		// A running Kafka broker would accept the snapshot, and delete the topics that the recovery has lost.
 		a.Diverging = a.Ancestry.Divergence(r.From)
 	case r.From.Before(snapshot):
+		// The batches that would continue the observer's log, or show where it diverges, may be gone.
 		a.Snapshot = &snapshot
 	default:
 		a.Diverging = new(q.log.EndOfEpoch(r.From.Epoch, snapshot))

@@ -52,6 +52,7 @@ func (m *stateMachine) Apply(log *raft.Log) any {
 		m.applied(log.Index)
 		return nil
 	}
+	// The commit is recorded and announced here, so that neither waits for slow subscribers.
 	m.committed(log.Index)
 	m.changed.wake()
 	p := &publication{done: make(chan struct{})}
@@ -105,7 +106,8 @@ func (m *stateMachine) next(batch record.Batch) (*metadata.Image, *metadata.Delt
 		return nil, nil, err
 	}
 	records, open, err := m.resolveTransaction(all)
-	if err != nil || open && len(records) == 0 {
+	allHeldBack := open && len(records) == 0
+	if err != nil || allHeldBack {
 		return nil, nil, err
 	}
 	return m.image.Load().Apply(records, batch.LastOffset(), batch.LeaderEpoch())
@@ -171,10 +173,14 @@ type stateSnapshot struct {
 func (s *stateSnapshot) take(m *stateMachine) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if s.err = m.mu.broken; s.err == nil && m.mu.transactions.Open() {
+	// A snapshot replaces the log, so the image must have every batch. It lacks those after a failed batch, and those
+	// of an open transaction.
+	s.err = m.mu.broken
+	if s.err == nil && m.mu.transactions.Open() {
 		s.err = errors.New("a metadata transaction is open")
 	}
-	s.image, s.now = m.image.Load(), m.now().UnixMilli()
+	s.image = m.image.Load()
+	s.now = m.now().UnixMilli()
 }
 
 // Persist implements raft.FSMSnapshot.

@@ -42,8 +42,8 @@ func (l *learners) add(s VoterInfo) bool {
 	return true
 }
 
-// mayLog limits the lines about failed streams, because a learner that the leader cannot reach restarts its stream several
-// times a second.
+// mayLog limits the lines about failed streams, because a learner that the leader cannot reach restarts its stream
+// several times a second.
 func (l *learners) mayLog() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,11 +64,13 @@ func (l *learners) remove(replica Identity) {
 // when this node loses the leadership, or when the learner becomes a voter. A learner restarts it by sending
 // UpdateVoter again.
 type learnerStream struct {
-	q         *Quorum
-	to        Identity
-	epoch     int32
-	transport *raft.NetworkTransport // not shared with raft, because a voter that has lost its disk has the same node id
-	next      uint64                 // index of the next entry to send
+	q     *Quorum
+	to    Identity
+	epoch int32
+	next  uint64 // index of the next entry to send
+
+	// transport is not shared with raft, because a voter that has lost its disk has the same node id.
+	transport *raft.NetworkTransport
 }
 
 // replicateTo starts a learnerStream unless one is running for the controller.
@@ -79,25 +81,35 @@ func (q *Quorum) replicateTo(s VoterInfo) {
 	link := newLink(q.opts.NodeID, func(ctx context.Context, _ int32) (net.Conn, error) {
 		return q.handshake(ctx, q.addressOf(s), s.Identity)
 	})
-	l := &learnerStream{q: q, to: s.Identity, epoch: q.state.Epoch(), transport: q.transportOver(link), next: q.raft.CommitIndex() + 1}
+	l := &learnerStream{
+		q:         q,
+		to:        s.Identity,
+		epoch:     q.state.Epoch(),
+		transport: q.transportOver(link),
+		next:      q.raft.CommitIndex() + 1,
+	}
 	q.done.Go(func() {
 		defer q.learners.remove(s.Identity)
 		defer l.transport.Close()
 		defer context.AfterFunc(q.link.life, func() { l.transport.Close() })()
 		if err := l.run(); err != nil && q.learners.mayLog() {
-			q.opts.Logger.Info("stopped replicating the metadata log to a non-voting controller", "controller", l.to, "err", err)
+			q.opts.Logger.Info("stopped replicating the metadata log to a non-voting controller",
+				"controller", l.to,
+				"err", err,
+			)
 		}
 	})
 }
 
 func (l *learnerStream) run() error {
 	for {
-		changed, committed := l.q.machine.changed.next(), l.q.raft.CommitIndex()
+		changed := l.q.machine.changed.next()
+		committed := l.q.raft.CommitIndex()
 		if _, err := l.q.leadsIn(l.epoch); err != nil {
 			return err
 		}
 		if voter, _ := l.q.VoterInfo(l.to.NodeID); voter.Identity == l.to {
-			return nil
+			return nil // the learner has become a voter, so raft replicates to it
 		}
 		err := l.sendEntries(committed)
 		if errors.Is(err, raft.ErrLogNotFound) {
@@ -119,9 +131,16 @@ func (l *learnerStream) run() error {
 }
 
 func (l *learnerStream) sendEntries(committed uint64) (err error) {
-	q, address := l.q, metalog.AddressOf(l.to.NodeID)
+	q := l.q
+	address := metalog.AddressOf(l.to.NodeID)
+	// If nothing new is committed, last is the entry before next, and the request has no entries.
 	last := max(min(committed, l.next+inFlightMax), l.next-1)
-	req := &raft.AppendEntriesRequest{RPCHeader: q.header(), Term: uint64(l.epoch), PrevLogEntry: l.next - 1, LeaderCommitIndex: last}
+	req := &raft.AppendEntriesRequest{
+		RPCHeader:         q.header(),
+		Term:              uint64(l.epoch),
+		PrevLogEntry:      l.next - 1,
+		LeaderCommitIndex: last,
+	}
 	if req.PrevLogTerm, err = q.termOf(req.PrevLogEntry); err != nil {
 		return err
 	}
@@ -139,7 +158,8 @@ func (l *learnerStream) sendEntries(committed uint64) (err error) {
 	switch err := q.appendInParts(send, req, &resp); {
 	case err != nil:
 		return err
-	case resp.Term > req.Term: // the learner reached that term while it was a voter, and ignores leaders of earlier terms
+	case resp.Term > req.Term:
+		// The learner reached that term while it was a voter, and ignores leaders of earlier terms.
 		return errors.Join(ErrUnknownEpoch, q.advanceEpoch())
 	case resp.Success:
 		last, _ = lastEntryOf(req)
@@ -147,9 +167,9 @@ func (l *learnerStream) sendEntries(committed uint64) (err error) {
 		if end, ok := q.log.EndOf(last); ok {
 			q.progress.observerAt(l.to, end.Offset, q.committed().Offset, q.opts.Now())
 		}
-	case l.next == 1:
+	case l.next == 1: // there is no earlier entry to try
 		return errors.New("the controller rejected the first entry of the log")
-	default:
+	default: // the learner lacks the previous entry
 		l.next = min(l.next-1, resp.LastLog+1)
 	}
 	return nil
@@ -160,6 +180,7 @@ func (q *Quorum) advanceEpoch() error {
 	if !q.log.IsOnlyVoter() {
 		return q.transferLeadership()
 	}
+	// A transfer needs another voter. Without a new epoch, the learner would never receive metadata again.
 	q.network.betweenRequests(func() { q.network.call(&raft.TimeoutNowRequest{RPCHeader: q.header()}) })
 	return nil
 }
@@ -171,15 +192,22 @@ func (l *learnerStream) sendSnapshot() error {
 	}
 	defer data.Close()
 	req := &raft.InstallSnapshotRequest{
-		RPCHeader: l.q.header(), SnapshotVersion: meta.Version, Term: uint64(l.epoch), LastLogIndex: meta.Index, LastLogTerm: meta.Term,
-		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex, Size: meta.Size,
+		RPCHeader:          l.q.header(),
+		SnapshotVersion:    meta.Version,
+		Term:               uint64(l.epoch),
+		LastLogIndex:       meta.Index,
+		LastLogTerm:        meta.Term,
+		Configuration:      raft.EncodeConfiguration(meta.Configuration),
+		ConfigurationIndex: meta.ConfigurationIndex,
+		Size:               meta.Size,
 	}
 	if err := l.q.positionSnapshot(req); err != nil {
 		return err
 	}
 	var resp raft.InstallSnapshotResponse
 	address := metalog.AddressOf(l.to.NodeID)
-	if err := l.transport.InstallSnapshot(raft.ServerID(address), address, req, &resp, data); err != nil || !resp.Success {
+	err = l.transport.InstallSnapshot(raft.ServerID(address), address, req, &resp, data)
+	if err != nil || !resp.Success {
 		return cmp.Or(err, errors.New("the controller rejected the snapshot"))
 	}
 	l.next = meta.Index + 1

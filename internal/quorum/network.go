@@ -21,8 +21,12 @@ func (q *Quorum) connect() *networkTransport {
 	q.link = newLink(q.opts.NodeID, q.dialOrTakeOffer)
 	q.state.Attach(func() { q.link.Close() }, q.checkOwnDirectory)
 	t := &networkTransport{
-		NetworkTransport: q.transportOver(q.link), q: q, ready: make(chan struct{}), requests: make(chan raft.RPC), acknowledged: map[raft.ServerAddress]chan acknowledgement{},
-		local: make(chan func()),
+		NetworkTransport: q.transportOver(q.link),
+		q:                q,
+		ready:            make(chan struct{}),
+		requests:         make(chan raft.RPC),
+		acknowledged:     map[raft.ServerAddress]chan acknowledgement{},
+		local:            make(chan func()),
 	}
 	t.watch = newLeaderWatch(t)
 	t.offers.process = rand.Text()
@@ -32,7 +36,9 @@ func (q *Quorum) connect() *networkTransport {
 
 func (q *Quorum) transportOver(l *link) *raft.NetworkTransport {
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: l, MaxPool: idleMax, Timeout: q.opts.peers.RequestTimeout,
+		Stream:          l,
+		MaxPool:         idleMax,
+		Timeout:         q.opts.peers.RequestTimeout,
 		MaxRPCsInFlight: 1,                     // no pipelining, so that every response passes through AppendEntries
 		Logger:          hclog.NewNullLogger(), // raft logs the same failures, and names the voter
 	})
@@ -57,8 +63,9 @@ type networkTransport struct {
 
 	preVote atomic.Pointer[raft.RequestPreVoteRequest] // the request of raft's newest pre-vote round
 
-	mu           sync.Mutex
-	acknowledged map[raft.ServerAddress]chan acknowledgement // the newest acknowledgement of each voter, for its notifyCommits goroutine
+	mu sync.Mutex
+	// acknowledged has the newest acknowledgement of each voter, for its notifyCommits goroutine.
+	acknowledged map[raft.ServerAddress]chan acknowledgement
 }
 
 // An acknowledgement describes the entries that a voter has confirmed.
@@ -71,15 +78,21 @@ type acknowledgement struct {
 var errSuspended = errors.New("this node sends no requests while the disk of its metadata log is not responding")
 
 // AppendEntries implements raft.Transport. After a failure it waits until the voter responds again and then retries
-// once, because raft doubles its backoff with each failure, up to ten seconds, and a voter that returns would wait for that.
-func (t *networkTransport) AppendEntries(_ raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+// once, because raft doubles its backoff with each failure, up to ten seconds, and a voter that returns would wait for
+// that.
+func (t *networkTransport) AppendEntries(
+	_ raft.ServerID,
+	target raft.ServerAddress,
+	args *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse,
+) error {
 	<-t.ready
 	send := func(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 		return t.appendUnlessSuspended(target, req, resp)
 	}
 	if isHeartbeat(args) { // raft limits their backoff, and they say nothing about the log
 		err := send(args, resp)
-		if !errors.Is(err, errSuspended) {
+		if !errors.Is(err, errSuspended) { // no request was sent, so the voter is not at fault
 			t.contacts.record(t.q.opts.Logger, target, args.Term, err)
 		}
 		return err
@@ -89,6 +102,7 @@ func (t *networkTransport) AppendEntries(_ raft.ServerID, target raft.ServerAddr
 		err = t.q.appendInParts(send, args, resp)
 	}
 	if err == nil && resp.Success {
+		// The voter has stored all entries of args, because appendInParts removes the others.
 		s := acknowledgement{term: args.Term}
 		s.lastIndex, s.lastTerm = lastEntryOf(args)
 		s.knownCommit = min(args.LeaderCommitIndex, s.lastIndex)
@@ -99,19 +113,27 @@ func (t *networkTransport) AppendEntries(_ raft.ServerID, target raft.ServerAddr
 }
 
 // appendUnlessSuspended sends nothing while this node is suspended, so that its followers elect another leader.
-func (t *networkTransport) appendUnlessSuspended(target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *networkTransport) appendUnlessSuspended(
+	target raft.ServerAddress,
+	req *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse,
+) error {
 	if t.q.suspended.Load() {
 		return errSuspended
 	}
 	sent := time.Now()
 	err := t.appendRetryingStale(target, req, resp)
-	if err == nil && resp.Term == req.Term {
+	if err == nil && resp.Term == req.Term { // a voter that responds with another term does not follow this leader
 		t.contacts.recordFollower(target, sent)
 	}
 	return err
 }
 
-func (t *networkTransport) appendRetryingStale(target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *networkTransport) appendRetryingStale(
+	target raft.ServerAddress,
+	req *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse,
+) error {
 	return retryStale(func() error { return t.q.sendAppend(t.NetworkTransport, target, *req, resp) })
 }
 
@@ -120,21 +142,29 @@ func (t *networkTransport) appendRetryingStale(target raft.ServerAddress, req *r
 // first part has one entry. The number doubles while responses are quick, and no part exceeds FetchBytes.
 //
 // If a part fails after others were stored, req is shortened to those entries and the call succeeds.
-func (q *Quorum) appendInParts(send func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	p, part := q.opts.peers, *req
+func (q *Quorum) appendInParts(
+	send func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error,
+	req *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse,
+) error {
+	p := q.opts.peers
+	part := *req
 	for sent, count := 0, 1; ; {
 		part.Entries = firstEntries(req.Entries[sent:], count, p.FetchBytes)
 		last, lastTerm := lastEntryOf(&part)
-		part.LeaderCommitIndex = min(req.LeaderCommitIndex, last) // a follower would also commit later entries, which were not compared
+		// With a higher commit index, a follower would also commit later entries of its log, which were not compared.
+		part.LeaderCommitIndex = min(req.LeaderCommitIndex, last)
 		var partResp raft.AppendEntriesResponse
 		began := time.Now()
 		err := send(&part, &partResp)
 		failed := err != nil || !partResp.Success
 		if failed && sent > 0 {
+			// raft takes the last entry of req as the voter's progress, and resp is still that of the last stored part.
 			req.Entries = req.Entries[:sent]
 			return nil
 		}
-		*resp, sent = partResp, sent+len(part.Entries)
+		*resp = partResp
+		sent += len(part.Entries)
 		if failed || sent == len(req.Entries) {
 			return err
 		}
@@ -149,7 +179,9 @@ func (q *Quorum) appendInParts(send func(*raft.AppendEntriesRequest, *raft.Appen
 // firstEntries returns up to count entries that fit into maxBytes, and the first one whatever its size.
 func firstEntries(entries []*raft.Log, count, maxBytes int) []*raft.Log {
 	for i, e := range entries {
-		if maxBytes -= len(e.Data) + len(e.Extensions); i == count || i > 0 && maxBytes < 0 {
+		maxBytes -= len(e.Data) + len(e.Extensions)
+		tooLarge := i > 0 && maxBytes < 0
+		if i == count || tooLarge {
 			return entries[:i]
 		}
 	}
@@ -165,7 +197,8 @@ func lastEntryOf(r *raft.AppendEntriesRequest) (index, term uint64) {
 }
 
 func isHeartbeat(r *raft.AppendEntriesRequest) bool {
-	return r.PrevLogEntry == 0 && r.PrevLogTerm == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0
+	noPosition := r.PrevLogEntry == 0 && r.PrevLogTerm == 0
+	return noPosition && len(r.Entries) == 0 && r.LeaderCommitIndex == 0
 }
 
 // awaitReachable waits until a voter responds to a heartbeat. It returns false if this node loses the leadership or the
@@ -176,7 +209,8 @@ func (t *networkTransport) awaitReachable(target raft.ServerAddress, term uint64
 		if !t.isVoter(target) || !q.raftLeadsIn(term) {
 			return false
 		}
-		if t.appendUnlessSuspended(target, &raft.AppendEntriesRequest{RPCHeader: q.header(), Term: term}, new(raft.AppendEntriesResponse)) == nil {
+		heartbeat := &raft.AppendEntriesRequest{RPCHeader: q.header(), Term: term}
+		if t.appendUnlessSuspended(target, heartbeat, new(raft.AppendEntriesResponse)) == nil {
 			return true
 		}
 	}
@@ -187,8 +221,15 @@ func (t *networkTransport) isVoter(target raft.ServerAddress) bool {
 	return slices.ContainsFunc(t.q.log.VoterIDs(), func(id int32) bool { return metalog.AddressOf(id) == target })
 }
 
-// InstallSnapshot implements raft.Transport. Like AppendEntries, it returns a failure only when the voter responds again.
-func (t *networkTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+// InstallSnapshot implements raft.Transport. Like AppendEntries, it returns a failure only when the voter responds
+// again.
+func (t *networkTransport) InstallSnapshot(
+	id raft.ServerID,
+	target raft.ServerAddress,
+	args *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
 	<-t.ready
 	if err := t.q.positionSnapshot(args); err != nil {
 		return err
@@ -210,6 +251,7 @@ func (t *networkTransport) acknowledge(target raft.ServerAddress, s acknowledgem
 		t.acknowledged[target] = newest
 		t.q.done.Go(func() { t.notifyCommits(target, newest) })
 	}
+	// An unread acknowledgement is dropped. Only this method sends, under mu, so the send below cannot block.
 	select {
 	case <-newest:
 	default:
@@ -221,12 +263,24 @@ func (t *networkTransport) acknowledge(target raft.ServerAddress, s acknowledgem
 // entry or after CommitTimeout, and until then the voter's broker would not know that it leads a partition.
 func (t *networkTransport) notifyCommits(target raft.ServerAddress, newest <-chan acknowledgement) {
 	var s acknowledgement
-	for q, greeted := t.q, t.q.greetings.next(); ; {
+	q := t.q
+	greeted := q.greetings.next()
+	for {
 		changed := q.machine.changed.next()
-		if committed := min(q.raft.CommitIndex(), s.lastIndex); committed > s.knownCommit && q.log.Has(s.lastIndex, s.lastTerm) {
+		// The voter may commit only entries that it has confirmed. If this log no longer has the last of them, a later
+		// leader may have replaced it, and the commit index would then refer to other entries.
+		committed := min(q.raft.CommitIndex(), s.lastIndex)
+		if committed > s.knownCommit && q.log.Has(s.lastIndex, s.lastTerm) {
 			s.knownCommit = committed
-			req := &raft.AppendEntriesRequest{RPCHeader: q.header(), Term: s.term, PrevLogEntry: s.lastIndex, PrevLogTerm: s.lastTerm, LeaderCommitIndex: committed}
-			_ = t.appendRetryingStale(target, req, new(raft.AppendEntriesResponse)) // raft repeats the commit index later
+			req := &raft.AppendEntriesRequest{
+				RPCHeader:         q.header(),
+				Term:              s.term,
+				PrevLogEntry:      s.lastIndex,
+				PrevLogTerm:       s.lastTerm,
+				LeaderCommitIndex: committed,
+			}
+			// A failure does no harm, because raft repeats the commit index later.
+			_ = t.appendRetryingStale(target, req, new(raft.AppendEntriesResponse))
 		}
 		select {
 		case s = <-newest:
@@ -246,7 +300,12 @@ func (t *networkTransport) notifyCommits(target raft.ServerAddress, newest <-cha
 // RequestPreVote implements raft.WithPreVote. It repeats a request that failed or was rejected after each election
 // timeout, for as long as raft's round lasts: a round is at least as long as the fetch timeout. It sends none
 // while the leaderWatch trusts the leader, because raft's timer also expires when this process was paused.
-func (t *networkTransport) RequestPreVote(_ raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *networkTransport) RequestPreVote(
+	_ raft.ServerID,
+	target raft.ServerAddress,
+	args *raft.RequestPreVoteRequest,
+	resp *raft.RequestPreVoteResponse,
+) error {
 	<-t.ready
 	q := t.q
 	t.preVote.Store(args)
@@ -258,10 +317,13 @@ func (t *networkTransport) RequestPreVote(_ raft.ServerID, target raft.ServerAdd
 		if err == nil {
 			err = t.sendPreVote(target, args, resp)
 		}
+		// A higher term ends raft's round. Any other rejection may be temporary, because the voter may not have lost
+		// its leader yet.
 		decided := err == nil && (resp.Granted || resp.Term > args.Term)
 		if decided || !q.sleep(jittered(q.opts.peers.ElectionTimeout)) {
 			return err
 		}
+		// The request is obsolete once raft has begun another round, has a leader, or has started the election.
 		if t.preVote.Load() != args || q.raft.State() != raft.Candidate || q.raft.CurrentTerm() >= args.Term {
 			return err
 		}
@@ -270,15 +332,25 @@ func (t *networkTransport) RequestPreVote(_ raft.ServerID, target raft.ServerAdd
 
 var errLeaderTrusted = errors.New("this node has not lost its leader")
 
-func (t *networkTransport) sendPreVote(target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *networkTransport) sendPreVote(
+	target raft.ServerAddress,
+	args *raft.RequestPreVoteRequest,
+	resp *raft.RequestPreVoteResponse,
+) error {
 	return retryStale(func() error {
-		return t.NetworkTransport.RequestPreVote(raft.ServerID(target), target, t.q.positionPreVote(target, *args), resp)
+		req := t.q.positionPreVote(target, *args)
+		return t.NetworkTransport.RequestPreVote(raft.ServerID(target), target, req, resp)
 	})
 }
 
 // RequestVote implements raft.Transport. It repeats a request that timed out while the election lasts, because a voter
 // with a slow disk may have stored its vote by then.
-func (t *networkTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t *networkTransport) RequestVote(
+	id raft.ServerID,
+	target raft.ServerAddress,
+	args *raft.RequestVoteRequest,
+	resp *raft.RequestVoteResponse,
+) error {
 	t.logElection(args)
 	<-t.ready
 	args = t.q.positionVote(*args)
@@ -295,7 +367,12 @@ func (t *networkTransport) RequestVote(id raft.ServerID, target raft.ServerAddre
 }
 
 // TimeoutNow implements raft.Transport.
-func (t *networkTransport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+func (t *networkTransport) TimeoutNow(
+	id raft.ServerID,
+	target raft.ServerAddress,
+	args *raft.TimeoutNowRequest,
+	resp *raft.TimeoutNowResponse,
+) error {
 	return retryStale(func() error { return t.NetworkTransport.TimeoutNow(id, target, args, resp) })
 }
 
@@ -307,7 +384,8 @@ const idleMax = 3
 func retryStale(send func() error) (err error) {
 	for range idleMax + 1 {
 		err = send()
-		if _, dialed := errors.AsType[dialError](err); err == nil || dialed || errors.Is(err, os.ErrDeadlineExceeded) {
+		_, dialFailed := errors.AsType[dialError](err)
+		if err == nil || dialFailed || errors.Is(err, os.ErrDeadlineExceeded) {
 			break
 		}
 	}

@@ -31,8 +31,8 @@ const observerWait = 500 * time.Millisecond
 // has no vote. It corresponds to Kafka's KafkaRaftClient on a node that is not a voter (docs/decisions/0020).
 type observer struct {
 	q *Quorum
-	// leader is never nil, and its epoch never decreases. The observer's goroutine replaces it only after it has
-	// written the new leader to quorum-state.
+	// leader is never nil, and its epoch decreases only in checkOlderLeader. The observer's goroutine stores a new
+	// leader only after it has written that leader to quorum-state.
 	leader atomic.Pointer[LeaderAndEpoch]
 	cancel context.CancelFunc
 
@@ -111,19 +111,27 @@ func (o *observer) backOff(ctx context.Context, why error) {
 
 // step sends one fetch request and handles the response.
 func (o *observer) step(ctx context.Context) error {
-	q, address := o.q, o.address
+	q := o.q
+	address := o.address
 	r := FetchRequest{
-		Replica: q.identity(), Epoch: o.leader.Load().Epoch, From: o.endOfEpoch(math.MaxInt32), HighWatermark: o.highWatermark.Load(),
-		MaxBytes: q.opts.peers.FetchBytes, MaxWait: observerWait,
+		Replica:       q.identity(),
+		Epoch:         o.leader.Load().Epoch,
+		From:          o.endOfEpoch(math.MaxInt32),
+		HighWatermark: o.highWatermark.Load(),
+		MaxBytes:      q.opts.peers.FetchBytes,
+		MaxWait:       observerWait,
 	}
 	within, cancel := context.WithTimeout(ctx, observerWait+q.opts.peers.RequestTimeout)
 	defer cancel()
 	a, err := q.opts.peers.Source.Fetch(within, address, r)
+	// Once a leader of this cluster has responded, the directories are right, and only this address is wrong.
 	if errors.Is(err, ErrOtherCluster) && !o.responded {
-		q.store.Fail(fmt.Errorf("%s: %w: the log directories of this node belong to cluster %s", address, err, q.opts.ClusterID))
+		q.store.Fail(fmt.Errorf("%s: %w: the log directories of this node belong to cluster %s",
+			address, err, q.opts.ClusterID))
 	}
 	o.checkOlderLeader(a.Leader, address)
 	leader := o.updateLeader(a.Leader)
+	// Only the leader of the requested epoch may append to this log or truncate it.
 	if err == nil && a.Leader.Epoch != r.Epoch {
 		err = fmt.Errorf("the response has epoch %d, but the request had epoch %d", a.Leader.Epoch, r.Epoch)
 	}
@@ -132,10 +140,11 @@ func (o *observer) step(ctx context.Context) error {
 	}
 	switch {
 	case err == nil:
-		o.responded, o.since = true, q.opts.Now()
+		o.responded = true
+		o.since = q.opts.Now()
 		q.succession.record(a.Leader.ID, a.Leader.Epoch)
 		return nil
-	case leader != "" && a.Leader.Epoch > r.Epoch:
+	case leader != "" && a.Leader.Epoch > r.Epoch: // a new leader is tried without a backoff
 		o.address = leader
 		return nil
 	case leader != "" && leader != address:
@@ -157,17 +166,22 @@ func (o *observer) nextAddress() {
 // stale.
 func (o *observer) updateLeader(l LeaderAndEpoch) (address string) {
 	known := *o.leader.Load()
-	if l.Epoch < max(known.Epoch, 1) || l.Epoch == known.Epoch && l.ID == metalog.NoNode {
+	stale := l.Epoch < max(known.Epoch, 1) // the epoch is 0 if there was no response
+	// An epoch has one leader, so a voter that does not know it must not make this node forget it.
+	nothingNew := l.Epoch == known.Epoch && l.ID == metalog.NoNode
+	if stale || nothingNew {
 		return ""
 	}
 	located, _, _ := o.q.locate(l.ID)
-	if l.Address == "" || slices.Contains(o.q.opts.peers.Voters, Voter{l.ID, located}) { // the configured address takes precedence
+	// The configured address takes precedence.
+	if l.Address == "" || slices.Contains(o.q.opts.peers.Voters, Voter{l.ID, located}) {
 		l.Address = located
 	}
 	if l != known && o.q.state.RecordLeader(l.ID, l.Epoch) == nil { // a write error stops the observer
 		o.leader.Store(&l)
 		o.q.leaderChanges.wake()
-		if l.ID != metalog.NoNode && (l.ID != known.ID || l.Epoch != known.Epoch) {
+		onlyAddressChanged := l.ID == known.ID && l.Epoch == known.Epoch
+		if l.ID != metalog.NoNode && !onlyAddressChanged {
 			o.q.logLeader(l.ID, l.Epoch)
 		}
 	}
@@ -180,6 +194,7 @@ func (o *observer) endOfEpoch(epoch int32) OffsetAndEpoch {
 
 // handle acts on a response from the leader.
 func (o *observer) handle(ctx context.Context, r *FetchRequest, a *FetchResponse) error {
+	// This comes first, because a leader that lacks committed batches of this log must not change it.
 	if err := o.q.log.CheckLeader(a.Ancestry); err != nil {
 		return err
 	}
@@ -213,7 +228,7 @@ func (o *observer) applyTo(highWatermark int64) error {
 			return err
 		}
 		o.q.recordCommit(index)
-		if entry.Type == raft.LogCommand {
+		if entry.Type == raft.LogCommand { // as on a voter, raft's own entries do not reach the state machine
 			o.q.machine.Apply(&entry)
 		}
 		o.applied = end
@@ -222,12 +237,17 @@ func (o *observer) applyTo(highWatermark int64) error {
 
 // truncate removes the batches that the leader does not have. An earlier leader sent them before they were committed.
 func (o *observer) truncate(end, leaders OffsetAndEpoch) error {
+	// The logs can match only as far as both have batches of that epoch.
 	to := min(o.endOfEpoch(leaders.Epoch).Offset, leaders.Offset)
 	switch committed := o.q.log.Committed(); {
 	case to < committed.Offset || leaders.Epoch < committed.Epoch:
-		return o.q.log.Diverge(fmt.Sprintf("the leader's log diverges from it at offset %d (epoch %d)", leaders.Offset, leaders.Epoch))
+		// The leader lacks committed batches, or their whole epoch. This log may be their last copy, so the node stops.
+		return o.q.log.Diverge(fmt.Sprintf("the leader's log diverges from it at offset %d (epoch %d)",
+			leaders.Offset, leaders.Epoch))
 	case to >= end.Offset:
-		return fmt.Errorf("the leader reports a divergence at offset %d, but this log ends at offset %d", to, end.Offset)
+		// Nothing would be removed, and without an error the same fetch would be repeated without a backoff.
+		return fmt.Errorf("the leader reports a divergence at offset %d, but this log ends at offset %d",
+			to, end.Offset)
 	}
 	return o.q.log.DeleteRange(o.q.log.IndexAt(to), math.MaxUint64)
 }
@@ -235,10 +255,19 @@ func (o *observer) truncate(end, leaders OffsetAndEpoch) error {
 // restore downloads a snapshot from the leader. If the snapshot is valid, it replaces the log.
 func (o *observer) restore(ctx context.Context, r *FetchRequest, end OffsetAndEpoch) error {
 	q := o.q
-	if end.Offset <= o.applied.Offset || end.Epoch < o.applied.Epoch || end.Epoch > r.Epoch {
-		return fmt.Errorf("snapshot %v is not between the applied offset %d (epoch %d) and the leader's epoch %d", end, o.applied.Offset, o.applied.Epoch, r.Epoch)
+	// The snapshot replaces the log and the image, so an older one would take back what the subscribers have seen.
+	goesBack := end.Offset <= o.applied.Offset || end.Epoch < o.applied.Epoch
+	afterLeadersEpoch := end.Epoch > r.Epoch // no leader has batches of a later epoch than its own
+	if goesBack || afterLeadersEpoch {
+		return fmt.Errorf("snapshot %v is not between the applied offset %d (epoch %d) and the leader's epoch %d",
+			end, o.applied.Offset, o.applied.Epoch, r.Epoch)
 	}
-	b, err := o.download(ctx, SnapshotRequest{Replica: r.Replica.NodeID, Epoch: r.Epoch, Snapshot: end, MaxBytes: q.opts.peers.FetchSnapshotBytes})
+	b, err := o.download(ctx, SnapshotRequest{
+		Replica:  r.Replica.NodeID,
+		Epoch:    r.Epoch,
+		Snapshot: end,
+		MaxBytes: q.opts.peers.FetchSnapshotBytes,
+	})
 	if err != nil {
 		return fmt.Errorf("snapshot %v: %w", end, err)
 	}
@@ -264,7 +293,9 @@ func (o *observer) download(ctx context.Context, r SnapshotRequest) (b []byte, e
 		r.Position = int64(len(b))
 		switch {
 		case len(a.Bytes) == 0 || r.Position > a.Size || a.Size > metalog.CheckpointSizeMax:
-			return nil, fmt.Errorf("invalid chunk of %d bytes that ends at byte %d of %d", len(a.Bytes), r.Position, a.Size)
+			// Without these limits, a faulty leader could keep this loop running, or use up the memory.
+			return nil, fmt.Errorf("invalid chunk of %d bytes that ends at byte %d of %d",
+				len(a.Bytes), r.Position, a.Size)
 		case r.Position == a.Size:
 			return b, nil
 		}
@@ -274,13 +305,15 @@ func (o *observer) download(ctx context.Context, r SnapshotRequest) (b []byte, e
 // snapshot writes a snapshot of the applied batches and removes them from the log, as raft does for a voter.
 func (o *observer) snapshot() error {
 	q := o.q
-	q.machine.flush()
+	q.machine.flush() // the image must have every batch up to o.applied
+	// The image lacks the records of an open transaction, which would be lost with their batches.
 	if q.machine.transactionOpen() || o.applied == q.snapshots.Newest().End {
 		return raft.ErrNothingNewToSnapshot
 	}
 	index := q.log.IndexAt(o.applied.Offset) - 1
 	state, stateErr := q.machine.Snapshot()
-	sink, err := q.snapshots.Create(raft.SnapshotVersionMax, index, uint64(o.applied.Epoch), raft.Configuration{}, 0, nil)
+	term := uint64(o.applied.Epoch)
+	sink, err := q.snapshots.Create(raft.SnapshotVersionMax, index, term, raft.Configuration{}, 0, nil)
 	if err := cmp.Or(stateErr, err); err != nil {
 		return err
 	}

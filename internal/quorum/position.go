@@ -44,7 +44,9 @@ func splitPosition(field []byte) (address []byte, at OffsetAndEpoch, ok bool) {
 	if len(b) < positionSize {
 		return field, at, false
 	}
-	return address, OffsetAndEpoch{Offset: int64(binary.BigEndian.Uint64(b)), Epoch: int32(binary.BigEndian.Uint32(b[8:]))}, true
+	at.Offset = int64(binary.BigEndian.Uint64(b))
+	at.Epoch = int32(binary.BigEndian.Uint32(b[8:]))
+	return address, at, true
 }
 
 // ancestryIn returns the ancestry that follows the position in a field, if any.
@@ -56,11 +58,16 @@ func ancestryIn(field []byte) metalog.Ancestry {
 // positionOf returns the position of an entry in the log or at the end of the snapshot.
 func (q *Quorum) positionOf(index, term uint64) (OffsetAndEpoch, error) {
 	at, ok := q.log.EndOf(index)
-	if !ok && index > 0 {
-		s := q.snapshots.Newest()
-		at, ok = s.End, s.Index == index
+	if index == 0 {
+		return at, nil // the position before the first entry
 	}
-	if index > 0 && (!ok || uint64(at.Epoch) != term) {
+	if !ok {
+		s := q.snapshots.Newest()
+		at = s.End
+		ok = s.Index == index
+	}
+	// With another term, the entry has been replaced since raft built the request.
+	if !ok || uint64(at.Epoch) != term {
 		return at, fmt.Errorf("entry %d of epoch %d: %w", index, term, raft.ErrLogNotFound)
 	}
 	return at, nil
@@ -78,7 +85,12 @@ func (q *Quorum) candidatePosition(index, term uint64) OffsetAndEpoch {
 
 // sendAppend sends a request with its position. If the follower reports where its log may match, resp.LastLog is set to
 // this node's index of that entry.
-func (q *Quorum) sendAppend(t *raft.NetworkTransport, target raft.ServerAddress, req raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (q *Quorum) sendAppend(
+	t *raft.NetworkTransport,
+	target raft.ServerAddress,
+	req raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse,
+) error {
 	if !isHeartbeat(&req) {
 		at, err := q.positionOf(req.PrevLogEntry, req.PrevLogTerm)
 		if err != nil {
@@ -120,7 +132,10 @@ func (q *Quorum) positionVote(req raft.RequestVoteRequest) *raft.RequestVoteRequ
 
 // positionPreVote returns a copy of a request, with its position unless the last handshake showed that the voter would
 // take it for a part of the address. A wrong guess affects only that one pre-vote, which changes no state.
-func (q *Quorum) positionPreVote(target raft.ServerAddress, req raft.RequestPreVoteRequest) *raft.RequestPreVoteRequest {
+func (q *Quorum) positionPreVote(
+	target raft.ServerAddress,
+	req raft.RequestPreVoteRequest,
+) *raft.RequestPreVoteRequest {
 	if byIndex, known := q.byIndex.Load(target); known && byIndex.(bool) {
 		return &req
 	}

@@ -81,23 +81,33 @@ type proposalBatch struct {
 
 func newProposals() proposals {
 	return proposals{
-		slots: make(chan struct{}, inFlightMax), queued: make(chan *proposalBatch, inFlightMax), decided: make(chan *proposalBatch, inFlightMax),
+		slots:      make(chan struct{}, inFlightMax),
+		queued:     make(chan *proposalBatch, inFlightMax),
+		decided:    make(chan *proposalBatch, inFlightMax),
 		committing: make(chan struct{}, 1),
 	}
 }
 
 // accepts reports whether another proposal can join the batch.
 func (c *proposalBatch) accepts(batch record.Batch) bool {
-	return c != nil && !c.sealed && c.size+len(batch) <= proposalBatchSizeMax && c.batches[0].LeaderEpoch() == batch.LeaderEpoch()
+	if c == nil || c.sealed {
+		return false
+	}
+	fits := c.size+len(batch) <= proposalBatchSizeMax
+	// A batch has one epoch, by which the log rejects a proposal that was generated under an earlier leadership.
+	sameEpoch := c.batches[0].LeaderEpoch() == batch.LeaderEpoch()
+	return fits && sameEpoch
 }
 
-// errStalledLeader ends the wait for a proposal when the leader is suspended, so that the caller can turn to the next one.
+// errStalledLeader ends the wait for a proposal when the leader is suspended, so that the caller can turn to the next
+// one.
 var errStalledLeader = fmt.Errorf("%w: its disk is not responding", ErrNotLeader)
 
 // waiter returns a function that waits until the batch is published. If ctx ends or giveUp is woken first, the batch
 // may still be committed.
 func (c *proposalBatch) waiter(giveUp *broadcast) func(context.Context) error {
 	return func(ctx context.Context) error {
+		// A known result takes precedence, because the select below chooses at random among ready cases.
 		select {
 		case <-c.done:
 			return c.err
@@ -120,8 +130,9 @@ func (q *Quorum) Tail() Tail {
 	m.Lock()
 	defer m.Unlock()
 	t := m.tail
-	if t.Image == nil {
-		t.Image, t.NextOffset = q.Image(), q.log.NextOffset()
+	if t.Image == nil { // no proposal is in flight
+		t.Image = q.Image()
+		t.NextOffset = q.log.NextOffset()
 	}
 	return t
 }
@@ -131,7 +142,11 @@ func (q *Quorum) Tail() Tail {
 //
 // An error from Propose means that nothing has changed; it rejects records that cannot be applied to t. After an error
 // from wait, the records may still have been committed. ctx limits the wait for room in the queue.
-func (q *Quorum) Propose(ctx context.Context, t Tail, records []metadata.Record) (wait func(context.Context) error, err error) {
+func (q *Quorum) Propose(
+	ctx context.Context,
+	t Tail,
+	records []metadata.Record,
+) (wait func(context.Context) error, err error) {
 	if !q.Leads() {
 		return nil, ErrNotLeader
 	}
@@ -141,6 +156,8 @@ func (q *Quorum) Propose(ctx context.Context, t Tail, records []metadata.Record)
 	if q.proposals.paused() {
 		return nil, errPaused
 	}
+	// The records are applied before they are proposed, because a committed batch that cannot be applied would stop the
+	// state machine of every node.
 	next := Tail{NextOffset: t.NextOffset + int64(len(records))}
 	if next.Image, _, err = t.Image.Apply(records, next.NextOffset-1, t.Image.Epoch); err != nil {
 		return nil, err
@@ -148,8 +165,8 @@ func (q *Quorum) Propose(ctx context.Context, t Tail, records []metadata.Record)
 	return q.submit(ctx, t, next, records, &q.suspensions)
 }
 
-// PauseWrites rejects proposals on this node for the given time, and waits for those in flight. A later call replaces the
-// time, so 0 ends the pause. The node keeps its role, and serves fetches and elections.
+// PauseWrites rejects proposals on this node for the given time, and waits for those in flight. A later call replaces
+// the time, so 0 ends the pause. The node keeps its role, and serves fetches and elections.
 func (q *Quorum) PauseWrites(ctx context.Context, d time.Duration) error {
 	m := &q.proposals.mu
 	m.Lock()
@@ -180,6 +197,7 @@ func (q *Quorum) awaitTail(t Tail) (func(context.Context) error, error) {
 	m := &q.proposals.mu
 	m.Lock()
 	defer m.Unlock()
+	// t may include proposals that have failed since, and the caller's response would then rest on them.
 	if m.tail.version != t.version {
 		return nil, ErrStale
 	}
@@ -190,16 +208,27 @@ func (q *Quorum) awaitTail(t Tail) (func(context.Context) error, error) {
 }
 
 // submit proposes records on top of t, and makes next the new Tail. Waking giveUp ends any wait.
-func (q *Quorum) submit(ctx context.Context, t, next Tail, records []metadata.Record, giveUp *broadcast) (func(context.Context) error, error) {
+func (q *Quorum) submit(
+	ctx context.Context,
+	t, next Tail,
+	records []metadata.Record,
+	giveUp *broadcast,
+) (func(context.Context) error, error) {
 	if err := errors.Join(ctx.Err(), q.machine.broken()); err != nil {
 		return nil, err
 	}
-	batch, err := metalog.ProposedBatch(records, t.Image.Feature(metadata.MetadataVersion), t.Epoch, q.opts.Now().UnixMilli())
+	batch, err := metalog.ProposedBatch(
+		records,
+		t.Image.Feature(metadata.MetadataVersion),
+		t.Epoch,
+		q.opts.Now().UnixMilli(),
+	)
 	if err != nil {
 		return nil, err
 	}
 	if len(batch) > metalog.BatchSizeMax {
-		return nil, fmt.Errorf("%d metadata records take %d bytes, which exceeds the batch size limit of %d", len(records), len(batch), metalog.BatchSizeMax)
+		return nil, fmt.Errorf("%d metadata records take %d bytes, which exceeds the batch size limit of %d",
+			len(records), len(batch), metalog.BatchSizeMax)
 	}
 	select {
 	case q.proposals.slots <- struct{}{}:
@@ -224,17 +253,19 @@ func (q *Quorum) enqueue(t, next Tail, batch record.Batch) (*proposalBatch, erro
 	switch {
 	case m.closed:
 		return nil, ErrClosed
-	case m.failure != nil:
+	case m.failure != nil: // the tail includes records that may not be in the log
 		return nil, m.failure
-	case m.tail.version != t.version:
+	case m.tail.version != t.version: // the records were generated without a later proposal, failure, pause or epoch
 		return nil, ErrStale
 	}
 	if !m.last.accepts(batch) {
 		m.last = &proposalBatch{done: make(chan struct{})}
 		q.proposals.queued <- m.last // does not block, because the proposal holds a slot
 	}
-	m.last.batches, m.last.size = append(m.last.batches, batch), m.last.size+len(batch)
-	next.version, next.Epoch = t.version+1, t.Epoch
+	m.last.batches = append(m.last.batches, batch)
+	m.last.size += len(batch)
+	next.version = t.version + 1
+	next.Epoch = t.Epoch
 	m.tail = next
 	return m.last, nil
 }
@@ -259,9 +290,12 @@ func (q *Quorum) commitBatch(c *proposalBatch) error {
 	if err != nil {
 		return err
 	}
+	// A leadership transfer takes this token, so that no batch is appended while it looks for a voter with the whole
+	// log.
 	q.proposals.committing <- struct{}{}
 	defer func() { <-q.proposals.committing }()
-	began, records := time.Now(), record.Batch(batch).Count()
+	began := time.Now()
+	records := record.Batch(batch).Count()
 	future := q.raft.Apply(batch, 0)
 	if err := future.Error(); err != nil {
 		return q.explain(err)
@@ -298,6 +332,7 @@ func (q *Quorum) completeProposals() {
 			}
 		}
 		q.proposals.reply(c)
+		// Each proposal in the batch holds one slot.
 		for range c.batches {
 			<-q.proposals.slots
 		}
@@ -313,7 +348,8 @@ func (p *proposals) reply(c *proposalBatch) {
 			m.tail.version++ // invalidates the Tails that were taken since the failure
 		}
 		m.tail.Image = nil
-		m.last, m.failure = nil, nil
+		m.last = nil
+		m.failure = nil
 	}
 	close(c.done)
 }
@@ -324,9 +360,11 @@ func (q *Quorum) explain(err error) error {
 	switch {
 	case errors.Is(err, raft.ErrRaftShutdown):
 		return ErrClosed
-	case failed != nil:
+	case failed != nil: // raft steps down after a failed write, so its error may hide the cause
 		return fmt.Errorf("metadata log: %w", failed)
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, metalog.ErrEpochChanged):
+	case errors.Is(err, raft.ErrNotLeader),
+		errors.Is(err, raft.ErrLeadershipLost),
+		errors.Is(err, metalog.ErrEpochChanged):
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
 	return err

@@ -81,11 +81,13 @@ func (t *networkTransport) route(rpc raft.RPC) error {
 	q := t.q
 	switch r := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
+		// The time that the newest leader's request waits for this node's disk must not count as that leader's silence.
 		if q.recordAnnouncement(r) && t.watch != nil {
 			defer t.watch.receiving()()
 		}
 		q.activity.receive(r.Entries)
 	case *raft.RequestVoteRequest:
+		// A node that has lost its log could elect a candidate that lacks committed entries of that log.
 		if q.withholdsVote() {
 			rpc.Respond(&raft.RequestVoteResponse{RPCHeader: q.header(), Term: r.Term}, nil)
 			return nil
@@ -106,6 +108,7 @@ func (t *networkTransport) route(rpc raft.RPC) error {
 			return err
 		}
 	case *raft.InstallSnapshotRequest:
+		// The transfer takes long and calls betweenRequests, so it cannot run on the goroutine of receive.
 		q.done.Go(func() { t.receiveSnapshot(rpc, r) })
 		return nil
 	}
@@ -169,15 +172,21 @@ func (t *networkTransport) receiveSnapshot(rpc raft.RPC, r *raft.InstallSnapshot
 }
 
 // install passes a snapshot to raft, unless this node has its entries. consumed reports whether raft has taken data.
-func (t *networkTransport) install(r *raft.InstallSnapshotRequest, data io.Reader) (resp raft.RPCResponse, consumed bool) {
+func (t *networkTransport) install(
+	r *raft.InstallSnapshotRequest,
+	data io.Reader,
+) (resp raft.RPCResponse, consumed bool) {
 	q := t.q
-	defer func() { t.installing.Store(consumed && q.store.Err() != nil) }() // raft and a failed store may disagree on the log
+	// If the store has failed after raft took the snapshot, the two may disagree on the log, so requests stay rejected.
+	defer func() { t.installing.Store(consumed && q.store.Err() != nil) }()
 	if err := t.beginInstall(); err != nil {
 		return raft.RPCResponse{Error: err}, false
 	}
 	q.translateSnapshot(r)
-	if r.LastLogIndex <= q.snapshots.Newest().Index || q.log.Has(r.LastLogIndex, r.LastLogTerm) { // a response was lost
-		return raft.RPCResponse{Response: &raft.InstallSnapshotResponse{RPCHeader: q.header(), Term: uint64(q.state.Epoch()), Success: true}}, false
+	// The leader repeats a snapshot whose response was lost. Installing it would drop the later entries of this log.
+	if r.LastLogIndex <= q.snapshots.Newest().Index || q.log.Has(r.LastLogIndex, r.LastLogTerm) {
+		success := &raft.InstallSnapshotResponse{RPCHeader: q.header(), Term: uint64(q.state.Epoch()), Success: true}
+		return raft.RPCResponse{Response: success}, false
 	}
 	installed := make(chan raft.RPCResponse, 1)
 	if err := t.deliver(raft.RPC{Command: r, Reader: data, RespChan: installed}); err != nil {
@@ -216,8 +225,11 @@ func (t *timedReader) Read(b []byte) (int, error) {
 // the vote goes to the address.
 func (q *Quorum) admitCandidate(from *raft.RPCHeader, index, term uint64) {
 	voters := q.log.VoterIDs()
-	known := slices.ContainsFunc(voters, func(id int32) bool { return metalog.AddressOf(id) == raft.ServerAddress(from.ID) })
+	known := slices.ContainsFunc(voters, func(id int32) bool {
+		return metalog.AddressOf(id) == raft.ServerAddress(from.ID)
+	})
 	unlisted := !known && len(voters) > 0
+	// If this node has the candidate's last entry, it also has every entry that could have added the candidate.
 	if unlisted && !q.log.Has(index, term) && index > q.snapshots.Newest().Index {
 		from.ID = []byte(metalog.AddressOf(voters[0]))
 	}

@@ -19,9 +19,11 @@ type search struct {
 	found  atomic.Pointer[LeaderAndEpoch]
 }
 
-// prepareSearch returns a search that starts by itself when a fetch that is sent now is overdue. The caller must call end.
+// prepareSearch returns a search that starts by itself when a fetch that is sent now is overdue. The caller must call
+// end.
 func (o *observer) prepareSearch(ctx context.Context) *search {
-	s, q := new(search), o.q
+	s := new(search)
+	q := o.q
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	if q.opts.peers.FastFailover == nil {
 		return s
@@ -29,6 +31,7 @@ func (o *observer) prepareSearch(ctx context.Context) *search {
 	known := *o.leader.Load()
 	after := known.Epoch
 	if known.ID == metalog.NoNode {
+		// The leader of the known epoch is unknown too, so the search accepts it.
 		after = max(0, after-1)
 	}
 	q.done.Add(1) // end releases it if the timer has not fired
@@ -61,7 +64,13 @@ func (s *search) end(q *Quorum) *LeaderAndEpoch {
 func (s *search) request(p *peers, address string, after int32) {
 	source, disconnect := p.FastFailover.Connect()
 	defer disconnect()
-	r := FetchRequest{Replica: Identity{NodeID: metalog.NoNode}, Epoch: after, HighWatermark: -1, MaxBytes: 1, MaxWait: observerWait}
+	r := FetchRequest{
+		Replica:       Identity{NodeID: metalog.NoNode},
+		Epoch:         after,
+		HighWatermark: -1,
+		MaxBytes:      1,
+		MaxWait:       observerWait,
+	}
 	for retry := backoff.Exponential(p.RetryBackoff, max(p.RetryBackoff, p.pace())); s.ctx.Err() == nil; {
 		next := time.Now().Add(retry.Next())
 		within, cancel := context.WithTimeout(s.ctx, observerWait+p.RequestTimeout)

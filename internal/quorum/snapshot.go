@@ -14,7 +14,9 @@ func (q *Quorum) applied(index uint64) {
 	if index >= q.machine.replayed {
 		q.caughtUpOnce.Do(func() { close(q.caughtUp) })
 	}
-	if q.snapshots.Due() || index > q.machine.replayed && q.staleSnapshot.Swap(false) {
+	// After a takeover, the snapshot is replaced once, as soon as a batch of the new leadership has been applied.
+	replacesStale := func() bool { return index > q.machine.replayed && q.staleSnapshot.Swap(false) }
+	if q.snapshots.Due() || replacesStale() {
 		select {
 		case q.wake <- struct{}{}:
 		default: // already requested
@@ -40,13 +42,15 @@ func (q *Quorum) maybeSnapshot() {
 	if q.machine.transactionOpen() {
 		return // the next batch requests a snapshot again
 	}
+	// The token excludes a snapshot from the leader, because raft takes whichever finishes last for the newest.
 	q.snapshotting <- struct{}{}
 	defer func() { <-q.snapshotting }()
 	err := q.takeSnapshot()
 	if err == nil {
 		err = q.store.Tidy()
 	}
-	if err != nil && !errors.Is(err, raft.ErrRaftShutdown) && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+	harmless := errors.Is(err, raft.ErrRaftShutdown) || errors.Is(err, raft.ErrNothingNewToSnapshot)
+	if err != nil && !harmless {
 		q.opts.Logger.Error("cannot take a metadata snapshot", "err", err)
 	}
 }

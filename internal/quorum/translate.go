@@ -24,6 +24,7 @@ func (t *networkTransport) translate(rpc *raft.RPC) error {
 			q.skipSnapshotted(r)
 			return nil
 		}
+		// While a snapshot is installed, the numbering may change, and the request is rejected below.
 		if !installing && !q.translateAppend(r, prev) {
 			t.reportEnd(rpc, q.log.EndOfEpoch(prev.Epoch, q.snapshots.Newest().End))
 		}
@@ -58,9 +59,12 @@ func (q *Quorum) indexOf(at OffsetAndEpoch) (index uint64, ok bool) {
 func (q *Quorum) translateAppend(r *raft.AppendEntriesRequest, prev OffsetAndEpoch) bool {
 	s := q.snapshots.Newest()
 	for prev.Offset < s.End.Offset && len(r.Entries) > 0 {
-		prev, r.PrevLogEntry, r.Entries = metalog.EndOfEntry(r.Entries[0]), r.Entries[0].Index, r.Entries[1:]
+		first := r.Entries[0]
+		prev = metalog.EndOfEntry(first)
+		r.PrevLogEntry = first.Index
+		r.Entries = r.Entries[1:]
 	}
-	if prev.Offset < s.End.Offset {
+	if prev.Offset < s.End.Offset { // the snapshot covers the whole request
 		prev = s.End
 	}
 	index, ok := q.indexOf(prev)
@@ -68,8 +72,12 @@ func (q *Quorum) translateAppend(r *raft.AppendEntriesRequest, prev OffsetAndEpo
 		r.PrevLogEntry = math.MaxUint64
 		return false
 	}
+	// The commit index keeps its distance from the previous entry. max prevents an underflow.
 	committed := max(index+r.LeaderCommitIndex, r.PrevLogEntry) - r.PrevLogEntry
-	r.PrevLogEntry, r.PrevLogTerm, r.LeaderCommitIndex = index, uint64(prev.Epoch), min(committed, index+uint64(len(r.Entries)))
+	r.PrevLogEntry = index
+	r.PrevLogTerm = uint64(prev.Epoch)
+	// Entries of this log after the request have not been compared with the leader's, so they must not be committed.
+	r.LeaderCommitIndex = min(committed, index+uint64(len(r.Entries)))
 	for i, e := range r.Entries {
 		e.Index = index + 1 + uint64(i)
 	}
@@ -83,7 +91,8 @@ func (q *Quorum) translateAppend(r *raft.AppendEntriesRequest, prev OffsetAndEpo
 
 // reportEnd adds a position to raft's response, so that the leader need not step back one entry at a time.
 func (t *networkTransport) reportEnd(rpc *raft.RPC, end OffsetAndEpoch) {
-	sender, responses := rpc.RespChan, make(chan raft.RPCResponse, 1)
+	sender := rpc.RespChan
+	responses := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = responses
 	t.q.done.Go(func() {
 		select {
@@ -106,28 +115,32 @@ func (q *Quorum) candidateEntry(end OffsetAndEpoch) (index, term uint64) {
 	}
 	s := q.snapshots.Newest()
 	if end.Before(s.End) {
-		return 0, 0
+		return 0, 0 // the candidate lacks committed entries
 	}
+	// The candidate has more of an epoch than this log, and at least one more entry.
 	if index, last := q.log.IndexUpTo(end.Offset - 1); last.Epoch == end.Epoch {
 		return index + 1, uint64(end.Epoch)
 	}
+	// This log has no earlier entry of that epoch, and raft compares the terms first.
 	return s.Index + 1, uint64(end.Epoch)
 }
 
 // translateSnapshot gives the leader's snapshot an index on this voter. No other request may be in progress.
 //
-// The leader's index is kept if possible, so that voters with equal numberings stay compatible with earlier releases. It
-// must be above the index of every entry that is known to precede the snapshot's end. The end offset always is.
+// The leader's index is kept if possible, so that voters with equal numberings stay compatible with earlier releases.
+// It must be above the index of every entry that is known to precede the snapshot's end. The end offset always is.
 func (q *Quorum) translateSnapshot(r *raft.InstallSnapshotRequest) {
 	_, end, ok := splitPosition(r.Leader)
 	if !ok {
 		return
 	}
 	s := q.snapshots.Newest()
+	// This node already has the snapshot's entries. With this index, install reports success and changes nothing.
 	if index, ok := q.indexOf(end); ok || end.Offset <= s.End.Offset {
 		r.LastLogIndex = index
 		return
 	}
+	// Committed entries precede the snapshot's end, and so do those of its epoch, because this log lacks that end.
 	preceding := max(s.Index, q.raft.CommitIndex())
 	if last := q.log.EndOfEpoch(end.Epoch, s.End); last.Epoch == end.Epoch {
 		index, _ := q.indexOf(last)
@@ -138,11 +151,13 @@ func (q *Quorum) translateSnapshot(r *raft.InstallSnapshotRequest) {
 	}
 }
 
-// beginInstall makes translate reject requests until installing is cleared, because a snapshot can change the numbering.
-// It returns once raft has processed the earlier requests.
+// beginInstall makes translate reject requests until installing is cleared, because a snapshot can change the
+// numbering. It returns once raft has processed the earlier requests.
 func (t *networkTransport) beginInstall() error {
 	t.betweenRequests(func() { t.installing.Store(true) })
-	if t.call(&raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}) == nil { // term 0 has no effect
+	// raft handles requests in order, so its response shows that the earlier ones are done. Term 0 has no effect.
+	barrier := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	if t.call(barrier) == nil {
 		return errRaftBusy
 	}
 	return nil

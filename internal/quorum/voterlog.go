@@ -19,16 +19,21 @@ type voterLog struct {
 // GetLog implements raft.LogStore.
 func (l voterLog) GetLog(index uint64, log *raft.Log) error {
 	err := l.Log.GetLog(index, log)
-	if s := l.q.snapshots.Newest(); errors.Is(err, raft.ErrLogNotFound) && index == s.Index && index > 1 {
-		*log, err = raft.Log{Index: index, Term: uint64(s.End.Epoch), Type: raft.LogNoop}, nil
+	s := l.q.snapshots.Newest()
+	endsSnapshot := index == s.Index && index > 1
+	if errors.Is(err, raft.ErrLogNotFound) && endsSnapshot {
+		*log = raft.Log{Index: index, Term: uint64(s.End.Epoch), Type: raft.LogNoop}
+		return nil
 	}
-	if err != nil && !errors.Is(err, raft.ErrLogNotFound) && l.q.link != nil {
+	readFailed := err != nil && !errors.Is(err, raft.ErrLogNotFound)
+	if readFailed && l.q.link != nil {
 		// raft would panic on a read error. Instead this node stops writing, sending and applying, and the broker shuts
 		// down.
 		l.q.store.Fail(err)
 		l.q.link.Close()
 		l.q.machine.setBroken(err)
-		*log, err = raft.Log{Index: index, Type: raft.LogNoop}, nil
+		*log = raft.Log{Index: index, Type: raft.LogNoop}
+		return nil
 	}
 	return err
 }
@@ -37,8 +42,11 @@ func (l voterLog) GetLog(index uint64, log *raft.Log) error {
 // down, so that the other voters need not wait for the fetch timeout.
 func (l voterLog) StoreLogs(logs []*raft.Log) error {
 	err := l.store(logs)
-	if q := l.q; err != nil && q.store.Err() != nil && q.network != nil {
-		<-q.network.ready
+	q := l.q
+	// An error that has not failed the store, such as a proposal of an earlier epoch, is no reason to resign.
+	logFailed := err != nil && q.store.Err() != nil
+	if logFailed && q.network != nil {
+		<-q.network.ready // q.raft may not be set yet
 		if q.raft.State() == raft.Leader && !q.log.IsOnlyVoter() {
 			q.abdicate(err)
 		}
@@ -49,6 +57,7 @@ func (l voterLog) StoreLogs(logs []*raft.Log) error {
 // store stores entries. The first entry of this node's own leadership is the only no-op without bytes.
 func (l voterLog) store(logs []*raft.Log) error {
 	if first := logs[0]; first.Type == raft.LogNoop && len(first.Data) == 0 {
+		// quorum-state must name this leader before the log does. Kafka would otherwise win the same epoch again.
 		if err := l.q.state.RecordElectionWon(int32(first.Term)); err != nil {
 			return err
 		}
