@@ -26,8 +26,8 @@ const stragglerWait = 20 * time.Millisecond
 // a pre-vote, so the campaign requests the pre-votes itself. With a majority it has raft start the election, in the way
 // of a leadership transfer.
 //
-// All followers lose the leader at about the same time. To avoid a split vote, each yields to a voter with a longer log,
-// or with the same log and a lower node id.
+// All followers lose the leader at about the same time. To avoid a split vote, each yields to a voter with a longer
+// log, or with the same log and a lower node id.
 //
 // A campaign ends when a leader sends a request, the term changes, or raft's own timer starts an election.
 type campaign struct {
@@ -57,7 +57,8 @@ type pollResult struct {
 }
 
 func (c *campaign) run() {
-	t, q := c.w.t, c.w.t.q
+	t := c.w.t
+	q := t.q
 	defer c.ended.Store(true)
 	var voters []raft.ServerAddress
 	t.betweenRequests(func() { voters = c.begin() })
@@ -74,7 +75,10 @@ func (c *campaign) run() {
 	ticker := time.NewTicker(pollIntervalMax / 2)
 	defer ticker.Stop()
 	var majoritySince time.Time
-	for began := time.Now(); c.stood.Load() == nil && c.isCurrent() && q.raft.State() == raft.Follower; {
+	// The campaign is over once it has started the election, a leader or a new term has appeared, or raft's own timer
+	// has made this node a candidate.
+	continues := func() bool { return c.stood.Load() == nil && c.isCurrent() && q.raft.State() == raft.Follower }
+	for began := time.Now(); continues(); {
 		select {
 		case r := <-results:
 			stances[r.voter] = r.stance
@@ -83,7 +87,10 @@ func (c *campaign) run() {
 			return
 		}
 		count := c.tally(voters, stances)
-		if 1+count[supports] <= (1+len(voters))/2 {
+		// This node counts itself. An election without a majority of pre-votes would only raise the term, and depose a
+		// leader that the other voters still follow.
+		hasMajority := 1+count[supports] > (1+len(voters))/2
+		if !hasMajority {
 			majoritySince = time.Time{}
 			continue
 		}
@@ -123,19 +130,31 @@ func (c *campaign) tally(voters []raft.ServerAddress, stances map[raft.ServerAdd
 // begin marks the leader as lost and has raft forget it, so that this node grants pre-votes. It returns the other
 // voters, or nil if this node cannot be a candidate. It runs between requests.
 func (c *campaign) begin() (others []raft.ServerAddress) {
-	w, q := c.w, c.w.t.q
+	w := c.w
+	q := w.t.q
 	if w.trusted() != c.last {
+		return nil // the loss is stale: the leader has sent another request, or the term has changed
+	}
+	// These two steps come before the checks below, because a node that cannot be a candidate must still grant
+	// pre-votes.
+	w.lost.Store(c.last)
+	if !c.forgetLeader() {
 		return nil
 	}
-	w.lost.Store(c.last)
-	if !c.forgetLeader() || q.unwritable() != nil || w.t.resignation.abstains() {
+	// A node that cannot write its log, or that other nodes could not reach, would have to resign again.
+	if q.unwritable() != nil || w.t.resignation.abstains() {
 		return nil
 	}
 	var err error
-	if c.request, err = q.preVoteAfter(c.last.Epoch); err != nil || q.log.NextOffset() == 0 || q.checkOwnDirectory() != nil {
+	if c.request, err = q.preVoteAfter(c.last.Epoch); err != nil {
 		return nil
 	}
-	voters, self := q.raft.GetConfiguration().Configuration().Servers, metalog.AddressOf(q.opts.NodeID)
+	// A campaign does not pass through mayStand, so it must itself hold back a node with an empty or replaced disk.
+	if q.log.NextOffset() == 0 || q.checkOwnDirectory() != nil {
+		return nil
+	}
+	voters := q.raft.GetConfiguration().Configuration().Servers
+	self := metalog.AddressOf(q.opts.NodeID)
 	for _, v := range voters {
 		if v.Address != self {
 			others = append(others, v.Address)
@@ -148,11 +167,14 @@ func (c *campaign) begin() (others []raft.ServerAddress) {
 	return others
 }
 
-// forgetLeader makes raft a follower without a leader, and reports whether raft is still in the lost leader's term. raft
-// has no method for this, but takes its leader from each heartbeat, so it gets one that has no sender. A heartbeat
+// forgetLeader makes raft a follower without a leader, and reports whether raft is still in the lost leader's term.
+// raft has no method for this, but takes its leader from each heartbeat, so it gets one that has no sender. A heartbeat
 // changes neither the log nor the vote, and raft ignores it in a later term.
 func (c *campaign) forgetLeader() bool {
-	heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: uint64(c.last.Epoch)}
+	heartbeat := &raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
+		Term:      uint64(c.last.Epoch),
+	}
 	resp, _ := c.w.t.call(heartbeat).(*raft.AppendEntriesResponse)
 	return resp != nil && resp.Success
 }
@@ -162,10 +184,12 @@ func (c *campaign) poll(ctx context.Context, voter raft.ServerAddress, results c
 	retry := backoff.Exponential(pollIntervalMin, pollIntervalMax)
 	for ctx.Err() == nil {
 		var resp raft.RequestPreVoteResponse
-		r, delay := pollResult{voter: voter}, retry.Next()
+		r := pollResult{voter: voter}
+		delay := retry.Next()
 		switch err := c.w.t.sendPreVote(voter, c.request, &resp); {
 		case err != nil:
-			r.stance, delay = absent, c.w.t.q.opts.peers.RetryBackoff
+			r.stance = absent
+			delay = c.w.t.q.opts.peers.RetryBackoff
 		case resp.Granted:
 			r.stance = supports
 		case resp.Term >= c.request.Term: // a voter that has a leader responds with that leader's term
@@ -183,7 +207,9 @@ func (c *campaign) poll(ctx context.Context, voter raft.ServerAddress, results c
 // raft would obey even if it had just voted for another candidate.
 func (c *campaign) stand() {
 	q := c.w.t.q
+	// A better candidate to which this node has yielded gets time to win, because two candidates would split the vote.
 	wanted := time.Since(c.yielded) >= c.patience() && c.isCurrent()
+	// A node that is closing or cannot write its log could not lead.
 	mayStand := wanted && !q.closed.Load() && q.unwritable() == nil
 	if !mayStand || !c.forgetLeader() {
 		return
@@ -203,31 +229,38 @@ func (c *campaign) patience() time.Duration {
 func (c *campaign) outranks(r *raft.RequestPreVoteRequest) bool {
 	own := c.request
 	if stood := c.stood.Load(); stood != nil {
+		// This node's election is running, and a second candidate for the same term would split the vote.
 		return r.Term == own.Term && time.Since(*stood) < c.patience()
 	}
 	other, err := metalog.ParseAddress(raft.ServerAddress(r.Addr))
+	// Only candidates for the same term compete. A campaign that has ended must not block the voter that remains.
 	if err != nil || r.Term != own.Term || c.ended.Load() {
 		return false
 	}
 	sameLog := own.LastLogTerm == r.LastLogTerm && own.LastLogIndex == r.LastLogIndex
-	longerLog := slices.Compare([]uint64{own.LastLogTerm, own.LastLogIndex}, []uint64{r.LastLogTerm, r.LastLogIndex}) > 0
-	if longerLog || sameLog && c.w.t.q.opts.NodeID < other {
+	ownEnd := []uint64{own.LastLogTerm, own.LastLogIndex}
+	longerLog := slices.Compare(ownEnd, []uint64{r.LastLogTerm, r.LastLogIndex}) > 0
+	winsTie := sameLog && c.w.t.q.opts.NodeID < other
+	if longerLog || winsTie {
 		return true
 	}
 	c.yielded = time.Now()
 	return false
 }
 
-// screenPreVote returns the rejection of another voter's request for a pre-vote, or nil if raft decides. It never grants
-// one. w may be nil.
+// screenPreVote returns the rejection of another voter's request for a pre-vote, or nil if raft decides. It never
+// grants one. w may be nil.
 func (w *leaderWatch) screenPreVote(r *raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse {
 	if w == nil {
 		return nil
 	}
+	// A voter that still trusts its leader does not help to depose it. The request suggests that the leader has failed,
+	// so it is probed. The rejection has the leader's term, which poll reads as undecided.
 	if leader := w.trusted(); leader != nil && metalog.AddressOf(leader.ID) != raft.ServerAddress(r.Addr) {
 		w.doubt()
 		return &raft.RequestPreVoteResponse{RPCHeader: w.t.q.header(), Term: uint64(leader.Epoch)}
 	}
+	// This rejection has the requested term, which poll reads as a competing candidate.
 	if c := w.campaign.Load(); c != nil && c.outranks(r) {
 		return &raft.RequestPreVoteResponse{RPCHeader: w.t.q.header(), Term: r.Term}
 	}
@@ -253,7 +286,8 @@ func (t *networkTransport) logElection(r *raft.RequestVoteRequest) {
 	attrs := []any{"epoch", r.Term}
 	if t.watch != nil {
 		if c := t.watch.campaign.Load(); c != nil && c.stood.Load() != nil && c.request.Term == r.Term {
-			cause, attrs = c.cause, append(attrs, "leader", c.last.ID)
+			cause = c.cause
+			attrs = append(attrs, "leader", c.last.ID)
 		}
 	}
 	t.q.opts.Logger.Info("starting an election of the active controller", append(attrs, "cause", cause)...)

@@ -39,7 +39,8 @@ type absence struct {
 func (c *contacts) record(logger *slog.Logger, voter raft.ServerAddress, term uint64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	a, now := c.absent[voter], time.Now()
+	a := c.absent[voter]
+	now := time.Now()
 	if a.term != term {
 		a = absence{term: term, since: now}
 	}
@@ -56,8 +57,13 @@ func (c *contacts) record(logger *slog.Logger, voter raft.ServerAddress, term ui
 		}
 		return
 	case lasted >= absenceMax && now.Sub(a.warned) >= repeatAfter:
-		a.logged, a.warned = true, now
-		logger.Warn("voter is still unreachable, so the quorum tolerates one failure less; start it, or check the network", "voter", voter, "for", lasted, "err", err)
+		a.logged = true
+		a.warned = now
+		logger.Warn("voter is still unreachable, so the quorum tolerates one failure less; start it, or check the network",
+			"voter", voter,
+			"for", lasted,
+			"err", err,
+		)
 	case lasted >= absenceNotice && !a.logged:
 		a.logged = true
 		logger.Info("voter is unreachable", "voter", voter, "err", err)
@@ -68,8 +74,8 @@ func (c *contacts) record(logger *slog.Logger, voter raft.ServerAddress, term ui
 	c.absent[voter] = a
 }
 
-// recordFollower records that a voter has accepted the leader's term in a request that was sent at the given time. The time of
-// the response would be too late for a process that was paused before it read the response.
+// recordFollower records that a voter has accepted the leader's term in a request that was sent at the given time. The
+// time of the response would be too late for a process that was paused before it read the response.
 func (c *contacts) recordFollower(voter raft.ServerAddress, sent time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,6 +99,7 @@ func (c *contacts) majority(voters []int32, leader int32) time.Time {
 		}
 	}
 	slices.SortFunc(times, time.Time.Compare)
+	// More than half of the times are at or after this one.
 	return times[(len(times)-1)/2]
 }
 

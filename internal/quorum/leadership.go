@@ -20,11 +20,12 @@ func (q *Quorum) Leads() bool {
 
 // leadsNewestEpoch reports whether this node is the active leader, and has heard of no later one.
 func (q *Quorum) leadsNewestEpoch() bool {
+	// A successor's request is announced before raft processes it, which can take long if raft waits for the disk.
 	return q.leads.Load() && !q.suspended.Load() && q.announcedLeader().Epoch <= q.state.Epoch()
 }
 
-// ConfirmLeadership returns ErrNotLeader unless a majority of the voters still follows this node. Leads does not show that, because
-// a leader that is cut off learns of its successor only later.
+// ConfirmLeadership returns ErrNotLeader unless a majority of the voters still follows this node. Leads does not show
+// that, because a leader that is cut off learns of its successor only later.
 func (q *Quorum) ConfirmLeadership(ctx context.Context) error {
 	if q.mode == mode.Standalone {
 		return nil
@@ -51,11 +52,14 @@ func (q *Quorum) Leader() LeaderAndEpoch {
 	if q.mode == mode.Observer {
 		return *q.observer.leader.Load()
 	}
-	l, suspended := q.raftLeader(), q.suspended.Load()
+	l := q.raftLeader()
+	suspended := q.suspended.Load()
 	switch announced := q.announcedLeader(); {
-	case announced.Epoch > l.Epoch, suspended && announced.Epoch == l.Epoch:
+	case announced.Epoch > l.Epoch: // raft has not processed the new leader's request yet
 		l = announced
-	case suspended && l.ID == q.opts.NodeID:
+	case suspended && announced.Epoch == l.Epoch: // raft waits for the disk, so its leader may be out of date
+		l = announced
+	case suspended && l.ID == q.opts.NodeID: // other nodes must look for the next leader
 		l.ID = metalog.NoNode
 	}
 	if q.mode.Clustered() && l.ID != metalog.NoNode {
@@ -80,7 +84,8 @@ func (q *Quorum) raftLeader() LeaderAndEpoch {
 // the election first, and their requests would be rejected and retried after a backoff.
 func (q *Quorum) AwaitActive(ctx context.Context) {
 	elected := func() bool { return !q.leads.Load() && q.raft.State() == raft.Leader }
-	if q.network == nil || q.network.watch == nil || !elected() {
+	fastFailover := q.network != nil && q.network.watch != nil
+	if !fastFailover || !elected() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, q.opts.peers.pace())
@@ -108,11 +113,13 @@ func (q *Quorum) followRaft() {
 			if q.mode == mode.Standalone {
 				continue
 			}
-			if err := q.changeLeadership(leads); err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrClosed) {
+			err := q.changeLeadership(leads)
+			interrupted := errors.Is(err, ErrNotLeader) || errors.Is(err, ErrClosed)
+			if err != nil && !interrupted {
 				q.opts.Logger.Error("this controller was elected but cannot become the active controller", "err", err)
 			}
 		case <-failed:
-			failed = nil
+			failed = nil // the channel stays closed, and OnFailure is called only once
 			q.reportFailure()
 		}
 	}
@@ -130,6 +137,7 @@ func (q *Quorum) changeLeadership(leads bool) error {
 	if !leads {
 		return nil
 	}
+	// The token makes Close wait, because raft never completes a barrier after its Shutdown.
 	select {
 	case q.changing <- struct{}{}:
 		defer func() { <-q.changing }()
@@ -137,6 +145,8 @@ func (q *Quorum) changeLeadership(leads bool) error {
 		return ErrClosed
 	}
 	epoch := q.raft.CurrentTerm()
+	// If the term has changed, this node may have lost and regained the leadership, and the barrier says nothing about
+	// the epoch that was read above.
 	if err := q.raft.Barrier(0).Error(); err != nil || q.raft.CurrentTerm() != epoch {
 		return q.explain(cmp.Or(err, ErrNotLeader))
 	}
@@ -184,7 +194,8 @@ func (q *Quorum) completePrevious(ctx context.Context) error {
 // commit proposes records that form or end a transaction, and waits for them. It is called before any other proposal is
 // accepted.
 func (q *Quorum) commit(ctx context.Context, records []metadata.Record) error {
-	wait, err := q.submit(ctx, q.Tail(), Tail{}, records, new(broadcast)) // keeps waiting during a suspension, because it is not retried
+	// Nothing wakes this broadcast. The wait continues during a suspension, because the proposal is not retried.
+	wait, err := q.submit(ctx, q.Tail(), Tail{}, records, new(broadcast))
 	if err != nil {
 		return err
 	}

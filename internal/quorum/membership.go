@@ -62,8 +62,8 @@ func SplitAddress(address string) (host string, port uint16, ok bool) {
 	return host, uint16(n), err == nil && portErr == nil
 }
 
-// setInitialVoters chooses the voters for the first batch of a new or restored log. The log stores none if this controller has no
-// endpoints, or if the metadata.version is so old that its brokers could not read a VotersRecord.
+// setInitialVoters chooses the voters for the first batch of a new or restored log. The log stores none if this
+// controller has no endpoints, or if the metadata.version is so old that its brokers could not read a VotersRecord.
 func (q *Quorum) setInitialVoters() error {
 	if q.log.Voters() != nil || len(q.opts.peers.Endpoints) == 0 {
 		q.log.SetInitialVoters(nil)
@@ -72,7 +72,8 @@ func (q *Quorum) setInitialVoters() error {
 	records, err := q.store.FormattedRecords()
 	restored := q.Image().Feature(metadata.MetadataVersion)
 	restoredTooOld := restored != 0 && restored < metadata.Level3_9IV0
-	if err == nil && !versionBelow(records, metadata.Level3_9IV0) && !restoredTooOld {
+	tooOld := versionBelow(records, metadata.Level3_9IV0) || restoredTooOld
+	if err == nil && !tooOld {
 		q.log.SetInitialVoters(q.staticVoterInfos())
 	}
 	return err
@@ -105,7 +106,9 @@ func (q *Quorum) AddVoter(ctx context.Context, s VoterInfo) error {
 		case s.NodeID < 0 || s.DirectoryID.IsZero():
 			return ErrInvalidVoter
 		case !learns || !q.keepsUp(q.progress.observer(s.Identity)):
-			return fmt.Errorf("%w: %v is not a running controller that has caught up with the metadata log", ErrVotersNotReady, s.Identity)
+			// The new voter counts toward the majority at once, so commits could have to wait until it has caught up.
+			return fmt.Errorf("%w: %v is not a running controller that has caught up with the metadata log",
+				ErrVotersNotReady, s.Identity)
 		}
 		if address := q.addressOf(s); address != q.addressOf(reported) { // this address has not been tested yet
 			nc, err := q.handshake(ctx, address, s.Identity)
@@ -133,12 +136,16 @@ func (q *Quorum) RemoveVoter(ctx context.Context, replica Identity) error {
 		case len(left) == 0:
 			return fmt.Errorf("%w that can be removed: %v is the last voter", ErrVoterNotFound, replica)
 		case len(caughtUp) <= len(left)/2:
-			return fmt.Errorf("%w: the voters %v would remain, but only %v are caught up, which is not a majority", ErrVotersNotReady, left, caughtUp)
+			// The remaining voters must commit the removal and every later change.
+			return fmt.Errorf("%w: the voters %v would remain, but only %v are caught up, which is not a majority",
+				ErrVotersNotReady, left, caughtUp)
 		case replica.NodeID == q.opts.NodeID:
+			// A leader that alone had stored its own removal would leave the others without an election.
 			return q.resign()
 		}
 		q.log.StageVoters()
-		return q.raft.RemoveServer(raft.ServerID(metalog.AddressOf(replica.NodeID)), 0, q.opts.peers.RequestTimeout).Error()
+		server := raft.ServerID(metalog.AddressOf(replica.NodeID))
+		return q.raft.RemoveServer(server, 0, q.opts.peers.RequestTimeout).Error()
 	})
 }
 
@@ -177,11 +184,17 @@ func (q *Quorum) UpdateVoter(ctx context.Context, s VoterInfo) error {
 		switch voter, ok := q.VoterInfo(s.NodeID); {
 		case !s.Valid():
 			return ErrInvalidVoter
-		case voter.Equal(s), q.log.KRaftVersion() == 0 && slices.Contains(q.log.StaticVoterIDs(), s.NodeID):
+		case voter.Equal(s): // nothing has changed
 			return nil
-		case ok && q.isCopy(ctx, s.Identity, s.Address()):
+		case q.log.KRaftVersion() == 0 && slices.Contains(q.log.StaticVoterIDs(), s.NodeID):
+			return nil // the log does not store static voters
+		case ok && q.isCopy(ctx, s.Identity, s.Address()): // a copy must not take the address of its running original
 			return fmt.Errorf("%w: %v is running at %s", ErrDuplicateVoter, voter.Identity, voter.Address())
-		case ok && voter.HasDirectory(s.DirectoryID), s.Identity == q.identity():
+		case ok && voter.HasDirectory(s.DirectoryID):
+			// The voter has new endpoints, or reports its directory ID for the first time. With another directory ID it
+			// would have lost its disk and its votes, and must catch up as a learner.
+			return q.commitVoters(s)
+		case s.Identity == q.identity(): // the leader cannot be its own learner
 			return q.commitVoters(s)
 		}
 		q.replicateTo(s)
@@ -235,13 +248,15 @@ func (q *Quorum) checkOwnDirectory() error {
 	return nil
 }
 
-// mayStand rejects the candidacy of a node that cannot write its log, has lost its disk or is held back (see admission).
-// Two nodes with empty disks would be a majority of three, and would bootstrap the cluster again.
+// mayStand rejects the candidacy of a node that cannot write its log, has lost its disk or is held back (see
+// admission). Two nodes with empty disks would be a majority of three, and would bootstrap the cluster again.
 func (q *Quorum) mayStand() error {
 	if err := cmp.Or(q.checkOwnDirectory(), q.unwritable(), q.heldBack()); err != nil {
 		return err
 	}
 	p := q.opts.peers
+	// With an empty log and no stored voters, nothing on this disk tells a new node from one that has lost its disk.
+	// Only the other controllers can show that the cluster exists.
 	if q.log.NextOffset() == 0 && q.log.Voters() == nil {
 		f := Bootstrap{Dial: p.Dial, RequestTimeout: min(p.ElectionTimeout, p.RequestTimeout) / 2}
 		if f.discoverOnce(q.link.life, q.Addresses()).hasMetadata {

@@ -36,10 +36,11 @@ func (m *monitor) run() {
 	}
 }
 
-// delay returns the time until the next check. It is random if that check may start an election, so that the voters do not
-// start theirs at the same moment.
+// delay returns the time until the next check. It is random if that check may start an election, so that the voters do
+// not start theirs at the same moment.
 func (m *monitor) delay() time.Duration {
-	q, p := m.q, m.q.opts.peers
+	q := m.q
+	p := q.opts.peers
 	if q.raft.State() == raft.Leader || time.Since(q.raft.LastContact()) < p.FetchTimeout/2 {
 		return periodic.Delay(p.pace())
 	}
@@ -49,7 +50,8 @@ func (m *monitor) delay() time.Duration {
 // checkDisk suspends the voter while its disk is stalled: it sends no heartbeats, does not call itself the leader, and
 // fails the proposals that are waiting. The only voter is not suspended, because no other node could take over.
 func (m *monitor) checkDisk() {
-	q, err := m.q, m.q.Stalled()
+	q := m.q
+	err := q.Stalled()
 	suspend := err != nil && m.hasOtherVoters()
 	switch was := q.suspended.Swap(suspend); {
 	case suspend && !was:
@@ -61,6 +63,7 @@ func (m *monitor) checkDisk() {
 		q.leaderChanges.wake()
 	}
 	if suspend {
+		// This is repeated at every check, because a caller may have begun to wait since the last one.
 		q.suspensions.wake()
 	}
 }
@@ -72,9 +75,11 @@ func (m *monitor) hasOtherVoters() bool {
 
 // checkLeadership transfers the leadership if this node leads but cannot commit or apply metadata.
 func (m *monitor) checkLeadership() {
-	q, timeout := m.q, m.q.opts.peers.FetchTimeout
+	q := m.q
+	timeout := q.opts.peers.FetchTimeout
 	why := q.unfitToLead(publisherTimeouts * timeout)
 	transferDue := why != nil && m.hasOtherVoters() && !time.Now().Before(m.nextTransfer)
+	// Leads would be the wrong test, because it is false for a suspended leader.
 	if !transferDue || !q.raftLeadsIn(q.raft.CurrentTerm()) {
 		return
 	}
@@ -90,7 +95,7 @@ func (m *monitor) checkElection() {
 		q.opts.Logger.Error("cannot adapt the election timeout to the disk", "err", err)
 	}
 	switch {
-	case q.raft.State() != raft.Follower || q.raft.CurrentTerm() != m.term:
+	case q.raft.State() != raft.Follower || q.raft.CurrentTerm() != m.term: // this node leads, or an election has begun
 		m.postponeElection()
 	case time.Now().After(m.nextElection) && time.Since(q.raft.LastContact()) >= q.opts.peers.FetchTimeout:
 		m.postponeElection()
@@ -102,7 +107,8 @@ func (m *monitor) checkElection() {
 
 func (m *monitor) postponeElection() {
 	q := m.q
-	m.term, m.nextElection = q.raft.CurrentTerm(), time.Now().Add(jittered(q.opts.peers.ElectionTimeout)+q.disk.electionTime())
+	m.term = q.raft.CurrentTerm()
+	m.nextElection = time.Now().Add(jittered(q.opts.peers.ElectionTimeout) + q.disk.electionTime())
 }
 
 // unwritable returns why the metadata log cannot be written, or nil.
@@ -112,7 +118,10 @@ func (q *Quorum) unwritable() error { return cmp.Or(q.store.Err(), q.Stalled()) 
 // may have been working on one batch: they block when the disk of a log directory hangs.
 func (q *Quorum) unfitToLead(busyMax time.Duration) error {
 	if busy := q.machine.busyFor(); busy > busyMax {
-		return cmp.Or(q.unwritable(), fmt.Errorf("applying a metadata batch has been in progress for %v", busy.Round(100*time.Millisecond)))
+		return cmp.Or(
+			q.unwritable(),
+			fmt.Errorf("applying a metadata batch has been in progress for %v", busy.Round(100*time.Millisecond)),
+		)
 	}
 	return q.unwritable()
 }

@@ -24,9 +24,11 @@ const electionWait = 30 * time.Second
 func (q *Quorum) raftConfig() *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(metalog.AddressOf(q.opts.NodeID))
-	conf.SnapshotThreshold, conf.SnapshotInterval = math.MaxUint64, 24*time.Hour // this package triggers the snapshots
+	// This package triggers the snapshots.
+	conf.SnapshotThreshold = math.MaxUint64
+	conf.SnapshotInterval = 24 * time.Hour
 	conf.TrailingLogs = 0
-	conf.NoSnapshotRestoreOnStart = true
+	conf.NoSnapshotRestoreOnStart = true // Read has loaded the snapshot
 	conf.NoLegacyTelemetry = true
 	conf.NotifyCh = q.notify
 	conf.Logger = newRaftLogger(q.opts.Logger, q.opts.Now)
@@ -36,7 +38,9 @@ func (q *Quorum) raftConfig() *raft.Config {
 // startStandalone starts raft without a network and elects this node.
 func (q *Quorum) startStandalone() error {
 	conf := q.raftConfig()
-	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = standaloneTimeout, standaloneTimeout, standaloneTimeout
+	conf.HeartbeatTimeout = standaloneTimeout
+	conf.ElectionTimeout = standaloneTimeout
+	conf.LeaderLeaseTimeout = standaloneTimeout
 	transport := newStandaloneTransport(metalog.AddressOf(q.opts.NodeID))
 	var err error
 	if q.raft, err = raft.NewRaft(conf, q.machine, q.log, q.state, q.snapshots, transport); err != nil {
@@ -86,7 +90,8 @@ func (q *Quorum) startVoter() error {
 	conf := q.raftConfig()
 	p.configure(conf)
 	conf.TrailingLogs = p.trailing
-	conf.ShutdownOnRemove = false
+	conf.ShutdownOnRemove = false // a removed voter continues as a learner
+	// A restored snapshot names no voters, so they are chosen as for a new cluster.
 	if q.store.IsNew() || metalog.IsRestored(q.opts.FS, q.opts.Dir) {
 		if err := q.setInitialVoters(); err != nil {
 			return err
@@ -123,7 +128,9 @@ func (q *Quorum) startRaft(conf *raft.Config) (err error) {
 		defer close(q.network.ready)
 		transport = q.network
 	}
-	q.raft, err = raft.NewRaft(conf, q.machine, voterLog{q.log, q}, termReporter{q.state, &q.leaderChanges}, q.snapshots, voteRecorder{transport, q.log})
+	logs := voterLog{q.log, q}
+	stable := termReporter{q.state, &q.leaderChanges}
+	q.raft, err = raft.NewRaft(conf, q.machine, logs, stable, q.snapshots, voteRecorder{transport, q.log})
 	if err == nil {
 		q.observeRaft()
 	}

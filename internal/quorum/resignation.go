@@ -13,7 +13,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/periodic"
 )
 
-// resignAgainAfter is how long a leader keeps the leadership after no other voter could take it. An attempt can cost an election.
+// resignAgainAfter is how long a leader keeps the leadership after no other voter could take it. An attempt can cost an
+// election.
 const resignAgainAfter = 10 * time.Minute
 
 var (
@@ -22,8 +23,9 @@ var (
 )
 
 // A resignation is a leader's last attempt to hand over because other nodes cannot connect to it. For a while the node
-// then accepts no transfer and starts no early election. If the fault is elsewhere, each voter therefore leads once, and
-// the last one stays. raft's own timers can still elect the node, so that the quorum is never left without a leader.
+// then accepts no transfer and starts no early election. If the fault is elsewhere, each voter therefore leads once,
+// and the last one stays. raft's own timers can still elect the node, so that the quorum is never left without a
+// leader.
 type resignation struct {
 	mu         sync.Mutex
 	why        error // not nil until the monitor has made the attempt
@@ -54,23 +56,30 @@ func (q *Quorum) RespondingVoters() []int32 {
 func (q *Quorum) ResignUnreachable(why error, session time.Duration) bool {
 	voters := len(q.RespondingVoters())
 	if voters == 0 {
-		return false
+		return false // no other voter could take over
 	}
-	r, term := &q.network.resignation, q.raft.CurrentTerm()
+	r := &q.network.resignation
+	term := q.raft.CurrentTerm()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.why != nil {
-		return true
+		return true // an attempt is pending
 	}
 	interval := resignAgainAfter
 	if term == r.term { // the other voters have declined, which has cost nothing
 		interval = r.abstention
 	}
+	// An attempt can cost an election, so it is repeated early only if its outcome may differ.
 	othersLed := uint64(q.announcedLeader().Epoch) > r.term
-	if !othersLed && voters <= r.voters && time.Since(r.at) < interval {
+	moreVoters := voters > r.voters
+	if !othersLed && !moreVoters && time.Since(r.at) < interval {
 		return false
 	}
-	r.why, r.term, r.at, r.voters, r.abstention = why, term, time.Now(), voters, 2*time.Duration(voters+1)*session
+	r.why = why
+	r.term = term
+	r.at = time.Now()
+	r.voters = voters
+	r.abstention = 2 * time.Duration(voters+1) * session // long enough for each voter to lead once
 	return true
 }
 
@@ -78,7 +87,8 @@ func (q *Quorum) ResignUnreachable(why error, session time.Duration) bool {
 func (m *monitor) checkResignation() {
 	r := &m.q.network.resignation
 	r.mu.Lock()
-	why, term := r.why, r.term
+	why := r.why
+	term := r.term
 	r.mu.Unlock()
 	if why == nil {
 		return
@@ -95,12 +105,13 @@ func (m *monitor) checkResignation() {
 // greetingsMissed is the number of fetch timeouts without a connection from another voter after which a leader resigns.
 const greetingsMissed = 4
 
-// WatchReachability tests the path to the leader while no unfenced broker does that with its heartbeats, as when a whole
-// cluster starts. Followers then connect to the leader periodically, and a leader that none of them reaches resigns. It
-// must be called on a controller after Start, and returns when ctx ends.
+// WatchReachability tests the path to the leader while no unfenced broker does that with its heartbeats, as when a
+// whole cluster starts. Followers then connect to the leader periodically, and a leader that none of them reaches
+// resigns. It must be called on a controller after Start, and returns when ctx ends.
 func (q *Quorum) WatchReachability(ctx context.Context) {
 	p := q.opts.peers
-	interval, missed := max(p.FetchTimeout, p.RequestTimeout), 0
+	interval := max(p.FetchTimeout, p.RequestTimeout)
+	missed := 0
 	for greeted := q.greetings.next(); periodic.Wait(ctx, interval); greeted = q.greetings.next() {
 		select {
 		case <-greeted:
@@ -109,14 +120,17 @@ func (q *Quorum) WatchReachability(ctx context.Context) {
 			missed++
 		}
 		leader := q.Leader().ID
-		tested := slices.ContainsFunc(q.Image().Brokers(), func(b *metadata.Broker) bool { return !b.Fenced && b.ID != leader })
+		// The heartbeats of the leader's own broker do not show that other nodes can connect to it.
+		tested := slices.ContainsFunc(q.Image().Brokers(), func(b *metadata.Broker) bool {
+			return !b.Fenced && b.ID != leader
+		})
 		switch {
 		case tested || leader == metalog.NoNode:
 			missed = 0
 		case leader != q.opts.NodeID:
 			missed = 0
 			q.greet(ctx, leader)
-		case len(q.RespondingVoters()) == 0:
+		case len(q.RespondingVoters()) == 0: // no running voter could have connected
 			missed = 0
 		case missed >= greetingsMissed:
 			q.ResignUnreachable(errNotGreeted, greetingsMissed*interval)
@@ -124,7 +138,8 @@ func (q *Quorum) WatchReachability(ctx context.Context) {
 	}
 }
 
-// greet opens a connection to a voter, closes it, and reports whether a controller has responded, even with a rejection.
+// greet opens a connection to a voter, closes it, and reports whether a controller has responded, even with a
+// rejection.
 func (q *Quorum) greet(ctx context.Context, id int32) bool {
 	ctx, cancel := context.WithTimeout(ctx, q.opts.peers.RequestTimeout)
 	defer cancel()

@@ -28,8 +28,8 @@ func (q *Quorum) LeaderHeard() time.Time {
 	return q.succession.before(math.MaxInt32).heard
 }
 
-// QuorumHeard is like LeaderHeard, but on the leader it returns when a majority of the voters last followed this node. A leader
-// that was paused or cut off learns only later that it has a successor.
+// QuorumHeard is like LeaderHeard, but on the leader it returns when a majority of the voters last followed this node.
+// A leader that was paused or cut off learns only later that it has a successor.
 func (q *Quorum) QuorumHeard() time.Time {
 	voters := q.log.VoterIDs()
 	if !q.Leads() || q.network == nil || len(voters) == 0 {
@@ -51,7 +51,7 @@ type tenure struct {
 	heard     time.Time
 }
 
-// record notes a contact with the leader of an epoch, which may be this node.
+// record stores a contact with the leader of an epoch, which may be this node.
 func (s *succession) record(id, epoch int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -67,17 +67,22 @@ func (t Tuning) configure(conf *raft.Config) {
 func (t Tuning) round() time.Duration { return max(t.ElectionTimeout, t.FetchTimeout) }
 
 // adaptRound extends the next rounds by the time that an election waits for the disks. Otherwise candidates with slow
-// disks would start over before the votes arrive, and none would ever win. If the disk has become faster, it also shortens
-// the current round, which may have begun after a single slow sync.
+// disks would start over before the votes arrive, and none would ever win. If the disk has become faster, it also
+// shortens the current round, which may have begun after a single slow sync.
 func (q *Quorum) adaptRound() error {
-	conf, wanted := q.raft.ReloadableConfig(), q.opts.peers.round()+q.disk.electionTime().Round(q.opts.peers.pace())
+	conf := q.raft.ReloadableConfig()
+	wanted := q.opts.peers.round() + q.disk.electionTime().Round(q.opts.peers.pace())
 	if conf.ElectionTimeout == wanted {
 		return nil
 	}
 	shortened := wanted < conf.ElectionTimeout
 	conf.ElectionTimeout = wanted
-	if err := q.raft.ReloadConfig(conf); err != nil || !shortened || q.raft.State() != raft.Candidate {
+	if err := q.raft.ReloadConfig(conf); err != nil {
 		return err
+	}
+	// raft keeps a running timer when its configuration changes, so a candidate would wait for the longer round.
+	if !shortened || q.raft.State() != raft.Candidate {
+		return nil
 	}
 	return q.checkLeaderNow()
 }

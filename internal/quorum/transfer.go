@@ -25,7 +25,8 @@ func (q *Quorum) transferLeadership() error {
 		return errNoPeers
 	}
 	patience := min(p.FetchTimeout, p.RequestTimeout) / 2
-	if q.unwritable() == nil { // hold proposals back, so that the successor's log stays complete
+	// Proposals are held back, so that the successor's log stays complete. A log that cannot be written does not grow.
+	if q.unwritable() == nil {
 		select {
 		case q.proposals.committing <- struct{}{}:
 			defer func() { <-q.proposals.committing }()
@@ -45,10 +46,15 @@ func (q *Quorum) transferLeadership() error {
 		case voter = <-candidates:
 		case <-time.After(patience):
 		}
-		if voter == "" {
+		if voter == "" { // every voter has failed, or no further one has confirmed in time
 			return errors.Join(errs...)
 		}
-		err := q.network.TimeoutNow(raft.ServerID(voter), voter, &raft.TimeoutNowRequest{RPCHeader: q.header()}, new(raft.TimeoutNowResponse))
+		err := q.network.TimeoutNow(
+			raft.ServerID(voter),
+			voter,
+			&raft.TimeoutNowRequest{RPCHeader: q.header()},
+			new(raft.TimeoutNowResponse),
+		)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("voter %s: %w", voter, err))
 			continue
@@ -81,14 +87,18 @@ func (q *Quorum) successors(ctx context.Context, term uint64) <-chan raft.Server
 	return confirmed
 }
 
-// awaitCaughtUp reports whether a voter confirms that it has this leader's last entry before a request fails or ctx ends.
+// awaitCaughtUp reports whether a voter confirms that it has this leader's last entry before a request fails or ctx
+// ends.
 func (q *Quorum) awaitCaughtUp(ctx context.Context, voter raft.ServerAddress, term uint64) bool {
 	for retry := backoff.Fixed(q.opts.peers.pace() / 10); ; {
-		req, resp := &raft.AppendEntriesRequest{RPCHeader: q.header(), Term: term, PrevLogEntry: q.raft.LastIndex()}, new(raft.AppendEntriesResponse)
+		// A voter accepts a request without entries only if it has the previous entry.
+		req := &raft.AppendEntriesRequest{RPCHeader: q.header(), Term: term, PrevLogEntry: q.raft.LastIndex()}
+		resp := new(raft.AppendEntriesResponse)
 		var err error
 		if req.PrevLogTerm, err = q.termOf(req.PrevLogEntry); err == nil {
 			err = q.network.appendRetryingStale(voter, req, resp)
 		}
+		// A rejection in this term means that the voter is still catching up.
 		decided := err != nil || resp.Success || resp.Term > term
 		if decided || retry.Wait(ctx) != nil {
 			return err == nil && resp.Success
@@ -96,7 +106,8 @@ func (q *Quorum) awaitCaughtUp(ctx context.Context, voter raft.ServerAddress, te
 	}
 }
 
-// awaitSuccessor waits until the leader of a later term is known, because until then the successor may need this node's vote.
+// awaitSuccessor waits until the leader of a later term is known, because until then the successor may need this node's
+// vote.
 func (q *Quorum) awaitSuccessor(term uint64, patience time.Duration) {
 	ctx, cancel := context.WithTimeout(q.link.life, patience)
 	defer cancel()
@@ -116,7 +127,10 @@ func (q *Quorum) awaitSuccessor(term uint64, patience time.Duration) {
 // abdicate transfers the leadership because this node cannot do a leader's work, and logs the result.
 func (q *Quorum) abdicate(why error) {
 	if err := q.transferLeadership(); err != nil {
-		q.opts.Logger.Warn("this controller cannot lead the quorum, and the leadership transfer failed", "cause", why, "err", err)
+		q.opts.Logger.Warn("this controller cannot lead the quorum, and the leadership transfer failed",
+			"cause", why,
+			"err", err,
+		)
 		return
 	}
 	q.opts.Logger.Warn("this controller has resigned the leadership of the quorum", "cause", why)
@@ -129,6 +143,7 @@ func (q *Quorum) mayTakeOver(r *raft.TimeoutNowRequest) error {
 		return fmt.Errorf("node %d does not follow node %s", q.opts.NodeID, r.Addr)
 	}
 	if q.network.resignation.abstains() {
+		// Otherwise voters that all are unreachable would pass the leadership around without end.
 		return errResigned
 	}
 	return q.unfitToLead(q.opts.peers.FetchTimeout)
@@ -164,7 +179,9 @@ func (q *Quorum) announcedLeader() LeaderAndEpoch {
 func (q *Quorum) recordAnnouncement(r *raft.AppendEntriesRequest) bool {
 	known := uint64(q.announcedLeader().Epoch)
 	id, err := metalog.ParseAddress(raft.ServerAddress(r.Addr))
-	if err != nil || r.Term < known || r.Term >= 1<<31 {
+	deposed := r.Term < known
+	invalidEpoch := r.Term >= 1<<31 // an epoch is an int32
+	if err != nil || deposed || invalidEpoch {
 		return false
 	}
 	q.announced.Store(&announcement{LeaderAndEpoch{ID: id, Epoch: int32(r.Term)}, time.Now()})
@@ -180,9 +197,9 @@ func (q *Quorum) recordAnnouncement(r *raft.AppendEntriesRequest) bool {
 	return true
 }
 
-// IsActiveVoter reports whether this node leads, or has received a leader's heartbeat within the fetch timeout. A leader
-// sends heartbeats only to the voters to which it replicates the log. Neither its other requests nor this node's log show
-// that, because a voter can miss the entry that removes it.
+// IsActiveVoter reports whether this node leads, or has received a leader's heartbeat within the fetch timeout. A
+// leader sends heartbeats only to the voters to which it replicates the log. Neither its other requests nor this node's
+// log show that, because a voter can miss the entry that removes it.
 func (q *Quorum) IsActiveVoter() bool {
 	at := q.heartbeat.Load()
 	return q.Leads() || at != nil && time.Since(*at) <= q.opts.peers.FetchTimeout
@@ -194,9 +211,12 @@ func (q *Quorum) handOver() {
 		return
 	}
 	leads := q.raft != nil && q.raft.State() == raft.Leader
+	// A leader whose log has failed has already tried a transfer (see voterLog.StoreLogs and the monitor).
 	if leads && q.store.Err() == nil && !q.log.IsOnlyVoter() {
 		if err := q.transferLeadership(); err != nil {
-			q.opts.Logger.Info("cannot transfer the quorum leadership at shutdown; the other voters will elect a leader after controller.quorum.fetch.timeout.ms", "err", err)
+			q.opts.Logger.Info("cannot transfer the quorum leadership at shutdown; the other voters will elect a leader after controller.quorum.fetch.timeout.ms",
+				"err", err,
+			)
 		}
 	}
 	q.link.Close()

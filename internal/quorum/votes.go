@@ -15,7 +15,12 @@ type voteRecorder struct {
 }
 
 // RequestVote implements raft.Transport.
-func (t voteRecorder) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t voteRecorder) RequestVote(
+	id raft.ServerID,
+	target raft.ServerAddress,
+	args *raft.RequestVoteRequest,
+	resp *raft.RequestVoteResponse,
+) error {
 	err := t.Transport.RequestVote(id, target, args, resp)
 	if voter, addressErr := metalog.ParseAddress(target); err == nil && addressErr == nil && resp.Granted {
 		t.log.RecordVote(args.Term, voter)
@@ -24,7 +29,12 @@ func (t voteRecorder) RequestVote(id raft.ServerID, target raft.ServerAddress, a
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (t voteRecorder) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t voteRecorder) RequestPreVote(
+	id raft.ServerID,
+	target raft.ServerAddress,
+	args *raft.RequestPreVoteRequest,
+	resp *raft.RequestPreVoteResponse,
+) error {
 	if p, ok := t.Transport.(raft.WithPreVote); ok {
 		return p.RequestPreVote(id, target, args, resp)
 	}

@@ -31,12 +31,13 @@ type FastFailover struct {
 	Connect func() (Source, func())
 }
 
-// DefaultSilence is FastFailover.Silence unless the operator has set the fetch timeout. An idle leader sends a heartbeat
-// at least every 400 ms, so this tolerates a pause of 1.35 s.
+// DefaultSilence is FastFailover.Silence unless the operator has set the fetch timeout. An idle leader sends a
+// heartbeat at least every 400 ms, so this tolerates a pause of 1.35 s.
 const DefaultSilence = 1750 * time.Millisecond
 
-// Elections flap when flapsTolerated leaders have been lost within flapWindow. A follower then waits for the whole fetch
-// timeout. It also gives a leader that seems dead time to send another heartbeat, which doubles with each further loss.
+// Elections flap when flapsTolerated leaders have been lost within flapWindow. A follower then waits for the whole
+// fetch timeout. It also gives a leader that seems dead time to send another heartbeat, which doubles with each further
+// loss.
 const (
 	flapWindow     = 15 * time.Second
 	flapsTolerated = 3
@@ -47,8 +48,8 @@ const (
 // probeInterval is the shortest time between two probes of the leader.
 const probeInterval = 5 * time.Millisecond
 
-// A leaderWatch is a follower's failure detector for its leader. The leader is lost when its process has ended or it has
-// been silent for too long, and the follower then runs a campaign. Any later request from the leader revokes that.
+// A leaderWatch is a follower's failure detector for its leader. The leader is lost when its process has ended or it
+// has been silent for too long, and the follower then runs a campaign. Any later request from the leader revokes that.
 type leaderWatch struct {
 	t *networkTransport
 	FastFailover
@@ -89,7 +90,11 @@ func (w *leaderWatch) trusted() *announcement {
 		return nil
 	}
 	q := w.t.q
-	if a := q.announced.Load(); a != nil && a != w.lost.Load() && q.raft.CurrentTerm() == uint64(a.Epoch) {
+	a := q.announced.Load()
+	if a == nil || a == w.lost.Load() { // each request has a new pointer, so a later one revokes the loss
+		return nil
+	}
+	if q.raft.CurrentTerm() == uint64(a.Epoch) {
 		return a
 	}
 	return nil
@@ -106,8 +111,8 @@ func (w *leaderWatch) doubt() {
 	}
 }
 
-// receiving stops the clock while a request from the leader waits for this node's disk, because further requests are not
-// read meanwhile. The caller calls the result when raft has accepted the request.
+// receiving stops the clock while a request from the leader waits for this node's disk, because further requests are
+// not read meanwhile. The caller calls the result when raft has accepted the request.
 func (w *leaderWatch) receiving() (done func()) {
 	w.busy.Store(true)
 	return func() {
@@ -119,7 +124,8 @@ func (w *leaderWatch) receiving() (done func()) {
 // run watches the leader until the connections are closed. Time by which its own timer is late does not count as
 // silence, because this process was paused or had no CPU.
 func (w *leaderWatch) run() {
-	q, pace := w.t.q, w.t.q.opts.peers.pace()
+	q := w.t.q
+	pace := q.opts.peers.pace()
 	var clock silenceClock
 	timer := time.NewTimer(pace)
 	defer timer.Stop()
@@ -133,11 +139,13 @@ func (w *leaderWatch) run() {
 		case <-timer.C:
 		}
 		wait := periodic.Delay(pace)
+		// While a request waits for this node's disk, no further one is read, so that time is not the leader's silence.
 		if last := w.trusted(); last != nil && !w.busy.Load() {
 			heard := slices.MaxFunc([]time.Time{last.at, *w.busyUntil.Load()}, time.Time.Compare)
 			switch left := w.silenceMax() - clock.read(heard, due, time.Now()); {
 			case left <= 0:
-				w.replace(loss{last, fmt.Sprintf("the leader has been silent for %v", time.Since(heard).Round(10*time.Millisecond))})
+				silence := time.Since(heard).Round(10 * time.Millisecond)
+				w.replace(loss{last, fmt.Sprintf("the leader has been silent for %v", silence)})
 			case w.falseAlarm(last.ID):
 				w.confirm(loss{last, causeFalseAlarm})
 			default:
@@ -159,6 +167,7 @@ func (c *silenceClock) read(heard, due, now time.Time) time.Duration {
 	if !heard.Equal(c.heard) {
 		*c = silenceClock{heard: heard}
 	}
+	// A delay counts only from heard on, because the time before it is not part of this silence.
 	c.excused += max(0, min(now.Sub(due), now.Sub(heard)))
 	return now.Sub(heard) - c.excused
 }
@@ -185,7 +194,7 @@ func (w *leaderWatch) silenceMax() time.Duration {
 // confirm replaces a leader that seems dead, after a delay if elections flap.
 func (w *leaderWatch) confirm(death loss) {
 	if w.trusted() != death.last {
-		return
+		return // the leader has sent a request since the probe, or has been replaced
 	}
 	if n := w.flaps(); n == 0 || w.t.q.sleep(min(flapDelayMin<<min(n-1, 8), flapDelayMax, w.Silence)) {
 		w.replace(death)
@@ -196,13 +205,14 @@ func (w *leaderWatch) confirm(death loss) {
 func (w *leaderWatch) replace(l loss) {
 	c := &campaign{w: w, loss: l}
 	c.run()
+	// Only a loss that has led to an election counts as flapping.
 	if c.stood.Load() != nil || w.t.q.raft.CurrentTerm() > uint64(l.last.Epoch) {
 		w.losses = append(w.losses, time.Now())
 	}
 }
 
-// probeOnDoubt probes the leader after each doubt, until the connections are closed. It has its own goroutine, because a
-// probe of a frozen leader takes the whole request timeout.
+// probeOnDoubt probes the leader after each doubt, until the connections are closed. It has its own goroutine, because
+// a probe of a frozen leader takes the whole request timeout.
 func (w *leaderWatch) probeOnDoubt() {
 	for q := w.t.q; q.sleep(probeInterval); {
 		select {
@@ -224,8 +234,8 @@ func (w *leaderWatch) probeOnDoubt() {
 }
 
 // probe returns the evidence that the leader's process has ended, or "". It requests a pre-vote, which changes nothing
-// and which the node grants only if it no longer leads. A proxy accepts and closes the connections for a dead process. A
-// live one may close a single connection too, so only a refusal counts at the first attempt.
+// and which the node grants only if it no longer leads. A proxy accepts and closes the connections for a dead process.
+// A live one may close a single connection too, so only a refusal counts at the first attempt.
 func (w *leaderWatch) probe(leader *announcement) (cause string) {
 	if w.falseAlarm(leader.ID) {
 		return causeFalseAlarm
@@ -240,6 +250,7 @@ func (w *leaderWatch) probe(leader *announcement) (cause string) {
 		if err == nil && resp.Granted {
 			return "the leader has restarted or resigned"
 		}
+		// A rejection shows a live leader. A timeout shows nothing, and is left to the check for silence.
 		if _, dialed := errors.AsType[dialError](err); !dialed || !isClosedPort(err) {
 			return ""
 		}
