@@ -26,7 +26,8 @@ type Host interface {
 	Controllers() []string
 	// Dial connects to another node with this node's credentials.
 	Dial(context.Context, Peer) (net.Conn, error)
-	// PauseWrites makes the node propose no metadata for the given time, and waits for earlier proposals. 0 ends a pause.
+	// PauseWrites makes the node propose no metadata for the given time, and waits for earlier proposals. 0 ends a
+	// pause.
 	PauseWrites(context.Context, time.Duration) error
 	// Restart makes the node stop storing metadata at once, and restart after its current responses.
 	Restart()
@@ -50,9 +51,18 @@ type Listeners struct {
 	Controller string // the first of controller.listener.names
 }
 
-// NewAgent returns the Agent of a node. electionTime is how long a running majority of the voters may take to elect a leader.
+// NewAgent returns the Agent of a node. electionTime is how long a running majority of the voters may take to elect a
+// leader.
 func NewAgent(host Host, listeners Listeners, electionTime time.Duration) *Agent {
-	return &Agent{host, listeners, electionTime, rand.Text(), make(chan struct{}, 1), make(chan struct{}, 1), &noticeTable{byNode: map[int32]notice{}}}
+	return &Agent{
+		host:         host,
+		listeners:    listeners,
+		electionTime: electionTime,
+		key:          rand.Text(),
+		coordinating: make(chan struct{}, 1),
+		storing:      make(chan struct{}, 1),
+		notices:      &noticeTable{byNode: map[int32]notice{}},
+	}
 }
 
 // A Peer is a listener of another node.
@@ -135,6 +145,8 @@ func (a *Agent) Serve(ctx context.Context, key int16, body []byte, maybeClient b
 	return resp, err
 }
 
+// serveUntrusted serves a sender that may be a client. It gets a Report without a signature, but not the log, which
+// holds credentials.
 func (a *Agent) serveUntrusted(ctx context.Context, r nodeRequest) (resp nodeResponse, err error) {
 	switch {
 	case r.KeyOnly:
@@ -158,6 +170,7 @@ func (a *Agent) serveNode(ctx context.Context, r nodeRequest) (resp nodeResponse
 		return resp, a.accept(r.Order)
 	}
 	o := a.host.Log()
+	// The log is about to be replaced, so a plan must not be based on it.
 	if HasOrder(o) {
 		return resp, errRestarting
 	}
@@ -185,8 +198,18 @@ func (a *Agent) ReadCopy() (c *metalog.Copy, err error) {
 
 func (a *Agent) report(o metalog.Options, c *metalog.Copy) Report {
 	r := Report{
-		Node:      recoveryplan.Node{ID: o.NodeID, Leader: metalog.NoNode, Epoch: c.End.Epoch, EndOffset: c.End.Offset, Topics: c.Image.NumTopics()},
-		ClusterID: o.ClusterID, History: lineage.Of(c.Image).ID, Log: c.Extent, Voters: o.Voters, NextProducerID: c.Image.NextProducerID,
+		Node: recoveryplan.Node{
+			ID:        o.NodeID,
+			Leader:    metalog.NoNode,
+			Epoch:     c.End.Epoch,
+			EndOffset: c.End.Offset,
+			Topics:    c.Image.NumTopics(),
+		},
+		ClusterID:      o.ClusterID,
+		History:        lineage.Of(c.Image).ID,
+		Log:            c.Extent,
+		Voters:         o.Voters,
+		NextProducerID: c.Image.NextProducerID,
 	}
 	r.Self.Identity = metalog.Identity{NodeID: o.NodeID, DirectoryID: o.DirectoryID}
 	r.Leads = c.Image.ReplicaCounts(o.NodeID).Leaders > 0
@@ -194,16 +217,19 @@ func (a *Agent) report(o metalog.Options, c *metalog.Copy) Report {
 	if r.Controller {
 		r.key = a.key
 	}
-	r.UsedEpoch, r.HeardEpoch = max(r.UsedEpoch, c.End.Epoch, highestEpoch(c.Image)), c.Epoch
-	if c.Voters != nil {
+	r.UsedEpoch = max(r.UsedEpoch, c.End.Epoch, highestEpoch(c.Image))
+	r.HeardEpoch = c.Epoch
+	if c.Voters != nil { // the voters in the log override the configured ones
 		r.Voters = nil
 	}
 	for _, v := range c.Voters {
-		r.Voters, r.Peers = append(r.Voters, v.NodeID), append(r.Peers, Peer{v.NodeID, v.AddressFor(a.listeners.Controller), true})
+		r.Voters = append(r.Voters, v.NodeID)
+		r.Peers = append(r.Peers, Peer{ID: v.NodeID, Address: v.AddressFor(a.listeners.Controller), Controller: true})
 	}
 	for _, b := range c.Image.Brokers() {
 		r.Peers = append(r.Peers, a.listenersOf(b)...)
 	}
+	// Restored metadata may not list a node that has stopped with newer metadata. Only its notice reveals it.
 	for _, n := range a.notices.list() {
 		r.Peers = append(r.Peers, n.From)
 	}
@@ -213,7 +239,8 @@ func (a *Agent) report(o metalog.Options, c *metalog.Copy) Report {
 	return r
 }
 
-// listenersOf returns a broker's inter-broker listener, or all its listeners, because a controller may not know the name.
+// listenersOf returns a broker's inter-broker listener, or all its listeners, because a controller may not know the
+// name.
 func (a *Agent) listenersOf(b *metadata.Broker) (all []Peer) {
 	for _, e := range b.Endpoints {
 		p := Peer{ID: b.ID, Address: net.JoinHostPort(e.Host, fmt.Sprint(e.Port))}
@@ -230,14 +257,18 @@ func (a *Agent) accept(order *Order) error {
 	a.storing <- struct{}{}
 	defer func() { <-a.storing }()
 	o := a.host.Log()
-	wrongCluster := order.ClusterID == "" || o.ClusterID != "" && order.ClusterID != o.ClusterID
+	// A new node has no cluster ID yet, and accepts any.
+	otherCluster := o.ClusterID != "" && order.ClusterID != o.ClusterID
+	wrongCluster := order.ClusterID == "" || otherCluster
 	if order.Node != o.NodeID || wrongCluster {
-		return fmt.Errorf("the recovery is for node %d of cluster %s, but this is node %d of cluster %s", order.Node, order.ClusterID, o.NodeID, o.ClusterID)
+		return fmt.Errorf("the recovery is for node %d of cluster %s, but this is node %d of cluster %s",
+			order.Node, order.ClusterID, o.NodeID, o.ClusterID)
 	}
 	done, err := a.checkOrder(order)
 	if done || err != nil {
 		return err
 	}
+	// The Order is stored before the restart, which applies it while the log is closed.
 	if err := order.Store(o); err != nil {
 		return err
 	}
@@ -248,6 +279,8 @@ func (a *Agent) accept(order *Order) error {
 // checkOrder rejects an Order that is stale. done reports that the node already has its snapshot.
 func (a *Agent) checkOrder(order *Order) (done bool, err error) {
 	if order.Snapshot == nil {
+		// Only a stopped node has metadata that the quorum lacks, so no other node needs to drop its log. A stored
+		// Order is not overwritten, because it may have a snapshot.
 		var r Report
 		a.host.Describe(&r)
 		return r.State != recoveryplan.Stopped || HasOrder(a.host.Log()), nil
@@ -258,9 +291,11 @@ func (a *Agent) checkOrder(order *Order) (done bool, err error) {
 	}
 	own, err := a.ReadCopy()
 	switch {
-	case err != nil || own.End.Epoch < next.End.Epoch:
+	case err != nil:
 		return false, err
-	case own.Includes(&next.Extent):
+	case own.End.Epoch < next.End.Epoch: // the usual case: the snapshot's epoch is above all that the survey found
+		return false, nil
+	case own.Includes(&next.Extent): // the coordinator has repeated the Order, and the log may have grown since
 		return true, nil
 	}
 	return false, errors.New("another recovery has reached this node since the survey")

@@ -15,7 +15,10 @@ import (
 // isOwnKey reports whether a config holds gregor's own state instead of a user's setting.
 func isOwnKey(key string) bool {
 	inTable := strings.HasPrefix(key, extension.UndeleteKeyPrefix) || strings.HasPrefix(key, extension.MovesKeyPrefix)
-	return inTable || suspension.IsKey(key) || lineage.IsDeletionKey(key) || key == extension.RegistryProgressKey
+	if inTable || key == extension.RegistryProgressKey {
+		return true
+	}
+	return suspension.IsKey(key) || lineage.IsDeletionKey(key)
 }
 
 // lostConfigs names the configs that other sets and that kept lacks or sets differently.
@@ -26,7 +29,8 @@ func lostConfigs(kept, other *metadata.Image) (list []string) {
 		}
 		for key, value := range values {
 			own, ok := kept.Configs(r)[key]
-			if (!ok || own != value) && !isOwnKey(key) {
+			differs := !ok || own != value
+			if differs && !isOwnKey(key) {
 				list = append(list, describeConfig(kept, other, r, key))
 			}
 		}
@@ -34,8 +38,8 @@ func lostConfigs(kept, other *metadata.Image) (list []string) {
 	return list
 }
 
-// extraConfigs names the configs that only kept sets. Either kept has added them, or other has removed them. Those that can
-// delete records count as losses, so that only the operator chooses them.
+// extraConfigs names the configs that only kept sets. Either kept has added them, or other has removed them. Those that
+// can delete records count as losses, so that only the operator chooses them.
 func extraConfigs(kept, other *metadata.Image) (deleting, harmless []string) {
 	for r, values := range kept.ConfigResources() {
 		if r.Type == metadata.ResourceTopic && other.Topic(r.Name) == nil {
@@ -44,7 +48,8 @@ func extraConfigs(kept, other *metadata.Image) (deleting, harmless []string) {
 		for key, value := range values {
 			_, shared := other.Configs(r)[key]
 			switch {
-			case shared, isOwnKey(key):
+			case shared: // lostConfigs compares the values
+			case isOwnKey(key): // no user has set it
 			case config.CanDelete(key, value):
 				deleting = append(deleting, describeConfig(kept, other, r, key))
 			default:
@@ -82,7 +87,8 @@ func describeConfig(kept, other *metadata.Image, r metadata.ConfigResource, key 
 	if !set && known {
 		value = k.Default // the brokers' own default is not known here
 	}
-	if theirs, set := other.Configs(r)[key]; config.CanDelete(key, value) && (!set || config.DeletesMore(key, value, theirs)) {
+	theirs, theySet := other.Configs(r)[key]
+	if config.CanDelete(key, value) && (!theySet || config.DeletesMore(key, value, theirs)) {
 		text += ", which can delete records"
 	}
 	return text

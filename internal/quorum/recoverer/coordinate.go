@@ -20,7 +20,12 @@ func (a *Agent) Recover(ctx context.Context, r recoveryplan.Request, cause strin
 // A decider turns a survey into a plan.
 type decider func(*survey) *recoveryplan.Plan
 
-func (a *Agent) coordinate(ctx context.Context, execute bool, cause string, decide decider) (*recoveryplan.Plan, error) {
+func (a *Agent) coordinate(
+	ctx context.Context,
+	execute bool,
+	cause string,
+	decide decider,
+) (*recoveryplan.Plan, error) {
 	select {
 	case a.coordinating <- struct{}{}:
 		defer func() { <-a.coordinating }()
@@ -28,15 +33,20 @@ func (a *Agent) coordinate(ctx context.Context, execute bool, cause string, deci
 		return nil, ctx.Err()
 	}
 	s, p, err := a.plan(ctx, decide)
-	if err != nil || p.Refusal != "" || !execute {
+	if err != nil {
 		return p, err
 	}
-	if p.Epoch > 0 && s.leader() != nil {
+	if p.Refusal != "" || !execute {
+		return p, nil
+	}
+	replacesWorkingQuorum := p.Epoch > 0 && s.leader() != nil
+	if replacesWorkingQuorum {
 		// The snapshot would lack what the quorum commits until its nodes restart, such as the fencing of the brokers.
 		paused := s
 		a.pause(ctx, paused, pauseMax) // ends when a controller restarts
 		s, p, err = a.plan(ctx, decide)
 		if err != nil || p.Epoch == 0 {
+			// No controller is going to restart, so the pause must be ended, even if the request was canceled.
 			a.pause(context.WithoutCancel(ctx), paused, 0)
 		}
 		if err != nil || p.Refusal != "" {
@@ -61,6 +71,7 @@ func (a *Agent) coordinate(ctx context.Context, execute bool, cause string, deci
 			others = append(others, to)
 		}
 	}
+	// A canceled request must not leave some nodes with the Order and others without it.
 	ctx = context.WithoutCancel(ctx)
 	err = errors.Join(a.sendAll(ctx, s, brokers, order), a.sendAll(ctx, s, others, order))
 	if err != nil {
@@ -81,7 +92,10 @@ func (a *Agent) pause(ctx context.Context, s *survey, d time.Duration) {
 		pausing.Go(func() {
 			_, err := a.request(ctx, r.controllerListener(), reportTimeout, nodeRequest{Pause: &d})
 			if err != nil && d > 0 {
-				a.host.Log().Logger.Warn("cannot pause a controller's changes of the metadata for the recovery", "node", r.ID, "err", err)
+				a.host.Log().Logger.Warn("cannot pause a controller's changes of the metadata for the recovery",
+					"node", r.ID,
+					"err", err,
+				)
 			}
 		})
 	}
@@ -109,7 +123,13 @@ func (a *Agent) plan(ctx context.Context, decide decider) (*survey, *recoverypla
 }
 
 func (a *Agent) logPlan(cause string, p *recoveryplan.Plan) {
-	a.host.Log().Logger.Warn("recovering the cluster metadata", "cause", cause, "source", p.Source, "epoch", p.Epoch, "voters", p.Voters, "notSurveyed", p.Missing)
+	a.host.Log().Logger.Warn("recovering the cluster metadata",
+		"cause", cause,
+		"source", p.Source,
+		"epoch", p.Epoch,
+		"voters", p.Voters,
+		"notSurveyed", p.Missing,
+	)
 }
 
 func (a *Agent) sendAll(ctx context.Context, s *survey, nodes []*Report, order Order) error {
@@ -133,7 +153,9 @@ func (a *Agent) send(ctx context.Context, s *survey, to *Report, order Order) er
 		if err == nil {
 			return nil
 		}
-		if to.via == nil || errors.As(err, new(recoveryplan.RejectedError)) || backoff.Sleep(ctx, retryBackoff) != nil {
+		// A retry helps only after a network error, which neither this node's own request nor a rejection is.
+		final := to.via == nil || errors.As(err, new(recoveryplan.RejectedError))
+		if final || backoff.Sleep(ctx, retryBackoff) != nil {
 			return fmt.Errorf("node %d: %w", to.ID, err)
 		}
 	}
@@ -149,13 +171,17 @@ func (a *Agent) ContinueAlone(ctx context.Context, flag string, formerVoters []i
 	case err != nil:
 		return nil, false, err
 	case s.leader() != nil:
-		return nil, false, fmt.Errorf("%s would split the cluster, because node %d leads a working quorum; start this node without the flag", flag, s.leader().ID)
+		return nil, false, fmt.Errorf("%s would split the cluster, because node %d leads a working quorum; start this node without the flag",
+			flag, s.leader().ID)
 	case p.Refusal != "":
 		return nil, false, fmt.Errorf("%s cannot be applied; start this node without the flag: %s", flag, p.Refusal)
 	}
 	p.Voters = []int32{o.NodeID}
 	a.logPlan(flag, p)
-	lost := slices.DeleteFunc(slices.Clone(formerVoters), func(id int32) bool { return s.report(id) != nil || !o.Mode.Clustered() })
+	// A standalone node surveys no other node, so the lack of a report says nothing there.
+	lost := slices.DeleteFunc(slices.Clone(formerVoters), func(id int32) bool {
+		return s.report(id) != nil || !o.Mode.Clustered()
+	})
 	snapshot, err := s.snapshot(p, lost, o)
 	return &Order{ClusterID: o.ClusterID, Node: o.NodeID, Snapshot: snapshot}, p.Source == o.NodeID, err
 }

@@ -14,8 +14,12 @@ import (
 // decide turns a survey into a plan. from is the operator's choice among branches, or nil.
 func decide(s *survey, from *int32) *recoveryplan.Plan {
 	p := &recoveryplan.Plan{ // JSON has empty lists instead of null
-		Missing: append([]recoveryplan.Missing{}, s.missing...), Branches: s.branches(), Source: metalog.NoNode,
-		Voters: []int32{}, Restart: []int32{}, SetAside: []int32{},
+		Missing:  append([]recoveryplan.Missing{}, s.missing...),
+		Branches: s.branches(),
+		Source:   metalog.NoNode,
+		Voters:   []int32{},
+		Restart:  []int32{},
+		SetAside: []int32{},
 	}
 	for _, r := range s.reports {
 		p.Nodes = append(p.Nodes, r.Node)
@@ -28,17 +32,20 @@ func decide(s *survey, from *int32) *recoveryplan.Plan {
 	p.Source = source.ID
 	newQuorum := !s.quorumStays(source)
 	if newQuorum {
-		p.Epoch, p.Static = metadata.RecoveryEpoch(s.usedEpoch()), s.copies[source.ID].Voters == nil
+		p.Epoch = metadata.RecoveryEpoch(s.usedEpoch())
+		p.Static = s.copies[source.ID].Voters == nil
 	}
 	for _, r := range s.reports {
 		if newQuorum && r.Controller {
 			p.Voters = append(p.Voters, r.ID)
 		}
+		// Uncommitted batches count too, because the lost quorum may have committed them without telling this node.
 		losesBatches := !source.Log.IncludesAll(&r.Log)
 		// Other brokers fetch the snapshot from the new leader, unless the old one can still send them something else.
 		needsOrder := r.Controller || losesBatches || s.leader() != nil
 		stopped := r.State == recoveryplan.Stopped
-		if stopped || newQuorum && needsOrder {
+		joinsNewQuorum := newQuorum && needsOrder
+		if stopped || joinsNewQuorum {
 			p.Restart = append(p.Restart, r.ID)
 		}
 		otherBranch := newQuorum && !source.Log.Supersedes(&r.Log)
@@ -58,7 +65,8 @@ func (s *survey) usedEpoch() (used int32) {
 }
 
 func (s *survey) branches() []recoveryplan.Branch {
-	heads, list := s.heads(), []recoveryplan.Branch{}
+	heads := s.heads()
+	list := []recoveryplan.Branch{}
 	if s.copies == nil && len(heads) > 1 { // their losses are unknown
 		return list
 	}
@@ -84,6 +92,8 @@ func (r *Report) hasNewerData() bool { return r.StoppedReplicas > 0 || r.SawNewe
 // checkNeeded returns why there must be no recovery, or nil.
 func (s *survey) checkNeeded(branches int) error {
 	leader := s.leader()
+	// A node that follows a leader shows a working quorum. If the survey lacks that leader, a recovery would create a
+	// second quorum.
 	follower := s.find(func(r *Report) bool {
 		// A node that only has the ID of the leader is not that leader.
 		return r.Leader != metalog.NoNode && (s.report(r.Leader) == nil || leader == nil)
@@ -92,17 +102,20 @@ func (s *survey) checkNeeded(branches int) error {
 	switch {
 	case s.twice != nil:
 		return s.twice
-	case s.restarting:
+	case s.restarting: // that node has sent no report, and may have the newest metadata
 		return errors.New("a node is still restarting after an earlier recovery; repeat the command")
 	case follower != nil:
-		return fmt.Errorf("the quorum works: node %d follows the leader, node %d, which could not be surveyed", follower.ID, follower.Leader)
+		return fmt.Errorf("the quorum works: node %d follows the leader, node %d, which could not be surveyed",
+			follower.ID, follower.Leader)
 	case leader != nil && stopped == nil && branches <= 1:
-		return fmt.Errorf("the quorum works: node %d is the leader, and no responding node or replica has seen newer metadata", leader.ID)
+		// A working quorum is replaced only if some node shows that its metadata has gone back.
+		return fmt.Errorf("the quorum works: node %d is the leader, and no responding node or replica has seen newer metadata",
+			leader.ID)
 	case branches == 0:
 		return errors.New("no responding node has metadata; start the surviving nodes, and give the address of one of them")
 	case !s.hasController():
 		return errors.New("no controller has responded; start a surviving one, or one with an empty disk and --set gregor.await.recovery=true")
-	case s.usedEpoch() > math.MaxInt32-2*metadata.RecoveryEpoch(0):
+	case s.usedEpoch() > math.MaxInt32-2*metadata.RecoveryEpoch(0): // an epoch is an int32
 		return fmt.Errorf("epoch %d has been used, which leaves no room for a recovery", s.usedEpoch())
 	}
 	return nil
@@ -122,33 +135,48 @@ func (s *survey) chooseSource(branches []recoveryplan.Branch, from *int32) (*Rep
 	}
 	if from != nil {
 		chosen := s.report(*from)
-		matching := slices.DeleteFunc(slices.Clone(heads), func(id int32) bool { return chosen == nil || !chosen.within(s.report(id)) })
 		if slices.Contains(heads, *from) {
 			return chosen, nil
 		}
+		// A node that is no head selects the branch that continues its log. A log from before the fork fits several.
+		matching := slices.DeleteFunc(slices.Clone(heads), func(id int32) bool {
+			return chosen == nil || !chosen.within(s.report(id))
+		})
 		if len(matching) != 1 {
-			return nil, fmt.Errorf("--from %d does not select one branch of the metadata; give one of the nodes %v", *from, heads)
+			return nil, fmt.Errorf("--from %d does not select one branch of the metadata; give one of the nodes %v",
+				*from, heads)
 		}
 		return s.report(matching[0]), nil
 	}
 	for _, id := range lossless {
-		// A quorum that has gone back also seems to lose nothing if it has only missed deletions.
-		head, leader := s.report(id), s.leader()
-		if len(lossless) == len(heads) || leader == nil || !leader.within(head) {
+		head := s.report(id)
+		leader := s.leader()
+		// A quorum that has gone back also seems to lose nothing if it has only missed deletions. Its branch is
+		// therefore taken only if the choice does not matter.
+		noneLoses := len(lossless) == len(heads)
+		if noneLoses || leader == nil || !leader.within(head) {
 			return head, nil
 		}
 	}
-	return nil, fmt.Errorf("the nodes %v have committed different metadata; choose one of them with gregor cluster recover --from NODE", heads)
+	return nil, fmt.Errorf("the nodes %v have committed different metadata; choose one of them with gregor cluster recover --from NODE",
+		heads)
 }
 
 // quorumStays reports whether it is enough that the stopped nodes drop their metadata. That requires a working quorum
 // that has the chosen metadata, and that an earlier recovery has put above all epochs of those nodes.
 func (s *survey) quorumStays(source *Report) bool {
 	leader := s.leader()
-	return leader != nil && leader.within(source) && !slices.ContainsFunc(s.reports, func(r *Report) bool {
+	if leader == nil || !leader.within(source) {
+		return false
+	}
+	needsNewEpochs := func(r *Report) bool {
 		if r.State == recoveryplan.Stopped {
+			// The quorum may have reused this node's leader epochs, so its replicas would join the ISR with other
+			// records.
 			return !leader.recoveredAbove(r)
 		}
+		// A node that has not stopped gets no Order while the quorum stays, so it must have nothing that source lacks.
 		return r.hasNewerData() || !r.within(source)
-	})
+	}
+	return !slices.ContainsFunc(s.reports, needsNewEpochs)
 }

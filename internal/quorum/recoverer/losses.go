@@ -20,8 +20,10 @@ func losses(kept *metadata.Image, others []*metadata.Image) (loses, sets []strin
 	var topics, configs, settings []string
 	for _, other := range others {
 		deleting, harmless := extraConfigs(kept, other)
-		configs, sets = slices.Concat(configs, lostConfigs(kept, other), deleting), append(sets, harmless...)
-		topics, settings = append(topics, lostTopics(kept, other)...), append(settings, lostSettings(kept, other)...)
+		configs = slices.Concat(configs, lostConfigs(kept, other), deleting)
+		sets = append(sets, harmless...)
+		topics = append(topics, lostTopics(kept, other)...)
+		settings = append(settings, lostSettings(kept, other)...)
 	}
 	return abridge(topics, configs, settings), abridge(sets)
 }

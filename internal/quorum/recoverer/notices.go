@@ -27,8 +27,8 @@ type notice struct {
 	From      Peer     `json:"from"`
 	Problems  []string `json:"problems"`
 
-	// Details has the same problems in the same order. It is missing in the notices of earlier releases, and in those that
-	// would be too long with it.
+	// Details has the same problems in the same order. It is missing in the notices of earlier releases, and in those
+	// that would be too long with it.
 	Details []problem.Problem `json:"details,omitempty"`
 
 	received time.Time
@@ -94,13 +94,16 @@ func (a *Agent) NodeProblems() (list []extension.NodeProblem) {
 	return list
 }
 
-// RollbackReported reports whether a node has recently told this controller that it has metadata which the quorum has lost.
+// RollbackReported reports whether a node has recently told this controller that it has metadata which the quorum has
+// lost.
 func (a *Agent) RollbackReported() bool {
-	return slices.ContainsFunc(a.NodeProblems(), func(p extension.NodeProblem) bool { return p.Problem().Code == problem.VotersLostMetadata })
+	return slices.ContainsFunc(a.NodeProblems(), func(p extension.NodeProblem) bool {
+		return p.Problem().Code == problem.VotersLostMetadata
+	})
 }
 
-// Announce keeps sending this node's problems, while it has any, until ctx ends. One empty notice ends them. They go to all
-// controllers, so that a new leader already has them: those at the given addresses, and those that this node or a
+// Announce keeps sending this node's problems, while it has any, until ctx ends. One empty notice ends them. They go to
+// all controllers, so that a new leader already has them: those at the given addresses, and those that this node or a
 // responding controller knows.
 func (a *Agent) Announce(ctx context.Context, self Peer, controllers []string, problems func() []problem.Problem) {
 	var learned []string
@@ -108,6 +111,7 @@ func (a *Agent) Announce(ctx context.Context, self Peer, controllers []string, p
 	for ctx.Err() == nil {
 		n := notice{ClusterID: a.host.Log().ClusterID, From: self, Details: problems()}
 		n.Problems = problem.Lines(n.Details)
+		// The details repeat the texts, and a controller rejects a notice above noticeSizeMax.
 		if len(strings.Join(n.Problems, "")) > noticeSizeMax/3 {
 			n.Details = nil
 		}
@@ -127,7 +131,8 @@ func (a *Agent) sendNotice(ctx context.Context, n *notice, addresses []string) [
 	var requests sync.WaitGroup
 	for i, address := range addresses {
 		requests.Go(func() {
-			resp, _ := a.request(ctx, &Peer{Address: address, Controller: true}, noticeInterval, nodeRequest{Notice: n}) // Announce repeats it
+			controller := &Peer{Address: address, Controller: true}
+			resp, _ := a.request(ctx, controller, noticeInterval, nodeRequest{Notice: n}) // Announce repeats it
 			learned[i] = resp.Controllers
 		})
 	}

@@ -48,13 +48,15 @@ func ReadOrder(o metalog.Options) (*Order, error) {
 	if !HasOrder(o) {
 		return nil, nil
 	}
-	path, order := filepath.Join(o.Dir, orderFile), new(Order)
+	path := filepath.Join(o.Dir, orderFile)
+	order := new(Order)
 	data, err := vfs.ReadFile(o.FS, path, metalog.CheckpointSizeMax)
 	if err == nil {
 		err = json.Unmarshal(data, order)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot read %s: %w; remove it, start the node, and repeat gregor cluster recover", path, err)
+		return nil, fmt.Errorf("cannot read %s: %w; remove it, start the node, and repeat gregor cluster recover",
+			path, err)
 	}
 	return order, nil
 }
@@ -69,7 +71,8 @@ func (order *Order) Check(o metalog.Options) error {
 		return nil
 	}
 	if _, err := metalog.DecodeCopy(order.Snapshot, o.ClusterID); err != nil {
-		return fmt.Errorf("the snapshot in %s is corrupt: %w; remove the file, start the node, and repeat gregor cluster recover", path, err)
+		return fmt.Errorf("the snapshot in %s is corrupt: %w; remove the file, start the node, and repeat gregor cluster recover",
+			path, err)
 	}
 	return nil
 }
@@ -88,5 +91,6 @@ func RemoveOrder(o metalog.Options) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	// Without the sync, the Order could reappear after a crash and replace a log that has grown since.
 	return o.FS.SyncDir(o.Dir)
 }

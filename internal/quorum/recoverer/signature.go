@@ -9,10 +9,10 @@ import (
 	"slices"
 )
 
-// In Kafka, only a controller listener gives access to the metadata log, which holds credentials. A broker's listener may
-// be open to clients, so a request there that copies or replaces the log must show that its sender has that access too.
-// Each controller has a random key, which it reveals only to nodes. The coordinator signs the request with the keys of all
-// surveyed controllers, and the receiver fetches the keys from the controllers that it knows itself.
+// In Kafka, only a controller listener gives access to the metadata log, which holds credentials. A broker's listener
+// may be open to clients, so a request there that copies or replaces the log must show that its sender has that access
+// too. Each controller has a random key, which it reveals only to nodes. The coordinator signs the request with the
+// keys of all surveyed controllers, and the receiver fetches the keys from the controllers that it knows itself.
 
 // keyTimeout limits the wait for the controllers' keys.
 const keyTimeout = reportTimeout / 2
@@ -57,7 +57,8 @@ func (a *Agent) verify(ctx context.Context, r *nodeRequest) error {
 		return err
 	}
 	own := a.report(a.host.Log(), c)
-	addresses, digest := controllerAddresses(own.Peers), r.digest(own.ID)
+	addresses := controllerAddresses(own.Peers)
+	digest := r.digest(own.ID)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	keys := make(chan string)
@@ -65,9 +66,11 @@ func (a *Agent) verify(ctx context.Context, r *nodeRequest) error {
 		go func() { keys <- a.fetchKey(ctx, address) }()
 	}
 	var valid, responded bool
+	// All results are read, even after a match, so that no goroutine stays blocked.
 	for range addresses {
 		key := <-keys
 		responded = responded || key != ""
+		// Anyone can sign with the empty key, which stands for a controller that has not responded.
 		if key != "" && r.isSigned(key, digest) {
 			valid = true
 			cancel()

@@ -23,15 +23,24 @@ type rewrite struct {
 // snapshot returns the snapshot that carries out a plan.
 func (s *survey) snapshot(p *recoveryplan.Plan, lost []int32, o metalog.Options) ([]byte, error) {
 	source := s.copies[p.Source]
-	w, end := rewrite{epoch: p.Epoch, lost: lost, standalone: !o.Mode.Clustered()}, metalog.OffsetAndEpoch{Epoch: p.Epoch}
-	w.elr = source.Image.Feature(metadata.ELRVersion) > 0
+	w := rewrite{
+		epoch:      p.Epoch,
+		lost:       lost,
+		standalone: !o.Mode.Clustered(),
+		elr:        source.Image.Feature(metadata.ELRVersion) > 0,
+	}
+	end := metalog.OffsetAndEpoch{Epoch: p.Epoch}
+	// The lost quorum may have used more producer IDs than any node reports, and more offsets, which serve as broker
+	// epochs.
 	for _, r := range s.reports {
 		w.surveyed = append(w.surveyed, r.ID)
-		end.Offset, w.nextProducerID = max(end.Offset, r.EndOffset+metadata.SkippedIDs), max(w.nextProducerID, r.NextProducerID+metadata.SkippedIDs)
+		end.Offset = max(end.Offset, r.EndOffset+metadata.SkippedIDs)
+		w.nextProducerID = max(w.nextProducerID, r.NextProducerID+metadata.SkippedIDs)
 	}
 	// The chosen log may predate earlier recoveries, of which only the epochs in partitions' logs still tell.
 	floor := int64(metadata.Recoveries(p.Epoch)) * metadata.SkippedIDs
-	end.Offset, w.nextProducerID = max(end.Offset, floor), max(w.nextProducerID, floor)
+	end.Offset = max(end.Offset, floor)
+	w.nextProducerID = max(w.nextProducerID, floor)
 	var voters []metalog.VoterInfo
 	if !p.Static {
 		for _, id := range p.Voters {
@@ -45,7 +54,8 @@ func (s *survey) snapshot(p *recoveryplan.Plan, lost []int32, o metalog.Options)
 func voterInfo(self metalog.VoterInfo, before []metalog.VoterInfo) metalog.VoterInfo {
 	for _, old := range before {
 		if old.NodeID == self.NodeID && len(self.Endpoints) == 0 {
-			self.Endpoints, self.DirectoryID = old.Endpoints, cmp.Or(old.DirectoryID, self.DirectoryID)
+			self.Endpoints = old.Endpoints
+			self.DirectoryID = cmp.Or(old.DirectoryID, self.DirectoryID)
 		}
 	}
 	return self
@@ -56,7 +66,7 @@ func (w *rewrite) records(img *metadata.Image) iter.Seq[metadata.Record] {
 		for r := range img.Records() { // it allocates the records that are changed here
 			switch r := r.(type) {
 			case *metadata.ProducerIdsRecord:
-				continue
+				continue // replaced by the last record
 			case *metadata.RegisterBrokerRecord:
 				if slices.Contains(w.lost, r.BrokerID) {
 					continue
@@ -76,23 +86,34 @@ func (w *rewrite) records(img *metadata.Image) iter.Seq[metadata.Record] {
 // partition raises a partition's epochs. It empties the ISR, which may be stale, so that the controller compares
 // the logs. A sole remaining replica stays in the ISR, because there is nothing to compare.
 func (w *rewrite) partition(p *metadata.PartitionRecord) {
-	p.LeaderEpoch, p.PartitionEpoch, p.CleanEpochs = w.epoch, w.epoch, 0
+	p.LeaderEpoch = w.epoch
+	p.PartitionEpoch = w.epoch
+	p.CleanEpochs = 0
 	if w.standalone {
-		return
+		return // no other replica exists to compare with
 	}
 	remaining := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(w.lost, id) })
+	// These replicas had all committed records, as far as the chosen metadata knows.
 	complete := slices.Concat(p.ISR, p.EligibleLeaderReplicas)
-	candidates := slices.DeleteFunc(slices.Concat([]int32{p.Leader}, complete, p.LastKnownELR), func(id int32) bool { return !slices.Contains(remaining, id) })
-	p.Leader, p.ISR, p.EligibleLeaderReplicas, p.LastKnownELR = metadata.NoLeader, nil, nil, nil
+	// The candidates are in the order in which they are likely to have the longest log.
+	candidates := slices.Concat([]int32{p.Leader}, complete, p.LastKnownELR)
+	candidates = slices.DeleteFunc(candidates, func(id int32) bool { return !slices.Contains(remaining, id) })
+	p.Leader = metadata.NoLeader
+	p.ISR = nil
+	p.EligibleLeaderReplicas = nil
+	p.LastKnownELR = nil
+	// A sole replica that was out of sync must not enter the ISR, because its election may lose records.
 	if len(remaining) == 1 && slices.Contains(complete, remaining[0]) {
 		p.ISR = remaining
 	} else if len(candidates) > 0 {
-		// Once this replica is back, the election does not wait long for the others.
+		// Once this replica is back, the election does not wait long for the others. A surveyed one is known to be
+		// running.
 		i := max(0, slices.IndexFunc(candidates, func(id int32) bool { return slices.Contains(w.surveyed, id) }))
 		if w.elr {
 			p.LastKnownELR = candidates[i : i+1]
 		} else { // the controller does not trust the ISR of a recovering partition without a leader
-			p.ISR, p.LeaderRecoveryState = candidates[i:i+1], metadata.Recovering
+			p.ISR = candidates[i : i+1]
+			p.LeaderRecoveryState = metadata.Recovering
 		}
 	}
 }

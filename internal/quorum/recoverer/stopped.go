@@ -25,8 +25,8 @@ const StoppedRemedy = "run gregor cluster recover, which shows the node with the
 const unattendedCause = "the voters have lost metadata, and have not been used since"
 
 // recoveredAbove reports whether a recovery has put this leader above all epochs of a stopped node. Only then may that
-// node drop its metadata. Otherwise its replicas may hold other records than their leaders in the same leader epochs, and
-// would join the ISR without a comparison.
+// node drop its metadata. Otherwise its replicas may hold other records than their leaders in the same leader epochs,
+// and would join the ISR without a comparison.
 func (r *Report) recoveredAbove(stopped *Report) bool {
 	return r.Epoch >= metadata.RecoveryEpoch(stopped.UsedEpoch)
 }
@@ -36,8 +36,8 @@ func (a *Agent) AcceptLoss(ctx context.Context) {
 	a.keepTrying(ctx, "--accept-metadata-loss cannot be applied", a.tryAcceptLoss)
 }
 
-// RecoverUnattended continues the cluster with the metadata of this stopped node, once an operator would have nothing to choose.
-// It retries until ctx ends.
+// RecoverUnattended continues the cluster with the metadata of this stopped node, once an operator would have nothing
+// to choose. It retries until ctx ends.
 func (a *Agent) RecoverUnattended(ctx context.Context) {
 	self := a.host.Log().NodeID
 	a.keepTrying(ctx, "the cluster cannot recover by itself", func(ctx context.Context) error {
@@ -49,6 +49,7 @@ func (a *Agent) RecoverUnattended(ctx context.Context) {
 			return err
 		}
 		p, err := a.coordinate(ctx, true, unattendedCause, func(s *survey) *recoveryplan.Plan {
+			// This is a new survey, so the check is repeated.
 			err := s.checkUndisputed(self)
 			if err == nil {
 				err = s.checkReplicasSurvive(s.copies[self].Image)
@@ -65,8 +66,8 @@ func (a *Agent) RecoverUnattended(ctx context.Context) {
 	})
 }
 
-// checkUndisputed returns an error unless the metadata of a node can replace that of all others without any loss. That holds for
-// one node at most.
+// checkUndisputed returns an error unless the metadata of a node can replace that of all others without any loss. That
+// holds for one node at most.
 func (s *survey) checkUndisputed(id int32) error {
 	switch {
 	case len(s.missing) > 0:
@@ -75,21 +76,28 @@ func (s *survey) checkUndisputed(id int32) error {
 		return errors.New("no active controller has responded to the survey")
 	}
 	heads := s.heads()
+	// A stopped node has committed metadata that the quorum lacks. It must also have everything that any other node
+	// has.
 	i := slices.IndexFunc(heads, func(head *Report) bool {
-		return head.State == recoveryplan.Stopped && s.find(func(r *Report) bool { return !head.Log.Supersedes(&r.Log) }) == nil
+		hasMore := func(r *Report) bool { return !head.Log.Supersedes(&r.Log) }
+		return head.State == recoveryplan.Stopped && s.find(hasMore) == nil
 	})
-	if i < 0 || s.find(func(r *Report) bool { return r.State == recoveryplan.Running && r.Leads }) != nil {
+	// A running partition leader may have acknowledged records under the older metadata.
+	servesPartition := func(r *Report) bool { return r.State == recoveryplan.Running && r.Leads }
+	if i < 0 || s.find(servesPartition) != nil {
 		return errors.New("the cluster has been used since it lost metadata, so an operator must choose a branch")
 	}
+	// Every stopped node makes this check, and only one of them may coordinate.
 	if heads[i].ID != id {
 		return fmt.Errorf("the recovery is left to node %d", heads[i].ID)
 	}
 	return nil
 }
 
-// checkReplicasSurvive returns an error if the newest metadata shows that only nodes which have gone back had all records of a
-// partition. Their right disks may still exist.
+// checkReplicasSurvive returns an error if the newest metadata shows that only nodes which have gone back had all
+// records of a partition. Their right disks may still exist.
 func (s *survey) checkReplicasSurvive(newest *metadata.Image) error {
+	// A node that has stopped has seen the newer metadata, so its disk has not gone back with the others.
 	survives := func(id int32) bool { return s.report(id) != nil && s.report(id).State == recoveryplan.Stopped }
 	for t := range newest.Topics() {
 		for i, p := range t.Partitions {
@@ -102,7 +110,8 @@ func (s *survey) checkReplicasSurvive(newest *metadata.Image) error {
 }
 
 func (a *Agent) keepTrying(ctx context.Context, failure string, try func(context.Context) error) {
-	logger, began := a.host.Log().Logger, time.Now()
+	logger := a.host.Log().Logger
+	began := time.Now()
 	for delay := retryBackoff; ; delay = min(2*delay, stoppedBackoffMax) {
 		err := try(ctx)
 		if err == nil || ctx.Err() != nil {
@@ -124,12 +133,14 @@ func (a *Agent) tryAcceptLoss(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o, leader := a.host.Log(), s.leader()
+	o := a.host.Log()
+	leader := s.leader()
 	switch {
 	case leader == nil:
 		return errors.New("no active controller has responded to the survey")
 	case !leader.recoveredAbove(s.report(o.NodeID)):
-		return fmt.Errorf("the quorum of node %d may reuse this node's leader epochs, because no recovery has raised them", leader.ID)
+		return fmt.Errorf("the quorum of node %d may reuse this node's leader epochs, because no recovery has raised them",
+			leader.ID)
 	}
 	return a.accept(&Order{ClusterID: o.ClusterID, Node: o.NodeID})
 }

@@ -34,7 +34,12 @@ type survey struct {
 }
 
 // request sends a request to a node. A nil peer is this node.
-func (a *Agent) request(ctx context.Context, to *Peer, timeout time.Duration, r nodeRequest) (resp nodeResponse, err error) {
+func (a *Agent) request(
+	ctx context.Context,
+	to *Peer,
+	timeout time.Duration,
+	r nodeRequest,
+) (resp nodeResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if to == nil {
@@ -46,7 +51,8 @@ func (a *Agent) request(ctx context.Context, to *Peer, timeout time.Duration, r 
 	}
 	defer nc.Close()
 	err = recoveryplan.Call(ctx, nc, extension.RecoverNodeKey, r, &resp)
-	resp.Report.via, resp.Report.key = to, resp.Key
+	resp.Report.via = to
+	resp.Report.key = resp.Key
 	resp.Report.controllerAddress = resp.Report.Self.AddressFor(a.listeners.Controller)
 	return resp, err
 }
@@ -55,10 +61,15 @@ func (a *Agent) request(ctx context.Context, to *Peer, timeout time.Duration, r 
 // for an election.
 func (a *Agent) survey(ctx context.Context) (*survey, error) {
 	for began := time.Now(); ; {
+		// The time is read before the survey, so that the last one begins after the whole election time.
 		last := time.Since(began) >= a.electionTime
 		s, err := a.surveyOnce(ctx)
-		if err != nil || last || !s.restarting && !s.mayElect() {
+		if err != nil || last {
 			return s, err
+		}
+		// A node that is restarting, or a leader that is about to be elected, would change the plan.
+		if !s.restarting && !s.mayElect() {
+			return s, nil
 		}
 		if err := backoff.Sleep(ctx, retryBackoff); err != nil {
 			return nil, err
@@ -71,9 +82,12 @@ func (a *Agent) surveyOnce(ctx context.Context) (*survey, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, asked := &survey{reports: []*Report{&own.Report}}, map[string]bool{"": true, own.Report.Self.Address(): true}
+	s := &survey{reports: []*Report{&own.Report}}
+	asked := map[string]bool{"": true, own.Report.Self.Address(): true}
+	// Each report can name further nodes, so the rounds continue until none is new.
 	for peers := s.unasked(asked); len(peers) > 0; peers = s.unasked(asked) {
-		responses, errs := make([]nodeResponse, len(peers)), make([]error, len(peers))
+		responses := make([]nodeResponse, len(peers))
+		errs := make([]error, len(peers))
 		var requests sync.WaitGroup
 		for i := range peers {
 			requests.Go(func() { responses[i], errs[i] = a.request(ctx, &peers[i], reportTimeout, nodeRequest{}) })
@@ -83,6 +97,7 @@ func (a *Agent) surveyOnce(ctx context.Context) (*survey, error) {
 			s.add(p, &responses[i].Report, errs[i])
 		}
 	}
+	// A node is missing only if it has responded at none of its addresses, and is then listed once.
 	s.missing = slices.DeleteFunc(s.missing, func(m recoveryplan.Missing) bool { return s.report(m.ID) != nil })
 	slices.SortStableFunc(s.missing, func(a, b recoveryplan.Missing) int { return cmp.Compare(a.ID, b.ID) })
 	s.missing = slices.CompactFunc(s.missing, func(a, b recoveryplan.Missing) bool { return a.ID == b.ID && a.ID >= 0 })
@@ -94,18 +109,28 @@ func (a *Agent) surveyOnce(ctx context.Context) (*survey, error) {
 func (s *survey) unasked(asked map[string]bool) (peers []Peer) {
 	for _, r := range s.reports {
 		for _, p := range slices.Backward(r.Peers) { // the configured addresses come first, and may lack the node ID
-			if !asked[p.Address] && (s.wants(p.ID, p) || p.Controller && !s.report(p.ID).Self.HasAddress(p.Address)) {
-				asked[p.Address], peers = true, append(peers, p)
+			if asked[p.Address] {
+				continue
+			}
+			// A controller that has reported is also surveyed at an address that it does not advertise, because a copy
+			// of it may run there (see add). If wants is false, the node has a report.
+			if s.wants(p.ID, p) || p.Controller && !s.report(p.ID).Self.HasAddress(p.Address) {
+				asked[p.Address] = true
+				peers = append(peers, p)
 			}
 		}
 	}
 	return peers
 }
 
-// wants reports whether a node should be surveyed at a listener. A controller listener is preferred, because it reveals the key.
+// wants reports whether a node should be surveyed at a listener. A controller listener is preferred, because it reveals
+// the key.
 func (s *survey) wants(id int32, p Peer) bool {
 	r := s.report(id)
-	return r == nil || p.Controller && r.Controller && r.viaBrokerListener()
+	if r == nil {
+		return true
+	}
+	return p.Controller && r.Controller && r.viaBrokerListener()
 }
 
 func (r *Report) viaBrokerListener() bool { return r.via != nil && !r.via.Controller }
@@ -114,16 +139,20 @@ func (s *survey) hasController() bool {
 	return s.find(func(r *Report) bool { return r.Controller }) != nil
 }
 
+// add records the response of the node at a listener, or its failure.
 func (s *survey) add(p Peer, r *Report, err error) {
+	// An empty value is unknown, as on a node with an empty disk, and matches any other.
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
-	if slices.ContainsFunc(s.reports, func(o *Report) bool { return differ(o.ClusterID, r.ClusterID) || differ(o.History, r.History) }) {
+	foreign := func(o *Report) bool { return differ(o.ClusterID, r.ClusterID) || differ(o.History, r.History) }
+	// The log of another cluster must neither be chosen nor replaced.
+	if slices.ContainsFunc(s.reports, foreign) {
 		err = fmt.Errorf("the node belongs to a cluster that formed separately (cluster ID %s)", r.ClusterID)
 	}
 	switch known := s.report(r.ID); {
 	case err != nil:
 		s.restarting = s.restarting || errors.Is(err, errRestarting)
 		s.missing = append(s.missing, recoveryplan.Missing{ID: p.ID, Address: p.Address, Error: err.Error()})
-	case known != nil && known.Self.Address() != "" && r.Self.Address() != "" && known.Self.Address() != r.Self.Address():
+	case known != nil && differ(known.Self.Address(), r.Self.Address()):
 		s.twice = fmt.Errorf("node %d runs at both %s and %s, so the survey has reached a cluster and a copy of it; stop the copy, or set gregor.copy.name on it",
 			r.ID, known.Self.Address(), r.Self.Address())
 	case s.wants(r.ID, p):
@@ -151,11 +180,14 @@ func (s *survey) mayElect() bool {
 	return s.leader() == nil && slices.ContainsFunc(s.reports, func(r *Report) bool {
 		running := 0
 		for _, id := range r.Voters {
+			// A voter with an empty log or a stopped one does not make an election likely.
 			if v := s.report(id); v != nil && v.EndOffset > 0 && v.State != recoveryplan.Stopped {
 				running++
 			}
 		}
-		return running > max(1, len(r.Voters)/2) || r.Leader != metalog.NoNode
+		majorityRuns := running > max(1, len(r.Voters)/2)
+		followsLeader := r.Leader != metalog.NoNode // that leader may have failed a moment ago
+		return majorityRuns || followsLeader
 	})
 }
 
@@ -202,6 +234,7 @@ func (a *Agent) fetchHeads(ctx context.Context, s *survey) error {
 		if err == nil {
 			s.copies[r.ID], err = metalog.DecodeCopy(resp.Copy, r.ClusterID)
 		}
+		// The plan is based on the report, so the copy must have everything that the report had committed.
 		if err == nil && !s.copies[r.ID].Includes(&r.Log) {
 			err = errors.New("it has changed since the survey; repeat the command")
 		}

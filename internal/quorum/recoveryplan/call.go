@@ -56,10 +56,12 @@ func Call(ctx context.Context, nc net.Conn, key int16, request, result any) erro
 	}
 	size := binary.BigEndian.Uint32(header[:])
 	switch {
-	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded): // a node that does not know the request closes the connection
+	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+		// The hint below would mislead, because a node that does not know the request closes the connection.
 		return errors.New("no response in time")
 	case err != nil:
-		return fmt.Errorf("no response (%w); the node may be Apache Kafka or an earlier version of gregor, or expect another security.protocol", cmp.Or(ctx.Err(), err))
+		return fmt.Errorf("no response (%w); the node may be Apache Kafka or an earlier version of gregor, or expect another security.protocol",
+			cmp.Or(ctx.Err(), err))
 	case size > responseMax || binary.BigEndian.Uint32(header[4:]) != correlationID:
 		return errors.New("invalid response; check the address and security.protocol")
 	}

@@ -1,5 +1,5 @@
-// Package recoveryplan holds the request and the result of gregor cluster recover, and the framing of the requests that it
-// causes between nodes. Package recoverer serves them.
+// Package recoveryplan holds the request and the result of gregor cluster recover, and the framing of the requests that
+// it causes between nodes. Package recoverer serves them.
 package recoveryplan
 
 // A Request asks a node to survey the metadata of all nodes.
