@@ -16,7 +16,8 @@ const deletedTopicsMax = 1000
 // IsDeletionKey reports whether a config records the deletion of a topic.
 func IsDeletionKey(key string) bool { return strings.HasPrefix(key, extension.DeletedTopicKeyPrefix) }
 
-// Deleted reports whether an image records the deletion of a topic. Unlike a RemoveTopicRecord, that survives a snapshot.
+// Deleted reports whether an image records the deletion of a topic. Unlike a RemoveTopicRecord, that survives a
+// snapshot.
 func Deleted(img *metadata.Image, id uuid.UUID) bool {
 	_, found := img.Configs(resource)[extension.DeletedTopicKeyPrefix+id.String()]
 	return found
@@ -24,12 +25,18 @@ func Deleted(img *metadata.Image, id uuid.UUID) bool {
 
 // RecordDeletions returns at most limit records, which store the deletion of topics and forget the oldest deletions.
 func RecordDeletions(img *metadata.Image, ids []uuid.UUID, limit int) (records []metadata.Record) {
+	// Each deletion can take two records: one stores it, and one forgets an older deletion.
 	ids = ids[:min(len(ids), deletedTopicsMax, max(limit/2, 0))]
 	if len(ids) == 0 {
 		return nil
 	}
 	set := func(key string, value *string) {
-		records = append(records, &metadata.ConfigRecord{ResourceType: resource.Type, ResourceName: resource.Name, Name: key, Value: value})
+		records = append(records, &metadata.ConfigRecord{
+			ResourceType: resource.Type,
+			ResourceName: resource.Name,
+			Name:         key,
+			Value:        value,
+		})
 	}
 	var stored []string
 	for key, offset := range img.Configs(resource) {
@@ -37,6 +44,7 @@ func RecordDeletions(img *metadata.Image, ids []uuid.UUID, limit int) (records [
 			stored = append(stored, offset+" "+key)
 		}
 	}
+	// The offsets are padded with zeros, so this puts the oldest deletions first.
 	slices.Sort(stored)
 	for _, entry := range stored[:max(len(stored)+len(ids)-deletedTopicsMax, 0)] {
 		_, key, _ := strings.Cut(entry, " ")

@@ -62,7 +62,12 @@ var resource = metadata.ConfigResource{Type: metadata.ResourceBroker, Name: exte
 // Record returns the record that stores h.
 func (h History) Record() metadata.Record {
 	value, _ := json.Marshal(h) // cannot fail for these types
-	return &metadata.ConfigRecord{ResourceType: resource.Type, ResourceName: resource.Name, Name: extension.HistoryIDKey, Value: new(string(value))}
+	return &metadata.ConfigRecord{
+		ResourceType: resource.Type,
+		ResourceName: resource.Name,
+		Name:         extension.HistoryIDKey,
+		Value:        new(string(value)),
+	}
 }
 
 // Table stores the History.
@@ -74,7 +79,11 @@ func Of(img *metadata.Image) History { return *cmp.Or(Table.Get(img, Table.Prefi
 // In returns the History that a record stores. Its ID is empty for any other record.
 func In(r metadata.Record) History {
 	c, ok := r.(*metadata.ConfigRecord)
-	if !ok || c.ResourceType != resource.Type || c.ResourceName != resource.Name || c.Name != extension.HistoryIDKey || c.Value == nil {
+	if !ok || c.Value == nil {
+		return History{}
+	}
+	ownResource := c.ResourceType == resource.Type && c.ResourceName == resource.Name
+	if !ownResource || c.Name != extension.HistoryIDKey {
 		return History{}
 	}
 	return parse(*c.Value)

@@ -12,7 +12,8 @@ import (
 
 const (
 	allTopics = "*"
-	// limit begins the entries that limit a report to the topics that it lists. Earlier releases take them for unknown topics.
+	// limit begins the entries that limit a report to the topics that it lists. Earlier releases take them for unknown
+	// topics.
 	limit         = "!"
 	topicsSizeMax = 16 << 10 // Kafka limits the value of a config to 32,767 bytes
 )
@@ -33,8 +34,8 @@ func NewReport(topics string) *Report {
 	return &Report{topics}
 }
 
-// NewLimitedReport returns a Report that concerns only the given topics: those whose settings delete more, and those with a replica that
-// has stopped because of the rollback.
+// NewLimitedReport returns a Report that concerns only the given topics: those whose settings delete more, and those
+// with a replica that has stopped because of the rollback.
 func NewLimitedReport(shortened, stopped []string) *Report {
 	entries := append(slices.Clip(shortened), limit)
 	for _, name := range stopped {
@@ -51,13 +52,14 @@ func keyOf(broker int32) string { return extension.RollbackKeyPrefix + strconv.I
 // IsKey reports whether a config holds a Report.
 func IsKey(key string) bool { return strings.HasPrefix(key, extension.RollbackKeyPrefix) }
 
-// Changes returns the records that store a broker's report, or that remove it if r is nil. A broker that is not ready may not
-// have checked its log directories yet, so its stored report remains.
+// Changes returns the records that store a broker's report, or that remove it if r is nil. A broker that is not ready
+// may not have checked its log directories yet, so its stored report remains.
 func Changes(img *metadata.Image, b *metadata.Broker, r *Report, ready bool) []metadata.Record {
 	change := &metadata.ConfigRecord{ResourceType: resource.Type, ResourceName: resource.Name, Name: keyOf(b.ID)}
 	stored, found := img.Configs(resource)[change.Name]
 	changed := found && ready
 	if r != nil {
+		// The broker epoch lets OfOthers recognize a report that a controller has failed to remove.
 		change.Value = new(fmt.Sprintf("%d:%s", b.Epoch, r.Topics))
 		changed = *change.Value != stored
 	}
@@ -75,8 +77,8 @@ type Reports struct {
 	stopped   bool // some report names a stopped replica
 }
 
-// OfOthers returns the reports of all registered brokers except self. It ignores the report of a broker that has since been
-// unfenced in another broker epoch, because that shows a controller which cannot remove reports, such as Kafka's.
+// OfOthers returns the reports of all registered brokers except self. It ignores the report of a broker that has since
+// been unfenced in another broker epoch, because that shows a controller which cannot remove reports, such as Kafka's.
 func OfOthers(img *metadata.Image, self int32) *Reports {
 	r := &Reports{topics: map[string]bool{}}
 	for _, b := range img.Brokers() {
@@ -89,7 +91,8 @@ func OfOthers(img *metadata.Image, self int32) *Reports {
 		r.unlimited = r.unlimited || !strings.Contains(topics, limit)
 		for name := range strings.SplitSeq(topics, ",") {
 			r.topics[name] = true
-			r.stopped = r.stopped || name != limit && strings.HasPrefix(name, limit)
+			namesStoppedReplica := name != limit && strings.HasPrefix(name, limit)
+			r.stopped = r.stopped || namesStoppedReplica
 		}
 	}
 	return r
