@@ -49,7 +49,10 @@ func (q *Quorum) bootstrapRecords() ([]metadata.Record, error) {
 	}
 	name := "Bootstrap records"
 	return slices.Concat(
-		[]metadata.Record{&metadata.BeginTransactionRecord{Name: &name}}, records, q.opts.FirstUsers, q.historyRecords(lineage.Position{}),
+		[]metadata.Record{&metadata.BeginTransactionRecord{Name: &name}},
+		records,
+		q.opts.FirstUsers,
+		q.historyRecords(lineage.Position{}),
 		[]metadata.Record{metadata.NewEndTransactionRecord()},
 	), nil
 }
@@ -60,9 +63,11 @@ func lacksClusterMinISR(records []metadata.Record) (lacks bool) {
 	for _, r := range records {
 		switch r := r.(type) {
 		case *metadata.FeatureLevelRecord:
-			lacks = lacks || r.Name == metadata.ELRVersion && r.FeatureLevel > 0
+			enablesELR := r.Name == metadata.ELRVersion && r.FeatureLevel > 0
+			lacks = lacks || enablesELR
 		case *metadata.ConfigRecord:
-			if r.ResourceType == metadata.ResourceBroker && r.ResourceName == "" && r.Name == "min.insync.replicas" {
+			isClusterDefault := r.ResourceType == metadata.ResourceBroker && r.ResourceName == ""
+			if isClusterDefault && r.Name == "min.insync.replicas" {
 				return false
 			}
 		}

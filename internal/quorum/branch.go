@@ -22,5 +22,8 @@ func (q *Quorum) branch() *Branch {
 // separateFrom reports whether two nodes belong to different quorums. Within one quorum, the leaders differ during an
 // election, and the recoveries differ while a follower catches up.
 func (b *Branch) separateFrom(other *Branch) bool {
-	return b != nil && other != nil && b.Leader != other.Leader && b.Recovery != other.Recovery
+	if b == nil || other == nil {
+		return false
+	}
+	return b.Leader != other.Leader && b.Recovery != other.Recovery
 }

@@ -28,10 +28,12 @@ func (s *ReplicaState) update(end, leaderEnd int64, now time.Time) {
 	switch {
 	case end >= leaderEnd:
 		s.LastCaughtUp = now
-	case end >= s.leaderEnd:
+	case end >= s.leaderEnd: // under steady writes, a replica may never reach the current end
 		s.LastCaughtUp = s.LastFetch
 	}
-	s.LogEndOffset, s.LastFetch, s.leaderEnd = end, now, leaderEnd
+	s.LogEndOffset = end
+	s.LastFetch = now
+	s.leaderEnd = leaderEnd
 }
 
 // The leader tracks a limited number of observers, each for a limited time after its last fetch. Untracked observers
@@ -52,7 +54,8 @@ type progress struct {
 func (p *progress) reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.voters, p.observers = map[int32]ReplicaState{}, map[Identity]ReplicaState{}
+	p.voters = map[int32]ReplicaState{}
+	p.observers = map[Identity]ReplicaState{}
 }
 
 func (p *progress) voterAt(id int32, end, leaderEnd int64, now time.Time) {
@@ -65,7 +68,7 @@ func (p *progress) voterAt(id int32, end, leaderEnd int64, now time.Time) {
 
 func (p *progress) observerAt(replica Identity, end, leaderEnd int64, now time.Time) {
 	if replica.NodeID < 0 {
-		return
+		return // a reader, such as CatchUp or a search
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,7 +85,9 @@ func (p *progress) observerAt(replica Identity, end, leaderEnd int64, now time.T
 }
 
 func (p *progress) expireLocked(now time.Time) {
-	maps.DeleteFunc(p.observers, func(_ Identity, s ReplicaState) bool { return now.Sub(s.LastFetch) > observerSilenceMax })
+	maps.DeleteFunc(p.observers, func(_ Identity, s ReplicaState) bool {
+		return now.Sub(s.LastFetch) > observerSilenceMax
+	})
 }
 
 func (p *progress) voter(id int32) ReplicaState {
@@ -133,7 +138,8 @@ func (q *Quorum) Describe() (Description, error) {
 		return d, ErrNotLeader
 	}
 	d.HighWatermark = q.committed().Offset
-	now, end := q.opts.Now(), q.log.NextOffset()
+	now := q.opts.Now()
+	end := q.log.NextOffset()
 	q.progress.voterAt(q.opts.NodeID, end, end, now)
 	for _, id := range q.log.VoterIDs() {
 		s := q.progress.voter(id)
@@ -141,6 +147,7 @@ func (q *Quorum) Describe() (Description, error) {
 		s.Identity = Identity{NodeID: id, DirectoryID: voter.DirectoryID}
 		d.Voters = append(d.Voters, s)
 	}
+	// A learner that has become a voter is still in the list until it expires.
 	d.Observers = slices.DeleteFunc(q.progress.listObservers(now), func(s ReplicaState) bool {
 		voter, ok := q.VoterInfo(s.NodeID)
 		return ok && voter.Identity == s.Identity

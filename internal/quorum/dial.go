@@ -29,8 +29,8 @@ func (q *Quorum) handshake(ctx context.Context, address string, to Identity) (ne
 	return nc, err
 }
 
-// dialToServe is like dial, for a connection on which this node will receive requests. The other voter must therefore pass
-// the checks of an inbound connection too.
+// dialToServe is like dial, for a connection on which this node will receive requests. The other voter must therefore
+// pass the checks of an inbound connection too.
 func (q *Quorum) dialToServe(ctx context.Context, id int32) (net.Conn, error) {
 	address, directory, err := q.locate(id)
 	if err != nil {
@@ -53,13 +53,16 @@ func (q *Quorum) handshakeWithFacts(ctx context.Context, address string, to Iden
 	if err != nil {
 		return nil, nil, err
 	}
+	// A deadline in the past interrupts the exchange when ctx ends.
 	stop := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
 	own := q.Facts()
-	facts, err := exchange(nc, Hello{ClusterID: q.opts.ClusterID, From: q.identity(), To: to, anchor: q.anchor(), Facts: own})
+	hello := Hello{ClusterID: q.opts.ClusterID, From: q.identity(), To: to, anchor: q.anchor(), Facts: own}
+	facts, err := exchange(nc, hello)
 	if !stop() && err == nil {
-		err = ctx.Err()
+		err = ctx.Err() // the connection has that deadline now, so it is unusable
 	}
-	if facts == nil || lineage.Follow(facts.Summary, own.Summary) == nil { // checkHistory logs a conflict, and an empty log is no error
+	// Two rejections are not logged here: checkHistory logs a conflict, and this node's empty log is no error.
+	if facts == nil || lineage.Follow(facts.Summary, own.Summary) == nil {
 		q.logRejection(err)
 	}
 	err = cmp.Or(q.checkHistory(to, facts), err)
@@ -67,6 +70,7 @@ func (q *Quorum) handshakeWithFacts(ctx context.Context, address string, to Iden
 		nc.Close()
 		return nil, nil, err
 	}
+	// A voter that sends no Facts runs a release without positions (see positionPreVote).
 	q.byIndex.Store(metalog.AddressOf(to.NodeID), facts == nil)
 	return q.Recheck(nc, to, facts), facts, nil
 }
@@ -116,8 +120,10 @@ func (q *Quorum) CheckHello(h Hello) error {
 // confuse their entries.
 func (q *Quorum) checkNumbering(h Hello) error {
 	index, err := q.log.IndexBefore(h.anchor.offset)
-	if err != nil || index > q.raft.AppliedIndex() || int64(index) == h.anchor.index {
-		return nil // uncommitted entries may still be truncated
+	// Only a batch that both voters have committed can be compared, because uncommitted entries may still be truncated.
+	committedHere := err == nil && index <= q.raft.AppliedIndex()
+	if !committedHere || int64(index) == h.anchor.index {
+		return nil
 	}
 	return fmt.Errorf("the batch that ends at offset %d has raft index %d here but %d on node %d; the metadata logs of all voters must be replicas of the same log",
 		h.anchor.offset, index, h.anchor.index, h.From.NodeID)

@@ -44,10 +44,12 @@ func (f *Bootstrap) Agree(ctx context.Context) (string, error) {
 		case err != nil || id != "":
 			return id, err
 		case fresh > len(f.Voters)/2 && (f.Preset || f.hasLowestID()):
+			// Without a preset, only one voter generates the ID, because two would generate different ones.
 			return f.NewID(), nil
 		}
 		if err := waiting.next(ctx, unreachable); err != nil {
-			return "", fmt.Errorf("cannot determine the cluster id: one of the voters %v must already have it, or a majority of them, including the lowest node id, must be running to bootstrap a new cluster: %w", f.addresses(), err)
+			return "", fmt.Errorf("cannot determine the cluster id: one of the voters %v must already have it, or a majority of them, including the lowest node id, must be running to bootstrap a new cluster: %w",
+				f.addresses(), err)
 		}
 	}
 }
@@ -69,12 +71,15 @@ func (f *Bootstrap) beginWait(message string, args ...any) *bootstrapWait {
 // It logs after the first round and then at intervals. Until absenceMax has passed, the lines are not warnings if the
 // other controllers only seem to be starting.
 func (w *bootstrapWait) next(ctx context.Context, unreachable []error) error {
+	// After ctx has ended, the requests have failed only because of that, which would hide the real cause.
 	if ctx.Err() == nil {
 		w.cause = errors.Join(unreachable...)
 	}
-	if first := w.logged.IsZero(); ctx.Err() == nil && (first || time.Since(w.logged) >= warnInterval) {
+	due := func() bool { return w.logged.IsZero() || time.Since(w.logged) >= warnInterval }
+	if ctx.Err() == nil && due() {
 		level := slog.LevelWarn
-		if time.Since(w.began) < absenceMax && !slices.ContainsFunc(unreachable, func(err error) bool { return !MayBeStarting(err) }) {
+		unexpected := slices.ContainsFunc(unreachable, func(err error) bool { return !MayBeStarting(err) })
+		if time.Since(w.began) < absenceMax && !unexpected {
 			level = slog.LevelInfo
 		}
 		w.logged = time.Now()
@@ -128,9 +133,11 @@ func (f *Bootstrap) requestClusterIDs(ctx context.Context) (id string, fresh int
 		case a.id == "":
 			fresh++
 		case id != "" && a.id != id:
-			err = fmt.Errorf("inconsistent cluster ids: voter %d belongs to cluster %s, but voter %d belongs to cluster %s", knows.ID, id, a.voter.ID, a.id)
+			err = fmt.Errorf("inconsistent cluster ids: voter %d belongs to cluster %s, but voter %d belongs to cluster %s",
+				knows.ID, id, a.voter.ID, a.id)
 		default:
-			knows, id = a.voter, a.id
+			knows = a.voter
+			id = a.id
 		}
 	}
 	return id, fresh, unreachable, err
@@ -148,7 +155,11 @@ func (f *Bootstrap) request(ctx context.Context, address string, key uint16) (re
 	return response, err
 }
 
-func (f *Bootstrap) requestWithFacts(ctx context.Context, address string, key uint16) (response string, facts *Facts, err error) {
+func (f *Bootstrap) requestWithFacts(
+	ctx context.Context,
+	address string,
+	key uint16,
+) (response string, facts *Facts, err error) {
 	ctx, cancel := context.WithTimeout(ctx, f.RequestTimeout)
 	defer cancel()
 	nc, err := f.Dial(ctx, address)
@@ -162,13 +173,14 @@ func (f *Bootstrap) requestWithFacts(ctx context.Context, address string, key ui
 
 // Discover finds the node ids of the controllers at the given addresses (controller.quorum.bootstrap.servers). If all
 // of them are running and new, and this node is among them, it returns them as the initial voters. If one of them
-// already has metadata it returns nil, and this node learns the voters from the log. The controllers of a restored cluster all
-// have metadata, so only one that has a leader shows that the voters are chosen.
+// already has metadata it returns nil, and this node learns the voters from the log. The controllers of a restored
+// cluster all have metadata, so only one that has a leader shows that the voters are chosen.
 func (f *Bootstrap) Discover(ctx context.Context, addresses []string) ([]Voter, error) {
 	message := "this controller has no metadata yet; waiting for a controller of an existing cluster, or for all controllers to bootstrap a new one"
 	needed := "metadata"
 	if f.Restored {
-		message, needed = "this controller was restored; waiting for all controllers, because the first startup needs each of them", "a leader"
+		message = "this controller was restored; waiting for all controllers, because the first startup needs each of them"
+		needed = "a leader"
 	}
 	waiting := f.beginWait(message, "controllers", addresses)
 	for routed := time.Now(); ; {
@@ -177,15 +189,21 @@ func (f *Bootstrap) Discover(ctx context.Context, addresses []string) ([]Voter, 
 			routed = time.Now()
 		}
 		switch met := r.met; {
-		case r.hasLeader, r.hasMetadata && !f.Restored:
+		case r.hasLeader:
+			return nil, nil
+		case r.hasMetadata && !f.Restored: // restored controllers have metadata before their voters are chosen
 			return nil, nil
 		case r.misrouted != nil && time.Since(routed) < staleAddressMax:
+			// DNS probably has a stale entry, so a bootstrap now would leave out a voter.
 		case len(met) == len(addresses) && slices.ContainsFunc(met, func(v Voter) bool { return v.ID == f.NodeID }):
+			// Every controller must have responded, because a silent one may have metadata. Two addresses may be names
+			// of one controller.
 			slices.SortStableFunc(met, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
 			return slices.CompactFunc(met, func(a, b Voter) bool { return a.ID == b.ID }), nil
 		}
 		if err := waiting.next(ctx, append(r.unreachable, r.misrouted...)); err != nil {
-			return nil, fmt.Errorf("cannot join or bootstrap a cluster: one of the controllers %v must already have %s, or all of them must be running: %w", addresses, needed, err)
+			return nil, fmt.Errorf("cannot join or bootstrap a cluster: one of the controllers %v must already have %s, or all of them must be running: %w",
+				addresses, needed, err)
 		}
 	}
 }
@@ -209,7 +227,8 @@ type discoveryRound struct {
 }
 
 func (f *Bootstrap) discoverOnce(ctx context.Context, addresses []string) (r discoveryRound) {
-	responses, errs := make([]string, len(addresses)), make([]error, len(addresses))
+	responses := make([]string, len(addresses))
+	errs := make([]error, len(addresses))
 	facts := make([]*Facts, len(addresses))
 	var requests sync.WaitGroup
 	for i, address := range addresses {
@@ -217,16 +236,23 @@ func (f *Bootstrap) discoverOnce(ctx context.Context, addresses []string) (r dis
 	}
 	requests.Wait()
 	for i, response := range responses {
-		v, has, advertised := Voter{Address: addresses[i]}, false, ""
+		v := Voter{Address: addresses[i]}
+		var has bool
+		var advertised string
+		// Two fields are enough, because earlier releases omit the address.
 		if n, err := fmt.Sscanf(response, identityFormat, &v.ID, &has, &advertised); n < 2 || errs[i] != nil {
 			r.unreachable = append(r.unreachable, fmt.Errorf("%s: %w", v.Address, cmp.Or(errs[i], err)))
 			continue
 		}
 		if advertised != v.Address && slices.Contains(addresses, advertised) {
-			r.misrouted = append(r.misrouted, fmt.Errorf("%s reaches node %d, whose address is %s", v.Address, v.ID, advertised))
+			err := fmt.Errorf("%s reaches node %d, whose address is %s", v.Address, v.ID, advertised)
+			r.misrouted = append(r.misrouted, err)
 		}
-		r.met, r.hasMetadata = append(r.met, v), r.hasMetadata || has
-		r.hasLeader = r.hasLeader || has && facts[i] != nil && facts[i].HasLeader
+		r.met = append(r.met, v)
+		r.hasMetadata = r.hasMetadata || has
+		if has && facts[i] != nil && facts[i].HasLeader {
+			r.hasLeader = true
+		}
 	}
 	return r
 }

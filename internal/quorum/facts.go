@@ -11,8 +11,8 @@ import (
 // Facts is what a controller tells another one about itself, in both directions of a Hello and in the response to an
 // IdentityKey request. It is JSON, so it can gain fields. A nil *Facts stands for a release that sends none.
 //
-// A request has its Facts in the client ID, after factsPrefix, because earlier releases reject a longer body. The response
-// has Facts after its string, but only if the request had that prefix.
+// A request has its Facts in the client ID, after factsPrefix, because earlier releases reject a longer body. The
+// response has Facts after its string, but only if the request had that prefix.
 type Facts struct {
 	Summary   lineage.Summary `json:"claim"`
 	Directory string          `json:"directory"` // id of the metadata directory
@@ -39,10 +39,13 @@ func (q *Quorum) Facts() *Facts {
 	}
 	f := &Facts{Summary: q.Summary(), Started: q.admission.started.Load()}
 	own := VoterInfo{Endpoints: q.opts.peers.Endpoints}
-	f.Address, f.Addresses = own.Address(), own.Addresses()
-	if f.Started {
-		f.Directory, f.HasLeader = q.identity().DirectoryID.String(), q.Leader().ID >= 0
-		f.Branch, f.Process = q.branch(), q.network.offers.process
+	f.Address = own.Address()
+	f.Addresses = own.Addresses()
+	if f.Started { // before Start, raft and the network do not exist, and the directory ID may be unknown
+		f.Directory = q.identity().DirectoryID.String()
+		f.HasLeader = q.Leader().ID >= 0
+		f.Branch = q.branch()
+		f.Process = q.network.offers.process
 	}
 	return f
 }

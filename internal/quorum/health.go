@@ -23,7 +23,8 @@ type StallError struct {
 }
 
 func (e *StallError) Error() string {
-	return fmt.Sprintf("the disk of the metadata log is not responding: %s of %s has been in progress for %v", e.Op, e.Path, e.Waited.Round(100*time.Millisecond))
+	return fmt.Sprintf("the disk of the metadata log is not responding: %s of %s has been in progress for %v",
+		e.Op, e.Path, e.Waited.Round(100*time.Millisecond))
 }
 
 // standaloneDiskDeadline is longer than the deadline in a cluster, because no other node could take over.
@@ -56,7 +57,12 @@ func newWatchedFS(fsys vfs.FS, deadline time.Duration) *watchedFS {
 
 // begin records the start of an operation on the given number of bytes. The caller passes the result to end.
 func (w *watchedFS) begin(name, path string, bytes int64) *diskOp {
-	op := &diskOp{name: name, path: path, began: time.Now(), allowed: w.deadline * time.Duration(1+bytes/bytesPerDeadline)}
+	op := &diskOp{
+		name:    name,
+		path:    path,
+		began:   time.Now(),
+		allowed: w.deadline * time.Duration(1+bytes/bytesPerDeadline),
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.pending[op] = struct{}{}
@@ -72,8 +78,8 @@ func (w *watchedFS) end(op *diskOp) {
 	}
 }
 
-// electionTime estimates how long an election waits for disks like this one. The candidate and then the voter each store
-// the epoch and the vote, and each store is a write and two syncs.
+// electionTime estimates how long an election waits for disks like this one. The candidate and then the voter each
+// store the epoch and the vote, and each store is a write and two syncs.
 func (w *watchedFS) electionTime() time.Duration { return 12 * time.Duration(w.lastSync.Load()) }
 
 // overdue describes the oldest operation that is past its deadline. It returns nil if there is none.
@@ -82,7 +88,8 @@ func (w *watchedFS) overdue() error {
 	defer w.mu.Unlock()
 	var oldest *diskOp
 	for op := range w.pending {
-		if time.Since(op.began) > op.allowed && (oldest == nil || op.began.Before(oldest.began)) {
+		late := time.Since(op.began) > op.allowed
+		if late && (oldest == nil || op.began.Before(oldest.began)) {
 			oldest = op
 		}
 	}

@@ -75,16 +75,19 @@ func ParseHello(body []byte) (h Hello, err error) {
 		return h, errHello
 	}
 	n := int(binary.BigEndian.Uint16(body))
-	if body = body[2:]; n > helloMax || len(body) != n+helloTail {
+	body = body[2:]
+	if n > helloMax || len(body) != n+helloTail {
 		return h, errHello
 	}
-	h.ClusterID, body = string(body[:n]), body[n:]
+	h.ClusterID = string(body[:n])
+	body = body[n:]
 	for _, replica := range []*Identity{&h.From, &h.To} {
 		replica.NodeID = int32(binary.BigEndian.Uint32(body))
 		copy(replica.DirectoryID[:], body[4:])
 		body = body[4+16:]
 	}
-	h.anchor.offset, h.anchor.index = int64(binary.BigEndian.Uint64(body)), int64(binary.BigEndian.Uint64(body[8:]))
+	h.anchor.offset = int64(binary.BigEndian.Uint64(body))
+	h.anchor.index = int64(binary.BigEndian.Uint64(body[8:]))
 	return h, nil
 }
 
@@ -127,10 +130,15 @@ func roundTrip(nc net.Conn, key uint16, body []byte, own *Facts) (response strin
 	if _, err := io.ReadFull(nc, head[:]); err != nil {
 		return "", nil, err
 	}
-	size, n := binary.BigEndian.Uint32(head[:]), binary.BigEndian.Uint16(head[8:])
+	size := binary.BigEndian.Uint32(head[:])
+	n := binary.BigEndian.Uint16(head[8:])
 	extra := int64(size) - 6 - int64(n) // the Facts, which are at least a pair of braces
-	if extra < 0 || extra == 1 || extra > factsMax || n > helloMax || binary.BigEndian.Uint32(head[4:]) != correlation {
-		return "", nil, fmt.Errorf("%s sent an invalid response; it may not be the controller listener of a gregor node", nc.RemoteAddr())
+	// Another service may listen at the address, and its bytes must not decide how much is allocated.
+	validFacts := extra == 0 || 2 <= extra && extra <= factsMax
+	validHead := n <= helloMax && binary.BigEndian.Uint32(head[4:]) == correlation
+	if !validFacts || !validHead {
+		return "", nil, fmt.Errorf("%s sent an invalid response; it may not be the controller listener of a gregor node",
+			nc.RemoteAddr())
 	}
 	rest := make([]byte, size-6)
 	if _, err := io.ReadFull(nc, rest); err != nil {
@@ -153,10 +161,14 @@ func (e *RejectedError) Error() string {
 
 // check compares a Hello with this node's cluster and identity.
 func (h Hello) check(cluster string, self Identity) error {
+	// The sender may not know the directory ID yet. If it does, a mismatch shows that this node's disk was replaced,
+	// and with it the votes and entries that the sender counts on.
+	otherDirectory := !h.To.DirectoryID.IsZero() && h.To.DirectoryID != self.DirectoryID
 	switch {
 	case h.ClusterID != cluster:
-		return fmt.Errorf("inconsistent cluster ids: node %d belongs to cluster %q, but %v belongs to cluster %q", h.From.NodeID, h.ClusterID, self, cluster)
-	case h.To.NodeID != self.NodeID || !h.To.DirectoryID.IsZero() && h.To.DirectoryID != self.DirectoryID:
+		return fmt.Errorf("inconsistent cluster ids: node %d belongs to cluster %q, but %v belongs to cluster %q",
+			h.From.NodeID, h.ClusterID, self, cluster)
+	case h.To.NodeID != self.NodeID || otherDirectory:
 		return fmt.Errorf("this is %v, but node %d expected %v at this address", self, h.From.NodeID, h.To)
 	case h.From.NodeID == self.NodeID:
 		return fmt.Errorf("two nodes have node.id=%d", self.NodeID)

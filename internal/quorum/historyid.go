@@ -35,12 +35,13 @@ type conflict struct {
 // conflictLifetime is how long a conflict is reported after the last contact, and how often it is logged.
 const conflictLifetime = time.Minute
 
-// readHistory looks for a committed history ID after the snapshot, because a node must state it before a leader tells it
-// what is committed.
+// readHistory looks for a committed history ID after the snapshot, because a node must state it before a leader tells
+// it what is committed.
 func (q *Quorum) readHistory() {
 	h := &q.history
 	h.initial = q.Image()
 	h.scan.Formed = h.initial.Feature(metadata.MetadataVersion) != 0
+	// In a mode that is not shared, Read has applied the whole log.
 	if !q.mode.Shared() || lineage.Of(h.initial).ID != "" {
 		return
 	}
@@ -56,11 +57,15 @@ func (q *Quorum) readHistory() {
 
 // Summary describes the history of this node's committed metadata. It may be called before Start.
 func (q *Quorum) Summary() lineage.Summary {
-	img, scan := q.Image(), &q.history.scan
+	img := q.Image()
+	scan := &q.history.scan
 	c := lineage.Summary{
-		ClusterID: q.opts.ClusterID, Formed: scan.Formed || img.Feature(metadata.MetadataVersion) != 0,
-		History: cmp.Or(lineage.Of(img), scan.History), Committed: lineage.Position{Offset: img.Offset + 1, Epoch: img.Epoch},
+		ClusterID: q.opts.ClusterID,
+		Formed:    scan.Formed || img.Feature(metadata.MetadataVersion) != 0,
+		History:   cmp.Or(lineage.Of(img), scan.History),
+		Committed: lineage.Position{Offset: img.Offset + 1, Epoch: img.Epoch},
 	}
+	// Without an ID, the first batch is the only thing by which two logs can be told apart.
 	if c.History.ID == "" {
 		c.History.Origin = q.origin()
 	}
@@ -82,7 +87,8 @@ func (q *Quorum) origin() string {
 // endPosition returns the end of the log, including uncommitted batches.
 func (q *Quorum) endPosition() lineage.Position { return lineage.Position(q.LogEnd()) }
 
-// historyRecords returns the record with a new history ID, unless the options disable it. added is zero for a new cluster.
+// historyRecords returns the record with a new history ID, unless the options disable it. added is zero for a new
+// cluster.
 func (q *Quorum) historyRecords(added lineage.Position) []metadata.Record {
 	if q.opts.NewHistoryID == nil {
 		return nil
@@ -90,7 +96,8 @@ func (q *Quorum) historyRecords(added lineage.Position) []metadata.Record {
 	return []metadata.Record{lineage.History{ID: q.opts.NewHistoryID(), Origin: q.origin(), Added: added}.Record()}
 }
 
-// addHistoryID gives an existing cluster a history ID if it has none. lineage.Scan relies on its waiting for the commit.
+// addHistoryID gives an existing cluster a history ID if it has none. lineage.Scan relies on its waiting for the
+// commit.
 func (q *Quorum) addHistoryID(ctx context.Context) error {
 	if q.opts.NewHistoryID == nil || lineage.Of(q.Image()).ID != "" {
 		return nil
@@ -104,7 +111,8 @@ func (q *Quorum) EncodedSummary() []byte {
 	return b
 }
 
-// VerifyPeer returns an error unless this node may send Kafka requests to the node that has reported the encoded summary.
+// VerifyPeer returns an error unless this node may send Kafka requests to the node that has reported the encoded
+// summary.
 func (q *Quorum) VerifyPeer(address string, encoded []byte) error {
 	var other lineage.Summary
 	if err := json.Unmarshal(encoded, &other); err != nil {
@@ -117,13 +125,17 @@ func (q *Quorum) VerifyPeer(address string, encoded []byte) error {
 // metadata applies the rules of the cluster that it has seen, so that it does not vote for a new one.
 func (q *Quorum) checkCaller(h Hello) error {
 	if h.Facts == nil {
-		return nil
+		return nil // an earlier release, which is accepted by its cluster ID
 	}
 	if q.isCopy(q.link.life, h.From, h.Facts.Address) {
-		return fmt.Errorf("%v is already running, so the node at %s has a copy of its directory; stop that node; "+copyRemedy, h.From, h.Facts.Address)
+		return fmt.Errorf("%v is already running, so the node at %s has a copy of its directory; stop that node; "+copyRemedy,
+			h.From, h.Facts.Address)
 	}
-	own, seen := q.Summary(), q.admission.seen.Load()
-	if !own.Formed && !h.Facts.Summary.Formed && seen != nil {
+	own := q.Summary()
+	seen := q.admission.seen.Load()
+	// Two empty voters would accept each other, and form a second cluster.
+	bothEmpty := !own.Formed && !h.Facts.Summary.Formed
+	if bothEmpty && seen != nil {
 		own = seen.Summary
 	}
 	return q.reportConflict(h.From.String(), lineage.Follow(own, h.Facts.Summary))
@@ -147,11 +159,15 @@ func (q *Quorum) reportConflict(node string, err error) error {
 	if !errors.Is(err, lineage.ErrForeign) {
 		return err
 	}
-	c, last := &conflict{err: err, at: time.Now(), logged: time.Now()}, q.history.conflict.Load()
+	c := &conflict{err: err, at: time.Now(), logged: time.Now()}
+	last := q.history.conflict.Load()
 	if last != nil && time.Since(last.logged) < conflictLifetime {
 		c.logged = last.logged
 	} else {
-		q.opts.Logger.Error("this node and another one have the volumes of different clusters", "err", err, "remedy", foreignRemedy)
+		q.opts.Logger.Error("this node and another one have the volumes of different clusters",
+			"err", err,
+			"remedy", foreignRemedy,
+		)
 	}
 	q.history.conflict.Store(c)
 	return err
@@ -195,6 +211,7 @@ type recheckedConn struct {
 // Read implements net.Conn.
 func (c *recheckedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
+	// A committed history ID never changes, so one comparison is enough, as soon as this node has it.
 	if err != nil || c.checked || lineage.Of(c.q.Image()).ID == "" {
 		return n, err
 	}

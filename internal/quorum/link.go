@@ -195,7 +195,8 @@ func (c *requestConn) SetDeadline(t time.Time) error {
 // Write implements net.Conn.
 func (c *requestConn) Write(b []byte) (written int, err error) {
 	for chunk := range slices.Chunk(b, bytesPerTimeout) {
-		if err := c.SetDeadline(c.deadline.Add(c.timeout / bytesPerTimeout * time.Duration(len(chunk)))); err != nil {
+		extension := c.timeout / bytesPerTimeout * time.Duration(len(chunk))
+		if err := c.SetDeadline(c.deadline.Add(extension)); err != nil {
 			return written, err
 		}
 		n, err := c.Conn.Write(chunk)

@@ -62,13 +62,15 @@ func (l *raftLogger) log(level slog.Level, message string, args []any) {
 			level = slog.LevelDebug
 		}
 	}
-	if message == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) { // the leader sends its snapshot instead
+	// A missing entry is routine, because the leader sends its snapshot instead.
+	if message == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) {
 		level = slog.LevelDebug
 	}
 	if !l.logger.Enabled(context.Background(), level) {
 		return
 	}
-	key, attrs := message, []slog.Attr{slog.String("from", "raft")}
+	key := message
+	attrs := []slog.Attr{slog.String("from", "raft")}
 	for ; len(args) >= 2; args = args[2:] {
 		name, value := fmt.Sprint(args[0]), fmt.Sprint(args[1])
 		attrs = append(attrs, slog.String(name, value))
@@ -101,6 +103,8 @@ func (l *raftLogger) due(key string) (repeated int, due bool) {
 		s = &repetition{}
 		l.recent[key] = s
 	}
-	repeated, s.at, s.suppressed = s.suppressed, now, 0
+	repeated = s.suppressed
+	s.at = now
+	s.suppressed = 0
 	return repeated, true
 }

@@ -16,13 +16,13 @@ type neighbor struct {
 	facts       *Facts
 }
 
-// summary returns the neighbor's summary. known is false if it has metadata and has not described it. An earlier release
-// describes none, which matters only if this node has a log to compare.
+// summary returns the neighbor's summary. known is false if it has metadata and has not described it. An earlier
+// release describes none, which matters only if this node has a log to compare.
 func (n neighbor) summary(clusterID string, emptyLog bool) (_ lineage.Summary, known bool) {
 	switch {
 	case n.facts == nil && emptyLog:
 		return lineage.Summary{ClusterID: clusterID, Formed: n.hasMetadata}, true
-	case n.facts != nil && n.facts.Summary.ClusterID != "":
+	case n.facts != nil && n.facts.Summary.ClusterID != "": // the Facts are empty until the node has read its log
 		return n.facts.Summary, true
 	}
 	return lineage.Summary{ClusterID: clusterID}, !n.hasMetadata
@@ -30,7 +30,8 @@ func (n neighbor) summary(clusterID string, emptyLog bool) (_ lineage.Summary, k
 
 // runsAs reports whether the neighbor takes part in the quorum with the given node id and directory id.
 func (n neighbor) runsAs(id Identity) bool {
-	return n.node == id.NodeID && n.facts != nil && n.facts.Started && n.facts.Directory == id.DirectoryID.String()
+	started := n.facts != nil && n.facts.Started
+	return started && n.node == id.NodeID && n.facts.Directory == id.DirectoryID.String()
 }
 
 // neighbors requests the Facts of the controllers at the given addresses, and returns those that respond in time. Once
@@ -53,7 +54,8 @@ func (q *Quorum) neighbors(ctx context.Context, addresses []string) (list []neig
 			continue
 		}
 		list = append(list, *n)
-		if n.facts != nil && n.facts.HasLeader && lineage.Follow(q.Summary(), n.facts.Summary) == nil {
+		hasLeader := n.facts != nil && n.facts.HasLeader
+		if hasLeader && lineage.Follow(q.Summary(), n.facts.Summary) == nil {
 			deadline.Reset(stragglerWait)
 		}
 	}
@@ -65,12 +67,17 @@ func (q *Quorum) neighbors(ctx context.Context, addresses []string) (list []neig
 func (q *Quorum) isCopy(ctx context.Context, caller Identity, address string) bool {
 	voter, _ := q.VoterInfo(caller.NodeID)
 	switch {
-	case voter.Identity != caller || voter.HasAddress(address) || q.loggedAddress(voter) == "":
+	case voter.Identity != caller: // it does not present a voter's identity
 		return false
-	case voter.Identity == q.identity():
+	case voter.HasAddress(address): // it has not moved
+		return false
+	case q.loggedAddress(voter) == "": // the log has no address, or only that of this copy's original
+		return false
+	case voter.Identity == q.identity(): // this node is that voter, so no request is needed
 		return !q.OwnVoterInfo().HasAddress(address)
 	}
 	found := q.neighbors(ctx, []string{q.addressOf(voter)})
+	// If the node at the old address advertises the new one, it is the caller itself, and has only moved.
 	return len(found) > 0 && found[0].runsAs(voter.Identity) && !found[0].facts.advertises(address)
 }
 

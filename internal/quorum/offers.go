@@ -14,15 +14,15 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 )
 
-// A voter that accepts no connections would hear nothing from the leader, so its broker would be fenced. It therefore opens
-// connections to the other voters and offers them for their requests, until each reaches it directly again.
+// A voter that accepts no connections would hear nothing from the leader, so its broker would be fenced. It therefore
+// opens connections to the other voters and offers them for their requests, until each reaches it directly again.
 //
-// A copy of a voter's disk must not vote in this way. A process therefore makes offers only if the voter's address has led
-// to it (see offerWhileLeaderless), and the receiver uses them only if no process responds there (see holdOffer).
+// A copy of a voter's disk must not vote in this way. A process therefore makes offers only if the voter's address has
+// led to it (see offerWhileLeaderless), and the receiver uses them only if no process responds there (see holdOffer).
 //
 // An offer follows the Hello. It is offerMark, which is no request type of raft, and the node id (int32) and directory
-// id of the sender. The receiver sends either raft's requests, or offerMark if it needs no offers. A voter that does not
-// know offers closes the connection.
+// id of the sender. The receiver sends either raft's requests, or offerMark if it needs no offers. A voter that does
+// not know offers closes the connection.
 const (
 	offerMark = 0xfe
 	offerSize = 1 + 4 + 16
@@ -81,10 +81,10 @@ func (q *Quorum) dialOrTakeOffer(ctx context.Context, id int32) (net.Conn, error
 	return q.activity.traffic.Count(offered), nil
 }
 
-// offerWhileLeaderless makes offers whenever this voter hears from no leader, until the connections are closed. It makes
-// them only if another voter has reached this process since the previous ones. A voter that declines an offer has just
-// reached the voter's address, so a copy at another address stops after that. For its first offers, it is enough that the
-// process reaches itself, because it may have started while the port was blocked.
+// offerWhileLeaderless makes offers whenever this voter hears from no leader, until the connections are closed. It
+// makes them only if another voter has reached this process since the previous ones. A voter that declines an offer has
+// just reached the voter's address, so a copy at another address stops after that. For its first offers, it is enough
+// that the process reaches itself, because it may have started while the port was blocked.
 func (q *Quorum) offerWhileLeaderless() {
 	var offered time.Time
 	greeted := q.greetings.next()
@@ -95,6 +95,7 @@ func (q *Quorum) offerWhileLeaderless() {
 		}
 		delay = q.opts.peers.FetchTimeout
 		voters := q.log.VoterIDs()
+		// Only a voter with its own disk has a use for offers, because the other voters decline the rest.
 		if !slices.Contains(voters, q.opts.NodeID) || q.checkOwnDirectory() != nil {
 			continue
 		}
@@ -104,8 +105,11 @@ func (q *Quorum) offerWhileLeaderless() {
 			reached = true
 		default:
 		}
-		if reached || offered.IsZero() && q.reachesItself() {
-			offered, greeted = time.Now(), q.greetings.next()
+		// A copy of this voter's disk at another address is never reached, so it must make no offers.
+		first := offered.IsZero()
+		if reached || first && q.reachesItself() {
+			offered = time.Now()
+			greeted = q.greetings.next()
 			q.startOffers(slices.DeleteFunc(voters, func(id int32) bool { return id == q.opts.NodeID }))
 		}
 	}
@@ -129,11 +133,13 @@ func (q *Quorum) reachesItself() bool {
 
 // hearsLeaderDirectly reports whether nothing suggests that this voter is unreachable.
 func (q *Quorum) hearsLeaderDirectly() bool {
+	// A leader that is heard through an offer cannot connect to this voter, and a recent resignation had the same
+	// cause.
 	return q.untilLeaderOverdue() > 0 && q.network.offers.inUse.Load() == 0 && !q.network.resignation.abstains()
 }
 
-// startOffers keeps idleMax offers open at each of the voters until that voter declines them. Offers that fail are repeated
-// until this node hears its leader directly.
+// startOffers keeps idleMax offers open at each of the voters until that voter declines them. Offers that fail are
+// repeated until this node hears its leader directly.
 func (q *Quorum) startOffers(voters []int32) {
 	making := &q.network.offers.making
 	for _, id := range voters {
@@ -154,7 +160,13 @@ func (q *Quorum) startOffers(voters []int32) {
 func (q *Quorum) offerUntilDeclined(id int32) {
 	for {
 		declined, err := q.offer(id)
-		if declined || err != nil && (!q.sleep(q.opts.peers.RequestTimeout/2) || q.hearsLeaderDirectly()) {
+		if declined {
+			return
+		}
+		if err == nil {
+			continue // the offer is in use, and the next one replaces it
+		}
+		if !q.sleep(q.opts.peers.RequestTimeout/2) || q.hearsLeaderDirectly() {
 			return
 		}
 	}
@@ -170,8 +182,10 @@ func (q *Quorum) offer(id int32) (declined bool, err error) {
 	}
 	waiting, cancel := context.WithTimeout(q.link.life, 2*offerLifetime)
 	defer cancel()
-	self, c := q.identity(), newPeekedConn(nc)
-	_, err = nc.Write(append(binary.BigEndian.AppendUint32([]byte{offerMark}, uint32(self.NodeID)), self.DirectoryID[:]...))
+	self := q.identity()
+	c := newPeekedConn(nc)
+	message := binary.BigEndian.AppendUint32([]byte{offerMark}, uint32(self.NodeID))
+	_, err = nc.Write(append(message, self.DirectoryID[:]...))
 	if err == nil {
 		declined, err = c.startsWithMark(waiting)
 	}
@@ -208,7 +222,8 @@ func (q *Quorum) serveRequestsOrOffer(ctx context.Context, nc net.Conn) {
 }
 
 // holdOffer keeps an offer for dialOrTakeOffer, and declines it if its sender turns out to be reachable. The offer
-// is not used before that is known, unless the sender was unreachable before or is the leader, which is about to resign.
+// is not used before that is known, unless the sender was unreachable before or is the leader, which is about to
+// resign.
 func (q *Quorum) holdOffer(ctx context.Context, c *linkConn) {
 	var b [offerSize]byte
 	if _, err := io.ReadFull(c, b[:]); err != nil {
@@ -216,7 +231,8 @@ func (q *Quorum) holdOffer(ctx context.Context, c *linkConn) {
 	}
 	id := int32(binary.BigEndian.Uint32(b[1:]))
 	_, directory, err := q.locate(id)
-	if err != nil || !directory.IsZero() && directory != [16]byte(b[5:]) {
+	otherDirectory := !directory.IsZero() && directory != [16]byte(b[5:])
+	if err != nil || otherDirectory {
 		_, _ = c.Write([]byte{offerMark}) // the sender is no longer a voter
 		return
 	}
@@ -232,17 +248,18 @@ func (q *Quorum) holdOffer(ctx context.Context, c *linkConn) {
 			close(reachable)
 		}
 	})
+	// The sender may be a copy of a voter that still responds at its address, so the check must finish first.
 	if !o.areNeeded(id) {
 		greeting.Wait()
 	}
-	var use chan<- net.Conn
+	var use chan<- net.Conn // while it is nil, the select below cannot pass the offer on
 	if o.areNeeded(id) {
 		use = o.from(id)
 		q.byIndex.Store(metalog.AddressOf(id), false) // every release that makes offers sends Facts
 	}
 	select {
 	case use <- c:
-		<-c.closed
+		<-c.closed // the caller closes the connection when this returns
 	case <-reachable:
 		_, _ = c.Write([]byte{offerMark}) // after an error, the next offer is declined
 	case <-time.After(jittered(offerLifetime / 2)):
@@ -250,8 +267,8 @@ func (q *Quorum) holdOffer(ctx context.Context, c *linkConn) {
 	}
 }
 
-// checkReachable connects to the sender of an offer, and records whether its offers are needed. When they become needed, it
-// closes the direct connections, because each would hold up a request until its timeout.
+// checkReachable connects to the sender of an offer, and records whether its offers are needed. When they become
+// needed, it closes the direct connections, because each would hold up a request until its timeout.
 func (q *Quorum) checkReachable(ctx context.Context, id int32) bool {
 	o := &q.network.offers
 	if q.greet(ctx, id) {
@@ -259,12 +276,14 @@ func (q *Quorum) checkReachable(ctx context.Context, id int32) bool {
 		return true
 	}
 	if ctx.Err() != nil {
-		return false
+		return false // the attempt was interrupted, which says nothing about the voter
 	}
 	before, found := o.needed.Swap(id, time.Now())
 	if !found || time.Since(before.(time.Time)) >= neededMemory {
 		q.link.disconnectFrom(id)
-		q.opts.Logger.Warn("voter accepts no connections, so this node uses those that the voter opens; check the firewall and the address of its controller listener", "voter", id)
+		q.opts.Logger.Warn("voter accepts no connections, so this node uses those that the voter opens; check the firewall and the address of its controller listener",
+			"voter", id,
+		)
 	}
 	return false
 }

@@ -70,7 +70,8 @@ type Peers struct {
 	DirectoryID uuid.UUID // id of this node's metadata directory
 	// Endpoints are this controller's advertised listeners. Without any, a new log does not store the voters.
 	Endpoints []metadata.Endpoint
-	// CopyName is gregor.copy.name. A copy has a history of its own, and uses only the configured addresses of controllers.
+	// CopyName is gregor.copy.name. A copy has a history of its own, and uses only the configured addresses of
+	// controllers.
 	CopyName string
 	// TakeOver announces that the caller is going to call Quorum.TakeOver, unless this node is already the only voter.
 	TakeOver bool
@@ -134,7 +135,8 @@ func (o *Options) resolve() mode.Mode {
 	}
 	switch {
 	case o.peers == nil:
-		o.peers = newPeers(Peers{Tuning: Tuning{FetchTimeout: standaloneDiskDeadline}}) // its only use here is the disk deadline
+		// A standalone node uses the fetch timeout only as the deadline of its disk.
+		o.peers = newPeers(Peers{Tuning: Tuning{FetchTimeout: standaloneDiskDeadline}})
 		return mode.Standalone
 	case o.peers.Source != nil:
 		return mode.Observer

@@ -49,23 +49,27 @@ type Quorum struct {
 	link     *link             // on a controller: the connections to the other voters
 	network  *networkTransport // on a controller: raft's transport over link
 
-	notify     chan bool     // from raft: leadership was gained or lost
-	leads      atomic.Bool   // this node is the leader and has finished the previous leader's work
-	leaderless atomic.Int64  // see ElectionTime
-	changing   chan struct{} // held during a voter change or the start of a leadership, because raft never completes those after Shutdown
+	notify     chan bool    // from raft: leadership was gained or lost
+	leads      atomic.Bool  // this node is the leader and has finished the previous leader's work
+	leaderless atomic.Int64 // see ElectionTime
 	progress   progress
 	learners   learners
 	activity   activity
 	history    historyState
 	admission  admission
 
+	// changing holds a token during a voter change or the start of a leadership, because raft never completes those
+	// after Shutdown.
+	changing chan struct{}
+
 	// Invariant: the epoch in announced never decreases. It can be ahead of state.Epoch, because it is recorded before
 	// raft processes the request. Each request stores a new pointer, so leaderWatch compares pointers to detect a later
 	// request.
+	announced atomic.Pointer[announcement] // see announcedLeader
+
 	leaderHint  atomic.Pointer[LeaderAndEpoch] // see SetLeaderHint
 	rejections  sync.Map                       // node id to the last reason for which that voter rejected a Hello
 	byIndex     sync.Map                       // raft address to whether that voter runs a release without positions
-	announced   atomic.Pointer[announcement]   // see announcedLeader
 	heartbeat   atomic.Pointer[time.Time]      // see IsActiveVoter
 	newLeaders  broadcast                      // woken when the announced epoch increases
 	moves       sync.Map                       // from a move to the new address
@@ -76,12 +80,14 @@ type Quorum struct {
 	leaderChanges broadcast // see LeaderChanged
 	greetings     broadcast // woken when another voter connects
 
-	// Installing a snapshot does not change lastApplied, so it can be below the index of the newest snapshot.
 	commits       chan struct{} // the committed offset has advanced
 	wake          chan struct{} // a snapshot is due
 	snapshotting  chan struct{} // holds a token while a snapshot is taken or installed
-	lastApplied   atomic.Uint64 // index of the last batch that was applied
 	staleSnapshot atomic.Bool   // after a takeover: the newest snapshot names the old voters and must be replaced
+
+	// lastApplied is the index of the last batch that was applied. Installing a snapshot does not change it, so it can
+	// be below the index of the newest snapshot.
+	lastApplied atomic.Uint64
 
 	caughtUp     chan struct{} // closed when raft has delivered the batches that Read has applied
 	caughtUpOnce sync.Once
@@ -113,20 +119,47 @@ func Read(o Options) (*Quorum, error) {
 	p := o.peers
 	disk := newWatchedFS(o.FS, p.FetchTimeout)
 	store, img, err := metalog.Open(metalog.Options{
-		FS: disk, Dir: o.Dir, NodeID: o.NodeID, ClusterID: o.ClusterID, Logger: o.Logger, Now: o.Now, SnapshotBytes: o.SnapshotBytes,
-		Mode: configured, Voters: p.voters, DirectoryID: p.DirectoryID, TakeOver: p.TakeOver,
+		FS:            disk,
+		Dir:           o.Dir,
+		NodeID:        o.NodeID,
+		ClusterID:     o.ClusterID,
+		Logger:        o.Logger,
+		Now:           o.Now,
+		SnapshotBytes: o.SnapshotBytes,
+		Mode:          configured,
+		Voters:        p.voters,
+		DirectoryID:   p.DirectoryID,
+		TakeOver:      p.TakeOver,
 	})
 	if err != nil {
 		return nil, err
 	}
 	q := &Quorum{
-		opts: o, mode: store.Mode(), disk: disk, store: store, log: store.Log, state: store.State, snapshots: store.Snapshots,
-		proposals: newProposals(), learners: learners{voters: map[Identity]VoterInfo{}},
-		notify: make(chan bool, 8), changing: make(chan struct{}, 1), wake: make(chan struct{}, 1), snapshotting: make(chan struct{}, 1),
-		caughtUp: make(chan struct{}), commits: make(chan struct{}, 1), stop: make(chan struct{}),
+		opts:         o,
+		mode:         store.Mode(),
+		disk:         disk,
+		store:        store,
+		log:          store.Log,
+		state:        store.State,
+		snapshots:    store.Snapshots,
+		proposals:    newProposals(),
+		learners:     learners{voters: map[Identity]VoterInfo{}},
+		notify:       make(chan bool, 8),
+		changing:     make(chan struct{}, 1),
+		wake:         make(chan struct{}, 1),
+		snapshotting: make(chan struct{}, 1),
+		caughtUp:     make(chan struct{}),
+		commits:      make(chan struct{}, 1),
+		stop:         make(chan struct{}),
 	}
 	q.progress.reset()
-	q.machine = &stateMachine{publisher: newPublisher(), now: o.Now, applied: q.applied, committed: q.recordCommit, onBroken: func(error) {}}
+	q.machine = &stateMachine{
+		publisher: newPublisher(),
+		now:       o.Now,
+		applied:   q.applied,
+		committed: q.recordCommit,
+		onBroken:  func(error) {},
+	}
 	q.machine.image.Store(img)
 	if !q.mode.Shared() { // the whole log is committed
 		if err := q.replay(); err != nil {
@@ -197,7 +230,7 @@ func (q *Quorum) replay() error {
 		q.machine.replayed = index
 		return q.machine.apply(batch)
 	})
-	if q.machine.replayed == 0 {
+	if q.machine.replayed == 0 { // raft has no batch to deliver again, so applied would not close the channel
 		q.caughtUpOnce.Do(func() { close(q.caughtUp) })
 	}
 	return err
@@ -233,6 +266,7 @@ func (q *Quorum) Close() (err error) {
 		return nil
 	}
 	close(q.stop)
+	// This waits for a voter change or a barrier, which raft would never complete after its Shutdown.
 	q.changing <- struct{}{} // never released
 	q.closeProposals()
 	q.completing.Wait() // before raft stops, because it must commit the proposals in flight

@@ -34,8 +34,14 @@ func (q *Quorum) loadSighting() *sighting {
 		err = json.Unmarshal(b, s)
 	}
 	if err != nil {
-		q.opts.Logger.Warn("cannot read which cluster this controller has seen; it does not form a new one", "file", q.sightingPath(), "err", err)
-		return &sighting{Address: "an unknown address", Summary: lineage.Summary{ClusterID: q.opts.ClusterID, Formed: true}}
+		q.opts.Logger.Warn("cannot read which cluster this controller has seen; it does not form a new one",
+			"file", q.sightingPath(),
+			"err", err,
+		)
+		return &sighting{
+			Address: "an unknown address",
+			Summary: lineage.Summary{ClusterID: q.opts.ClusterID, Formed: true},
+		}
 	}
 	return s
 }
@@ -59,34 +65,46 @@ func (q *Quorum) storeSighting(s *sighting) error {
 // Of two histories, the one that has a leader first keeps running. A majority would be the wrong rule, because two old
 // volumes would outvote a single node that is growing.
 func nextSighting(own lineage.Summary, end lineage.Position, last *sighting, others []neighbor) *sighting {
-	var rival, ahead *sighting
-	var ownLeader, anyForeign, replaced bool
+	var rival *sighting // a controller of another history that has a leader
+	var ahead *sighting // the controller with the most committed metadata that this node lacks
+	var ownLeader bool  // this node's history has a leader
+	var anyForeign bool // a controller of another history has responded
+	var replaced bool   // a controller that is not foreign responds at the address of last
 	for _, n := range others {
 		summary, known := n.summary(own.ClusterID, end.Offset == 0)
 		hasLeader := n.facts != nil && n.facts.HasLeader
+		newestSoFar := ahead == nil || ahead.Summary.Committed.Before(summary.Committed)
 		switch {
-		case !known || summary.ClusterID != own.ClusterID:
+		case !known: // there is nothing to compare
+			continue
+		case summary.ClusterID != own.ClusterID: // the handshake keeps such clusters apart
 			continue
 		case lineage.Compare(own, summary) != nil:
 			anyForeign = true
 			if hasLeader {
-				rival = &sighting{n.address, summary, true}
+				rival = &sighting{Address: n.address, Summary: summary, Foreign: true}
 			}
 			continue
-		case lineage.Lacks(own, end, summary) && (ahead == nil || ahead.Summary.Committed.Before(summary.Committed)):
-			ahead = &sighting{n.address, summary, false}
+		case lineage.Lacks(own, end, summary) && newestSoFar:
+			ahead = &sighting{Address: n.address, Summary: summary}
 		}
-		ownLeader = ownLeader || hasLeader && summary.Formed
-		replaced = replaced || last != nil && n.address == last.Address
+		if hasLeader && summary.Formed {
+			ownLeader = true
+		}
+		if last != nil && n.address == last.Address {
+			replaced = true
+		}
 	}
 	stillForeign := last != nil && last.Foreign && lineage.Compare(own, last.Summary) != nil
 	foreignMayRun := anyForeign || !replaced
 	switch {
 	case stillForeign && !ownLeader && foreignMayRun:
+		// The other cluster may only be restarting, so its silence must not release this node.
 		return last
 	case rival != nil && !ownLeader:
 		return rival
 	case last != nil && lineage.Lacks(own, end, last.Summary):
+		// Committed metadata is still missing here, even if the controller that has it no longer responds.
 		return last
 	}
 	return ahead

@@ -43,22 +43,43 @@ func (t *standaloneTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAd
 }
 
 // AppendEntries implements raft.Transport.
-func (t *standaloneTransport) AppendEntries(raft.ServerID, raft.ServerAddress, *raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error {
+func (t *standaloneTransport) AppendEntries(
+	raft.ServerID,
+	raft.ServerAddress,
+	*raft.AppendEntriesRequest,
+	*raft.AppendEntriesResponse,
+) error {
 	return errNoPeers
 }
 
 // RequestVote implements raft.Transport.
-func (t *standaloneTransport) RequestVote(raft.ServerID, raft.ServerAddress, *raft.RequestVoteRequest, *raft.RequestVoteResponse) error {
+func (t *standaloneTransport) RequestVote(
+	raft.ServerID,
+	raft.ServerAddress,
+	*raft.RequestVoteRequest,
+	*raft.RequestVoteResponse,
+) error {
 	return errNoPeers
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (t *standaloneTransport) RequestPreVote(raft.ServerID, raft.ServerAddress, *raft.RequestPreVoteRequest, *raft.RequestPreVoteResponse) error {
+func (t *standaloneTransport) RequestPreVote(
+	raft.ServerID,
+	raft.ServerAddress,
+	*raft.RequestPreVoteRequest,
+	*raft.RequestPreVoteResponse,
+) error {
 	return errNoPeers
 }
 
 // InstallSnapshot implements raft.Transport.
-func (t *standaloneTransport) InstallSnapshot(raft.ServerID, raft.ServerAddress, *raft.InstallSnapshotRequest, *raft.InstallSnapshotResponse, io.Reader) error {
+func (t *standaloneTransport) InstallSnapshot(
+	raft.ServerID,
+	raft.ServerAddress,
+	*raft.InstallSnapshotRequest,
+	*raft.InstallSnapshotResponse,
+	io.Reader,
+) error {
 	return errNoPeers
 }
 
@@ -74,6 +95,11 @@ func (t *standaloneTransport) DecodePeer(b []byte) raft.ServerAddress { return r
 func (t *standaloneTransport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // TimeoutNow implements raft.Transport.
-func (t *standaloneTransport) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.TimeoutNowRequest, *raft.TimeoutNowResponse) error {
+func (t *standaloneTransport) TimeoutNow(
+	raft.ServerID,
+	raft.ServerAddress,
+	*raft.TimeoutNowRequest,
+	*raft.TimeoutNowResponse,
+) error {
 	return errNoPeers
 }

@@ -53,7 +53,8 @@ type Stats struct {
 	HighWatermark int64          // -1 if it is not known yet
 	LogEnd        int64
 
-	// Reachable has an entry for each other voter, which says whether it responds to heartbeats. Only the leader has it.
+	// Reachable has an entry for each other voter, which says whether it responds to heartbeats. Only the leader has
+	// it.
 	Reachable map[int32]bool
 
 	Appended, Received metrics.Summary  // records
@@ -65,15 +66,20 @@ type Stats struct {
 func (q *Quorum) Stats() Stats {
 	a := &q.activity
 	s := Stats{
-		Leader: q.PresentLeader(), Vote: q.state.Vote(), Traffic: &a.traffic,
-		Appended: a.appended.Summary(), Received: a.received.Summary(), CommitLatency: a.commits.Summary(),
+		Leader:        q.PresentLeader(),
+		Vote:          q.state.Vote(),
+		Traffic:       &a.traffic,
+		Appended:      a.appended.Summary(),
+		Received:      a.received.Summary(),
+		CommitLatency: a.commits.Summary(),
 	}
 	if q.mode == mode.Observer {
 		s.HighWatermark = q.observer.highWatermark.Load()
 	} else {
 		s.HighWatermark = q.committed().Offset
 	}
-	s.State, s.LogEnd = q.stateName(s.Leader.ID), q.NextOffset()
+	s.State = q.stateName(s.Leader.ID)
+	s.LogEnd = q.NextOffset()
 	if q.Leads() {
 		s.Reachable = q.reachableVoters()
 	}
@@ -91,7 +97,8 @@ func (q *Quorum) PresentLeader() LeaderAndEpoch {
 }
 
 func (q *Quorum) reachableVoters() map[int32]bool {
-	reachable, responding := map[int32]bool{}, q.RespondingVoters()
+	reachable := map[int32]bool{}
+	responding := q.RespondingVoters()
 	for _, id := range q.log.VoterIDs() {
 		if id != q.opts.NodeID {
 			reachable[id] = slices.Contains(responding, id)
