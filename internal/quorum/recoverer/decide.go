@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // decide turns a survey into a plan. from is the operator's choice among branches, or nil.
@@ -54,7 +55,32 @@ func decide(s *survey, from *int32) *recoveryplan.Plan {
 			p.SetAside = append(p.SetAside, r.ID)
 		}
 	}
+	if invariant.Enabled() {
+		invariant.Assert(s.checkPlan(p))
+	}
 	return p
+}
+
+// checkPlan checks a plan that can be executed. A node can set its log aside only if it gets an Order. A new quorum has
+// voters, all of which get the snapshot, and an epoch above those of all nodes, so that no earlier voter can lead.
+func (s *survey) checkPlan(p *recoveryplan.Plan) error {
+	for _, id := range slices.Concat(p.SetAside, p.Voters) {
+		if !slices.Contains(p.Restart, id) {
+			return fmt.Errorf("node %d gets no order in the plan %+v", id, *p)
+		}
+	}
+	if p.Epoch == 0 {
+		return nil // the working quorum stays
+	}
+	if len(p.Voters) == 0 {
+		return fmt.Errorf("the new quorum has no voter in the plan %+v", *p)
+	}
+	for _, r := range s.reports {
+		if known := max(r.UsedEpoch, r.HeardEpoch); known >= p.Epoch {
+			return fmt.Errorf("the recovery has epoch %d, but node %d knows epoch %d", p.Epoch, r.ID, known)
+		}
+	}
+	return nil
 }
 
 func (s *survey) usedEpoch() (used int32) {

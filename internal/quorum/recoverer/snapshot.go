@@ -2,12 +2,14 @@ package recoverer
 
 import (
 	"cmp"
+	"fmt"
 	"iter"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A rewrite turns the chosen metadata into the first snapshot of the new quorum.
@@ -74,6 +76,9 @@ func (w *rewrite) records(img *metadata.Image) iter.Seq[metadata.Record] {
 				r.Fenced = r.Fenced || !w.standalone // a running broker's next heartbeat unfences it
 			case *metadata.PartitionRecord:
 				w.partition(r)
+				if invariant.Enabled() {
+					invariant.Assert(w.checkPartition(r))
+				}
 			}
 			if !yield(r) {
 				return
@@ -116,6 +121,28 @@ func (w *rewrite) partition(p *metadata.PartitionRecord) {
 			p.LeaderRecoveryState = metadata.Recovering
 		}
 	}
+}
+
+// checkPartition checks that a rewritten partition of a cluster cannot get a leader without a comparison of the logs.
+// It has no leader and no eligible replica, names no lost broker as a candidate, and has an ISR that the controller
+// trusts only if no other replica remains.
+func (w *rewrite) checkPartition(p *metadata.PartitionRecord) error {
+	if w.standalone {
+		return nil
+	}
+	if p.Leader != metadata.NoLeader || len(p.EligibleLeaderReplicas) > 0 {
+		return fmt.Errorf("the recovered partition %+v has a leader or an eligible replica", *p)
+	}
+	isLost := func(id int32) bool { return slices.Contains(w.lost, id) }
+	if slices.ContainsFunc(slices.Concat(p.ISR, p.LastKnownELR), isLost) {
+		return fmt.Errorf("the recovered partition %+v waits for one of the lost brokers %v", *p, w.lost)
+	}
+	trusted := len(p.ISR) > 0 && p.LeaderRecoveryState != metadata.Recovering
+	remaining := slices.DeleteFunc(slices.Clone(p.Replicas), isLost)
+	if trusted && len(remaining) > 1 {
+		return fmt.Errorf("the recovered partition %+v has an ISR, although the replicas %v remain", *p, remaining)
+	}
+	return nil
 }
 
 // highestEpoch returns the highest leader epoch or partition epoch.
