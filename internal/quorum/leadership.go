@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -11,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // Leads reports whether this node may propose records. A standalone node always may.
@@ -151,6 +153,9 @@ func (q *Quorum) changeLeadership(leads bool) error {
 		return q.explain(cmp.Or(err, ErrNotLeader))
 	}
 	q.machine.flush() // the barrier only shows that the entries are queued for the publisher
+	if invariant.Enabled() {
+		invariant.Assert(q.checkElected(int32(epoch)))
+	}
 	q.beginEpoch(int32(epoch))
 	q.succession.record(q.opts.NodeID, int32(epoch))
 	if err := q.completePrevious(context.Background()); err != nil {
@@ -165,6 +170,18 @@ func (q *Quorum) changeLeadership(leads bool) error {
 	}
 	q.leads.Store(true)
 	q.opts.Logger.Info("this node is now the active controller (quorum leader)", "epoch", epoch)
+	return nil
+}
+
+// checkElected checks what must hold before a leader proposes in an epoch. The epoch is in quorum-state, so that a
+// restart cannot reuse it. An entry of the epoch is committed, and with it all entries of earlier leaders.
+func (q *Quorum) checkElected(epoch int32) error {
+	if stored := q.state.Epoch(); stored < epoch {
+		return fmt.Errorf("this node leads in epoch %d, but quorum-state has epoch %d", epoch, stored)
+	}
+	if end, ok := q.log.EndOf(q.raft.CommitIndex()); ok && end.Epoch < epoch {
+		return fmt.Errorf("this node leads in epoch %d, but the log is committed only up to %v", epoch, end)
+	}
 	return nil
 }
 

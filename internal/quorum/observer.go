@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A Source sends an observer's requests to a voter, gregor's or Kafka's, at the host:port of its controller listener.
@@ -249,7 +250,18 @@ func (o *observer) truncate(end, leaders OffsetAndEpoch) error {
 		return fmt.Errorf("the leader reports a divergence at offset %d, but this log ends at offset %d",
 			to, end.Offset)
 	}
+	if invariant.Enabled() {
+		invariant.Assert(o.checkKeepsApplied(to))
+	}
 	return o.q.log.DeleteRange(o.q.log.IndexAt(to), math.MaxUint64)
+}
+
+// checkKeepsApplied checks that a truncation at an offset removes no applied batch. The image cannot take one back.
+func (o *observer) checkKeepsApplied(offset int64) error {
+	if offset < o.applied.Offset {
+		return fmt.Errorf("the metadata log is truncated at offset %d, but is applied up to %v", offset, o.applied)
+	}
+	return nil
 }
 
 // restore downloads a snapshot from the leader. If the snapshot is valid, it replaces the log.
@@ -320,5 +332,19 @@ func (o *observer) snapshot() error {
 	if err := state.Persist(sink); err != nil {
 		return err
 	}
+	if invariant.Enabled() {
+		invariant.Assert(o.checkSnapshotCovers(index))
+	}
 	return q.log.DeleteRange(0, index)
+}
+
+// checkSnapshotCovers checks that the entries up to index, which are about to be removed, are in the newest snapshot,
+// and that this snapshot ends where the image does.
+func (o *observer) checkSnapshotCovers(index uint64) error {
+	s := o.q.snapshots.Newest()
+	if s.Index < index || s.End.Offset != o.applied.Offset {
+		return fmt.Errorf("entries up to %d (%v) are removed, but the newest snapshot ends with entry %d (%v)",
+			index, o.applied, s.Index, s.End)
+	}
+	return nil
 }

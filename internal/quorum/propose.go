@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // ErrStale is returned for a proposal whose Tail is stale, because other records were proposed after it or some of
@@ -302,6 +303,24 @@ func (q *Quorum) commitBatch(c *proposalBatch) error {
 	}
 	q.activity.committed(records, time.Since(began))
 	c.publication = future.Response().(*publication)
+	if invariant.Enabled() {
+		invariant.Assert(q.checkCommitted(future.Index(), c.batches[0].LeaderEpoch()))
+	}
+	return nil
+}
+
+// checkCommitted checks the entry of a proposal that is going to be acknowledged. It has the epoch in which its records
+// were generated, and the log knows it to be committed, so that no later leader can truncate it.
+func (q *Quorum) checkCommitted(index uint64, epoch int32) error {
+	end, ok := q.log.EndOf(index)
+	if !ok {
+		return nil // a snapshot has already replaced it
+	}
+	committed := q.log.Committed().OffsetAndEpoch
+	if end.Epoch != epoch || committed.Before(end) {
+		return fmt.Errorf("a proposal of epoch %d is acknowledged at %v, and the log is committed up to %v",
+			epoch, end, committed)
+	}
 	return nil
 }
 
@@ -343,6 +362,9 @@ func (p *proposals) reply(c *proposalBatch) {
 	m := &p.mu
 	m.Lock()
 	defer m.Unlock()
+	if invariant.Enabled() {
+		invariant.Assert(p.checkChainLocked(c))
+	}
 	if m.last == c { // batches complete in order, so none is in flight
 		if m.failure != nil {
 			m.tail.version++ // invalidates the Tails that were taken since the failure
@@ -352,6 +374,21 @@ func (p *proposals) reply(c *proposalBatch) {
 		m.failure = nil
 	}
 	close(c.done)
+}
+
+// checkChainLocked checks a batch that completes. Its failure is recorded for the later proposals, which build on it,
+// and the last batch in flight succeeds only if all earlier ones have.
+func (p *proposals) checkChainLocked(c *proposalBatch) error {
+	m := &p.mu
+	switch {
+	case m.last == nil:
+		return errors.New("a batch of proposals completes, although none is in flight")
+	case c.err != nil && m.failure == nil:
+		return fmt.Errorf("later proposals can build on a batch that has failed: %w", c.err)
+	case c == m.last && c.err == nil && m.failure != nil:
+		return fmt.Errorf("a batch of proposals succeeds after an earlier one has failed: %w", m.failure)
+	}
+	return nil
 }
 
 // explain translates an error from raft or the store to this package's errors.

@@ -1,11 +1,13 @@
 package quorum
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // translate replaces the sender's indexes in a request with this voter's, using the position in it (see position.go).
@@ -81,12 +83,25 @@ func (q *Quorum) translateAppend(r *raft.AppendEntriesRequest, prev OffsetAndEpo
 	for i, e := range r.Entries {
 		e.Index = index + 1 + uint64(i)
 	}
+	if invariant.Enabled() {
+		invariant.Assert(checkFollowsSnapshot(r, s.Index))
+	}
 	if prev == s.End {
 		// The comparison is done, and its result cannot change. raft would repeat it with the term of a replaced entry
 		// if the log ended at this index before the snapshot was installed.
 		r.PrevLogEntry = 0
 	}
 	return true
+}
+
+// checkFollowsSnapshot checks that a renumbered request has no entry at an index that the snapshot covers. raft
+// truncates the log at the first entry that differs, and the snapshot has only committed entries.
+func checkFollowsSnapshot(r *raft.AppendEntriesRequest, snapshotIndex uint64) error {
+	if len(r.Entries) > 0 && r.Entries[0].Index <= snapshotIndex {
+		return fmt.Errorf("the leader's first entry has index %d here, but the snapshot ends with entry %d",
+			r.Entries[0].Index, snapshotIndex)
+	}
+	return nil
 }
 
 // reportEnd adds a position to raft's response, so that the leader need not step back one entry at a time.
