@@ -55,6 +55,7 @@ func createACLs(img *metadata.Image, list []acl.Binding, g decisionContext) (rec
 		case b.HasBlock() && img.Feature(metadata.MetadataVersion) < metadata.Level4_4IV1:
 			results[i].Err = reject(UnsupportedVersion, "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.")
 		case missing[b]:
+			// The request may name the ACL again, and Kafka rejects a second record with the same ACL.
 			delete(missing, b)
 			results[i].Created = true
 			records = append(records, aclRecord(uuid.From(source), b))

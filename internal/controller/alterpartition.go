@@ -50,6 +50,7 @@ func alterPartitions(img *metadata.Image, broker int32, brokerEpoch int64, chang
 	for i := range changes {
 		c := &changes[i]
 		p, err := checkISRChange(img, broker, c)
+		// The second change would be decided on the partition from before the first one.
 		if err == nil && changed[p] {
 			err = reject(InvalidUpdateVersion, "the request changes partition %d twice", c.Partition)
 		}
@@ -102,16 +103,20 @@ func checkISRChange(img *metadata.Image, broker int32, c *ISRChange) (*metadata.
 	p := t.Partitions[c.Partition]
 	switch {
 	case c.LeaderEpoch > p.LeaderEpoch || c.PartitionEpoch > p.PartitionEpoch:
+		// Only a controller creates epochs, so a later controller has changed this partition.
 		return nil, reject(NotController, "the request has a newer epoch of %s-%d than this controller, which is therefore no longer active", t.Name, c.Partition)
 	case c.LeaderEpoch < p.LeaderEpoch:
+		// A deposed leader does not know which followers have the records that were committed since.
 		return nil, reject(FencedLeaderEpoch, "stale leader epoch for %s-%d: the current one is %d", t.Name, c.Partition, p.LeaderEpoch)
 	case p.Leader != broker:
 		return nil, reject(InvalidRequest, "only the leader of %s-%d, broker %d, may change its ISR", t.Name, c.Partition, p.Leader)
 	case c.PartitionEpoch < p.PartitionEpoch:
+		// A delayed request would undo a later change, for example by adding a replica that has since fallen behind.
 		return nil, reject(InvalidUpdateVersion, "stale partition epoch for %s-%d: the current one is %d", t.Name, c.Partition, p.PartitionEpoch)
-	case !slices.Contains(c.ISR, broker) || hasDuplicates(c.ISR) || slices.ContainsFunc(c.ISR, func(id int32) bool { return !slices.Contains(p.Replicas, id) }):
+	case !isValidISR(c.ISR, p, broker):
 		return nil, reject(InvalidRequest, "invalid ISR %v: it must be a subset of the replicas %v, include the leader and have no duplicates", c.ISR, p.Replicas)
 	case c.Recovering && len(c.ISR) > 1:
+		// Followers may replicate only after the leader has recovered from its unclean election (KIP-704).
 		return nil, reject(InvalidRequest, "the ISR of %s-%d must contain only the leader while the leader is recovering", t.Name, c.Partition)
 	case c.Recovering && !recovering(p):
 		return nil, reject(InvalidRequest, "the leader of %s-%d has recovered and cannot return to the recovering state", t.Name, c.Partition)
@@ -119,15 +124,27 @@ func checkISRChange(img *metadata.Image, broker int32, c *ISRChange) (*metadata.
 	return p, checkEligible(img, p, c)
 }
 
+// isValidISR reports whether an ISR includes the leader, and consists of distinct replicas of the partition.
+func isValidISR(isr []int32, p *metadata.Partition, leader int32) bool {
+	// A duplicate would count twice toward min.insync.replicas.
+	if !slices.Contains(isr, leader) || hasDuplicates(isr) {
+		return false
+	}
+	return !slices.ContainsFunc(isr, func(id int32) bool { return !slices.Contains(p.Replicas, id) })
+}
+
 // checkEligible rejects an ISR with a member that is fenced, is shutting down, has an offline replica, or has restarted
 // since it fetched.
 func checkEligible(img *metadata.Image, p *metadata.Partition, c *ISRChange) error {
 	for i, id := range c.ISR {
 		b := img.Broker(id)
+		epochKnown := i < len(c.BrokerEpochs) && c.BrokerEpochs[i] != anyBrokerEpoch
 		switch {
-		case !b.Active(), !img.Online(p, id):
+		case !b.Active() || !img.Online(p, id):
+			// The controller has removed such a replica from the ISR. A leader with stale metadata would undo that (KIP-841).
 			return reject(IneligibleReplica, "broker %d cannot be in the ISR: it is fenced or shutting down, or its replica is offline", id)
-		case i < len(c.BrokerEpochs) && c.BrokerEpochs[i] != anyBrokerEpoch && c.BrokerEpochs[i] != b.Epoch:
+		case epochKnown && c.BrokerEpochs[i] != b.Epoch:
+			// The follower has restarted since it caught up, and may have returned with an empty disk (KIP-903).
 			return reject(IneligibleReplica, "broker %d cannot be in the ISR: its broker epoch is %d, but the request has %d", id, b.Epoch, c.BrokerEpochs[i])
 		}
 	}

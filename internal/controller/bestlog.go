@@ -50,7 +50,9 @@ type bestLogElections struct {
 // consider elects the best log of a partition that has no leader, unless the election has to wait.
 func (e *bestLogElections) consider(t *metadata.Topic, n int32) {
 	p, img := t.Partitions[n], e.changes.img
-	if !slices.ContainsFunc(p.Replicas, func(id int32) bool { return img.Broker(id).Active() && reportsLogs(img.Broker(id)) }) {
+	// Without an active broker that reports its log there is nothing to compare, and Kafka's rules apply.
+	canReport := func(id int32) bool { return img.Broker(id).Active() && reportsLogs(img.Broker(id)) }
+	if !slices.ContainsFunc(p.Replicas, canReport) {
 		return
 	}
 	c := e.changes.of(t, p)
@@ -69,12 +71,17 @@ func (e *bestLogElections) consider(t *metadata.Topic, n int32) {
 
 // addComparison adds to the record of an election what the replicas need to know about the comparison of their logs.
 func addComparison(r *metadata.PartitionChangeRecord, before *metadata.Partition, d *bestlog.Decision) {
+	// Without this, a winner with a shorter log would assign offsets again that consumers may have read.
 	if d.Used > before.UsedOffsets {
 		r.UsedOffsets = d.Used
 	}
-	if r.Leader != d.Best || d.Log.End == 0 || len(before.Replicas) == 1 {
+	otherLeader := r.Leader != d.Best // the comparison describes only the log of its winner
+	logUnusable := d.Log.End == 0     // it is empty or unknown, or may lack records below its end
+	noFollowers := len(before.Replicas) == 1
+	if otherLeader || logUnusable || noFollowers {
 		return
 	}
+	// A follower that returns late can tell from this that the winner had its records, even if they are deleted by then.
 	e := metadata.PartitionChangeRecordElectedLog{LeaderEpoch: before.LeaderEpoch + 1, LastEpoch: d.Log.Epoch, EndOffset: d.Log.End}
 	if before.CleanBetween(d.MissedStart.Epoch, d.Log.Epoch) { // otherwise the winner may have other records at the deleted offsets
 		e.DeleteBefore = d.MissedStart.Offset
@@ -104,12 +111,14 @@ func (c *Controller) ReportLogs(ctx context.Context, broker int32, brokerEpoch i
 			return nil, nil, err
 		}
 		e := c.newBestLogElections(img, g)
+		// surveyAt has returned a temporary survey. The error makes the broker send its reports again.
 		if e.survey != c.survey {
 			return nil, nil, reject(NotController, "this node is not the active controller of a multi-node cluster")
 		}
 		seen := make(map[partitionKey]bool, len(reports))
 		for i := range reports {
 			key := partitionKey{reports[i].TopicID, reports[i].Partition}
+			// A second election of the same partition would be decided on its state from before the first one.
 			if t := e.survey.store(img, b, &reports[i], g.now); t != nil && !seen[key] {
 				seen[key] = true
 				e.consider(t, key.number)
@@ -153,10 +162,12 @@ const reportPollInterval = 100 * time.Millisecond
 func (c *Controller) awaitLogReports(ctx context.Context, partitions []topic.Partition) error {
 	for range bestlog.ShortWait / reportPollInterval {
 		pending, err := decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, bool, error) {
-			list, survey := partitions, c.surveyAt(img, g)
+			list := partitions
+			survey := c.surveyAt(img, g)
 			if list == nil {
 				list = ElectUnclean.candidates(img)
 			}
+			// A new controller takes every fenced broker for down, and could pass over a running one with the best log.
 			isNew := survey == c.survey && g.now.Sub(survey.began) < bestlog.ShortWait
 			return nil, slices.ContainsFunc(list, func(at topic.Partition) bool {
 				d, waited := survey.uncleanDecision(img, at, g.now)
@@ -204,6 +215,7 @@ func (c *Controller) PendingElections(ctx context.Context, partitions []topic.Pa
 			change := changes.of(t, p)
 			replicas, waited := survey.replicas(img, t, at.Partition, g.now)
 			s := bestlog.Decide(replicas, change.rules.Unclean).Status(waited)
+			// Report the replica that an unclean election would choose. This change produces no record.
 			change.election, change.best = electUnclean, s.Best
 			s.Topic, s.Partition, s.Best = at.Topic, at.Partition, change.outcome().Leader
 			if withReplicas {

@@ -37,6 +37,7 @@ type Registration struct {
 func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch int64, err error) {
 	return c.registerWhenDecided(ctx, r, func(img *metadata.Image, g decisionContext) ([]metadata.Record, int64, error) {
 		if c.sessions != nil {
+			// The survey must see the ELRs before this registration removes the broker from them.
 			c.surveyAt(img, g).refresh(img, g.now)
 			return c.sessions.register(img, r, g)
 		}
@@ -52,6 +53,7 @@ func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch 
 func (s *sessions) register(img *metadata.Image, r Registration, g decisionContext) ([]metadata.Record, int64, error) {
 	s.enterEpoch(img, g)
 	if r.Standalone {
+		// The broker is unfenced at once. Without a session, the next check would fence it.
 		s.renew(&Heartbeat{Broker: r.ID, BrokerEpoch: g.nextOffset}, g.now)
 		return registerBroker(img, r, g.nextOffset, &g.Rules)
 	}
@@ -59,7 +61,8 @@ func (s *sessions) register(img *metadata.Image, r Registration, g decisionConte
 		return nil, -1, err
 	}
 	old := img.Broker(r.ID)
-	if old != nil && old.IncarnationID == r.IncarnationID { // a retried or delayed request: keep the broker epoch
+	if old != nil && old.IncarnationID == r.IncarnationID {
+		// This is a retried or delayed request. A new broker epoch would fence the process, which may not learn of it.
 		if len(old.LogDirs) > 0 {
 			return nil, old.Epoch, nil
 		}
@@ -67,6 +70,7 @@ func (s *sessions) register(img *metadata.Image, r Registration, g decisionConte
 		same.Fenced, same.InControlledShutdown = old.Fenced, old.InControlledShutdown
 		return []metadata.Record{same}, old.Epoch, nil // the earlier metadata.version could not store the directories
 	}
+	// Two running processes with one ID would replace each other's registration.
 	inUse := old != nil && s.valid(old, g.now) && !old.InControlledShutdown
 	if inUse && isOther(old, r) {
 		return nil, -1, reject(DuplicateBrokerRegistration, "another broker with id %d is registered and has sent a heartbeat within the last %v; check that node.id is unique", r.ID, s.timeout)
@@ -74,6 +78,7 @@ func (s *sessions) register(img *metadata.Image, r Registration, g decisionConte
 	delete(s.known, r.ID)
 	registered := registrationRecord(r, g.nextOffset, old)
 	changes := newPartitionChanges(img, &g.Rules, brokerOf(registered))
+	// Only a clean shutdown stores the broker epoch, so any other value means that unsynced records may be lost.
 	unclean := old == nil || old.Epoch != r.PreviousEpoch
 	records := append([]metadata.Record{registered}, continueDrain(img, r.ID, g.nextOffset)...)
 	return append(records, changes.each(img.PartitionsOf(r.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
@@ -87,7 +92,9 @@ func (s *sessions) register(img *metadata.Image, r Registration, g decisionConte
 func (s *partitionChanges) afterRestart(t *metadata.Topic, p *metadata.Partition, r Registration, unclean bool) *partitionChange {
 	dir := implicitDirectory(p, r)
 	inELR := unclean && slices.Contains(p.ELR, r.ID)
-	givesUp := slices.Equal(p.Replicas, []int32{r.ID}) && hasOnlyNewDisks(s.img.Broker(r.ID), r) && s.rules(t.Name).Unclean
+	isOnlyReplica := slices.Equal(p.Replicas, []int32{r.ID})
+	// The only log is gone with the machine. The partition restarts on a new disk only if the topic accepts data loss.
+	givesUp := isOnlyReplica && hasOnlyNewDisks(s.img.Broker(r.ID), r) && s.rules(t.Name).Unclean
 	losesRole := isInSync(p, r.ID) || inELR
 	if !losesRole && dir == nil && !givesUp {
 		return nil
@@ -172,6 +179,7 @@ func (s *partitionChanges) afterStandaloneRestart(t *metadata.Topic, p *metadata
 		c.first = r.ID
 		return c
 	case serves && p.Leader == r.ID && !clean:
+		// The log may have lost its tail. In the old leader epoch, consumers could not detect that offsets are reused.
 		c.newEpoch = true
 		return c
 	case dir != nil:
@@ -247,6 +255,7 @@ func checkForeignDirs(img *metadata.Image, r Registration, dirs map[uuid.UUID]bo
 			continue
 		}
 		for _, dir := range b.LogDirs {
+			// A copy of another broker's disk would pass for that broker's replicas.
 			if dirs[dir] {
 				return reject(InvalidRegistration, "directory %[2]s belongs to broker %[1]d", b.ID, dir)
 			}
@@ -260,6 +269,7 @@ func checkForeignDirs(img *metadata.Image, r Registration, dirs map[uuid.UUID]bo
 func implicitDirectory(p *metadata.Partition, r Registration) *uuid.UUID {
 	dir, replica := p.Directory(r.ID)
 	assigned := !dir.IsZero() && dir != uuid.Unassigned
+	// With several directories, the broker chooses one and reports it.
 	if !replica || len(r.LogDirs) != 1 || assigned {
 		return nil
 	}

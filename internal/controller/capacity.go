@@ -31,6 +31,7 @@ func StateBytes(img *metadata.Image, broker int32) int64 {
 // AnnounceHeapLimit returns the features that a broker adds to its registration for its heap limit, which may be 0 for none.
 func AnnounceHeapLimit(heap int64) []metadata.BrokerFeature {
 	mebibytes := heap >> 20
+	// A feature level has 16 bits, so a larger heap is announced as no limit.
 	if mebibytes == 0 || mebibytes > math.MaxInt16 {
 		return nil
 	}
@@ -62,6 +63,7 @@ func (c *capacity) admit(name string, records []metadata.Record) error {
 		heap := int64(featureLevel(c.img.Broker(broker), extension.HeapLimitFeature)) << 20
 		replicas := c.replicas[broker] + added[broker]
 		needed := StateBytes(c.img, broker) + ReplicaBytes*int64(replicas) + PartitionBytes*int64(partitions)
+		// heap is 0 for a broker that has announced no limit.
 		if heap > 0 && needed > heap/stateDivisor && !exempt {
 			return reject(PolicyViolation, "cannot create the partitions of topic %s: broker %d would have %d replicas, which need a heap limit of %s, "+
 				"but it has %s; raise its memory limit, add brokers or delete topics",

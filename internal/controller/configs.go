@@ -78,7 +78,10 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 		records = append(records, slices.Concat(changed, tracked, overrides, localGroupConfigs(img, r.Resource, changed))...)
 	}
 	for _, r := range records {
-		if c := r.(*metadata.ConfigRecord); c.ResourceType == metadata.ResourceTopic && c.Name == minISRKey && c.Value != nil {
+		c := r.(*metadata.ConfigRecord)
+		setsTopicMinISR := c.ResourceType == metadata.ResourceTopic && c.Name == minISRKey && c.Value != nil
+		// Without this, raiseInternalMinISRs would undo an operator's lower value.
+		if setsTopicMinISR {
 			manual.minISR(c.ResourceName, *c.Value)
 		}
 	}
@@ -116,6 +119,7 @@ func configuredPartitions(img *metadata.Image, configs []metadata.Record, rules 
 	}
 	changes := newPartitionChanges(after, rules, nil)
 	return changes.each(after.PartitionsIn(names...), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+		// These configs can only clear an ELR or allow an election.
 		if len(p.ELR) == 0 && p.Leader != metadata.NoLeader {
 			return nil
 		}
@@ -184,11 +188,22 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 			return nil, err
 		}
 	}
-	if err := cmp.Or(keepRepairState(r, before, after), checkCordoned(r, before, after),
-		rules.validate(r.Resource, after), checkTopicChange(img, r.Resource, before, after)); err != nil {
+	// keepRepairState modifies after, so it must come before the checks.
+	err := cmp.Or(
+		keepRepairState(r, before, after),
+		checkCordoned(r, before, after),
+		rules.validate(r.Resource, after),
+		checkTopicChange(img, r.Resource, before, after),
+	)
+	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(checkCordonSupported(img, r.Resource, after, touched), checkMinISR(img, r.Resource, after), checkValueSizes(before, after)); err != nil {
+	err = cmp.Or(
+		checkCordonSupported(img, r.Resource, after, touched),
+		checkMinISR(img, r.Resource, after),
+		checkValueSizes(before, after),
+	)
+	if err != nil {
 		return nil, UnsupportedConfigError{err}
 	}
 	if r.Replace {
@@ -328,7 +343,10 @@ func checkResource(img *metadata.Image, r metadata.ConfigResource, rules *Rules)
 		if err != nil {
 			return reject(InvalidRequest, "broker %q: want a broker id, or an empty name for the cluster-wide default", r.Name)
 		}
-		if node := int32(id); img.Broker(node) == nil && img.Controllers()[node] == nil && !slices.Contains(rules.Controllers, node) {
+		node := int32(id)
+		registered := img.Broker(node) != nil || img.Controllers()[node] != nil
+		// A controller may not have registered yet, and cannot below metadata.version 3.7.
+		if !registered && !slices.Contains(rules.Controllers, node) {
 			return reject(BrokerIDNotRegistered, "node %d is not registered as a broker or a controller", id)
 		}
 	case metadata.ResourceClientMetrics, metadata.ResourceGroup:

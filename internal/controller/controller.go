@@ -226,6 +226,7 @@ func (c *Controller) Close() {
 // newContext collects the inputs of the next decision.
 func (c *Controller) newContext(t quorum.Tail) decisionContext {
 	rules := c.opts.Rules
+	// The sessions of an earlier epoch are stale until enterEpoch resets them.
 	if c.sessions != nil && c.sessions.epoch == t.Epoch {
 		rules.impaired = c.sessions.unwritable()
 	}
@@ -259,6 +260,7 @@ func decide[A any](ctx context.Context, c *Controller, validateOnly bool, d deci
 	if err := v.err; err != nil {
 		return response, notController(err)
 	}
+	// A rejection waits too, because it may depend on proposals that never commit.
 	if err := v.wait(ctx); err != nil {
 		return response, notController(err)
 	}
@@ -286,14 +288,21 @@ func propose[A any](ctx context.Context, c *Controller, validateOnly bool, d dec
 		if validateOnly || v.rejection != nil {
 			records = nil
 		}
-		if v.wait, v.err = c.opts.Quorum.Propose(ctx, tail, records); !errors.Is(v.err, quorum.ErrStale) {
-			c.unfenced = c.unfenced || v.err == nil && unfences(records)
-			c.unclean = c.unclean || v.err == nil && changesUncleanElection(records)
-			if account != nil && v.err == nil && v.rejection == nil {
-				account.Mutated(g.mutations.used, g.mutations.exceeded)
-			}
+		v.wait, v.err = c.opts.Quorum.Propose(ctx, tail, records)
+		if errors.Is(v.err, quorum.ErrStale) {
+			continue // the records may be wrong for the newer metadata
+		}
+		if v.err != nil {
 			return v
 		}
+		// run reacts to these flags, so that upkeep and elections do not wait for the next tick.
+		c.unfenced = c.unfenced || unfences(records)
+		c.unclean = c.unclean || changesUncleanElection(records)
+		// The charge is made only now, so that a decision that runs again is not charged twice.
+		if account != nil && v.rejection == nil {
+			account.Mutated(g.mutations.used, g.mutations.exceeded)
+		}
+		return v
 	}
 }
 

@@ -92,7 +92,9 @@ func createTopics(img *metadata.Image, topics []NewTopic, g decisionContext) ([]
 		names.add(t.Name)
 		records = append(records, created...)
 		records = append(records, joinDrill(img, t.Name, result.ID, &g)...)
-		if t.ByClient && (len(t.Assignments) > 0 || topics[i].ReplicationFactor != -1) {
+		// The controller must not raise an internal topic's settings that an operator has chosen.
+		explicitFactor := len(t.Assignments) > 0 || topics[i].ReplicationFactor != -1
+		if t.ByClient && explicitFactor {
 			manual.factor(t.Name, int(result.ReplicationFactor))
 		}
 		if t.ByClient {

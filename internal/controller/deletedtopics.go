@@ -78,6 +78,7 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 		grace, err := undeletestate.Grace(img, img.TopicConfigs(t.Name))
 		partitions += len(t.Partitions)
 		qualifies := err == nil && mayUndelete(img, t)
+		// The entry would use disk space that the metadata log lacks. The deletion must still succeed, because it frees space.
 		if !qualifies || kept == deletedTopicsMax || g.checkRoom(t.Name, partitions) != nil {
 			r.deleted(t)
 			continue
@@ -89,12 +90,14 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 			Deletion: g.nextOffset, Deleted: g.now.UnixMilli(), Expires: g.now.Add(grace).UnixMilli(),
 		}, details)
 		if size+n > deletedBytesMax {
+			// The records of the request must fit into one batch.
 			r.deleted(t)
 			continue
 		}
 		r.records, kept, size = append(r.records, records...), kept+1, size+n
 	}
 	if len(img.Configs(undeletestate.Resource))/2+kept > deletedTopicsMax { // each topic has at least two keys
+		// The oldest topics make room for the new ones.
 		listed := undeletestate.Topics(img)
 		for _, t := range listed[:max(len(listed)+kept-deletedTopicsMax, 0)] {
 			r.listed(t)
@@ -112,6 +115,7 @@ func detailsOf(img *metadata.Image, t *metadata.Topic) *undeletestate.Details {
 			LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, CleanEpochs: p.CleanEpochs,
 		}
 		if len(complete) == 0 {
+			// No replica is known to be complete, so an undelete has to compare the logs.
 			stored.Complete, stored.Unverified = lastLeader, true
 		}
 		d.Partitions = append(d.Partitions, stored)
@@ -148,8 +152,10 @@ func changeDeleted(img *metadata.Image, c *undeletestate.Change, g *decisionCont
 	r, t := release{img: img}, undeletestate.TopicOf(img, c.ID)
 	switch {
 	case c.Kind == undeletestate.Sync:
+		// The caller only needs the offset in the result.
 	case c.Kind == undeletestate.Expire:
 		for _, t := range undeletestate.Topics(img) {
+			// The limit keeps the batch small. The remaining topics expire with a later call.
 			if t.Expires <= g.now.UnixMilli() && len(r.records) < recordsMax/4 {
 				r.listed(t)
 			}
@@ -157,6 +163,7 @@ func changeDeleted(img *metadata.Image, c *undeletestate.Change, g *decisionCont
 	case !slices.Contains([]undeletestate.Kind{undeletestate.Purge, undeletestate.Undelete, undeletestate.EndTransaction}, c.Kind):
 		return nil, result, fmt.Errorf("the active controller does not know the change %.40q of a deleted topic; upgrade it", c.Kind)
 	case t == nil || t.Deletion != c.Deletion:
+		// A late request must not purge or undelete a later deletion of the same topic ID.
 		result.Unlisted = true
 	case c.Kind == undeletestate.Purge:
 		r.listed(t)

@@ -35,6 +35,7 @@ func assignDirectories(img *metadata.Image, broker int32, brokerEpoch int64, lis
 	changed := map[*metadata.Partition]bool{}
 	for i, a := range list {
 		t, p, err := findReplica(img, a, broker)
+		// The second change would be decided on the partition from before the first one.
 		if err == nil && changed[p] {
 			err = reject(InvalidRequest, "the request names %s-%d twice", t.Name, a.Partition)
 		}
@@ -81,7 +82,10 @@ func (s *partitionChanges) assign(t *metadata.Topic, p *metadata.Partition, brok
 	if !s.img.Broker(broker).Serves(dir) {
 		c.without(broker)
 	}
-	if was, _ := p.Directory(broker); !s.img.Broker(broker).Serves(was) && len(p.Replicas) > 1 { // the replica restarts empty on another disk
+	was, _ := p.Directory(broker)
+	wasOffline := !s.img.Broker(broker).Serves(was)
+	// The replica may restart empty on another disk, so it must not be elected as the last known leader. An only replica keeps that role, because no other one could lead.
+	if wasOffline && len(p.Replicas) > 1 {
 		c.lastKnown = exclude(c.lastKnown, []int32{broker})
 	}
 	return c
@@ -110,7 +114,9 @@ func directoriesOffline(img *metadata.Image, broker int32, brokerEpoch int64, di
 	gone.Fenced = true // only for the partitions in those directories
 	changes := newPartitionChanges(img, rules, &gone)
 	records := changes.each(img.PartitionsOf(broker), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-		if dir, ok := p.Directory(broker); !ok || !slices.Contains(dirs, dir) || !isInSync(p, broker) {
+		dir, isReplica := p.Directory(broker)
+		onFailedDir := isReplica && slices.Contains(dirs, dir)
+		if !onFailedDir || !isInSync(p, broker) {
 			return nil
 		}
 		return changes.of(t, p).without(broker)
@@ -136,6 +142,7 @@ func cordonDirectories(img *metadata.Image, broker int32, brokerEpoch int64, dir
 	}
 	cordoned := append([]uuid.UUID{}, dirs...) // nil would mean no change
 	slices.SortFunc(cordoned, uuid.Compare)
+	// Every heartbeat repeats the list, so an unchanged one must produce no record.
 	if slices.Equal(cordoned, b.CordonedLogDirs) || !metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
 		return nil, nil
 	}
@@ -149,8 +156,11 @@ func cordonDirectories(img *metadata.Image, broker int32, brokerEpoch int64, dir
 func (c *partitionChange) giveUpLostDisk() {
 	b := c.set.broker(c.replicas[0])
 	// A single node reports no logs, but announces mirroring like every gregor broker.
-	runsGregor := reportsLogs(b) || b != nil && slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == mirrorstate.Announce().Name })
+	isMirroring := func(f metadata.BrokerFeature) bool { return f.Name == mirrorstate.Announce().Name }
+	announcesMirroring := b != nil && slices.ContainsFunc(b.Features, isMirroring)
+	runsGregor := reportsLogs(b) || announcesMirroring
 	hasOnlyOtherDisks := runsGregor && len(b.LogDirs) > 0 && !b.Serves(c.directory(b.ID))
+	// With more replicas, another one may have the records, and an empty log must not win over it.
 	if len(c.replicas) == 1 && hasOnlyOtherDisks {
 		c.moved, c.movedOn, c.recovery = &b.LogDirs[0], b.ID, metadata.Recovering
 	}

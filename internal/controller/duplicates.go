@@ -62,13 +62,16 @@ func (s *sessions) checkCopy(img *metadata.Image, r *Registration, g decisionCon
 	newProcess := old != nil && old.IncarnationID != r.IncarnationID
 	clustered := s != nil && !r.Standalone
 	if !clustered || !newProcess || isOther(old, *r) {
+		// This cannot be a copy. sessions.register handles a retry, and a broker with other disks.
 		return nil
 	}
 	s.enterEpoch(img, g)
 	list := s.applicants[r.ID]
 	i := slices.IndexFunc(list, func(a applicant) bool { return a.incarnation == r.IncarnationID })
+	isKnownCopy := i >= 0 && list[i].heartbeats >= copyHeartbeats
 	switch {
-	case i >= 0 && list[i].heartbeats >= copyHeartbeats && g.now.Sub(list[i].last) <= s.timeout:
+	case isKnownCopy && g.now.Sub(list[i].last) <= s.timeout:
+		// The copy has stale logs. It must not take over while the original may still restart.
 		return reject(DuplicateBrokerRegistration, "broker %d is running, and a process on a copy of its disk tries to register; stop the copy, or give it empty log directories and another node.id", r.ID)
 	case s.hasEnded(old, r, g.now):
 		if i >= 0 {
@@ -76,6 +79,7 @@ func (s *sessions) checkCopy(img *metadata.Image, r *Registration, g decisionCon
 		}
 		return nil
 	case i < 0:
+		// From now on, renew counts the heartbeats of the registered process. The oldest applicant makes room.
 		s.applicants[r.ID] = append(list[max(0, len(list)+1-applicantsMax):], applicant{incarnation: r.IncarnationID})
 	}
 	return errUndecided
@@ -93,9 +97,14 @@ func (s *sessions) hasEnded(old *metadata.Broker, r *Registration, now time.Time
 	silence := min(now.Sub(known.lastHeartbeat), now.Sub(known.reported))
 	switch {
 	case moved:
+		// Other endpoints suggest a copy on another machine, so a closed connection alone is not enough.
 		return (closed || !known.heard) && silence >= limit
 	case !known.heard: // a running broker contacts a new controller within its heartbeat interval
 		return silence >= min(limit/4, liveness.SilenceLimit)
 	}
-	return closed && !s.heardByOthers(old, now) || silence >= limit // a power loss closes no connection
+	// The connection may have closed for the controller alone, so no other broker may still hear the old process.
+	if closed && !s.heardByOthers(old, now) {
+		return true
+	}
+	return silence >= limit // a power loss closes no connection
 }

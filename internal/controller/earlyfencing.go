@@ -32,10 +32,12 @@ func fenceEarly(img *metadata.Image, b *metadata.Broker, reason liveness.Reason,
 			return nil
 		}
 		c := changes.of(t, p)
+		// With min.insync.replicas=1, the other member would commit records that have only one copy. Without an ELR, it would be the only candidate for leader after a power loss.
 		wouldCommitAlone := len(p.ISR) == 2 && (c.minISR() == 1 || !changes.elr)
 		if !wouldCommitAlone {
 			c.without(b.ID)
 		}
+		// The change would only take the partition offline, although its leader may resume.
 		if reason == liveness.Silent && p.Leader == b.ID && !c.findsLeader() {
 			return nil
 		}
@@ -58,10 +60,15 @@ func (s *partitionChanges) leave(broker int32) []metadata.Record {
 		}
 		c := s.of(t, p).without(broker)
 		switch {
-		case len(c.isr) == 0 || hasOtherActive(s.img, p, broker):
+		case len(c.isr) == 0:
+			// It was the last member. outcome moves it to the ELR, or keeps it in the ISR.
+		case hasOtherActive(s.img, p, broker):
+			// That member can lead.
 		case s.elr:
+			// The other members were fenced early. All move to the ELR, so that the first one to return can lead.
 			c.isr = nil
 		default:
+			// The broker has failed last, so it has every record of the members that were fenced early.
 			c.isr = []int32{broker}
 		}
 		return c
@@ -79,6 +86,7 @@ func allowsUncleanElection(img *metadata.Image, id int32, rules *Rules) bool {
 	for t, n := range img.PartitionsOf(id) {
 		p := t.Partitions[n]
 		onlyStaleSuccessors := p.Leader == id && len(p.Replicas) > len(p.ISR) && !hasOtherActive(img, p, id)
+		// Only a replica outside the ISR could take over, so a false alarm would lose records.
 		if onlyStaleSuccessors && rulesOf(t.Name).Unclean {
 			return true
 		}

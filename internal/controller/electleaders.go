@@ -28,6 +28,7 @@ type ElectedLeader struct {
 // omits those that need no election from the result.
 func (c *Controller) ElectLeaders(ctx context.Context, kind ElectionType, partitions []topic.Partition) ([]ElectedLeader, error) {
 	if kind == ElectUnclean {
+		// Without the reports, the election could choose an empty replica although a complete one is running.
 		if err := c.awaitLogReports(ctx, partitions); err != nil {
 			return nil, err
 		}
@@ -81,7 +82,8 @@ func electLeaders(img *metadata.Image, kind ElectionType, partitions []topic.Par
 	for _, at := range partitions {
 		r, err := changes.electLeader(at, kind, done[at], best)
 		if r != nil {
-			if records = append(records, r); len(records) > recordsMax {
+			records = append(records, r)
+			if len(records) > recordsMax {
 				return nil, nil, tooMany()
 			}
 			done[at] = true
@@ -110,6 +112,18 @@ func (kind ElectionType) candidates(img *metadata.Image) (list []topic.Partition
 	return list
 }
 
+// isSatisfiedBy reports whether a partition already has the leader that an election of this type is for.
+func (kind ElectionType) isSatisfiedBy(p *metadata.Partition) bool {
+	switch kind {
+	case ElectPreferred:
+		return p.Leader == p.Replicas[0]
+	case ElectUnclean:
+		// Replacing a running leader with another log would lose records for no gain.
+		return p.Leader != metadata.NoLeader
+	}
+	return false
+}
+
 // electLeader elects the leader of one partition. done means that the same request has already elected it.
 func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, done bool, best bestLogFunc) (*metadata.PartitionChangeRecord, error) {
 	t, p := s.img.Topic(at.Topic), s.img.Partition(at)
@@ -118,7 +132,8 @@ func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, do
 		return nil, reject(UnknownTopicOrPartition, "No such topic as %s", escaped(at.Topic))
 	case p == nil:
 		return nil, reject(UnknownTopicOrPartition, "No such partition as %s", at)
-	case done, kind == ElectPreferred && p.Leader == p.Replicas[0], kind == ElectUnclean && p.Leader != metadata.NoLeader:
+	case done || kind.isSatisfiedBy(p):
+		// With done, a second record would be decided on the partition from before the first election.
 		return nil, reject(ElectionNotNeeded, "Leader election not needed for topic partition. %s already has broker %d as its leader.", at, p.Leader)
 	}
 	c := s.of(t, p)
@@ -126,6 +141,7 @@ func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, do
 	if kind == ElectUnclean {
 		d := best(at)
 		c.election, c.best, c.compared = electUnclean, d.Best, &d
+		// The operator accepts data loss, so an only replica whose disk is gone may start again on another one.
 		c.giveUpLostDisk()
 	}
 	r, after := c.record()

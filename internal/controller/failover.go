@@ -42,6 +42,7 @@ func (c *Controller) findFailed(img *metadata.Image, rules *Rules, now time.Time
 		if b.Fenced {
 			continue
 		}
+		// A verdict can be wrong, and an unclean election loses records. Such a broker is left to its session.
 		if v, failed := c.opts.Liveness.Verdict(img, b); failed && !allowsUncleanElection(img, b.ID, rules) {
 			return &failover{broker: b, reason: v.Reason, began: now.Add(-v.Age)}
 		}
@@ -86,6 +87,7 @@ func (c *Controller) fenceFailed() {
 // beginFailover remembers a failover. The session of a broker that has stopped ends at once, so that another process
 // may register with its ID.
 func (s *sessions) beginFailover(f *failover) {
+	// fenceEarly may have left the broker in some ISRs and leaderships.
 	if f.reason != liveness.Expired {
 		s.scheduleRemoval(f.broker.ID, f.began)
 	}
@@ -100,6 +102,7 @@ func (c *Controller) completeFailovers(img *metadata.Image, now time.Time) {
 	if c.sessions == nil || len(c.sessions.failovers) == 0 {
 		return
 	}
+	// lowestOffset is math.MaxInt64 if no broker is active.
 	applied := min(c.sessions.lowestOffset(img), img.Offset)
 	c.sessions.failovers = slices.DeleteFunc(c.sessions.failovers, func(f *failover) bool {
 		if applied < f.offset {
@@ -119,7 +122,8 @@ func needed(img *metadata.Image, id int32, rules *Rules) bool {
 	rulesOf := rules.Topics(img)
 	for t, n := range img.PartitionsOf(id) {
 		p := t.Partitions[n]
-		if (p.Leader == metadata.NoLeader || len(p.ISR) < max(rulesOf(t.Name).MinISR, 1)) && slices.Contains(p.Replicas, id) {
+		rejectsWrites := p.Leader == metadata.NoLeader || len(p.ISR) < max(rulesOf(t.Name).MinISR, 1)
+		if rejectsWrites && slices.Contains(p.Replicas, id) {
 			return true
 		}
 	}

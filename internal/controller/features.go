@@ -55,6 +55,7 @@ func updateFeatures(img *metadata.Image, updates []FeatureUpdate, voters Voters,
 		case u.Name == metadata.ELRVersion && u.Level > 0:
 			records = append(records, enableELR(img, rules)...)
 		case u.Name != metadata.KRaftVersion:
+			// kraft.version is not stored in a FeatureLevelRecord. The quorum applies it.
 			records = append(records, &metadata.FeatureLevelRecord{Name: u.Name, FeatureLevel: u.Level})
 		}
 	}
@@ -75,17 +76,29 @@ func RejectFeatureUpdate(name string, level int16, why string) error {
 
 // checkDirection returns why a feature may not change from the given level, or "" if it may.
 func checkDirection(u FeatureUpdate, from int16) string {
-	switch lower := u.Level < from; {
+	lower := u.Level < from
+	switch {
 	case u.Level < 0:
 		return "A feature version cannot be less than 0."
 	case lower && !u.Downgrade:
 		return "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."
 	case !lower && u.Downgrade:
 		return "Can't downgrade to a newer version."
-	case lower && (u.Name == metadata.KRaftVersion || u.Name == metadata.MetadataVersion && metadata.RecordsDiffer(u.Level, from)):
+	case lower && downgradeLosesMetadata(u, from):
 		return "Refusing to perform the requested downgrade because it might delete metadata information."
 	}
 	return ""
+}
+
+// downgradeLosesMetadata reports whether the lower level of an update may be unable to represent what is stored.
+func downgradeLosesMetadata(u FeatureUpdate, from int16) bool {
+	switch u.Name {
+	case metadata.KRaftVersion:
+		return true
+	case metadata.MetadataVersion:
+		return metadata.RecordsDiffer(u.Level, from)
+	}
+	return false
 }
 
 // findUnsupported describes a node that is not known to support the new level, or returns "".
@@ -95,6 +108,7 @@ func findUnsupported(img *metadata.Image, u FeatureUpdate, voters Voters) string
 		why = cmp.Or(why, describeUnsupported(fmt.Sprintf("Broker %d", b.ID), b.Features, u.Name, u.Level))
 	}
 	if img.Feature(metadata.MetadataVersion) < metadata.Level3_7IV0 {
+		// Controllers cannot register at this level, so their features are unknown.
 		return why
 	}
 	for _, id := range voters.IDs {
@@ -192,7 +206,13 @@ func enableELR(img *metadata.Image, rules *Rules) []metadata.Record {
 // checkMinISR rejects broker configs that would undo ELRRecords.
 func checkMinISR(img *metadata.Image, r metadata.ConfigResource, after map[string]string) error {
 	was, is := img.Configs(r)[minISRKey], after[minISRKey]
-	if r.Type != metadata.ResourceBroker || img.Feature(metadata.ELRVersion) == 0 || was == is || (r.Name == "") == (is != "") {
+	if r.Type != metadata.ResourceBroker || img.Feature(metadata.ELRVersion) == 0 {
+		return nil
+	}
+	// The ELR is correct only if the controller and all leaders use the same value.
+	setsClusterWide := r.Name == "" && is != ""
+	removesFromBroker := r.Name != "" && is == ""
+	if was == is || setsClusterWide || removesFromBroker {
 		return nil
 	}
 	return reject(InvalidConfig, "while %s is 1, the cluster-wide %s cannot be deleted, and it cannot be set for a single broker", metadata.ELRVersion, minISRKey)

@@ -65,6 +65,7 @@ func (r *FrozenRoles) missedElections(img *metadata.Image, broker int32) map[*me
 	for id, numbers := range r.Led {
 		t := img.TopicByID(id)
 		for _, n := range numbers {
+			// The broker's metadata is stale, so it may name a topic that was deleted.
 			if t != nil && int(n) < len(t.Partitions) {
 				delete(missed, t.Partitions[n])
 			}
@@ -80,9 +81,14 @@ func (w withdrawal) electEligible(t *metadata.Topic, p *metadata.Partition) *par
 	c := w.changes.of(t, p)
 	i := slices.IndexFunc(p.ELR, func(id int32) bool {
 		other := w.sessions.known[id]
+		// A broker without a heartbeat in this epoch of the quorum may be impaired too.
 		return other.heard && !other.impaired() && c.mayLead(id)
 	})
-	if i < 0 || !w.changes.elr || len(p.ISR) >= c.minISR() {
+	if i < 0 || !w.changes.elr {
+		return nil
+	}
+	// The ELR has all committed records only while the ISR is too small to commit.
+	if len(p.ISR) >= c.minISR() {
 		return nil
 	}
 	c.isr, c.first = nil, p.ELR[i]

@@ -50,6 +50,7 @@ func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) (HeartbeatRespo
 		defer c.opts.Liveness.Heartbeat(img, b, h.Contacts, h.Unreached, h.Connection)()
 	}
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, HeartbeatResponse, error) {
+		// The decision may run again, so it must not modify the request.
 		h := h
 		c.surveyAt(img, g).recordHeartbeat(img, &h, g.now.Add(c.opts.SessionTimeout))
 		b := img.Broker(h.Broker)
@@ -79,6 +80,7 @@ func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g decisionContex
 	s.enterEpoch(img, g)
 	s.renew(h, g.now)
 	a := HeartbeatResponse{CaughtUp: h.MetadataOffset >= b.Epoch, Fenced: b.Fenced}
+	// Each of the following steps decides on img, so it would not see the records of an earlier step.
 	records, err := directoryChanges(img, h, &g.Rules)
 	if len(records) > 0 || err != nil {
 		return records, a, err
@@ -90,15 +92,27 @@ func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g decisionContex
 	switch {
 	case b.Fenced:
 		a.Shutdown = h.WantShutdown
-		if back := !h.WantShutdown && !h.WantFence && a.CaughtUp; back && !b.InControlledShutdown { // a controlled shutdown ends only with a new registration
-			records, a.Fenced = unfence(img, b, &g.Rules), false
+		// A broker that has not applied its registration would serve with stale metadata.
+		ready := !h.WantShutdown && !h.WantFence && a.CaughtUp
+		if ready && !b.InControlledShutdown { // a controlled shutdown ends only with a new registration
+			records = unfence(img, b, &g.Rules)
+			a.Fenced = false
 		}
 	case b.InControlledShutdown:
-		if a.Shutdown = s.mayStop(img, b); a.Shutdown {
+		a.Shutdown = s.mayStop(img, b)
+		if a.Shutdown {
 			records, a.Fenced = fence(img, b, &g.Rules), true
 		}
-	case h.WantFence && !h.Unwritable, h.WantShutdown && !leads(img, b.ID):
-		records, a.Fenced, a.Shutdown = fence(img, b, &g.Rules), true, h.WantShutdown
+	case h.WantFence && !h.Unwritable:
+		// An unwritable broker sets WantFence only for Kafka's controllers. Fencing it would also stop the partitions that have no other in-sync replica.
+		records = fence(img, b, &g.Rules)
+		a.Fenced = true
+		a.Shutdown = h.WantShutdown
+	case h.WantShutdown && !leads(img, b.ID):
+		// There is no leadership to move, so the broker need not wait for the others.
+		records = fence(img, b, &g.Rules)
+		a.Fenced = true
+		a.Shutdown = true
 	case h.WantShutdown:
 		records = beginShutdown(img, b, &g.Rules)
 		s.setShutdown(b.ID, g.nextOffset+int64(len(records)))
@@ -121,12 +135,14 @@ func (s *sessions) mayStop(img *metadata.Image, b *metadata.Broker) bool {
 	if s.known[b.ID].shutdownAt == 0 {
 		s.setShutdown(b.ID, img.Offset+1)
 	}
+	// A broker that has not applied the change would still direct clients to the stopped leader. The subtraction is on the left because lowestOffset can be math.MaxInt64.
 	return !leads(img, b.ID) && s.known[b.ID].shutdownAt-1 <= s.lowestOffset(img)
 }
 
 // directoryChanges returns the records for the offline and cordoned directories in a heartbeat.
 func directoryChanges(img *metadata.Image, h *Heartbeat, rules *Rules) ([]metadata.Record, error) {
 	records, err := directoriesOffline(img, h.Broker, h.BrokerEpoch, h.OfflineDirs, rules)
+	// Every heartbeat repeats the cordons, so they can wait for the next one.
 	if len(records) > 0 || err != nil || h.CordonedDirs == nil {
 		return records, err
 	}
@@ -158,6 +174,7 @@ func unfence(img *metadata.Image, b *metadata.Broker, rules *Rules) []metadata.R
 	after.Fenced = false
 	change := metadata.NewBrokerRegistrationChangeRecord()
 	change.BrokerID, change.BrokerEpoch, change.Fenced = b.ID, b.Epoch, -1
+	// This avoids a visit to all of the broker's partitions.
 	if img.ReplicaCounts(b.ID).Leaderless == 0 {
 		return []metadata.Record{change}
 	}

@@ -56,7 +56,11 @@ func manualSettings(img *metadata.Image, rules *Rules) []string {
 // wanted returns the value that the controller raises a setting to: the lowest that any registered broker is configured with,
 // or 0 if the operator manages the setting.
 func (s internalSetting) wanted(img *metadata.Image, rules *Rules) int {
-	if slices.Contains(manualSettings(img, rules), s.key) || s.topic == topic.Schemas && !registrystate.Exists(img) {
+	if slices.Contains(manualSettings(img, rules), s.key) {
+		return 0
+	}
+	// Without the built-in registry, _schemas belongs to another program.
+	if s.topic == topic.Schemas && !registrystate.Exists(img) {
 		return 0
 	}
 	value := s.limit
@@ -122,7 +126,8 @@ func addMissingOverrides(img *metadata.Image, rules *Rules) (records []metadata.
 func withMissingOverrides(img *metadata.Image, configs []metadata.Record, rules *Rules) ([]metadata.Record, error) {
 	matters := func(r metadata.Record) bool {
 		c := r.(*metadata.ConfigRecord)
-		return c.ResourceType == metadata.ResourceBroker || slices.ContainsFunc(internalTopics, func(t *config.InternalTopic) bool { return t.Name == c.ResourceName })
+		isNamed := func(t *config.InternalTopic) bool { return t.Name == c.ResourceName }
+		return c.ResourceType == metadata.ResourceBroker || slices.ContainsFunc(internalTopics, isNamed)
 	}
 	if !slices.ContainsFunc(configs, matters) {
 		return configs, nil
@@ -150,7 +155,11 @@ func (s internalSetting) raiseMinISR(img *metadata.Image, rules *Rules) []metada
 		return nil
 	}
 	value := s.wanted(img, rules)
-	if current >= value || slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.ISR) <= value || p.Reassigning() }) {
+	tooFewInSync := func(p *metadata.Partition) bool {
+		// During a reassignment, the ISR includes replicas that are about to be removed.
+		return len(p.ISR) <= value || p.Reassigning()
+	}
+	if current >= value || slices.ContainsFunc(t.Partitions, tooFewInSync) {
 		return nil
 	}
 	return []metadata.Record{&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: s.topic, Name: minISRKey, Value: new(strconv.Itoa(value))}}

@@ -72,6 +72,7 @@ func (s *logSurvey) recordHeartbeat(img *metadata.Image, h *Heartbeat, expires t
 	}
 	delete(s.starting, b.ID)
 	notReadyYet := h.WantFence && !h.WantShutdown && !h.Unwritable
+	// The broker is loading its logs and will report them, so elections wait longer for it.
 	if b.Fenced && notReadyYet {
 		s.starting[b.ID] = expires
 	}
@@ -90,6 +91,7 @@ func (s *logSurvey) refresh(img *metadata.Image, now time.Time) {
 		current[partitionKey{t.ID, n}] = s.outageOf(t, n, now)
 	}
 	s.outages = current
+	// The inherited image is only needed for outages from the start of this epoch, and holds memory.
 	if len(current) == 0 && now.Sub(s.began) > bestlog.LongWait {
 		s.inherited = nil
 	}
@@ -97,6 +99,7 @@ func (s *logSurvey) refresh(img *metadata.Image, now time.Time) {
 
 // outageOf returns the current outage of a partition that has no leader.
 func (s *logSurvey) outageOf(t *metadata.Topic, n int32, now time.Time) *outage {
+	// In a later leader epoch, a leader may have changed the logs since the old reports.
 	key, p := partitionKey{t.ID, n}, t.Partitions[n]
 	o := s.outages[key]
 	if o == nil || o.first.LeaderEpoch != p.LeaderEpoch {
@@ -109,6 +112,7 @@ func (s *logSurvey) outageOf(t *metadata.Topic, n int32, now time.Time) *outage 
 // store keeps a broker's report and returns its topic. It returns nil if the report is stale.
 func (s *logSurvey) store(img *metadata.Image, b *metadata.Broker, r *bestlog.Report, now time.Time) *metadata.Topic {
 	t, p, err := findReplica(img, DirectoryAssignment{TopicID: r.TopicID, Partition: r.Partition}, b.ID)
+	// A report from another leader epoch may describe a log that has changed since.
 	if err != nil || p.Leader != metadata.NoLeader || p.LeaderEpoch != r.LeaderEpoch {
 		return nil
 	}
@@ -159,7 +163,9 @@ func (s *logSurvey) replicas(img *metadata.Image, t *metadata.Topic, n int32, no
 
 // stateOf returns what is known about the log of a replica. b and report may be nil.
 func (s *logSurvey) stateOf(b *metadata.Broker, report *logReport, now time.Time) (_ bestlog.State, unknown bestlog.Position) {
-	switch current := b != nil && report != nil && report.brokerEpoch == b.Epoch; {
+	// A broker that has restarted since its report may have lost records.
+	current := b != nil && report != nil && report.brokerEpoch == b.Epoch
+	switch {
 	case b == nil:
 		return bestlog.Unregistered, unknown
 	case !reportsLogs(b):
@@ -181,7 +187,9 @@ func (s *logSurvey) stateOf(b *metadata.Broker, report *logReport, now time.Time
 // fenced. Those have committed nothing, so the inherited ISR still names the replicas that had every record.
 func (s *logSurvey) lastWritable(img *metadata.Image, t *metadata.Topic, n int32) *metadata.Partition {
 	complete, _ := standingOf(t.Partitions[n])
-	if len(complete) == 0 || slices.ContainsFunc(complete, func(id int32) bool { return !s.isInherited(img.Broker(id)) }) {
+	// A broker that has registered with this controller has run since, and may have committed records.
+	registeredSince := func(id int32) bool { return !s.isInherited(img.Broker(id)) }
+	if len(complete) == 0 || slices.ContainsFunc(complete, registeredSince) {
 		return nil
 	}
 	old := s.inherited.TopicByID(t.ID)
@@ -189,7 +197,9 @@ func (s *logSurvey) lastWritable(img *metadata.Image, t *metadata.Topic, n int32
 		return nil
 	}
 	p := old.Partitions[n]
-	if slices.ContainsFunc(slices.Concat(complete, p.ISR, p.ELR), func(id int32) bool { return s.survivors[id] }) {
+	// So may a broker that has kept running under its inherited registration.
+	survived := func(id int32) bool { return s.survivors[id] }
+	if slices.ContainsFunc(slices.Concat(complete, p.ISR, p.ELR), survived) {
 		return nil
 	}
 	return p

@@ -18,6 +18,7 @@ func (d *mirrorDecision) changeAccess(a *mirrorstate.Access) error {
 	case d.mirror.Paused || d.mirror.Closed:
 		return fmt.Errorf("mirror %s is paused or promoted", d.name)
 	case len(a.ACLs) > 0 && !d.mirror.ACLs, len(a.Quotas) > 0 && !d.mirror.Quotas:
+		// The mirror was altered after the request was made.
 		return fmt.Errorf("mirror %s no longer copies ACLs or quotas", d.name)
 	}
 	if err := d.changeACLs(a.ACLs); err != nil {
@@ -62,10 +63,17 @@ func (d *mirrorDecision) changeACLs(changes []mirrorstate.ACLChange) error {
 		local, exists := existing[b]
 		switch {
 		case seen[b]:
+			// A second record for the same ACL could not be applied.
 		case c.Remove && d.img.ACL(id) != nil:
 			d.records = append(d.records, &metadata.RemoveAccessControlEntryRecord{ID: id})
-		case c.Remove, exists && (local == id || !d.mirror.Failback):
+		case c.Remove:
+			// No ACL has the mirror's ID, so the mirror has not added this one and must not remove it.
+		case exists && local == id:
+			// It is already copied.
+		case exists && !d.mirror.Failback:
+			// It stays a local ACL. Only a failback takes those over, so that they follow the source.
 		case !mirrorstate.CopyableACL(b):
+			// Such rights would let the source's administrators control this cluster.
 			return fmt.Errorf("a mirror cannot copy the ACL %.500s", b)
 		case b.HasBlock() && d.img.Feature(metadata.MetadataVersion) < metadata.Level4_4IV1:
 			return fmt.Errorf("the ACL %.500s has a CIDR block, which needs metadata version 4.4-IV1 or higher on this cluster", b)

@@ -118,6 +118,7 @@ func overrideRecords(img *metadata.Image, r metadata.ConfigResource, changed []m
 		case c.Value != nil && slices.Contains(mirrorstate.ConfigKeys(), c.Name):
 			overrides = append(overrides, c.Name)
 		case c.Value == nil && copied:
+			// Keep the old value until it follows the source. This cluster's default could delete records meanwhile.
 			local[c.Name] = img.TopicConfigs(t.Name)[c.Name]
 		}
 	}

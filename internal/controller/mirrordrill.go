@@ -21,12 +21,14 @@ func (d *mirrorDecision) changeDrill(c *mirrorstate.DrillChange) error {
 	case drill == nil && (c.End || c.Keep):
 		return nil // a retry
 	case drill == nil || drill.Since != c.Drill.Since:
+		// A late step must not apply to the next drill.
 		return fmt.Errorf("another command has begun or ended a drill of mirror %s", d.name)
 	case c.End:
 		d.endDrill()
 	case c.Restore != nil:
 		d.eachTopic(c.Restore, d.restoreCopy)
 	case drill.Ending:
+		// The remaining steps would keep or accept writes that the leaders are already discarding.
 		return fmt.Errorf("the drill of mirror %s is ending; wait for that with gregor mirror drill %[1]s --end --execute", d.name)
 	case c.Keep:
 		d.closeDrill(true)
@@ -78,6 +80,7 @@ func (d *mirrorDecision) saveOffsets(list []mirrorstate.SavedOffsets) error {
 
 func (d *mirrorDecision) promoteForDrill(t *metadata.Topic, s *mirrorstate.Topic) {
 	if s.State != mirroring.Mirroring {
+		// This is a retry, or the topic was promoted for good and must not be truncated when the drill ends.
 		return
 	}
 	s.Drill = &mirrorstate.TopicDrill{Configs: maps.Clone(d.img.TopicConfigs(t.Name))}
@@ -121,6 +124,7 @@ func (d *mirrorDecision) restoreCopy(t *metadata.Topic, s *mirrorstate.Topic) {
 	for n := range partitions {
 		partitions[n] = mirrorstate.PartitionOf(d.img, t.ID, int32(n))
 		if !s.EndsDrill() || !partitions[n].Discarded {
+			// A replica with records of the drill could be elected, and would serve them as copied ones.
 			return
 		}
 	}
@@ -161,11 +165,15 @@ func (d *mirrorDecision) closeDrill(keep bool) {
 	var deleted []*metadata.Topic
 	for t, s := range mirrorstate.Topics(d.img) {
 		switch {
-		case s.Mirror != d.name || !s.InDrill() || d.isFull():
+		case s.Mirror != d.name || !s.InDrill():
+		case d.isFull():
+			// The caller repeats the step for the remaining topics.
 		case s.Restorable():
+			// The copy stays promoted. Only keep gets here, because endDrill first restores all copies.
 			s.Drill, s.Configs, s.Pending = nil, nil, nil
 			d.store(mirrorstate.TopicKey(t.ID), s)
 		case keep || !d.deletesTopics || CheckDeletable(d.img, t.Name) != nil:
+			// A client has created the topic during the drill. It stays as an ordinary local topic.
 			d.records = forgetMirrored(d.records, d.img, t)
 		default:
 			d.records, deleted = removeTopic(d.records, d.img, t), append(deleted, t)
@@ -177,6 +185,7 @@ func (d *mirrorDecision) closeDrill(keep bool) {
 			d.store(key, nil)
 		}
 	}
+	// The drill is removed last, because its presence makes the caller repeat a step that did not fit into the batch.
 	if !d.isFull() {
 		d.mirror.Drill = nil
 		d.store(mirrorstate.MirrorKey(d.name), d.mirror)

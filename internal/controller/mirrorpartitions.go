@@ -33,10 +33,13 @@ func (d *mirrorDecision) changePartitions(changes []mirrorstate.PartitionChange)
 		t, s := d.ownTopic(id)
 		ready := true
 		for n := int32(0); ready && int(n) < len(t.Partitions); n++ {
-			ready = changed[mirrorstate.PartitionKey(id, n)].PromotedAt != nil || mirrorstate.PartitionOf(d.img, id, n).PromotedAt != nil
+			// d.img does not have the changes of this decision yet.
+			promotedNow := changed[mirrorstate.PartitionKey(id, n)].PromotedAt != nil
+			ready = promotedNow || mirrorstate.PartitionOf(d.img, id, n).PromotedAt != nil
 		}
 		if ready {
 			s.State = mirroring.Promoted
+			// A topic in a drill follows the source's configs again afterwards.
 			if !s.InDrill() {
 				s.Configs, s.Pending = nil, nil
 			}
@@ -51,13 +54,23 @@ const failureMax = 1000
 func (d *mirrorDecision) changePartition(c *mirrorstate.PartitionChange, repeated bool) (p mirrorstate.Partition, _ error) {
 	t, s := d.ownTopic(c.TopicID)
 	promotes := c.PromotedAt != nil || c.Aborted != nil || c.Discarded
+	endsRepair := c.Repair != nil && c.Repair.Done != nil && !promotes
+	exists := s != nil && c.Partition >= 0 && int(c.Partition) < len(t.Partitions)
+	requiredState := mirroring.Mirroring
+	if promotes {
+		requiredState = mirroring.Promoting
+	}
 	switch {
-	case s == nil || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) || repeated:
+	case !exists || repeated:
+		// A second change would start from d.img, and so overwrite the first one.
 		return p, errors.New("the mirror has no such partition, or it is listed twice")
 	case !c.Recover && c.LeaderEpoch != t.Partitions[c.Partition].LeaderEpoch:
+		// A deposed leader's report may not hold for the new leader's log. Recover comes from an operator instead.
 		return p, errors.New("the partition has another leader epoch")
-	case c.Repair != nil && c.Repair.Done != nil && !promotes: // in any state
-	case promotes && s.State != mirroring.Promoting, !promotes && s.State != mirroring.Mirroring, c.Discarded != s.EndsDrill():
+	case endsRepair:
+		// A replica may report that in any state of the topic.
+	case s.State != requiredState || c.Discarded != s.EndsDrill():
+		// The end of a drill has the state Promoting too, so Discarded tells its reports from those of a promotion.
 		return p, fmt.Errorf("the topic's state is %s", s.State)
 	}
 	p = mirrorstate.PartitionOf(d.img, t.ID, c.Partition)
@@ -78,6 +91,7 @@ func (d *mirrorDecision) changePartition(c *mirrorstate.PartitionChange, repeate
 	case c.Repair != nil:
 		p.Repair = p.Repair.After(*c.Repair, t.Partitions[c.Partition].Replicas, max(d.img.Offset, p.Repair.Round+1))
 	case c.Recover:
+		// Only a failed partition has anything to recover from.
 		p.Recovering = p.Failure != ""
 	case c.Recovered && p.Recovering:
 		repair := p.Repair
@@ -88,6 +102,7 @@ func (d *mirrorDecision) changePartition(c *mirrorstate.PartitionChange, repeate
 		}
 		d.raiseEpoch(t, c.Partition, c.LeaderEpoch+1) // so that consumers check their positions
 	case p.Failure != "":
+		// Only a recovery ends a failure, and the first reason stays.
 		return p, errors.New("the partition has failed")
 	case c.Fail != "":
 		p.Failure, p.CopyAgain = c.Fail[:min(len(c.Fail), failureMax)], c.CopyAgain

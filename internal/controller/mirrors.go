@@ -46,10 +46,14 @@ type mirrorDecision struct {
 }
 
 func (d *mirrorDecision) decide(c *mirrorstate.Change) error {
+	// Created keeps a late change from applying to a new mirror with the same name.
 	exists := d.mirror != nil && d.mirror.Created == c.Created
-	endsMirror := c.Delete != nil || c.Promote != nil && c.Promote.Close
+	closes := c.Promote != nil && c.Promote.Close
+	endsMirror := c.Delete != nil || closes
 	switch {
-	case c.Create != nil && exists, c.Delete != nil && d.mirror == nil:
+	case c.Create != nil && exists:
+		return nil // a retry
+	case c.Delete != nil && d.mirror == nil:
 		return nil // a retry
 	case c.Create != nil:
 		return d.create(c.Create)
@@ -58,6 +62,7 @@ func (d *mirrorDecision) decide(c *mirrorstate.Change) error {
 	case c.Drill != nil:
 		return d.changeDrill(c.Drill)
 	case d.mirror.Drill != nil && endsMirror:
+		// The end of the drill needs the mirror to turn its topics into copies again.
 		return mirrorstate.DrillError(d.name)
 	case c.Alter != nil:
 		return d.alter(c.Alter)
@@ -89,7 +94,9 @@ func (d *mirrorDecision) store(key string, value any) {
 
 func appendMirrorRecord(records []metadata.Record, img *metadata.Image, key string, value any) []metadata.Record {
 	r, stored := mirrorstate.Record(key, value), img.Configs(mirrorstate.Resource)[key]
-	if r.Value == nil && stored == "" || r.Value != nil && *r.Value == stored {
+	alreadyRemoved := r.Value == nil && stored == ""
+	alreadyStored := r.Value != nil && *r.Value == stored
+	if alreadyRemoved || alreadyStored {
 		return records
 	}
 	return append(records, r)
@@ -128,6 +135,7 @@ func (d *mirrorDecision) create(m *mirrorstate.Mirror) error {
 	}
 	d.mirror = m
 	if first := d.img.NextProducerID; first < skippedIDsEnd {
+		// Copied batches keep their producer IDs, so this cluster must not issue the same ones.
 		next := first + skippedIDsMin + rand.New(d.g.source()).Int64N(skippedIDsRange)
 		cluster := mirrorstate.ClusterOf(d.img)
 		cluster.SkippedIDs = append(cluster.SkippedIDs, [2]int64{first, next})
@@ -141,7 +149,8 @@ func (d *mirrorDecision) create(m *mirrorstate.Mirror) error {
 }
 
 func (d *mirrorDecision) alter(definition *mirroring.Definition) error {
-	changesRetention := definition.LocalRetention != d.mirror.LocalRetention || (definition.DelayMs == nil) != (d.mirror.DelayMs == nil)
+	togglesDelay := (definition.DelayMs == nil) != (d.mirror.DelayMs == nil)
+	changesRetention := definition.LocalRetention != d.mirror.LocalRetention || togglesDelay
 	if d.mirror.Drill != nil && changesRetention {
 		return mirrorstate.DrillError(d.name)
 	}
@@ -166,6 +175,7 @@ func (d *mirrorDecision) delete(withTopics bool) error {
 		}
 	}
 	if len(readOnly) > 0 && !withTopics {
+		// Without their mirror, these topics could neither follow the source nor be promoted.
 		return fmt.Errorf("%d topics of mirror %s are not promoted, the first is %s; keep them with gregor mirror promote or failover, "+
 			"or delete them with --delete-topics", len(readOnly), d.name, readOnly[0].Name)
 	}
@@ -202,14 +212,19 @@ func (d *mirrorDecision) followAbsences(absences []mirrorstate.Absence) {
 		t, s := d.ownTopic(a.TopicID)
 		followsSource := s != nil && s.State == mirroring.Mirroring && !d.mirror.Paused
 		switch {
-		case !followsSource || slices.Contains(due, t):
+		case !followsSource:
+			// A promoted topic or a paused mirror does not follow the source's deletions.
+		case slices.Contains(due, t):
+			// The topic is listed twice, and can be removed only once.
 		case a.Returned:
 			s.Gone = 0
 			d.store(mirrorstate.TopicKey(t.ID), s)
 		case s.Gone == 0:
+			// The first report only starts the delay.
 			s.Gone = d.g.now.UnixMilli()
 			d.store(mirrorstate.TopicKey(t.ID), s)
 		case !mirrorstate.PolicyOf(d.img, t).Due(s.Gone, d.g.now) || mirrorstate.WhyKept(d.img, t, oldest) != nil:
+			// The copy may be the last one, so an operator gets the delay to notice a mistake at the source. WhyKept has the reasons to keep it longer.
 		case !d.deletesTopics || CheckDeletable(d.img, t.Name) != nil:
 			d.rejected[i] = "this cluster protects it from deletion"
 		default:
@@ -248,6 +263,7 @@ func rememberEpochs(records []metadata.Record, img *metadata.Image, deleted []*m
 	cluster := mirrorstate.ClusterOf(img)
 	for _, t := range deleted {
 		for _, p := range t.Partitions {
+			// A mirror can create the topic again with the same ID, and a broker that has missed the deletion must then see higher epochs. A topic that a mirror has created starts at EpochMargin or above.
 			if p.LeaderEpoch >= metadata.EpochMargin {
 				cluster.LeaderEpoch, cluster.PartitionEpoch = max(cluster.LeaderEpoch, p.LeaderEpoch+1), max(cluster.PartitionEpoch, p.PartitionEpoch+1)
 			}
@@ -276,6 +292,7 @@ const tieredKey = "remote.storage.enable"
 
 // checkNotSelected rejects the automatic creation of a topic that a mirror would copy, because the two would conflict.
 func checkNotSelected(img *metadata.Image, t *NewTopic) error {
+	// A topic that is created during a drill belongs to the drill. See joinDrill.
 	if t.ByClient || !mirrorstate.Used(img) || mirrorstate.DrillCovering(img, t.Name) != "" {
 		return nil
 	}

@@ -28,6 +28,7 @@ func (s *topicSync) createSchemas(t *mirrorstate.SourceTopic, local *metadata.To
 	if err != nil {
 		return err
 	}
+	// create must see the image without the local topic, or it would reject the name.
 	s.img, s.records = after, append(s.records, records...)
 	defer func() { s.img = before }()
 	if err := s.create(t); err != nil {
@@ -87,7 +88,11 @@ func (d *mirrorDecision) restoreRegistry(t *metadata.Topic, drill *mirrorstate.T
 // forgetSchemas lets the registry start afresh after a mirror has deleted its copy of _schemas, unless the registry has ever
 // written to that topic on this cluster.
 func (d *mirrorDecision) forgetSchemas(deleted *metadata.Topic) {
-	if deleted.Name == topic.Schemas && registrystate.Of(d.img).Sequence == 0 && !mirrorstate.TopicOf(d.img, deleted).Adopted {
+	if deleted.Name != topic.Schemas {
+		return
+	}
+	// An adopted topic was a local one before, so the registry may have written to it then.
+	if registrystate.Of(d.img).Sequence == 0 && !mirrorstate.TopicOf(d.img, deleted).Adopted {
 		d.records = append(d.records, registrystate.Reset(d.img, extension.RegistryProgress{})...)
 	}
 }

@@ -42,6 +42,7 @@ func (d *mirrorDecision) sync(topics []mirrorstate.SourceTopic, adopt bool) erro
 		t, kept := &topics[i], len(d.records)
 		s.names.count[t.Name]++
 		if err := s.topic(t, adopt); err != nil {
+			// A rejected topic must leave none of its records in the batch.
 			d.records, d.rejected[i] = d.records[:kept], err.Error()
 		}
 	}
@@ -64,15 +65,19 @@ func (s *topicSync) topic(t *mirrorstate.SourceTopic, adopt bool) error {
 	if err := mirrorstate.Conflict(s.img, s.name, t, adopt); err != nil {
 		return err
 	}
-	if t.Name == topic.Schemas && (local == nil || local.ID != t.ID && mirrorstate.IsUnusedSchemas(s.img, local)) {
+	if t.Name == topic.Schemas && s.createsSchemas(t, local) {
 		return s.createSchemas(t, local)
 	}
 	if local == nil {
 		return s.create(t)
 	}
 	own := mirrorstate.TopicOf(s.img, local)
-	if own != nil && own.Mirror == s.name && (own.State != mirroring.Mirroring || s.mirror.Backup != "") {
-		return nil
+	if own != nil && own.Mirror == s.name {
+		promoted := own.State != mirroring.Mirroring // it no longer follows the source
+		restored := s.mirror.Backup != ""            // it got all its partitions and configs when it was created
+		if promoted || restored {
+			return nil
+		}
 	}
 	adopts := !own.ReadOnly()
 	if adopts {
@@ -82,6 +87,7 @@ func (s *topicSync) topic(t *mirrorstate.SourceTopic, adopt bool) error {
 	s.prepareSchemas(t.Name)
 	s.followConfigs(local, own, t, s.img.TopicConfigs(t.Name), mirrorstate.OverridesOf(s.img, local))
 	for n, p := range local.Partitions[:min(len(local.Partitions), len(t.Epochs))] {
+		// The epoch stays above those in the copied batches, because clients stall or skip records if it decreases.
 		epoch := mirrorstate.EpochFor(p.LeaderEpoch, t.Epochs[n])
 		if adopts { // a new epoch ends the writes that are in progress
 			epoch = max(epoch, p.LeaderEpoch+1)
@@ -98,6 +104,15 @@ func (s *topicSync) topic(t *mirrorstate.SourceTopic, adopt bool) error {
 	return s.addNew(t, added)
 }
 
+// createsSchemas reports whether the copy of _schemas must be created. local is this cluster's _schemas, or nil.
+func (s *topicSync) createsSchemas(source *mirrorstate.SourceTopic, local *metadata.Topic) bool {
+	if local == nil {
+		return true
+	}
+	// A local topic with another ID is in the way. It may be replaced only if the registry has not used it.
+	return local.ID != source.ID && mirrorstate.IsUnusedSchemas(s.img, local)
+}
+
 func topicResource(name string) metadata.ConfigResource {
 	return metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name}
 }
@@ -108,6 +123,7 @@ func (s *topicSync) create(t *mirrorstate.SourceTopic) error {
 	}
 	id := t.ID
 	if id.IsZero() {
+		// The source has no topic IDs.
 		id = uuid.From(s.random)
 	}
 	_, factor := s.g.TopicDefaults()
@@ -117,6 +133,7 @@ func (s *topicSync) create(t *mirrorstate.SourceTopic) error {
 	}
 	configs, initial, followed := map[string]*string{}, s.withValid(t.Name, nil, t.Configs), t.Configs
 	if s.mirror.Backup != "" {
+		// A restore takes all configs of the backup once, and has no source to follow afterwards.
 		initial, followed = t.Configs, nil
 	}
 	for key, value := range initial {
@@ -134,6 +151,7 @@ func (s *topicSync) create(t *mirrorstate.SourceTopic) error {
 		Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), OwnID: t.ID.IsZero(), LocalRetention: s.mirror.LocalRetention,
 		Configs: followed, Handover: t.Handover,
 	})
+	// The kept logs of a deleted topic with this ID can no longer be undeleted, because the ID is in use again.
 	s.records = append(s.records, releaseID(s.img, id)...)
 	s.names.add(t.Name)
 	s.ids[id] = true
@@ -144,6 +162,7 @@ func (s *topicSync) create(t *mirrorstate.SourceTopic) error {
 func (s *topicSync) addNew(t *mirrorstate.SourceTopic, records []metadata.Record) error {
 	for _, r := range records {
 		if p, ok := r.(*metadata.PartitionRecord); ok {
+			// s.cluster has the epochs of deleted topics, which a broker that has missed the deletion may still hold.
 			p.LeaderEpoch = max(mirrorstate.EpochFor(0, t.Epochs[p.PartitionID]), s.cluster.LeaderEpoch)
 			p.PartitionEpoch = s.cluster.PartitionEpoch
 		}
@@ -163,6 +182,7 @@ func (d *mirrorDecision) raiseEpoch(t *metadata.Topic, n, epoch int32) {
 	}
 	r := p.Record(t.ID, n)
 	r.LeaderEpoch, r.PartitionEpoch = epoch, p.PartitionEpoch+1
+	// The skipped epochs have no election, so they count as clean. Otherwise a follower with records of an earlier epoch could not tell that the leader has inherited them.
 	if len(p.Replicas) > 1 && p.RecoveryState == metadata.Recovered {
 		r.CleanEpochs += epoch - p.LeaderEpoch
 	}
@@ -184,6 +204,7 @@ func (d *mirrorDecision) promote(p *mirrorstate.Promotion) error {
 	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(p.Topics), uuid.Compare)) {
 		t, s := d.ownTopic(id)
 		if s.InDrill() {
+			// The end of the drill would undo this promotion.
 			return mirrorstate.DrillError(d.name)
 		}
 		if s == nil {
@@ -209,6 +230,7 @@ func (d *mirrorDecision) promote(p *mirrorstate.Promotion) error {
 func (d *mirrorDecision) promoteTopic(t *metadata.Topic, s *mirrorstate.Topic, planned bool) {
 	s.State, s.Planned = mirroring.Promoting, planned
 	for _, partition := range t.Partitions {
+		// All partitions get the same epoch, so that one number tells the local records from the copied ones.
 		s.Epoch = max(s.Epoch, partition.LeaderEpoch+1)
 	}
 	d.store(mirrorstate.TopicKey(t.ID), s)

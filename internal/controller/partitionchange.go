@@ -116,6 +116,7 @@ func (c *partitionChange) record() (*metadata.PartitionChangeRecord, *metadata.P
 
 // outcome returns the resulting partition, except for its epochs.
 func (c *partitionChange) outcome() *metadata.Partition {
+	// This comes before the election, because it may remove the current leader from the replicas.
 	c.completeReassignment()
 	after := &metadata.Partition{Replicas: c.replicas, AddingReplicas: c.adding, RemovingReplicas: c.removing, ISR: c.isr, RecoveryState: c.recovery}
 	after.ELR = c.eligible(after.ISR)
@@ -123,16 +124,22 @@ func (c *partitionChange) outcome() *metadata.Partition {
 	after.Leader = leader
 	switch {
 	case unclean:
+		// The leader may lack committed records, so the other logs may diverge from its log. None of them counts as complete until it has caught up. RECOVERING tells the leader that its election was unclean (KIP-704).
 		after.ISR, after.ELR, after.RecoveryState = []int32{leader}, nil, metadata.Recovering
 	case slices.Contains(after.ELR, leader):
+		// A leader must be in the ISR. The rest of the ELR stays eligible while the ISR is too small to commit.
 		after.ISR, after.ELR = []int32{leader}, exclude(after.ELR, []int32{leader})
 	case !c.set.elr && len(after.ISR) == 0:
+		// Without an ELR, an empty ISR would forget which replica has all committed records.
 		c.keepLastISR(after)
 	}
 	if len(after.ISR) == 1 && after.ISR[0] == leader { // the election may have put the last adding replica into the ISR
 		c.isr = after.ISR
 		c.completeReassignment()
-		after.Replicas, after.AddingReplicas, after.RemovingReplicas, after.ELR = c.replicas, c.adding, c.removing, include(after.ELR, c.replicas)
+		after.Replicas = c.replicas
+		after.AddingReplicas = c.adding
+		after.RemovingReplicas = c.removing
+		after.ELR = include(after.ELR, c.replicas)
 	}
 	if len(after.ISR) >= c.minISR() { // the leader now commits without the ELR's members
 		after.ELR = nil
@@ -147,12 +154,19 @@ func (c *partitionChange) outcome() *metadata.Partition {
 // controller that cannot do that still elects it. It leaves the ISR only if its log directory is gone.
 func (c *partitionChange) keepLastISR(after *metadata.Partition) {
 	after.ISR = include(c.before.ISR, c.replicas)
-	if len(after.ISR) != 1 || len(c.replicas) == 1 || !reportsLogs(c.set.broker(after.ISR[0])) {
+	hasLastMember := len(after.ISR) == 1
+	hasNoOtherLog := len(c.replicas) == 1
+	// The rest concerns only a comparison of logs. A broker that reports none, such as Kafka's, is elected without one.
+	if !hasLastMember || hasNoOtherLog || !reportsLogs(c.set.broker(after.ISR[0])) {
 		return
 	}
-	switch last := after.ISR[0]; {
-	case last == c.lost && c.comparesLog(last) && !c.set.broker(last).Serves(c.directory(last)):
+	last := after.ISR[0]
+	crashed := last == c.lost
+	switch {
+	case crashed && c.comparesLog(last) && !c.set.broker(last).Serves(c.directory(last)):
+		// Its log is gone with the directory. The empty ISR lets the comparison choose among the other logs.
 		after.ISR = nil
+	case crashed:
 	case last == c.lost:
 		after.RecoveryState = metadata.Recovering
 	case last == c.before.Leader: // it has led since the election that may have set RECOVERING
@@ -170,11 +184,13 @@ func (c *partitionChange) minISR() int {
 // committed records while the ISR is too small to commit more. With the feature disabled, only an ELR that is left over
 // from before counts.
 func (c *partitionChange) eligible(isr []int32) []int32 {
+	// A leftover ELR matters only while the ISR is empty, because it then names the only complete replicas.
 	if !c.set.elr && len(c.before.ISR) > 0 {
 		return nil
 	}
 	had := slices.Concat(c.before.ISR, c.before.ELR)
 	return slices.DeleteFunc(slices.Clone(c.replicas), func(id int32) bool {
+		// A broker that has crashed may have lost committed records that it had not synced.
 		return !slices.Contains(had, id) || slices.Contains(isr, id) || id == c.lost
 	})
 }
@@ -184,8 +200,10 @@ func (c *partitionChange) eligible(isr []int32) []int32 {
 func (c *partitionChange) lastKnownLeader(after *metadata.Partition) []int32 {
 	switch {
 	case !c.set.elr || after.Leader != metadata.NoLeader:
+		// The field belongs to the ELR feature, and only the election of a leaderless partition reads it.
 		return nil
 	case len(after.ISR) == 0 && c.before.Leader != metadata.NoLeader:
+		// This change takes the leader away. Later changes keep the value, because they no longer see who has led.
 		return include([]int32{c.before.Leader}, c.replicas)
 	}
 	return c.lastKnown
@@ -196,10 +214,15 @@ func (c *partitionChange) lastKnownLeader(after *metadata.Partition) []int32 {
 func (c *partitionChange) elect(after *metadata.Partition) (leader int32, unclean bool) {
 	leader, unclean = c.electAsKafka(after)
 	knownComplete := !unclean && !hasUnverifiedISR(c.before)
-	switch elected := leader != metadata.NoLeader; {
-	case elected && (knownComplete || !c.comparesLog(leader)):
+	elected := leader != metadata.NoLeader
+	switch {
+	case elected && knownComplete:
+		return leader, unclean
+	case elected && !c.comparesLog(leader):
+		// There is no comparison to wait for, so waiting would only keep the partition offline.
 		return leader, unclean
 	case c.mayLead(c.best):
+		// Even the best of the reported logs may lack committed records, so this election counts as unclean.
 		return c.best, true
 	}
 	return metadata.NoLeader, false
@@ -215,6 +238,7 @@ func (c *partitionChange) comparesLog(id int32) bool {
 // no other clean election is possible.
 func (c *partitionChange) electAsKafka(after *metadata.Partition) (leader int32, unclean bool) {
 	clean := func(id int32) bool {
+		// The ELR counts only if the ISR is empty, because it may lack what the ISR has accepted with acks=1.
 		hasAllCommitted := slices.Contains(after.ISR, id) || len(after.ISR) == 0 && slices.Contains(after.ELR, id)
 		return hasAllCommitted && c.mayLead(id)
 	}
@@ -223,6 +247,7 @@ func (c *partitionChange) electAsKafka(after *metadata.Partition) (leader int32,
 	if preferred := after.Replicas[0]; c.election == electPreferred && healthy(preferred) {
 		first = preferred
 	}
+	// The first candidate wins even if it is impaired. A withdrawal decides when such a leader steps down.
 	if clean(first) {
 		return first, false
 	}
@@ -233,6 +258,7 @@ func (c *partitionChange) electAsKafka(after *metadata.Partition) (leader int32,
 		return after.Replicas[i], false
 	}
 	noneEligible := c.set.elr && len(after.ISR) == 0 && len(after.ELR) == 0
+	// No replica is known to be complete. The last leader had all records before it failed, so Kafka elects it even if unclean elections are disabled (KIP-966).
 	if last := c.lastKnown; noneEligible && len(last) == 1 && c.mayLead(last[0]) {
 		return last[0], true
 	}
@@ -256,6 +282,7 @@ func (c *partitionChange) directory(broker int32) uuid.UUID {
 	if dir, ok := c.before.Directory(broker); ok {
 		return dir
 	}
+	// The change adds this replica.
 	if b := c.set.broker(broker); b != nil {
 		return onlyDirectory(b)
 	}
@@ -309,6 +336,7 @@ func (c *partitionChange) difference(after *metadata.Partition) *metadata.Partit
 	if after.RecoveryState != before.RecoveryState {
 		r.LeaderRecoveryState, changed = after.RecoveryState, true
 	}
+	// A record that names a leader bumps the leader epoch, even if that is the same broker.
 	if after.Leader != before.Leader || c.newEpoch || c.needsEpoch(after) {
 		r.Leader, changed = after.Leader, true
 	}
@@ -323,7 +351,11 @@ func (c *partitionChange) difference(after *metadata.Partition) *metadata.Partit
 
 // needsEpoch reports whether an unchanged leader needs a new leader epoch, so that removed replicas are fenced.
 func (c *partitionChange) needsEpoch(after *metadata.Partition) bool {
-	return len(exclude(c.before.Replicas, after.Replicas)) > 0 || c.set.epochByShrink && len(exclude(c.before.ISR, after.ISR)) > 0
+	if len(exclude(c.before.Replicas, after.Replicas)) > 0 {
+		return true
+	}
+	// Brokers at an old metadata.version notice an ISR shrink only through a new leader epoch (KAFKA-15021).
+	return c.set.epochByShrink && len(exclude(c.before.ISR, after.ISR)) > 0
 }
 
 // include returns the members of list that are also in of. exclude returns the others.

@@ -38,8 +38,10 @@ func (c *Controller) runPeriodicTasks() {
 	for _, d := range c.tasks {
 		switch {
 		case !leads || d.last.IsZero():
+			// The first interval starts when this controller becomes active.
 			d.last = now
 		case now.Sub(d.last) >= d.every && !c.runTask(d):
+			// A task that has more to do keeps its time, and so is due again at the next tick.
 			d.last = now
 		}
 	}

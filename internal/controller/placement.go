@@ -49,6 +49,7 @@ func newPlacer(img *metadata.Image, random *rand.Rand, unwritable ...int32) *pla
 
 func (p *placer) listCandidates() {
 	byRack := candidatesByRack(p.img, p.drained)
+	// If every active broker is unwritable, avoiding them would leave no leader.
 	if len(p.unwritable) > 0 && len(p.alternateRacks(byRack, true)) == 0 {
 		p.unwritable = nil
 	}
@@ -107,10 +108,13 @@ func candidatesByRack(img *metadata.Image, drained []int32) [][]*metadata.Broker
 
 // choose returns the brokers of partitions [first, first+count).
 func (p *placer) choose(first, count, factor int) ([][]int32, error) {
-	if tooFew := factor > len(p.candidates) || p.active == 0; tooFew && len(p.drained) > 0 {
+	tooFew := factor > len(p.candidates) || p.active == 0
+	if tooFew && len(p.drained) > 0 {
 		return p.withDrained().choose(first, count, factor) // a client must not fail because of a drain
 	}
-	switch all, brokers := len(p.img.Brokers()), len(p.candidates); {
+	all := len(p.img.Brokers())
+	brokers := len(p.candidates)
+	switch {
 	case factor > all:
 		return nil, tooFewBrokers(factor, all, "")
 	case factor > brokers:
@@ -171,7 +175,8 @@ func (p *placer) stripe(turn, factor int) []int32 {
 	s := stripe{used: make([]bool, len(p.candidates)), inRack: make([]int, p.racks), from: leader + 1 + turn/p.active}
 	replicas := make([]int32, 0, factor)
 	for at := leader; ; at = p.follower(&s) {
-		if replicas = append(replicas, p.use(&s, at)); len(replicas) == factor {
+		replicas = append(replicas, p.use(&s, at))
+		if len(replicas) == factor {
 			return replicas
 		}
 	}
@@ -191,6 +196,7 @@ func (p *placer) count(t *metadata.Topic) {
 // extend returns the replicas of a partition followed by as many active brokers as it needs to reach factor, or all that there are.
 func (p *placer) extend(replicas []int32, factor int) []int32 {
 	s := p.stripeOf(replicas)
+	// Marking the inactive brokers as used keeps follower from choosing them.
 	for at := p.active; at < len(s.used); at++ {
 		s.used[at] = true
 	}
@@ -285,7 +291,9 @@ func (p *placer) partition(id uuid.UUID, n int32, brokers []int32) (*metadata.Pa
 	if len(isr) == 0 {
 		return nil, reject(InvalidReplicaAssignment, "All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.", n)
 	}
-	if writable := exclude(isr, p.unwritable); len(writable) > 0 && metadata.AssignsDirectories(p.img.Feature(metadata.MetadataVersion)) {
+	// An unwritable broker in the ISR would hold up the first writes. It stays there if no other replica could lead, or if the metadata.version cannot store its withdrawal.
+	writable := exclude(isr, p.unwritable)
+	if len(writable) > 0 && metadata.AssignsDirectories(p.img.Feature(metadata.MetadataVersion)) {
 		isr = writable
 		for i, broker := range brokers {
 			if slices.Contains(p.unwritable, broker) {

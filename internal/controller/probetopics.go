@@ -55,6 +55,7 @@ func probeTopicsIn(img *metadata.Image) (ids []uuid.UUID) {
 
 func removeProbeTopics(img *metadata.Image, ids []uuid.UUID) (records []metadata.Record) {
 	for _, id := range ids {
+		// Since the previous sweep, the topic may have been deleted, lost its mark or become protected.
 		if t := img.TopicByID(id); t != nil && isProbeTopic(img, t) && CheckDeletable(img, t.Name) == nil {
 			records = append(records, &metadata.RemoveTopicRecord{TopicID: id})
 		}

@@ -121,11 +121,14 @@ func (c *QuotaChange) checkEntity() error {
 func (op *QuotaOp) check(ofIP bool) error {
 	switch kind, known := quota.KindOf(op.Key); {
 	case op.Remove:
+		// Any key may be removed.
 	case !known || ofIP != (kind == quota.Connection):
+		// An IP entity has only the connection quota, and no other entity has that one.
 		return reject(InvalidRequest, "Invalid configuration key %.200s", op.Key)
 	case op.Value <= 0 || math.IsNaN(op.Value):
 		return reject(InvalidRequest, "Quota %s must be greater than 0", op.Key)
 	case kind == quota.Request || kind == quota.Mutation:
+		// These may have fractions. The others are integers in Kafka.
 	case ofIP && op.Value > math.MaxInt32:
 		return reject(InvalidRequest, "Proposed value for %s is too large for an INT.", op.Key)
 	case op.Value > math.MaxInt64:

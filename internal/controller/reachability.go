@@ -30,7 +30,9 @@ type reach struct {
 // blamesController reports whether most running brokers do not reach the controller, or none does. In the second case all
 // may have failed, but then a later fencing delays no election of a partition leader.
 func (r reach) blamesController() bool {
-	return r.running > r.remote || r.missing > 0 && r.local+r.remote == 0
+	mostCutOff := r.running > r.remote // the local broker says nothing about the network
+	noneArrives := r.missing > 0 && r.local+r.remote == 0
+	return mostCutOff || noneArrives
 }
 
 // reach counts a broker as missing after twice its silence limit, but at the latest after limit.
@@ -40,6 +42,7 @@ func (s *sessions) reach(img *metadata.Image, voters []int32, limit time.Duratio
 		case b.Fenced:
 		case now.Sub(s.lastHeartbeat(b, now)) > min(limit, 2*s.silenceLimit(b)):
 			r.missing++
+			// Its node responds to Raft or to another broker, so only the path to this controller has failed.
 			if slices.Contains(voters, b.ID) || s.heardByOthers(b, now) {
 				r.running++
 			}
@@ -55,7 +58,10 @@ func (s *sessions) reach(img *metadata.Image, voters []int32, limit time.Duratio
 // heardByOthers reports whether another broker has heard from a broker recently, and well after its last heartbeat.
 func (s *sessions) heardByOthers(b *metadata.Broker, now time.Time) bool {
 	known := s.known[b.ID]
-	return now.Sub(known.reported) < s.timeout/2 && known.reported.Sub(known.lastHeartbeat) > min(liveness.SilenceLimit, s.timeout/2)
+	recent := now.Sub(known.reported) < s.timeout/2
+	// The last fetch of a broker that has failed can be slightly later than its last heartbeat.
+	outlastsHeartbeats := known.reported.Sub(known.lastHeartbeat) > min(liveness.SilenceLimit, s.timeout/2)
+	return recent && outlastsHeartbeats
 }
 
 // findExpired returns a broker whose session has expired, unless this controller seems to be the cause. Sessions expire
@@ -66,6 +72,7 @@ func (c *Controller) findExpired(img *metadata.Image, now time.Time) *metadata.B
 	if c.opts.Voters != nil {
 		voters = c.opts.Voters.RespondingVoters()
 	}
+	// Without a responding voter there is no controller to hand over to.
 	if len(voters) == 0 || !s.reach(img, voters, s.timeout/2, now).blamesController() {
 		s.unreachedSince = time.Time{}
 		return s.findExpired(img, now)

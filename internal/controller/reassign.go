@@ -31,6 +31,7 @@ func alterReassignments(img *metadata.Image, list []Reassignment, mayResize bool
 	var wanted []int32
 	for i, a := range list {
 		c, err := changes.reassigned(a, mayResize)
+		// The second change would be decided on the partition from before the first one.
 		if err == nil && changed[a.Partition] {
 			err = reject(InvalidRequest, "the request names %s twice", a.Partition)
 		}
@@ -40,12 +41,14 @@ func alterReassignments(img *metadata.Image, list []Reassignment, mayResize bool
 		}
 		changed[a.Partition] = true
 		wanted = append(wanted, wantedAgain(c.before, a)...)
+		// Without this, growInternalTopics would add the replicas again that the operator removes.
 		if a.Replicas != nil && len(a.Replicas) < len(targetReplicas(c.before)) {
 			manual.factor(a.Topic, len(a.Replicas))
 		}
 		if r, _ := c.record(); r != nil {
 			r.TopicID, r.PartitionID = img.Topic(a.Topic).ID, a.Partition.Partition
-			if records = append(records, r); len(records) > recordsMax {
+			records = append(records, r)
+			if len(records) > recordsMax {
 				return nil, nil, tooMany()
 			}
 		}
@@ -91,6 +94,7 @@ func (s *partitionChanges) checkTarget(p *metadata.Partition, target []int32) er
 		case slices.Contains(target[:i], id):
 			return repeatedReplica(id)
 		case b.Cordoned() && !slices.Contains(p.Replicas, id):
+			// A cordon forbids only new replicas.
 			return cordonedReplica(id)
 		}
 	}
@@ -118,11 +122,18 @@ func (c *partitionChange) completeReassignment() {
 		awaited = target
 	}
 	if len(isr) == 0 || len(exclude(awaited, isr)) > 0 {
+		// The removing replicas are still needed: without them there would be fewer copies of the committed records.
 		return
 	}
-	if losesCopy := len(isr) < len(c.isr) && len(isr) < len(target); !losesCopy || !c.isRepairMove() {
-		c.replicas, c.isr, c.adding, c.removing = target, isr, nil, nil
+	dropsInSync := len(isr) < len(c.isr)
+	targetLags := len(isr) < len(target)
+	// No operator has requested a move of self-repair, so it must not give up a copy that the partition could use.
+	if dropsInSync && targetLags && c.isRepairMove() {
+		return
 	}
+	c.replicas = target
+	c.isr = isr
+	c.adding, c.removing = nil, nil
 }
 
 // cancelled removes the adding replicas of a reassignment. If the partition depends on them, the topic must allow unclean
@@ -138,8 +149,12 @@ func (s *partitionChanges) cancelled(t *metadata.Topic, p *metadata.Partition, a
 	switch canLead := slices.ContainsFunc(holders, c.mayLead); {
 	case len(c.replicas) == 0:
 		return nil, reject(InvalidReplicaAssignment, "cannot cancel the reassignment of %s: it has no original replica", at)
-	case len(c.isr) > 0, canLead:
+	case len(c.isr) > 0:
+		// An original replica is in sync, so no committed record is lost.
+	case canLead:
+		// An original replica in the ELR, or the last known leader, can take over.
 	case len(holders) > 0 && p.Leader == metadata.NoLeader: // the partition is offline either way
+		// If the last known leader is among the dropped replicas, a holder takes its place, so that the partition can still get a leader once the ISR and the ELR are empty.
 		if len(include(c.lastKnown, c.replicas)) == 0 {
 			c.lastKnown = holders[:1]
 		}

@@ -22,7 +22,8 @@ func (c *Controller) StoreRegistryProgress(ctx context.Context, w extension.Regi
 		records = registrystate.Changes(img, w)
 		return records, w.Merge(registrystate.Of(img)), nil
 	})
-	if err == nil && len(records) == 0 && c.opts.ConfirmLeadership != nil { // a commit would have confirmed it
+	// A commit confirms the leadership. Without one, a deposed controller could return stale progress.
+	if err == nil && len(records) == 0 && c.opts.ConfirmLeadership != nil {
 		err = notController(c.opts.ConfirmLeadership(ctx))
 	}
 	return stored, err
@@ -31,6 +32,7 @@ func (c *Controller) StoreRegistryProgress(ctx context.Context, w extension.Regi
 // checkSchemaValidation rejects a topic config that turns on schema validation while a broker would ignore it.
 func checkSchemaValidation(img *metadata.Image, before, after map[string]string) error {
 	key := config.SchemaValidationKey(after)
+	// A topic that already validates is not checked, so that its other configs can still change.
 	if key == "" || config.SchemaValidationKey(before) != "" {
 		return nil
 	}

@@ -71,8 +71,10 @@ func (r *Repairer) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		tail := r.c.opts.Quorum.Tail()
 		s, interval := r.settings(tail.Image), repairIdleInterval
+		// After self-repair is turned off, the steps continue until its moves and throttles are removed.
 		on := s.Enabled || storedRepairState(tail.Image) != ""
-		if !on || !r.c.opts.Leads() || tail.Image.Feature(metadata.MetadataVersion) == 0 { // no record may precede that feature
+		formatted := tail.Image.Feature(metadata.MetadataVersion) != 0 // no record may precede that feature
+		if !on || !r.c.opts.Leads() || !formatted {
 			r.reset()
 		} else if r.step(ctx, tail.Image, tail.Epoch, s) {
 			interval = repairBusyInterval
@@ -108,7 +110,7 @@ func (r *Repairer) step(ctx context.Context, img *metadata.Image, epoch int32, s
 	v := r.watch.observe(img, s, r.currentReports(), now)
 	if !s.Enabled {
 		r.next = new(schedule)
-	} else if premises := v.premises(); r.next == nil || premises != r.premises || len(r.next.moves) == 0 && now.Sub(r.planned) >= selfrepair.ReportInterval {
+	} else if premises := v.premises(); r.needsSchedule(premises, now) {
 		r.next, r.premises, r.planned = v.schedule(&r.c.opts.Rules), premises, now
 	}
 	next, current := r.next, r.planned.Equal(now)
@@ -129,6 +131,15 @@ func (r *Repairer) step(ctx context.Context, img *metadata.Image, epoch int32, s
 	return result.state.Plan != nil
 }
 
+// needsSchedule reports whether a step has to plan again.
+func (r *Repairer) needsSchedule(premises string, now time.Time) bool {
+	if r.next == nil || premises != r.premises {
+		return true
+	}
+	// The premises do not cover sizes and ISRs, whose changes can make a move possible.
+	return len(r.next.moves) == 0 && now.Sub(r.planned) >= selfrepair.ReportInterval
+}
+
 // A repairResult is the outcome of a step's decision.
 type repairResult struct {
 	*repairEdit
@@ -146,6 +157,7 @@ func advanceRepair(img *metadata.Image, g decisionContext, v *repairView, next *
 		e.stop("self-repair was turned off")
 	} else if e.cancelled == nil {
 		e.updateBrokers(v, next.filled)
+		// v is older than img, so an operator may have started a reassignment since.
 		mayStart := !v.paused && e.others == 0
 		replaced := len(next.moves) > 0 && e.state.working(next.Reason) == nil
 		complete := current && len(next.moves) == 0 && !v.state.planRuns()
@@ -182,10 +194,12 @@ func (r *Repairer) record(v *repairView, result *repairResult, now time.Time) {
 	for _, m := range result.ended {
 		r.watch.moved(&m, now)
 		if m.givenUp != "" {
+			// The schedule has counted on that move.
 			r.next = nil
 		}
 	}
-	if plan != nil && len(next.moves) == 0 && !result.state.planRuns() && !v.paused {
+	outOfMoves := plan != nil && len(next.moves) == 0 && !result.state.planRuns()
+	if outOfMoves && !v.paused {
 		r.next = nil // the next step finds further moves, or ends the plan
 	}
 }

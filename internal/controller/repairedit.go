@@ -64,7 +64,8 @@ func mayRepair(p *metadata.Partition, reason selfrepair.Reason, from int32) bool
 	if p.Leader == metadata.NoLeader || p.Reassigning() || recovering(p) {
 		return false
 	}
-	return reason == selfrepair.AbsentBroker || !slices.ContainsFunc(p.Replicas, func(id int32) bool { return id != from && !slices.Contains(p.ISR, id) })
+	otherLags := func(id int32) bool { return id != from && !slices.Contains(p.ISR, id) }
+	return reason == selfrepair.AbsentBroker || !slices.ContainsFunc(p.Replicas, otherLags)
 }
 
 // collect removes the moves whose reassignments have ended. If an operator has cancelled one with Kafka's tools, it cancels the
@@ -78,8 +79,10 @@ func (e *repairEdit) collect() {
 		case p == nil:
 			return "its topic was deleted", true
 		case !p.Reassigning() && slices.Contains(p.Replicas, m.To) && !slices.Contains(p.Replicas, m.From):
+			// The move is complete.
 			return "", true
 		case !p.Reassigning() && slices.Equal(union(p.Replicas, nil), union(m.Before, nil)):
+			// The partition has its old replicas again, perhaps in another order.
 			cancel = cancel || e.state.working(m.Reason) != nil
 			return "an operator cancelled its reassignment", true
 		}
@@ -146,6 +149,7 @@ func (m *repairMove) replicasAtEnd(img *metadata.Image, p *metadata.Partition) [
 	case !slices.Contains(completeReplicas(p), m.To):
 		return m.Before
 	case slices.Contains(p.ISR, m.To) && len(lagging) > 0 && p.Leader != metadata.NoLeader:
+		// Drop an offline replica if there is one, because an online one may be about to catch up.
 		absent := slices.DeleteFunc(slices.Clone(lagging), func(id int32) bool { return img.Online(p, id) })
 		return exclude(p.Replicas, append(absent, lagging...)[:1])
 	}
@@ -164,6 +168,7 @@ func (e *repairEdit) endMoves(check func(*repairMove, *metadata.Topic, *metadata
 		if t != nil {
 			end.partition.Topic = t.Name
 		}
+		// A move of an earlier plan can outlast it, and is no progress of this one.
 		if plan := e.state.Plan; givenUp == "" && plan != nil && plan.Reason == m.Reason {
 			plan.Done, plan.DoneBytes = plan.Done+1, plan.DoneBytes+m.Size
 		}

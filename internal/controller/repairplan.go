@@ -58,7 +58,8 @@ func (v *repairView) schedule(rules *Rules) *schedule {
 				p.fill()
 			}
 		}
-		if len(s.moves) > 0 || v.state.planRuns() && v.state.Plan.Reason == cause.Reason {
+		isRunningPlan := v.state.planRuns() && v.state.Plan.Reason == cause.Reason
+		if len(s.moves) > 0 || isRunningPlan {
 			break
 		}
 	}
@@ -89,6 +90,7 @@ func (p *repairPlanner) load(percent int, movable func(*plannedPartition) bool) 
 	for _, name := range p.img.TopicNames() {
 		t, minISR := p.img.Topic(name), p.rules(name).MinISR
 		if isProbeTopic(p.img, t) {
+			// Such a topic tests one broker, and is deleted soon.
 			continue
 		}
 		for n, partition := range t.Partitions {
@@ -193,7 +195,9 @@ func (p *repairPlanner) relieve() {
 				dir, _ := q.Directory(id)
 				return (dir == d.ID || len(report.Disks) == 1) && mayRepair(q, selfrepair.FillingDisk, id)
 			}
-			if excess := -(balance.Disk{Total: d.Total, Free: d.Free}).Below(percent) - p.outgoing[id]; d.Total > 0 && excess > 0 {
+			// Bytes that are already moving away would otherwise be moved a second time.
+			excess := -(balance.Disk{Total: d.Total, Free: d.Free}).Below(percent) - p.outgoing[id]
+			if d.Total > 0 && excess > 0 {
 				disks = append(disks, balance.Excess{Broker: id, Bytes: excess, Holds: holds})
 			}
 		}
@@ -218,7 +222,7 @@ func (p *repairPlanner) fill() {
 	later := false // a partition that cannot move now will be able to
 	p.load(p.DiskPercent-diskMargin, func(q *plannedPartition) bool {
 		movable := mayRepair(q.Partition, selfrepair.NewBroker, -1)
-		later = later || !movable && !q.fixed && q.Leader != metadata.NoLeader && (q.Partition.Reassigning() || len(include(q.Replicas, p.gone)) == 0)
+		later = later || !movable && p.becomesMovable(q)
 		return movable && !q.fixed
 	})
 	if !p.cluster.HasRoom() { // then no plan for a filling disk can undo these moves
@@ -228,6 +232,15 @@ func (p *repairPlanner) fill() {
 	if len(p.schedule.moves) == 0 && !later {
 		p.schedule.filled = include(arrived, p.targets)
 	}
+}
+
+// becomesMovable reports whether a partition that cannot move now is worth waiting for.
+func (p *repairPlanner) becomesMovable(q *plannedPartition) bool {
+	if q.fixed || q.Leader == metadata.NoLeader {
+		return false
+	}
+	// A reassignment ends, and a follower catches up unless its broker is gone.
+	return q.Partition.Reassigning() || len(include(q.Replicas, p.gone)) == 0
 }
 
 // updateBrokers records which brokers are no longer new, and forgets the cancellations whose cause has ended.
@@ -244,7 +257,8 @@ func (e *repairEdit) updateBrokers(v *repairView, filled []int32) {
 	if e.others > 0 { // a broker that an operator drains must not be filled again
 		for t := range e.img.Topics() {
 			for n, p := range t.Partitions {
-				if len(p.RemovingReplicas) > 0 && !slices.ContainsFunc(s.Moves, func(m repairMove) bool { return m.id() == partitionID{t.ID, int32(n)} }) {
+				isThis := func(m repairMove) bool { return m.id() == partitionID{t.ID, int32(n)} }
+				if len(p.RemovingReplicas) > 0 && !slices.ContainsFunc(s.Moves, isThis) {
 					filled = union(filled, p.RemovingReplicas)
 				}
 			}
@@ -257,7 +271,11 @@ func (e *repairEdit) updateBrokers(v *repairView, filled []int32) {
 			case selfrepair.AbsentBroker:
 				return !slices.Contains(v.absent, id)
 			case selfrepair.FillingDisk:
-				return e.img.Broker(id) == nil || v.reports[id] != nil && !isFull(v.disks(id, nil), v.DiskPercent-diskMargin)
+				if e.img.Broker(id) == nil {
+					return true
+				}
+				// Without a report, as after a failover of the controller, the disk may still be full.
+				return v.reports[id] != nil && !isFull(v.disks(id, nil), v.DiskPercent-diskMargin)
 			}
 			return e.img.Broker(id) == nil || slices.Contains(s.Known, id)
 		})

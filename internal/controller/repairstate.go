@@ -153,6 +153,7 @@ func keepRepairState(r AlterConfig, before, after map[string]string) error {
 	if isStored && r.Replace {
 		after[selfrepair.StateKey] = stored
 	}
+	// A tool may send the value back unchanged, together with the keys that it changes.
 	if value, set := after[selfrepair.StateKey]; set && (!isStored || value != stored) {
 		return reject(InvalidConfig, "%s cannot be set, because the controller keeps its state there: use `gregor cluster repair status`", selfrepair.StateKey)
 	}

@@ -44,8 +44,10 @@ func (e *repairEdit) throttledReplicas(wanted bool) (records []metadata.Record) 
 		entry := m.throttleEntry()
 		switch at := slices.Index(list, entry); {
 		case listed && at < 0 && !slices.Contains(list, "*"):
+			// "*" already throttles every replica, and cannot be combined with other entries.
 			lists[t.Name], m.Listed = append(list, entry), true
 		case !listed && at >= 0 && m.Listed:
+			// Without Listed, the entry is an operator's.
 			lists[t.Name], m.Listed = slices.Delete(list, at, at+1), false
 		}
 	}
@@ -77,7 +79,8 @@ func (e *repairEdit) throttledRates(t repairThrottle) (records []metadata.Record
 		value, isSet := e.img.Configs(broker)[ThrottledRateKey]
 		own, wasSet := e.state.Rates[id]
 		switch {
-		case isSet && (!wasSet || value != strconv.FormatInt(own, 10)): // an operator's
+		case isSet && (!wasSet || value != strconv.FormatInt(own, 10)):
+			// Self-repair has not set this value, so it is an operator's and stays.
 		case slices.Contains(targets, id):
 			rates[id] = t.rate
 			if !isSet || own != t.rate {

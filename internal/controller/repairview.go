@@ -133,7 +133,8 @@ func (w *repairWatch) observe(img *metadata.Image, s RepairSettings, reports map
 			w.observeBroker(v, b, now)
 		}
 	}
-	if v.others = v.state.otherReassignments(img); v.others > 0 {
+	v.others = v.state.otherReassignments(img)
+	if v.others > 0 {
 		v.paused = true
 		v.waiting = append(v.waiting, fmt.Sprintf("no move starts while an operator's reassignment of %s is running", human.Count(v.others, "partition")))
 	}
@@ -147,7 +148,8 @@ func (s *RepairSettings) patience() time.Duration { return min(s.Absence, patien
 func holders(img *metadata.Image, internalTopics bool) []int32 {
 	var ids []int32
 	for t := range img.Topics() {
-		if !internalTopics && topic.IsBrokerState(t.Name) || isProbeTopic(img, t) {
+		excluded := !internalTopics && topic.IsBrokerState(t.Name)
+		if excluded || isProbeTopic(img, t) {
 			continue
 		}
 		for _, p := range t.Partitions {
@@ -173,14 +175,19 @@ func (w *repairWatch) observeAbsences(v *repairView) {
 		}
 	}
 	v.absent = union(v.gone, fenced)
-	if active := len(slices.DeleteFunc(v.img.Brokers(), func(b *metadata.Broker) bool { return !b.Active() })); len(fenced) > active {
+	active := len(slices.DeleteFunc(v.img.Brokers(), func(b *metadata.Broker) bool { return !b.Active() }))
+	if len(fenced) > active {
 		v.paused = true
 		v.blocked = append(v.blocked, fmt.Sprintf("most brokers are absent (%s), so nothing is moved: start them, or unregister those that will not return", selfrepair.Brokers(fenced)))
 		return
 	}
 	for _, id := range fenced {
-		switch left := v.Absence - w.lasted(condition{what: "absent", broker: id}); {
-		case left <= 0 || slices.Contains(v.state.working(selfrepair.AbsentBroker), id) && w.clock == v.Absence-left: // the previous controller has waited
+		left := v.Absence - w.lasted(condition{what: "absent", broker: id})
+		absentFromStart := w.clock == v.Absence-left
+		// The previous controller has already waited for a broker that is in the stored plan.
+		inherited := absentFromStart && slices.Contains(v.state.working(selfrepair.AbsentBroker), id)
+		switch {
+		case left <= 0 || inherited:
 			v.gone = union(v.gone, []int32{id})
 		case !v.state.isCancelled(selfrepair.AbsentBroker, id):
 			v.waiting = append(v.waiting, fmt.Sprintf("broker %d is absent: its replicas are re-created in %v unless it returns", id, left.Round(time.Second)))
@@ -193,6 +200,7 @@ func (w *repairWatch) observeMoves(v *repairView) {
 	for _, m := range v.state.Moves {
 		t, p := m.find(v.img)
 		if !m.runsOn(p) {
+			// The move has just ended, and the reports may not show its bytes yet.
 			v.incoming[m.To], v.outgoing[m.From] = v.incoming[m.To]+m.Size, v.outgoing[m.From]+m.Size
 			continue
 		}
@@ -200,6 +208,7 @@ func (w *repairWatch) observeMoves(v *repairView) {
 		target, why, limit := v.img.Broker(m.To), "", v.patience()
 		switch lagging := exclude(p.Replicas, p.ISR); {
 		case slices.Contains(p.ISR, m.To) && p.Leader != metadata.NoLeader:
+			// The copy is done, but completeReassignment waits for a lagging replica. One that is gone will not catch up.
 			why, limit = "another replica is out of sync", v.Absence
 			if len(include(lagging, v.gone)) > 0 {
 				limit = 0
@@ -229,6 +238,7 @@ func (w *repairWatch) observeBroker(v *repairView, b *metadata.Broker, now time.
 	}
 	_, avoided := w.avoid[b.ID]
 	closed := b.Cordoned() || isDrained(v.img, b.ID)
+	// Kafka's brokers send no reports, and must still be targets.
 	neverReports := report == nil && active >= reportWait
 	reportedRecently := report != nil && now.Sub(report.received) <= reportAgeMax
 	accepts := !avoided && !closed
@@ -241,9 +251,16 @@ func (w *repairWatch) observeBroker(v *repairView, b *metadata.Broker, now time.
 			v.filling = append(v.filling, b.ID)
 		}
 	}
-	switch left := v.patience() - active; {
-	case v.state.Known == nil || slices.Contains(v.state.Known, b.ID) || closed || v.state.isCancelled(selfrepair.NewBroker, b.ID):
-	case left <= 0 || slices.Contains(v.state.working(selfrepair.NewBroker), b.ID) && w.clock == active:
+	left := v.patience() - active
+	activeFromStart := w.clock == active
+	switch {
+	case v.state.Known == nil:
+		// Self-repair was just turned on, and has not recorded yet which brokers are not new.
+	case slices.Contains(v.state.Known, b.ID):
+	case closed || v.state.isCancelled(selfrepair.NewBroker, b.ID):
+		// An operator does not want replicas moved there.
+	case left <= 0 || activeFromStart && slices.Contains(v.state.working(selfrepair.NewBroker), b.ID):
+		// The previous controller has already waited for a broker that is in the stored plan.
 		v.arrived = append(v.arrived, b.ID)
 	default:
 		v.waiting = append(v.waiting, fmt.Sprintf("broker %d is new: it gets replicas in %v", b.ID, left.Round(time.Second)))
@@ -293,7 +310,10 @@ func (v *repairView) size(id partitionID, p *metadata.Partition) (size int64) {
 	for _, broker := range p.Replicas {
 		if report := v.reports[broker]; report != nil {
 			n, ok := report.sizes[id]
-			size, estimate, listed = max(size, n), max(estimate, report.Other), listed || ok && slices.Contains(p.ISR, broker)
+			size = max(size, n)
+			estimate = max(estimate, report.Other)
+			// The size of a replica outside the ISR may be far too small.
+			listed = listed || ok && slices.Contains(p.ISR, broker)
 		}
 	}
 	if listed {

@@ -63,6 +63,7 @@ func (s *sessions) enterEpoch(img *metadata.Image, g decisionContext) {
 	s.removals, s.applicants, s.unreachedSince = nil, map[int32][]applicant{}, time.Time{}
 	for _, b := range img.Brokers() {
 		if !b.Fenced {
+			// The broker needs time to find this controller. Without a session, it would be fenced at once.
 			s.known[b.ID] = session{brokerEpoch: b.Epoch, lastHeartbeat: g.now, offset: -1}
 		} else {
 			s.scheduleRemoval(b.ID, g.now) // the previous controller may have fenced it early
@@ -73,6 +74,7 @@ func (s *sessions) enterEpoch(img *metadata.Image, g decisionContext) {
 // renew records a heartbeat.
 func (s *sessions) renew(h *Heartbeat, now time.Time) {
 	known := s.known[h.Broker]
+	// The state of an earlier process, such as its controlled shutdown, must not apply to this one.
 	if known.brokerEpoch != h.BrokerEpoch {
 		known = session{brokerEpoch: h.BrokerEpoch}
 	}
@@ -89,6 +91,7 @@ func (s *sessions) renew(h *Heartbeat, now time.Time) {
 			s.known[c.Broker] = other
 		}
 	}
+	// Each heartbeat is evidence that the waiting processes are copies. See checkCopy.
 	for i, a := range s.applicants[h.Broker] {
 		s.applicants[h.Broker][i] = applicant{a.incarnation, a.heartbeats + 1, now}
 	}

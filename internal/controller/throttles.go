@@ -86,7 +86,12 @@ func itemsOf(list *string) []string {
 	return splitList(*list)
 }
 
-func sameValue(a, b *string) bool { return a == nil && b == nil || a != nil && b != nil && *a == *b }
+func sameValue(a, b *string) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return *a == *b
+}
 
 func configValue(img *metadata.Image, r metadata.ConfigResource, key string) *string {
 	if value, set := img.Configs(r)[key]; set {
@@ -113,12 +118,15 @@ func trackThrottles(img *metadata.Image, r AlterConfig, changed []metadata.Recor
 			t.Rate = *c.Value
 		case r.Temporary:
 		case t.isList():
+			// An operator's change to a list may repeat the command's entries, so only its additions last.
 			t.Own = withAdditions(t.Own, before, c.Value)
 		default:
 			t.Own = c.Value
 		}
 		text := ""
-		if isTemporary := (r.Temporary || stored != nil) && !sameValue(t.lasting(c.Value), c.Value); isTemporary {
+		tracked := r.Temporary || stored != nil
+		// The entry is needed only while the end of the throttle would change the config.
+		if tracked && !sameValue(t.lasting(c.Value), c.Value) {
 			encoded, _ := json.Marshal(t) // cannot fail for this type
 			text = string(encoded)
 		}
@@ -181,10 +189,16 @@ func endThrottles(img *metadata.Image, end extension.EndThrottles) (records []me
 	moving := HasOperatorMoves(img)
 	for _, key := range slices.Sorted(maps.Keys(end.Entries)) {
 		t := throttleTable.Get(img, key)
-		unchanged := t != nil && strings.HasPrefix(key, extension.TemporaryKeyPrefix) && img.Configs(MovesResource)[key] == end.Entries[key]
-		if !unchanged || moving && endsWithReassignments(key) {
+		isThrottle := t != nil && strings.HasPrefix(key, extension.TemporaryKeyPrefix)
+		// A changed entry belongs to a later command, whose moves may not have started yet.
+		if !isThrottle || img.Configs(MovesResource)[key] != end.Entries[key] {
 			continue
 		}
+		// A reassignment may have started since the caller looked.
+		if moving && endsWithReassignments(key) {
+			continue
+		}
+		// A throttle takes up to two records, which must be in the same batch.
 		if len(records)+2 > recordsMax {
 			break
 		}

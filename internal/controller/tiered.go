@@ -16,6 +16,7 @@ func (c *partitionChange) verifyOnlyReplica(t *metadata.Topic) {
 	b := c.set.broker(c.lost)
 	staysInISR := !c.set.elr && len(c.replicas) == 1
 	canVerify := staysInISR && reportsLogs(b) && b.Serves(c.directory(b.ID))
+	// Without RECOVERING the election looks clean, and an early append could reuse offsets that the tier holds.
 	if canVerify && topicSets(c.set.img, t.Name, tieredKey) {
 		c.recovery = metadata.Recovering
 	}

@@ -137,6 +137,7 @@ func (x *tokenIndex) find(t quorum.Tail, key security.Secret, hmac []byte) strin
 	hash := sha256.Sum256(hmac)
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	// The index is updated at most once for each state of the metadata, so that wrong HMACs cause no repeated scans.
 	if x.ids[hash] == "" && (x.offset != t.NextOffset || x.epoch != t.Epoch) {
 		x.updateLocked(t.Image, key)
 		x.offset, x.epoch = t.NextOffset, t.Epoch
@@ -155,6 +156,7 @@ func (x *tokenIndex) updateLocked(img *metadata.Image, key security.Secret) {
 			x.ids[sha256.Sum256(scram.TokenHMAC(key, t.TokenID))], x.known[t.TokenID] = t.TokenID, true
 		}
 	}
+	// Removed tokens are dropped in bulk, once they are the majority.
 	if len(x.ids) > 2*count {
 		maps.DeleteFunc(x.known, func(id string, _ bool) bool { return img.DelegationToken(id) == nil })
 		maps.DeleteFunc(x.ids, func(_ [sha256.Size]byte, id string) bool { return !x.known[id] })
@@ -169,8 +171,11 @@ func changeToken(img *metadata.Image, id string, c TokenChange, g decisionContex
 	if t == nil {
 		return nil, nil, reject(TokenNotFound, "no token has that HMAC")
 	}
-	switch allowed := t.Owner == string(c.By) || slices.Contains(t.Renewers, string(c.By)); {
-	case expired(t, g.now) && (c.Renew || allowed && c.PeriodMs >= 0):
+	allowed := t.Owner == string(c.By) || slices.Contains(t.Renewers, string(c.By))
+	// A new expiry time would bring an expired token back. Its removal is still allowed.
+	setsExpiry := c.Renew || allowed && c.PeriodMs >= 0
+	switch {
+	case expired(t, g.now) && setsExpiry:
 		return nil, nil, reject(TokenExpired, "token %s has expired", id)
 	case !allowed:
 		return nil, nil, reject(TokenOwnerMismatch, "%s is neither owner nor renewer of token %s", c.By, id)

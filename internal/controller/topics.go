@@ -36,8 +36,10 @@ func deleteTopics(img *metadata.Image, topics []TopicRef, g decisionContext) ([]
 	found := make([]*metadata.Topic, len(topics))
 	for i, ref := range topics {
 		results[i] = DeletedTopic{Name: ref.Name, ID: ref.ID}
-		if found[i], results[i].Err = findTopic(img, ref); found[i] != nil {
+		found[i], results[i].Err = findTopic(img, ref)
+		if found[i] != nil {
 			results[i].Name, results[i].ID = found[i].Name, found[i].ID
+			// The count is by ID, because a request can name one topic both ways, and it can be removed only once.
 			count[found[i].ID]++
 		}
 	}
@@ -49,10 +51,12 @@ func deleteTopics(img *metadata.Image, topics []TopicRef, g decisionContext) ([]
 		case count[t.ID] > 1:
 			results[i].Err = reject(InvalidRequest, "Duplicate topic id.")
 		default:
-			if results[i].Err = CheckDeletable(img, t.Name); results[i].Err != nil {
+			results[i].Err = CheckDeletable(img, t.Name)
+			if results[i].Err != nil {
 				continue
 			}
-			if results[i].Err = g.mutations.use(len(t.Partitions)); results[i].Err == nil {
+			results[i].Err = g.mutations.use(len(t.Partitions))
+			if results[i].Err == nil {
 				records, deleted = removeTopic(records, img, t), append(deleted, t)
 			}
 		}
@@ -129,7 +133,8 @@ func createPartitions(img *metadata.Image, topics []PartitionsIncrease, g decisi
 		if err != nil {
 			continue
 		}
-		if records = append(records, added...); len(records) > recordsMax {
+		records = append(records, added...)
+		if len(records) > recordsMax {
 			return nil, nil, tooMany()
 		}
 	}
@@ -153,6 +158,7 @@ func addPartitions(img *metadata.Image, increase PartitionsIncrease, place *plac
 	case assignments != nil && len(assignments) != added:
 		return nil, reject(InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", added, len(assignments))
 	}
+	// During a reassignment, Replicas has both the old and the new replicas.
 	factor := len(targetReplicas(t.Partitions[0]))
 	for _, brokers := range assignments {
 		if err := place.checkManual(brokers, factor); err != nil {

@@ -56,6 +56,7 @@ func undeleteTopic(img *metadata.Image, t *undeletestate.Topic, c *undeletestate
 		}
 	}
 	if len(failures) > 0 {
+		// A topic with an empty or stale partition would look restored, although it has lost records.
 		return nil, nil, fmt.Errorf("%d of %d partitions have no complete copy, so nothing was changed; %w", len(failures), t.Partitions, failures[0])
 	}
 	if compared > 0 {
@@ -113,9 +114,12 @@ func outcomesFor(img *metadata.Image, t *undeletestate.Topic, open []int64, resu
 		case known:
 			list.Add(id, committed)
 		case result.Name == t.Name && !recorded.Full():
+			// The transaction is still open, and its coordinator will write the marker.
 		case !recorded.Full() && now.Sub(time.UnixMilli(t.Deleted)) < outcomeWait:
+			// No marker would reach the new name. Aborting now could contradict a later commit in other topics.
 			return list, fmt.Errorf("a transaction of producer %d has records in it and is still open; try again when it has ended or timed out", id)
 		default:
+			// The outcome may never be known, and an open transaction would block read_committed consumers for good.
 			list.Add(id, false)
 			unknown = append(unknown, id)
 		}
@@ -166,6 +170,7 @@ func (k *keptLogs) nextEpoch(details *undeletestate.Details) (epoch int32) {
 
 // isIntact reports whether the log of a replica that was complete at the deletion is known to have lost nothing since.
 func isIntact(log *undeletion.Log, p *undeletestate.Partition) bool {
+	// ClosedIn differs if the replica was not running in the last leader epoch. A crash may then have cost it records.
 	return log != nil && !p.Unverified && log.ClosedIn == p.LeaderEpoch
 }
 
@@ -204,6 +209,7 @@ func (k *keptLogs) partition(n int32, p *undeletestate.Partition, epoch int32) (
 		matchesLeader := func() bool {
 			return log != nil && slices.Contains(p.Complete, id) && compareLogs(log, logOf(leader)) == 0
 		}
+		// An intact replica has all committed records even if its log is shorter than the leader's.
 		if id == leader || slices.Contains(intact, id) || matchesLeader() {
 			r.ISR = append(r.ISR, id)
 		}
@@ -220,6 +226,7 @@ func (k *keptLogs) checkComparable(p *undeletestate.Partition, holders []int32) 
 	if p.Unverified {
 		needed = p.Replicas
 	}
+	// An unregistered broker will not return, so waiting for it would block the undelete for good.
 	absent := slices.DeleteFunc(slices.Clone(needed), func(id int32) bool { return k.byBroker[id] != nil || k.img.Broker(id) == nil })
 	switch {
 	case len(absent) > 0:

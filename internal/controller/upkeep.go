@@ -25,6 +25,7 @@ var upkeepSteps = []upkeepStep{
 // tool that sees the new broker should not plan with the old replication factors. It does not wait for the commit.
 func (c *Controller) upkeep() {
 	for _, step := range upkeepSteps {
+		// Most calls have nothing to do, and should neither propose nor log.
 		if len(step.decide(c.opts.Quorum.Tail().Image, &c.opts.Rules)) == 0 {
 			continue
 		}

@@ -36,7 +36,10 @@ func MayWithdraw(img *metadata.Image, p *metadata.Partition, broker int32, minIS
 			others++
 		}
 	}
-	return metadata.AssignsDirectories(img.Feature(metadata.MetadataVersion)) && others >= max(min(minISR, len(p.Replicas)), 1)
+	// A partition with fewer replicas than min.insync.replicas needs all of them.
+	required := max(min(minISR, len(p.Replicas)), 1)
+	// An older metadata.version cannot store the assignment to uuid.Lost.
+	return metadata.AssignsDirectories(img.Feature(metadata.MetadataVersion)) && others >= required
 }
 
 // replaces reports whether the ISR member id can serve a partition instead of broker.
@@ -82,9 +85,10 @@ func (s *sessions) withdrawal(img *metadata.Image, broker int32, rules *Rules) w
 func (w withdrawal) of(t *metadata.Topic, p *metadata.Partition, cause WithdrawalCause) *partitionChange {
 	img := w.changes.img
 	if cause == ReplicaOffline {
-		// A replica that is not in an online directory can always be reported as lost.
+		// A replica that is not in an online directory can always be reported as lost. Otherwise the last in-sync replica must stay: restoring it would erase the last known leader, and the partition could stay offline for good.
 		dir, _ := p.Directory(w.broker)
-		if slices.Contains(img.Broker(w.broker).LogDirs, dir) && !MayWithdraw(img, p, w.broker, 1) {
+		inOnlineDir := slices.Contains(img.Broker(w.broker).LogDirs, dir)
+		if inOnlineDir && !MayWithdraw(img, p, w.broker, 1) {
 			return nil
 		}
 		return w.changes.assign(t, p, w.broker, uuid.Lost)
@@ -93,7 +97,8 @@ func (w withdrawal) of(t *metadata.Topic, p *metadata.Partition, cause Withdrawa
 	if leader == w.broker {
 		leader = w.successor(p, cause)
 		// A broker whose metadata has stalled would not follow the new leader, which needs it to commit.
-		if leader == metadata.NoLeader || !leaves && cause == MetadataStalled {
+		wouldBlockCommits := !leaves && cause == MetadataStalled
+		if leader == metadata.NoLeader || wouldBlockCommits {
 			return nil
 		}
 	}
@@ -132,6 +137,7 @@ func (s *sessions) withdrawAll(img *metadata.Image, h *Heartbeat, g decisionCont
 	}
 	missed := h.FrozenRoles.missedElections(img, h.Broker)
 	return w.changes.each(img.PartitionsOf(h.Broker), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+		// The partition is unavailable although it has a leader, and no ISR member can take over.
 		if missed[p] && w.successor(p, DiskUnwritable) == metadata.NoLeader {
 			return w.electEligible(t, p)
 		}
@@ -140,9 +146,11 @@ func (s *sessions) withdrawAll(img *metadata.Image, h *Heartbeat, g decisionCont
 			return nil
 		}
 		if !isInSync(p, h.Broker) || !MayWithdraw(img, p, h.Broker, 1) {
+			// The replica has no role to give up, or no other one could serve the partition.
 			return nil
 		}
 		if p.Leader != h.Broker && !MayWithdraw(img, p, h.Broker, w.minISR(t.Name)) {
+			// A follower has only its place in the ISR to give up, and writes with acks=all need it there.
 			return nil
 		}
 		return w.of(t, p, cause)

@@ -68,6 +68,7 @@ func (c *Checker) check(ctx context.Context, broker int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.failed, broker)
+	// A check that this broker has canceled says nothing about the suspect.
 	if err != nil && ctx.Err() == nil {
 		c.failed[broker] = began
 	}

@@ -49,6 +49,11 @@ func (e *event) age(now time.Time) time.Duration {
 	return max(now.Sub(e.first)-time.Duration(e.later.Load()), 0)
 }
 
+// isLive reports whether the event is a message that is far from being forgotten. e may be nil.
+func (e *event) isLive(now time.Time) bool {
+	return e != nil && !e.lost && e.age(now) < SilenceLimit/2
+}
+
 func (c *Contacts) find(broker int32) *event {
 	found, _ := c.last.Load(broker)
 	e, _ := found.(*event)
@@ -89,7 +94,8 @@ func (c *Contacts) record(broker int32, lost bool) {
 		return
 	}
 	now := time.Now()
-	if e := c.find(broker); e != nil && !lost && !e.lost && e.age(now) < SilenceLimit/2 { // Recent may be removing an older one
+	// Every replica fetch gets here, so a live contact is renewed without the lock. An older entry needs the lock, because Recent may be removing it.
+	if e := c.find(broker); !lost && e.isLive(now) {
 		e.later.Store(int64(now.Sub(e.first)))
 		return
 	}

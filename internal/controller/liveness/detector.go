@@ -109,10 +109,13 @@ func (d *detector) arrived(img *metadata.Image, b *metadata.Broker, contacts []C
 	d.sign(b, now, now)
 	e.heartbeat, e.stopped, e.fenced = now, time.Time{}, false
 	e.waiting++
-	if len(contacts) > 0 || SilenceLimitOf(b) > 0 || !e.report.arrived.IsZero() {
+	// Kafka's brokers report no contacts, so their empty list must not count as having lost all of them.
+	reportsContacts := len(contacts) > 0 || SilenceLimitOf(b) > 0 || !e.report.arrived.IsZero()
+	if reportsContacts {
 		e.report = report{now, contacts}
 	}
 	for _, c := range contacts {
+		// A broker that was fenced as failed returns only with its own heartbeat, which measures its whole silence.
 		if other := img.Broker(c.Broker); other != nil && d.knows(other) && !d.of(other).fenced {
 			d.sign(other, now.Add(-c.Age), now)
 		}
@@ -134,7 +137,9 @@ func (d *detector) sign(b *metadata.Broker, at, now time.Time) {
 	if !at.After(e.alive) {
 		return
 	}
-	if !b.Fenced && e.waiting == 0 && e.alive.After(d.resumed) {
+	// The gap says something about the broker only if this controller has neither delayed its heartbeat nor been stalled.
+	ownSilence := e.waiting == 0 && e.alive.After(d.resumed)
+	if !b.Fenced && ownSilence {
 		e.silenceEnded(at.Sub(e.alive), SilenceLimitOf(b), now)
 	}
 	e.alive = at
@@ -150,6 +155,7 @@ func (d *detector) judge(img *metadata.Image, b *metadata.Broker, now time.Time)
 	d.attend(now)
 	e := d.of(b)
 	if !e.stopped.IsZero() && d.peersConfirmStop(img, b, now) {
+		// The probe of the previous active controller began only after the election, so its loss is the first evidence.
 		if b.ID == d.predecessor && e.heartbeat.IsZero() && d.deposed.Before(e.stopped) {
 			return Verdict{Stopped, now.Sub(d.deposed)}, true
 		}
@@ -157,6 +163,7 @@ func (d *detector) judge(img *metadata.Image, b *metadata.Broker, now time.Time)
 	}
 	due, ok := d.due(b, now)
 	overdue := ok && !now.Before(due)
+	// This controller may be the one that is cut off, so other brokers must confirm the silence.
 	if overdue && d.othersOutlast(img, b) && d.peersConfirmSilence(img, b, now) {
 		return Verdict{Silent, now.Sub(e.alive)}, true
 	}
@@ -166,10 +173,12 @@ func (d *detector) judge(img *metadata.Image, b *metadata.Broker, now time.Time)
 // due returns when a broker will have been silent for too long. ok is false if it cannot be called silent.
 func (d *detector) due(b *metadata.Broker, now time.Time) (due time.Time, ok bool) {
 	e, base := d.of(b), SilenceLimitOf(b)
+	// base is 0 for a broker that has not promised frequent heartbeats. A broker that waits for a response sends none.
 	if !d.silence || base == 0 || e.waiting > 0 {
 		return due, false
 	}
 	due = e.alive.Add(e.limit(base, now))
+	// After an election or a stall, the heartbeats of running brokers need time to arrive.
 	if attentive := d.resumed.Add(grace); due.Before(attentive) {
 		return attentive, true
 	}

@@ -123,6 +123,7 @@ func (m *Monitor) check(ctx context.Context) (next time.Duration, active bool) {
 		return 0, false
 	}
 	d.attend(now)
+	// A broker epoch above img.Offset is a registration that img does not have yet, so its evidence stays.
 	maps.DeleteFunc(d.brokers, func(id int32, e *evidence) bool { return img.Broker(id) == nil && e.epoch <= img.Offset })
 	next = periodic.Delay(tick)
 	alarmed := false
@@ -131,7 +132,7 @@ func (m *Monitor) check(ctx context.Context) (next time.Duration, active bool) {
 		if t == nil || b.Fenced || !d.knows(b) {
 			continue
 		}
-		if len(t.verified) > 0 && t.endProbe == nil && (t.connection == nil || t.connection.Err() != nil) {
+		if t.needsProbe() {
 			m.startProbe(b, t)
 		}
 		t.falseAlarm = m.opts.FalseAlarm != nil && m.opts.FalseAlarm(b.ID)
@@ -153,6 +154,7 @@ func (m *Monitor) check(ctx context.Context) (next time.Duration, active bool) {
 func (m *Monitor) lock() (*detector, time.Time) {
 	m.mu.Lock()
 	now, epoch, leads := time.Now(), m.opts.Quorum.Leader().Epoch, m.opts.Quorum.Leads()
+	// The brokers may have sent their heartbeats to another controller meanwhile, so the old evidence is void.
 	if m.detector != nil && (!leads || epoch != m.epoch) {
 		m.detector = nil
 		for _, t := range m.targets {
@@ -222,11 +224,22 @@ func (m *Monitor) startProbe(b *metadata.Broker, t *target) {
 		since, ended := m.prober.awaitEndOfAll(ctx, addresses)
 		d, _ := m.lock()
 		defer m.mu.Unlock()
-		if ended && d != nil && ctx.Err() == nil && d.knows(b) {
+		// ctx is checked under the lock, because a heartbeat may have canceled the probe after its last attempt.
+		refused := ended && ctx.Err() == nil
+		if refused && d != nil && d.knows(b) {
 			d.refused(b, since)
 			signal(m.alarms)
 		}
 	})
+}
+
+// needsProbe reports whether a probe has to start, because nothing else would notice the end of the broker's process.
+func (t *target) needsProbe() bool {
+	// A refusal means nothing at an address that this node has never reached.
+	if len(t.verified) == 0 || t.endProbe != nil {
+		return false
+	}
+	return t.connection == nil || t.connection.Err() != nil
 }
 
 // watch ends the probe, and calls closed when the connection of a heartbeat ends. connection may be nil.
@@ -271,11 +284,13 @@ func (m *Monitor) Heartbeat(img *metadata.Image, b *metadata.Broker, contacts, u
 	misled := d.of(b).fenced && !d.of(b).stopped.IsZero()
 	d.arrived(img, b, contacts, now)
 	d.checksFailed(img, b.ID, unreached, now)
+	// This heartbeat may confirm a failure, which should not wait for the next tick.
 	if len(unreached) > 0 || d.awaitsConfirmation(img) {
 		signal(m.wake)
 	}
 	if t := m.targetOf(b); t != nil {
 		if misled {
+			// The broker was fenced as stopped but is running, so refusals at its addresses would fence it again.
 			t.verified = nil
 		}
 		t.watch(connection, m.BrokersChanged)

@@ -60,10 +60,12 @@ func (d *detector) peersConfirmStop(img *metadata.Image, b *metadata.Broker, now
 		var lost bool
 		switch i := slices.IndexFunc(r.contacts, func(c Contact) bool { return c.Broker == b.ID }); {
 		case i < 0:
+			// The peer has not heard from the broker lately. That counts only in a report from after the first evidence.
 			lost = !r.arrived.Before(stopped)
 		case r.contacts[i].Age == Lost:
 			lost = true
 		case follows || r.arrived.Add(-r.contacts[i].Age).After(stopped.Add(transit)):
+			// The peer still reaches the broker, so the refusal may concern only this controller.
 			return false
 		}
 		confirmed = confirmed || lost && d.isSecondView(id, b)
@@ -80,7 +82,10 @@ func (d *detector) isSecondView(peer int32, b *metadata.Broker) bool {
 func (d *detector) peersConfirmSilence(img *metadata.Image, b *metadata.Broker, now time.Time) bool {
 	all := findPeers(img, b.ID)
 	for id := range all {
-		if r, ok := d.reportOf(img.Broker(id), now); ok && r.arrived.After(d.of(b).alive.Add(outlast)) && d.isSecondView(id, b) {
+		r, ok := d.reportOf(img.Broker(id), now)
+		// An earlier report could not have listed a later contact.
+		lateEnough := ok && r.arrived.After(d.of(b).alive.Add(outlast))
+		if lateEnough && d.isSecondView(id, b) {
 			return true
 		}
 	}

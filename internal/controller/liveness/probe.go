@@ -96,10 +96,12 @@ func (p *prober) awaitEnd(ctx context.Context, address string) (since time.Time,
 		began := time.Now()
 		result := p.probe(ctx, address, 0)
 		soon := time.Since(began) < closedSoon
+		// A broker also closes an idle connection, but only after a while.
+		closedAgain := result == probeClosed && closed && soon
 		switch {
 		case ctx.Err() != nil:
 			return since, false
-		case result == probeRefused, result == probeClosed && closed && soon:
+		case result == probeRefused, closedAgain:
 			return since, true
 		case result == probeClosed:
 			closed = true
@@ -109,6 +111,7 @@ func (p *prober) awaitEnd(ctx context.Context, address string) (since time.Time,
 		case backoff.Sleep(ctx, HeartbeatInterval) != nil:
 			return since, false
 		default:
+			// The probe has failed for a reason that says nothing about the process, so the evidence starts over.
 			since, closed = time.Now(), false
 		}
 	}

@@ -40,7 +40,9 @@ func (h *silences) silenceEnded(length, base time.Duration, now time.Time) {
 // the broker is more likely slow than failing, so it also gets a longer limit.
 func (h *silences) returned(length, base time.Duration, now time.Time) {
 	limit := h.limit(base, now)
-	if h.returns, h.forgetAt = h.returns+1, now.Add(memory); h.returns == 1 {
+	h.returns++
+	h.forgetAt = now.Add(memory)
+	if h.returns == 1 {
 		return
 	}
 	h.heldUntil = now.Add(min(holdMin<<min(h.returns-2, 8), holdMax))

@@ -15,16 +15,20 @@ const checkLead = HeartbeatInterval + checkTimeout
 
 // suspects returns the brokers that the sender of a heartbeat should check, each with the age of its last sign of life.
 func (d *detector) suspects(img *metadata.Image, sender int32, now time.Time) (list []Contact) {
+	// The local broker is no second view. On a dedicated controller, every peer already is one.
 	if sender == d.local || img.Broker(d.local) == nil {
 		return nil
 	}
 	for _, b := range img.Brokers() {
-		if b.Fenced || b.ID == sender || b.ID == d.local || !d.knows(b) {
+		// The sender cannot check itself, and the local broker is left to its session.
+		exempt := b.ID == sender || b.ID == d.local
+		if b.Fenced || exempt || !d.knows(b) {
 			continue
 		}
 		e := d.of(b)
 		due, mayBeSilent := d.due(b, now)
-		seemsFailed := !e.stopped.IsZero() || mayBeSilent && due.Sub(now) <= checkLead
+		soonSilent := mayBeSilent && due.Sub(now) <= checkLead
+		seemsFailed := !e.stopped.IsZero() || soonSilent
 		if seemsFailed && d.onlyLocalPeerReports(img, b, now) {
 			list = append(list, Contact{b.ID, now.Sub(e.alive)})
 		}
@@ -45,9 +49,12 @@ func (d *detector) onlyLocalPeerReports(img *metadata.Image, b *metadata.Broker,
 
 // checksFailed records the failed checks in a heartbeat.
 func (d *detector) checksFailed(img *metadata.Image, sender int32, unreached []Contact, now time.Time) {
+	if sender == d.local {
+		return // it shares the controller's network, so its checks confirm nothing
+	}
 	for _, c := range unreached {
 		b, began := img.Broker(c.Broker), now.Add(-c.Age)
-		if sender != d.local && b != nil && d.knows(b) && began.After(d.of(b).unreached) {
+		if b != nil && d.knows(b) && began.After(d.of(b).unreached) {
 			d.of(b).unreached = began
 		}
 	}
