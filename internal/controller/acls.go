@@ -14,15 +14,28 @@ import (
 // BindingOf returns the ACL that a record holds.
 func BindingOf(r *metadata.AccessControlEntryRecord) acl.Binding {
 	return acl.Binding{
-		Pattern:   acl.Pattern{Type: acl.ResourceType(r.ResourceType), Kind: acl.PatternType(r.PatternType), Name: r.ResourceName},
-		Principal: security.Principal(r.Principal), Host: r.Host, Operation: acl.Operation(r.Operation), Permission: acl.Permission(r.PermissionType),
+		Pattern: acl.Pattern{
+			Type: acl.ResourceType(r.ResourceType),
+			Kind: acl.PatternType(r.PatternType),
+			Name: r.ResourceName,
+		},
+		Principal:  security.Principal(r.Principal),
+		Host:       r.Host,
+		Operation:  acl.Operation(r.Operation),
+		Permission: acl.Permission(r.PermissionType),
 	}
 }
 
 func aclRecord(id uuid.UUID, b acl.Binding) *metadata.AccessControlEntryRecord {
 	return &metadata.AccessControlEntryRecord{
-		ID: id, ResourceType: int8(b.Type), ResourceName: b.Name, PatternType: int8(b.Kind),
-		Principal: string(b.Principal), Host: b.Host, Operation: int8(b.Operation), PermissionType: int8(b.Permission),
+		ID:             id,
+		ResourceType:   int8(b.Type),
+		ResourceName:   b.Name,
+		PatternType:    int8(b.Kind),
+		Principal:      string(b.Principal),
+		Host:           b.Host,
+		Operation:      int8(b.Operation),
+		PermissionType: int8(b.Permission),
 	}
 }
 
@@ -39,8 +52,11 @@ func (c *Controller) CreateACLs(ctx context.Context, list []acl.Binding) ([]ACLR
 	})
 }
 
-func createACLs(img *metadata.Image, list []acl.Binding, g decisionContext) (records []metadata.Record, results []ACLResult, _ error) {
-	missing, source := make(map[acl.Binding]bool, len(list)), g.source()
+func createACLs(
+	img *metadata.Image, list []acl.Binding, g decisionContext,
+) (records []metadata.Record, results []ACLResult, _ error) {
+	missing := make(map[acl.Binding]bool, len(list))
+	source := g.source()
 	for _, b := range list {
 		missing[b] = true
 	}
@@ -53,7 +69,8 @@ func createACLs(img *metadata.Image, list []acl.Binding, g decisionContext) (rec
 		case err != nil:
 			results[i].Err = reject(InvalidRequest, "%v", err)
 		case b.HasBlock() && img.Feature(metadata.MetadataVersion) < metadata.Level4_4IV1:
-			results[i].Err = reject(UnsupportedVersion, "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.")
+			results[i].Err = reject(UnsupportedVersion,
+				"CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.")
 		case missing[b]:
 			// The request may name the ACL again, and Kafka rejects a second record with the same ACL.
 			delete(missing, b)
@@ -69,26 +86,31 @@ func createACLs(img *metadata.Image, list []acl.Binding, g decisionContext) (rec
 
 // DeleteACLs removes the ACLs that match any filter. It returns the matches of each filter, sorted.
 func (c *Controller) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, [][]acl.Binding, error) {
-		return deleteACLs(img, filters)
-	})
+	return decide(ctx, c, false,
+		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, [][]acl.Binding, error) {
+			return deleteACLs(img, filters)
+		})
 }
 
 func deleteACLs(img *metadata.Image, filters []acl.Filter) (records []metadata.Record, _ [][]acl.Binding, _ error) {
 	if len(filters) > recordsMax {
 		return nil, nil, tooMany()
 	}
-	selected, count, ids := make([][]acl.Binding, len(filters)), 0, map[uuid.UUID]bool{}
+	selected := make([][]acl.Binding, len(filters))
+	count := 0
+	ids := map[uuid.UUID]bool{}
 	for r := range img.ACLs() {
 		b := BindingOf(r)
 		for i := range filters {
 			if filters[i].Selects(&b) {
-				selected[i], ids[r.ID] = append(selected[i], b), true
+				selected[i] = append(selected[i], b)
+				ids[r.ID] = true
 				count++
 			}
 		}
 		if count > recordsMax {
-			return nil, nil, reject(InvalidRequest, "Cannot remove more than %d acls in a single delete operation.", recordsMax)
+			return nil, nil, reject(InvalidRequest, "Cannot remove more than %d acls in a single delete operation.",
+				recordsMax)
 		}
 	}
 	for _, list := range selected {

@@ -34,13 +34,17 @@ type ISRState struct {
 
 // AlterPartition changes the ISR of each partition independently. The returned error applies to the whole request.
 // (KIP-497, KIP-841 and KIP-903.)
-func (c *Controller) AlterPartition(ctx context.Context, broker int32, brokerEpoch int64, changes []ISRChange) ([]ISRState, error) {
+func (c *Controller) AlterPartition(
+	ctx context.Context, broker int32, brokerEpoch int64, changes []ISRChange,
+) ([]ISRState, error) {
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ISRState, error) {
 		return alterPartitions(img, broker, brokerEpoch, changes, &g.Rules)
 	})
 }
 
-func alterPartitions(img *metadata.Image, broker int32, brokerEpoch int64, changes []ISRChange, rules *Rules) (records []metadata.Record, states []ISRState, err error) {
+func alterPartitions(
+	img *metadata.Image, broker int32, brokerEpoch int64, changes []ISRChange, rules *Rules,
+) (records []metadata.Record, states []ISRState, err error) {
 	if err := checkBrokerEpoch(img.Broker(broker), broker, brokerEpoch); err != nil {
 		return nil, nil, err
 	}
@@ -84,9 +88,17 @@ func (s *partitionChanges) altered(t *metadata.Topic, p *metadata.Partition, req
 // leader, the response is NEW_LEADER_ELECTED, and the requester must wait for the metadata.
 func stateOf(p *metadata.Partition, requester int32) ISRState {
 	if p.Leader != requester {
-		return ISRState{Err: reject(NewLeaderElected, "the ISR change was applied, and broker %d is the new leader", p.Leader)}
+		return ISRState{
+			Err: reject(NewLeaderElected, "the ISR change was applied, and broker %d is the new leader", p.Leader),
+		}
 	}
-	return ISRState{Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, ISR: p.ISR, Recovering: recovering(p)}
+	return ISRState{
+		Leader:         p.Leader,
+		LeaderEpoch:    p.LeaderEpoch,
+		PartitionEpoch: p.PartitionEpoch,
+		ISR:            p.ISR,
+		Recovering:     recovering(p),
+	}
 }
 
 func recovering(p *metadata.Partition) bool { return p.RecoveryState == metadata.Recovering }
@@ -104,22 +116,31 @@ func checkISRChange(img *metadata.Image, broker int32, c *ISRChange) (*metadata.
 	switch {
 	case c.LeaderEpoch > p.LeaderEpoch || c.PartitionEpoch > p.PartitionEpoch:
 		// Only a controller creates epochs, so a later controller has changed this partition.
-		return nil, reject(NotController, "the request has a newer epoch of %s-%d than this controller, which is therefore no longer active", t.Name, c.Partition)
+		return nil, reject(NotController,
+			"the request has a newer epoch of %s-%d than this controller, which is therefore no longer active",
+			t.Name, c.Partition)
 	case c.LeaderEpoch < p.LeaderEpoch:
 		// A deposed leader does not know which followers have the records that were committed since.
-		return nil, reject(FencedLeaderEpoch, "stale leader epoch for %s-%d: the current one is %d", t.Name, c.Partition, p.LeaderEpoch)
+		return nil, reject(FencedLeaderEpoch, "stale leader epoch for %s-%d: the current one is %d",
+			t.Name, c.Partition, p.LeaderEpoch)
 	case p.Leader != broker:
-		return nil, reject(InvalidRequest, "only the leader of %s-%d, broker %d, may change its ISR", t.Name, c.Partition, p.Leader)
+		return nil, reject(InvalidRequest, "only the leader of %s-%d, broker %d, may change its ISR",
+			t.Name, c.Partition, p.Leader)
 	case c.PartitionEpoch < p.PartitionEpoch:
 		// A delayed request would undo a later change, for example by adding a replica that has since fallen behind.
-		return nil, reject(InvalidUpdateVersion, "stale partition epoch for %s-%d: the current one is %d", t.Name, c.Partition, p.PartitionEpoch)
+		return nil, reject(InvalidUpdateVersion, "stale partition epoch for %s-%d: the current one is %d",
+			t.Name, c.Partition, p.PartitionEpoch)
 	case !isValidISR(c.ISR, p, broker):
-		return nil, reject(InvalidRequest, "invalid ISR %v: it must be a subset of the replicas %v, include the leader and have no duplicates", c.ISR, p.Replicas)
+		return nil, reject(InvalidRequest,
+			"invalid ISR %v: it must be a subset of the replicas %v, include the leader and have no duplicates",
+			c.ISR, p.Replicas)
 	case c.Recovering && len(c.ISR) > 1:
 		// Followers may replicate only after the leader has recovered from its unclean election (KIP-704).
-		return nil, reject(InvalidRequest, "the ISR of %s-%d must contain only the leader while the leader is recovering", t.Name, c.Partition)
+		return nil, reject(InvalidRequest,
+			"the ISR of %s-%d must contain only the leader while the leader is recovering", t.Name, c.Partition)
 	case c.Recovering && !recovering(p):
-		return nil, reject(InvalidRequest, "the leader of %s-%d has recovered and cannot return to the recovering state", t.Name, c.Partition)
+		return nil, reject(InvalidRequest,
+			"the leader of %s-%d has recovered and cannot return to the recovering state", t.Name, c.Partition)
 	}
 	return p, checkEligible(img, p, c)
 }
@@ -141,11 +162,15 @@ func checkEligible(img *metadata.Image, p *metadata.Partition, c *ISRChange) err
 		epochKnown := i < len(c.BrokerEpochs) && c.BrokerEpochs[i] != anyBrokerEpoch
 		switch {
 		case !b.Active() || !img.Online(p, id):
-			// The controller has removed such a replica from the ISR. A leader with stale metadata would undo that (KIP-841).
-			return reject(IneligibleReplica, "broker %d cannot be in the ISR: it is fenced or shutting down, or its replica is offline", id)
+			// The controller has removed such a replica from the ISR. A leader with stale metadata would undo that
+			// (KIP-841).
+			return reject(IneligibleReplica,
+				"broker %d cannot be in the ISR: it is fenced or shutting down, or its replica is offline", id)
 		case epochKnown && c.BrokerEpochs[i] != b.Epoch:
 			// The follower has restarted since it caught up, and may have returned with an empty disk (KIP-903).
-			return reject(IneligibleReplica, "broker %d cannot be in the ISR: its broker epoch is %d, but the request has %d", id, b.Epoch, c.BrokerEpochs[i])
+			return reject(IneligibleReplica,
+				"broker %d cannot be in the ISR: its broker epoch is %d, but the request has %d",
+				id, b.Epoch, c.BrokerEpochs[i])
 		}
 	}
 	return nil

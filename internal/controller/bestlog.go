@@ -20,7 +20,9 @@ func AnnounceLogReports() metadata.BrokerFeature {
 }
 
 func reportsLogs(b *metadata.Broker) bool {
-	return b != nil && slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == extension.LogPositionsFeature })
+	return b != nil && slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool {
+		return f.Name == extension.LogPositionsFeature
+	})
 }
 
 // hasUnverifiedISR reports whether the last member of a partition's ISR may lack committed records. See keepLastISR.
@@ -49,7 +51,8 @@ type bestLogElections struct {
 
 // consider elects the best log of a partition that has no leader, unless the election has to wait.
 func (e *bestLogElections) consider(t *metadata.Topic, n int32) {
-	p, img := t.Partitions[n], e.changes.img
+	p := t.Partitions[n]
+	img := e.changes.img
 	// Without an active broker that reports its log there is nothing to compare, and Kafka's rules apply.
 	canReport := func(id int32) bool { return img.Broker(id).Active() && reportsLogs(img.Broker(id)) }
 	if !slices.ContainsFunc(p.Replicas, canReport) {
@@ -61,10 +64,12 @@ func (e *bestLogElections) consider(t *metadata.Topic, n int32) {
 	if !d.Due(waited) {
 		return
 	}
-	c.best, c.compared = d.Best, &d
+	c.best = d.Best
+	c.compared = &d
 	if r, _ := c.record(); r != nil {
 		r.TopicID, r.PartitionID = t.ID, n
-		e.records, e.example = append(e.records, r), topic.Partition{Topic: t.Name, Partition: n}
+		e.records = append(e.records, r)
+		e.example = topic.Partition{Topic: t.Name, Partition: n}
 		e.absent = append(e.absent, exclude(d.Awaited, e.absent)...)
 	}
 }
@@ -81,9 +86,15 @@ func addComparison(r *metadata.PartitionChangeRecord, before *metadata.Partition
 	if otherLeader || logUnusable || noFollowers {
 		return
 	}
-	// A follower that returns late can tell from this that the winner had its records, even if they are deleted by then.
-	e := metadata.PartitionChangeRecordElectedLog{LeaderEpoch: before.LeaderEpoch + 1, LastEpoch: d.Log.Epoch, EndOffset: d.Log.End}
-	if before.CleanBetween(d.MissedStart.Epoch, d.Log.Epoch) { // otherwise the winner may have other records at the deleted offsets
+	// A follower that returns late can tell from this that the winner had its records, even if they are deleted by
+	// then.
+	e := metadata.PartitionChangeRecordElectedLog{
+		LeaderEpoch: before.LeaderEpoch + 1,
+		LastEpoch:   d.Log.Epoch,
+		EndOffset:   d.Log.End,
+	}
+	// After an unclean election in between, the winner may have other records at the deleted offsets.
+	if before.CleanBetween(d.MissedStart.Epoch, d.Log.Epoch) {
 		e.DeleteBefore = d.MissedStart.Offset
 	}
 	r.ElectedLogs = append(r.ElectedLogs, e)
@@ -97,35 +108,41 @@ func (c *Controller) logElections(e *bestLogElections) {
 	switch {
 	case len(e.absent) > 0:
 		c.opts.Logger.Warn("elected the best available logs without comparing all replicas; the other brokers will set aside any records that only they have",
-			"partitions", len(e.records), "example", e.example, "brokers", e.absent)
+			"partitions", len(e.records),
+			"example", e.example,
+			"brokers", e.absent)
 	case len(e.records) > 0:
-		c.opts.Logger.Info("elected the best logs of partitions that had no in-sync or eligible replica", "partitions", len(e.records), "example", e.example)
+		c.opts.Logger.Info("elected the best logs of partitions that had no in-sync or eligible replica",
+			"partitions", len(e.records),
+			"example", e.example)
 	}
 }
 
-// ReportLogs stores a broker's reports, and runs the elections that were waiting only for them. It ignores stale reports.
+// ReportLogs stores a broker's reports, and runs the elections that were waiting only for them. It ignores stale
+// reports.
 func (c *Controller) ReportLogs(ctx context.Context, broker int32, brokerEpoch int64, reports []bestlog.Report) error {
-	e, err := decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *bestLogElections, error) {
-		b := img.Broker(broker)
-		if err := checkBrokerEpoch(b, broker, brokerEpoch); err != nil {
-			return nil, nil, err
-		}
-		e := c.newBestLogElections(img, g)
-		// surveyAt has returned a temporary survey. The error makes the broker send its reports again.
-		if e.survey != c.survey {
-			return nil, nil, reject(NotController, "this node is not the active controller of a multi-node cluster")
-		}
-		seen := make(map[partitionKey]bool, len(reports))
-		for i := range reports {
-			key := partitionKey{reports[i].TopicID, reports[i].Partition}
-			// A second election of the same partition would be decided on its state from before the first one.
-			if t := e.survey.store(img, b, &reports[i], g.now); t != nil && !seen[key] {
-				seen[key] = true
-				e.consider(t, key.number)
+	e, err := decide(ctx, c, false,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, *bestLogElections, error) {
+			b := img.Broker(broker)
+			if err := checkBrokerEpoch(b, broker, brokerEpoch); err != nil {
+				return nil, nil, err
 			}
-		}
-		return e.records, e, nil
-	})
+			e := c.newBestLogElections(img, g)
+			// surveyAt has returned a temporary survey. The error makes the broker send its reports again.
+			if e.survey != c.survey {
+				return nil, nil, reject(NotController, "this node is not the active controller of a multi-node cluster")
+			}
+			seen := make(map[partitionKey]bool, len(reports))
+			for i := range reports {
+				key := partitionKey{reports[i].TopicID, reports[i].Partition}
+				// A second election of the same partition would be decided on its state from before the first one.
+				if t := e.survey.store(img, b, &reports[i], g.now); t != nil && !seen[key] {
+					seen[key] = true
+					e.consider(t, key.number)
+				}
+			}
+			return e.records, e, nil
+		})
 	if err == nil {
 		c.logElections(e)
 	}
@@ -135,17 +152,18 @@ func (c *Controller) ReportLogs(ctx context.Context, broker int32, brokerEpoch i
 // electBestLogs runs the elections whose wait is over. It does not wait for the commit.
 func (c *Controller) electBestLogs() {
 	for more := true; more; {
-		v := propose(context.Background(), c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *bestLogElections, error) {
-			e := c.newBestLogElections(img, g)
-			e.survey.refresh(img, g.now)
-			for t, n := range img.Leaderless() {
-				if len(e.records) == recordsMax {
-					break
+		v := propose(context.Background(), c, false,
+			func(img *metadata.Image, g decisionContext) ([]metadata.Record, *bestLogElections, error) {
+				e := c.newBestLogElections(img, g)
+				e.survey.refresh(img, g.now)
+				for t, n := range img.Leaderless() {
+					if len(e.records) == recordsMax {
+						break
+					}
+					e.consider(t, n)
 				}
-				e.consider(t, n)
-			}
-			return e.records, e, nil
-		})
+				return e.records, e, nil
+			})
 		if v.err != nil {
 			return
 		}
@@ -157,24 +175,27 @@ func (c *Controller) electBestLogs() {
 // reportPollInterval is how often a request checks whether the reports that it needs have arrived.
 const reportPollInterval = 100 * time.Millisecond
 
-// awaitLogReports waits until the running brokers have reported their logs of some partitions, or of all if partitions is nil.
-// It gives up after bestlog.ShortWait. A new controller also waits for fenced brokers, which may not have found it yet.
+// awaitLogReports waits until the running brokers have reported their logs of some partitions, or of all if partitions
+// is nil. It gives up after bestlog.ShortWait. A new controller also waits for fenced brokers, which may not have found
+// it yet.
 func (c *Controller) awaitLogReports(ctx context.Context, partitions []topic.Partition) error {
 	for range bestlog.ShortWait / reportPollInterval {
-		pending, err := decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, bool, error) {
-			list := partitions
-			survey := c.surveyAt(img, g)
-			if list == nil {
-				list = ElectUnclean.candidates(img)
-			}
-			// A new controller takes every fenced broker for down, and could pass over a running one with the best log.
-			isNew := survey == c.survey && g.now.Sub(survey.began) < bestlog.ShortWait
-			return nil, slices.ContainsFunc(list, func(at topic.Partition) bool {
-				d, waited := survey.uncleanDecision(img, at, g.now)
-				moreMayReport := !d.Due(waited) || isNew && len(d.Awaited) > 0
-				return d.Best != bestlog.NoBroker && moreMayReport
-			}), nil
-		})
+		pending, err := decide(ctx, c, false,
+			func(img *metadata.Image, g decisionContext) ([]metadata.Record, bool, error) {
+				list := partitions
+				survey := c.surveyAt(img, g)
+				if list == nil {
+					list = ElectUnclean.candidates(img)
+				}
+				// A new controller takes every fenced broker for down, and could pass over a running one with the best
+				// log.
+				isNew := survey == c.survey && g.now.Sub(survey.began) < bestlog.ShortWait
+				return nil, slices.ContainsFunc(list, func(at topic.Partition) bool {
+					d, waited := survey.uncleanDecision(img, at, g.now)
+					moreMayReport := !d.Due(waited) || isNew && len(d.Awaited) > 0
+					return d.Best != bestlog.NoBroker && moreMayReport
+				}), nil
+			})
 		if err != nil || !pending {
 			return err
 		}
@@ -186,7 +207,9 @@ func (c *Controller) awaitLogReports(ctx context.Context, partitions []topic.Par
 }
 
 // uncleanDecision decides a requested unclean election. The partition need not exist.
-func (s *logSurvey) uncleanDecision(img *metadata.Image, at topic.Partition, now time.Time) (_ bestlog.Decision, waited time.Duration) {
+func (s *logSurvey) uncleanDecision(
+	img *metadata.Image, at topic.Partition, now time.Time,
+) (_ bestlog.Decision, waited time.Duration) {
 	if p := img.Partition(at); p == nil || p.Leader != metadata.NoLeader {
 		return bestlog.Decision{Best: bestlog.NoBroker}, 0
 	}
@@ -196,33 +219,41 @@ func (s *logSurvey) uncleanDecision(img *metadata.Image, at topic.Partition, now
 
 // PendingElections describes those of the partitions that have no leader. With withReplicas, it first waits for the
 // reports as an unclean election does, and includes what each replica lacks.
-func (c *Controller) PendingElections(ctx context.Context, partitions []topic.Partition, withReplicas bool) ([]bestlog.Status, error) {
+func (c *Controller) PendingElections(
+	ctx context.Context, partitions []topic.Partition, withReplicas bool,
+) ([]bestlog.Status, error) {
 	if len(partitions) > bestlog.PartitionsMax {
-		return nil, reject(InvalidRequest, "the request names more than %d partitions; split it into smaller requests", bestlog.PartitionsMax)
+		return nil, reject(InvalidRequest, "the request names more than %d partitions; split it into smaller requests",
+			bestlog.PartitionsMax)
 	}
 	if withReplicas && len(partitions) > 0 {
 		if err := c.awaitLogReports(ctx, partitions); err != nil {
 			return nil, err
 		}
 	}
-	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) (_ []metadata.Record, list []bestlog.Status, _ error) {
-		survey, changes := c.surveyAt(img, g), newPartitionChanges(img, &g.Rules, nil)
-		for _, at := range partitions {
-			t, p := img.Topic(at.Topic), img.Partition(at)
-			if p == nil || p.Leader != metadata.NoLeader {
-				continue
+	return decide(ctx, c, false,
+		func(img *metadata.Image, g decisionContext) (_ []metadata.Record, list []bestlog.Status, _ error) {
+			survey := c.surveyAt(img, g)
+			changes := newPartitionChanges(img, &g.Rules, nil)
+			for _, at := range partitions {
+				t, p := img.Topic(at.Topic), img.Partition(at)
+				if p == nil || p.Leader != metadata.NoLeader {
+					continue
+				}
+				change := changes.of(t, p)
+				replicas, waited := survey.replicas(img, t, at.Partition, g.now)
+				s := bestlog.Decide(replicas, change.rules.Unclean).Status(waited)
+				// Report the replica that an unclean election would choose. This change produces no record.
+				change.election = electUnclean
+				change.best = s.Best
+				s.Topic = at.Topic
+				s.Partition = at.Partition
+				s.Best = change.outcome().Leader
+				if withReplicas {
+					s.Replicas = replicas.Choices()
+				}
+				list = append(list, s)
 			}
-			change := changes.of(t, p)
-			replicas, waited := survey.replicas(img, t, at.Partition, g.now)
-			s := bestlog.Decide(replicas, change.rules.Unclean).Status(waited)
-			// Report the replica that an unclean election would choose. This change produces no record.
-			change.election, change.best = electUnclean, s.Best
-			s.Topic, s.Partition, s.Best = at.Topic, at.Partition, change.outcome().Leader
-			if withReplicas {
-				s.Replicas = replicas.Choices()
-			}
-			list = append(list, s)
-		}
-		return nil, list, nil
-	})
+			return nil, list, nil
+		})
 }

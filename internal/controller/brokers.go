@@ -35,14 +35,15 @@ type Registration struct {
 // A standalone broker is unfenced immediately, and becomes the leader of the leaderless partitions that it may lead.
 // After an unclean shutdown its partitions get a new leader epoch, because their logs may have lost records.
 func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch int64, err error) {
-	return c.registerWhenDecided(ctx, r, func(img *metadata.Image, g decisionContext) ([]metadata.Record, int64, error) {
-		if c.sessions != nil {
-			// The survey must see the ELRs before this registration removes the broker from them.
-			c.surveyAt(img, g).refresh(img, g.now)
-			return c.sessions.register(img, r, g)
-		}
-		return registerBroker(img, r, g.nextOffset, &g.Rules)
-	})
+	return c.registerWhenDecided(ctx, r,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, int64, error) {
+			if c.sessions != nil {
+				// The survey must see the ELRs before this registration removes the broker from them.
+				c.surveyAt(img, g).refresh(img, g.now)
+				return c.sessions.register(img, r, g)
+			}
+			return registerBroker(img, r, g.nextOffset, &g.Rules)
+		})
 }
 
 // register registers a broker of a multi-node cluster. The broker is fenced, and the partitions that it led before get
@@ -67,13 +68,16 @@ func (s *sessions) register(img *metadata.Image, r Registration, g decisionConte
 			return nil, old.Epoch, nil
 		}
 		same := registrationRecord(r, old.Epoch, old)
-		same.Fenced, same.InControlledShutdown = old.Fenced, old.InControlledShutdown
+		same.Fenced = old.Fenced
+		same.InControlledShutdown = old.InControlledShutdown
 		return []metadata.Record{same}, old.Epoch, nil // the earlier metadata.version could not store the directories
 	}
 	// Two running processes with one ID would replace each other's registration.
 	inUse := old != nil && s.valid(old, g.now) && !old.InControlledShutdown
 	if inUse && isOther(old, r) {
-		return nil, -1, reject(DuplicateBrokerRegistration, "another broker with id %d is registered and has sent a heartbeat within the last %v; check that node.id is unique", r.ID, s.timeout)
+		return nil, -1, reject(DuplicateBrokerRegistration,
+			"another broker with id %d is registered and has sent a heartbeat within the last %v; check that node.id is unique",
+			r.ID, s.timeout)
 	}
 	delete(s.known, r.ID)
 	registered := registrationRecord(r, g.nextOffset, old)
@@ -81,15 +85,18 @@ func (s *sessions) register(img *metadata.Image, r Registration, g decisionConte
 	// Only a clean shutdown stores the broker epoch, so any other value means that unsynced records may be lost.
 	unclean := old == nil || old.Epoch != r.PreviousEpoch
 	records := append([]metadata.Record{registered}, continueDrain(img, r.ID, g.nextOffset)...)
-	return append(records, changes.each(img.PartitionsOf(r.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-		return changes.afterRestart(t, p, r, unclean)
-	})...), g.nextOffset, nil
+	return append(records, changes.each(img.PartitionsOf(r.ID),
+		func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+			return changes.afterRestart(t, p, r, unclean)
+		})...), g.nextOffset, nil
 }
 
 // afterRestart returns the change that a broker's restart makes to a partition in a multi-node cluster, or nil. The
 // broker leaves the ISR until it has caught up. After an unclean shutdown it also leaves the ELR, because its log may
 // have lost records.
-func (s *partitionChanges) afterRestart(t *metadata.Topic, p *metadata.Partition, r Registration, unclean bool) *partitionChange {
+func (s *partitionChanges) afterRestart(
+	t *metadata.Topic, p *metadata.Partition, r Registration, unclean bool,
+) *partitionChange {
 	dir := implicitDirectory(p, r)
 	inELR := unclean && slices.Contains(p.ELR, r.ID)
 	isOnlyReplica := slices.Equal(p.Replicas, []int32{r.ID})
@@ -120,8 +127,8 @@ func isOther(old *metadata.Broker, r Registration) bool {
 	return !slices.ContainsFunc(r.LogDirs, func(dir uuid.UUID) bool { return slices.Contains(old.LogDirs, dir) })
 }
 
-// registrationRecord returns the record that replaces old, which may be nil. Cordoned directories stay cordoned until the broker
-// reports otherwise, because replicas can be assigned to it while it starts.
+// registrationRecord returns the record that replaces old, which may be nil. Cordoned directories stay cordoned until
+// the broker reports otherwise, because replicas can be assigned to it while it starts.
 func registrationRecord(r Registration, epoch int64, old *metadata.Broker) *metadata.RegisterBrokerRecord {
 	var cordoned []uuid.UUID
 	if old != nil {
@@ -133,10 +140,18 @@ func registrationRecord(r Registration, epoch int64, old *metadata.Broker) *meta
 	}
 	return &metadata.RegisterBrokerRecord{
 		CordonedLogDirs: cordoned,
-		BrokerID:        r.ID, IncarnationID: r.IncarnationID, BrokerEpoch: epoch, Fenced: true, Rack: r.Rack,
-		EndPoints: slices.SortedFunc(slices.Values(r.Endpoints), func(a, b metadata.BrokerEndpoint) int { return strings.Compare(a.Name, b.Name) }),
-		Features:  slices.SortedFunc(slices.Values(r.Features), func(a, b metadata.BrokerFeature) int { return strings.Compare(a.Name, b.Name) }),
-		LogDirs:   slices.SortedFunc(slices.Values(r.LogDirs), uuid.Compare),
+		BrokerID:        r.ID,
+		IncarnationID:   r.IncarnationID,
+		BrokerEpoch:     epoch,
+		Fenced:          true,
+		Rack:            r.Rack,
+		EndPoints: slices.SortedFunc(slices.Values(r.Endpoints), func(a, b metadata.BrokerEndpoint) int {
+			return strings.Compare(a.Name, b.Name)
+		}),
+		Features: slices.SortedFunc(slices.Values(r.Features), func(a, b metadata.BrokerFeature) int {
+			return strings.Compare(a.Name, b.Name)
+		}),
+		LogDirs: slices.SortedFunc(slices.Values(r.LogDirs), uuid.Compare),
 	}
 }
 
@@ -150,21 +165,33 @@ func registerBroker(img *metadata.Image, r Registration, epoch int64, rules *Rul
 	registered := registrationRecord(r, epoch, old)
 	after := brokerOf(registered)
 	after.Fenced = false
-	records := []metadata.Record{registered, &metadata.BrokerRegistrationChangeRecord{BrokerID: r.ID, BrokerEpoch: epoch, Fenced: -1}}
+	records := []metadata.Record{
+		registered,
+		&metadata.BrokerRegistrationChangeRecord{BrokerID: r.ID, BrokerEpoch: epoch, Fenced: -1},
+	}
 	changes := newPartitionChanges(img, rules, after)
-	return append(records, changes.each(img.PartitionsOf(r.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-		return changes.afterStandaloneRestart(t, p, r, clean)
-	})...), epoch, nil
+	return append(records, changes.each(img.PartitionsOf(r.ID),
+		func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+			return changes.afterStandaloneRestart(t, p, r, clean)
+		})...), epoch, nil
 }
 
 // brokerOf returns the broker that a registration creates, with only the fields that partition changes depend on.
 func brokerOf(r *metadata.RegisterBrokerRecord) *metadata.Broker {
-	return &metadata.Broker{ID: r.BrokerID, Epoch: r.BrokerEpoch, Fenced: r.Fenced, LogDirs: r.LogDirs, Features: r.Features}
+	return &metadata.Broker{
+		ID:       r.BrokerID,
+		Epoch:    r.BrokerEpoch,
+		Fenced:   r.Fenced,
+		LogDirs:  r.LogDirs,
+		Features: r.Features,
+	}
 }
 
 // afterStandaloneRestart returns the change that a standalone broker's restart makes to a partition, or nil. A replica
 // in a directory that the broker no longer has is offline.
-func (s *partitionChanges) afterStandaloneRestart(t *metadata.Topic, p *metadata.Partition, r Registration, clean bool) *partitionChange {
+func (s *partitionChanges) afterStandaloneRestart(
+	t *metadata.Topic, p *metadata.Partition, r Registration, clean bool,
+) *partitionChange {
 	at, replica := p.Directory(r.ID)
 	dir := implicitDirectory(p, r)
 	c := s.of(t, p)
@@ -242,7 +269,8 @@ func unregisterBroker(img *metadata.Image, id int32, rules *Rules) ([]metadata.R
 	}
 	changes := newPartitionChanges(img, rules, &metadata.Broker{ID: id, Fenced: true})
 	records := changes.each(img.PartitionsOf(id), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-		return changes.afterRestart(t, p, Registration{ID: id}, true) // a later broker with this ID has none of its data
+		// A later broker with this ID has none of its data.
+		return changes.afterRestart(t, p, Registration{ID: id}, true)
 	})
 	records = append(records, endDrains(img, []int32{id})...)
 	return append(records, &metadata.UnregisterBrokerRecord{BrokerID: id, BrokerEpoch: b.Epoch}), nil
@@ -282,7 +310,8 @@ func checkBrokerEpoch(b *metadata.Broker, id int32, epoch int64) error {
 	case b == nil:
 		return reject(StaleBrokerEpoch, "broker %d is not registered", id) // the same error code as Kafka's
 	case b.Epoch != epoch:
-		return reject(StaleBrokerEpoch, "stale broker epoch %d for broker %d: the current epoch is %d", epoch, id, b.Epoch)
+		return reject(StaleBrokerEpoch, "stale broker epoch %d for broker %d: the current epoch is %d",
+			epoch, id, b.Epoch)
 	}
 	return nil
 }
@@ -292,7 +321,9 @@ const producerIDBlock = 1000
 
 // AllocateProducerIDs gives a broker the unused producer IDs [first, first+count). The allocation is committed when it
 // returns.
-func (c *Controller) AllocateProducerIDs(ctx context.Context, broker int32, brokerEpoch int64) (first int64, count int, err error) {
+func (c *Controller) AllocateProducerIDs(
+	ctx context.Context, broker int32, brokerEpoch int64,
+) (first int64, count int, err error) {
 	first, err = decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, int64, error) {
 		return allocateProducerIDs(img, broker, brokerEpoch)
 	})
@@ -302,12 +333,18 @@ func (c *Controller) AllocateProducerIDs(ctx context.Context, broker int32, brok
 	return first, producerIDBlock, nil
 }
 
-func allocateProducerIDs(img *metadata.Image, broker int32, brokerEpoch int64) (records []metadata.Record, first int64, err error) {
+func allocateProducerIDs(
+	img *metadata.Image, broker int32, brokerEpoch int64,
+) (records []metadata.Record, first int64, err error) {
 	if err := checkBrokerEpoch(img.Broker(broker), broker, brokerEpoch); err != nil {
 		return nil, 0, err
 	}
 	first = img.NextProducerID
 	return []metadata.Record{
-		&metadata.ProducerIdsRecord{BrokerID: broker, BrokerEpoch: brokerEpoch, NextProducerID: first + producerIDBlock},
+		&metadata.ProducerIdsRecord{
+			BrokerID:       broker,
+			BrokerEpoch:    brokerEpoch,
+			NextProducerID: first + producerIDBlock,
+		},
 	}, first, nil
 }

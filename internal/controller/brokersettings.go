@@ -10,12 +10,13 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// The controller does not see a broker's server.properties, but some of its decisions must respect that file. A broker therefore
-// announces min.insync.replicas and the replication settings of the internal topics when it registers.
+// The controller does not see a broker's server.properties, but some of its decisions must respect that file. A broker
+// therefore announces min.insync.replicas and the replication settings of the internal topics when it registers.
 const minISRKey = "min.insync.replicas"
 
-// AnnouncedSettings returns the features that a broker adds to its registration to announce its static configuration. Each
-// supports the levels from 0 to the value of its key and is never finalized, so Kafka's controllers store and ignore it.
+// AnnouncedSettings returns the features that a broker adds to its registration to announce its static configuration.
+// Each supports the levels from 0 to the value of its key and is never finalized, so Kafka's controllers store and
+// ignore it.
 func AnnouncedSettings(value func(key string) int) (features []metadata.BrokerFeature) {
 	for _, s := range slices.Concat(internalFactors, internalMinISRs) {
 		if s.topic != topic.RemoteLogMetadata {
@@ -32,7 +33,10 @@ func AnnouncedTierSettings(replicationFactor, minISR int) []metadata.BrokerFeatu
 }
 
 func announcement(key string, value int) metadata.BrokerFeature {
-	return metadata.BrokerFeature{Name: extension.SettingFeaturePrefix + key, MaxSupportedVersion: int16(min(value, math.MaxInt16))}
+	return metadata.BrokerFeature{
+		Name:                extension.SettingFeaturePrefix + key,
+		MaxSupportedVersion: int16(min(value, math.MaxInt16)),
+	}
 }
 
 // announced returns a broker's value of a key, or 0 for a broker that announces none, such as one of Apache Kafka.

@@ -11,8 +11,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// This file keeps new partitions off brokers that lack the memory for them. It rejects nothing that exists: a broker loads all of its
-// logs, and takes the replicas of a reassignment or an undelete, because the alternative may be to lose them.
+// This file keeps new partitions off brokers that lack the memory for them. It rejects nothing that exists: a broker
+// loads all of its logs, and takes the replicas of a reassignment or an undelete, because the alternative may be to
+// lose them.
 
 // The memory that a broker keeps for each partition (docs/operations.md#sizing-a-broker).
 const (
@@ -20,7 +21,8 @@ const (
 	PartitionBytes = 1 << 10 // of the metadata of all partitions in the cluster
 )
 
-// stateDivisor gives the partitions a third of the heap limit. The garbage collector needs as much again, and requests the rest.
+// stateDivisor gives the partitions a third of the heap limit. The garbage collector needs as much again, and requests
+// the rest.
 const stateDivisor = 3
 
 // StateBytes returns the memory that the partitions of an image take on a broker.
@@ -28,7 +30,8 @@ func StateBytes(img *metadata.Image, broker int32) int64 {
 	return ReplicaBytes*int64(img.ReplicaCounts(broker).Replicas) + PartitionBytes*int64(img.NumPartitions())
 }
 
-// AnnounceHeapLimit returns the features that a broker adds to its registration for its heap limit, which may be 0 for none.
+// AnnounceHeapLimit returns the features that a broker adds to its registration for its heap limit, which may be 0 for
+// none.
 func AnnounceHeapLimit(heap int64) []metadata.BrokerFeature {
 	mebibytes := heap >> 20
 	// A feature level has 16 bits, so a larger heap is announced as no limit.
@@ -45,8 +48,8 @@ type capacity struct {
 	replicas   map[int32]int // by broker
 }
 
-// admit counts the partitions in the records of one topic, unless they would exceed a broker's memory. Internal topics are
-// exempt, because the existing topics need them.
+// admit counts the partitions in the records of one topic, unless they would exceed a broker's memory. Internal topics
+// are exempt, because the existing topics need them.
 func (c *capacity) admit(name string, records []metadata.Record) error {
 	partitions := c.partitions
 	added := map[int32]int{}
@@ -65,9 +68,10 @@ func (c *capacity) admit(name string, records []metadata.Record) error {
 		needed := StateBytes(c.img, broker) + ReplicaBytes*int64(replicas) + PartitionBytes*int64(partitions)
 		// heap is 0 for a broker that has announced no limit.
 		if heap > 0 && needed > heap/stateDivisor && !exempt {
-			return reject(PolicyViolation, "cannot create the partitions of topic %s: broker %d would have %d replicas, which need a heap limit of %s, "+
-				"but it has %s; raise its memory limit, add brokers or delete topics",
-				name, broker, c.img.ReplicaCounts(broker).Replicas+replicas, human.Bytes(needed*stateDivisor), human.Bytes(heap))
+			return reject(PolicyViolation,
+				"cannot create the partitions of topic %s: broker %d would have %d replicas, which need a heap limit of %s, but it has %s; raise its memory limit, add brokers or delete topics",
+				name, broker, c.img.ReplicaCounts(broker).Replicas+replicas,
+				human.Bytes(needed*stateDivisor), human.Bytes(heap))
 		}
 	}
 	if c.replicas == nil {

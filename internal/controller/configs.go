@@ -44,9 +44,10 @@ type AlterConfig struct {
 // AlterConfigs changes configurations and returns one error (or nil) for each resource, in order. The changes to one
 // resource are atomic.
 func (c *Controller) AlterConfigs(ctx context.Context, resources []AlterConfig, validateOnly bool) ([]error, error) {
-	return decide(ctx, c, validateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
-		return alterConfigs(img, resources, g)
-	})
+	return decide(ctx, c, validateOnly,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
+			return alterConfigs(img, resources, g)
+		})
 }
 
 func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContext) ([]metadata.Record, []error, error) {
@@ -75,7 +76,8 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 		if err != nil {
 			return nil, nil, err
 		}
-		records = append(records, slices.Concat(changed, tracked, overrides, localGroupConfigs(img, r.Resource, changed))...)
+		records = append(records,
+			slices.Concat(changed, tracked, overrides, localGroupConfigs(img, r.Resource, changed))...)
 	}
 	for _, r := range records {
 		c := r.(*metadata.ConfigRecord)
@@ -96,7 +98,8 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 // configuredPartitions returns the partition changes that follow from configuration changes. The ELR (KIP-966) depends
 // on min.insync.replicas, and unclean.leader.election.enable gives leaderless partitions a leader.
 func configuredPartitions(img *metadata.Image, configs []metadata.Record, rules *Rules) ([]metadata.Record, error) {
-	topics, all := map[string]bool{}, false
+	topics := map[string]bool{}
+	all := false
 	for _, r := range configs {
 		switch c := r.(*metadata.ConfigRecord); {
 		case c.Name != minISRKey && c.Name != uncleanElectionKey:
@@ -175,7 +178,8 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 		return nil, err
 	}
 	before := img.Configs(r.Resource)
-	after, touched := map[string]string{}, map[string]bool{}
+	after := map[string]string{}
+	touched := map[string]bool{}
 	if !r.Replace {
 		maps.Copy(after, before)
 	}
@@ -214,14 +218,15 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 	return configRecords(r.Resource, before, after, touched), nil
 }
 
-// An UnsupportedConfigError rejects a change that the key's type, the feature levels or the metadata records do not allow,
-// although the value is valid.
+// An UnsupportedConfigError rejects a change that the key's type, the feature levels or the metadata records do not
+// allow, although the value is valid.
 type UnsupportedConfigError struct{ error }
 
 // Unwrap returns the *Error.
 func (e UnsupportedConfigError) Unwrap() error { return e.error }
 
-// checkValueSizes rejects values that neither Kafka nor its clients could read. Such a value that is already stored may shrink.
+// checkValueSizes rejects values that neither Kafka nor its clients could read. Such a value that is already stored may
+// shrink.
 func checkValueSizes(before, after map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(after)) {
 		if size := len(after[key]); size > max(textMax, len(before[key])) {
@@ -238,7 +243,8 @@ func applyChange(after map[string]string, r metadata.ConfigResource, c ConfigCha
 		delete(after, c.Key)
 		return nil
 	case c.Op < ConfigSet || c.Op > ConfigSubtract:
-		return reject(InvalidRequest, "operation %d on key %s: want 0 (set), 1 (delete), 2 (append) or 3 (subtract)", c.Op, c.Key)
+		return reject(InvalidRequest, "operation %d on key %s: want 0 (set), 1 (delete), 2 (append) or 3 (subtract)",
+			c.Op, c.Key)
 	case c.Value == nil:
 		return reject(InvalidRequest, "Null value not supported for : %s (delete the key to reset it)", c.Key)
 	case c.Op == ConfigSet:
@@ -251,7 +257,9 @@ func applyChange(after map[string]string, r metadata.ConfigResource, c ConfigCha
 		if c.Op == ConfigSubtract {
 			operation = "SUBTRACT"
 		}
-		return UnsupportedConfigError{reject(InvalidConfig, "Can't %s to key %s because its type is not LIST.", operation, c.Key)}
+		return UnsupportedConfigError{
+			reject(InvalidConfig, "Can't %s to key %s because its type is not LIST.", operation, c.Key),
+		}
 	}
 	if set, ok := after[c.Key]; ok {
 		current = set
@@ -283,7 +291,9 @@ func splitList(value string) []string {
 
 // configRecords returns a record for each touched key, even if its value is unchanged. Setting a key again makes
 // brokers reload the file that it names (KAFKA-14136).
-func configRecords(r metadata.ConfigResource, before, after map[string]string, touched map[string]bool) []metadata.Record {
+func configRecords(
+	r metadata.ConfigResource, before, after map[string]string, touched map[string]bool,
+) []metadata.Record {
 	var records []metadata.Record
 	for _, key := range slices.Sorted(maps.Keys(touched)) {
 		record := &metadata.ConfigRecord{ResourceType: r.Type, ResourceName: r.Name, Name: key}
@@ -300,14 +310,18 @@ func configRecords(r metadata.ConfigResource, before, after map[string]string, t
 // CordonedKey names the log directories of a broker that take no new replicas. (KIP-1066)
 const CordonedKey = "cordoned.log.dirs"
 
-// checkCordonSupported rejects a cordon that the metadata.version cannot store in the broker's registration, because the
-// controller would keep placing replicas there. A value that is already stored can be removed, and blocks no other key.
-func checkCordonSupported(img *metadata.Image, r metadata.ConfigResource, after map[string]string, touched map[string]bool) error {
+// checkCordonSupported rejects a cordon that the metadata.version cannot store in the broker's registration, because
+// the controller would keep placing replicas there. A value that is already stored can be removed, and blocks no other
+// key.
+func checkCordonSupported(
+	img *metadata.Image, r metadata.ConfigResource, after map[string]string, touched map[string]bool,
+) error {
 	_, stored := img.Configs(r)[CordonedKey]
 	removes := stored && len(splitList(after[CordonedKey])) == 0
 	cordons := r.Type == metadata.ResourceBroker && touched[CordonedKey] && !removes
 	if level := img.Feature(metadata.MetadataVersion); cordons && !metadata.SupportsCordonedDirs(level) {
-		return reject(InvalidConfig, "%s cannot be set because it requires %s >= 4.3-IV0 (%d), but the cluster has %d; upgrade the feature first",
+		return reject(InvalidConfig,
+			"%s cannot be set because it requires %s >= 4.3-IV0 (%d), but the cluster has %d; upgrade the feature first",
 			CordonedKey, metadata.MetadataVersion, metadata.Level4_3IV0, level)
 	}
 	return nil
@@ -321,7 +335,9 @@ func checkCordoned(r AlterConfig, before, after map[string]string) error {
 	cordoned := splitList(before[CordonedKey])
 	for _, dir := range splitList(after[CordonedKey]) {
 		if !slices.Contains(cordoned, dir) {
-			return reject(InvalidConfig, "%s: only the broker can check %q, so send the request to it (--bootstrap-server); a controller only removes entries", CordonedKey, dir)
+			return reject(InvalidConfig,
+				"%s: only the broker can check %q, so send the request to it (--bootstrap-server); a controller only removes entries",
+				CordonedKey, dir)
 		}
 	}
 	return nil
@@ -341,7 +357,8 @@ func checkResource(img *metadata.Image, r metadata.ConfigResource, rules *Rules)
 		}
 		id, err := strconv.ParseInt(r.Name, 10, 32)
 		if err != nil {
-			return reject(InvalidRequest, "broker %q: want a broker id, or an empty name for the cluster-wide default", r.Name)
+			return reject(InvalidRequest, "broker %q: want a broker id, or an empty name for the cluster-wide default",
+				r.Name)
 		}
 		node := int32(id)
 		registered := img.Broker(node) != nil || img.Controllers()[node] != nil

@@ -53,7 +53,8 @@ type Options struct {
 	// (unclean.leader.election.interval.ms). If it is 0, they are tried only when the partition changes.
 	UncleanInterval time.Duration
 
-	// DeletesTopics allows the controller to delete the topics of a mirror, and those that probes have abandoned (delete.topic.enable).
+	// DeletesTopics allows the controller to delete the topics of a mirror, and those that probes have abandoned
+	// (delete.topic.enable).
 	DeletesTopics bool
 }
 
@@ -77,14 +78,16 @@ type Rules struct {
 	// ListConfig reports whether a key is a list, and returns its default value. If it is nil, no key is a list.
 	ListConfig func(r metadata.ConfigResource, key string) (value string, isList bool)
 
-	// Controllers are the ids of the nodes that the configuration names as controllers, whether they have registered or not.
+	// Controllers are the ids of the nodes that the configuration names as controllers, whether they have registered or
+	// not.
 	Controllers []int32
 
 	// IgnoresCase rejects a new topic whose name differs from another only in case, because the partitions of the two
 	// would share directories. A controller knows only its own file system.
 	IgnoresCase bool
 
-	// HasRoomForPartitions reports whether the disk of the metadata log has space for count new partitions. It may be nil.
+	// HasRoomForPartitions reports whether the disk of the metadata log has space for count new partitions. It may be
+	// nil.
 	HasRoomForPartitions func(count int) bool
 
 	Tokens TokenRules
@@ -174,7 +177,12 @@ func New(o Options) *Controller {
 	if o.Leads == nil {
 		o.Leads = func() bool { return true }
 	}
-	c := &Controller{opts: o, events: make(chan func()), ended: make(chan struct{}), sessions: newSessions(o.SessionTimeout)}
+	c := &Controller{
+		opts:     o,
+		events:   make(chan func()),
+		ended:    make(chan struct{}),
+		sessions: newSessions(o.SessionTimeout),
+	}
 	c.tasks = c.opts.periodicTasks()
 	c.stop, c.close = context.WithCancel(context.Background())
 	go c.run()
@@ -230,7 +238,14 @@ func (c *Controller) newContext(t quorum.Tail) decisionContext {
 	if c.sessions != nil && c.sessions.epoch == t.Epoch {
 		rules.impaired = c.sessions.unwritable()
 	}
-	return decisionContext{Rules: rules, now: c.opts.Now(), nextOffset: t.NextOffset, epoch: t.Epoch, random: &seed{stream: c.opts.Random}, sessions: c.sessions}
+	return decisionContext{
+		Rules:      rules,
+		now:        c.opts.Now(),
+		nextOffset: t.NextOffset,
+		epoch:      t.Epoch,
+		random:     &seed{stream: c.opts.Random},
+		sessions:   c.sessions,
+	}
 }
 
 // A decision computes records and a response from an image. It must not modify anything, including its request, because
@@ -327,5 +342,6 @@ func (c *Controller) change(ctx context.Context, d func(*metadata.Image) ([]meta
 const recordsMax = 10000
 
 func tooMany() error {
-	return reject(PolicyViolation, "one request would write more than %d metadata records; split it into smaller requests", recordsMax)
+	return reject(PolicyViolation,
+		"one request would write more than %d metadata records; split it into smaller requests", recordsMax)
 }

@@ -43,12 +43,15 @@ type CreatedTopic struct {
 // CreateTopics creates topics and returns one result for each, in order. It returns an error if the whole request is
 // rejected or cannot be committed.
 func (c *Controller) CreateTopics(ctx context.Context, topics []NewTopic, validateOnly bool) ([]CreatedTopic, error) {
-	return decide(ctx, c, validateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []CreatedTopic, error) {
-		return createTopics(img, topics, g)
-	})
+	return decide(ctx, c, validateOnly,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, []CreatedTopic, error) {
+			return createTopics(img, topics, g)
+		})
 }
 
-func createTopics(img *metadata.Image, topics []NewTopic, g decisionContext) ([]metadata.Record, []CreatedTopic, error) {
+func createTopics(
+	img *metadata.Image, topics []NewTopic, g decisionContext,
+) ([]metadata.Record, []CreatedTopic, error) {
 	defaultPartitions, defaultFactor := g.TopicDefaults()
 	if countPartitions(topics, defaultPartitions) > recordsMax {
 		return nil, nil, tooMany()
@@ -163,7 +166,8 @@ func (n topicNames) check(img *metadata.Image, name string) error {
 	case n.count[name] > 1:
 		return reject(InvalidRequest, "Duplicate topic name.")
 	case name == topic.ClusterMetadata:
-		return reject(InvalidRequest, "Creation of internal topic %s is prohibited. It is reserved for the metadata log.", name)
+		return reject(InvalidRequest,
+			"Creation of internal topic %s is prohibited. It is reserved for the metadata log.", name)
 	case img.Topic(name) != nil:
 		return reject(TopicAlreadyExists, "Topic '%s' already exists.", name)
 	}
@@ -175,16 +179,22 @@ func (n topicNames) check(img *metadata.Image, name string) error {
 		other = n.created[topic.CollisionKey(name)]
 	}
 	if other != "" {
-		return reject(InvalidTopic, "Topic '%s' collides with existing topic: %s (metric names treat '.' and '_' as the same character)", name, other)
+		return reject(InvalidTopic,
+			"Topic '%s' collides with existing topic: %s (metric names treat '.' and '_' as the same character)",
+			name, other)
 	}
 	if other := n.folded[strings.ToLower(name)]; other != "" {
-		return reject(InvalidTopic, "Topic '%s' collides with existing topic: %s (the file system of the log directories ignores case)", name, other)
+		return reject(InvalidTopic,
+			"Topic '%s' collides with existing topic: %s (the file system of the log directories ignores case)",
+			name, other)
 	}
 	return nil
 }
 
 // createTopic returns the records for one topic whose name has been validated.
-func createTopic(img *metadata.Image, t NewTopic, id uuid.UUID, place *placer, rules *Rules) ([]metadata.Record, CreatedTopic, error) {
+func createTopic(
+	img *metadata.Image, t NewTopic, id uuid.UUID, place *placer, rules *Rules,
+) ([]metadata.Record, CreatedTopic, error) {
 	configs, err := newTopicConfigs(t, rules)
 	if err == nil {
 		err = checkSchemaValidation(img, nil, configs)
@@ -200,7 +210,12 @@ func createTopic(img *metadata.Image, t NewTopic, id uuid.UUID, place *placer, r
 	records = append(records, &metadata.TopicRecord{Name: t.Name, TopicID: id})
 	for _, key := range slices.Sorted(maps.Keys(configs)) {
 		value := configs[key]
-		records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: t.Name, Name: key, Value: &value})
+		records = append(records, &metadata.ConfigRecord{
+			ResourceType: metadata.ResourceTopic,
+			ResourceName: t.Name,
+			Name:         key,
+			Value:        &value,
+		})
 	}
 	for n, brokers := range assignments {
 		r, err := place.partition(id, int32(n), brokers)
@@ -210,7 +225,11 @@ func createTopic(img *metadata.Image, t NewTopic, id uuid.UUID, place *placer, r
 		records = append(records, r)
 	}
 	return records, CreatedTopic{
-		Name: t.Name, ID: id, Partitions: int32(len(assignments)), ReplicationFactor: int16(len(assignments[0])), Configs: configs,
+		Name:              t.Name,
+		ID:                id,
+		Partitions:        int32(len(assignments)),
+		ReplicationFactor: int16(len(assignments[0])),
+		Configs:           configs,
 	}, nil
 }
 
@@ -238,15 +257,23 @@ func newTopicConfigs(t NewTopic, rules *Rules) (map[string]string, error) {
 func assign(t NewTopic, place *placer) ([][]int32, error) {
 	switch {
 	case len(t.Assignments) == 0 && t.ReplicationFactor < 1:
-		return nil, reject(InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value. The request has %d.", t.ReplicationFactor)
+		return nil, reject(InvalidReplicationFactor,
+			"Replication factor must be larger than 0, or -1 to use the default value. The request has %d.",
+			t.ReplicationFactor)
 	case len(t.Assignments) == 0 && t.Partitions < 1:
-		return nil, reject(InvalidPartitions, "Number of partitions was set to an invalid non-positive value. The request has %d; use at least 1, or -1 for the default.", t.Partitions)
+		return nil, reject(InvalidPartitions,
+			"Number of partitions was set to an invalid non-positive value. The request has %d; use at least 1, or -1 for the default.",
+			t.Partitions)
 	case len(t.Assignments) == 0:
 		return place.choose(0, int(t.Partitions), int(t.ReplicationFactor))
 	case t.ReplicationFactor != -1:
-		return nil, reject(InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1. The request has %d.", t.ReplicationFactor)
+		return nil, reject(InvalidRequest,
+			"A manual partition assignment was specified, but replication factor was not set to -1. The request has %d.",
+			t.ReplicationFactor)
 	case t.Partitions != -1:
-		return nil, reject(InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1. The request has %d.", t.Partitions)
+		return nil, reject(InvalidRequest,
+			"A manual partition assignment was specified, but numPartitions was not set to -1. The request has %d.",
+			t.Partitions)
 	}
 	assignments := make([][]int32, len(t.Assignments))
 	for _, a := range t.Assignments {
@@ -254,7 +281,8 @@ func assign(t NewTopic, place *placer) ([][]int32, error) {
 		case a.Partition < 0 || int(a.Partition) >= len(assignments):
 			return nil, reject(InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
 		case assignments[a.Partition] != nil:
-			return nil, reject(InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
+			return nil, reject(InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d",
+				a.Partition)
 		}
 		if err := place.checkManual(a.Brokers, len(t.Assignments[0].Brokers)); err != nil {
 			return nil, err
@@ -265,13 +293,15 @@ func assign(t NewTopic, place *placer) ([][]int32, error) {
 }
 
 // checkRoom rejects new partitions whose metadata records would use the disk space that elections and deletions need.
-// count includes the records that the request has produced so far. Internal topics are exempt, because consumers need them.
+// count includes the records that the request has produced so far. Internal topics are exempt, because consumers need
+// them.
 func (r *Rules) checkRoom(name string, count int) error {
 	if r.HasRoomForPartitions == nil || topic.IsBrokerState(name) || r.HasRoomForPartitions(count) {
 		return nil
 	}
-	return reject(PolicyViolation, "cannot create the partitions of topic %s: the disk of the active controller's metadata log is full; "+
-		"free space, enlarge the disk or delete a topic", name)
+	return reject(PolicyViolation,
+		"cannot create the partitions of topic %s: the disk of the active controller's metadata log is full; free space, enlarge the disk or delete a topic",
+		name)
 }
 
 // whyInvalid gives Kafka's reason for a name that topic.ValidateName rejects.
@@ -282,9 +312,11 @@ func whyInvalid(name string) string {
 	case name == "." || name == "..":
 		return fmt.Sprintf("'%s' is not allowed", name)
 	case len(name) > topic.NameLengthMax:
-		return fmt.Sprintf("the length of '%s' is longer than the max allowed length %d", escaped(name), topic.NameLengthMax)
+		return fmt.Sprintf("the length of '%s' is longer than the max allowed length %d",
+			escaped(name), topic.NameLengthMax)
 	}
-	return fmt.Sprintf("'%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", escaped(name))
+	return fmt.Sprintf("'%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'",
+		escaped(name))
 }
 
 // escaped returns the beginning of a client's text, without characters that a terminal or a log would interpret.

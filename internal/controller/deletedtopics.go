@@ -28,7 +28,8 @@ func CheckDeletable(img *metadata.Image, name string) error {
 	if !topicSets(img, name, undeletion.ProtectionKey) {
 		return checkNotDrilled(img, img.Topic(name), PolicyViolation, "delete the topic")
 	}
-	return reject(PolicyViolation, "topic %s is protected from deletion; to delete it, first remove its config %s", name, undeletion.ProtectionKey)
+	return reject(PolicyViolation, "topic %s is protected from deletion; to delete it, first remove its config %s",
+		name, undeletion.ProtectionKey)
 }
 
 // mayHaveRemoteSegments reports whether a topic is tiered, or may not have finished deleting its remote segments.
@@ -36,8 +37,8 @@ func mayHaveRemoteSegments(img *metadata.Image, name string) bool {
 	return topicSets(img, name, tieredKey) || topicSets(img, name, "remote.log.delete.on.disable")
 }
 
-// mayUndelete reports whether a topic could be undeleted. The records of internal topics and of a mirror's copies depend on other
-// state, which does not wait for the grace period.
+// mayUndelete reports whether a topic could be undeleted. The records of internal topics and of a mirror's copies
+// depend on other state, which does not wait for the grace period.
 func mayUndelete(img *metadata.Image, t *metadata.Topic) bool {
 	return topic.IsRegular(t.Name) && !isProbeTopic(img, t) && !mirrorstate.TopicOf(img, t).ReadOnly()
 }
@@ -72,13 +73,17 @@ func (r *release) finish(used int) []metadata.Record {
 
 // beginGracePeriods returns the records that follow the RemoveTopicRecords of a request, which has used records so far.
 func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisionContext, used int) []metadata.Record {
-	r, repair := release{img: img}, loadRepairState(img)
-	kept, size, partitions := 0, 0, 0
+	r := release{img: img}
+	repair := loadRepairState(img)
+	kept := 0
+	size := 0
+	partitions := 0
 	for _, t := range deleted {
 		grace, err := undeletestate.Grace(img, img.TopicConfigs(t.Name))
 		partitions += len(t.Partitions)
 		qualifies := err == nil && mayUndelete(img, t)
-		// The entry would use disk space that the metadata log lacks. The deletion must still succeed, because it frees space.
+		// The entry would use disk space that the metadata log lacks. The deletion must still succeed, because it frees
+		// space.
 		if !qualifies || kept == deletedTopicsMax || g.checkRoom(t.Name, partitions) != nil {
 			r.deleted(t)
 			continue
@@ -86,15 +91,22 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 		details := detailsOf(img, t)
 		repair.endMovesIn(details, img, t.ID)
 		records, n := undeletestate.Store(undeletestate.Topic{
-			ID: t.ID, Name: t.Name, Partitions: len(t.Partitions), Tiered: mayHaveRemoteSegments(img, t.Name),
-			Deletion: g.nextOffset, Deleted: g.now.UnixMilli(), Expires: g.now.Add(grace).UnixMilli(),
+			ID:         t.ID,
+			Name:       t.Name,
+			Partitions: len(t.Partitions),
+			Tiered:     mayHaveRemoteSegments(img, t.Name),
+			Deletion:   g.nextOffset,
+			Deleted:    g.now.UnixMilli(),
+			Expires:    g.now.Add(grace).UnixMilli(),
 		}, details)
 		if size+n > deletedBytesMax {
 			// The records of the request must fit into one batch.
 			r.deleted(t)
 			continue
 		}
-		r.records, kept, size = append(r.records, records...), kept+1, size+n
+		r.records = append(r.records, records...)
+		kept++
+		size += n
 	}
 	if len(img.Configs(undeletestate.Resource))/2+kept > deletedTopicsMax { // each topic has at least two keys
 		// The oldest topics make room for the new ones.
@@ -111,12 +123,18 @@ func detailsOf(img *metadata.Image, t *metadata.Topic) *undeletestate.Details {
 	for _, p := range t.Partitions {
 		complete, lastLeader := standingOf(p)
 		stored := undeletestate.Partition{
-			Replicas: p.Replicas, Adding: p.AddingReplicas, Removing: p.RemovingReplicas, Complete: complete,
-			LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, CleanEpochs: p.CleanEpochs,
+			Replicas:       p.Replicas,
+			Adding:         p.AddingReplicas,
+			Removing:       p.RemovingReplicas,
+			Complete:       complete,
+			LeaderEpoch:    p.LeaderEpoch,
+			PartitionEpoch: p.PartitionEpoch,
+			CleanEpochs:    p.CleanEpochs,
 		}
 		if len(complete) == 0 {
 			// No replica is known to be complete, so an undelete has to compare the logs.
-			stored.Complete, stored.Unverified = lastLeader, true
+			stored.Complete = lastLeader
+			stored.Unverified = true
 		}
 		d.Partitions = append(d.Partitions, stored)
 	}
@@ -132,24 +150,28 @@ func releaseID(img *metadata.Image, id uuid.UUID) []metadata.Record {
 	return records
 }
 
-// ChangeDeleted changes the list of deleted topics. A rejection is part of the result, so an error means that the outcome is
-// unknown.
+// ChangeDeleted changes the list of deleted topics. A rejection is part of the result, so an error means that the
+// outcome is unknown.
 func (c *Controller) ChangeDeleted(ctx context.Context, change undeletestate.Change) (undeletestate.Result, error) {
-	return decide(ctx, c, change.ValidateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, undeletestate.Result, error) {
-		records, result, err := changeDeleted(img, &change, &g)
-		if err != nil {
-			return nil, undeletestate.Result{Error: err.Error(), Offset: img.Offset}, nil
-		}
-		result.Offset = img.Offset
-		if len(records) > 0 && !change.ValidateOnly {
-			result.Offset = g.nextOffset + int64(len(records)) - 1
-		}
-		return records, result, nil
-	})
+	return decide(ctx, c, change.ValidateOnly,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, undeletestate.Result, error) {
+			records, result, err := changeDeleted(img, &change, &g)
+			if err != nil {
+				return nil, undeletestate.Result{Error: err.Error(), Offset: img.Offset}, nil
+			}
+			result.Offset = img.Offset
+			if len(records) > 0 && !change.ValidateOnly {
+				result.Offset = g.nextOffset + int64(len(records)) - 1
+			}
+			return records, result, nil
+		})
 }
 
-func changeDeleted(img *metadata.Image, c *undeletestate.Change, g *decisionContext) (_ []metadata.Record, result undeletestate.Result, _ error) {
-	r, t := release{img: img}, undeletestate.TopicOf(img, c.ID)
+func changeDeleted(
+	img *metadata.Image, c *undeletestate.Change, g *decisionContext,
+) (_ []metadata.Record, result undeletestate.Result, _ error) {
+	r := release{img: img}
+	t := undeletestate.TopicOf(img, c.ID)
 	switch {
 	case c.Kind == undeletestate.Sync:
 		// The caller only needs the offset in the result.
@@ -160,8 +182,12 @@ func changeDeleted(img *metadata.Image, c *undeletestate.Change, g *decisionCont
 				r.listed(t)
 			}
 		}
-	case !slices.Contains([]undeletestate.Kind{undeletestate.Purge, undeletestate.Undelete, undeletestate.EndTransaction}, c.Kind):
-		return nil, result, fmt.Errorf("the active controller does not know the change %.40q of a deleted topic; upgrade it", c.Kind)
+	case !slices.Contains(
+		[]undeletestate.Kind{undeletestate.Purge, undeletestate.Undelete, undeletestate.EndTransaction},
+		c.Kind,
+	):
+		return nil, result, fmt.Errorf("the active controller does not know the change %.40q of a deleted topic; upgrade it",
+			c.Kind)
 	case t == nil || t.Deletion != c.Deletion:
 		// A late request must not purge or undelete a later deletion of the same topic ID.
 		result.Unlisted = true

@@ -19,13 +19,17 @@ type DirectoryAssignment struct {
 
 // AssignDirectories records where a broker keeps its replicas, and returns an error (or nil) for each. A replica that
 // is assigned to a directory that is not online goes offline. (Kafka's AssignReplicasToDirs, KIP-858.)
-func (c *Controller) AssignDirectories(ctx context.Context, broker int32, brokerEpoch int64, list []DirectoryAssignment) ([]error, error) {
+func (c *Controller) AssignDirectories(
+	ctx context.Context, broker int32, brokerEpoch int64, list []DirectoryAssignment,
+) ([]error, error) {
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
 		return assignDirectories(img, broker, brokerEpoch, list, &g.Rules, g.sessions)
 	})
 }
 
-func assignDirectories(img *metadata.Image, broker int32, brokerEpoch int64, list []DirectoryAssignment, rules *Rules, s *sessions) ([]metadata.Record, []error, error) {
+func assignDirectories(
+	img *metadata.Image, broker int32, brokerEpoch int64, list []DirectoryAssignment, rules *Rules, s *sessions,
+) ([]metadata.Record, []error, error) {
 	if err := checkBrokerEpoch(img.Broker(broker), broker, brokerEpoch); err != nil {
 		return nil, nil, err
 	}
@@ -48,7 +52,8 @@ func assignDirectories(img *metadata.Image, broker int32, brokerEpoch int64, lis
 			c = w.of(t, p, a.Cause)
 		}
 		if c == nil {
-			results[i] = reject(EligibleLeadersNotAvailable, "cannot take the replica of %s-%d offline: no other in-sync replica can take over", t.Name, a.Partition)
+			results[i] = reject(EligibleLeadersNotAvailable,
+				"cannot take the replica of %s-%d offline: no other in-sync replica can take over", t.Name, a.Partition)
 			continue
 		}
 		changed[p] = true
@@ -60,7 +65,9 @@ func assignDirectories(img *metadata.Image, broker int32, brokerEpoch int64, lis
 	return records, results, nil
 }
 
-func findReplica(img *metadata.Image, a DirectoryAssignment, broker int32) (*metadata.Topic, *metadata.Partition, error) {
+func findReplica(
+	img *metadata.Image, a DirectoryAssignment, broker int32,
+) (*metadata.Topic, *metadata.Partition, error) {
 	t := img.TopicByID(a.TopicID)
 	switch {
 	case t == nil:
@@ -76,7 +83,9 @@ func findReplica(img *metadata.Image, a DirectoryAssignment, broker int32) (*met
 }
 
 // assign returns the change that assigns a replica to a directory.
-func (s *partitionChanges) assign(t *metadata.Topic, p *metadata.Partition, broker int32, dir uuid.UUID) *partitionChange {
+func (s *partitionChanges) assign(
+	t *metadata.Topic, p *metadata.Partition, broker int32, dir uuid.UUID,
+) *partitionChange {
 	c := s.of(t, p)
 	c.moved, c.movedOn = &dir, broker
 	if !s.img.Broker(broker).Serves(dir) {
@@ -84,7 +93,8 @@ func (s *partitionChanges) assign(t *metadata.Topic, p *metadata.Partition, brok
 	}
 	was, _ := p.Directory(broker)
 	wasOffline := !s.img.Broker(broker).Serves(was)
-	// The replica may restart empty on another disk, so it must not be elected as the last known leader. An only replica keeps that role, because no other one could lead.
+	// The replica may restart empty on another disk, so it must not be elected as the last known leader. An only
+	// replica keeps that role, because no other one could lead.
 	if wasOffline && len(p.Replicas) > 1 {
 		c.lastKnown = exclude(c.lastKnown, []int32{broker})
 	}
@@ -101,7 +111,9 @@ func (c *Controller) DirectoriesOffline(ctx context.Context, broker int32, broke
 	return err
 }
 
-func directoriesOffline(img *metadata.Image, broker int32, brokerEpoch int64, dirs []uuid.UUID, rules *Rules) ([]metadata.Record, error) {
+func directoriesOffline(
+	img *metadata.Image, broker int32, brokerEpoch int64, dirs []uuid.UUID, rules *Rules,
+) ([]metadata.Record, error) {
 	b := img.Broker(broker)
 	if err := checkBrokerEpoch(b, broker, brokerEpoch); err != nil {
 		return nil, err
@@ -122,7 +134,8 @@ func directoriesOffline(img *metadata.Image, broker int32, brokerEpoch int64, di
 		return changes.of(t, p).without(broker)
 	})
 	change := metadata.NewBrokerRegistrationChangeRecord()
-	change.BrokerID, change.BrokerEpoch, change.LogDirs = broker, brokerEpoch, left
+	change.BrokerID, change.BrokerEpoch = broker, brokerEpoch
+	change.LogDirs = left
 	return append(records, change), nil
 }
 
@@ -135,7 +148,9 @@ func (c *Controller) CordonDirectories(ctx context.Context, broker int32, broker
 	})
 }
 
-func cordonDirectories(img *metadata.Image, broker int32, brokerEpoch int64, dirs []uuid.UUID) ([]metadata.Record, error) {
+func cordonDirectories(
+	img *metadata.Image, broker int32, brokerEpoch int64, dirs []uuid.UUID,
+) ([]metadata.Record, error) {
 	b := img.Broker(broker)
 	if err := checkBrokerEpoch(b, broker, brokerEpoch); err != nil {
 		return nil, err
@@ -143,16 +158,18 @@ func cordonDirectories(img *metadata.Image, broker int32, brokerEpoch int64, dir
 	cordoned := append([]uuid.UUID{}, dirs...) // nil would mean no change
 	slices.SortFunc(cordoned, uuid.Compare)
 	// Every heartbeat repeats the list, so an unchanged one must produce no record.
-	if slices.Equal(cordoned, b.CordonedLogDirs) || !metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
+	unchanged := slices.Equal(cordoned, b.CordonedLogDirs)
+	if unchanged || !metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
 		return nil, nil
 	}
 	change := metadata.NewBrokerRegistrationChangeRecord()
-	change.BrokerID, change.BrokerEpoch, change.CordonedLogDirs = broker, brokerEpoch, cordoned
+	change.BrokerID, change.BrokerEpoch = broker, brokerEpoch
+	change.CordonedLogDirs = cordoned
 	return []metadata.Record{change}, nil
 }
 
-// giveUpLostDisk lets an unclean election choose the only replica of a partition although its broker runs without the replica's disk.
-// The broker creates the log in another directory, and continues after the tier if there is one.
+// giveUpLostDisk lets an unclean election choose the only replica of a partition although its broker runs without the
+// replica's disk. The broker creates the log in another directory, and continues after the tier if there is one.
 func (c *partitionChange) giveUpLostDisk() {
 	b := c.set.broker(c.replicas[0])
 	// A single node reports no logs, but announces mirroring like every gregor broker.
@@ -162,6 +179,7 @@ func (c *partitionChange) giveUpLostDisk() {
 	hasOnlyOtherDisks := runsGregor && len(b.LogDirs) > 0 && !b.Serves(c.directory(b.ID))
 	// With more replicas, another one may have the records, and an empty log must not win over it.
 	if len(c.replicas) == 1 && hasOnlyOtherDisks {
-		c.moved, c.movedOn, c.recovery = &b.LogDirs[0], b.ID, metadata.Recovering
+		c.moved, c.movedOn = &b.LogDirs[0], b.ID
+		c.recovery = metadata.Recovering
 	}
 }

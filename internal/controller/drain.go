@@ -10,8 +10,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
-// A drain is an operator's intent to empty a broker. Kafka's cordon cannot express it, because only a running broker can be
-// cordoned, and only since metadata.version 4.3. Unlike a cordon, a drain rejects nothing: it only steers the choice of brokers.
+// A drain is an operator's intent to empty a broker. Kafka's cordon cannot express it, because only a running broker
+// can be cordoned, and only since metadata.version 4.3. Unlike a cordon, a drain rejects nothing: it only steers the
+// choice of brokers.
 type drain struct {
 	Epoch int64 `json:"epoch"` // of the broker when it last had replicas
 }
@@ -35,7 +36,8 @@ func DrainedBrokers(img *metadata.Image) []extension.DrainedBroker {
 	return list
 }
 
-// ChangeDrains marks brokers as drained, or ends that. It ignores those that are not registered, because they get no replicas anyway.
+// ChangeDrains marks brokers as drained, or ends that. It ignores those that are not registered, because they get no
+// replicas anyway.
 func (c *Controller) ChangeDrains(ctx context.Context, change extension.DrainChange) error {
 	_, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, struct{}, error) {
 		if !change.Drained {
@@ -60,8 +62,8 @@ func drainRecord(broker int32, epoch int64) metadata.Record {
 	return setConfig(MovesResource, drainKey(broker), string(text))
 }
 
-// continueDrain returns the records for a broker that registers with a new epoch. A restart before it is empty is a crash in the
-// middle of its drain, and not the maintenance for which it was drained.
+// continueDrain returns the records for a broker that registers with a new epoch. A restart before it is empty is a
+// crash in the middle of its drain, and not the maintenance for which it was drained.
 func continueDrain(img *metadata.Image, broker int32, epoch int64) []metadata.Record {
 	if !isDrained(img, broker) || img.ReplicaCounts(broker).Replicas == 0 {
 		return nil
@@ -78,8 +80,8 @@ func endDrains(img *metadata.Image, brokers []int32) (records []metadata.Record)
 	return records
 }
 
-// wantedAgain returns the brokers that an operator's reassignment gives a partition to, or lets keep one that they were about to
-// lose. That contradicts a drain of them, and is the newer intent.
+// wantedAgain returns the brokers that an operator's reassignment gives a partition to, or lets keep one that they were
+// about to lose. That contradicts a drain of them, and is the newer intent.
 func wantedAgain(p *metadata.Partition, a Reassignment) []int32 {
 	if a.Replicas == nil {
 		return slices.Clone(p.RemovingReplicas)

@@ -12,16 +12,17 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// A process that registers with the log directories of a registered broker has either restarted, or runs on a copy of the
-// disk. Kafka makes both wait for the session. This controller waits only until it knows that the old process has ended.
+// A process that registers with the log directories of a registered broker has either restarted, or runs on a copy of
+// the disk. Kafka makes both wait for the session. This controller waits only until it knows that the old process has
+// ended.
 
 const (
 	// A registration that cannot be decided yet is checked at this interval, and rejected after undecidedMax.
 	undecidedInterval = 20 * time.Millisecond
 	undecidedMax      = 3 * time.Second
 
-	// copyHeartbeats is how many heartbeats of the registered process show that a new one is a copy. A single one may have
-	// been in transit during a restart.
+	// copyHeartbeats is how many heartbeats of the registered process show that a new one is a copy. A single one may
+	// have been in transit during a restart.
 	copyHeartbeats = 2
 
 	applicantsMax = 8 // for one broker ID
@@ -40,23 +41,26 @@ type applicant struct {
 // would make a restarted broker back off for longer.
 func (c *Controller) registerWhenDecided(ctx context.Context, r Registration, register decision[int64]) (int64, error) {
 	for end := time.Now().Add(undecidedMax); ; {
-		epoch, err := decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, int64, error) {
-			if err := c.sessions.checkCopy(img, &r, g); err != nil {
-				return nil, -1, err
-			}
-			return register(img, g)
-		})
+		epoch, err := decide(ctx, c, false,
+			func(img *metadata.Image, g decisionContext) ([]metadata.Record, int64, error) {
+				if err := c.sessions.checkCopy(img, &r, g); err != nil {
+					return nil, -1, err
+				}
+				return register(img, g)
+			})
 		if !errors.Is(err, errUndecided) {
 			return epoch, err
 		}
 		if time.Now().After(end) || backoff.Sleep(ctx, undecidedInterval) != nil {
-			return -1, reject(DuplicateBrokerRegistration, "broker %d is registered with the same log directories and may still be running; the new process can register when that session expires", r.ID)
+			return -1, reject(DuplicateBrokerRegistration,
+				"broker %d is registered with the same log directories and may still be running; the new process can register when that session expires",
+				r.ID)
 		}
 	}
 }
 
-// checkCopy rejects a registration from a copy of a running broker's disk. It returns errUndecided if it cannot tell yet.
-// A known copy waits for a whole session even if the original stops, so that it does not overtake a restart.
+// checkCopy rejects a registration from a copy of a running broker's disk. It returns errUndecided if it cannot tell
+// yet. A known copy waits for a whole session even if the original stops, so that it does not overtake a restart.
 func (s *sessions) checkCopy(img *metadata.Image, r *Registration, g decisionContext) error {
 	old := img.Broker(r.ID)
 	newProcess := old != nil && old.IncarnationID != r.IncarnationID
@@ -72,7 +76,9 @@ func (s *sessions) checkCopy(img *metadata.Image, r *Registration, g decisionCon
 	switch {
 	case isKnownCopy && g.now.Sub(list[i].last) <= s.timeout:
 		// The copy has stale logs. It must not take over while the original may still restart.
-		return reject(DuplicateBrokerRegistration, "broker %d is running, and a process on a copy of its disk tries to register; stop the copy, or give it empty log directories and another node.id", r.ID)
+		return reject(DuplicateBrokerRegistration,
+			"broker %d is running, and a process on a copy of its disk tries to register; stop the copy, or give it empty log directories and another node.id",
+			r.ID)
 	case s.hasEnded(old, r, g.now):
 		if i >= 0 {
 			s.applicants[r.ID] = slices.Delete(list, i, i+1)
@@ -91,8 +97,11 @@ func (s *sessions) hasEnded(old *metadata.Broker, r *Registration, now time.Time
 	if !s.valid(old, now) || r.PreviousEpoch == old.Epoch { // only a clean shutdown stores the epoch
 		return true
 	}
-	known, limit := s.known[old.ID], s.silenceLimit(old)
-	moved := slices.ContainsFunc(r.Endpoints, func(e metadata.BrokerEndpoint) bool { return !slices.Contains(old.Endpoints, e) })
+	known := s.known[old.ID]
+	limit := s.silenceLimit(old)
+	moved := slices.ContainsFunc(r.Endpoints, func(e metadata.BrokerEndpoint) bool {
+		return !slices.Contains(old.Endpoints, e)
+	})
 	closed := known.connection != nil && known.connection.Err() != nil
 	silence := min(now.Sub(known.lastHeartbeat), now.Sub(known.reported))
 	switch {

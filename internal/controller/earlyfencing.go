@@ -10,8 +10,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
-// Fencing a broker before its session expires must not risk records that Kafka would keep. It therefore neither lets one
-// replica commit records alone, nor causes an unclean election. Nor must it interrupt a partition that Kafka would not.
+// Fencing a broker before its session expires must not risk records that Kafka would keep. It therefore neither lets
+// one replica commit records alone, nor causes an unclean election. Nor must it interrupt a partition that Kafka would
+// not.
 
 // A removal takes a fenced broker out of the ISRs and leaderships in which fenceEarly has left it.
 type removal struct {
@@ -23,8 +24,8 @@ type removal struct {
 // watermark of such a partition waits for the broker, as it does in Kafka until the session expires. Without an ELR,
 // the broker stays in every ISR of two, because nothing else would record that it has all committed records.
 //
-// A broker that is only silent may be paused. It keeps the partitions that no other broker can lead, so that their clients wait
-// for it instead of failing.
+// A broker that is only silent may be paused. It keeps the partitions that no other broker can lead, so that their
+// clients wait for it instead of failing.
 func fenceEarly(img *metadata.Image, b *metadata.Broker, reason liveness.Reason, rules *Rules) []metadata.Record {
 	changes, fencing := fencingOf(img, b, rules)
 	return append(changes.each(img.PartitionsOf(b.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
@@ -32,7 +33,8 @@ func fenceEarly(img *metadata.Image, b *metadata.Broker, reason liveness.Reason,
 			return nil
 		}
 		c := changes.of(t, p)
-		// With min.insync.replicas=1, the other member would commit records that have only one copy. Without an ELR, it would be the only candidate for leader after a power loss.
+		// With min.insync.replicas=1, the other member would commit records that have only one copy. Without an ELR, it
+		// would be the only candidate for leader after a power loss.
 		wouldCommitAlone := len(p.ISR) == 2 && (c.minISR() == 1 || !changes.elr)
 		if !wouldCommitAlone {
 			c.without(b.ID)
@@ -115,11 +117,12 @@ func (s *sessions) dueRemoval(img *metadata.Image, g decisionContext) (records [
 // completeFencings makes the removals that are due. It does not wait for the commit.
 func (c *Controller) completeFencings() {
 	for {
-		v := propose(context.Background(), c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, bool, error) {
-			c.sessions.enterEpoch(img, g)
-			records, due := c.sessions.dueRemoval(img, g)
-			return records, due, nil
-		})
+		v := propose(context.Background(), c, false,
+			func(img *metadata.Image, g decisionContext) ([]metadata.Record, bool, error) {
+				c.sessions.enterEpoch(img, g)
+				records, due := c.sessions.dueRemoval(img, g)
+				return records, due, nil
+			})
 		if !v.response || v.err != nil {
 			return
 		}

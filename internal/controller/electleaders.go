@@ -26,7 +26,9 @@ type ElectedLeader struct {
 
 // ElectLeaders elects the leader of each partition independently. If partitions is nil, it covers all partitions, and
 // omits those that need no election from the result.
-func (c *Controller) ElectLeaders(ctx context.Context, kind ElectionType, partitions []topic.Partition) ([]ElectedLeader, error) {
+func (c *Controller) ElectLeaders(
+	ctx context.Context, kind ElectionType, partitions []topic.Partition,
+) ([]ElectedLeader, error) {
 	if kind == ElectUnclean {
 		// Without the reports, the election could choose an empty replica although a complete one is running.
 		if err := c.awaitLogReports(ctx, partitions); err != nil {
@@ -39,12 +41,14 @@ func (c *Controller) ElectLeaders(ctx context.Context, kind ElectionType, partit
 	return c.elect(ctx, kind, partitions)
 }
 
-// electAll runs the elections of all partitions that need one. A client cannot split such a request, so it may take several
-// commits, between which other requests are served. After an error, some of the elections may have been committed.
+// electAll runs the elections of all partitions that need one. A client cannot split such a request, so it may take
+// several commits, between which other requests are served. After an error, some of the elections may have been
+// committed.
 func (c *Controller) electAll(ctx context.Context, kind ElectionType) (elected []ElectedLeader, err error) {
-	candidates, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []topic.Partition, error) {
-		return nil, kind.candidates(img), kind.check()
-	})
+	candidates, err := decide(ctx, c, false,
+		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []topic.Partition, error) {
+			return nil, kind.candidates(img), kind.check()
+		})
 	if err != nil {
 		return nil, err
 	}
@@ -60,20 +64,25 @@ func (c *Controller) electAll(ctx context.Context, kind ElectionType) (elected [
 	}), nil
 }
 
-func (c *Controller) elect(ctx context.Context, kind ElectionType, partitions []topic.Partition) ([]ElectedLeader, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ElectedLeader, error) {
-		survey := c.surveyAt(img, g)
-		return electLeaders(img, kind, partitions, &g.Rules, func(at topic.Partition) bestlog.Decision {
-			d, _ := survey.uncleanDecision(img, at, g.now)
-			return d
+func (c *Controller) elect(
+	ctx context.Context, kind ElectionType, partitions []topic.Partition,
+) ([]ElectedLeader, error) {
+	return decide(ctx, c, false,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ElectedLeader, error) {
+			survey := c.surveyAt(img, g)
+			return electLeaders(img, kind, partitions, &g.Rules, func(at topic.Partition) bestlog.Decision {
+				d, _ := survey.uncleanDecision(img, at, g.now)
+				return d
+			})
 		})
-	})
 }
 
 // A bestLogFunc decides the unclean election of a partition.
 type bestLogFunc func(topic.Partition) bestlog.Decision
 
-func electLeaders(img *metadata.Image, kind ElectionType, partitions []topic.Partition, rules *Rules, best bestLogFunc) (records []metadata.Record, elected []ElectedLeader, err error) {
+func electLeaders(
+	img *metadata.Image, kind ElectionType, partitions []topic.Partition, rules *Rules, best bestLogFunc,
+) (records []metadata.Record, elected []ElectedLeader, err error) {
 	if err := kind.check(); err != nil {
 		return nil, nil, err
 	}
@@ -125,7 +134,9 @@ func (kind ElectionType) isSatisfiedBy(p *metadata.Partition) bool {
 }
 
 // electLeader elects the leader of one partition. done means that the same request has already elected it.
-func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, done bool, best bestLogFunc) (*metadata.PartitionChangeRecord, error) {
+func (s *partitionChanges) electLeader(
+	at topic.Partition, kind ElectionType, done bool, best bestLogFunc,
+) (*metadata.PartitionChangeRecord, error) {
 	t, p := s.img.Topic(at.Topic), s.img.Partition(at)
 	switch {
 	case t == nil:
@@ -134,13 +145,16 @@ func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, do
 		return nil, reject(UnknownTopicOrPartition, "No such partition as %s", at)
 	case done || kind.isSatisfiedBy(p):
 		// With done, a second record would be decided on the partition from before the first election.
-		return nil, reject(ElectionNotNeeded, "Leader election not needed for topic partition. %s already has broker %d as its leader.", at, p.Leader)
+		return nil, reject(ElectionNotNeeded,
+			"Leader election not needed for topic partition. %s already has broker %d as its leader.", at, p.Leader)
 	}
 	c := s.of(t, p)
 	c.election = electPreferred
 	if kind == ElectUnclean {
 		d := best(at)
-		c.election, c.best, c.compared = electUnclean, d.Best, &d
+		c.election = electUnclean
+		c.best = d.Best
+		c.compared = &d
 		// The operator accepts data loss, so an only replica whose disk is gone may start again on another one.
 		c.giveUpLostDisk()
 	}
@@ -150,9 +164,12 @@ func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, do
 		r.TopicID, r.PartitionID = t.ID, at.Partition
 		return r, nil
 	case kind == ElectPreferred:
-		return nil, reject(PreferredLeaderNotAvailable, "The preferred leader was not available. Replica %d of %s is out of sync, fenced or offline, or its broker has a full or stalled disk.", p.Replicas[0], at)
+		return nil, reject(PreferredLeaderNotAvailable,
+			"The preferred leader was not available. Replica %d of %s is out of sync, fenced or offline, or its broker has a full or stalled disk.",
+			p.Replicas[0], at)
 	}
-	return nil, reject(EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available. All replicas of %s are fenced or offline.", at)
+	return nil, reject(EligibleLeadersNotAvailable,
+		"Eligible topic partition leaders are not available. All replicas of %s are fenced or offline.", at)
 }
 
 // electionsMax limits the automatic elections in one batch, as Kafka does.
@@ -162,20 +179,22 @@ const electionsMax = 1000
 // KRaft mode, it ignores leader.imbalance.per.broker.percentage.
 func balanceLeaders(img *metadata.Image, rules *Rules) []metadata.Record {
 	changes := newPartitionChanges(img, rules, nil)
-	return changes.upTo(electionsMax, img.Imbalanced(), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-		c := changes.of(t, p)
-		c.election = electPreferred
-		return c
-	})
+	return changes.upTo(electionsMax, img.Imbalanced(),
+		func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+			c := changes.of(t, p)
+			c.election = electPreferred
+			return c
+		})
 }
 
 // electUncleanly elects leaders for the leaderless partitions that allow unclean elections.
 func electUncleanly(img *metadata.Image, rules *Rules) []metadata.Record {
 	changes := newPartitionChanges(img, rules, nil)
-	return changes.upTo(electionsMax, img.Leaderless(), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-		if !changes.rules(t.Name).Unclean {
-			return nil
-		}
-		return changes.of(t, p)
-	})
+	return changes.upTo(electionsMax, img.Leaderless(),
+		func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+			if !changes.rules(t.Name).Unclean {
+				return nil
+			}
+			return changes.of(t, p)
+		})
 }

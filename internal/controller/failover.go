@@ -58,21 +58,22 @@ func (c *Controller) findFailed(img *metadata.Image, rules *Rules, now time.Time
 func (c *Controller) fenceFailed() {
 	c.completeFencings()
 	for {
-		v := propose(context.Background(), c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *failover, error) {
-			c.sessions.enterEpoch(img, g)
-			f := c.findFailed(img, &g.Rules, g.now)
-			if f == nil {
-				return nil, nil, nil
-			}
-			var records []metadata.Record
-			if f.reason == liveness.Expired {
-				records = fence(img, f.broker, &g.Rules)
-			} else {
-				records = fenceEarly(img, f.broker, f.reason, &g.Rules)
-			}
-			f.offset = g.nextOffset + int64(len(records)) - 1
-			return records, f, nil
-		})
+		v := propose(context.Background(), c, false,
+			func(img *metadata.Image, g decisionContext) ([]metadata.Record, *failover, error) {
+				c.sessions.enterEpoch(img, g)
+				f := c.findFailed(img, &g.Rules, g.now)
+				if f == nil {
+					return nil, nil, nil
+				}
+				var records []metadata.Record
+				if f.reason == liveness.Expired {
+					records = fence(img, f.broker, &g.Rules)
+				} else {
+					records = fenceEarly(img, f.broker, f.reason, &g.Rules)
+				}
+				f.offset = g.nextOffset + int64(len(records)) - 1
+				return records, f, nil
+			})
 		f := v.response
 		if f == nil || v.err != nil { // an error means that this is no longer the active controller
 			return
@@ -80,7 +81,10 @@ func (c *Controller) fenceFailed() {
 		c.opts.Liveness.Fenced(f.broker)
 		c.sessions.beginFailover(f)
 		message, _ := c.failoverTimes.describe(f.reason)
-		c.opts.Logger.Warn(message, "broker", f.broker.ID, "reason", string(f.reason), "after", c.opts.Now().Sub(f.began).Round(time.Millisecond))
+		c.opts.Logger.Warn(message,
+			"broker", f.broker.ID,
+			"reason", string(f.reason),
+			"after", c.opts.Now().Sub(f.began).Round(time.Millisecond))
 	}
 }
 
@@ -94,7 +98,10 @@ func (s *sessions) beginFailover(f *failover) {
 	if f.reason == liveness.Stopped {
 		delete(s.known, f.broker.ID)
 	}
-	s.failovers = append(slices.DeleteFunc(s.failovers, func(old *failover) bool { return old.broker.ID == f.broker.ID }), f)
+	s.failovers = append(slices.DeleteFunc(s.failovers, func(old *failover) bool {
+		return old.broker.ID == f.broker.ID
+	}),
+		f)
 }
 
 // completeFailovers reports the failovers that all active brokers have applied, according to their heartbeats.
@@ -111,7 +118,9 @@ func (c *Controller) completeFailovers(img *metadata.Image, now time.Time) {
 		took := now.Sub(f.began)
 		_, times := c.failoverTimes.describe(f.reason)
 		times.Observe(took)
-		c.opts.Logger.Info("failover complete: all active brokers know the new leaders", "broker", f.broker.ID, "took", took.Round(time.Millisecond))
+		c.opts.Logger.Info("failover complete: all active brokers know the new leaders",
+			"broker", f.broker.ID,
+			"took", took.Round(time.Millisecond))
 		return true
 	})
 }

@@ -27,16 +27,22 @@ type Voters struct {
 
 // UpdateFeatures applies all updates or none. It only validates an update of kraft.version, which the quorum then
 // applies.
-func (c *Controller) UpdateFeatures(ctx context.Context, updates []FeatureUpdate, voters Voters, validateOnly bool) error {
-	_, err := decide(ctx, c, validateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, struct{}, error) {
-		records, err := updateFeatures(img, updates, voters, &g.Rules)
-		return records, struct{}{}, err
-	})
+func (c *Controller) UpdateFeatures(
+	ctx context.Context, updates []FeatureUpdate, voters Voters, validateOnly bool,
+) error {
+	_, err := decide(ctx, c, validateOnly,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, struct{}, error) {
+			records, err := updateFeatures(img, updates, voters, &g.Rules)
+			return records, struct{}{}, err
+		})
 	return err
 }
 
-func updateFeatures(img *metadata.Image, updates []FeatureUpdate, voters Voters, rules *Rules) (records []metadata.Record, err error) {
-	levels, named := map[string]int16{}, map[string]bool{}
+func updateFeatures(
+	img *metadata.Image, updates []FeatureUpdate, voters Voters, rules *Rules,
+) (records []metadata.Record, err error) {
+	levels := map[string]int16{}
+	named := map[string]bool{}
 	maps.Copy(levels, img.Features())
 	levels[metadata.KRaftVersion] = voters.KRaftVersion
 	for _, u := range updates {
@@ -61,17 +67,23 @@ func updateFeatures(img *metadata.Image, updates []FeatureUpdate, voters Voters,
 	}
 	needs := func(name string, level int16) error {
 		if levels[name] > 0 && levels[metadata.MetadataVersion] < level {
-			return RejectFeatureUpdate(name, levels[name], fmt.Sprintf("%s could not be set to %d because it depends on %s level %d", name, levels[name], metadata.MetadataVersion, level))
+			why := fmt.Sprintf("%s could not be set to %d because it depends on %s level %d",
+				name, levels[name], metadata.MetadataVersion, level)
+			return RejectFeatureUpdate(name, levels[name], why)
 		}
 		return nil
 	}
-	return records, cmp.Or(needs(metadata.ELRVersion, metadata.Level4_0IV1), needs(metadata.KRaftVersion, metadata.Level3_9IV0))
+	return records, cmp.Or(
+		needs(metadata.ELRVersion, metadata.Level4_0IV1),
+		needs(metadata.KRaftVersion, metadata.Level3_9IV0),
+	)
 }
 
 // RejectFeatureUpdate returns the error for a request that cannot set a feature to a level.
 func RejectFeatureUpdate(name string, level int16, why string) error {
-	return reject(InvalidUpdateVersion, "The update failed for all features since the following feature had an error: "+
-		"Invalid update version %d for feature %s. %s", level, escaped(name), why)
+	return reject(InvalidUpdateVersion,
+		"The update failed for all features since the following feature had an error: Invalid update version %d for feature %s. %s",
+		level, escaped(name), why)
 }
 
 // checkDirection returns why a feature may not change from the given level, or "" if it may.
@@ -103,7 +115,8 @@ func downgradeLosesMetadata(u FeatureUpdate, from int16) bool {
 
 // findUnsupported describes a node that is not known to support the new level, or returns "".
 func findUnsupported(img *metadata.Image, u FeatureUpdate, voters Voters) string {
-	why := describeUnsupported(fmt.Sprintf("Local controller %d", voters.Self), metadata.BrokerFeatures(), u.Name, u.Level)
+	local := fmt.Sprintf("Local controller %d", voters.Self)
+	why := describeUnsupported(local, metadata.BrokerFeatures(), u.Name, u.Level)
 	for _, b := range img.Brokers() {
 		why = cmp.Or(why, describeUnsupported(fmt.Sprintf("Broker %d", b.ID), b.Features, u.Name, u.Level))
 	}
@@ -152,12 +165,16 @@ func ELRRecords(minISR int) []metadata.Record {
 
 // ClusterMinISRRecord returns the record that sets the cluster-wide min.insync.replicas.
 func ClusterMinISRRecord(minISR int) metadata.Record {
-	return &metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: minISRKey, Value: new(strconv.Itoa(minISR))}
+	return &metadata.ConfigRecord{
+		ResourceType: metadata.ResourceBroker,
+		Name:         minISRKey,
+		Value:        new(strconv.Itoa(minISR)),
+	}
 }
 
-// restoreClusterMinISR sets min.insync.replicas in a cluster that has eligible leader replicas but lacks that record. It takes
-// the highest value of the controller and the unfenced brokers, so that no leader requires fewer replicas than before. It
-// waits while the value of an unfenced broker is unknown.
+// restoreClusterMinISR sets min.insync.replicas in a cluster that has eligible leader replicas but lacks that record.
+// It takes the highest value of the controller and the unfenced brokers, so that no leader requires fewer replicas than
+// before. It waits while the value of an unfenced broker is unknown.
 func restoreClusterMinISR(img *metadata.Image, rules *Rules) []metadata.Record {
 	if _, set := img.Configs(clusterDefaults)[minISRKey]; set || img.Feature(metadata.ELRVersion) == 0 {
 		return nil
@@ -188,7 +205,8 @@ func enableELR(img *metadata.Image, rules *Rules) []metadata.Record {
 	if err != nil {
 		minISR = highestMinISR(img, rules)
 	}
-	var nodes []string // with configs of their own: brokers, dedicated controllers, and nodes that are no longer registered
+	// The nodes with configs of their own: brokers, dedicated controllers, and nodes that are no longer registered.
+	var nodes []string
 	for r := range img.ConfigResources() {
 		if r.Type == metadata.ResourceBroker && r.Name != "" {
 			nodes = append(nodes, r.Name)
@@ -215,7 +233,9 @@ func checkMinISR(img *metadata.Image, r metadata.ConfigResource, after map[strin
 	if was == is || setsClusterWide || removesFromBroker {
 		return nil
 	}
-	return reject(InvalidConfig, "while %s is 1, the cluster-wide %s cannot be deleted, and it cannot be set for a single broker", metadata.ELRVersion, minISRKey)
+	return reject(InvalidConfig,
+		"while %s is 1, the cluster-wide %s cannot be deleted, and it cannot be set for a single broker",
+		metadata.ELRVersion, minISRKey)
 }
 
 // RegisterController records a controller's endpoints and supported features. (KIP-919)
@@ -241,7 +261,8 @@ func (c *Controller) UnregisterController(ctx context.Context, id int32) error {
 
 func needLevel(img *metadata.Image, level int16) error {
 	if has := img.Feature(metadata.MetadataVersion); has < level {
-		return reject(UnsupportedVersion, "the cluster has %s %d, but this operation requires at least %d", metadata.MetadataVersion, has, level)
+		return reject(UnsupportedVersion, "the cluster has %s %d, but this operation requires at least %d",
+			metadata.MetadataVersion, has, level)
 	}
 	return nil
 }

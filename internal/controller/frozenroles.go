@@ -42,7 +42,8 @@ func DecodeFrozenRoles(value []byte) *FrozenRoles {
 			if size <= 0 || n > math.MaxInt32 {
 				return nil
 			}
-			r.Led[id], value = append(r.Led[id], int32(n)), value[size:]
+			r.Led[id] = append(r.Led[id], int32(n))
+			value = value[size:]
 		}
 	}
 	if len(value) > 0 {
@@ -74,9 +75,9 @@ func (r *FrozenRoles) missedElections(img *metadata.Image, broker int32) map[*me
 	return missed
 }
 
-// electEligible returns a change that elects an ELR member on a healthy broker, or nil if there is none. The ISR moves to
-// the ELR, as if its members were fenced. The ELR has all committed records, but none that the leader has accepted with
-// acks=1, so the leader must have missed its election.
+// electEligible returns a change that elects an ELR member on a healthy broker, or nil if there is none. The ISR moves
+// to the ELR, as if its members were fenced. The ELR has all committed records, but none that the leader has accepted
+// with acks=1, so the leader must have missed its election.
 func (w withdrawal) electEligible(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 	c := w.changes.of(t, p)
 	i := slices.IndexFunc(p.ELR, func(id int32) bool {
@@ -91,6 +92,7 @@ func (w withdrawal) electEligible(t *metadata.Topic, p *metadata.Partition) *par
 	if len(p.ISR) >= c.minISR() {
 		return nil
 	}
-	c.isr, c.first = nil, p.ELR[i]
+	c.isr = nil
+	c.first = p.ELR[i]
 	return c
 }

@@ -17,7 +17,10 @@ type Heartbeat struct {
 	MetadataOffset int64 // the highest metadata offset that the broker has applied
 	WantFence      bool  // the broker is not ready to serve
 	WantShutdown   bool
-	Unwritable     bool // none of its replicas can write; overrides WantFence, which is then set for Kafka's controllers
+
+	// Unwritable means that none of the broker's replicas can write. It overrides WantFence, which is then set for
+	// Kafka's controllers.
+	Unwritable bool
 
 	Rollback *suspension.Report // nil unless the broker has noticed that the metadata has gone back
 
@@ -49,27 +52,30 @@ func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) (HeartbeatRespo
 	if b := img.Broker(h.Broker); b != nil && b.Epoch == h.BrokerEpoch { // recorded here, because the queue may be long
 		defer c.opts.Liveness.Heartbeat(img, b, h.Contacts, h.Unreached, h.Connection)()
 	}
-	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, HeartbeatResponse, error) {
-		// The decision may run again, so it must not modify the request.
-		h := h
-		c.surveyAt(img, g).recordHeartbeat(img, &h, g.now.Add(c.opts.SessionTimeout))
-		b := img.Broker(h.Broker)
-		flapping := b != nil && b.Fenced && c.opts.Liveness.Holds(b)
-		if flapping && !needed(img, b.ID, &g.Rules) {
-			h.WantFence = true
-		}
-		defer c.completeFailovers(img, g.now)
-		records, a, err := c.sessions.heartbeat(img, &h, g)
-		if a.CaughtUp {
-			a.Suspects = c.opts.Liveness.Suspects(img, h.Broker)
-		}
-		return records, a, err
-	})
+	return decide(ctx, c, false,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, HeartbeatResponse, error) {
+			// The decision may run again, so it must not modify the request.
+			h := h
+			c.surveyAt(img, g).recordHeartbeat(img, &h, g.now.Add(c.opts.SessionTimeout))
+			b := img.Broker(h.Broker)
+			flapping := b != nil && b.Fenced && c.opts.Liveness.Holds(b)
+			if flapping && !needed(img, b.ID, &g.Rules) {
+				h.WantFence = true
+			}
+			defer c.completeFailovers(img, g.now)
+			records, a, err := c.sessions.heartbeat(img, &h, g)
+			if a.CaughtUp {
+				a.Suspects = c.opts.Liveness.Suspects(img, h.Broker)
+			}
+			return records, a, err
+		})
 }
 
 // heartbeat decides one heartbeat. If the heartbeat changes log directories or the broker's suspension.Report, only
 // that change is made. The broker's state then changes with its next heartbeat.
-func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g decisionContext) ([]metadata.Record, HeartbeatResponse, error) {
+func (s *sessions) heartbeat(
+	img *metadata.Image, h *Heartbeat, g decisionContext,
+) ([]metadata.Record, HeartbeatResponse, error) {
 	b := img.Broker(h.Broker)
 	if err := checkBrokerEpoch(b, h.Broker, h.BrokerEpoch); err != nil {
 		return nil, HeartbeatResponse{Fenced: true}, err
@@ -101,10 +107,12 @@ func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g decisionContex
 	case b.InControlledShutdown:
 		a.Shutdown = s.mayStop(img, b)
 		if a.Shutdown {
-			records, a.Fenced = fence(img, b, &g.Rules), true
+			records = fence(img, b, &g.Rules)
+			a.Fenced = true
 		}
 	case h.WantFence && !h.Unwritable:
-		// An unwritable broker sets WantFence only for Kafka's controllers. Fencing it would also stop the partitions that have no other in-sync replica.
+		// An unwritable broker sets WantFence only for Kafka's controllers. Fencing it would also stop the partitions
+		// that have no other in-sync replica.
 		records = fence(img, b, &g.Rules)
 		a.Fenced = true
 		a.Shutdown = h.WantShutdown
@@ -135,7 +143,8 @@ func (s *sessions) mayStop(img *metadata.Image, b *metadata.Broker) bool {
 	if s.known[b.ID].shutdownAt == 0 {
 		s.setShutdown(b.ID, img.Offset+1)
 	}
-	// A broker that has not applied the change would still direct clients to the stopped leader. The subtraction is on the left because lowestOffset can be math.MaxInt64.
+	// A broker that has not applied the change would still direct clients to the stopped leader. The subtraction is on
+	// the left because lowestOffset can be math.MaxInt64.
 	return !leads(img, b.ID) && s.known[b.ID].shutdownAt-1 <= s.lowestOffset(img)
 }
 
@@ -164,7 +173,8 @@ func fencingOf(img *metadata.Image, b *metadata.Broker, rules *Rules) (*partitio
 	after := *b
 	after.Fenced = true
 	change := metadata.NewBrokerRegistrationChangeRecord()
-	change.BrokerID, change.BrokerEpoch, change.Fenced = b.ID, b.Epoch, 1
+	change.BrokerID, change.BrokerEpoch = b.ID, b.Epoch
+	change.Fenced = 1
 	return newPartitionChanges(img, rules, &after), change
 }
 
@@ -173,18 +183,20 @@ func unfence(img *metadata.Image, b *metadata.Broker, rules *Rules) []metadata.R
 	after := *b
 	after.Fenced = false
 	change := metadata.NewBrokerRegistrationChangeRecord()
-	change.BrokerID, change.BrokerEpoch, change.Fenced = b.ID, b.Epoch, -1
+	change.BrokerID, change.BrokerEpoch = b.ID, b.Epoch
+	change.Fenced = -1
 	// This avoids a visit to all of the broker's partitions.
 	if img.ReplicaCounts(b.ID).Leaderless == 0 {
 		return []metadata.Record{change}
 	}
 	changes := newPartitionChanges(img, rules, &after)
-	return append([]metadata.Record{change}, changes.each(img.PartitionsOf(b.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-		if p.Leader != metadata.NoLeader || !slices.Contains(p.Replicas, b.ID) {
-			return nil
-		}
-		return changes.of(t, p)
-	})...)
+	return append([]metadata.Record{change}, changes.each(img.PartitionsOf(b.ID),
+		func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+			if p.Leader != metadata.NoLeader || !slices.Contains(p.Replicas, b.ID) {
+				return nil
+			}
+			return changes.of(t, p)
+		})...)
 }
 
 // beginShutdown returns the records that start a controlled shutdown and move the broker's leaderships to other
@@ -193,6 +205,7 @@ func beginShutdown(img *metadata.Image, b *metadata.Broker, rules *Rules) []meta
 	after := *b
 	after.InControlledShutdown = true
 	change := metadata.NewBrokerRegistrationChangeRecord()
-	change.BrokerID, change.BrokerEpoch, change.InControlledShutdown = b.ID, b.Epoch, 1
+	change.BrokerID, change.BrokerEpoch = b.ID, b.Epoch
+	change.InControlledShutdown = 1
 	return append([]metadata.Record{change}, newPartitionChanges(img, rules, &after).leave(b.ID)...)
 }

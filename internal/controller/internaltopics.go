@@ -53,8 +53,8 @@ func manualSettings(img *metadata.Image, rules *Rules) []string {
 	return splitList(value)
 }
 
-// wanted returns the value that the controller raises a setting to: the lowest that any registered broker is configured with,
-// or 0 if the operator manages the setting.
+// wanted returns the value that the controller raises a setting to: the lowest that any registered broker is configured
+// with, or 0 if the operator manages the setting.
 func (s internalSetting) wanted(img *metadata.Image, rules *Rules) int {
 	if slices.Contains(manualSettings(img, rules), s.key) {
 		return 0
@@ -72,8 +72,8 @@ func (s internalSetting) wanted(img *metadata.Image, rules *Rules) int {
 
 // growInternalTopics adds replicas on active brokers to the partitions of internal topics that have too few.
 //
-// A new replica is an ordinary follower that has yet to catch up, not part of a reassignment. So growth cannot get stuck, and it
-// does not block tools that refuse to run while a reassignment is in progress.
+// A new replica is an ordinary follower that has yet to catch up, not part of a reassignment. So growth cannot get
+// stuck, and it does not block tools that refuse to run while a reassignment is in progress.
 func growInternalTopics(img *metadata.Image, rules *Rules) (records []metadata.Record) {
 	for _, s := range internalFactors {
 		t := img.Topic(s.topic)
@@ -81,7 +81,8 @@ func growInternalTopics(img *metadata.Image, rules *Rules) (records []metadata.R
 			continue
 		}
 		factor := s.wanted(img, rules)
-		lacks := func(p *metadata.Partition) bool { // without a leader, an unclean election could choose the new, empty replica
+		// Without a leader, an unclean election could choose the new, empty replica.
+		lacks := func(p *metadata.Partition) bool {
 			return len(p.Replicas) < factor && !p.Reassigning() && p.Leader != metadata.NoLeader
 		}
 		if !slices.ContainsFunc(t.Partitions, lacks) {
@@ -90,20 +91,21 @@ func growInternalTopics(img *metadata.Image, rules *Rules) (records []metadata.R
 		place := newPlacer(img, rand.New(rand.NewPCG(0, 0))) // extend uses no randomness
 		place.count(t)
 		changes := newPartitionChanges(img, rules, nil)
-		records = append(records, changes.each(img.PartitionsIn(t.Name), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-			if !lacks(p) {
-				return nil
-			}
-			c := changes.of(t, p)
-			c.replicas = place.extend(p.Replicas, factor)
-			return c
-		})...)
+		records = append(records, changes.each(img.PartitionsIn(t.Name),
+			func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+				if !lacks(p) {
+					return nil
+				}
+				c := changes.of(t, p)
+				c.replicas = place.extend(p.Replicas, factor)
+				return c
+			})...)
 	}
 	return records[:min(len(records), recordsMax)]
 }
 
-// addMissingOverrides stores the configs that shield internal topics from the defaults. gregor's brokers apply them in any
-// case, but those of Apache Kafka and of older releases do not.
+// addMissingOverrides stores the configs that shield internal topics from the defaults. gregor's brokers apply them in
+// any case, but those of Apache Kafka and of older releases do not.
 func addMissingOverrides(img *metadata.Image, rules *Rules) (records []metadata.Record) {
 	if rules.MissingOverrides == nil {
 		return nil
@@ -115,7 +117,12 @@ func addMissingOverrides(img *metadata.Image, rules *Rules) (records []metadata.
 		}
 		missing := missingOf(t.Name)
 		for _, key := range slices.Sorted(maps.Keys(missing)) {
-			records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: t.Name, Name: key, Value: new(missing[key])})
+			records = append(records, &metadata.ConfigRecord{
+				ResourceType: metadata.ResourceTopic,
+				ResourceName: t.Name,
+				Name:         key,
+				Value:        new(missing[key]),
+			})
 		}
 	}
 	return records
@@ -146,8 +153,8 @@ func raiseInternalMinISRs(img *metadata.Image, rules *Rules) (records []metadata
 	return records
 }
 
-// raiseMinISR raises the min.insync.replicas of the setting's topic once every partition has more in-sync replicas than the
-// new value, so that its coordinator continues when one broker stops.
+// raiseMinISR raises the min.insync.replicas of the setting's topic once every partition has more in-sync replicas than
+// the new value, so that its coordinator continues when one broker stops.
 func (s internalSetting) raiseMinISR(img *metadata.Image, rules *Rules) []metadata.Record {
 	t := img.Topic(s.topic)
 	current, err := strconv.Atoi(img.TopicConfigs(s.topic)[minISRKey])
@@ -162,10 +169,16 @@ func (s internalSetting) raiseMinISR(img *metadata.Image, rules *Rules) []metada
 	if current >= value || slices.ContainsFunc(t.Partitions, tooFewInSync) {
 		return nil
 	}
-	return []metadata.Record{&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: s.topic, Name: minISRKey, Value: new(strconv.Itoa(value))}}
+	return []metadata.Record{&metadata.ConfigRecord{
+		ResourceType: metadata.ResourceTopic,
+		ResourceName: s.topic,
+		Name:         minISRKey,
+		Value:        new(strconv.Itoa(value)),
+	}}
 }
 
-// manualChoices collects the internal settings that one request lowers, so that the controller does not raise them again.
+// manualChoices collects the internal settings that one request lowers, so that the controller does not raise them
+// again.
 type manualChoices []string
 
 // factor records that an operator gave a partition of a topic that many replicas.
@@ -205,5 +218,9 @@ func (m manualChoices) records(img *metadata.Image, rules *Rules) []metadata.Rec
 	if len(after) == len(before) {
 		return nil
 	}
-	return []metadata.Record{&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: manualKey, Value: new(strings.Join(after, ","))}}
+	return []metadata.Record{&metadata.ConfigRecord{
+		ResourceType: metadata.ResourceBroker,
+		Name:         manualKey,
+		Value:        new(strings.Join(after, ",")),
+	}}
 }

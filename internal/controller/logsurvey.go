@@ -9,16 +9,16 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// A logSurvey is what the active controller knows about the logs of the partitions that have no leader. It belongs to the
-// Controller's goroutine, and to one leader epoch of the quorum. Losing it can only delay an election.
+// A logSurvey is what the active controller knows about the logs of the partitions that have no leader. It belongs to
+// the Controller's goroutine, and to one leader epoch of the quorum. Losing it can only delay an election.
 type logSurvey struct {
 	epoch   int32
 	outages map[partitionKey]*outage
 
 	starting map[int32]time.Time // until when each broker counts as loading its logs
 
-	// inherited is the metadata at the start of the epoch, or nil once it is no longer needed. survivors are the brokers that
-	// have sent a heartbeat under the registration that they have in it.
+	// inherited is the metadata at the start of the epoch, or nil once it is no longer needed. survivors are the
+	// brokers that have sent a heartbeat under the registration that they have in it.
 	inherited *metadata.Image
 	survivors map[int32]bool
 	began     time.Time
@@ -52,8 +52,12 @@ func (c *Controller) surveyAt(img *metadata.Image, g decisionContext) *logSurvey
 		return c.survey
 	}
 	s := &logSurvey{
-		epoch: g.epoch, outages: map[partitionKey]*outage{}, starting: map[int32]time.Time{},
-		inherited: img, survivors: map[int32]bool{}, began: g.now,
+		epoch:     g.epoch,
+		outages:   map[partitionKey]*outage{},
+		starting:  map[int32]time.Time{},
+		inherited: img,
+		survivors: map[int32]bool{},
+		began:     g.now,
 	}
 	if c.sessions != nil && c.opts.Leads() { // the image of an inactive controller may be stale
 		c.survey = s
@@ -100,7 +104,8 @@ func (s *logSurvey) refresh(img *metadata.Image, now time.Time) {
 // outageOf returns the current outage of a partition that has no leader.
 func (s *logSurvey) outageOf(t *metadata.Topic, n int32, now time.Time) *outage {
 	// In a later leader epoch, a leader may have changed the logs since the old reports.
-	key, p := partitionKey{t.ID, n}, t.Partitions[n]
+	key := partitionKey{t.ID, n}
+	p := t.Partitions[n]
 	o := s.outages[key]
 	if o == nil || o.first.LeaderEpoch != p.LeaderEpoch {
 		o = &outage{first: p, since: now}
@@ -116,11 +121,13 @@ func (s *logSurvey) store(img *metadata.Image, b *metadata.Broker, r *bestlog.Re
 	if err != nil || p.Leader != metadata.NoLeader || p.LeaderEpoch != r.LeaderEpoch {
 		return nil
 	}
-	o, report := s.outageOf(t, r.Partition, now), logReport{b.ID, b.Epoch, r.Offline, r.Position}
+	o := s.outageOf(t, r.Partition, now)
+	report := logReport{b.ID, b.Epoch, r.Offline, r.Position}
 	if old := o.reportOf(b.ID); old != nil {
 		*old = report // the wait does not restart, or a broker in a crash loop would prolong it without end
 	} else {
-		o.reports, o.since = append(o.reports, report), now
+		o.reports = append(o.reports, report)
+		o.since = now
 	}
 	return t
 }
@@ -135,8 +142,11 @@ func (o *outage) reportOf(broker int32) *logReport {
 }
 
 // replicas describes the replicas of a partition that has no leader, and returns how long its election has waited.
-func (s *logSurvey) replicas(img *metadata.Image, t *metadata.Topic, n int32, now time.Time) (list bestlog.Replicas, waited time.Duration) {
-	p, o := t.Partitions[n], s.outageOf(t, n, now)
+func (s *logSurvey) replicas(
+	img *metadata.Image, t *metadata.Topic, n int32, now time.Time,
+) (list bestlog.Replicas, waited time.Duration) {
+	p := t.Partitions[n]
+	o := s.outageOf(t, n, now)
 	complete, lastLeader := standingOf(p)
 	earlier := s.lastWritable(img, t, n)
 	if earlier == nil {
@@ -149,7 +159,9 @@ func (s *logSurvey) replicas(img *metadata.Image, t *metadata.Topic, n int32, no
 		earlierDir, _ := earlier.Directory(id)
 		online := b != nil && b.Serves(dir)
 		r := bestlog.Replica{
-			Broker: id, MayLead: online && b.Active(), Adding: slices.Contains(p.AddingReplicas, id),
+			Broker:         id,
+			MayLead:        online && b.Active(),
+			Adding:         slices.Contains(p.AddingReplicas, id),
 			Complete:       slices.Contains(complete, id),
 			WasComplete:    online && dir == earlierDir && slices.Contains(wasComplete, id),
 			LastLeader:     online && slices.Contains(lastLeader, id),
@@ -162,7 +174,9 @@ func (s *logSurvey) replicas(img *metadata.Image, t *metadata.Topic, n int32, no
 }
 
 // stateOf returns what is known about the log of a replica. b and report may be nil.
-func (s *logSurvey) stateOf(b *metadata.Broker, report *logReport, now time.Time) (_ bestlog.State, unknown bestlog.Position) {
+func (s *logSurvey) stateOf(
+	b *metadata.Broker, report *logReport, now time.Time,
+) (_ bestlog.State, unknown bestlog.Position) {
 	// A broker that has restarted since its report may have lost records.
 	current := b != nil && report != nil && report.brokerEpoch == b.Epoch
 	switch {
@@ -183,8 +197,8 @@ func (s *logSurvey) stateOf(b *metadata.Broker, report *logReport, now time.Time
 }
 
 // lastWritable returns the inherited state of a partition if all its in-sync replicas had already failed by then, and
-// otherwise nil. After a power loss on all nodes, each returning broker leaves the ISR to brokers that are down but not yet
-// fenced. Those have committed nothing, so the inherited ISR still names the replicas that had every record.
+// otherwise nil. After a power loss on all nodes, each returning broker leaves the ISR to brokers that are down but not
+// yet fenced. Those have committed nothing, so the inherited ISR still names the replicas that had every record.
 func (s *logSurvey) lastWritable(img *metadata.Image, t *metadata.Topic, n int32) *metadata.Partition {
 	complete, _ := standingOf(t.Partitions[n])
 	// A broker that has registered with this controller has run since, and may have committed records.

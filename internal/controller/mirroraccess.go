@@ -11,8 +11,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// changeAccess changes the ACLs, quotas and group entries of a mirror. It rejects single quotas and configs, by their indexes, but only all ACLs
-// together, because an Allow must not be added without a Deny.
+// changeAccess changes the ACLs, quotas and group entries of a mirror. It rejects single quotas and configs, by their
+// indexes, but only all ACLs together, because an Allow must not be added without a Deny.
 func (d *mirrorDecision) changeAccess(a *mirrorstate.Access) error {
 	switch {
 	case d.mirror.Paused || d.mirror.Closed:
@@ -53,7 +53,8 @@ func (d *mirrorDecision) changeACLs(changes []mirrorstate.ACLChange) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	existing, seen := map[acl.Binding]uuid.UUID{}, map[acl.Binding]bool{}
+	existing := map[acl.Binding]uuid.UUID{}
+	seen := map[acl.Binding]bool{}
 	for r := range d.img.ACLs() {
 		existing[BindingOf(r)] = r.ID
 	}
@@ -76,7 +77,8 @@ func (d *mirrorDecision) changeACLs(changes []mirrorstate.ACLChange) error {
 			// Such rights would let the source's administrators control this cluster.
 			return fmt.Errorf("a mirror cannot copy the ACL %.500s", b)
 		case b.HasBlock() && d.img.Feature(metadata.MetadataVersion) < metadata.Level4_4IV1:
-			return fmt.Errorf("the ACL %.500s has a CIDR block, which needs metadata version 4.4-IV1 or higher on this cluster", b)
+			return fmt.Errorf("the ACL %.500s has a CIDR block, which needs metadata version 4.4-IV1 or higher on this cluster",
+				b)
 		case exists: // Kafka rejects a second record with the same ACL, so the removal comes first
 			d.records = append(d.records, &metadata.RemoveAccessControlEntryRecord{ID: local}, aclRecord(id, b))
 		default:
@@ -124,14 +126,15 @@ func mirrorEntry(entry any, needed bool) (stored any, _ error) {
 	return stored, nil
 }
 
-// followGroupConfigs adds the records that make a group's configs follow the source's. If this cluster rejects some values, it
-// still applies the others, and returns the reason.
+// followGroupConfigs adds the records that make a group's configs follow the source's. If this cluster rejects some
+// values, it still applies the others, and returns the reason.
 func (d *mirrorDecision) followGroupConfigs(c mirrorstate.GroupConfigs) error {
 	c.Mirror = d.name
 	if err := checkResource(d.img, c.Resource(), &d.g.Rules); err != nil {
 		return err
 	}
-	entry, u := mirrorstate.GroupConfigsOf(d.img, d.name, c.Group), mirrorstate.FollowGroupConfigs(d.img, c)
+	entry := mirrorstate.GroupConfigsOf(d.img, d.name, c.Group)
+	u := mirrorstate.FollowGroupConfigs(d.img, c)
 	rejection := d.g.Rules.validate(c.Resource(), u.After)
 	if rejection != nil {
 		u = d.validGroupConfigs(entry, c.Configs)
@@ -153,7 +156,9 @@ func (d *mirrorDecision) followGroupConfigs(c mirrorstate.GroupConfigs) error {
 }
 
 // validGroupConfigs returns the update for those of the source's configs that this cluster accepts.
-func (d *mirrorDecision) validGroupConfigs(c mirrorstate.GroupConfigs, source map[string]string) mirrorstate.Update[string] {
+func (d *mirrorDecision) validGroupConfigs(
+	c mirrorstate.GroupConfigs, source map[string]string,
+) mirrorstate.Update[string] {
 	c.Configs = map[string]string{}
 	for _, key := range slices.Repeat(slices.Sorted(maps.Keys(source)), 2) { // a value can depend on a later key
 		c.Configs[key] = source[key]
@@ -171,9 +176,11 @@ func withLocalKeys(local, set, removed []string) []string {
 	return slices.Compact(local)
 }
 
-// localGroupConfigs returns the records that make the keys that a client has set overrides, and let the removed ones follow the
-// source again. It returns nil unless the resource is a group that a mirror selects.
-func localGroupConfigs(img *metadata.Image, r metadata.ConfigResource, changed []metadata.Record) (records []metadata.Record) {
+// localGroupConfigs returns the records that make the keys that a client has set overrides, and let the removed ones
+// follow the source again. It returns nil unless the resource is a group that a mirror selects.
+func localGroupConfigs(
+	img *metadata.Image, r metadata.ConfigResource, changed []metadata.Record,
+) (records []metadata.Record) {
 	if r.Type != metadata.ResourceGroup || len(changed) == 0 {
 		return nil
 	}
@@ -218,7 +225,8 @@ func localQuotas(img *metadata.Image, mirrors []string, c QuotaChange) (records 
 	return records
 }
 
-// forgetQuotas removes the entries of a deleted mirror. The quotas and group configs that it has copied become local ones.
+// forgetQuotas removes the entries of a deleted mirror. The quotas and group configs that it has copied become local
+// ones.
 func (d *mirrorDecision) forgetQuotas() {
 	for _, q := range mirrorstate.Quotas(d.img, d.name) {
 		d.store(mirrorstate.QuotaKey(d.name, d.mirror.Created, q.Entity), nil)

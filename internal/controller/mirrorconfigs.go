@@ -10,7 +10,13 @@ import (
 )
 
 // followConfigs lets the configs of a copy follow the source's, and stores its state and its overrides.
-func (d *mirrorDecision) followConfigs(t *metadata.Topic, own *mirrorstate.Topic, source *mirrorstate.SourceTopic, local map[string]string, overrides []string) {
+func (d *mirrorDecision) followConfigs(
+	t *metadata.Topic,
+	own *mirrorstate.Topic,
+	source *mirrorstate.SourceTopic,
+	local map[string]string,
+	overrides []string,
+) {
 	policy := d.mirror.Policy(overrides)
 	after := d.withValid(t.Name, local, own.Follow(source, local, overrides, policy, d.g.now))
 	own.Settle(after)
@@ -22,7 +28,8 @@ func (d *mirrorDecision) followConfigs(t *metadata.Topic, own *mirrorstate.Topic
 
 // configChanges returns the records that give a topic exactly these configs.
 func (d *mirrorDecision) configChanges(t *metadata.Topic, after map[string]string) []metadata.Record {
-	before, touched := d.img.TopicConfigs(t.Name), map[string]bool{}
+	before := d.img.TopicConfigs(t.Name)
+	touched := map[string]bool{}
 	for key := range before {
 		_, stays := after[key]
 		touched[key] = !stays
@@ -35,14 +42,17 @@ func (d *mirrorDecision) configChanges(t *metadata.Topic, after map[string]strin
 	return configRecords(topicResource(t.Name), before, after, touched)
 }
 
-// handOver returns the records that give a topic its configs for the time after the promotion, and updates s. The caller must
-// store s.
-func (d *mirrorDecision) handOver(t *metadata.Topic, s *mirrorstate.Topic, defaults mirrorstate.Defaults) []metadata.Record {
+// handOver returns the records that give a topic its configs for the time after the promotion, and updates s. The
+// caller must store s.
+func (d *mirrorDecision) handOver(
+	t *metadata.Topic, s *mirrorstate.Topic, defaults mirrorstate.Defaults,
+) []metadata.Record {
 	if s.Handover.IsZero() {
 		return nil
 	}
 	after, _ := mirrorstate.PromotedConfigs(d.img, t, defaults)
-	if d.g.validate(topicResource(t.Name), after) != nil { // a default contradicts a config of the topic, so none is removed
+	// If a default contradicts a config of the topic, no config is removed.
+	if d.g.validate(topicResource(t.Name), after) != nil {
 		after = d.withValid(t.Name, d.img.TopicConfigs(t.Name), after)
 	}
 	s.Handover.Deferred = nil
@@ -53,8 +63,8 @@ func (d *mirrorDecision) handOver(t *metadata.Topic, s *mirrorstate.Topic, defau
 	return d.configChanges(t, after)
 }
 
-// addConfigs adds changes of topic configs, and the partition changes that follow from them. Those must see the leader epochs
-// that the decision has raised.
+// addConfigs adds changes of topic configs, and the partition changes that follow from them. Those must see the leader
+// epochs that the decision has raised.
 func (d *mirrorDecision) addConfigs(configs []metadata.Record) error {
 	if len(configs) == 0 {
 		return nil
@@ -95,9 +105,12 @@ func (d *mirrorDecision) withValid(name string, local, changes map[string]string
 	return local
 }
 
-// overrideRecords returns the records that must follow a client's changes of one resource's configs. A config that is set on a copy
-// becomes an override. One that is removed follows the source again, and never has this cluster's default in between.
-func overrideRecords(img *metadata.Image, r metadata.ConfigResource, changed []metadata.Record, g *decisionContext) ([]metadata.Record, error) {
+// overrideRecords returns the records that must follow a client's changes of one resource's configs. A config that is
+// set on a copy becomes an override. One that is removed follows the source again, and never has this cluster's default
+// in between.
+func overrideRecords(
+	img *metadata.Image, r metadata.ConfigResource, changed []metadata.Record, g *decisionContext,
+) ([]metadata.Record, error) {
 	t := img.Topic(r.Name)
 	own := mirrorstate.TopicOf(img, t)
 	followsSource := own != nil && own.State == mirroring.Mirroring && own.Configs != nil
@@ -108,7 +121,8 @@ func overrideRecords(img *metadata.Image, r metadata.ConfigResource, changed []m
 	if err != nil {
 		return nil, err
 	}
-	local, overrides := map[string]string{}, mirrorstate.OverridesOf(img, t)
+	local := map[string]string{}
+	overrides := mirrorstate.OverridesOf(img, t)
 	maps.Copy(local, after.TopicConfigs(t.Name))
 	for _, record := range changed {
 		c := record.(*metadata.ConfigRecord)
@@ -124,6 +138,7 @@ func overrideRecords(img *metadata.Image, r metadata.ConfigResource, changed []m
 	}
 	slices.Sort(overrides)
 	d := mirrorDecision{img: after, g: g, mirror: mirrorstate.MirrorOf(img, own.Mirror)}
-	d.followConfigs(t, own, &mirrorstate.SourceTopic{Configs: own.Configs, Handover: own.Handover, Stale: true}, local, overrides)
+	source := &mirrorstate.SourceTopic{Configs: own.Configs, Handover: own.Handover, Stale: true}
+	d.followConfigs(t, own, source, local, overrides)
 	return d.records, nil
 }

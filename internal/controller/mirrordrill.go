@@ -29,7 +29,8 @@ func (d *mirrorDecision) changeDrill(c *mirrorstate.DrillChange) error {
 		d.eachTopic(c.Restore, d.restoreCopy)
 	case drill.Ending:
 		// The remaining steps would keep or accept writes that the leaders are already discarding.
-		return fmt.Errorf("the drill of mirror %s is ending; wait for that with gregor mirror drill %[1]s --end --execute", d.name)
+		return fmt.Errorf("the drill of mirror %s is ending; wait for that with gregor mirror drill %[1]s --end --execute",
+			d.name)
 	case c.Keep:
 		d.closeDrill(true)
 	case c.Save != nil:
@@ -69,9 +70,11 @@ func (d *mirrorDecision) eachTopic(names []string, f func(*metadata.Topic, *mirr
 func (d *mirrorDecision) saveOffsets(list []mirrorstate.SavedOffsets) error {
 	for _, saved := range list {
 		if len(*mirrorstate.Record("", saved).Value) > mirrorstate.ValueMax {
-			return fmt.Errorf("an offset of group %.255q in topic %s is too large to be saved", saved.Group, saved.Topic)
+			return fmt.Errorf("an offset of group %.255q in topic %s is too large to be saved",
+				saved.Group, saved.Topic)
 		}
-		if !mirrorstate.TopicOf(d.img, d.img.Topic(saved.Topic)).InDrill() { // otherwise the drill's clients may have committed them
+		// Once the topic is in the drill, the drill's clients may have committed these offsets.
+		if !mirrorstate.TopicOf(d.img, d.img.Topic(saved.Topic)).InDrill() {
 			d.store(saved.Key(), saved)
 		}
 	}
@@ -84,7 +87,9 @@ func (d *mirrorDecision) promoteForDrill(t *metadata.Topic, s *mirrorstate.Topic
 		return
 	}
 	s.Drill = &mirrorstate.TopicDrill{Configs: maps.Clone(d.img.TopicConfigs(t.Name))}
-	maps.DeleteFunc(s.Drill.Configs, func(key, _ string) bool { return !slices.Contains(mirrorstate.ConfigKeys(), key) })
+	maps.DeleteFunc(s.Drill.Configs, func(key, _ string) bool {
+		return !slices.Contains(mirrorstate.ConfigKeys(), key)
+	})
 	d.saveRegistry(t, s.Drill)
 	d.promoteTopic(t, s, false)
 }
@@ -100,7 +105,8 @@ func (d *mirrorDecision) endDrill() {
 		}
 		restored = false
 		if !s.Drill.Ending && !d.isFull() {
-			s.State, s.Drill.Ending = mirroring.Promoting, true
+			s.State = mirroring.Promoting
+			s.Drill.Ending = true
 			d.store(mirrorstate.TopicKey(t.ID), s)
 			d.restoreRegistry(t, s.Drill) // so that the truncation does not look like a loss
 			d.advanceEpochs(t)
@@ -129,7 +135,10 @@ func (d *mirrorDecision) restoreCopy(t *metadata.Topic, s *mirrorstate.Topic) {
 		}
 	}
 	for n, p := range partitions {
-		p.Aborted, p.PromotedAt, p.Markers, p.Discarded = nil, nil, 0, false
+		p.Aborted = nil
+		p.PromotedAt = nil
+		p.Markers = 0
+		p.Discarded = false
 		d.store(mirrorstate.PartitionKey(t.ID, int32(n)), p)
 	}
 	for _, key := range mirrorstate.ConfigKeys() {
@@ -143,24 +152,36 @@ func (d *mirrorDecision) restoreCopy(t *metadata.Topic, s *mirrorstate.Topic) {
 	}
 	d.restoreRegistry(t, s.Drill)
 	earlier := s.Undone
-	s.Undone = mirrorstate.UndoneDrill{Began: d.mirror.Drill.Since, Ended: d.g.now.UnixMilli(), FirstEpoch: s.Epoch, Partitions: int32(len(t.Partitions))}
+	s.Undone = mirrorstate.UndoneDrill{
+		Began:      d.mirror.Drill.Since,
+		Ended:      d.g.now.UnixMilli(),
+		FirstEpoch: s.Epoch,
+		Partitions: int32(len(t.Partitions)),
+	}
 	for _, p := range t.Partitions {
 		s.Undone.EndEpoch = max(s.Undone.EndEpoch, p.LeaderEpoch+1)
 	}
 	if earlier.Distinct(s.Undone.EndEpoch) {
 		s.Undone.FirstEpoch = earlier.FirstEpoch
 	}
-	s.State, s.Epoch, s.Drill = mirroring.Mirroring, 0, nil
+	s.State = mirroring.Mirroring
+	s.Epoch = 0
+	s.Drill = nil
 	d.store(mirrorstate.TopicKey(t.ID), s)
 	d.advanceEpochs(t)
 }
 
 func (d *mirrorDecision) setConfig(topic, key string, value *string) {
-	d.records = append(d.records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: topic, Name: key, Value: value})
+	d.records = append(d.records, &metadata.ConfigRecord{
+		ResourceType: metadata.ResourceTopic,
+		ResourceName: topic,
+		Name:         key,
+		Value:        value,
+	})
 }
 
-// closeDrill removes all that is stored about the drill. Unless keep is set, it deletes the unprotected topics that were created
-// during it.
+// closeDrill removes all that is stored about the drill. Unless keep is set, it deletes the unprotected topics that
+// were created during it.
 func (d *mirrorDecision) closeDrill(keep bool) {
 	var deleted []*metadata.Topic
 	for t, s := range mirrorstate.Topics(d.img) {
@@ -170,13 +191,16 @@ func (d *mirrorDecision) closeDrill(keep bool) {
 			// The caller repeats the step for the remaining topics.
 		case s.Restorable():
 			// The copy stays promoted. Only keep gets here, because endDrill first restores all copies.
-			s.Drill, s.Configs, s.Pending = nil, nil, nil
+			s.Drill = nil
+			s.Configs = nil
+			s.Pending = nil
 			d.store(mirrorstate.TopicKey(t.ID), s)
 		case keep || !d.deletesTopics || CheckDeletable(d.img, t.Name) != nil:
 			// A client has created the topic during the drill. It stays as an ordinary local topic.
 			d.records = forgetMirrored(d.records, d.img, t)
 		default:
-			d.records, deleted = removeTopic(d.records, d.img, t), append(deleted, t)
+			d.records = removeTopic(d.records, d.img, t)
+			deleted = append(deleted, t)
 		}
 	}
 	d.records = append(d.records, beginGracePeriods(d.img, deleted, d.g, len(d.records))...)
@@ -198,14 +222,20 @@ func joinDrill(img *metadata.Image, name string, id uuid.UUID, g *decisionContex
 	if mirror == "" {
 		return nil
 	}
-	s := mirrorstate.Topic{Mirror: mirror, State: mirroring.Promoted, Since: g.now.UnixMilli(), Drill: &mirrorstate.TopicDrill{Created: true}}
+	s := mirrorstate.Topic{
+		Mirror: mirror,
+		State:  mirroring.Promoted,
+		Since:  g.now.UnixMilli(),
+		Drill:  &mirrorstate.TopicDrill{Created: true},
+	}
 	return []metadata.Record{mirrorstate.Record(mirrorstate.TopicKey(id), s)}
 }
 
 // checkNotDrilled rejects an operation that the end of a drill could not undo.
 func checkNotDrilled(img *metadata.Image, t *metadata.Topic, kind Kind, operation string) error {
 	if s := mirrorstate.TopicOf(img, t); s.Restorable() {
-		return reject(kind, "cannot %s: topic %s is in a drill of mirror %s, which could not undo that", operation, t.Name, s.Mirror)
+		return reject(kind, "cannot %s: topic %s is in a drill of mirror %s, which could not undo that",
+			operation, t.Name, s.Mirror)
 	}
 	return nil
 }
@@ -214,7 +244,8 @@ func checkNotDrilled(img *metadata.Image, t *metadata.Topic, kind Kind, operatio
 func checkDrillSupport(img *metadata.Image, r Registration) error {
 	for _, name := range mirrorstate.Names(img) {
 		if mirrorstate.MirrorOf(img, name).Drill != nil && !mirrorstate.SupportsDrills(r.Features) {
-			return reject(UnsupportedVersion, "broker %d cannot undo the drill of mirror %s; upgrade it, or end the drill first", r.ID, name)
+			return reject(UnsupportedVersion,
+				"broker %d cannot undo the drill of mirror %s; upgrade it, or end the drill first", r.ID, name)
 		}
 	}
 	return nil

@@ -10,7 +10,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// changePartitions applies what leaders report, and completes the promotion of a topic when all its partitions are ready.
+// changePartitions applies what leaders report, and completes the promotion of a topic when all its partitions are
+// ready.
 func (d *mirrorDecision) changePartitions(changes []mirrorstate.PartitionChange) {
 	changed := map[string]mirrorstate.Partition{}
 	var promoted []uuid.UUID
@@ -41,7 +42,8 @@ func (d *mirrorDecision) changePartitions(changes []mirrorstate.PartitionChange)
 			s.State = mirroring.Promoted
 			// A topic in a drill follows the source's configs again afterwards.
 			if !s.InDrill() {
-				s.Configs, s.Pending = nil, nil
+				s.Configs = nil
+				s.Pending = nil
 			}
 			d.store(mirrorstate.TopicKey(id), s)
 		}
@@ -51,7 +53,9 @@ func (d *mirrorDecision) changePartitions(changes []mirrorstate.PartitionChange)
 // failureMax limits the stored reason of a failure.
 const failureMax = 1000
 
-func (d *mirrorDecision) changePartition(c *mirrorstate.PartitionChange, repeated bool) (p mirrorstate.Partition, _ error) {
+func (d *mirrorDecision) changePartition(
+	c *mirrorstate.PartitionChange, repeated bool,
+) (p mirrorstate.Partition, _ error) {
 	t, s := d.ownTopic(c.TopicID)
 	promotes := c.PromotedAt != nil || c.Aborted != nil || c.Discarded
 	endsRepair := c.Repair != nil && c.Repair.Done != nil && !promotes
@@ -84,7 +88,8 @@ func (d *mirrorDecision) changePartition(c *mirrorstate.PartitionChange, repeate
 			}
 		}
 		if c.PromotedAt != nil {
-			p.PromotedAt, p.Markers = c.PromotedAt, c.Markers
+			p.PromotedAt = c.PromotedAt
+			p.Markers = c.Markers
 		}
 	case c.Repair != nil && c.Repair.Round != p.Repair.Round:
 		return p, errors.New("the repair is in another round")
@@ -97,7 +102,11 @@ func (d *mirrorDecision) changePartition(c *mirrorstate.PartitionChange, repeate
 		repair := p.Repair
 		p = mirrorstate.Partition{Missed: p.Missed, Replaced: p.Replaced}
 		if c.Kept != nil {
-			p.Repair = repair.After(mirrorstate.RepairChange{End: min(repair.End, *c.Kept)}, t.Partitions[c.Partition].Replicas, repair.Round+1)
+			p.Repair = repair.After(
+				mirrorstate.RepairChange{End: min(repair.End, *c.Kept)},
+				t.Partitions[c.Partition].Replicas,
+				repair.Round+1,
+			)
 			p.Replaced = mirrorstate.Replacement{Offset: *c.Kept, Time: d.g.now.UnixMilli()}
 		}
 		d.raiseEpoch(t, c.Partition, c.LeaderEpoch+1) // so that consumers check their positions
@@ -105,7 +114,8 @@ func (d *mirrorDecision) changePartition(c *mirrorstate.PartitionChange, repeate
 		// Only a recovery ends a failure, and the first reason stays.
 		return p, errors.New("the partition has failed")
 	case c.Fail != "":
-		p.Failure, p.CopyAgain = c.Fail[:min(len(c.Fail), failureMax)], c.CopyAgain
+		p.Failure = c.Fail[:min(len(c.Fail), failureMax)]
+		p.CopyAgain = c.CopyAgain
 	case c.Missed != nil:
 		p.Missed = c.Missed.After(p.Missed)
 	case c.CaughtUp.Time > p.CaughtUp.Time:

@@ -14,22 +14,29 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 )
 
-// ChangeMirror changes a mirror, its topics or its partitions. A rejection is part of the result, so an error means that the
-// outcome is unknown.
+// ChangeMirror changes a mirror, its topics or its partitions. A rejection is part of the result, so an error means
+// that the outcome is unknown.
 func (c *Controller) ChangeMirror(ctx context.Context, change mirrorstate.Change) (mirrorstate.Result, error) {
-	return decide(ctx, c, change.ValidateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, mirrorstate.Result, error) {
-		d := mirrorDecision{img: img, g: &g, name: change.Mirror, mirror: mirrorstate.MirrorOf(img, change.Mirror), rejected: map[int]string{}}
-		d.deletesTopics = c.opts.DeletesTopics
-		err := d.decide(&change)
-		if err != nil {
-			return nil, mirrorstate.Result{Error: err.Error(), Offset: img.Offset}, nil
-		}
-		result := mirrorstate.Result{Rejected: d.rejected, Offset: img.Offset}
-		if len(d.records) > 0 && !change.ValidateOnly {
-			result.Offset = g.nextOffset + int64(len(d.records)) - 1
-		}
-		return d.records, result, nil
-	})
+	return decide(ctx, c, change.ValidateOnly,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, mirrorstate.Result, error) {
+			d := mirrorDecision{
+				img:      img,
+				g:        &g,
+				name:     change.Mirror,
+				mirror:   mirrorstate.MirrorOf(img, change.Mirror),
+				rejected: map[int]string{},
+			}
+			d.deletesTopics = c.opts.DeletesTopics
+			err := d.decide(&change)
+			if err != nil {
+				return nil, mirrorstate.Result{Error: err.Error(), Offset: img.Offset}, nil
+			}
+			result := mirrorstate.Result{Rejected: d.rejected, Offset: img.Offset}
+			if len(d.records) > 0 && !change.ValidateOnly {
+				result.Offset = g.nextOffset + int64(len(d.records)) - 1
+			}
+			return d.records, result, nil
+		})
 }
 
 // A mirrorDecision collects the records for one state.Change.
@@ -93,7 +100,8 @@ func (d *mirrorDecision) store(key string, value any) {
 }
 
 func appendMirrorRecord(records []metadata.Record, img *metadata.Image, key string, value any) []metadata.Record {
-	r, stored := mirrorstate.Record(key, value), img.Configs(mirrorstate.Resource)[key]
+	r := mirrorstate.Record(key, value)
+	stored := img.Configs(mirrorstate.Resource)[key]
 	alreadyRemoved := r.Value == nil && stored == ""
 	alreadyStored := r.Value != nil && *r.Value == stored
 	if alreadyRemoved || alreadyStored {
@@ -108,14 +116,15 @@ func (d *mirrorDecision) storeMirror() error {
 		return err
 	}
 	if size := len(*mirrorstate.Record("", d.mirror).Value); size > mirrorstate.ValueMax {
-		return fmt.Errorf("the mirror's settings have %d bytes, and at most %d can be stored; refer to files for certificates", size, mirrorstate.ValueMax)
+		return fmt.Errorf("the mirror's settings have %d bytes, and at most %d can be stored; refer to files for certificates",
+			size, mirrorstate.ValueMax)
 	}
 	d.store(mirrorstate.MirrorKey(d.name), d.mirror)
 	return nil
 }
 
-// A new mirror skips at least skippedIDsMin producer IDs, and a random number below skippedIDsRange more, unless the next one is
-// above skippedIDsEnd. The source has probably used the low IDs, and may be a copy of this cluster.
+// A new mirror skips at least skippedIDsMin producer IDs, and a random number below skippedIDsRange more, unless the
+// next one is above skippedIDsEnd. The source has probably used the low IDs, and may be a copy of this cluster.
 const (
 	skippedIDsMin    = 1 << 40
 	skippedIDsRange  = 1 << 50
@@ -176,8 +185,8 @@ func (d *mirrorDecision) delete(withTopics bool) error {
 	}
 	if len(readOnly) > 0 && !withTopics {
 		// Without their mirror, these topics could neither follow the source nor be promoted.
-		return fmt.Errorf("%d topics of mirror %s are not promoted, the first is %s; keep them with gregor mirror promote or failover, "+
-			"or delete them with --delete-topics", len(readOnly), d.name, readOnly[0].Name)
+		return fmt.Errorf("%d topics of mirror %s are not promoted, the first is %s; keep them with gregor mirror promote or failover, or delete them with --delete-topics",
+			len(readOnly), d.name, readOnly[0].Name)
 	}
 	if len(readOnly) > 0 && !d.deletesTopics {
 		return errors.New("the mirror's topics cannot be deleted, because delete.topic.enable is false")
@@ -204,7 +213,8 @@ func (d *mirrorDecision) deleteCopies(topics []*metadata.Topic) {
 	d.records = rememberEpochs(d.records, d.img, topics)
 }
 
-// followAbsences records which topics the source has deleted, and deletes the copies of those that it still lacks after the delay.
+// followAbsences records which topics the source has deleted, and deletes the copies of those that it still lacks after
+// the delay.
 func (d *mirrorDecision) followAbsences(absences []mirrorstate.Absence) {
 	var due []*metadata.Topic
 	oldest := mirrorstate.OldestPresent(d.img, d.name)
@@ -224,7 +234,8 @@ func (d *mirrorDecision) followAbsences(absences []mirrorstate.Absence) {
 			s.Gone = d.g.now.UnixMilli()
 			d.store(mirrorstate.TopicKey(t.ID), s)
 		case !mirrorstate.PolicyOf(d.img, t).Due(s.Gone, d.g.now) || mirrorstate.WhyKept(d.img, t, oldest) != nil:
-			// The copy may be the last one, so an operator gets the delay to notice a mistake at the source. WhyKept has the reasons to keep it longer.
+			// The copy may be the last one, so an operator gets the delay to notice a mistake at the source. WhyKept
+			// has the reasons to keep it longer.
 		case !d.deletesTopics || CheckDeletable(d.img, t.Name) != nil:
 			d.rejected[i] = "this cluster protects it from deletion"
 		default:
@@ -263,9 +274,11 @@ func rememberEpochs(records []metadata.Record, img *metadata.Image, deleted []*m
 	cluster := mirrorstate.ClusterOf(img)
 	for _, t := range deleted {
 		for _, p := range t.Partitions {
-			// A mirror can create the topic again with the same ID, and a broker that has missed the deletion must then see higher epochs. A topic that a mirror has created starts at EpochMargin or above.
+			// A mirror can create the topic again with the same ID, and a broker that has missed the deletion must then
+			// see higher epochs. A topic that a mirror has created starts at EpochMargin or above.
 			if p.LeaderEpoch >= metadata.EpochMargin {
-				cluster.LeaderEpoch, cluster.PartitionEpoch = max(cluster.LeaderEpoch, p.LeaderEpoch+1), max(cluster.PartitionEpoch, p.PartitionEpoch+1)
+				cluster.LeaderEpoch = max(cluster.LeaderEpoch, p.LeaderEpoch+1)
+				cluster.PartitionEpoch = max(cluster.PartitionEpoch, p.PartitionEpoch+1)
 			}
 		}
 	}
@@ -275,7 +288,8 @@ func rememberEpochs(records []metadata.Record, img *metadata.Image, deleted []*m
 // checkNotMirrored rejects an operation on a topic that is a read-only copy, or will be one again.
 func checkNotMirrored(img *metadata.Image, t *metadata.Topic, kind Kind, operation string) error {
 	if s := mirrorstate.TopicOf(img, t); s.ReadOnly() {
-		return reject(kind, "cannot %s: topic %s is a read-only copy in mirror %s until it is promoted", operation, t.Name, s.Mirror)
+		return reject(kind, "cannot %s: topic %s is a read-only copy in mirror %s until it is promoted",
+			operation, t.Name, s.Mirror)
 	}
 	return checkNotDrilled(img, t, kind, operation)
 }
@@ -297,8 +311,9 @@ func checkNotSelected(img *metadata.Image, t *NewTopic) error {
 		return nil
 	}
 	if name := mirrorstate.Selecting(img, t.Name); name != "" {
-		return reject(PolicyViolation, "topic %s is not created automatically, because mirror %s selects it; create it at the source, "+
-			"or exclude it from the mirror", t.Name, name)
+		return reject(PolicyViolation,
+			"topic %s is not created automatically, because mirror %s selects it; create it at the source, or exclude it from the mirror",
+			t.Name, name)
 	}
 	return nil
 }
@@ -310,8 +325,9 @@ func checkMirrorSupport(img *metadata.Image, r Registration) error {
 	}
 	for t, s := range mirrorstate.Topics(img) {
 		if s.ReadOnly() {
-			return reject(UnsupportedVersion, "broker %d runs Apache Kafka or an earlier gregor release, which would accept writes to the "+
-				"mirrored topic %s; upgrade it, or promote mirror %s first", r.ID, t.Name, s.Mirror)
+			return reject(UnsupportedVersion,
+				"broker %d runs Apache Kafka or an earlier gregor release, which would accept writes to the mirrored topic %s; upgrade it, or promote mirror %s first",
+				r.ID, t.Name, s.Mirror)
 		}
 	}
 	return nil

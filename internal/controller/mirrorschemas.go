@@ -16,7 +16,10 @@ import (
 func (s *topicSync) createSchemas(t *mirrorstate.SourceTopic, local *metadata.Topic) error {
 	// The writes that the progress counts were those of another topic. The IDs that it has recorded stay reserved.
 	w := registrystate.Of(s.img)
-	records := registrystate.Reset(s.img, extension.RegistryProgress{HighestID: w.HighestID, HighestOtherID: w.HighestOtherID})
+	records := registrystate.Reset(s.img, extension.RegistryProgress{
+		HighestID:      w.HighestID,
+		HighestOtherID: w.HighestOtherID,
+	})
 	if local != nil {
 		if err := CheckDeletable(s.img, local.Name); err != nil {
 			return err
@@ -29,7 +32,8 @@ func (s *topicSync) createSchemas(t *mirrorstate.SourceTopic, local *metadata.To
 		return err
 	}
 	// create must see the image without the local topic, or it would reject the name.
-	s.img, s.records = after, append(s.records, records...)
+	s.img = after
+	s.records = append(s.records, records...)
 	defer func() { s.img = before }()
 	if err := s.create(t); err != nil {
 		return err
@@ -38,20 +42,25 @@ func (s *topicSync) createSchemas(t *mirrorstate.SourceTopic, local *metadata.To
 	return nil
 }
 
-// prepareSchemas is called for a topic that is or becomes a copy. This cluster has acknowledged none of the writes in a copy of
-// _schemas, but the IDs that it has recorded stay reserved.
+// prepareSchemas is called for a topic that is or becomes a copy. This cluster has acknowledged none of the writes in a
+// copy of _schemas, but the IDs that it has recorded stay reserved.
 func (d *mirrorDecision) prepareSchemas(name string) {
 	if name != topic.Schemas {
 		return
 	}
 	if w := registrystate.Of(d.img); w.Sequence > 0 {
-		d.records = append(d.records, registrystate.Reset(d.img, extension.RegistryProgress{HighestID: w.HighestID, HighestOtherID: w.HighestOtherID})...)
+		d.records = append(d.records,
+			registrystate.Reset(d.img, extension.RegistryProgress{
+				HighestID:      w.HighestID,
+				HighestOtherID: w.HighestOtherID,
+			})...)
 	}
 	d.addDurability(d.img.TopicConfigs(name))
 }
 
-// addDurability gives _schemas the configs with which the registry creates it and which a mirror does not copy, unless they are set.
-// min.insync.replicas keeps its effective value, which raiseInternalMinISRs then raises once enough replicas are in sync.
+// addDurability gives _schemas the configs with which the registry creates it and which a mirror does not copy, unless
+// they are set. min.insync.replicas keeps its effective value, which raiseInternalMinISRs then raises once enough
+// replicas are in sync.
 func (d *mirrorDecision) addDurability(configs map[string]string) {
 	if d.mirror.Backup != "" { // a restore has all configs
 		return
@@ -70,7 +79,8 @@ func (d *mirrorDecision) addDurability(configs map[string]string) {
 // saveRegistry stores in a drill what restoreRegistry needs.
 func (d *mirrorDecision) saveRegistry(t *metadata.Topic, drill *mirrorstate.TopicDrill) {
 	if t.Name == topic.Schemas {
-		drill.Progress, drill.SchemasFailover = registrystate.Of(d.img), mirrorstate.ClusterOf(d.img).SchemasFailover
+		drill.Progress = registrystate.Of(d.img)
+		drill.SchemasFailover = mirrorstate.ClusterOf(d.img).SchemasFailover
 		drill.Progress.Sequence = 0
 	}
 }
@@ -85,8 +95,8 @@ func (d *mirrorDecision) restoreRegistry(t *metadata.Topic, drill *mirrorstate.T
 	}
 }
 
-// forgetSchemas lets the registry start afresh after a mirror has deleted its copy of _schemas, unless the registry has ever
-// written to that topic on this cluster.
+// forgetSchemas lets the registry start afresh after a mirror has deleted its copy of _schemas, unless the registry has
+// ever written to that topic on this cluster.
 func (d *mirrorDecision) forgetSchemas(deleted *metadata.Topic) {
 	if deleted.Name != topic.Schemas {
 		return

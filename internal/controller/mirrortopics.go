@@ -32,18 +32,26 @@ func (d *mirrorDecision) sync(topics []mirrorstate.SourceTopic, adopt bool) erro
 	if err := mirrorstate.CheckBrokers(d.img); err != nil {
 		return err
 	}
-	s := topicSync{mirrorDecision: d, cluster: mirrorstate.ClusterOf(d.img), names: newTopicNames(nil), ids: map[uuid.UUID]bool{}, random: d.g.source()}
+	s := topicSync{
+		mirrorDecision: d,
+		cluster:        mirrorstate.ClusterOf(d.img),
+		names:          newTopicNames(nil),
+		ids:            map[uuid.UUID]bool{},
+		random:         d.g.source(),
+	}
 	s.place = newPlacer(d.img, rand.New(s.random), d.g.sessions.unwritable()...)
 	s.memory = capacity{img: d.img}
 	if d.g.IgnoresCase {
 		s.names.foldCase(d.img)
 	}
 	for i := range topics {
-		t, kept := &topics[i], len(d.records)
+		t := &topics[i]
+		kept := len(d.records)
 		s.names.count[t.Name]++
 		if err := s.topic(t, adopt); err != nil {
 			// A rejected topic must leave none of its records in the batch.
-			d.records, d.rejected[i] = d.records[:kept], err.Error()
+			d.records = d.records[:kept]
+			d.rejected[i] = err.Error()
 		}
 	}
 	return nil
@@ -81,7 +89,13 @@ func (s *topicSync) topic(t *mirrorstate.SourceTopic, adopt bool) error {
 	}
 	adopts := !own.ReadOnly()
 	if adopts {
-		own = &mirrorstate.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), Adopted: true, Unset: unsetKeys(s.img, local)}
+		own = &mirrorstate.Topic{
+			Mirror:  s.name,
+			State:   mirroring.Mirroring,
+			Since:   s.g.now.UnixMilli(),
+			Adopted: true,
+			Unset:   unsetKeys(s.img, local),
+		}
 		s.records = forgetPartitions(s.records, s.img, local)
 	}
 	s.prepareSchemas(t.Name)
@@ -131,10 +145,13 @@ func (s *topicSync) create(t *mirrorstate.SourceTopic) error {
 	if s.mirror.ReplicationFactor > 0 {
 		factor = s.mirror.ReplicationFactor
 	}
-	configs, initial, followed := map[string]*string{}, s.withValid(t.Name, nil, t.Configs), t.Configs
+	configs := map[string]*string{}
+	initial := s.withValid(t.Name, nil, t.Configs)
+	followed := t.Configs
 	if s.mirror.Backup != "" {
 		// A restore takes all configs of the backup once, and has no source to follow afterwards.
-		initial, followed = t.Configs, nil
+		initial = t.Configs
+		followed = nil
 	}
 	for key, value := range initial {
 		configs[key] = &value
@@ -148,8 +165,13 @@ func (s *topicSync) create(t *mirrorstate.SourceTopic) error {
 		return err
 	}
 	s.store(mirrorstate.TopicKey(id), mirrorstate.Topic{
-		Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), OwnID: t.ID.IsZero(), LocalRetention: s.mirror.LocalRetention,
-		Configs: followed, Handover: t.Handover,
+		Mirror:         s.name,
+		State:          mirroring.Mirroring,
+		Since:          s.g.now.UnixMilli(),
+		OwnID:          t.ID.IsZero(),
+		LocalRetention: s.mirror.LocalRetention,
+		Configs:        followed,
+		Handover:       t.Handover,
 	})
 	// The kept logs of a deleted topic with this ID can no longer be undeleted, because the ID is in use again.
 	s.records = append(s.records, releaseID(s.img, id)...)
@@ -174,15 +196,18 @@ func (s *topicSync) addNew(t *mirrorstate.SourceTopic, records []metadata.Record
 	return s.g.checkRoom(t.Name, len(s.records))
 }
 
-// raiseEpoch gives a partition a higher leader epoch. That takes a PartitionRecord, because a PartitionChangeRecord can only add one.
+// raiseEpoch gives a partition a higher leader epoch. That takes a PartitionRecord, because a PartitionChangeRecord can
+// only add one.
 func (d *mirrorDecision) raiseEpoch(t *metadata.Topic, n, epoch int32) {
 	p := t.Partitions[n]
 	if epoch <= p.LeaderEpoch {
 		return
 	}
 	r := p.Record(t.ID, n)
-	r.LeaderEpoch, r.PartitionEpoch = epoch, p.PartitionEpoch+1
-	// The skipped epochs have no election, so they count as clean. Otherwise a follower with records of an earlier epoch could not tell that the leader has inherited them.
+	r.LeaderEpoch = epoch
+	r.PartitionEpoch = p.PartitionEpoch + 1
+	// The skipped epochs have no election, so they count as clean. Otherwise a follower with records of an earlier
+	// epoch could not tell that the leader has inherited them.
 	if len(p.Replicas) > 1 && p.RecoveryState == metadata.Recovered {
 		r.CleanEpochs += epoch - p.LeaderEpoch
 	}
@@ -228,7 +253,8 @@ func (d *mirrorDecision) promote(p *mirrorstate.Promotion) error {
 }
 
 func (d *mirrorDecision) promoteTopic(t *metadata.Topic, s *mirrorstate.Topic, planned bool) {
-	s.State, s.Planned = mirroring.Promoting, planned
+	s.State = mirroring.Promoting
+	s.Planned = planned
 	for _, partition := range t.Partitions {
 		// All partitions get the same epoch, so that one number tells the local records from the copied ones.
 		s.Epoch = max(s.Epoch, partition.LeaderEpoch+1)

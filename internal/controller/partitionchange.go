@@ -52,7 +52,11 @@ type partitionChanges struct {
 
 func newPartitionChanges(img *metadata.Image, rules *Rules, after *metadata.Broker) *partitionChanges {
 	return &partitionChanges{
-		img: img, rules: rules.Topics(img), after: after, impaired: rules.impaired, elr: img.Feature(metadata.ELRVersion) > 0,
+		img:           img,
+		rules:         rules.Topics(img),
+		after:         after,
+		impaired:      rules.impaired,
+		elr:           img.Feature(metadata.ELRVersion) > 0,
 		epochByShrink: metadata.ShrinkBumpsLeaderEpoch(img.Feature(metadata.MetadataVersion)),
 	}
 }
@@ -68,17 +72,27 @@ func (s *partitionChanges) broker(id int32) *metadata.Broker {
 func (s *partitionChanges) of(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 	rules := s.rules(t.Name)
 	return &partitionChange{
-		set: s, before: p, rules: rules, election: rules.defaultElection(), recovery: p.RecoveryState, lastKnown: p.LastKnownELR,
-		first: p.Leader, lost: metadata.NoLeader, best: metadata.NoLeader,
-		isr: p.ISR, replicas: p.Replicas, adding: p.AddingReplicas, removing: p.RemovingReplicas,
+		set:       s,
+		before:    p,
+		rules:     rules,
+		election:  rules.defaultElection(),
+		recovery:  p.RecoveryState,
+		lastKnown: p.LastKnownELR,
+		first:     p.Leader,
+		lost:      metadata.NoLeader,
+		best:      metadata.NoLeader,
+		isr:       p.ISR,
+		replicas:  p.Replicas,
+		adding:    p.AddingReplicas,
+		removing:  p.RemovingReplicas,
 	}
 }
 
 // A partitionChange is the target state of a partition. It is the only place that derives the resulting leader, ISR and
 // ELR. (Kafka class PartitionChangeBuilder.)
 //
-// Invariant: the resulting leader is in the ISR, and the ISR and the ELR are separate sets of replicas, provided that this
-// was so before the change. See checkRoles.
+// Invariant: the resulting leader is in the ISR, and the ISR and the ELR are separate sets of replicas, provided that
+// this was so before the change. See checkRoles.
 type partitionChange struct {
 	set    *partitionChanges
 	before *metadata.Partition
@@ -118,17 +132,27 @@ func (c *partitionChange) record() (*metadata.PartitionChangeRecord, *metadata.P
 func (c *partitionChange) outcome() *metadata.Partition {
 	// This comes before the election, because it may remove the current leader from the replicas.
 	c.completeReassignment()
-	after := &metadata.Partition{Replicas: c.replicas, AddingReplicas: c.adding, RemovingReplicas: c.removing, ISR: c.isr, RecoveryState: c.recovery}
+	after := &metadata.Partition{
+		Replicas:         c.replicas,
+		AddingReplicas:   c.adding,
+		RemovingReplicas: c.removing,
+		ISR:              c.isr,
+		RecoveryState:    c.recovery,
+	}
 	after.ELR = c.eligible(after.ISR)
 	leader, unclean := c.elect(after)
 	after.Leader = leader
 	switch {
 	case unclean:
-		// The leader may lack committed records, so the other logs may diverge from its log. None of them counts as complete until it has caught up. RECOVERING tells the leader that its election was unclean (KIP-704).
-		after.ISR, after.ELR, after.RecoveryState = []int32{leader}, nil, metadata.Recovering
+		// The leader may lack committed records, so the other logs may diverge from its log. None of them counts as
+		// complete until it has caught up. RECOVERING tells the leader that its election was unclean (KIP-704).
+		after.ISR = []int32{leader}
+		after.ELR = nil
+		after.RecoveryState = metadata.Recovering
 	case slices.Contains(after.ELR, leader):
 		// A leader must be in the ISR. The rest of the ELR stays eligible while the ISR is too small to commit.
-		after.ISR, after.ELR = []int32{leader}, exclude(after.ELR, []int32{leader})
+		after.ISR = []int32{leader}
+		after.ELR = exclude(after.ELR, []int32{leader})
 	case !c.set.elr && len(after.ISR) == 0:
 		// Without an ELR, an empty ISR would forget which replica has all committed records.
 		c.keepLastISR(after)
@@ -149,9 +173,9 @@ func (c *partitionChange) outcome() *metadata.Partition {
 	return after
 }
 
-// keepLastISR keeps the last member in the ISR of a cluster without ELR, because no other replica has all records. If that
-// member restarts after an unclean shutdown, the state RECOVERING records that its log must be compared with the others. A
-// controller that cannot do that still elects it. It leaves the ISR only if its log directory is gone.
+// keepLastISR keeps the last member in the ISR of a cluster without ELR, because no other replica has all records. If
+// that member restarts after an unclean shutdown, the state RECOVERING records that its log must be compared with the
+// others. A controller that cannot do that still elects it. It leaves the ISR only if its log directory is gone.
 func (c *partitionChange) keepLastISR(after *metadata.Partition) {
 	after.ISR = include(c.before.ISR, c.replicas)
 	hasLastMember := len(after.ISR) == 1
@@ -209,8 +233,8 @@ func (c *partitionChange) lastKnownLeader(after *metadata.Partition) []int32 {
 	return c.lastKnown
 }
 
-// elect returns the new leader, or NoLeader. unclean means that the leader may lack committed records. Where Kafka would
-// elect such a replica, the partition stays without a leader until the logs have been compared.
+// elect returns the new leader, or NoLeader. unclean means that the leader may lack committed records. Where Kafka
+// would elect such a replica, the partition stays without a leader until the logs have been compared.
 func (c *partitionChange) elect(after *metadata.Partition) (leader int32, unclean bool) {
 	leader, unclean = c.electAsKafka(after)
 	knownComplete := !unclean && !hasUnverifiedISR(c.before)
@@ -231,11 +255,13 @@ func (c *partitionChange) elect(after *metadata.Partition) (leader int32, unclea
 // comparesLog reports whether the log of a replica can be compared with that of another one.
 func (c *partitionChange) comparesLog(id int32) bool {
 	return reportsLogs(c.set.broker(id)) &&
-		slices.ContainsFunc(c.replicas, func(other int32) bool { return other != id && reportsLogs(c.set.broker(other)) })
+		slices.ContainsFunc(c.replicas, func(other int32) bool {
+			return other != id && reportsLogs(c.set.broker(other))
+		})
 }
 
-// electAsKafka is like elect, but compares no logs. Unlike Kafka, it chooses an impaired broker as the new leader only if
-// no other clean election is possible.
+// electAsKafka is like elect, but compares no logs. Unlike Kafka, it chooses an impaired broker as the new leader only
+// if no other clean election is possible.
 func (c *partitionChange) electAsKafka(after *metadata.Partition) (leader int32, unclean bool) {
 	clean := func(id int32) bool {
 		// The ELR counts only if the ISR is empty, because it may lack what the ISR has accepted with acks=1.
@@ -258,7 +284,8 @@ func (c *partitionChange) electAsKafka(after *metadata.Partition) (leader int32,
 		return after.Replicas[i], false
 	}
 	noneEligible := c.set.elr && len(after.ISR) == 0 && len(after.ELR) == 0
-	// No replica is known to be complete. The last leader had all records before it failed, so Kafka elects it even if unclean elections are disabled (KIP-966).
+	// No replica is known to be complete. The last leader had all records before it failed, so Kafka elects it even if
+	// unclean elections are disabled (KIP-966).
 	if last := c.lastKnown; noneEligible && len(last) == 1 && c.mayLead(last[0]) {
 		return last[0], true
 	}
@@ -307,7 +334,8 @@ func checkRoles(p *metadata.Partition) error {
 	overlap := len(exclude(p.ELR, p.ISR)) < len(p.ELR)
 	leaderOutsideISR := p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, p.Leader)
 	if len(strangers) > 0 || overlap || leaderOutsideISR {
-		return fmt.Errorf("a partition has the replicas %v, the leader %d, the ISR %v and the ELR %v", p.Replicas, p.Leader, p.ISR, p.ELR)
+		return fmt.Errorf("a partition has the replicas %v, the leader %d, the ISR %v and the ELR %v",
+			p.Replicas, p.Leader, p.ISR, p.ELR)
 	}
 	return nil
 }
@@ -317,10 +345,12 @@ func (c *partitionChange) difference(after *metadata.Partition) *metadata.Partit
 	if invariant.Enabled() && checkRoles(c.before) == nil {
 		invariant.Assert(checkRoles(after))
 	}
-	r, changed := metadata.NewPartitionChangeRecord(), false
+	r := metadata.NewPartitionChangeRecord()
+	changed := false
 	set := func(field *[]int32, before, after []int32) {
 		if !slices.Equal(before, after) {
-			*field, changed = append([]int32{}, after...), true // nil would mean no change
+			*field = append([]int32{}, after...)
+			changed = true // nil would mean no change
 		}
 	}
 	before := c.before
@@ -331,14 +361,17 @@ func (c *partitionChange) difference(after *metadata.Partition) *metadata.Partit
 	set(&r.EligibleLeaderReplicas, before.ELR, after.ELR)
 	set(&r.LastKnownELR, before.LastKnownELR, after.LastKnownELR)
 	if after.Directories != nil && !slices.Equal(after.Directories, before.Directories) {
-		r.Directories, changed = after.Directories, true
+		r.Directories = after.Directories
+		changed = true
 	}
 	if after.RecoveryState != before.RecoveryState {
-		r.LeaderRecoveryState, changed = after.RecoveryState, true
+		r.LeaderRecoveryState = after.RecoveryState
+		changed = true
 	}
 	// A record that names a leader bumps the leader epoch, even if that is the same broker.
 	if after.Leader != before.Leader || c.newEpoch || c.needsEpoch(after) {
-		r.Leader, changed = after.Leader, true
+		r.Leader = after.Leader
+		changed = true
 	}
 	if after.Leader != before.Leader && c.compared != nil {
 		addComparison(r, before, c.compared)
@@ -368,12 +401,16 @@ func exclude(list, of []int32) []int32 {
 }
 
 // each calls change for the selected partitions, and returns the resulting records. change returns nil to skip one.
-func (s *partitionChanges) each(selected metadata.Selection, change func(*metadata.Topic, *metadata.Partition) *partitionChange) []metadata.Record {
+func (s *partitionChanges) each(
+	selected metadata.Selection, change func(*metadata.Topic, *metadata.Partition) *partitionChange,
+) []metadata.Record {
 	return s.upTo(math.MaxInt, selected, change)
 }
 
 // upTo is like each, but stops after the topic at which the number of records reaches limit.
-func (s *partitionChanges) upTo(limit int, selected metadata.Selection, change func(*metadata.Topic, *metadata.Partition) *partitionChange) (records []metadata.Record) {
+func (s *partitionChanges) upTo(
+	limit int, selected metadata.Selection, change func(*metadata.Topic, *metadata.Partition) *partitionChange,
+) (records []metadata.Record) {
 	var last *metadata.Topic
 	for t, n := range selected {
 		if len(records) >= limit && t != last {

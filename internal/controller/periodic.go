@@ -28,7 +28,8 @@ func (o *Options) periodicTasks() (list []*periodicTask) {
 // runPeriodicTasks fences failed brokers and runs the tasks that are due. It does not wait for their records to
 // commit.
 func (c *Controller) runPeriodicTasks() {
-	now, leads := c.opts.Now(), c.opts.Leads()
+	now := c.opts.Now()
+	leads := c.opts.Leads()
 	if leads {
 		c.fenceFailed()
 		c.electBestLogs()
@@ -49,10 +50,11 @@ func (c *Controller) runPeriodicTasks() {
 
 // runTask runs a task once, and reports whether it reached its limit and should run again at the next tick.
 func (c *Controller) runTask(d *periodicTask) (more bool) {
-	v := propose(context.Background(), c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, struct{}, error) {
-		records := d.decide(img, &g.Rules)
-		more = len(records) >= electionsMax
-		return records, struct{}{}, nil
-	})
+	v := propose(context.Background(), c, false,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, struct{}, error) {
+			records := d.decide(img, &g.Rules)
+			more = len(records) >= electionsMax
+			return records, struct{}{}, nil
+		})
 	return more && v.err == nil
 }

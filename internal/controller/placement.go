@@ -69,7 +69,8 @@ func (p *placer) withDrained() *placer {
 // alternateRacks lists either the active or the inactive brokers: the first of each rack, then the second of each, and
 // so on.
 func (p *placer) alternateRacks(racks [][]*metadata.Broker, active bool) (list []candidate) {
-	of, most := make([][]*metadata.Broker, len(racks)), 0
+	of := make([][]*metadata.Broker, len(racks))
+	most := 0
 	for rack, brokers := range racks {
 		of[rack] = slices.DeleteFunc(slices.Clone(brokers), func(b *metadata.Broker) bool {
 			return (b.Active() && !slices.Contains(p.unwritable, b.ID)) != active
@@ -118,9 +119,15 @@ func (p *placer) choose(first, count, factor int) ([][]int32, error) {
 	case factor > all:
 		return nil, tooFewBrokers(factor, all, "")
 	case factor > brokers:
-		return nil, tooFewBrokers(factor, brokers, fmt.Sprintf(" Only %d of %d brokers have a log directory that is not cordoned.", brokers, all))
+		return nil, tooFewBrokers(
+			factor,
+			brokers,
+			fmt.Sprintf(" Only %d of %d brokers have a log directory that is not cordoned.", brokers, all),
+		)
 	case p.active == 0:
-		return nil, reject(InvalidReplicationFactor, "Unable to replicate the partition %d time(s): All brokers are currently fenced, or have all their log directories cordoned.", factor)
+		return nil, reject(InvalidReplicationFactor,
+			"Unable to replicate the partition %d time(s): All brokers are currently fenced, or have all their log directories cordoned.",
+			factor)
 	}
 	assignments := make([][]int32, count)
 	for n := range assignments {
@@ -139,7 +146,8 @@ const evenPassesMax = 8
 
 // even reports whether the replica counts of the active brokers differ by at most one.
 func (p *placer) even() bool {
-	active, byPlaced := p.candidates[:p.active], func(a, b candidate) int { return a.placed - b.placed }
+	active := p.candidates[:p.active]
+	byPlaced := func(a, b candidate) int { return a.placed - b.placed }
 	return slices.MaxFunc(active, byPlaced).placed-slices.MinFunc(active, byPlaced).placed <= 1
 }
 
@@ -151,7 +159,8 @@ func (p *placer) replaceFollowers(replicas []int32) {
 		at := slices.IndexFunc(p.candidates, func(c candidate) bool { return c.id == replicas[i] })
 		p.candidates[at].placed--
 		s.inRack[p.candidates[at].rack]--
-		s.used[at], s.from = false, at+1
+		s.used[at] = false
+		s.from = at + 1
 		replicas[i] = p.use(&s, p.follower(&s))
 	}
 }
@@ -193,7 +202,8 @@ func (p *placer) count(t *metadata.Topic) {
 	}
 }
 
-// extend returns the replicas of a partition followed by as many active brokers as it needs to reach factor, or all that there are.
+// extend returns the replicas of a partition followed by as many active brokers as it needs to reach factor, or all
+// that there are.
 func (p *placer) extend(replicas []int32, factor int) []int32 {
 	s := p.stripeOf(replicas)
 	// Marking the inactive brokers as used keeps follower from choosing them.
@@ -271,7 +281,8 @@ func (p *placer) checkManual(brokers []int32, factor int) error {
 		}
 	}
 	if len(brokers) != factor {
-		return badAssignment("a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s)", len(brokers), factor)
+		return badAssignment("a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s)",
+			len(brokers), factor)
 	}
 	return nil
 }
@@ -289,9 +300,12 @@ func (p *placer) partition(id uuid.UUID, n int32, brokers []int32) (*metadata.Pa
 		dirs[i] = onlyDirectory(b)
 	}
 	if len(isr) == 0 {
-		return nil, reject(InvalidReplicaAssignment, "All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.", n)
+		return nil, reject(InvalidReplicaAssignment,
+			"All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.",
+			n)
 	}
-	// An unwritable broker in the ISR would hold up the first writes. It stays there if no other replica could lead, or if the metadata.version cannot store its withdrawal.
+	// An unwritable broker in the ISR would hold up the first writes. It stays there if no other replica could lead, or
+	// if the metadata.version cannot store its withdrawal.
 	writable := exclude(isr, p.unwritable)
 	if len(writable) > 0 && metadata.AssignsDirectories(p.img.Feature(metadata.MetadataVersion)) {
 		isr = writable
@@ -302,7 +316,12 @@ func (p *placer) partition(id uuid.UUID, n int32, brokers []int32) (*metadata.Pa
 		}
 	}
 	return &metadata.PartitionRecord{
-		TopicID: id, PartitionID: n, Replicas: brokers, ISR: isr, Leader: isr[0], Directories: dirs,
+		TopicID:     id,
+		PartitionID: n,
+		Replicas:    brokers,
+		ISR:         isr,
+		Leader:      isr[0],
+		Directories: dirs,
 	}, nil
 }
 
@@ -316,12 +335,14 @@ func onlyDirectory(b *metadata.Broker) uuid.UUID {
 }
 
 func tooFewBrokers(factor, brokers int, hint string) error {
-	return reject(InvalidReplicationFactor, "Unable to replicate the partition %[1]d time(s): The target replication factor of %[1]d cannot be reached "+
-		"because only %d broker(s) are registered or some brokers have all their log directories cordoned.%s", factor, brokers, hint)
+	return reject(InvalidReplicationFactor,
+		"Unable to replicate the partition %[1]d time(s): The target replication factor of %[1]d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.%s",
+		factor, brokers, hint)
 }
 
 func badAssignment(format string, args ...any) error {
-	return reject(InvalidReplicaAssignment, "The manual partition assignment includes %s.", fmt.Sprintf(format, args...))
+	return reject(InvalidReplicaAssignment, "The manual partition assignment includes %s.",
+		fmt.Sprintf(format, args...))
 }
 
 func unregisteredReplica(id int32) error {

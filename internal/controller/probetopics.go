@@ -23,9 +23,9 @@ func isProbeTopic(img *metadata.Image, t *metadata.Topic) bool {
 	return probetopic.Named(t.Name) && probetopic.Marked(t.Name, img.TopicConfigs(t.Name)[probetopic.MarkKey])
 }
 
-// sweepProbeTopics deletes the topics that probes have abandoned. Such a topic has one replica, so it would stay offline
-// after its broker is retired. A topic is abandoned if the previous sweep has found it too. The time in its name is not
-// used, because the clock of the probe may be wrong.
+// sweepProbeTopics deletes the topics that probes have abandoned. Such a topic has one replica, so it would stay
+// offline after its broker is retired. A topic is abandoned if the previous sweep has found it too. The time in its
+// name is not used, because the clock of the probe may be wrong.
 func (c *Controller) sweepProbeTopics(now time.Time) {
 	if !c.opts.DeletesTopics || now.Sub(c.probes.at) < probetopic.Lifetime {
 		return
@@ -35,10 +35,11 @@ func (c *Controller) sweepProbeTopics(now time.Time) {
 	if len(abandoned) == 0 {
 		return
 	}
-	v := propose(context.Background(), c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, int, error) {
-		records := removeProbeTopics(img, abandoned)
-		return records, len(records), nil
-	})
+	v := propose(context.Background(), c, false,
+		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, int, error) {
+			records := removeProbeTopics(img, abandoned)
+			return records, len(records), nil
+		})
 	if v.err == nil && v.response > 0 {
 		c.opts.Logger.Info("deleting topics that gregor cluster health --probe has abandoned", "topics", v.response)
 	}

@@ -27,9 +27,10 @@ type QuotaOp struct {
 // AlterClientQuotas applies quota changes and returns an error (or nil) for each. An entity that occurs twice is not
 // changed. (Kafka class ClientQuotaControlManager.)
 func (c *Controller) AlterClientQuotas(ctx context.Context, list []QuotaChange, validateOnly bool) ([]error, error) {
-	return decide(ctx, c, validateOnly, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []error, error) {
-		return alterClientQuotas(img, list)
-	})
+	return decide(ctx, c, validateOnly,
+		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []error, error) {
+			return alterClientQuotas(img, list)
+		})
 }
 
 func alterClientQuotas(img *metadata.Image, list []QuotaChange) (records []metadata.Record, errs []error, _ error) {
@@ -103,7 +104,8 @@ func (c *QuotaChange) checkEntity() error {
 		case e.EntityName != nil && *e.EntityName == "":
 			return reject(InvalidRequest, "Empty %s not supported", t)
 		case e.EntityName != nil && len(*e.EntityName) > math.MaxInt16: // Kafka could not read the record
-			return reject(InvalidRequest, "the %s name has %d bytes: want at most %d", t, len(*e.EntityName), math.MaxInt16)
+			return reject(InvalidRequest, "the %s name has %d bytes: want at most %d",
+				t, len(*e.EntityName), math.MaxInt16)
 		}
 		types = append(types, e.EntityType)
 	}
@@ -111,7 +113,8 @@ func (c *QuotaChange) checkEntity() error {
 	case len(types) == 0:
 		return reject(InvalidRequest, "Invalid empty client quota entity")
 	case len(types) > 1 && slices.Contains(types, quota.IP):
-		return reject(InvalidRequest, "Invalid quota entity combination, IP entity should not be combined with User or ClientId")
+		return reject(InvalidRequest,
+			"Invalid quota entity combination, IP entity should not be combined with User or ClientId")
 	case c.Unresolved:
 		return reject(InvalidRequest, "%.200s is not a valid IP or resolvable host.", quota.EntityOf(c.Entity).IP.Text)
 	}

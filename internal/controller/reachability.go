@@ -27,8 +27,8 @@ type reach struct {
 	running       int // without heartbeats, but known to be running
 }
 
-// blamesController reports whether most running brokers do not reach the controller, or none does. In the second case all
-// may have failed, but then a later fencing delays no election of a partition leader.
+// blamesController reports whether most running brokers do not reach the controller, or none does. In the second case
+// all may have failed, but then a later fencing delays no election of a partition leader.
 func (r reach) blamesController() bool {
 	mostCutOff := r.running > r.remote // the local broker says nothing about the network
 	noneArrives := r.missing > 0 && r.local+r.remote == 0
@@ -80,7 +80,8 @@ func (c *Controller) findExpired(img *metadata.Image, now time.Time) *metadata.B
 	if s.unreachedSince.IsZero() {
 		s.unreachedSince = now
 	}
-	// A second check must agree, because the heartbeats may be waiting behind a long decision or a pause of this process.
+	// A second check must agree, because the heartbeats may be waiting behind a long decision or a pause of this
+	// process.
 	r := s.reach(img, voters, s.timeout, now)
 	if !r.blamesController() || now.Sub(s.unreachedSince) < s.timeout/checksPerSession/2 {
 		return nil

@@ -14,16 +14,18 @@ type Reassignment struct {
 	Replicas []int32
 }
 
-// AlterReassignments begins, changes and cancels reassignments and returns one error (or nil) for each, in order. New replicas
-// are added at once, and old ones are removed by completeReassignment. Repeating a request changes nothing. Unless mayResize,
-// a partition keeps its number of replicas.
+// AlterReassignments begins, changes and cancels reassignments and returns one error (or nil) for each, in order. New
+// replicas are added at once, and old ones are removed by completeReassignment. Repeating a request changes nothing.
+// Unless mayResize, a partition keeps its number of replicas.
 func (c *Controller) AlterReassignments(ctx context.Context, list []Reassignment, mayResize bool) ([]error, error) {
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
 		return alterReassignments(img, list, mayResize, &g.Rules)
 	})
 }
 
-func alterReassignments(img *metadata.Image, list []Reassignment, mayResize bool, rules *Rules) (records []metadata.Record, results []error, err error) {
+func alterReassignments(
+	img *metadata.Image, list []Reassignment, mayResize bool, rules *Rules,
+) (records []metadata.Record, results []error, err error) {
 	results = make([]error, len(list))
 	changes := newPartitionChanges(img, rules, nil)
 	changed := map[topic.Partition]bool{}
@@ -71,11 +73,15 @@ func (s *partitionChanges) reassigned(a Reassignment, mayResize bool) (*partitio
 		return nil, err
 	}
 	if now := len(targetReplicas(p)); !mayResize && len(a.Replicas) != now {
-		return nil, reject(InvalidReplicationFactor, "The replication factor is changed from %d to %d (the request does not allow that for %s)", now, len(a.Replicas), a.Partition)
+		return nil, reject(InvalidReplicationFactor,
+			"The replication factor is changed from %d to %d (the request does not allow that for %s)",
+			now, len(a.Replicas), a.Partition)
 	}
 	c := s.of(t, p)
-	// A replica that an earlier request added is still an adding replica: completion waits for it, and a cancel removes it.
-	c.removing, c.adding = exclude(p.Replicas, a.Replicas), exclude(a.Replicas, originalReplicas(p))
+	// A replica that an earlier request added is still an adding replica: completion waits for it, and a cancel removes
+	// it.
+	c.removing = exclude(p.Replicas, a.Replicas)
+	c.adding = exclude(a.Replicas, originalReplicas(p))
 	slices.Sort(c.removing) // sorted, as in Kafka
 	slices.Sort(c.adding)
 	c.replicas = slices.Concat(a.Replicas, c.removing)
@@ -107,16 +113,17 @@ func targetReplicas(p *metadata.Partition) []int32 { return exclude(p.Replicas, 
 // originalReplicas returns the replicas that a partition has once its reassignment, if any, is cancelled.
 func originalReplicas(p *metadata.Partition) []int32 { return exclude(p.Replicas, p.AddingReplicas) }
 
-// completeReassignment drops the removing replicas once every adding replica is in the ISR. A replica that stays and is out of
-// sync does not delay that, because the ISR is then at least as large as it would be after a cancel. Only a reassignment that
-// lowers the replication factor waits for all of its target replicas. (KAFKA-19975)
+// completeReassignment drops the removing replicas once every adding replica is in the ISR. A replica that stays and is
+// out of sync does not delay that, because the ISR is then at least as large as it would be after a cancel. Only a
+// reassignment that lowers the replication factor waits for all of its target replicas. (KAFKA-19975)
 //
 // A move of self-repair is stricter: it does not drop a replica that is in sync while another one is not.
 func (c *partitionChange) completeReassignment() {
 	if len(c.adding) == 0 && len(c.removing) == 0 {
 		return
 	}
-	target, isr := exclude(c.replicas, c.removing), exclude(c.isr, c.removing)
+	target := exclude(c.replicas, c.removing)
+	isr := exclude(c.isr, c.removing)
 	awaited := c.adding
 	if len(c.adding) < len(c.removing) {
 		awaited = target
@@ -136,33 +143,43 @@ func (c *partitionChange) completeReassignment() {
 	c.adding, c.removing = nil, nil
 }
 
-// cancelled removes the adding replicas of a reassignment. If the partition depends on them, the topic must allow unclean
-// leader election.
-func (s *partitionChanges) cancelled(t *metadata.Topic, p *metadata.Partition, at topic.Partition) (*partitionChange, error) {
+// cancelled removes the adding replicas of a reassignment. If the partition depends on them, the topic must allow
+// unclean leader election.
+func (s *partitionChanges) cancelled(
+	t *metadata.Topic, p *metadata.Partition, at topic.Partition,
+) (*partitionChange, error) {
 	if !p.Reassigning() {
-		return nil, reject(NoReassignmentInProgress, "No partition reassignment is in progress. %s is not being reassigned.", at)
+		return nil, reject(NoReassignmentInProgress,
+			"No partition reassignment is in progress. %s is not being reassigned.", at)
 	}
 	c := s.of(t, p)
-	c.replicas, c.isr = originalReplicas(p), exclude(p.ISR, p.AddingReplicas)
+	c.replicas = originalReplicas(p)
+	c.isr = exclude(p.ISR, p.AddingReplicas)
 	c.adding, c.removing = nil, nil
 	holders := include(completeReplicas(p), c.replicas)
 	switch canLead := slices.ContainsFunc(holders, c.mayLead); {
 	case len(c.replicas) == 0:
-		return nil, reject(InvalidReplicaAssignment, "cannot cancel the reassignment of %s: it has no original replica", at)
+		return nil, reject(InvalidReplicaAssignment, "cannot cancel the reassignment of %s: it has no original replica",
+			at)
 	case len(c.isr) > 0:
 		// An original replica is in sync, so no committed record is lost.
 	case canLead:
 		// An original replica in the ELR, or the last known leader, can take over.
 	case len(holders) > 0 && p.Leader == metadata.NoLeader: // the partition is offline either way
-		// If the last known leader is among the dropped replicas, a holder takes its place, so that the partition can still get a leader once the ISR and the ELR are empty.
+		// If the last known leader is among the dropped replicas, a holder takes its place, so that the partition can
+		// still get a leader once the ISR and the ELR are empty.
 		if len(include(c.lastKnown, c.replicas)) == 0 {
 			c.lastKnown = holders[:1]
 		}
 	case !c.rules.Unclean:
-		return nil, reject(InvalidReplicaAssignment, "cannot cancel the reassignment of %s: none of its original replicas %v is in sync, so that would be an unclean leader election; "+
-			"wait for one of them, or reassign the partition to brokers that include one of %v", at, c.replicas, completeReplicas(p))
-	case !slices.ContainsFunc(c.replicas, c.mayLead): // the unclean election takes effect when the first replica returns
-		c.isr, c.lastKnown, c.recovery = c.replicas[:1], c.replicas[:1], metadata.Recovering
+		return nil, reject(InvalidReplicaAssignment,
+			"cannot cancel the reassignment of %s: none of its original replicas %v is in sync, so that would be an unclean leader election; wait for one of them, or reassign the partition to brokers that include one of %v",
+			at, c.replicas, completeReplicas(p))
+	case !slices.ContainsFunc(c.replicas, c.mayLead):
+		// The unclean election takes effect when the first replica returns.
+		c.isr = c.replicas[:1]
+		c.lastKnown = c.replicas[:1]
+		c.recovery = metadata.Recovering
 	}
 	return c, nil
 }

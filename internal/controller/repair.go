@@ -30,9 +30,9 @@ const (
 
 // A Repairer runs self-repair while its Controller is the active one. See docs/cluster.md#self-repair.
 //
-// Each step has three parts. A repairWatch observes the cluster, package balance schedules moves if necessary, and a repairEdit
-// turns both into records. Only the last part is a decision on the Controller's goroutine, so planning delays no request.
-// The methods may be called concurrently.
+// Each step has three parts. A repairWatch observes the cluster, package balance schedules moves if necessary, and a
+// repairEdit turns both into records. Only the last part is a decision on the Controller's goroutine, so planning
+// delays no request. The methods may be called concurrently.
 type Repairer struct {
 	c        *Controller
 	settings func(*metadata.Image) RepairSettings
@@ -70,7 +70,8 @@ func (r *Repairer) Wake() {
 func (r *Repairer) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		tail := r.c.opts.Quorum.Tail()
-		s, interval := r.settings(tail.Image), repairIdleInterval
+		s := r.settings(tail.Image)
+		interval := repairIdleInterval
 		// After self-repair is turned off, the steps continue until its moves and throttles are removed.
 		on := s.Enabled || storedRepairState(tail.Image) != ""
 		formatted := tail.Image.Feature(metadata.MetadataVersion) != 0 // no record may precede that feature
@@ -93,7 +94,9 @@ func (r *Repairer) Run(ctx context.Context) {
 // reset forgets all that is not in the metadata.
 func (r *Repairer) reset() {
 	if r.watch != nil {
-		r.watch, r.next, r.logged = nil, nil, nil
+		r.watch = nil
+		r.next = nil
+		r.logged = nil
 		r.progress.Store(nil)
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -105,21 +108,26 @@ func (r *Repairer) reset() {
 func (r *Repairer) step(ctx context.Context, img *metadata.Image, epoch int32, s RepairSettings) (busy bool) {
 	now := time.Now()
 	if r.watch == nil || r.watch.epoch != epoch {
-		r.watch, r.next = newRepairWatch(epoch, now), nil
+		r.watch = newRepairWatch(epoch, now)
+		r.next = nil
 	}
 	v := r.watch.observe(img, s, r.currentReports(), now)
 	if !s.Enabled {
 		r.next = new(schedule)
 	} else if premises := v.premises(); r.needsSchedule(premises, now) {
-		r.next, r.premises, r.planned = v.schedule(&r.c.opts.Rules), premises, now
+		r.next = v.schedule(&r.c.opts.Rules)
+		r.premises = premises
+		r.planned = now
 	}
-	next, current := r.next, r.planned.Equal(now)
-	result, err := decide(ctx, r.c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *repairResult, error) {
-		if g.epoch != epoch || storedRepairState(img) != storedRepairState(v.img) { // the observation is stale
-			return nil, nil, nil
-		}
-		return advanceRepair(img, g, v, next, current)
-	})
+	next := r.next
+	current := r.planned.Equal(now)
+	result, err := decide(ctx, r.c, false,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, *repairResult, error) {
+			if g.epoch != epoch || storedRepairState(img) != storedRepairState(v.img) { // the observation is stale
+				return nil, nil, nil
+			}
+			return advanceRepair(img, g, v, next, current)
+		})
 	if result == nil || err != nil {
 		r.next = nil
 		if err != nil && KindOf(err) != NotController && ctx.Err() == nil {
@@ -147,9 +155,11 @@ type repairResult struct {
 	used     int         // of the scheduled moves
 }
 
-// advanceRepair decides one step. current means that the schedule was made from this view, so that a plan for which it has
-// no move is over.
-func advanceRepair(img *metadata.Image, g decisionContext, v *repairView, next *schedule, current bool) ([]metadata.Record, *repairResult, error) {
+// advanceRepair decides one step. current means that the schedule was made from this view, so that a plan for which it
+// has no move is over.
+func advanceRepair(
+	img *metadata.Image, g decisionContext, v *repairView, next *schedule, current bool,
+) ([]metadata.Record, *repairResult, error) {
 	e := newRepairEdit(img, &g.Rules)
 	result := &repairResult{repairEdit: e, previous: e.state.Plan}
 	e.collect()
@@ -185,7 +195,8 @@ func (s *RepairSettings) throttle(reports map[int32]*diskReport) repairThrottle 
 
 // record updates the schedule, the log and the status after a step has committed.
 func (r *Repairer) record(v *repairView, result *repairResult, now time.Time) {
-	next, plan := r.next, result.state.Plan
+	next := r.next
+	plan := result.state.Plan
 	next.moves = next.moves[result.used:]
 	r.logEdit(result.repairEdit)
 	r.logPlan(result, next)
@@ -212,7 +223,11 @@ func (r *Repairer) Report(broker int32, brokerEpoch int64, report *selfrepair.Re
 	if err := checkBrokerEpoch(r.c.opts.Quorum.Tail().Image.Broker(broker), broker, brokerEpoch); err != nil {
 		return err
 	}
-	stored := &diskReport{Report: report, sizes: make(map[partitionID]int64, len(report.Replicas)), received: time.Now()}
+	stored := &diskReport{
+		Report:   report,
+		sizes:    make(map[partitionID]int64, len(report.Replicas)),
+		received: time.Now(),
+	}
 	for _, replica := range report.Replicas {
 		stored.sizes[partitionID{replica.Topic, replica.Partition}] = max(replica.Size, 0)
 	}
@@ -220,11 +235,13 @@ func (r *Repairer) Report(broker int32, brokerEpoch int64, report *selfrepair.Re
 	defer r.mu.Unlock()
 	reports := map[int32]*diskReport{}
 	maps.Copy(reports, r.reports)
-	reports[broker], r.reports = stored, reports
+	reports[broker] = stored
+	r.reports = reports
 	return nil
 }
 
-// currentReports returns the reports of the registered brokers, and drops the others. The caller must not modify the map.
+// currentReports returns the reports of the registered brokers, and drops the others. The caller must not modify the
+// map.
 func (r *Repairer) currentReports() map[int32]*diskReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -234,8 +251,8 @@ func (r *Repairer) currentReports() map[int32]*diskReport {
 	return r.reports
 }
 
-// Cancel stops the plan, ends its moves and removes its throttles. The same work does not start again until its cause has
-// ended or Resume is called. Cancel returns that cause, or none if no plan was running.
+// Cancel stops the plan, ends its moves and removes its throttles. The same work does not start again until its cause
+// has ended or Resume is called. Cancel returns that cause, or none if no plan was running.
 func (r *Repairer) Cancel(ctx context.Context) ([]selfrepair.Cause, error) {
 	e, err := r.edit(ctx, func(e *repairEdit) {
 		e.collect()
@@ -264,12 +281,14 @@ func (r *Repairer) Resume(ctx context.Context) ([]selfrepair.Cause, error) {
 
 // edit commits an operator's change to the state.
 func (r *Repairer) edit(ctx context.Context, change func(*repairEdit)) (*repairEdit, error) {
-	e, err := decide(ctx, r.c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *repairEdit, error) {
-		e, s := newRepairEdit(img, &g.Rules), r.settings(img)
-		change(e)
-		records, err := e.finish(storedRepairState(img) != "", s.throttle(r.currentReports()))
-		return records, e, err
-	})
+	e, err := decide(ctx, r.c, false,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, *repairEdit, error) {
+			e := newRepairEdit(img, &g.Rules)
+			s := r.settings(img)
+			change(e)
+			records, err := e.finish(storedRepairState(img) != "", s.throttle(r.currentReports()))
+			return records, e, err
+		})
 	if err == nil {
 		r.logEdit(e)
 	}

@@ -14,7 +14,8 @@ import (
 // Self-repair forgets the moves of a deleted topic. If an undelete brought them back, they would count as an operator's
 // reassignments, which stop self-repair, and their throttles would stay forever.
 
-// endMovesIn ends the moves of a topic in the details that are stored at its deletion, and removes their throttles there.
+// endMovesIn ends the moves of a topic in the details that are stored at its deletion, and removes their throttles
+// there.
 func (s *repairState) endMovesIn(d *undeletestate.Details, img *metadata.Image, deleted uuid.UUID) {
 	for _, m := range s.Moves {
 		if m.id().topic != deleted {
@@ -22,7 +23,9 @@ func (s *repairState) endMovesIn(d *undeletestate.Details, img *metadata.Image, 
 		}
 		if m.Listed {
 			d.Configs = maps.Clone(d.Configs)
-			rest := slices.DeleteFunc(splitList(d.Configs[throttledReplicasKey]), func(entry string) bool { return entry == m.throttleEntry() })
+			rest := slices.DeleteFunc(splitList(d.Configs[throttledReplicasKey]), func(entry string) bool {
+				return entry == m.throttleEntry()
+			})
 			delete(d.Configs, throttledReplicasKey)
 			if len(rest) > 0 {
 				d.Configs[throttledReplicasKey] = strings.Join(rest, ",")
@@ -34,13 +37,16 @@ func (s *repairState) endMovesIn(d *undeletestate.Details, img *metadata.Image, 
 		}
 		if replicas := m.replicasAtEnd(img, p); replicas != nil {
 			stored := &d.Partitions[m.Partition]
-			stored.Replicas, stored.Adding, stored.Removing, stored.Complete = replicas, nil, nil, include(stored.Complete, replicas)
+			stored.Replicas = replicas
+			stored.Adding = nil
+			stored.Removing = nil
+			stored.Complete = include(stored.Complete, replicas)
 		}
 	}
 }
 
-// forgetMoves returns the record that removes the moves of a topic that is undeleted before self-repair has noticed its deletion.
-// Self-repair would otherwise conclude that an operator has cancelled them.
+// forgetMoves returns the record that removes the moves of a topic that is undeleted before self-repair has noticed its
+// deletion. Self-repair would otherwise conclude that an operator has cancelled them.
 func forgetMoves(img *metadata.Image, id uuid.UUID) ([]metadata.Record, error) {
 	s := loadRepairState(img)
 	before := len(s.Moves)

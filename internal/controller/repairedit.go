@@ -58,8 +58,8 @@ func (e *repairEdit) start(m repairMove) bool {
 	return true
 }
 
-// mayRepair reports whether the replica of a partition on the broker from may be moved now. The partition needs a leader
-// to copy from. Unless that replica is lost, the move also waits until all other replicas are in sync.
+// mayRepair reports whether the replica of a partition on the broker from may be moved now. The partition needs a
+// leader to copy from. Unless that replica is lost, the move also waits until all other replicas are in sync.
 func mayRepair(p *metadata.Partition, reason selfrepair.Reason, from int32) bool {
 	if p.Leader == metadata.NoLeader || p.Reassigning() || recovering(p) {
 		return false
@@ -68,8 +68,8 @@ func mayRepair(p *metadata.Partition, reason selfrepair.Reason, from int32) bool
 	return reason == selfrepair.AbsentBroker || !slices.ContainsFunc(p.Replicas, otherLags)
 }
 
-// collect removes the moves whose reassignments have ended. If an operator has cancelled one with Kafka's tools, it cancels the
-// plan, which would otherwise start the same move again.
+// collect removes the moves whose reassignments have ended. If an operator has cancelled one with Kafka's tools, it
+// cancels the plan, which would otherwise start the same move again.
 func (e *repairEdit) collect() {
 	cancel := false
 	e.endMoves(func(m *repairMove, _ *metadata.Topic, p *metadata.Partition) (givenUp string, ended bool) {
@@ -96,7 +96,8 @@ func (e *repairEdit) collect() {
 // cancel stops the plan, and keeps its cause from starting another one.
 func (e *repairEdit) cancel() {
 	if plan := e.state.Plan; plan != nil {
-		e.cancelled, e.state.Cancelled = plan, append(e.state.Cancelled, plan.Cause)
+		e.cancelled = plan
+		e.state.Cancelled = append(e.state.Cancelled, plan.Cause)
 	}
 	e.stop("an operator cancelled the plan")
 }
@@ -109,8 +110,8 @@ func (e *repairEdit) stop(why string) {
 	})
 }
 
-// supervise ends the running moves that are no longer needed or make no progress. stalled has the reason for each of the
-// latter.
+// supervise ends the running moves that are no longer needed or make no progress. stalled has the reason for each of
+// the latter.
 func (e *repairEdit) supervise(stalled map[partitionID]string) {
 	e.endMoves(func(m *repairMove, t *metadata.Topic, p *metadata.Partition) (string, bool) {
 		switch why := stalled[m.id()]; {
@@ -127,13 +128,16 @@ func (e *repairEdit) supervise(stalled map[partitionID]string) {
 }
 
 // end ends a running move, unless replicasAtEnd says that it cannot end yet.
-func (e *repairEdit) end(m *repairMove, t *metadata.Topic, p *metadata.Partition, why string) (givenUp string, ended bool) {
+func (e *repairEdit) end(
+	m *repairMove, t *metadata.Topic, p *metadata.Partition, why string,
+) (givenUp string, ended bool) {
 	replicas := m.replicasAtEnd(e.img, p)
 	if replicas == nil {
 		return "", false
 	}
 	c := e.changes.of(t, p)
-	c.replicas, c.adding, c.removing = replicas, nil, nil
+	c.replicas = replicas
+	c.adding, c.removing = nil, nil
 	e.change(m, c)
 	if slices.Contains(replicas, m.To) {
 		return "", true
@@ -141,9 +145,9 @@ func (e *repairEdit) end(m *repairMove, t *metadata.Topic, p *metadata.Partition
 	return why, true
 }
 
-// replicasAtEnd returns the replicas with which a running move can end without removing one that has all committed records. Normally
-// they lack the new replica. If that one is in sync, the move is waiting for another replica that is not, and they lack that one
-// instead. The result is nil if neither is possible yet.
+// replicasAtEnd returns the replicas with which a running move can end without removing one that has all committed
+// records. Normally they lack the new replica. If that one is in sync, the move is waiting for another replica that is
+// not, and they lack that one instead. The result is nil if neither is possible yet.
 func (m *repairMove) replicasAtEnd(img *metadata.Image, p *metadata.Partition) []int32 {
 	switch lagging := exclude(p.Replicas, p.ISR); {
 	case !slices.Contains(completeReplicas(p), m.To):
@@ -157,28 +161,35 @@ func (m *repairMove) replicasAtEnd(img *metadata.Image, p *metadata.Partition) [
 }
 
 // endMoves calls check for each running move, and removes those for which it returns true.
-func (e *repairEdit) endMoves(check func(*repairMove, *metadata.Topic, *metadata.Partition) (givenUp string, ended bool)) {
+func (e *repairEdit) endMoves(
+	check func(*repairMove, *metadata.Topic, *metadata.Partition) (givenUp string, ended bool),
+) {
 	e.state.Moves = slices.DeleteFunc(e.state.Moves, func(m repairMove) bool {
 		t, p := m.find(e.img)
 		givenUp, ended := check(&m, t, p)
 		if !ended {
 			return false
 		}
-		end := endedMove{repairMove: m, givenUp: givenUp, partition: topic.Partition{Topic: uuid.UUID(m.Topic).String(), Partition: m.Partition}}
+		end := endedMove{
+			repairMove: m,
+			givenUp:    givenUp,
+			partition:  topic.Partition{Topic: uuid.UUID(m.Topic).String(), Partition: m.Partition},
+		}
 		if t != nil {
 			end.partition.Topic = t.Name
 		}
 		// A move of an earlier plan can outlast it, and is no progress of this one.
 		if plan := e.state.Plan; givenUp == "" && plan != nil && plan.Reason == m.Reason {
-			plan.Done, plan.DoneBytes = plan.Done+1, plan.DoneBytes+m.Size
+			plan.Done++
+			plan.DoneBytes += m.Size
 		}
 		e.ended = append(e.ended, end)
 		return true
 	})
 }
 
-// follow makes the cause of a schedule the plan, and starts its next moves until limit moves are running. It returns how
-// many of the scheduled moves it has started or skipped.
+// follow makes the cause of a schedule the plan, and starts its next moves until limit moves are running. It returns
+// how many of the scheduled moves it has started or skipped.
 func (e *repairEdit) follow(s *schedule, limit int, nowMs int64) (used int) {
 	if slices.ContainsFunc(e.ended, func(m endedMove) bool { return m.givenUp != "" }) {
 		return 0 // the schedule has counted on that move
@@ -198,8 +209,8 @@ func (e *repairEdit) follow(s *schedule, limit int, nowMs int64) (used int) {
 	return used
 }
 
-// finish returns all records of the decision: the throttles, the state and the reassignments. Brokers apply them together. With
-// enabled false, it deletes the state once nothing is left to clean up.
+// finish returns all records of the decision: the throttles, the state and the reassignments. Brokers apply them
+// together. With enabled false, it deletes the state once nothing is left to clean up.
 func (e *repairEdit) finish(enabled bool, t repairThrottle) ([]metadata.Record, error) {
 	records := slices.Concat(e.throttledReplicas(t.rate > 0), e.throttledRates(t))
 	text, err := e.state.encode()

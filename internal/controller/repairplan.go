@@ -12,8 +12,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// A schedule lists the moves that have not started yet. It has at most one move for each partition, so a plan may need several
-// schedules.
+// A schedule lists the moves that have not started yet. It has at most one move for each partition, so a plan may need
+// several schedules.
 type schedule struct {
 	selfrepair.Cause
 	moves []repairMove
@@ -24,14 +24,19 @@ type schedule struct {
 
 // causes returns the work that is due and not cancelled, the most urgent first.
 func (v *repairView) causes() []selfrepair.Cause {
-	relieved := slices.DeleteFunc(slices.Clone(v.state.working(selfrepair.FillingDisk)), func(id int32) bool { return !v.img.Broker(id).Active() })
+	relieved := slices.DeleteFunc(slices.Clone(v.state.working(selfrepair.FillingDisk)), func(id int32) bool {
+		return !v.img.Broker(id).Active()
+	})
 	all := []selfrepair.Cause{
 		{Reason: selfrepair.AbsentBroker, Brokers: v.gone},
-		{Reason: selfrepair.FillingDisk, Brokers: union(v.filling, relieved)}, // a plan continues until the margin is reached
+		// A plan continues until the margin is reached.
+		{Reason: selfrepair.FillingDisk, Brokers: union(v.filling, relieved)},
 		{Reason: selfrepair.NewBroker, Brokers: v.arrived},
 	}
 	for i, c := range all {
-		all[i].Brokers = slices.DeleteFunc(slices.Clone(c.Brokers), func(id int32) bool { return v.state.isCancelled(c.Reason, id) })
+		all[i].Brokers = slices.DeleteFunc(slices.Clone(c.Brokers), func(id int32) bool {
+			return v.state.isCancelled(c.Reason, id)
+		})
 	}
 	return all
 }
@@ -41,8 +46,8 @@ func (v *repairView) premises() string {
 	return fmt.Sprint(v.causes(), v.absent, v.targets, v.paused, v.DiskPercent)
 }
 
-// schedule plans the most urgent work that is possible. Less urgent work does not interrupt a plan whose moves are running.
-// It takes time in proportion to the partitions, so it must not run on the Controller's goroutine.
+// schedule plans the most urgent work that is possible. Less urgent work does not interrupt a plan whose moves are
+// running. It takes time in proportion to the partitions, so it must not run on the Controller's goroutine.
 func (v *repairView) schedule(rules *Rules) *schedule {
 	s := new(schedule)
 	for _, cause := range v.causes() {
@@ -88,7 +93,8 @@ func (p *repairPlanner) load(percent int, movable func(*plannedPartition) bool) 
 	p.cluster.OneAtATime = true
 	p.loadBrokers(percent, false)
 	for _, name := range p.img.TopicNames() {
-		t, minISR := p.img.Topic(name), p.rules(name).MinISR
+		t := p.img.Topic(name)
+		minISR := p.rules(name).MinISR
 		if isProbeTopic(p.img, t) {
 			// Such a topic tests one broker, and is deleted soon.
 			continue
@@ -101,25 +107,36 @@ func (p *repairPlanner) load(percent int, movable func(*plannedPartition) bool) 
 				replicas = targetReplicas(partition)
 			}
 			p.partitions = append(p.partitions, planned)
-			p.cluster.Partitions = append(p.cluster.Partitions, balance.Partition{Topic: name, Replicas: replicas, Size: p.size(planned.id, partition), Pinned: !movable(&planned)})
+			p.cluster.Partitions = append(p.cluster.Partitions, balance.Partition{
+				Topic:    name,
+				Replicas: replicas,
+				Size:     p.size(planned.id, partition),
+				Pinned:   !movable(&planned),
+			})
 		}
 	}
 }
 
 // loadBrokers describes the brokers. With tight, percent applies to the available part of each disk.
 func (p *repairPlanner) loadBrokers(percent int, tight bool) {
-	p.cluster.Brokers, p.tight = nil, tight
+	p.cluster.Brokers = nil
+	p.tight = tight
 	for _, b := range p.img.Brokers() {
 		room := balance.RoomOn(p.openDisks(b.ID, tight), percent)
 		if room != nil {
 			room.Total -= p.incoming[b.ID]
 		}
-		p.cluster.Brokers = append(p.cluster.Brokers, balance.Broker{ID: b.ID, Rack: *cmp.Or(b.Rack, new(string)), Closed: !slices.Contains(p.targets, b.ID), Room: room})
+		p.cluster.Brokers = append(p.cluster.Brokers, balance.Broker{
+			ID:     b.ID,
+			Rack:   *cmp.Or(b.Rack, new(string)),
+			Closed: !slices.Contains(p.targets, b.ID),
+			Room:   room,
+		})
 	}
 }
 
-// add schedules moves. The partitions with the fewest in-sync replicas come first, and among those the internal topics, because
-// all groups, transactions or tiered topics depend on them.
+// add schedules moves. The partitions with the fewest in-sync replicas come first, and among those the internal topics,
+// because all groups, transactions or tiered topics depend on them.
 func (p *repairPlanner) add(moves []balance.Move) {
 	rank := func(m balance.Move) int {
 		if topic.IsBrokerState(p.cluster.Partitions[m.Index].Topic) {
@@ -129,11 +146,19 @@ func (p *repairPlanner) add(moves []balance.Move) {
 	}
 	slices.SortStableFunc(moves, func(a, b balance.Move) int { return rank(a) - rank(b) })
 	for _, m := range moves {
-		before, id := &p.cluster.Partitions[m.Index], p.partitions[m.Index].id
+		before := &p.cluster.Partitions[m.Index]
+		id := p.partitions[m.Index].id
 		if from, to := exclude(before.Replicas, m.To), exclude(m.To, before.Replicas); len(from) == 1 {
 			p.schedule.moves = append(p.schedule.moves, repairMove{
-				Reason: p.schedule.Reason, Topic: topicID(id.topic), Partition: id.partition,
-				Before: before.Replicas, From: from[0], To: to[0], Size: before.Size, Tight: p.tight, after: m.To,
+				Reason:    p.schedule.Reason,
+				Topic:     topicID(id.topic),
+				Partition: id.partition,
+				Before:    before.Replicas,
+				From:      from[0],
+				To:        to[0],
+				Size:      before.Size,
+				Tight:     p.tight,
+				after:     m.To,
 			})
 		}
 	}
@@ -174,12 +199,13 @@ func (p *repairPlanner) replace() {
 		}
 	}
 	if len(offline) > 0 {
-		p.block("there is no leader to copy %s from: start a broker that has the data, or see `gregor cluster elect-leaders --unclean`", p.some(offline))
+		p.block("there is no leader to copy %s from: start a broker that has the data, or see `gregor cluster elect-leaders --unclean`",
+			p.some(offline))
 	}
 }
 
-// relieve moves replicas off the disks that are filling. The targets stay as far below the limit as the sources get, so no
-// move makes another one necessary.
+// relieve moves replicas off the disks that are filling. The targets stay as far below the limit as the sources get, so
+// no move makes another one necessary.
 func (p *repairPlanner) relieve() {
 	percent := p.DiskPercent - diskMargin
 	p.load(percent, func(q *plannedPartition) bool { return !q.fixed })
@@ -204,7 +230,9 @@ func (p *repairPlanner) relieve() {
 	}
 	p.add(balance.Relieve(&p.cluster, disks))
 	idle := slices.DeleteFunc(include(p.schedule.Brokers, p.full), func(id int32) bool {
-		return p.outgoing[id] > 0 || slices.ContainsFunc(p.schedule.moves, func(m repairMove) bool { return m.From == id })
+		return p.outgoing[id] > 0 || slices.ContainsFunc(p.schedule.moves, func(m repairMove) bool {
+			return m.From == id
+		})
 	})
 	if len(idle) > 0 {
 		p.block("a disk of %s is more than %d%% full, but no replica can move to a broker that stays below %d%%: add a broker or disk space, or shorten the retention",
@@ -216,7 +244,9 @@ func (p *repairPlanner) relieve() {
 func (p *repairPlanner) fill() {
 	arrived := p.schedule.Brokers
 	if pending := exclude(p.absent, p.gone); len(pending) > 0 {
-		p.schedule.waiting = append(p.schedule.waiting, fmt.Sprintf("no replicas move to new %s during the absence of %s", selfrepair.Brokers(arrived), selfrepair.Brokers(pending)))
+		p.schedule.waiting = append(p.schedule.waiting,
+			fmt.Sprintf("no replicas move to new %s during the absence of %s",
+				selfrepair.Brokers(arrived), selfrepair.Brokers(pending)))
 		return
 	}
 	later := false // a partition that cannot move now will be able to

@@ -20,8 +20,8 @@ type repairState struct {
 	Rates     map[int32]int64    `json:"rates,omitempty"` // by broker: the throttle rates that self-repair has set
 }
 
-// A repairPlan is the cause and the progress of the current work. The moves that have not started are not stored, because
-// a new controller computes them again.
+// A repairPlan is the cause and the progress of the current work. The moves that have not started are not stored,
+// because a new controller computes them again.
 type repairPlan struct {
 	selfrepair.Cause
 	StartedMs int64 `json:"started"`
@@ -74,7 +74,10 @@ func (m *repairMove) find(img *metadata.Image) (*metadata.Topic, *metadata.Parti
 
 // runsOn reports whether the reassignment of the move's partition is still the one that the move has started.
 func (m *repairMove) runsOn(p *metadata.Partition) bool {
-	return p != nil && slices.Equal(p.AddingReplicas, []int32{m.To}) && slices.Equal(p.RemovingReplicas, []int32{m.From})
+	if p == nil {
+		return false
+	}
+	return slices.Equal(p.AddingReplicas, []int32{m.To}) && slices.Equal(p.RemovingReplicas, []int32{m.From})
 }
 
 // storedRepairState returns the value of selfrepair.StateKey, which is empty while self-repair is off.
@@ -94,14 +97,17 @@ func loadRepairState(img *metadata.Image) (s repairState) {
 func (s *repairState) encode() (string, error) {
 	text, err := json.Marshal(s)
 	if len(text) > textMax { // Kafka could not read the record
-		return "", fmt.Errorf("the state of self-repair takes %d bytes, but a config holds at most %d: lower %smax.moves", len(text), textMax, selfrepair.KeyPrefix)
+		return "", fmt.Errorf("the state of self-repair takes %d bytes, but a config holds at most %d: lower %smax.moves",
+			len(text), textMax, selfrepair.KeyPrefix)
 	}
 	return string(text), err
 }
 
 // isCancelled reports whether an operator has cancelled the work for a reason and a broker.
 func (s *repairState) isCancelled(reason selfrepair.Reason, broker int32) bool {
-	return slices.ContainsFunc(s.Cancelled, func(c selfrepair.Cause) bool { return c.Reason == reason && slices.Contains(c.Brokers, broker) })
+	return slices.ContainsFunc(s.Cancelled, func(c selfrepair.Cause) bool {
+		return c.Reason == reason && slices.Contains(c.Brokers, broker)
+	})
 }
 
 // working returns the brokers of the plan if it has the given reason.
@@ -143,8 +149,9 @@ func (c *partitionChange) isRepairMove() bool {
 	})
 }
 
-// keepRepairState protects the state from a client's change to broker configs. AlterConfigs keeps it, although that request
-// resets the keys that it does not name. Only an explicit delete removes it, for clusters whose controllers cannot.
+// keepRepairState protects the state from a client's change to broker configs. AlterConfigs keeps it, although that
+// request resets the keys that it does not name. Only an explicit delete removes it, for clusters whose controllers
+// cannot.
 func keepRepairState(r AlterConfig, before, after map[string]string) error {
 	if r.Resource.Type != metadata.ResourceBroker {
 		return nil
@@ -155,7 +162,9 @@ func keepRepairState(r AlterConfig, before, after map[string]string) error {
 	}
 	// A tool may send the value back unchanged, together with the keys that it changes.
 	if value, set := after[selfrepair.StateKey]; set && (!isStored || value != stored) {
-		return reject(InvalidConfig, "%s cannot be set, because the controller keeps its state there: use `gregor cluster repair status`", selfrepair.StateKey)
+		return reject(InvalidConfig,
+			"%s cannot be set, because the controller keeps its state there: use `gregor cluster repair status`",
+			selfrepair.StateKey)
 	}
 	return nil
 }

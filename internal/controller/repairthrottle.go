@@ -10,9 +10,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
-// Self-repair throttles with Kafka's configs (KIP-73), so that Kafka's brokers obey too. It uses only the follower's side,
-// which names exactly the new replica. The leader's side would also slow down the other replicas of the partition while
-// they catch up.
+// Self-repair throttles with Kafka's configs (KIP-73), so that Kafka's brokers obey too. It uses only the follower's
+// side, which names exactly the new replica. The leader's side would also slow down the other replicas of the partition
+// while they catch up.
 const (
 	throttledReplicasKey = "follower.replication.throttled.replicas"
 	// ThrottledRateKey limits the bytes per second that a broker fetches for its throttled replicas.
@@ -28,8 +28,8 @@ type repairThrottle struct {
 // throttleEntry names the new replica in the topic's throttled replicas.
 func (m *repairMove) throttleEntry() string { return fmt.Sprintf("%d:%d", m.Partition, m.To) }
 
-// throttledReplicas returns the records that list the new replicas of the running moves as throttled if wanted, and no longer
-// list those of the ended moves. Entries that an operator has made stay.
+// throttledReplicas returns the records that list the new replicas of the running moves as throttled if wanted, and no
+// longer list those of the ended moves. Entries that an operator has made stay.
 func (e *repairEdit) throttledReplicas(wanted bool) (records []metadata.Record) {
 	lists := map[string][]string{} // of the topics that change
 	set := func(m *repairMove, listed bool) {
@@ -45,10 +45,12 @@ func (e *repairEdit) throttledReplicas(wanted bool) (records []metadata.Record) 
 		switch at := slices.Index(list, entry); {
 		case listed && at < 0 && !slices.Contains(list, "*"):
 			// "*" already throttles every replica, and cannot be combined with other entries.
-			lists[t.Name], m.Listed = append(list, entry), true
+			lists[t.Name] = append(list, entry)
+			m.Listed = true
 		case !listed && at >= 0 && m.Listed:
 			// Without Listed, the entry is an operator's.
-			lists[t.Name], m.Listed = slices.Delete(list, at, at+1), false
+			lists[t.Name] = slices.Delete(list, at, at+1)
+			m.Listed = false
 		}
 	}
 	for _, m := range e.ended {
@@ -58,13 +60,18 @@ func (e *repairEdit) throttledReplicas(wanted bool) (records []metadata.Record) 
 		set(&e.state.Moves[i], wanted)
 	}
 	for _, name := range slices.Sorted(maps.Keys(lists)) {
-		records = append(records, setConfig(metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name}, throttledReplicasKey, strings.Join(lists[name], ",")))
+		records = append(records,
+			setConfig(
+				metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name},
+				throttledReplicasKey,
+				strings.Join(lists[name], ","),
+			))
 	}
 	return records
 }
 
-// throttledRates returns the records that give the targets of the running moves the rate, and take it from other brokers. A rate
-// that an operator has set for a broker or the cluster stays, and applies to the moves instead.
+// throttledRates returns the records that give the targets of the running moves the rate, and take it from other
+// brokers. A rate that an operator has set for a broker or the cluster stays, and applies to the moves instead.
 func (e *repairEdit) throttledRates(t repairThrottle) (records []metadata.Record) {
 	var targets []int32
 	if _, clusterWide := e.img.Configs(clusterDefaults)[ThrottledRateKey]; t.rate > 0 && !clusterWide {

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// patienceMax is how long a new broker, a filling disk or a move without progress is watched before self-repair acts,
-	// unless the absence time is shorter.
+	// patienceMax is how long a new broker, a filling disk or a move without progress is watched before self-repair
+	// acts, unless the absence time is shorter.
 	patienceMax = time.Minute
 	// A target that failed while it was running gets no replicas for this many times the patience.
 	avoidFactor = 10
@@ -26,8 +26,8 @@ const (
 	reportAgeMax = 6 * selfrepair.ReportInterval
 	// deletionDelay is how long a broker may need to free the space of a replica that has moved (file.delete.delay.ms).
 	deletionDelay = 2 * time.Minute
-	// clockStepMax limits the time that counts between two observations, because a controller that was suspended has not
-	// watched its brokers.
+	// clockStepMax limits the time that counts between two observations, because a controller that was suspended has
+	// not watched its brokers.
 	clockStepMax = 5 * time.Second
 	// diskMargin is how many percentage points below RepairSettings.DiskPercent optional moves leave both disks.
 	diskMargin = 5
@@ -40,8 +40,9 @@ type diskReport struct {
 	received time.Time
 }
 
-// A repairWatch measures how long conditions have lasted. It belongs to one leader epoch of the quorum, so a new controller
-// starts every wait again. That is what keeps a cluster that was stopped for a day from repairing its last nodes to start.
+// A repairWatch measures how long conditions have lasted. It belongs to one leader epoch of the quorum, so a new
+// controller starts every wait again. That is what keeps a cluster that was stopped for a day from repairing its last
+// nodes to start.
 type repairWatch struct {
 	epoch int32
 	clock time.Duration // the time that was watched
@@ -66,7 +67,13 @@ type condition struct {
 }
 
 func newRepairWatch(epoch int32, now time.Time) *repairWatch {
-	return &repairWatch{epoch: epoch, last: now, avoid: map[int32]time.Duration{}, freed: map[int32]pendingBytes{}, added: map[int32]pendingBytes{}}
+	return &repairWatch{
+		epoch: epoch,
+		last:  now,
+		avoid: map[int32]time.Duration{},
+		freed: map[int32]pendingBytes{},
+		added: map[int32]pendingBytes{},
+	}
 }
 
 // lasted records that a condition holds, and returns for how long it has held at every observation.
@@ -110,16 +117,26 @@ type repairView struct {
 }
 
 // observe advances the clock and examines the metadata and the reports.
-func (w *repairWatch) observe(img *metadata.Image, s RepairSettings, reports map[int32]*diskReport, now time.Time) *repairView {
-	w.clock, w.last = w.clock+min(now.Sub(w.last), clockStepMax), now
+func (w *repairWatch) observe(
+	img *metadata.Image, s RepairSettings, reports map[int32]*diskReport, now time.Time,
+) *repairView {
+	w.clock += min(now.Sub(w.last), clockStepMax)
+	w.last = now
 	w.next = map[condition]time.Duration{}
 	v := &repairView{
-		RepairSettings: s, img: img, state: loadRepairState(img), reports: reports,
-		incoming: map[int32]int64{}, outgoing: map[int32]int64{}, stalled: map[partitionID]string{},
+		RepairSettings: s,
+		img:            img,
+		state:          loadRepairState(img),
+		reports:        reports,
+		incoming:       map[int32]int64{},
+		outgoing:       map[int32]int64{},
+		stalled:        map[partitionID]string{},
 	}
 	maps.DeleteFunc(w.avoid, func(_ int32, until time.Duration) bool { return until <= w.clock })
 	maps.DeleteFunc(w.freed, func(_ int32, p pendingBytes) bool { return now.Sub(p.last) > deletionDelay })
-	maps.DeleteFunc(w.added, func(id int32, p pendingBytes) bool { return reports[id] == nil || reports[id].received.After(p.last) })
+	maps.DeleteFunc(w.added, func(id int32, p pendingBytes) bool {
+		return reports[id] == nil || reports[id].received.After(p.last)
+	})
 	for id, p := range w.freed {
 		v.outgoing[id] = p.bytes
 	}
@@ -136,7 +153,8 @@ func (w *repairWatch) observe(img *metadata.Image, s RepairSettings, reports map
 	v.others = v.state.otherReassignments(img)
 	if v.others > 0 {
 		v.paused = true
-		v.waiting = append(v.waiting, fmt.Sprintf("no move starts while an operator's reassignment of %s is running", human.Count(v.others, "partition")))
+		v.waiting = append(v.waiting, fmt.Sprintf("no move starts while an operator's reassignment of %s is running",
+			human.Count(v.others, "partition")))
 	}
 	w.since = w.next
 	return v
@@ -163,8 +181,8 @@ func holders(img *metadata.Image, internalTopics bool) []int32 {
 	return ids
 }
 
-// observeAbsences finds the absent brokers. If most brokers are absent, the cause is more likely the network or a restart of
-// the cluster than lost disks, and the others could not hold their data. No absence counts then.
+// observeAbsences finds the absent brokers. If most brokers are absent, the cause is more likely the network or a
+// restart of the cluster than lost disks, and the others could not hold their data. No absence counts then.
 func (w *repairWatch) observeAbsences(v *repairView) {
 	var fenced []int32
 	for _, id := range holders(v.img, true) {
@@ -178,7 +196,9 @@ func (w *repairWatch) observeAbsences(v *repairView) {
 	active := len(slices.DeleteFunc(v.img.Brokers(), func(b *metadata.Broker) bool { return !b.Active() }))
 	if len(fenced) > active {
 		v.paused = true
-		v.blocked = append(v.blocked, fmt.Sprintf("most brokers are absent (%s), so nothing is moved: start them, or unregister those that will not return", selfrepair.Brokers(fenced)))
+		v.blocked = append(v.blocked,
+			fmt.Sprintf("most brokers are absent (%s), so nothing is moved: start them, or unregister those that will not return",
+				selfrepair.Brokers(fenced)))
 		return
 	}
 	for _, id := range fenced {
@@ -190,7 +210,9 @@ func (w *repairWatch) observeAbsences(v *repairView) {
 		case left <= 0 || inherited:
 			v.gone = union(v.gone, []int32{id})
 		case !v.state.isCancelled(selfrepair.AbsentBroker, id):
-			v.waiting = append(v.waiting, fmt.Sprintf("broker %d is absent: its replicas are re-created in %v unless it returns", id, left.Round(time.Second)))
+			v.waiting = append(v.waiting,
+				fmt.Sprintf("broker %d is absent: its replicas are re-created in %v unless it returns",
+					id, left.Round(time.Second)))
 		}
 	}
 }
@@ -201,27 +223,38 @@ func (w *repairWatch) observeMoves(v *repairView) {
 		t, p := m.find(v.img)
 		if !m.runsOn(p) {
 			// The move has just ended, and the reports may not show its bytes yet.
-			v.incoming[m.To], v.outgoing[m.From] = v.incoming[m.To]+m.Size, v.outgoing[m.From]+m.Size
+			v.incoming[m.To] += m.Size
+			v.outgoing[m.From] += m.Size
 			continue
 		}
-		v.incoming[m.To], v.outgoing[m.From] = v.incoming[m.To]+max(m.Size-v.copied(&m), 0), v.outgoing[m.From]+m.Size
-		target, why, limit := v.img.Broker(m.To), "", v.patience()
+		v.incoming[m.To] += max(m.Size-v.copied(&m), 0)
+		v.outgoing[m.From] += m.Size
+		target := v.img.Broker(m.To)
+		why := ""
+		limit := v.patience()
 		switch lagging := exclude(p.Replicas, p.ISR); {
 		case slices.Contains(p.ISR, m.To) && p.Leader != metadata.NoLeader:
-			// The copy is done, but completeReassignment waits for a lagging replica. One that is gone will not catch up.
-			why, limit = "another replica is out of sync", v.Absence
+			// The copy is done, but completeReassignment waits for a lagging replica. One that is gone will not catch
+			// up.
+			why = "another replica is out of sync"
+			limit = v.Absence
 			if len(include(lagging, v.gone)) > 0 {
 				limit = 0
 			}
-			v.waiting = append(v.waiting, fmt.Sprintf("%s-%d keeps its replica on broker %d while it is out of sync on %s", t.Name, m.Partition, m.From, selfrepair.Brokers(lagging)))
+			v.waiting = append(v.waiting,
+				fmt.Sprintf("%s-%d keeps its replica on broker %d while it is out of sync on %s",
+					t.Name, m.Partition, m.From, selfrepair.Brokers(lagging)))
 		case m.Reason != selfrepair.AbsentBroker && len(include(lagging, v.gone)) > 0:
-			why, limit = "its partition has lost a replica, which is more urgent", 0
+			why = "its partition has lost a replica, which is more urgent"
+			limit = 0
 		case !target.Active():
 			why = "its target is absent"
 		case p.Leader == metadata.NoLeader:
 			why = "its partition has no leader"
 		case !v.img.Online(p, m.To), isFull(v.openDisks(m.To, m.Tight), v.DiskPercent):
-			why, limit, w.avoid[m.To] = "the disk of its target is full or has failed", 0, w.clock+avoidFactor*v.patience()
+			why = "the disk of its target is full or has failed"
+			limit = 0
+			w.avoid[m.To] = w.clock + avoidFactor*v.patience()
 		}
 		if why != "" && w.lasted(condition{what: why, move: m.id()}) >= limit {
 			v.stalled[m.id()] = why
@@ -231,7 +264,8 @@ func (w *repairWatch) observeMoves(v *repairView) {
 
 // observeBroker classifies an active broker.
 func (w *repairWatch) observeBroker(v *repairView, b *metadata.Broker, now time.Time) {
-	active, report := w.lasted(condition{what: "active", broker: b.ID}), v.reports[b.ID]
+	active := w.lasted(condition{what: "active", broker: b.ID})
+	report := v.reports[b.ID]
 	if report == nil && active < reportWait && w.clock < 2*reportWait { // a flapping broker must not delay everything
 		v.paused = true
 		v.waiting = append(v.waiting, fmt.Sprintf("broker %d has not reported its disks yet", b.ID))
@@ -263,7 +297,8 @@ func (w *repairWatch) observeBroker(v *repairView, b *metadata.Broker, now time.
 		// The previous controller has already waited for a broker that is in the stored plan.
 		v.arrived = append(v.arrived, b.ID)
 	default:
-		v.waiting = append(v.waiting, fmt.Sprintf("broker %d is new: it gets replicas in %v", b.ID, left.Round(time.Second)))
+		v.waiting = append(v.waiting, fmt.Sprintf("broker %d is new: it gets replicas in %v",
+			b.ID, left.Round(time.Second)))
 	}
 }
 
@@ -279,7 +314,8 @@ func (v *repairView) disks(id int32, except []uuid.UUID) (list []balance.Disk) {
 	return list
 }
 
-// openDisks returns the disks of a registered broker that are not cordoned. With tight, it returns their available parts.
+// openDisks returns the disks of a registered broker that are not cordoned. With tight, it returns their available
+// parts.
 func (v *repairView) openDisks(id int32, tight bool) []balance.Disk {
 	list := v.disks(id, v.img.Broker(id).CordonedLogDirs)
 	for i := range list {
@@ -306,7 +342,8 @@ func (v *repairView) copied(m *repairMove) int64 {
 
 // size returns the largest size that a broker has reported for a partition, or else an estimate.
 func (v *repairView) size(id partitionID, p *metadata.Partition) (size int64) {
-	estimate, listed := int64(0), false
+	estimate := int64(0)
+	listed := false
 	for _, broker := range p.Replicas {
 		if report := v.reports[broker]; report != nil {
 			n, ok := report.sizes[id]

@@ -59,8 +59,12 @@ func (s *sessions) enterEpoch(img *metadata.Image, g decisionContext) {
 	if s.epoch == g.epoch {
 		return
 	}
-	s.epoch, s.known, s.failovers = g.epoch, map[int32]session{}, nil
-	s.removals, s.applicants, s.unreachedSince = nil, map[int32][]applicant{}, time.Time{}
+	s.epoch = g.epoch
+	s.known = map[int32]session{}
+	s.failovers = nil
+	s.removals = nil
+	s.applicants = map[int32][]applicant{}
+	s.unreachedSince = time.Time{}
 	for _, b := range img.Brokers() {
 		if !b.Fenced {
 			// The broker needs time to find this controller. Without a session, it would be fenced at once.
@@ -81,9 +85,12 @@ func (s *sessions) renew(h *Heartbeat, now time.Time) {
 	if h.Unwritable && !known.unwritable {
 		known.unwritableSince = now
 	}
-	known.lastHeartbeat, known.offset, known.unwritable = now, h.MetadataOffset, h.Unwritable
+	known.lastHeartbeat = now
+	known.offset = h.MetadataOffset
+	known.unwritable = h.Unwritable
 	known.stalled = len(h.StalledDirs) > 0
-	known.heard, known.connection = true, h.Connection
+	known.heard = true
+	known.connection = h.Connection
 	s.known[h.Broker] = known
 	for _, c := range h.Contacts {
 		if other, ok := s.known[c.Broker]; ok && now.Add(-c.Age).After(other.reported) {

@@ -13,8 +13,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// A command that moves replicas throttles them with Kafka's configs, and may not live to undo that. It therefore marks its
-// change as temporary. The controller stores what the operator had set, in the same batch, and puts it back after the moves.
+// A command that moves replicas throttles them with Kafka's configs, and may not live to undo that. It therefore marks
+// its change as temporary. The controller stores what the operator had set, in the same batch, and puts it back after
+// the moves.
 
 // MovesResource holds the temporary throttles and the drained brokers.
 var MovesResource = metadata.ConfigResource{Type: metadata.ResourceBroker, Name: extension.MovesBroker}
@@ -33,7 +34,8 @@ type temporaryThrottle struct {
 	Key    string  `json:"key"`
 	Own    *string `json:"own"`            // what the operator has set, or nil
 	Rate   string  `json:"rate,omitempty"` // what the command has set
-	SetMs  int64   `json:"set"`            // makes the entry change with each command, which restarts the wait for its moves
+	// SetMs makes the entry change with each command, which restarts the wait for its moves.
+	SetMs int64 `json:"set"`
 }
 
 var throttleTable = metadata.Table[temporaryThrottle]{Resource: MovesResource, Prefix: extension.TemporaryKeyPrefix}
@@ -60,7 +62,8 @@ func (t *temporaryThrottle) storedKey() string {
 	return extension.TemporaryKeyPrefix + t.Broker + "." + t.Key
 }
 
-// lasting returns what stays of the config's present value when the throttle ends, or nil if the config is deleted then.
+// lasting returns what stays of the config's present value when the throttle ends, or nil if the config is deleted
+// then.
 func (t *temporaryThrottle) lasting(now *string) *string {
 	switch {
 	case now == nil:
@@ -101,15 +104,19 @@ func configValue(img *metadata.Image, r metadata.ConfigResource, key string) *st
 }
 
 // trackThrottles returns the records that keep the temporary throttles in step with a client's changes to one resource.
-func trackThrottles(img *metadata.Image, r AlterConfig, changed []metadata.Record, now time.Time) (records []metadata.Record, _ error) {
+func trackThrottles(
+	img *metadata.Image, r AlterConfig, changed []metadata.Record, now time.Time,
+) (records []metadata.Record, _ error) {
 	for _, record := range changed {
 		c := record.(*metadata.ConfigRecord)
 		t, isThrottle := throttleOf(img, r.Resource, c.Name)
 		if !isThrottle {
 			continue
 		}
-		before, stored := configValue(img, r.Resource, c.Name), throttleTable.Get(img, t.storedKey())
-		t.Own, t.SetMs = before, now.UnixMilli()
+		before := configValue(img, r.Resource, c.Name)
+		stored := throttleTable.Get(img, t.storedKey())
+		t.Own = before
+		t.SetMs = now.UnixMilli()
 		if stored != nil {
 			t.Own = stored.lasting(before)
 		}
@@ -131,7 +138,9 @@ func trackThrottles(img *metadata.Image, r AlterConfig, changed []metadata.Recor
 			text = string(encoded)
 		}
 		if len(text) > textMax {
-			return nil, reject(InvalidConfig, "%s of %s is too long to be restored after the moves: shorten it, or move without a throttle", c.Name, r.Resource.Name)
+			return nil, reject(InvalidConfig,
+				"%s of %s is too long to be restored after the moves: shorten it, or move without a throttle",
+				c.Name, r.Resource.Name)
 		}
 		if text != "" || stored != nil {
 			records = append(records, setConfig(MovesResource, t.storedKey(), text))
@@ -140,7 +149,8 @@ func trackThrottles(img *metadata.Image, r AlterConfig, changed []metadata.Recor
 	return records, nil
 }
 
-// withAdditions returns an operator's list of throttled replicas together with what a change from before to after has added.
+// withAdditions returns an operator's list of throttled replicas together with what a change from before to after has
+// added.
 func withAdditions(own, before, after *string) *string {
 	earlier := itemsOf(before)
 	added := slices.DeleteFunc(itemsOf(after), func(item string) bool { return slices.Contains(earlier, item) })
@@ -161,7 +171,8 @@ func endsWithReassignments(storedKey string) bool {
 	return strings.HasPrefix(storedKey, extension.TemporaryKeyPrefix) && !strings.HasSuffix(storedKey, dirRateKey)
 }
 
-// DirThrottle returns the stored entry of a broker's temporary throttle for moves between its log directories, if it has one.
+// DirThrottle returns the stored entry of a broker's temporary throttle for moves between its log directories, if it
+// has one.
 func DirThrottle(img *metadata.Image, broker string) map[string]string {
 	key := (&temporaryThrottle{Broker: broker, Key: dirRateKey}).storedKey()
 	if text := img.Configs(MovesResource)[key]; text != "" {
@@ -170,14 +181,15 @@ func DirThrottle(img *metadata.Image, broker string) map[string]string {
 	return nil
 }
 
-// HasOperatorMoves reports whether a reassignment runs that self-repair has not started. Self-repair has a throttle of its own.
+// HasOperatorMoves reports whether a reassignment runs that self-repair has not started. Self-repair has a throttle of
+// its own.
 func HasOperatorMoves(img *metadata.Image) bool {
 	state := loadRepairState(img)
 	return state.otherReassignments(img) > 0
 }
 
-// EndThrottles gives configs the values back that they had before a command made them temporary, and returns their number.
-// It may leave some for a later call.
+// EndThrottles gives configs the values back that they had before a command made them temporary, and returns their
+// number. It may leave some for a later call.
 func (c *Controller) EndThrottles(ctx context.Context, end extension.EndThrottles) (int, error) {
 	return decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, int, error) {
 		records, ended := endThrottles(img, end)
@@ -223,5 +235,10 @@ func (t *temporaryThrottle) undo(img *metadata.Image) []metadata.Record {
 	if sameValue(lasting, now) {
 		return nil
 	}
-	return []metadata.Record{&metadata.ConfigRecord{ResourceType: r.Type, ResourceName: r.Name, Name: t.Key, Value: lasting}}
+	return []metadata.Record{&metadata.ConfigRecord{
+		ResourceType: r.Type,
+		ResourceName: r.Name,
+		Name:         t.Key,
+		Value:        lasting,
+	}}
 }

@@ -55,10 +55,13 @@ func createToken(img *metadata.Image, t Token, lifetimeMs int64, g decisionConte
 		return nil, nil, reject(InvalidRequest, "the principals of a token have more than %d bytes", textMax)
 	}
 	if requestedBytes(img, t.Requester)+tokenSize(&t) > requestedBytesMax {
-		return nil, nil, reject(PolicyViolation, "%.200s has requested too many delegation tokens; expire some of them first", t.Requester)
+		return nil, nil, reject(PolicyViolation,
+			"%.200s has requested too many delegation tokens; expire some of them first", t.Requester)
 	}
 	now := g.now.UnixMilli()
-	t.TokenID, t.IssueTimestamp, t.MaxTimestamp = uuid.From(g.source()).String(), now, later(now, granted(lifetimeMs, g.Tokens.LifetimeMaxMs))
+	t.TokenID = uuid.From(g.source()).String()
+	t.IssueTimestamp = now
+	t.MaxTimestamp = later(now, granted(lifetimeMs, g.Tokens.LifetimeMaxMs))
 	return withExpiry(t, later(now, g.Tokens.ExpiryMs))
 }
 
@@ -116,7 +119,8 @@ type TokenChange struct {
 
 // ChangeToken renews or expires a token for its owner or one of its renewers.
 func (c *Controller) ChangeToken(ctx context.Context, change TokenChange) (*Token, error) {
-	id := c.tokens.find(c.opts.Quorum.Tail(), c.opts.Rules.Tokens.Key, change.HMAC) // outside the decision, so that it delays no other
+	// The lookup is outside the decision, so that it delays no other one.
+	id := c.tokens.find(c.opts.Quorum.Tail(), c.opts.Rules.Tokens.Key, change.HMAC)
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *Token, error) {
 		return changeToken(img, id, change, g)
 	})
@@ -140,20 +144,23 @@ func (x *tokenIndex) find(t quorum.Tail, key security.Secret, hmac []byte) strin
 	// The index is updated at most once for each state of the metadata, so that wrong HMACs cause no repeated scans.
 	if x.ids[hash] == "" && (x.offset != t.NextOffset || x.epoch != t.Epoch) {
 		x.updateLocked(t.Image, key)
-		x.offset, x.epoch = t.NextOffset, t.Epoch
+		x.offset = t.NextOffset
+		x.epoch = t.Epoch
 	}
 	return x.ids[hash]
 }
 
 func (x *tokenIndex) updateLocked(img *metadata.Image, key security.Secret) {
 	if x.ids == nil {
-		x.ids, x.known = map[[sha256.Size]byte]string{}, map[string]bool{}
+		x.ids = map[[sha256.Size]byte]string{}
+		x.known = map[string]bool{}
 	}
 	count := 0
 	for t := range img.DelegationTokens() {
 		count++
 		if !x.known[t.TokenID] {
-			x.ids[sha256.Sum256(scram.TokenHMAC(key, t.TokenID))], x.known[t.TokenID] = t.TokenID, true
+			x.ids[sha256.Sum256(scram.TokenHMAC(key, t.TokenID))] = t.TokenID
+			x.known[t.TokenID] = true
 		}
 	}
 	// Removed tokens are dropped in bulk, once they are the majority.
@@ -167,7 +174,8 @@ func changeToken(img *metadata.Image, id string, c TokenChange, g decisionContex
 	if err := g.Tokens.check(img); err != nil {
 		return nil, nil, err
 	}
-	t, now := img.DelegationToken(id), g.now.UnixMilli()
+	t := img.DelegationToken(id)
+	now := g.now.UnixMilli()
 	if t == nil {
 		return nil, nil, reject(TokenNotFound, "no token has that HMAC")
 	}

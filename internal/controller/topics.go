@@ -23,12 +23,15 @@ type DeletedTopic struct {
 
 // DeleteTopics deletes topics and returns one result for each, in order.
 func (c *Controller) DeleteTopics(ctx context.Context, topics []TopicRef) ([]DeletedTopic, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []DeletedTopic, error) {
-		return deleteTopics(img, topics, g)
-	})
+	return decide(ctx, c, false,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, []DeletedTopic, error) {
+			return deleteTopics(img, topics, g)
+		})
 }
 
-func deleteTopics(img *metadata.Image, topics []TopicRef, g decisionContext) ([]metadata.Record, []DeletedTopic, error) {
+func deleteTopics(
+	img *metadata.Image, topics []TopicRef, g decisionContext,
+) ([]metadata.Record, []DeletedTopic, error) {
 	var records []metadata.Record
 	var deleted []*metadata.Topic
 	results := make([]DeletedTopic, len(topics))
@@ -57,7 +60,8 @@ func deleteTopics(img *metadata.Image, topics []TopicRef, g decisionContext) ([]
 			}
 			results[i].Err = g.mutations.use(len(t.Partitions))
 			if results[i].Err == nil {
-				records, deleted = removeTopic(records, img, t), append(deleted, t)
+				records = removeTopic(records, img, t)
+				deleted = append(deleted, t)
 			}
 		}
 	}
@@ -80,7 +84,8 @@ func findTopic(img *metadata.Image, ref TopicRef) (*metadata.Topic, error) {
 	if t := img.Topic(ref.Name); t != nil {
 		return t, nil
 	}
-	return nil, reject(UnknownTopicOrPartition, "This server does not host this topic-partition. %v", unknownTopic(ref.Name))
+	return nil, reject(UnknownTopicOrPartition, "This server does not host this topic-partition. %v",
+		unknownTopic(ref.Name))
 }
 
 func unknownTopic(name string) error {
@@ -96,13 +101,18 @@ type PartitionsIncrease struct {
 }
 
 // CreatePartitions adds partitions to topics and returns one error (or nil) for each, in order.
-func (c *Controller) CreatePartitions(ctx context.Context, topics []PartitionsIncrease, validateOnly bool) ([]error, error) {
-	return decide(ctx, c, validateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
-		return createPartitions(img, topics, g)
-	})
+func (c *Controller) CreatePartitions(
+	ctx context.Context, topics []PartitionsIncrease, validateOnly bool,
+) ([]error, error) {
+	return decide(ctx, c, validateOnly,
+		func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
+			return createPartitions(img, topics, g)
+		})
 }
 
-func createPartitions(img *metadata.Image, topics []PartitionsIncrease, g decisionContext) ([]metadata.Record, []error, error) {
+func createPartitions(
+	img *metadata.Image, topics []PartitionsIncrease, g decisionContext,
+) ([]metadata.Record, []error, error) {
 	var records []metadata.Record
 	results := make([]error, len(topics))
 	count := map[string]int{}
@@ -147,16 +157,20 @@ func addPartitions(img *metadata.Image, increase PartitionsIncrease, place *plac
 		return nil, unknownTopic(increase.Topic)
 	}
 	have, want := len(t.Partitions), int(increase.Count)
-	added, assignments := want-have, increase.Assignments
+	added := want - have
+	assignments := increase.Assignments
 	switch {
 	case added < 0:
-		return nil, reject(InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, want)
+		return nil, reject(InvalidPartitions,
+			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, want)
 	case added == 0:
 		return nil, reject(InvalidPartitions, "Topic already has %d partition(s).", have)
 	case added > recordsMax:
 		return nil, tooMany()
 	case assignments != nil && len(assignments) != added:
-		return nil, reject(InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", added, len(assignments))
+		return nil, reject(InvalidReplicaAssignment,
+			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
+			added, len(assignments))
 	}
 	// During a reassignment, Replicas has both the old and the new replicas.
 	factor := len(targetReplicas(t.Partitions[0]))

@@ -24,7 +24,9 @@ const (
 )
 
 // undeleteTopic returns the records that create a deleted topic again, with the same ID and higher epochs.
-func undeleteTopic(img *metadata.Image, t *undeletestate.Topic, c *undeletestate.Change, g *decisionContext) ([]metadata.Record, *undeletion.Undeleted, error) {
+func undeleteTopic(
+	img *metadata.Image, t *undeletestate.Topic, c *undeletestate.Change, g *decisionContext,
+) ([]metadata.Record, *undeletion.Undeleted, error) {
 	details, err := undeletestate.DetailsOf(img, t)
 	if err != nil {
 		return nil, nil, err
@@ -34,7 +36,12 @@ func undeleteTopic(img *metadata.Image, t *undeletestate.Topic, c *undeletestate
 	}
 	records := []metadata.Record{&metadata.TopicRecord{Name: c.Name, TopicID: t.ID}}
 	for _, key := range slices.Sorted(maps.Keys(details.Configs)) {
-		records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: c.Name, Name: key, Value: new(details.Configs[key])})
+		records = append(records, &metadata.ConfigRecord{
+			ResourceType: metadata.ResourceTopic,
+			ResourceName: c.Name,
+			Name:         key,
+			Value:        new(details.Configs[key]),
+		})
 	}
 	result := &undeletion.Undeleted{Name: c.Name, FormerName: t.Name, ID: t.ID, Partitions: t.Partitions}
 	kept := newKeptLogs(img, c.Surveys)
@@ -49,7 +56,8 @@ func undeleteTopic(img *metadata.Image, t *undeletestate.Topic, c *undeletestate
 			continue
 		}
 		r.TopicID = t.ID
-		records, open = append(records, r), append(open, leader.OpenProducers...)
+		records = append(records, r)
+		open = append(open, leader.OpenProducers...)
 		result.Offsets += leader.End - leader.Start
 		if !isIntact(leader, &details.Partitions[n]) {
 			compared++
@@ -57,14 +65,17 @@ func undeleteTopic(img *metadata.Image, t *undeletestate.Topic, c *undeletestate
 	}
 	if len(failures) > 0 {
 		// A topic with an empty or stale partition would look restored, although it has lost records.
-		return nil, nil, fmt.Errorf("%d of %d partitions have no complete copy, so nothing was changed; %w", len(failures), t.Partitions, failures[0])
+		return nil, nil, fmt.Errorf("%d of %d partitions have no complete copy, so nothing was changed; %w",
+			len(failures), t.Partitions, failures[0])
 	}
 	if compared > 0 {
-		result.Warnings = append(result.Warnings, fmt.Sprintf("%d of %d partitions had no running, intact in-sync replica at the deletion, and use their "+
-			"longest log, which may lack the last records", compared, t.Partitions))
+		result.Warnings = append(result.Warnings,
+			fmt.Sprintf("%d of %d partitions had no running, intact in-sync replica at the deletion, and use their longest log, which may lack the last records",
+				compared, t.Partitions))
 	}
 	u := cmp.Or(undeletestate.UndeletedOf(img, t.ID), new(undeletestate.Undeleted))
-	u.Deletion, u.Epoch = t.Deletion, epoch
+	u.Deletion = t.Deletion
+	u.Epoch = epoch
 	u.FormerNames = append(slices.DeleteFunc(u.FormerNames, func(name string) bool { return name == t.Name }), t.Name)
 	u.FormerNames = u.FormerNames[max(len(u.FormerNames)-formerNamesMax, 0):]
 	if u.Outcomes, err = outcomesFor(img, t, open, result, g.now); err != nil {
@@ -72,7 +83,8 @@ func undeleteTopic(img *metadata.Image, t *undeletestate.Topic, c *undeletestate
 	}
 	marker := undeletestate.Record(undeletestate.UndeletedKey(t.ID), u)
 	if len(*marker.Value) > undeletestate.ValueMax {
-		return nil, nil, fmt.Errorf("it has %d open transactions, which is more than the metadata can store", u.Outcomes.Len())
+		return nil, nil, fmt.Errorf("it has %d open transactions, which is more than the metadata can store",
+			u.Outcomes.Len())
 	}
 	moves, err := forgetMoves(img, t.ID)
 	if err != nil {
@@ -82,7 +94,9 @@ func undeleteTopic(img *metadata.Image, t *undeletestate.Topic, c *undeletestate
 }
 
 // checkUndelete returns an error if a topic with the name and the stored configs cannot be created now.
-func checkUndelete(img *metadata.Image, t *undeletestate.Topic, details *undeletestate.Details, name string, g *decisionContext) error {
+func checkUndelete(
+	img *metadata.Image, t *undeletestate.Topic, details *undeletestate.Details, name string, g *decisionContext,
+) error {
 	names := newTopicNames(nil)
 	if g.IgnoresCase {
 		names.foldCase(img)
@@ -91,20 +105,26 @@ func checkUndelete(img *metadata.Image, t *undeletestate.Topic, details *undelet
 	case img.TopicByID(t.ID) != nil:
 		return fmt.Errorf("topic %s has the same topic ID", img.TopicByID(t.ID).Name)
 	case t.Tiered && (name != t.Name || img.Topic(name) != nil):
-		return fmt.Errorf("a tiered topic can be undeleted only as %s, because the keys of its remote segments contain that name; "+
-			"if another topic has the name, delete that one first", t.Name)
+		return fmt.Errorf("a tiered topic can be undeleted only as %s, because the keys of its remote segments contain that name; if another topic has the name, delete that one first",
+			t.Name)
 	case img.Topic(name) != nil:
 		return fmt.Errorf("topic %s already exists; choose another name with --as, or delete that topic first", name)
 	case !topic.IsRegular(name):
 		return fmt.Errorf("%s is the name of an internal topic", name)
 	}
-	return cmp.Or(undeletestate.CheckBrokers(img), names.check(img, name), g.validate(topicResource(name), details.Configs),
+	return cmp.Or(undeletestate.CheckBrokers(img), names.check(img, name), g.validate(
+		topicResource(name),
+		details.Configs,
+	),
 		checkSchemaValidation(img, nil, details.Configs), g.checkRoom(name, t.Partitions))
 }
 
-// outcomesFor returns the outcomes that the leaders apply to the open transactions of the given producers. A transaction without a
-// recorded outcome has not ended, so its coordinator still writes the marker, but only to a topic with the old name.
-func outcomesFor(img *metadata.Image, t *undeletestate.Topic, open []int64, result *undeletion.Undeleted, now time.Time) (list undeletestate.Outcomes, _ error) {
+// outcomesFor returns the outcomes that the leaders apply to the open transactions of the given producers. A
+// transaction without a recorded outcome has not ended, so its coordinator still writes the marker, but only to a topic
+// with the old name.
+func outcomesFor(
+	img *metadata.Image, t *undeletestate.Topic, open []int64, result *undeletion.Undeleted, now time.Time,
+) (list undeletestate.Outcomes, _ error) {
 	recorded := undeletestate.OutcomesOf(img, t.ID)
 	var unknown []int64
 	slices.Sort(open)
@@ -117,7 +137,8 @@ func outcomesFor(img *metadata.Image, t *undeletestate.Topic, open []int64, resu
 			// The transaction is still open, and its coordinator will write the marker.
 		case !recorded.Full() && now.Sub(time.UnixMilli(t.Deleted)) < outcomeWait:
 			// No marker would reach the new name. Aborting now could contradict a later commit in other topics.
-			return list, fmt.Errorf("a transaction of producer %d has records in it and is still open; try again when it has ended or timed out", id)
+			return list, fmt.Errorf("a transaction of producer %d has records in it and is still open; try again when it has ended or timed out",
+				id)
 		default:
 			// The outcome may never be known, and an open transaction would block read_committed consumers for good.
 			list.Add(id, false)
@@ -125,8 +146,9 @@ func outcomesFor(img *metadata.Image, t *undeletestate.Topic, open []int64, resu
 		}
 	}
 	if len(unknown) > 0 {
-		result.Warnings = append(result.Warnings, fmt.Sprintf("%d transactions are aborted in this topic, because their outcome is unknown; "+
-			"the first has producer ID %d", len(unknown), unknown[0]))
+		result.Warnings = append(result.Warnings,
+			fmt.Sprintf("%d transactions are aborted in this topic, because their outcome is unknown; the first has producer ID %d",
+				len(unknown), unknown[0]))
 	}
 	return list, nil
 }
@@ -155,7 +177,8 @@ func newKeptLogs(img *metadata.Image, surveys []undeletestate.Survey) *keptLogs 
 	return k
 }
 
-// nextEpoch returns a leader epoch that none of the partitions has used, which fences a leader that has missed the deletion.
+// nextEpoch returns a leader epoch that none of the partitions has used, which fences a leader that has missed the
+// deletion.
 func (k *keptLogs) nextEpoch(details *undeletestate.Details) (epoch int32) {
 	for n, p := range details.Partitions {
 		epoch = max(epoch, p.LeaderEpoch)
@@ -178,9 +201,11 @@ func compareLogs(a, b *undeletion.Log) int {
 	return cmp.Or(cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.End, b.End))
 }
 
-// partition returns the record of an undeleted partition, and the log of its leader. Only replicas that have reported a complete
-// log join the ISR. The others follow, as after an outage.
-func (k *keptLogs) partition(n int32, p *undeletestate.Partition, epoch int32) (*metadata.PartitionRecord, *undeletion.Log, error) {
+// partition returns the record of an undeleted partition, and the log of its leader. Only replicas that have reported a
+// complete log join the ISR. The others follow, as after an outage.
+func (k *keptLogs) partition(
+	n int32, p *undeletestate.Partition, epoch int32,
+) (*metadata.PartitionRecord, *undeletion.Log, error) {
 	logOf := func(id int32) *undeletion.Log { return k.byBroker[id][n] }
 	holders := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return logOf(id) == nil })
 	intact := slices.DeleteFunc(include(holders, p.Complete), func(id int32) bool { return !isIntact(logOf(id), p) })
@@ -195,11 +220,18 @@ func (k *keptLogs) partition(n int32, p *undeletestate.Partition, epoch int32) (
 		return cmp.Or(compareLogs(logOf(a), logOf(b)), cmp.Compare(logOf(a).HighWatermark, logOf(b).HighWatermark))
 	})
 	r := &metadata.PartitionRecord{
-		PartitionID: n, Replicas: p.Replicas, AddingReplicas: p.Adding, RemovingReplicas: p.Removing,
-		Leader: leader, LeaderEpoch: epoch, PartitionEpoch: p.PartitionEpoch + 1,
+		PartitionID:      n,
+		Replicas:         p.Replicas,
+		AddingReplicas:   p.Adding,
+		RemovingReplicas: p.Removing,
+		Leader:           leader,
+		LeaderEpoch:      epoch,
+		PartitionEpoch:   p.PartitionEpoch + 1,
 	}
 	for _, id := range p.Replicas {
-		b, log, dir := k.img.Broker(id), logOf(id), uuid.Unassigned
+		b := k.img.Broker(id)
+		log := logOf(id)
+		dir := uuid.Unassigned
 		if log != nil {
 			dir = log.Directory
 		} else if b != nil {
@@ -227,10 +259,13 @@ func (k *keptLogs) checkComparable(p *undeletestate.Partition, holders []int32) 
 		needed = p.Replicas
 	}
 	// An unregistered broker will not return, so waiting for it would block the undelete for good.
-	absent := slices.DeleteFunc(slices.Clone(needed), func(id int32) bool { return k.byBroker[id] != nil || k.img.Broker(id) == nil })
+	absent := slices.DeleteFunc(slices.Clone(needed), func(id int32) bool {
+		return k.byBroker[id] != nil || k.img.Broker(id) == nil
+	})
 	switch {
 	case len(absent) > 0:
-		return fmt.Errorf("the brokers %v may have one, but are down or do not respond; start them and try again", absent)
+		return fmt.Errorf("the brokers %v may have one, but are down or do not respond; start them and try again",
+			absent)
 	case len(include(holders, needed)) > 0:
 		return nil
 	case len(holders) > 0:

@@ -7,8 +7,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
-// An upkeepStep brings one part of the metadata in line with the brokers that the cluster has. It returns no records when
-// there is nothing to do, and finding that out must be cheap.
+// An upkeepStep brings one part of the metadata in line with the brokers that the cluster has. It returns no records
+// when there is nothing to do, and finding that out must be cheap.
 type upkeepStep struct {
 	message string // logged when the step proposes records
 	decide  func(*metadata.Image, *Rules) []metadata.Record
@@ -21,18 +21,19 @@ var upkeepSteps = []upkeepStep{
 	{"setting configs on internal topics because the broker defaults would lose their records", addMissingOverrides},
 }
 
-// upkeep runs the upkeep steps on the active controller. It runs periodically, and directly after a broker is unfenced: a
-// tool that sees the new broker should not plan with the old replication factors. It does not wait for the commit.
+// upkeep runs the upkeep steps on the active controller. It runs periodically, and directly after a broker is unfenced:
+// a tool that sees the new broker should not plan with the old replication factors. It does not wait for the commit.
 func (c *Controller) upkeep() {
 	for _, step := range upkeepSteps {
 		// Most calls have nothing to do, and should neither propose nor log.
 		if len(step.decide(c.opts.Quorum.Tail().Image, &c.opts.Rules)) == 0 {
 			continue
 		}
-		v := propose(context.Background(), c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, int, error) {
-			records := step.decide(img, &g.Rules)
-			return records, len(records), nil
-		})
+		v := propose(context.Background(), c, false,
+			func(img *metadata.Image, g decisionContext) ([]metadata.Record, int, error) {
+				records := step.decide(img, &g.Rules)
+				return records, len(records), nil
+			})
 		if v.err == nil {
 			c.opts.Logger.Info(step.message, "records", v.response)
 		}

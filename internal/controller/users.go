@@ -33,31 +33,39 @@ type ChangedUser struct {
 // UserRecord returns the record that holds a credential.
 func UserRecord(name string, m scram.Mechanism, c scram.Credential) metadata.Record {
 	return &metadata.UserScramCredentialRecord{
-		Name: name, Mechanism: int8(m), Salt: slices.Clone(c.Salt), StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int32(c.Iterations),
+		Name:       name,
+		Mechanism:  int8(m),
+		Salt:       slices.Clone(c.Salt),
+		StoredKey:  c.StoredKey,
+		ServerKey:  c.ServerKey,
+		Iterations: int32(c.Iterations),
 	}
 }
 
 // AlterUsers applies the valid changes, at most one per user. (Kafka class ScramControlManager, KIP-554.)
 func (c *Controller) AlterUsers(ctx context.Context, changes []UserChange) ([]ChangedUser, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []ChangedUser, error) {
-		return alterUsers(img, changes)
-	})
+	return decide(ctx, c, false,
+		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []ChangedUser, error) {
+			return alterUsers(img, changes)
+		})
 }
 
 // AddFirstUsers adds the users whose mechanism has no credential in the cluster, and returns them. It never replaces a
 // credential, and adds nothing to a cluster that has users for the mechanism.
 func (c *Controller) AddFirstUsers(ctx context.Context, users []scram.User) ([]scram.User, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) (records []metadata.Record, added []scram.User, _ error) {
-		if img.Feature(metadata.MetadataVersion) < metadata.Level3_5IV2 {
-			return nil, nil, reject(UnsupportedVersion, "The current metadata.version does not support SCRAM")
-		}
-		for _, u := range users {
-			if !HasUsers(img, u.Mechanism) {
-				records, added = append(records, UserRecord(u.Name, u.Mechanism, u.Credential)), append(added, u)
+	return decide(ctx, c, false,
+		func(img *metadata.Image, _ decisionContext) (records []metadata.Record, added []scram.User, _ error) {
+			if img.Feature(metadata.MetadataVersion) < metadata.Level3_5IV2 {
+				return nil, nil, reject(UnsupportedVersion, "The current metadata.version does not support SCRAM")
 			}
-		}
-		return records, added, nil
-	})
+			for _, u := range users {
+				if !HasUsers(img, u.Mechanism) {
+					records = append(records, UserRecord(u.Name, u.Mechanism, u.Credential))
+					added = append(added, u)
+				}
+			}
+			return records, added, nil
+		})
 }
 
 // HasUsers reports whether any user has a credential for a mechanism.
@@ -89,7 +97,8 @@ func alterUsers(img *metadata.Image, changes []UserChange) (records []metadata.R
 		case u.Remove:
 			records = append(records, &metadata.RemoveUserScramCredentialRecord{Name: u.Name, Mechanism: int8(m)})
 		default:
-			records = append(records, UserRecord(u.Name, m, m.Credential([]byte(u.SaltedPassword.Reveal()), u.Salt, u.Iterations)))
+			records = append(records,
+				UserRecord(u.Name, m, m.Credential([]byte(u.SaltedPassword.Reveal()), u.Salt, u.Iterations)))
 		}
 	}
 	return records, users, nil

@@ -8,8 +8,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// A replica that cannot write is withdrawn by assigning it to the directory uuid.Lost (KIP-858). That takes it out of the ISR and
-// out of elections, under Kafka's controllers too, until its broker assigns it to its real directory again.
+// A replica that cannot write is withdrawn by assigning it to the directory uuid.Lost (KIP-858). That takes it out of
+// the ISR and out of elections, under Kafka's controllers too, until its broker assigns it to its real directory again.
 
 // A WithdrawalCause says why a replica is assigned to uuid.Lost. The values are sent in extension.WithdrawalTag.
 type WithdrawalCause byte
@@ -47,19 +47,22 @@ func replaces(img *metadata.Image, p *metadata.Partition, id, broker int32) bool
 	return id != broker && img.Broker(id).Active() && img.Online(p, id)
 }
 
-// MinISRs returns a function that gives a topic's min.insync.replicas for MayWithdraw. Where static configurations decide
-// it, the highest one counts, so that the controller does not withdraw a replica that its broker then restores.
+// MinISRs returns a function that gives a topic's min.insync.replicas for MayWithdraw. Where static configurations
+// decide it, the highest one counts, so that the controller does not withdraw a replica that its broker then restores.
 func MinISRs(img *metadata.Image, rules *Rules) func(topic string) int {
-	static, of := 0, rules.Topics(img)
+	static := 0
+	of := rules.Topics(img)
 	if img.Configs(clusterDefaults)[minISRKey] == "" {
 		static = highestMinISR(img, rules)
 	}
-	last, value := "", 0 // the partitions of a topic are adjacent
+	last := ""
+	value := 0 // the partitions of a topic are adjacent
 	return func(topic string) int {
 		if topic == last {
 			return value
 		}
-		last, value = topic, of(topic).MinISR
+		last = topic
+		value = of(topic).MinISR
 		if img.TopicConfigs(topic)[minISRKey] == "" {
 			value = max(value, static)
 		}
@@ -67,8 +70,8 @@ func MinISRs(img *metadata.Image, rules *Rules) func(topic string) int {
 	}
 }
 
-// A withdrawal decides which roles the replicas of one broker give up. The broker cannot decide that alone, because equal
-// brokers become slow or full at the same moment, and each sees the others in the ISR.
+// A withdrawal decides which roles the replicas of one broker give up. The broker cannot decide that alone, because
+// equal brokers become slow or full at the same moment, and each sees the others in the ISR.
 type withdrawal struct {
 	changes  *partitionChanges
 	sessions *sessions // nil on a single node
@@ -85,7 +88,9 @@ func (s *sessions) withdrawal(img *metadata.Image, broker int32, rules *Rules) w
 func (w withdrawal) of(t *metadata.Topic, p *metadata.Partition, cause WithdrawalCause) *partitionChange {
 	img := w.changes.img
 	if cause == ReplicaOffline {
-		// A replica that is not in an online directory can always be reported as lost. Otherwise the last in-sync replica must stay: restoring it would erase the last known leader, and the partition could stay offline for good.
+		// A replica that is not in an online directory can always be reported as lost. Otherwise the last in-sync
+		// replica must stay: restoring it would erase the last known leader, and the partition could stay offline for
+		// good.
 		dir, _ := p.Directory(w.broker)
 		inOnlineDir := slices.Contains(img.Broker(w.broker).LogDirs, dir)
 		if inOnlineDir && !MayWithdraw(img, p, w.broker, 1) {
@@ -93,7 +98,8 @@ func (w withdrawal) of(t *metadata.Topic, p *metadata.Partition, cause Withdrawa
 		}
 		return w.changes.assign(t, p, w.broker, uuid.Lost)
 	}
-	leaves, leader := MayWithdraw(img, p, w.broker, w.minISR(t.Name)), p.Leader
+	leaves := MayWithdraw(img, p, w.broker, w.minISR(t.Name))
+	leader := p.Leader
 	if leader == w.broker {
 		leader = w.successor(p, cause)
 		// A broker whose metadata has stalled would not follow the new leader, which needs it to commit.
@@ -128,10 +134,11 @@ func (w withdrawal) successor(p *metadata.Partition, cause WithdrawalCause) int3
 }
 
 // withdrawAll withdraws a broker's in-sync replicas in its stalled directories, or all if it cannot write at all. The
-// broker cannot always request that itself: if the disk of its metadata log hangs, it does not learn of new partitions or
-// of changes to the ISR. withdrawAll also replaces the broker where it has missed its election.
+// broker cannot always request that itself: if the disk of its metadata log hangs, it does not learn of new partitions
+// or of changes to the ISR. withdrawAll also replaces the broker where it has missed its election.
 func (s *sessions) withdrawAll(img *metadata.Image, h *Heartbeat, g decisionContext) []metadata.Record {
-	w, cause := s.withdrawal(img, h.Broker, &g.Rules), DiskUnwritable
+	w := s.withdrawal(img, h.Broker, &g.Rules)
+	cause := DiskUnwritable
 	if h.WantFence && g.now.Sub(s.known[h.Broker].unwritableSince) < metadataStallGrace {
 		cause = MetadataStalled
 	}

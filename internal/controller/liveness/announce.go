@@ -22,7 +22,10 @@ const (
 // Announce returns the feature that a broker adds to its registration to allow the verdict Silent. It is part of the
 // registration so that a new active controller knows it without ever having heard from the broker.
 func Announce(interval time.Duration) metadata.BrokerFeature {
-	return metadata.BrokerFeature{Name: extension.HeartbeatIntervalFeature, MaxSupportedVersion: int16(min(interval.Milliseconds(), math.MaxInt16))}
+	return metadata.BrokerFeature{
+		Name:                extension.HeartbeatIntervalFeature,
+		MaxSupportedVersion: int16(min(interval.Milliseconds(), math.MaxInt16)),
+	}
 }
 
 // LimitFor returns how long a broker that has announced a heartbeat interval may be silent.

@@ -19,8 +19,8 @@ const (
 	checkBackoff = HeartbeatInterval / 2
 )
 
-// A Checker sends requests to the brokers that the controller suspects. It gives the controller a second view of a broker
-// that replicates with no other node. Its methods may be called concurrently.
+// A Checker sends requests to the brokers that the controller suspects. It gives the controller a second view of a
+// broker that replicates with no other node. Its methods may be called concurrently.
 type Checker struct {
 	ping     func(ctx context.Context, broker int32) error
 	contacts *Contacts
@@ -32,9 +32,11 @@ type Checker struct {
 	failed map[int32]time.Time // when the last check began, if it has failed
 }
 
-// NewChecker returns a Checker that records responses in contacts, and signals a channel of capacity 1 after each check.
-// ping must wait for a response, because the kernel also accepts connections for a frozen process.
-func NewChecker(ping func(ctx context.Context, broker int32) error, contacts *Contacts, ended chan<- struct{}) *Checker {
+// NewChecker returns a Checker that records responses in contacts, and signals a channel of capacity 1 after each
+// check. ping must wait for a response, because the kernel also accepts connections for a frozen process.
+func NewChecker(
+	ping func(ctx context.Context, broker int32) error, contacts *Contacts, ended chan<- struct{},
+) *Checker {
 	return &Checker{ping: ping, contacts: contacts, ended: ended, failed: map[int32]time.Time{}}
 }
 

@@ -94,7 +94,8 @@ func (c *Contacts) record(broker int32, lost bool) {
 		return
 	}
 	now := time.Now()
-	// Every replica fetch gets here, so a live contact is renewed without the lock. An older entry needs the lock, because Recent may be removing it.
+	// Every replica fetch gets here, so a live contact is renewed without the lock. An older entry needs the lock,
+	// because Recent may be removing it.
 	if e := c.find(broker); !lost && e.isLive(now) {
 		e.later.Store(int64(now.Sub(e.first)))
 		return
@@ -114,10 +115,12 @@ func (c *Contacts) record(broker int32, lost bool) {
 	}
 }
 
-// IsSilent reports whether this broker has neither heard from another one lately nor lost a connection to it. A broker that
-// has just crashed is not silent, even if the loss of its connections has not been noticed yet.
+// IsSilent reports whether this broker has neither heard from another one lately nor lost a connection to it. A broker
+// that has just crashed is not silent, even if the loss of its connections has not been noticed yet.
 func (c *Contacts) IsSilent(broker int32) bool {
-	return !slices.ContainsFunc(c.Recent(), func(k Contact) bool { return k.Broker == broker && (k.Age == Lost || k.Age < SilenceLimit/2) })
+	return !slices.ContainsFunc(c.Recent(), func(k Contact) bool {
+		return k.Broker == broker && (k.Age == Lost || k.Age < SilenceLimit/2)
+	})
 }
 
 // Recent returns the contacts within SilenceLimit and the lost ones, sorted by broker, and forgets the older ones.
@@ -129,7 +132,8 @@ func (c *Contacts) Recent() (list []Contact) {
 	defer c.mu.Unlock()
 	now := time.Now()
 	for key, value := range c.last.Range {
-		broker, e := key.(int32), value.(*event)
+		broker := key.(int32)
+		e := value.(*event)
 		switch age := e.age(now); {
 		case e.lost && age < lostMemory:
 			list = append(list, Contact{broker, Lost})
@@ -144,7 +148,8 @@ func (c *Contacts) Recent() (list []Contact) {
 	return list
 }
 
-// contactSize is the size of an encoded Contact: the broker ID and the age in milliseconds, as big-endian integers of 32 bits.
+// contactSize is the size of an encoded Contact: the broker ID and the age in milliseconds, as big-endian integers of
+// 32 bits.
 const contactSize = 8
 
 // EncodeContacts returns the form in which a heartbeat carries contacts.
@@ -160,7 +165,10 @@ func EncodeContacts(list []Contact) []byte {
 // DecodeContacts is the inverse of EncodeContacts. Contacts are only advice, so it ignores an incomplete or excess one.
 func DecodeContacts(b []byte) (list []Contact) {
 	for ; len(b) >= contactSize && len(list) < contactsMax; b = b[contactSize:] {
-		list = append(list, Contact{int32(binary.BigEndian.Uint32(b)), time.Duration(binary.BigEndian.Uint32(b[4:])) * time.Millisecond})
+		list = append(list, Contact{
+			int32(binary.BigEndian.Uint32(b)),
+			time.Duration(binary.BigEndian.Uint32(b[4:])) * time.Millisecond,
+		})
 	}
 	return list
 }

@@ -28,7 +28,8 @@ const (
 	// stallMin is the time between two checks that shows that the controller itself was not running.
 	stallMin = 2 * tick
 
-	// grace is how long a controller listens before it calls a broker silent, after it has become active or was stalled.
+	// grace is how long a controller listens before it calls a broker silent, after it has become active or was
+	// stalled.
 	grace = 400 * time.Millisecond
 
 	// outlast is how long after a broker's last sign of life the other brokers must still have been heard.
@@ -65,11 +66,19 @@ type evidence struct {
 }
 
 func newDetector(local int32, silence bool, now time.Time) *detector {
-	return &detector{local: local, silence: silence, began: now, checked: now, resumed: now, brokers: map[int32]*evidence{}, predecessor: -1}
+	return &detector{
+		local:       local,
+		silence:     silence,
+		began:       now,
+		checked:     now,
+		resumed:     now,
+		brokers:     map[int32]*evidence{},
+		predecessor: -1,
+	}
 }
 
-// knows reports whether a registration is current. The callers' images may differ in age, and only a current registration
-// may be passed to the other methods.
+// knows reports whether a registration is current. The callers' images may differ in age, and only a current
+// registration may be passed to the other methods.
 func (d *detector) knows(b *metadata.Broker) bool {
 	e := d.brokers[b.ID]
 	return e == nil || e.epoch <= b.Epoch
@@ -107,7 +116,9 @@ func (d *detector) arrived(img *metadata.Image, b *metadata.Broker, contacts []C
 		e.alive = now
 	}
 	d.sign(b, now, now)
-	e.heartbeat, e.stopped, e.fenced = now, time.Time{}, false
+	e.heartbeat = now
+	e.stopped = time.Time{}
+	e.fenced = false
 	e.waiting++
 	// Kafka's brokers report no contacts, so their empty list must not count as having lost all of them.
 	reportsContacts := len(contacts) > 0 || SilenceLimitOf(b) > 0 || !e.report.arrived.IsZero()
@@ -126,7 +137,8 @@ func (d *detector) arrived(img *metadata.Image, b *metadata.Broker, contacts []C
 // controller has taken does not count as silence.
 func (d *detector) answered(id int32, epoch int64, now time.Time) {
 	if e := d.brokers[id]; e != nil && e.epoch == epoch {
-		e.heartbeat, e.alive = now, now
+		e.heartbeat = now
+		e.alive = now
 		e.waiting--
 	}
 }
@@ -137,7 +149,8 @@ func (d *detector) sign(b *metadata.Broker, at, now time.Time) {
 	if !at.After(e.alive) {
 		return
 	}
-	// The gap says something about the broker only if this controller has neither delayed its heartbeat nor been stalled.
+	// The gap says something about the broker only if this controller has neither delayed its heartbeat nor been
+	// stalled.
 	ownSilence := e.waiting == 0 && e.alive.After(d.resumed)
 	if !b.Fenced && ownSilence {
 		e.silenceEnded(at.Sub(e.alive), SilenceLimitOf(b), now)
@@ -172,7 +185,8 @@ func (d *detector) judge(img *metadata.Image, b *metadata.Broker, now time.Time)
 
 // due returns when a broker will have been silent for too long. ok is false if it cannot be called silent.
 func (d *detector) due(b *metadata.Broker, now time.Time) (due time.Time, ok bool) {
-	e, base := d.of(b), SilenceLimitOf(b)
+	e := d.of(b)
+	base := SilenceLimitOf(b)
 	// base is 0 for a broker that has not promised frequent heartbeats. A broker that waits for a response sends none.
 	if !d.silence || base == 0 || e.waiting > 0 {
 		return due, false
@@ -186,11 +200,14 @@ func (d *detector) due(b *metadata.Broker, now time.Time) (due time.Time, ok boo
 }
 
 // othersOutlast reports whether at least half of the other unfenced brokers have sent heartbeats well after a broker's
-// last sign of life. If not, it is more likely that this controller is cut off, and too few have had the chance to report
-// a contact with the broker. The broker on this node says nothing about the network, so it counts only if it is the only
-// other one. A broker without others is never silent, because no broker could replace it.
+// last sign of life. If not, it is more likely that this controller is cut off, and too few have had the chance to
+// report a contact with the broker. The broker on this node says nothing about the network, so it counts only if it is
+// the only other one. A broker without others is never silent, because no broker could replace it.
 func (d *detector) othersOutlast(img *metadata.Image, b *metadata.Broker) bool {
-	after, remote, heard, heardLocal := d.of(b).alive.Add(outlast), 0, 0, false
+	after := d.of(b).alive.Add(outlast)
+	remote := 0
+	heard := 0
+	heardLocal := false
 	for _, other := range img.Brokers() {
 		if other.ID == b.ID || other.Fenced {
 			continue

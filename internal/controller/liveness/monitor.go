@@ -65,7 +65,8 @@ type target struct {
 	ctx    context.Context // ends with the registration
 	cancel context.CancelFunc
 
-	verified   []string           // the addresses that have accepted a connection, unless their refusals have been misleading
+	// verified has the addresses that have accepted a connection, unless their refusals have been misleading.
+	verified   []string
 	connection context.Context    // of the last heartbeat; nil if there was none in this epoch of the quorum
 	unwatch    func() bool        // stops watching that connection
 	endProbe   context.CancelFunc // ends the probe that replaces the connection; nil if there is none
@@ -75,7 +76,10 @@ type target struct {
 // New returns a Monitor, which does nothing until Run is called.
 func New(o Options) *Monitor {
 	return &Monitor{
-		opts: o, prober: prober{o.Dial, o.Listener}, wake: make(chan struct{}, 1), alarms: make(chan struct{}, 1),
+		opts:    o,
+		prober:  prober{o.Dial, o.Listener},
+		wake:    make(chan struct{}, 1),
+		alarms:  make(chan struct{}, 1),
 		targets: map[int32]*target{},
 	}
 }
@@ -124,7 +128,9 @@ func (m *Monitor) check(ctx context.Context) (next time.Duration, active bool) {
 	}
 	d.attend(now)
 	// A broker epoch above img.Offset is a registration that img does not have yet, so its evidence stays.
-	maps.DeleteFunc(d.brokers, func(id int32, e *evidence) bool { return img.Broker(id) == nil && e.epoch <= img.Offset })
+	maps.DeleteFunc(d.brokers, func(id int32, e *evidence) bool {
+		return img.Broker(id) == nil && e.epoch <= img.Offset
+	})
 	next = periodic.Delay(tick)
 	alarmed := false
 	for _, b := range img.Brokers() {
@@ -153,7 +159,9 @@ func (m *Monitor) check(ctx context.Context) (next time.Duration, active bool) {
 // lock locks mu and returns the detector of the current epoch, or nil if this controller is not active.
 func (m *Monitor) lock() (*detector, time.Time) {
 	m.mu.Lock()
-	now, epoch, leads := time.Now(), m.opts.Quorum.Leader().Epoch, m.opts.Quorum.Leads()
+	now := time.Now()
+	epoch := m.opts.Quorum.Leader().Epoch
+	leads := m.opts.Quorum.Leads()
 	// The brokers may have sent their heartbeats to another controller meanwhile, so the old evidence is void.
 	if m.detector != nil && (!leads || epoch != m.epoch) {
 		m.detector = nil
@@ -162,9 +170,11 @@ func (m *Monitor) lock() (*detector, time.Time) {
 		}
 	}
 	if m.detector == nil && leads {
-		m.detector, m.epoch = newDetector(m.opts.NodeID, m.opts.Silence, now), epoch
+		m.detector = newDetector(m.opts.NodeID, m.opts.Silence, now)
+		m.epoch = epoch
 		if predecessor, deposed, ok := m.opts.Quorum.Predecessor(); ok {
-			m.detector.predecessor, m.detector.deposed = predecessor, deposed
+			m.detector.predecessor = predecessor
+			m.detector.deposed = deposed
 		}
 		signal(m.wake)
 	}
@@ -250,7 +260,8 @@ func (t *target) watch(connection context.Context, closed func()) {
 	}
 	t.stopWatching()
 	if connection != nil {
-		t.connection, t.unwatch = connection, context.AfterFunc(connection, closed)
+		t.connection = connection
+		t.unwatch = context.AfterFunc(connection, closed)
 	}
 }
 
@@ -272,7 +283,9 @@ func (t *target) stopProbe() {
 
 // Heartbeat records a heartbeat of the registered broker b. connection ends when the connection that carried the
 // heartbeat closes, and is nil for a broker in this process. The caller calls answered when it has the response.
-func (m *Monitor) Heartbeat(img *metadata.Image, b *metadata.Broker, contacts, unreached []Contact, connection context.Context) (answered func()) {
+func (m *Monitor) Heartbeat(
+	img *metadata.Image, b *metadata.Broker, contacts, unreached []Contact, connection context.Context,
+) (answered func()) {
 	if m == nil {
 		return func() {}
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 // The controller's own view does not show that a broker has failed, because a proxy or a firewall may affect only the
-// controller's connections. A broker's peers have a second view: they are its in-sync followers, and the leaders that it
-// follows in sync. Fencing a broker without peers gives no partition another leader, so it needs no confirmation.
+// controller's connections. A broker's peers have a second view: they are its in-sync followers, and the leaders that
+// it follows in sync. Fencing a broker without peers gives no partition another leader, so it needs no confirmation.
 
 // transit is how much later than a broker's last request a peer's report may seem to have heard it.
 const transit = 100 * time.Millisecond
@@ -50,7 +50,8 @@ func (d *detector) reportOf(b *metadata.Broker, now time.Time) (r report, ok boo
 //
 // The controller's own broker confirms only together with another node's failed check (see suspects).
 func (d *detector) peersConfirmStop(img *metadata.Image, b *metadata.Broker, now time.Time) bool {
-	all, stopped := findPeers(img, b.ID), d.of(b).stopped
+	all := findPeers(img, b.ID)
+	stopped := d.of(b).stopped
 	confirmed := len(all) == 0
 	for id, follows := range all {
 		r, ok := d.reportOf(img.Broker(id), now)
@@ -60,7 +61,8 @@ func (d *detector) peersConfirmStop(img *metadata.Image, b *metadata.Broker, now
 		var lost bool
 		switch i := slices.IndexFunc(r.contacts, func(c Contact) bool { return c.Broker == b.ID }); {
 		case i < 0:
-			// The peer has not heard from the broker lately. That counts only in a report from after the first evidence.
+			// The peer has not heard from the broker lately. That counts only in a report from after the first
+			// evidence.
 			lost = !r.arrived.Before(stopped)
 		case r.contacts[i].Age == Lost:
 			lost = true

@@ -15,7 +15,8 @@ const (
 	// dialTimeout limits a probe's attempt to connect. Windows takes two seconds to report a refusal.
 	dialTimeout = 3 * time.Second
 
-	// verifyHold is how long a connection must stay open to show that a process listens behind it, and not only a proxy.
+	// verifyHold is how long a connection must stay open to show that a process listens behind it, and not only a
+	// proxy.
 	verifyHold = 100 * time.Millisecond
 
 	// closedSoon is the time within which a proxy closes a connection that it cannot pass on.
@@ -38,7 +39,8 @@ type prober struct {
 	listener string // the name of the preferred listener
 }
 
-// addresses returns where a broker is probed: at the preferred listener, or at all listeners if it has none of that name.
+// addresses returns where a broker is probed: at the preferred listener, or at all listeners if it has none of that
+// name.
 func (p *prober) addresses(b *metadata.Broker) (all []string) {
 	for _, e := range b.Endpoints {
 		address := net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
@@ -78,8 +80,8 @@ func (p *prober) probe(ctx context.Context, address string, hold time.Duration) 
 	return probeClosed
 }
 
-// verify waits until a broker's address accepts a connection from this node. Only then does a refusal mean something: the
-// address may also be behind a firewall, or mean another machine here. It returns false if ctx ends first.
+// verify waits until a broker's address accepts a connection from this node. Only then does a refusal mean something:
+// the address may also be behind a firewall, or mean another machine here. It returns false if ctx ends first.
 func (p *prober) verify(ctx context.Context, address string) bool {
 	err := backoff.Retry(ctx, backoff.Exponential(100*time.Millisecond, 5*time.Minute), func() bool {
 		return p.probe(ctx, address, verifyHold) == probeOpen
@@ -88,10 +90,11 @@ func (p *prober) verify(ctx context.Context, address string) bool {
 }
 
 // awaitEnd keeps a connection to an address open until no process listens there, and returns when the first evidence of
-// that arrived. ok is false if ctx ends first. A proxy accepts connections for a process that has ended, and so does the
-// kernel for a moment, so two connections in a row that are closed count as a refusal.
+// that arrived. ok is false if ctx ends first. A proxy accepts connections for a process that has ended, and so does
+// the kernel for a moment, so two connections in a row that are closed count as a refusal.
 func (p *prober) awaitEnd(ctx context.Context, address string) (since time.Time, ok bool) {
-	since, closed := time.Now(), false
+	since = time.Now()
+	closed := false
 	for {
 		began := time.Now()
 		result := p.probe(ctx, address, 0)
@@ -112,13 +115,14 @@ func (p *prober) awaitEnd(ctx context.Context, address string) (since time.Time,
 			return since, false
 		default:
 			// The probe has failed for a reason that says nothing about the process, so the evidence starts over.
-			since, closed = time.Now(), false
+			since = time.Now()
+			closed = false
 		}
 	}
 }
 
-// awaitEndOfAll is awaitEnd for all addresses of a process, because a proxy in front of one can fail alone. It starts over
-// after a long wait for a later address, because an earlier one may have recovered meanwhile.
+// awaitEndOfAll is awaitEnd for all addresses of a process, because a proxy in front of one can fail alone. It starts
+// over after a long wait for a later address, because an earlier one may have recovered meanwhile.
 func (p *prober) awaitEndOfAll(ctx context.Context, addresses []string) (since time.Time, ok bool) {
 	for i, ended := 0, 0; ended < len(addresses); i++ {
 		began := time.Now()
@@ -127,7 +131,8 @@ func (p *prober) awaitEndOfAll(ctx context.Context, addresses []string) (since t
 			return at, false
 		}
 		if ended == 0 || at.Sub(began) >= closedSoon {
-			since, ended = at, 0
+			since = at
+			ended = 0
 		}
 		ended++
 	}

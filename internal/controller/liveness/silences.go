@@ -31,13 +31,14 @@ func (h *silences) limit(base time.Duration, now time.Time) time.Duration {
 // busy, and gets a longer one.
 func (h *silences) silenceEnded(length, base time.Duration, now time.Time) {
 	if needed := length * 3 / 2; needed > h.limit(base, now) {
-		h.patience, h.forgetAt = needed, now.Add(memory)
+		h.patience = needed
+		h.forgetAt = now.Add(memory)
 	}
 }
 
 // returned records that the broker was fenced and has returned after a silence. Once is not a pattern. From the second
-// time on, the broker has to stay up for a while before it gets replicas and leaderships again. If the silence was short,
-// the broker is more likely slow than failing, so it also gets a longer limit.
+// time on, the broker has to stay up for a while before it gets replicas and leaderships again. If the silence was
+// short, the broker is more likely slow than failing, so it also gets a longer limit.
 func (h *silences) returned(length, base time.Duration, now time.Time) {
 	limit := h.limit(base, now)
 	h.returns++

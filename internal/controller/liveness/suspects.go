@@ -9,8 +9,8 @@ import (
 // The broker on the controller's node shares the controller's network, so it is no second view. If it is the only peer
 // that reports on a broker which seems to have failed, that broker is a suspect, and the other brokers check it.
 
-// checkLead is how long before the verdict Silent is due the checks begin. The other brokers learn of a suspect only with
-// their next heartbeat.
+// checkLead is how long before the verdict Silent is due the checks begin. The other brokers learn of a suspect only
+// with their next heartbeat.
 const checkLead = HeartbeatInterval + checkTimeout
 
 // suspects returns the brokers that the sender of a heartbeat should check, each with the age of its last sign of life.
@@ -53,7 +53,8 @@ func (d *detector) checksFailed(img *metadata.Image, sender int32, unreached []C
 		return // it shares the controller's network, so its checks confirm nothing
 	}
 	for _, c := range unreached {
-		b, began := img.Broker(c.Broker), now.Add(-c.Age)
+		b := img.Broker(c.Broker)
+		began := now.Add(-c.Age)
 		if b != nil && d.knows(b) && began.After(d.of(b).unreached) {
 			d.of(b).unreached = began
 		}
