@@ -2,9 +2,11 @@ package controller
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -69,8 +71,22 @@ func alterPartitions(
 			records = append(records, r)
 		}
 		states[i] = stateOf(after, broker)
+		if invariant.Enabled() && states[i].Err == nil {
+			invariant.Assert(checkAcknowledgedISR(c, after))
+		}
 	}
 	return records, states, nil
+}
+
+// checkAcknowledgedISR returns an error unless the ISR that a leader is told is the one that it has requested, less the
+// replicas that a completed reassignment has dropped. Any other member could be elected without the records that the
+// leader commits next.
+func checkAcknowledgedISR(request *ISRChange, after *metadata.Partition) error {
+	if !slices.Equal(after.ISR, include(request.ISR, after.Replicas)) {
+		return fmt.Errorf("a request for the ISR %v of partition %d is acknowledged with the ISR %v of the replicas %v",
+			request.ISR, request.Partition, after.ISR, after.Replicas)
+	}
+	return nil
 }
 
 // altered returns the change that a leader requests. The partition leaves the recovering state when its leader reports

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -85,10 +86,13 @@ func (s *sessions) register(img *metadata.Image, r Registration, g decisionConte
 	// Only a clean shutdown stores the broker epoch, so any other value means that unsynced records may be lost.
 	unclean := old == nil || old.Epoch != r.PreviousEpoch
 	records := append([]metadata.Record{registered}, continueDrain(img, r.ID, g.nextOffset)...)
-	return append(records, changes.each(img.PartitionsOf(r.ID),
-		func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-			return changes.afterRestart(t, p, r, unclean)
-		})...), g.nextOffset, nil
+	moved := changes.each(img.PartitionsOf(r.ID), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+		return changes.afterRestart(t, p, r, unclean)
+	})
+	if invariant.Enabled() {
+		invariant.Assert(checkLeadsNothing(img, r.ID, moved))
+	}
+	return append(records, moved...), g.nextOffset, nil
 }
 
 // afterRestart returns the change that a broker's restart makes to a partition in a multi-node cluster, or nil. The
@@ -272,6 +276,9 @@ func unregisterBroker(img *metadata.Image, id int32, rules *Rules) ([]metadata.R
 		// A later broker with this ID has none of its data.
 		return changes.afterRestart(t, p, Registration{ID: id}, true)
 	})
+	if invariant.Enabled() {
+		invariant.Assert(checkLeadsNothing(img, id, records))
+	}
 	records = append(records, endDrains(img, []int32{id})...)
 	return append(records, &metadata.UnregisterBrokerRecord{BrokerID: id, BrokerEpoch: b.Epoch}), nil
 }

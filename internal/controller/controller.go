@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quota"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/random"
 )
 
@@ -302,6 +303,9 @@ func propose[A any](ctx context.Context, c *Controller, validateOnly bool, d dec
 		records, v.response, v.rejection = d(tail.Image, g)
 		if validateOnly || v.rejection != nil {
 			records = nil
+		}
+		if invariant.Enabled() {
+			invariant.Assert(checkRemovedTopics(tail.Image, records))
 		}
 		v.wait, v.err = c.opts.Quorum.Propose(ctx, tail, records)
 		if errors.Is(v.err, quorum.ErrStale) {

@@ -32,6 +32,27 @@ func CheckDeletable(img *metadata.Image, name string) error {
 		name, undeletion.ProtectionKey)
 }
 
+// checkRemovedTopics returns an error unless each topic that a decision removes exists, is removed once, and is not
+// protected from deletion. That holds for clients, mirrors, drills and the sweep of probe topics alike.
+func checkRemovedTopics(img *metadata.Image, records []metadata.Record) error {
+	removed := map[uuid.UUID]bool{}
+	for _, record := range records {
+		r, ok := record.(*metadata.RemoveTopicRecord)
+		if !ok {
+			continue
+		}
+		t := img.TopicByID(r.TopicID)
+		if t == nil || removed[r.TopicID] {
+			return fmt.Errorf("a decision removes topic ID %s, which does not exist or is already removed", r.TopicID)
+		}
+		removed[r.TopicID] = true
+		if err := CheckDeletable(img, t.Name); err != nil {
+			return fmt.Errorf("a decision removes topic %s: %w", t.Name, err)
+		}
+	}
+	return nil
+}
+
 // mayHaveRemoteSegments reports whether a topic is tiered, or may not have finished deleting its remote segments.
 func mayHaveRemoteSegments(img *metadata.Image, name string) bool {
 	return topicSets(img, name, tieredKey) || topicSets(img, name, "remote.log.delete.on.disable")

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
-
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // Fencing a broker before its session expires must not risk records that Kafka would keep. It therefore neither lets
@@ -56,7 +56,7 @@ func (c *partitionChange) findsLeader() bool {
 // leave is like retire. But a broker that leaves only fenced members in an ISR has all records and may be the first to
 // return, so it stays eligible for the leadership.
 func (s *partitionChanges) leave(broker int32) []metadata.Record {
-	return s.each(s.img.PartitionsOf(broker), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+	records := s.each(s.img.PartitionsOf(broker), func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		if !isInSync(p, broker) {
 			return nil
 		}
@@ -75,6 +75,10 @@ func (s *partitionChanges) leave(broker int32) []metadata.Record {
 		}
 		return c
 	})
+	if invariant.Enabled() {
+		invariant.Assert(checkLeadsNothing(s.img, broker, records))
+	}
+	return records
 }
 
 // hasOtherActive reports whether a partition's ISR has an active broker other than the given one.

@@ -125,7 +125,13 @@ func (c *partitionChange) record() (*metadata.PartitionChangeRecord, *metadata.P
 	if r == nil {
 		return nil, c.before
 	}
-	return r, c.before.Merge(r)
+	after := c.before.Merge(r)
+	if invariant.Enabled() && checkRoles(c.before) == nil {
+		invariant.Assert(c.checkElection(after))
+		invariant.Assert(c.checkELR(after))
+		invariant.Assert(checkLeaderEpoch(c.before, after))
+	}
+	return r, after
 }
 
 // outcome returns the resulting partition, except for its epochs.
@@ -336,6 +342,78 @@ func checkRoles(p *metadata.Partition) error {
 	if len(strangers) > 0 || overlap || leaderOutsideISR {
 		return fmt.Errorf("a partition has the replicas %v, the leader %d, the ISR %v and the ELR %v",
 			p.Replicas, p.Leader, p.ISR, p.ELR)
+	}
+	return nil
+}
+
+// checkElection returns an error unless a new leader is able to lead, and was known to have all committed records or is
+// marked as RECOVERING. An unclean election that looks clean would let the followers truncate committed records.
+func (c *partitionChange) checkElection(after *metadata.Partition) error {
+	before := c.before
+	if after.Leader == before.Leader || after.Leader == metadata.NoLeader {
+		return nil
+	}
+	if !c.mayLead(after.Leader) {
+		return fmt.Errorf("broker %d was elected, but is not active or has no online replica", after.Leader)
+	}
+	wasComplete := slices.Contains(before.ISR, after.Leader) || slices.Contains(before.ELR, after.Leader)
+	// A leader's request can add a replica to the ISR, and so complete a reassignment that elects that replica.
+	mayHaveCaughtUp := before.Leader != metadata.NoLeader && before.Reassigning() && !after.Reassigning()
+	if wasComplete || mayHaveCaughtUp || recovering(after) {
+		return nil
+	}
+	return fmt.Errorf("broker %d was elected cleanly from outside the ISR %v and the ELR %v",
+		after.Leader, before.ISR, before.ELR)
+}
+
+// checkELR returns an error unless every ELR member still has all committed records: it comes from the ISR or the ELR,
+// has not crashed, and the ISR is too small to commit without it.
+func (c *partitionChange) checkELR(after *metadata.Partition) error {
+	if len(after.ELR) == 0 {
+		return nil
+	}
+	switch {
+	case len(exclude(after.ELR, slices.Concat(c.before.ISR, c.before.ELR))) > 0:
+		return fmt.Errorf("the ELR %v has members from outside the ISR %v and the ELR %v",
+			after.ELR, c.before.ISR, c.before.ELR)
+	case slices.Contains(after.ELR, c.lost):
+		return fmt.Errorf("broker %d stays in the ELR %v after an unclean shutdown", c.lost, after.ELR)
+	case len(after.ISR) >= c.minISR():
+		return fmt.Errorf("the ELR %v remains although the ISR %v can commit with min.insync.replicas=%d",
+			after.ELR, after.ISR, c.minISR())
+	}
+	return nil
+}
+
+// checkLeaderEpoch returns an error unless a change of the leader or the removal of a replica begins a new leader
+// epoch, which fences the requests of the old leader and of the removed replica.
+func checkLeaderEpoch(before, after *metadata.Partition) error {
+	removed := exclude(before.Replicas, after.Replicas)
+	mustFence := after.Leader != before.Leader || len(removed) > 0
+	if mustFence && after.LeaderEpoch == before.LeaderEpoch {
+		return fmt.Errorf("leader epoch %d continues although the leader changes from %d to %d and the replicas %v leave",
+			before.LeaderEpoch, before.Leader, after.Leader, removed)
+	}
+	return nil
+}
+
+// checkLeadsNothing returns an error unless records take every leadership from a broker, and give it none. The
+// controller relies on that when it lets the broker stop, or replaces its registration.
+func checkLeadsNothing(img *metadata.Image, broker int32, records []metadata.Record) error {
+	changed := map[partitionKey]*metadata.PartitionChangeRecord{}
+	for _, record := range records {
+		if r, ok := record.(*metadata.PartitionChangeRecord); ok {
+			changed[partitionKey{r.TopicID, r.PartitionID}] = r
+		}
+	}
+	for t, n := range img.PartitionsOf(broker) {
+		p := t.Partitions[n]
+		if r := changed[partitionKey{t.ID, n}]; r != nil {
+			p = p.Merge(r)
+		}
+		if p.Leader == broker {
+			return fmt.Errorf("broker %d leads %s-%d after it has had to give up all leaderships", broker, t.Name, n)
+		}
 	}
 	return nil
 }

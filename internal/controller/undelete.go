@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -249,7 +250,29 @@ func (k *keptLogs) partition(
 	if len(intact) > 0 && len(p.Replicas) > 1 { // otherwise the followers set aside what the leader lacks
 		r.CleanEpochs = p.CleanEpochs + epoch - p.LeaderEpoch
 	}
+	if invariant.Enabled() {
+		invariant.Assert(k.checkISR(r, p))
+	}
 	return r, logOf(leader), nil
+}
+
+// checkISR returns an error unless the ISR of an undeleted partition has the leader, and only replicas with a log that
+// is not ahead of the leader's. A follower must also have been complete at the deletion, because it can be elected
+// cleanly.
+func (k *keptLogs) checkISR(r *metadata.PartitionRecord, p *undeletestate.Partition) error {
+	if !slices.Contains(r.ISR, r.Leader) {
+		return fmt.Errorf("the ISR %v of undeleted partition %d lacks its leader %d", r.ISR, r.PartitionID, r.Leader)
+	}
+	leaderLog := k.byBroker[r.Leader][r.PartitionID]
+	for _, id := range r.ISR {
+		log := k.byBroker[id][r.PartitionID]
+		hasRecords := log != nil && (id == r.Leader || slices.Contains(p.Complete, id))
+		if !hasRecords || compareLogs(log, leaderLog) > 0 {
+			return fmt.Errorf("broker %d is in the ISR of undeleted partition %d with the log %+v; the leader has %+v",
+				id, r.PartitionID, log, leaderLog)
+		}
+	}
+	return nil
 }
 
 // checkComparable returns an error unless the best log of the holders is the best one that the partition has left.

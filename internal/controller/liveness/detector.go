@@ -1,9 +1,11 @@
 package liveness
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A Reason says why a broker is considered to have failed. It is also the value of a metric's label.
@@ -178,9 +180,23 @@ func (d *detector) judge(img *metadata.Image, b *metadata.Broker, now time.Time)
 	overdue := ok && !now.Before(due)
 	// This controller may be the one that is cut off, so other brokers must confirm the silence.
 	if overdue && d.othersOutlast(img, b) && d.peersConfirmSilence(img, b, now) {
+		if invariant.Enabled() {
+			invariant.Assert(e.checkSilence(b, now))
+		}
 		return Verdict{Silent, now.Sub(e.alive)}, true
 	}
 	return Verdict{}, false
+}
+
+// checkSilence returns an error unless a broker that is called silent has sent no heartbeat for its announced limit.
+// Its lease for writes with acks=1 relies on not being fenced sooner.
+func (e *evidence) checkSilence(b *metadata.Broker, now time.Time) error {
+	limit := SilenceLimitOf(b)
+	if limit == 0 || now.Sub(e.heartbeat) < limit {
+		return fmt.Errorf("broker %d is called silent %v after a heartbeat, but its limit is %v",
+			b.ID, now.Sub(e.heartbeat), limit)
+	}
+	return nil
 }
 
 // due returns when a broker will have been silent for too long. ok is false if it cannot be called silent.
