@@ -16,7 +16,7 @@ import (
 // and the next read reports the range.
 func (l *Log) CopyCorruptRange(from *Log, err error) (int, error) {
 	met, ok := errors.AsType[*segment.CorruptError](err)
-	if !ok || met.End == 0 {
+	if !ok || met.End == 0 { // only the error for a quarantined range has an end
 		return from.findCorruption(l.Offsets().End, err)
 	}
 	s, d, ok := from.corruptRangeOf(met)
@@ -46,7 +46,9 @@ func (l *Log) CopyCorruptRange(from *Log, err error) (int, error) {
 	}
 	o, source := l.offsets.Load(), from.offsets.Load()
 	copied, i := o.segments[max(0, o.floor(d.End-1))], slices.Index(source.segments, s)
-	if i >= 0 && copied.Size() <= d.Size { // it has no valid batch, so retention uses the time of its file
+	// Retention uses the file time of a segment without a valid batch, so the move would restart its retention.
+	hasNoValidBatch := copied.Size() <= d.Size
+	if i >= 0 && hasNoValidBatch {
 		l.backdate(copied, source, i)
 	}
 	return int(max(d.Size, 1)), nil
@@ -64,6 +66,7 @@ func (l *Log) findCorruption(offset int64, err error) (int, error) {
 		if found, err := s.Scrub(nil); err != nil || found {
 			return 1, err
 		}
+		// The read has ended in this segment, so later ones cannot have caused its error.
 		if next, err := s.NextOffset(); err == nil && next > offset {
 			break
 		}
@@ -111,7 +114,9 @@ func (l *Log) copyRangeLocked(from *segment.Segment, d segment.Damage, snapshots
 	active := o.active()
 	tooLarge := active.Size() > 0 && active.Size()+d.Size > int64(c.SegmentBytes)
 	begins := d.First == from.BaseOffset() // keeps the range apart from the previous segment's indexes
-	if d.First > active.BaseOffset() && (tooLarge || begins || d.First > o.End) {
+	followsGap := d.First > o.End          // after a restart, the range would otherwise include the gap
+	needsNewSegment := tooLarge || begins || followsGap
+	if d.First > active.BaseOffset() && needsNewSegment { // the active segment may already start at the range
 		if err := l.rollLocked(d.First, "corrupt range", c); err != nil {
 			return err
 		}
@@ -120,6 +125,7 @@ func (l *Log) copyRangeLocked(from *segment.Segment, d segment.Damage, snapshots
 	if err := l.appendRangeLocked(active, from, d, snapshots); err != nil {
 		return err
 	}
+	// Bytes that were appended to the same file could make the corrupt ones look like a complete batch.
 	return l.rollLocked(d.End, "corrupt range", c)
 }
 
@@ -133,7 +139,7 @@ func (l *Log) appendRangeLocked(active, from *segment.Segment, d segment.Damage,
 	if err := l.txns.PrepareWrite(l.txnViewLocked(), active); err != nil {
 		return err
 	}
-	if d.Size == 0 {
+	if d.Size == 0 { // without bytes, only gregor-losses tells the range from a gap that compaction has left
 		if err := l.addLossLocked(checkpoint.Loss{First: d.First, End: d.End}); err != nil {
 			return err
 		}
@@ -179,6 +185,7 @@ func (l *Log) CopyStateFrom(from *Log) error {
 	l.mu.producers = producers
 	next := l.offsets.next()
 	if l.Tiered() {
+		// The copy has only the local records, but the remote ones belong to it too.
 		next.LogStart = min(next.LogStart, from.Offsets().LogStart)
 		l.localLimit.Store(from.localLimit.Load())
 		l.uploaded.Store(from.uploaded.Load())
@@ -193,6 +200,7 @@ func (l *Log) CopyStateFrom(from *Log) error {
 // snapshotProducersLocked writes a producer snapshot that the next startup will use. After a crash, recovery uses only
 // a snapshot at a base offset, so this may roll the log.
 func (l *Log) snapshotProducersLocked() error {
+	// A snapshot that is already there has the old state, and Write would not replace it.
 	if err := l.mu.snapshots.Remove(l.offsets.data); err != nil {
 		return err
 	}

@@ -17,7 +17,9 @@ const (
 
 // LocalRetention returns the limits of a tiered log's local segments. A negative value is no limit.
 func (c *Config) LocalRetention() (ms, bytes int64) {
-	return orElse(c.LocalRetentionMs, AsTotalRetention, c.RetentionMs), orElse(c.LocalRetentionBytes, AsTotalRetention, c.RetentionBytes)
+	ms = orElse(c.LocalRetentionMs, AsTotalRetention, c.RetentionMs)
+	bytes = orElse(c.LocalRetentionBytes, AsTotalRetention, c.RetentionBytes)
+	return ms, bytes
 }
 
 // copyLag returns how long uploads are delayed. A negative value is no limit.
@@ -43,13 +45,15 @@ func (l *Log) expireTiered(now time.Time) error {
 	if err != nil {
 		return fmt.Errorf("%v: %w", l.partition, err)
 	}
-	if o.LogStart < o.LocalStart() {
+	if o.hasRemoteOnly() { // raising the log start would also expire the remote records, whose age is unknown here
 		c.RetentionMs = -1
 	}
 	start := o.LogStart
-	if count, reason := expired(infos, &c, o.LogStart, o.HighWatermark, now); count > 0 && infos[count-1].end > start {
+	count, reason := expired(infos, &c, o.LogStart, o.HighWatermark, now)
+	if count > 0 && infos[count-1].end > start { // count includes segments that are already below the log start
 		start = infos[count-1].end
-		if first := max(l.TieredEnd()+1, o.LogStart); first < start && !c.CopyDisabled {
+		first := max(l.TieredEnd()+1, o.LogStart)
+		if first < start && !c.CopyDisabled { // with copying disabled, no upload is expected
 			l.logger.Info("retention expires records that are not known to be in remote storage", "partition", l.partition, "first", first, "end", start, "reason", reason)
 		}
 	}
@@ -60,6 +64,7 @@ func (l *Log) expireTiered(now time.Time) error {
 // those beyond local retention that end at or below uploaded. roll is true if only the active segment is left and it
 // is beyond local retention too, because it cannot be uploaded before it is sealed.
 func expiredLocally(segments []retentionInfo, c *Config, logStart, uploaded int64, now time.Time) (count int, reason string, roll bool) {
+	// An empty active segment is kept, because another empty segment of the same name would have to replace it.
 	used := func(s retentionInfo) bool { return !s.last || s.size > 0 }
 	for count < len(segments) && segments[count].end <= logStart && used(segments[count]) {
 		count, reason = count+1, "log start offset"
@@ -72,10 +77,12 @@ func expiredLocally(segments []retentionInfo, c *Config, logStart, uploaded int6
 	if n := beyondTime(segments[due:], ms, now, used); n > 0 {
 		due, rule = due+n, "local.retention.ms"
 	}
+	// A segment that is due but not uploaded has the only copy of its records.
 	for count < due && segments[count].end <= uploaded {
 		count, reason = count+1, rule
 	}
-	return count, reason, count < due && segments[count].last && !c.CopyDisabled
+	activeIsDue := count < due && segments[count].last
+	return count, reason, activeIsDue && !c.CopyDisabled // without uploads, a roll would free nothing
 }
 
 // LimitLocalRetention makes local retention call limit before it deletes uploaded segments. limit receives the offset after
@@ -87,12 +94,15 @@ func (l *Log) planLocalRetention(o *Offsets, infos []retentionInfo, c *Config, n
 	if err := o.replaceFutureTimestamps(infos, now); err != nil {
 		return 0, "", false, err
 	}
+	// The records of an open transaction stay on the disk, even if another replica has uploaded them.
 	uploaded, limit := min(l.TieredEnd()+1, o.LastStable), l.localLimit.Load()
 	count, reason, roll = o.leavingDisk(infos, c, uploaded, now)
 	if limit != nil && count > 0 {
 		count, reason, _ = o.leavingDisk(infos, c, min(uploaded, (*limit)(infos[count-1].end)), now)
 	}
-	if count > 0 && count < len(infos) && o.LogStart < infos[count].base {
+	// If all segments are deleted, the roll writes the snapshot for the new one.
+	deletesSome := count > 0 && count < len(infos)
+	if deletesSome && o.LogStart < infos[count].base { // some of the deleted records stay in the log, as remote ones
 		err = l.keepProducers(o, count)
 	}
 	return count, reason, roll, err
@@ -117,6 +127,7 @@ func (o *Offsets) replaceFutureTimestamps(infos []retentionInfo, now time.Time) 
 // those before it, so that reads use its intact copy in remote storage.
 func (o *Offsets) leavingDisk(infos []retentionInfo, c *Config, uploaded int64, now time.Time) (count int, reason string, roll bool) {
 	count, reason, roll = expiredLocally(infos, c, o.LogStart, uploaded, now)
+	// The active segment, which is the last, has not been uploaded.
 	for i := count; i+1 < len(infos) && infos[i].end <= uploaded; i++ {
 		if len(o.segments[i].CorruptRanges()) > 0 {
 			count, reason = i+1, "corrupt, and intact in remote storage"
@@ -133,6 +144,7 @@ func (l *Log) keepProducers(o *Offsets, i int) error {
 	if err != nil {
 		return err
 	}
+	// A missing or corrupt snapshot can be rebuilt only now, while the segments before it exist.
 	if state == nil || !slices.Contains(snapshots.Offsets, base) {
 		state, err = producer.Replay(&snapshots, o.segments[:i], l.txns.Recorded().List(), o.segments[0].BaseOffset(), base, noExpiry)
 		if err != nil {

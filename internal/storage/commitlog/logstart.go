@@ -43,6 +43,7 @@ func (l *Log) storeLogStart(before int64) error {
 	}
 	stale := l.staleStart.Load()
 	if err := l.disk.OnLogStart(l); err != nil {
+		// After several failures, the disk still has the offset from before the first one.
 		l.staleStart.Store(new(min(before, l.ConfirmedLogStart())))
 		return l.stepError("store the log start offset", err)
 	}
@@ -73,9 +74,9 @@ func (l *Log) raiseLogStart(offset int64) error {
 	defer l.mu.Unlock()
 	o := l.offsets.Load()
 	switch {
-	case offset > o.HighWatermark:
+	case offset > o.HighWatermark: // uncommitted records may still be truncated, which would move the log start back
 		return fmt.Errorf("%v: %w: log start %d above high watermark %d", l.partition, ErrOffsetOutOfRange, offset, o.HighWatermark)
-	case offset > o.LogStart:
+	case offset > o.LogStart: // a lower offset would bring deleted records back
 		l.raiseLogStartLocked(offset, o.segments)
 	}
 	return nil
@@ -86,6 +87,8 @@ func (l *Log) raiseLogStart(offset int64) error {
 func (l *Log) StoredLogStart() (s checkpoint.LogStart, needed bool) {
 	o := l.offsets.Load()
 	s = checkpoint.LogStart{Offset: o.LogStart, TopicID: l.TopicID(), LeaderEpoch: -1}
+	// Startup compares the epoch with leader-epoch-checkpoint to find out whether Kafka has changed the log since.
+	// Epochs that do not reach back to the log start would look as if Kafka had raised it.
 	if epochs := l.epochs.Entries(); len(epochs) > 0 && epochs[0].StartOffset <= o.LogStart {
 		s.LeaderEpoch = epochs[len(epochs)-1].Epoch
 	}
@@ -112,6 +115,7 @@ func (l *Log) DeleteOldSegments(permit hold.Permit, now time.Time) (int, error) 
 	}
 	// The first check after startup reads from some segments. Segments cache the results, so do that without the lock,
 	// which a truncation or the deletion of the partition may need.
+	// A log with only an empty active segment has nothing that can expire.
 	if l.Size() > 0 || l.NumSegments() > 1 {
 		l.ConfirmExpired(now)
 	}
@@ -130,10 +134,15 @@ func (l *Log) DeleteOldSegments(permit hold.Permit, now time.Time) (int, error) 
 		return 0, fmt.Errorf("%v: %w", l.partition, err)
 	}
 	count, reason := expired(infos, c, o.LogStart, o.HighWatermark, now)
-	if o.LogStart == o.End && o.active().Size() > 0 && l.checkDiskSpace() != nil { // no append will roll the deleted records away
+	// Deleted records in the active segment normally wait for an append to roll it. A full disk accepts no append, so
+	// their space would never be freed.
+	activeIsAllDeleted := o.LogStart == o.End && o.active().Size() > 0
+	if activeIsAllDeleted && l.checkDiskSpace() != nil {
 		count, reason = len(infos), "log start offset"
 	}
 	if c.Tiered {
+		// expireTiered has applied total retention by raising the log start, so local retention alone selects the
+		// segments.
 		var roll bool
 		if count, reason, roll, err = l.planLocalRetention(o, infos, c, now); err != nil {
 			return 0, fmt.Errorf("%v: %w", l.partition, err)
@@ -163,10 +172,14 @@ func (l *Log) DeleteOldSegments(permit hold.Permit, now time.Time) (int, error) 
 	if err := l.fs.SyncDir(dir); err != nil {
 		return 0, l.fail("delete segments", err)
 	}
+	// If the leader epochs still started below the first segment after a crash, recovery would report the deleted
+	// segments as lost.
 	if err := l.recordStart(); err != nil {
 		return 0, l.fail("delete segments", err)
 	}
-	if !c.Tiered { // after a crash, a stored offset below the first segment would indicate remote records
+	// After a crash, a stored offset below the first segment would indicate remote records. An error is returned only
+	// at the end, because the segments have already left the log.
+	if !c.Tiered {
 		err = l.storeRaisedStart(o.LogStart)
 	}
 	if err := l.retire(dir, gone); err != nil {
@@ -182,25 +195,31 @@ func (l *Log) dropOldestLocked(seen *Offsets, count int, c *Config) ([]*segment.
 		return nil, err
 	}
 	if c.Tiered != l.Tiered() {
-		return nil, nil // count follows from the other rules
+		// Tiering was switched on or off since count was computed, so count follows from rules that no longer apply.
+		return nil, nil
 	}
 	o := l.offsets.Load()
-	if count == len(seen.segments) && o.End != seen.End {
-		count-- // also if that segment has been sealed since
+	includesActive := count == len(seen.segments)
+	if includesActive && o.End != seen.End {
+		// Retention has not seen the records that were appended to that segment, even if it has been sealed since.
+		count--
 	}
-	if count == len(o.segments) {
-		if err := l.rollLocked(l.offsets.data, rollForRetention, c); err == nil {
+	if count == len(o.segments) { // a log always needs an active segment
+		err := l.rollLocked(l.offsets.data, rollForRetention, c)
+		_, diskFull := errors.AsType[*DiskFullError](err)
+		switch {
+		case err == nil:
 			o = l.offsets.Load()
-		} else if _, full := errors.AsType[*DiskFullError](err); full && count > 1 {
+		case diskFull && count > 1:
 			count-- // deleting the others frees the space for the roll
-		} else {
+		default:
 			return nil, err
 		}
 	}
 	gone := slices.Clone(o.segments[:count])
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool { return slices.Contains(gone, s) })
 	start := o.LogStart
-	if !c.Tiered {
+	if !c.Tiered { // in a tiered log the records stay readable from remote storage
 		start = max(start, o.segments[count].BaseOffset())
 	}
 	l.raiseLogStartLocked(start, slices.Clone(o.segments[count:]))

@@ -15,13 +15,12 @@ import (
 func (o *Offsets) retentionTimestamp(i int) (int64, error) {
 	s := o.segments[i]
 	own, err := s.LargestTimestamp()
-	lost := func(d segment.Damage) bool { return d.Size == 0 }
-	if err != nil || !slices.ContainsFunc(s.CorruptRanges(), lost) {
+	if err != nil || !hasLoss(s) {
 		return own, err
 	}
 	later := o.segments[i+1:]
 	n := slices.IndexFunc(later, func(s *segment.Segment) bool { return s.Size() > 0 })
-	if n < 0 {
+	if n < 0 { // no later record gives an estimate
 		return own, nil
 	}
 	largest, largestErr := later[n].LargestTimestamp()

@@ -28,21 +28,25 @@ func (l *Log) upgradeLosses(torn bool) (reopen bool) {
 	for _, d := range cuts {
 		tails = append(tails, checkpoint.Loss{First: d.First, End: d.End})
 	}
-	if len(tails) == 0 && !t.Unclassified {
+	if len(tails) == 0 && !t.Unclassified { // a file of version 0 is rewritten anyway, so that it is classified once
 		return false
 	}
 	slices.SortFunc(tails, func(a, b checkpoint.Loss) int { return cmp.Compare(a.First, b.First) })
 	t.Skipped = tails
-	if last := len(tails) - 1; last >= 0 && tails[last].End == l.Offsets().End && len(t.Unsynced) == 0 {
+	last := len(tails) - 1
+	endsLog := last >= 0 && tails[last].End == l.Offsets().End
+	if endsLog && len(t.Unsynced) == 0 {
 		t.Skipped, t.Unsynced = tails[:last], tails[last:] // the replica has not continued after it
 	}
 	t.Unclassified = false
+	// This comes first, because a transaction is found to be undecided only while the range is quarantined.
 	err := l.abortUndecidedIn(tails)
 	if err == nil {
 		l.mu.Lock()
 		l.mu.losses, err = l.mu.losses.Replace(l.fs, l.dirLocked(), t)
 		l.mu.Unlock()
 	}
+	// The bytes are removed only once gregor-losses explains the gap, which would otherwise count as a loss.
 	for _, d := range cuts {
 		if err == nil {
 			err = l.cutTornTail(d)
@@ -62,8 +66,11 @@ func (l *Log) upgradeLosses(torn bool) (reopen bool) {
 // A follower that lost all its records has also lost that epoch, because it stored its epochs only with a flush.
 func (l *Log) wasTail(r checkpoint.Loss) bool {
 	epochs := l.epochs.Entries()
-	began := r.First == 0 || len(epochs) > 0 && epochs[0].StartOffset <= r.First
-	ended := r.End == l.Offsets().End || slices.ContainsFunc(epochs, func(e checkpoint.EpochEntry) bool { return e.StartOffset == r.End })
+	inKnownEpoch := len(epochs) > 0 && epochs[0].StartOffset <= r.First
+	began := r.First == 0 || inKnownEpoch
+	startsAtEnd := func(e checkpoint.EpochEntry) bool { return e.StartOffset == r.End }
+	ended := r.End == l.Offsets().End || slices.ContainsFunc(epochs, startsAtEnd)
+	// With flush.messages=1 every acknowledged record was synced, so its loss must stay quarantined.
 	return began && ended && !l.config.Load().durable()
 }
 
@@ -75,11 +82,15 @@ func (l *Log) tornTails() (list []Quarantined) {
 		if !l.wasTail(checkpoint.Loss{First: end - 1, End: end}) {
 			continue
 		}
+		// The read makes the segment find and quarantine corruption at its end.
 		if r, err := l.Read(end-1, 1, ReadLogEnd, segment.WholeFirst); err == nil {
 			r.Slice.Release()
 		}
 		for _, d := range s.CorruptRanges() {
-			if d.Size == 0 || d.Position+d.Size < s.Size() || d.First == d.End {
+			hasBytes := d.Size != 0
+			endsFile := d.Position+d.Size >= s.Size() // otherwise the truncation would remove valid batches too
+			hasOffsets := d.First != d.End            // otherwise there is nothing to turn into a gap
+			if !hasBytes || !endsFile || !hasOffsets {
 				continue
 			}
 			if unwritten, _ := s.LooksUnwritten(d, segment.AssumeFlipped); unwritten {
@@ -106,7 +117,8 @@ func (l *Log) abortUndecidedIn(ranges []checkpoint.Loss) error {
 	}
 	undecided, err := l.UndecidedTxns()
 	for _, txn := range undecided {
-		if err == nil && slices.ContainsFunc(ranges, func(r checkpoint.Loss) bool { return r.End == txn.EndOffset }) {
+		endsTxn := func(r checkpoint.Loss) bool { return r.End == txn.EndOffset }
+		if err == nil && slices.ContainsFunc(ranges, endsTxn) {
 			err = l.DecideTxn(txn.ProducerID, txn.FirstOffset, false)
 		}
 	}

@@ -19,6 +19,7 @@ type Excerpt struct {
 // log must not change while the caller reads them.
 func (l *Log) ReopenedTxns(offset int64) ([]Excerpt, error) {
 	o := l.offsets.Load()
+	// Such a truncation keeps no local batch, or removes no marker.
 	if offset <= o.LocalStart() || offset >= o.End {
 		return nil, nil
 	}
@@ -31,7 +32,7 @@ func (l *Log) ReopenedTxns(offset int64) ([]Excerpt, error) {
 		firsts[t.ProducerID], lowest = max(t.FirstOffset, o.LogStart), min(lowest, t.FirstOffset)
 	}
 	var list []Excerpt
-	for _, s := range o.segments[max(0, segment.Floor(o.segments, lowest)) : segment.Floor(o.segments, offset-1)+1] {
+	for _, s := range o.segments[max(0, o.floor(lowest)) : o.floor(offset-1)+1] {
 		e, err := excerptOf(s, firsts, offset)
 		if err != nil {
 			return nil, err
@@ -53,7 +54,8 @@ func (l *Log) txnsEndingFrom(o *Offsets, offset int64) ([]segment.OpenTxn, error
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	stillOpen := l.mu.producers.OpenTxns()
-	return slices.DeleteFunc(state.OpenTxns(), func(t segment.OpenTxn) bool { return slices.Contains(stillOpen, t) }), nil
+	isStillOpen := func(t segment.OpenTxn) bool { return slices.Contains(stillOpen, t) }
+	return slices.DeleteFunc(state.OpenTxns(), isStillOpen), nil
 }
 
 // excerptOf selects the batches below end that the producers in firsts have written since their offset in that map.

@@ -45,14 +45,15 @@ func (l *Log) Rewrite(base int64, fill func(first, end int64) iter.Seq2[Filling,
 }
 
 func (l *Log) repair(base int64, m segmentRepair, beforeSwap []func() error) error {
-	if l.Offsets().active().BaseOffset() == base {
+	if l.Offsets().active().BaseOffset() == base { // only a sealed segment can be replaced
 		if err := l.Roll(); err != nil {
 			return err
 		}
 	}
 	v := l.CleanerView()
 	defer v.Release()
-	i := slices.IndexFunc(v.Segments[:len(v.Segments)-1], func(s CleanSegment) bool { return s.BaseOffset() == base })
+	sealed := v.Segments[:len(v.Segments)-1]
+	i := slices.IndexFunc(sealed, func(s CleanSegment) bool { return s.BaseOffset() == base })
 	if i < 0 {
 		return ErrSegmentsChanged
 	}
@@ -64,12 +65,15 @@ func (l *Log) repair(base int64, m segmentRepair, beforeSwap []func() error) err
 			return err
 		}
 	}
+	// The copy would fail at corruption that is not quarantined yet.
 	if _, err := old.Scrub(nil); err != nil {
 		return err
 	}
 	err := m.copy(old.Segment)
 	for _, d := range m.incomplete {
-		if err == nil && d.Size > 0 && m.source != nil {
+		// The swap destroys the corrupt bytes. The caller of Rewrite, which has no source, has saved them itself.
+		mustSave := d.Size > 0 && m.source != nil
+		if err == nil && mustSave {
 			err = l.saveCorruptBytes(old.Segment, d)
 		}
 	}
@@ -89,7 +93,7 @@ func (l *Log) repair(base int64, m segmentRepair, beforeSwap []func() error) err
 		err = l.ReplaceSegments(v, m.out, []*segment.Segment{old.Segment})
 	}
 	if err == nil {
-		l.placeholders.expect(l.Offsets().End)
+		l.placeholders.expect(l.Offsets().End) // the repaired batches may include some
 		err = l.finishRepair(base, &m, replay)
 		if err == nil && len(m.epochs) > 0 {
 			err = l.rebuildEpochs(l.offsets.Load(), m.epochs)
@@ -128,12 +132,14 @@ func (l *Log) prepareRepairSwap(v *CleanerView, m *segmentRepair) error {
 	if err := l.usableLocked(); err != nil {
 		return err
 	}
-	if l.mu.truncations != v.truncations {
+	if l.mu.truncations != v.truncations { // the output may have offsets that the log no longer has
 		return ErrSegmentsChanged
 	}
-	if err := l.storeLossesLocked(lossesOf(slices.Concat(l.offsets.Load().segments, m.out))); err != nil || !m.producers {
+	oldAndNew := slices.Concat(l.offsets.Load().segments, m.out)
+	if err := l.storeLossesLocked(lossesOf(oldAndNew)); err != nil || !m.producers {
 		return err
 	}
+	// After a crash, a later snapshot would hide the repaired batches from the producer state.
 	return l.invalidateFromLocked(m.out[0].BaseOffset())
 }
 
@@ -163,6 +169,7 @@ func (l *Log) finishRepair(first int64, m *segmentRepair, replay *earlyReplay) e
 	if err := l.txns.Repaired(l.txnViewLocked(), m.obsolete); err != nil || !m.producers {
 		return err
 	}
+	// prepareRepairSwap has done this too, but a roll may have written another snapshot of the old state since.
 	if err := l.invalidateFromLocked(first); err != nil {
 		return err
 	}
@@ -175,7 +182,8 @@ func (l *Log) FinishRewrite(obsolete UndecidedTxn) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o := l.offsets.Load()
-	if err := l.invalidateFromLocked(o.segments[max(0, segment.Floor(o.segments, obsolete.EndOffset-1))].BaseOffset()); err != nil {
+	rewritten := o.segments[max(0, o.floor(obsolete.EndOffset-1))]
+	if err := l.invalidateFromLocked(rewritten.BaseOffset()); err != nil {
 		return err
 	}
 	if err := l.txns.Repaired(l.txnViewLocked(), []UndecidedTxn{obsolete}); err != nil {
@@ -190,7 +198,10 @@ func (l *Log) changesProducers(b record.Batch) bool {
 	if b.ProducerID() < 0 {
 		return false
 	}
-	if b.IsTransactional() || l.prepare() != nil {
+	if b.IsTransactional() { // it may open or end a transaction
+		return true
+	}
+	if l.prepare() != nil { // a rebuild is always correct, and the swap reports a failed log
 		return true
 	}
 	l.mu.Lock()
@@ -206,5 +217,6 @@ func (l *Log) invalidateFromLocked(base int64) error {
 	if err := l.removeTxnSummariesLocked(); err != nil {
 		return err
 	}
-	return errors.Join(l.mu.snapshots.RemoveIf(func(offset int64) bool { return offset > base }), l.fs.SyncDir(l.dirLocked()))
+	err := l.mu.snapshots.RemoveIf(func(offset int64) bool { return offset > base })
+	return errors.Join(err, l.fs.SyncDir(l.dirLocked()))
 }

@@ -83,20 +83,23 @@ func (m *segmentRepair) copyIntact(old *segment.Segment, from, to int64) error {
 func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 	size, count, complete := int64(0), int64(0), true
 	mayHaveGrown, mayLackMarker := false, false
+	// The source may have deleted the offsets below the log start, and the output already has those below m.next.
 	for p, err := range m.pieces(max(d.First, m.logStart, m.next), d.End) {
 		switch {
 		case err != nil:
 		case p.lost:
 			complete = false
 			m.lose(p, d.Err)
-		case p.first < m.next:
+		case p.first < m.next: // the batch overlaps one that is already in the output
 			err = boundaryError(p.batch)
 		case p.batch != nil:
 			complete = complete && !givesUp(p.batch, d)
 			size, count = size+int64(p.batch.Size()), count+p.recordCount()
 			_, hasHorizon := p.batch.DeleteHorizon()
 			mayHaveGrown = mayHaveGrown || hasHorizon
-			m.producers = m.producers || !p.replayed && m.log.changesProducers(p.batch)
+			if !m.producers && !p.replayed {
+				m.producers = m.log.changesProducers(p.batch)
+			}
 			if m.log.lacksEpochOf(p.batch) && !slices.Contains(m.epochs, p.batch.LeaderEpoch()) {
 				m.epochs = append(m.epochs, p.batch.LeaderEpoch())
 			}
@@ -105,10 +108,16 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 		if err != nil {
 			return err
 		}
-		mayLackMarker = mayLackMarker || m.compacted && (p.batch == nil || p.batch.Count() == 0)
+		// Where the source has no record, its compaction may have removed a marker that this replica still needs.
+		hasNoRecords := p.batch == nil || p.batch.Count() == 0
+		if m.compacted && hasNoRecords {
+			mayLackMarker = true
+		}
 	}
+	// A source that is less compacted than this replica would bring deleted keys back. An empty batch cannot do that.
 	copiedCompacted := m.source != nil && m.compacted && count > 0
-	larger := d.Size > 0 && size > d.Size
+	larger := d.Size > 0 && size > d.Size // a loss has no bytes to compare with
+	// A batch also grows when compaction sets its delete horizon. Only the record count tells then.
 	hasMoreRecords := func() bool { return !mayHaveGrown || count > recordsIn(old, d) }
 	switch {
 	case copiedCompacted && larger && hasMoreRecords(): // their tombstones may already be gone here
@@ -125,7 +134,7 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 // that is left of its records.
 func givesUp(b record.Batch, d segment.Damage) bool {
 	isFiller := b.Count() == 0 && b.MaxTimestamp() < 0 && b.ProducerID() < 0
-	return isFiller && d.Size != int64(b.Size())
+	return isFiller && d.Size != int64(b.Size()) // a range of the same size has no room for records
 }
 
 // pieces yields what replaces the offsets [first, end).
@@ -135,7 +144,14 @@ func (m *segmentRepair) pieces(first, end int64) iter.Seq2[repairPiece, error] {
 	}
 	return func(yield func(repairPiece, error) bool) {
 		for f, err := range m.fillings(first, end) {
-			if !yield(repairPiece{first: f.First, end: f.End, batch: f.Batch, lost: f.Lost, replayed: f.Replayed}, err) {
+			p := repairPiece{
+				first:    f.First,
+				end:      f.End,
+				batch:    f.Batch,
+				lost:     f.Lost,
+				replayed: f.Replayed,
+			}
+			if !yield(p, err) {
 				return
 			}
 		}
@@ -156,12 +172,16 @@ func recordsIn(s *segment.Segment, d segment.Damage) (count int64) {
 	d.Size = min(d.Size, record.HeaderSize)
 	err := s.ReadCorruptRange(d, func(b []byte, _ int64) error {
 		header := record.Batch(b)
-		if len(b) == record.HeaderSize && header.Magic() == 2 && header.BaseOffset() >= d.First && header.BaseOffset() < d.End {
+		if len(b) != record.HeaderSize || header.Magic() != 2 { // only a whole v2 header has a count
+			return nil
+		}
+		startsInRange := header.BaseOffset() >= d.First && header.BaseOffset() < d.End
+		if startsInRange {
 			count = int64(header.Count())
 		}
 		return nil
 	})
-	if err != nil || count > d.End-d.First {
+	if err != nil || count > d.End-d.First { // each record needs an offset, so the count itself is corrupt
 		return 0
 	}
 	return count
@@ -169,6 +189,8 @@ func recordsIn(s *segment.Segment, d segment.Damage) (count int64) {
 
 // lose starts or extends the loss after the last batch. cause is that of the old range.
 func (m *segmentRepair) lose(p repairPiece, cause error) {
+	// SkippedIn and retention still need to recognize a skipped range. Any other cause describes bytes that are now
+	// gone.
 	if !errors.As(cause, new(lostOnLeader)) {
 		cause = recovery.ErrLost
 	}
@@ -186,7 +208,8 @@ func (m *segmentRepair) quarantineLoss() {
 }
 
 func (m *segmentRepair) add(b record.Batch) error {
-	if m.lost.Err != nil || m.out[len(m.out)-1].Size() >= repairSegmentBytes {
+	followsLoss := m.lost.Err != nil // a loss is recognized only between two segments
+	if followsLoss || m.out[len(m.out)-1].Size() >= repairSegmentBytes {
 		m.quarantineLoss()
 		if err := m.startSegment(); err != nil {
 			return err
@@ -215,11 +238,14 @@ func (m *segmentRepair) seal(old *segment.Segment) error {
 		return err
 	}
 	for i, s := range m.out {
-		part := slices.DeleteFunc(slices.Clone(aborted), func(a segment.AbortedTxn) bool { return max(0, segment.Floor(m.out, a.LastOffset)) != i })
+		// An entry belongs to the segment of its marker.
+		endsElsewhere := func(a segment.AbortedTxn) bool { return max(0, segment.Floor(m.out, a.LastOffset)) != i }
+		part := slices.DeleteFunc(slices.Clone(aborted), endsElsewhere)
 		if len(part) > 0 {
 			err = s.ReplaceAborted(part)
 		}
 		s.InvalidateTxnIndex()
+		// Retention may use the time of the file, so a repair must not renew it.
 		if err := errors.Join(err, s.Seal(), s.Flush(), s.SetModTime(modified)); err != nil {
 			return err
 		}

@@ -43,13 +43,23 @@ func (l *Log) replayEarly(v *CleanerView, old *segment.Segment, repaired []*segm
 	return r, err
 }
 
+// canContinueLocked reports whether r is still a replay of the start of the log o.
+func (l *Log) canContinueLocked(r *earlyReplay, o *Offsets) bool {
+	switch {
+	case r.truncations != l.mu.truncations: // r may include batches that were truncated
+		return false
+	case r.state.End < o.segments[0].BaseOffset(): // retention has deleted batches that r has not read
+		return false
+	}
+	// Recorded outcomes and losses decide where a replay ends transactions.
+	return slices.Equal(r.recorded, l.txns.Recorded().List()) && slices.Equal(r.losses, lossesOf(o.segments))
+}
+
 // finishReplayLocked brings r up to the log end and makes it the producer state. It replays everything again if an input
 // has changed.
 func (l *Log) finishReplayLocked(r *earlyReplay) error {
 	o := l.offsets.Load()
-	current := r.truncations == l.mu.truncations && r.state.End >= o.segments[0].BaseOffset() &&
-		slices.Equal(r.recorded, l.txns.Recorded().List()) && slices.Equal(r.losses, lossesOf(o.segments))
-	if !current {
+	if !l.canContinueLocked(r, o) {
 		return l.rebuildProducersLocked(o, nil)
 	}
 	if err := r.state.ReplayTo(o.segments, r.recorded, o.End); err != nil {

@@ -48,7 +48,7 @@ func (source RepairSource) fetchPiece(at, end int64, compacted bool) (p repairPi
 	switch {
 	case lost && corrupt.End > at:
 		return repairPiece{first: at, end: min(end, corrupt.End), lost: true}, nil, nil
-	case lost:
+	case lost: // the error gives no usable end, so it holds for the rest of the range
 		return repairPiece{first: at, end: end, lost: true}, nil, nil
 	case err != nil:
 		return p, nil, err
@@ -72,9 +72,11 @@ func firstPiece(set []byte, at, end int64, compacted bool) (repairPiece, error) 
 	switch {
 	case err != nil:
 		return repairPiece{}, err
-	case first > at:
+	case first > at: // only compaction explains offsets without a batch
 		return repairPiece{first: at, end: min(first, end), lost: !compacted}, nil
-	case b.NextOffset() <= at || b.NextOffset() > end:
+	case b.NextOffset() <= at: // the repair would not advance
+		return repairPiece{}, boundaryError(b)
+	case b.NextOffset() > end: // the batch overlaps the valid batches after the range
 		return repairPiece{}, boundaryError(b)
 	}
 	return repairPiece{first: first, end: b.NextOffset(), batch: b}, nil

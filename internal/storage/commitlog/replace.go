@@ -73,6 +73,7 @@ func (l *Log) replace(v *CleanerView, cleaned, old []*segment.Segment) error {
 		return err
 	}
 	l.publish(cleaned, old)
+	// A producer snapshot stays useful only where a segment still starts.
 	merged := slices.DeleteFunc(slices.Clone(old), func(s *segment.Segment) bool {
 		return slices.ContainsFunc(cleaned, func(c *segment.Segment) bool { return c.BaseOffset() == s.BaseOffset() })
 	})
@@ -84,6 +85,7 @@ func (l *Log) replace(v *CleanerView, cleaned, old []*segment.Segment) error {
 			return l.fail("replace segments", err)
 		}
 	}
+	// Once the .swap files are gone, nothing tells recovery to delete the old segments.
 	if err := l.fs.SyncDir(dir); err != nil {
 		return l.fail("replace segments", err)
 	}
@@ -115,7 +117,8 @@ func (l *Log) replaceable(v *CleanerView, cleaned, old []*segment.Segment) error
 	if l.mu.truncations != v.truncations || !stillSealed {
 		return fmt.Errorf("%v: %w", l.partition, ErrSegmentsChanged)
 	}
-	if cleaned[0].BaseOffset() != old[0].BaseOffset() || cleaned[len(cleaned)-1].BaseOffset() >= o.segments[i+len(old)].BaseOffset() {
+	sameStart := cleaned[0].BaseOffset() == old[0].BaseOffset()
+	if !sameStart || cleaned[len(cleaned)-1].BaseOffset() >= o.segments[i+len(old)].BaseOffset() {
 		return l.fail("replace segments", invariant.Violation("cleaned segments do not fit in the place of the old ones"))
 	}
 	return nil
@@ -123,6 +126,8 @@ func (l *Log) replaceable(v *CleanerView, cleaned, old []*segment.Segment) error
 
 // stage renames the output to .swap, which marks it as complete. After a failure it undoes the renames.
 func (l *Log) stage(dir string, cleaned []*segment.Segment) (err error) {
+	// Recovery discards a .swap file if a .cleaned file is at or below it, so the rename of the lowest one commits them
+	// all.
 	for _, s := range slices.Backward(cleaned) {
 		if err = s.ChangeSuffix(segment.CleanedSuffix, segment.SwapSuffix); err == nil {
 			err = l.fs.SyncDir(dir)
@@ -134,7 +139,7 @@ func (l *Log) stage(dir string, cleaned []*segment.Segment) (err error) {
 	if err == nil {
 		return nil
 	}
-	var undo error
+	var undo error // if a .swap file stays, the next startup may complete the replacement
 	for _, s := range cleaned {
 		undo = errors.Join(undo, s.ChangeSuffix(segment.SwapSuffix, segment.CleanedSuffix))
 	}

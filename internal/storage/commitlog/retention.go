@@ -15,13 +15,15 @@ type retentionInfo struct {
 // high watermark are kept, and so is an empty active segment.
 func expired(segments []retentionInfo, c *Config, logStart, highWatermark int64, now time.Time) (count int, reason string) {
 	deletable := func(s retentionInfo) bool {
-		return s.end <= highWatermark && !(s.last && s.size == 0)
+		committed := s.end <= highWatermark  // otherwise the log start would pass the high watermark
+		emptyActive := s.last && s.size == 0 // another empty segment of the same name would have to replace it
+		return committed && !emptyActive
 	}
 	belowStart := func(s retentionInfo) bool { return !s.last && s.end <= logStart }
 	for count < len(segments) && belowStart(segments[count]) && deletable(segments[count]) {
 		count, reason = count+1, "log start offset"
 	}
-	if !c.Delete {
+	if !c.Delete { // a log that is only compacted has no size or time limit
 		return count, reason
 	}
 	if n := beyondSize(segments[count:], c.RetentionBytes, deletable); n > 0 {
@@ -46,7 +48,9 @@ func beyondSize(segments []retentionInfo, limit int64, deletable func(retentionI
 		return 0
 	}
 	for _, s := range segments {
-		if surplus -= s.size; surplus < 0 || !deletable(s) {
+		surplus -= s.size
+		// Skipping a segment and deleting a later one would leave a gap in the log.
+		if surplus < 0 || !deletable(s) {
 			break
 		}
 		count++
@@ -61,7 +65,9 @@ func beyondTime(segments []retentionInfo, retentionMs int64, now time.Time, dele
 		return 0
 	}
 	for _, s := range segments {
-		if now.UnixMilli()-s.largest <= retentionMs || !deletable(s) {
+		withinRetention := now.UnixMilli()-s.largest <= retentionMs
+		// Skipping a segment and deleting a later one would leave a gap in the log.
+		if withinRetention || !deletable(s) {
 			break
 		}
 		count++

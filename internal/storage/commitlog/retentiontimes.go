@@ -15,7 +15,13 @@ const unreadTimestamp = math.MaxInt64
 func (o *Offsets) retentionSizes() []retentionInfo {
 	list := make([]retentionInfo, len(o.segments))
 	for i, s := range o.segments {
-		list[i] = retentionInfo{base: s.BaseOffset(), end: o.End, size: s.Size(), largest: unreadTimestamp, last: i == len(o.segments)-1}
+		list[i] = retentionInfo{
+			base:    s.BaseOffset(),
+			end:     o.End,
+			size:    s.Size(),
+			largest: unreadTimestamp,
+			last:    i == len(o.segments)-1,
+		}
 		if i > 0 {
 			list[i-1].end = s.BaseOffset()
 		}
@@ -59,10 +65,12 @@ func (l *Log) ConfirmExpired(now time.Time) {
 		if err != nil || !c.pastTimeLimit(now.UnixMilli()-largest) {
 			return largest, err
 		}
+		// A time index with too low a timestamp would otherwise make retention delete records that have not expired.
 		_, err = s.ConfirmedTimestamp()
 		if err == nil {
 			return o.retentionTimestamp(i)
 		}
+		// The error is expected if the log has failed or was closed, or if the segment has left it.
 		if l.Failed() == nil && slices.Contains(l.offsets.Load().segments, s) {
 			l.logger.Warn("cannot read the timestamps of a segment; retention by time keeps it until a read succeeds; check the disk",
 				"partition", l.partition, "segment", s.BaseOffset(), "err", err)
@@ -85,9 +93,11 @@ func (o *Offsets) retentionInfosWith(c *Config, now time.Time, timestamp func(i 
 	list = o.retentionSizes()
 	byOtherRules := 0
 	if !c.Tiered {
+		// Without a time limit, no timestamp is needed.
 		if !c.Delete || c.RetentionMs < 0 {
 			return list, nil
 		}
+		// No timestamp is read yet, so this counts the segments that the log start offset and retention.bytes delete.
 		byOtherRules, _ = expired(list, c, o.LogStart, o.HighWatermark, now)
 	}
 	for i := byOtherRules; i < len(list); i++ {
@@ -95,6 +105,7 @@ func (o *Offsets) retentionInfosWith(c *Config, now time.Time, timestamp func(i 
 		if err != nil {
 			return nil, err
 		}
+		// Retention stops at the first segment that it keeps. Local retention has its own limits, and may go further.
 		if !c.Tiered && now.UnixMilli()-list[i].largest <= c.RetentionMs {
 			break
 		}

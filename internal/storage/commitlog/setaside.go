@@ -20,6 +20,7 @@ func (l *Log) LastRecordEpoch() int32 {
 
 // HasRecordsAfter reports whether the log has records of a later leader epoch. If it has none, no file is read.
 func (l *Log) HasRecordsAfter(epoch int32) bool {
+	// The latest epoch may have no records yet, so it only rules out the lookup, which may read files.
 	return l.epochs.LatestEpoch() > epoch && l.LastRecordEpoch() > epoch
 }
 
@@ -35,7 +36,8 @@ func (l *Log) SegmentTail(offset int64) (base int64, tail *io.SectionReader, err
 	if !found {
 		return 0, nil, err
 	}
-	return min(first.BaseOffset, offset), io.NewSectionReader(segmentReader{s}, first.Position, s.Size()-first.Position), nil
+	tail = io.NewSectionReader(segmentReader{s}, first.Position, s.Size()-first.Position)
+	return min(first.BaseOffset, offset), tail, nil
 }
 
 // TruncateInto is like TruncateTo, but moves the segments that leave the log into another directory of the same file
@@ -57,12 +59,14 @@ func (l *Log) moveInto(to string) disposal {
 			return nil
 		})
 		for _, s := range segments {
+			// No later sync of the log covers the segment, and it may have the only copy of its records.
 			if err := errors.Join(s.Seal(), s.Flush()); err != nil {
 				return err
 			}
 			if err := s.MoveTo(to); err != nil {
 				return err
 			}
+			// The new name is synced first, so that a crash cannot take both names.
 			if err := errors.Join(l.fs.SyncDir(to), l.fs.SyncDir(from)); err != nil {
 				return err
 			}

@@ -42,6 +42,7 @@ func (l *Log) SkipLost(end int64, leaderEpoch int32) error {
 	if err := l.txns.PrepareWrite(l.txnViewLocked(), active); err != nil {
 		return l.stepError("verify transaction index", err)
 	}
+	// This precedes the new segment. After a crash, a gap without an entry could pass for the result of compaction.
 	if err := l.addLossLocked(checkpoint.Loss{First: o.End, End: end}); err != nil {
 		return l.stepError("record lost offsets", err)
 	}
@@ -51,6 +52,7 @@ func (l *Log) SkipLost(end int64, leaderEpoch int32) error {
 	next := l.offsets.next()
 	next.end = segment.Place{Offset: end, Segment: active, Position: active.Size()}
 	l.offsets.publish(next, l.mu.producers)
+	// A loss is recognized only between two segments, so the skip is undone if the roll fails.
 	err := l.rollLocked(end, "loss", l.config.Load())
 	if err == nil {
 		l.txns.Invalidate(l.offsets.Load().segments, o.End) // the range may have had markers

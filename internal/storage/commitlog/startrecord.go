@@ -15,7 +15,9 @@ func (l *Log) recordStart() error {
 // maybeRecordStart is recordStart for a log that was just loaded, and whose leader epochs may have been stale.
 func (l *Log) maybeRecordStart() {
 	o := l.offsets.Load()
-	if o.LogStart == 0 || o.LogStart != o.segments[0].BaseOffset() || len(l.epochs.Entries()) == 0 {
+	// Stale epochs matter if they start below the first segment, as they can after retention has deleted older ones.
+	startsAtLaterSegment := o.LogStart != 0 && o.LogStart == o.segments[0].BaseOffset()
+	if !startsAtLaterSegment || len(l.epochs.Entries()) == 0 {
 		return
 	}
 	if err := l.recordStart(); err != nil {

@@ -19,6 +19,9 @@ import (
 // LocalStart returns the first offset that Read can return. It is above LogStart only in a tiered log.
 func (o *Offsets) LocalStart() int64 { return max(o.LogStart, o.segments[0].BaseOffset()) }
 
+// hasRemoteOnly reports whether the log has offsets that are only in remote storage.
+func (o *Offsets) hasRemoteOnly() bool { return o.LogStart < o.LocalStart() }
+
 // Tiered reports Config.Tiered without copying the Config.
 func (l *Log) Tiered() bool { return l.config.Load().Tiered }
 
@@ -42,7 +45,8 @@ func (l *Log) SetTieredEnd(offset int64) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.Tiered() {
+	if l.Tiered() { // tiering may have been switched off since the caller read the remote metadata
+		// The tier can be ahead of this replica. Records that are appended later must not count as uploaded.
 		l.uploaded.Store(min(max(offset, -1)+1, l.offsets.Load().End))
 	}
 }
@@ -50,7 +54,7 @@ func (l *Log) SetTieredEnd(offset int64) {
 // endTieringLocked forgets the remote records, after tiering has been switched off.
 func (l *Log) endTieringLocked() {
 	l.uploaded.Store(0)
-	if o := l.offsets.Load(); o.LogStart < o.LocalStart() {
+	if o := l.offsets.Load(); o.hasRemoteOnly() {
 		l.raiseLogStartLocked(o.LocalStart(), o.segments)
 	}
 }
@@ -62,7 +66,8 @@ func (l *Log) Epochs() []checkpoint.EpochEntry { return l.verifiedEpochs().Entri
 // of leader-epoch-checkpoint. Such a log cannot tell which remote segments are its own; see AddRemoteEpochs.
 func (l *Log) LacksRemoteEpochs() bool {
 	o, epochs := l.offsets.Load(), l.Epochs()
-	return o.LogStart < o.LocalStart() && (len(epochs) == 0 || epochs[0].StartOffset > o.LogStart)
+	epochsReachStart := len(epochs) > 0 && epochs[0].StartOffset <= o.LogStart
+	return o.hasRemoteOnly() && !epochsReachStart
 }
 
 // AddRemoteEpochs puts leader epochs from remote metadata before those of the log. It ignores the entries that
@@ -88,13 +93,16 @@ func withEarlierEpochs(earlier, later []checkpoint.EpochEntry, limit int64) []ch
 		overlapsLater := len(later) > 0 && (e.Epoch > later[0].Epoch || e.StartOffset >= later[0].StartOffset)
 		return e.StartOffset >= limit || overlapsLater
 	})
-	return slices.CompactFunc(append(kept, later...), func(a, b checkpoint.EpochEntry) bool { return a.Epoch == b.Epoch })
+	sameEpoch := func(a, b checkpoint.EpochEntry) bool { return a.Epoch == b.Epoch }
+	return slices.CompactFunc(append(kept, later...), sameEpoch)
 }
 
 // pendingUpload returns the first offset that is not in remote storage, or -1 if that is not known.
 func (l *Log) pendingUpload(o *Offsets) int64 {
 	end := l.TieredEnd()
-	if !l.Tiered() || end < 0 && o.LogStart < o.LocalStart() {
+	// The tiered end is not stored, so after a startup the log can have remote records without knowing where they end.
+	endUnknown := end < 0 && o.hasRemoteOnly()
+	if !l.Tiered() || endUnknown {
 		return -1
 	}
 	return max(end+1, o.LogStart)
@@ -123,23 +131,29 @@ func (l *Log) abortedWith(start, end int64, scan txnindex.ScanPolicy) ([]segment
 		if slices.Equal(l.offsets.Load().segments, o.segments) {
 			return nil, fmt.Errorf("%v: %w", l.partition, err)
 		}
+		// Local retention or a truncation may have removed a file, so try again.
 	}
 }
 
 func (l *Log) abortedIn(o *Offsets, start, end int64, scan txnindex.ScanPolicy) (list []segment.AbortedTxn, _ error) {
 	for i := max(0, o.floor(start)); i < len(o.segments); i++ {
 		s := o.segments[i]
+		// An abort is indexed in the segment of its marker, which can be far beyond the range.
 		if s.BaseOffset() >= end && l.endedBefore(s.BaseOffset(), end) {
 			break
 		}
-		q := txnindex.Query{Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: start, End: end, Scan: scan}
+		q := txnindex.Query{
+			Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: start, End: end, Scan: scan,
+		}
 		aborted, undecided, err := l.txns.Lookup((*txnLog)(l), &q)
 		if err != nil {
 			return nil, err
 		}
 		if len(undecided) > 0 {
 			u := undecided[0]
-			return nil, &segment.CorruptError{Path: s.Path(segment.LogFile), Position: -1, Offset: u.FirstOffset, End: u.EndOffset, Err: errUndecided}
+			return nil, &segment.CorruptError{
+				Path: s.Path(segment.LogFile), Position: -1, Offset: u.FirstOffset, End: u.EndOffset, Err: errUndecided,
+			}
 		}
 		list = append(list, aborted...)
 	}
@@ -154,7 +168,8 @@ func (l *Log) abortedIn(o *Offsets, start, end int64, scan txnindex.ScanPolicy) 
 func (l *Log) endedBefore(base, end int64) bool {
 	snapshots := l.snapshotsNow()
 	state, _ := snapshots.Read(base) // without the snapshot the caller reads the indexes
-	return state != nil && !slices.ContainsFunc(state.OpenTxns(), func(t segment.OpenTxn) bool { return t.FirstOffset < end })
+	beganBelowEnd := func(t segment.OpenTxn) bool { return t.FirstOffset < end }
+	return state != nil && !slices.ContainsFunc(state.OpenTxns(), beganBelowEnd)
 }
 
 // noExpiry is the cutoff with which a replay keeps all producers.

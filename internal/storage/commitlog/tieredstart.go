@@ -72,7 +72,9 @@ func (l *Log) restartAfterLocked(r *RemoteState, state *producer.State) error {
 	if err := l.mu.snapshots.Write(state); err != nil {
 		return err
 	}
-	if err := errors.Join(producer.SyncSnapshot(l.fs, l.mu.snapshots.Path(r.End)), l.fs.SyncDir(l.dirLocked())); err != nil {
+	// The snapshot must be durable before the epochs, because a log with epochs counts as completely restarted.
+	err := producer.SyncSnapshot(l.fs, l.mu.snapshots.Path(r.End))
+	if err := errors.Join(err, l.fs.SyncDir(l.dirLocked())); err != nil {
 		return err
 	}
 	l.epochs.Replace(r.Epochs)
@@ -86,7 +88,8 @@ func (l *Log) restartAfterLocked(r *RemoteState, state *producer.State) error {
 // during RestartAfter leaves it so, and its producer state may be missing too.
 func (l *Log) RestartIncomplete() bool {
 	o := l.offsets.Load()
-	return o.LogStart < o.End && o.LocalStart() == o.End && len(l.epochs.Entries()) == 0
+	allRemote := o.LogStart < o.End && o.LocalStart() == o.End
+	return allRemote && len(l.epochs.Entries()) == 0
 }
 
 // RemoteState returns the state with which a copy of this log starts at its first segment. LogStart must be below that

@@ -11,11 +11,14 @@ func (l *Log) TrimCopy(from *Log) error {
 	l.files.Lock()
 	defer l.files.Unlock()
 	o, c := l.offsets.Load(), l.config.Load()
+	// As with retention, only committed records are deleted, or the log start would pass the high watermark.
 	count := o.floor(min(from.Offsets().LocalStart(), o.HighWatermark))
 	if count <= 0 {
 		return nil
 	}
-	if c.Tiered && o.LogStart < o.segments[count].BaseOffset() {
+	// Remote records stay in the log, and only the producer snapshot at the first segment knows their transactions.
+	staysRemote := c.Tiered && o.LogStart < o.segments[count].BaseOffset()
+	if staysRemote {
 		if err := l.keepProducers(o, count); err != nil {
 			return fmt.Errorf("%v: %w", l.partition, err)
 		}
@@ -30,9 +33,10 @@ func (l *Log) TrimCopy(from *Log) error {
 	if err != nil {
 		return err
 	}
-	err = l.fs.SyncDir(dir) // see DeleteOldSegments
+	// The name of the new first segment must be durable, or a crash could leave no file that shows the used offsets.
+	err = l.fs.SyncDir(dir)
 	if err == nil {
-		err = l.recordStart()
+		err = l.recordStart() // or recovery would report the deleted segments as lost
 	}
 	if err == nil {
 		err = l.retire(dir, gone)

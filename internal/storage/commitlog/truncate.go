@@ -20,6 +20,7 @@ func (l *Log) PrepareTruncation(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.invalidateSyncsLocked(offset)
+	// Recovery takes a stored high watermark above the log end for a sign of lost records.
 	if offset < l.offsets.Load().HighWatermark {
 		l.offsets.moveHighWatermark(offset, l.mu.producers)
 	}
@@ -52,16 +53,21 @@ func (l *Log) truncate(offset int64, dispose disposal) error {
 	return l.syncEpochs()
 }
 
+// truncateLocked makes offset the log end, and passes the segments above it to dispose. The caller must also hold
+// Log.files. After an error the log may be partly truncated.
 func (l *Log) truncateLocked(offset int64, dispose disposal) error {
 	if err := l.usableLocked(); err != nil {
 		return err
 	}
 	o := l.offsets.Load()
 	if offset >= o.End {
-		l.epochs.TruncateFromEnd(o.End) // drops epochs without records (KAFKA-10706)
+		// No record is removed, but an epoch without records would still distort the search for a divergence
+		// (KAFKA-10706).
+		l.epochs.TruncateFromEnd(o.End)
 		return nil
 	}
 	if offset < o.segments[0].BaseOffset() {
+		// No segment can contain the new log end, so the log starts again with an empty one.
 		offset = o.TruncationEnd(offset)
 		return l.restartLocked(offset, offset, dispose)
 	}
@@ -72,10 +78,13 @@ func (l *Log) truncateLocked(offset int64, dispose disposal) error {
 	if err != nil {
 		return err
 	}
+	// This needs the markers that are about to be removed, because they may be all that shows the outcome of a
+	// transaction.
 	ongoing, err := l.txns.PrepareTruncation(l.txnViewLocked(), offset)
 	if err != nil {
 		return err
 	}
+	// A sealed segment becomes active again, so the stored summaries of the sealed segments no longer apply.
 	if kept < len(o.segments) {
 		if err := l.removeTxnSummariesLocked(); err != nil {
 			return err
@@ -88,6 +97,7 @@ func (l *Log) truncateLocked(offset int64, dispose disposal) error {
 	if err := l.truncateFilesLocked(active, o.segments[kept:], offset, dispose); err != nil {
 		return err
 	}
+	// The data ends below offset if a whole batch was removed, and the recovery point must not stay above the data.
 	l.invalidateSyncsLocked(l.offsets.data)
 	l.startSegmentLocked(active.BaseOffset(), l.config.Load())
 	if err := l.resetProducersLocked(next, ongoing); err != nil {
@@ -112,9 +122,10 @@ func (o *Offsets) TruncationEnd(offset int64) int64 {
 func (l *Log) shrinkLocked(kept []*segment.Segment, end segment.Place) *Offsets {
 	active := kept[len(kept)-1]
 	l.invalidateSyncsLocked(end.Offset)
+	// The tier does not have the records that will get the truncated offsets, so local retention must not delete them.
 	l.uploaded.Store(min(l.uploaded.Load(), end.Offset))
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool {
-		return s == active || !slices.Contains(kept, s)
+		return s == active || !slices.Contains(kept, s) // the list is only for sealed segments of the log
 	})
 	next := l.offsets.next()
 	next.segments = slices.Clone(kept)
@@ -137,6 +148,7 @@ func (l *Log) truncateFilesLocked(active *segment.Segment, later []*segment.Segm
 	if _, err := active.TruncateTo(offset); err != nil {
 		return err
 	}
+	// Without the sync, a power loss could bring the truncated records back.
 	if err := active.Flush(); err != nil {
 		return err
 	}
@@ -165,10 +177,13 @@ func (l *Log) rollAfterLossLocked(active *segment.Segment, offset int64) error {
 // sure that they are quarantined.
 func (l *Log) losesEndLocked(s *segment.Segment, offset int64) bool {
 	known := l.mu.losses.Latest()
-	if known.End != offset || offset <= s.BaseOffset() {
+	if known.End != offset {
 		return false
 	}
-	if !slices.ContainsFunc(s.CorruptRanges(), func(d segment.Damage) bool { return d.Size == 0 }) {
+	if offset <= s.BaseOffset() { // the loss belongs to the previous segment, so it already lies between two
+		return false
+	}
+	if !hasLoss(s) { // the truncation has removed the bytes of a corrupt range, which makes it a loss
 		s.AddLoss(known.First, offset, recovery.ErrLost)
 	}
 	return true
@@ -197,12 +212,19 @@ func (l *Log) removeEndSourcesLocked(segments []*segment.Segment, offset int64) 
 func lossesBelow(segments []*segment.Segment, offset int64) (list []checkpoint.Loss) {
 	for _, s := range segments {
 		for _, d := range s.CorruptRanges() {
-			if d.First < offset && (d.Size == 0 || offset < d.End) {
+			// Corrupt bytes that stay in the file are not listed, because the next Open finds them again.
+			hasNoBytesLeft := d.Size == 0 || offset < d.End
+			if d.First < offset && hasNoBytesLeft {
 				list = append(list, checkpoint.Loss{First: d.First, End: min(d.End, offset)})
 			}
 		}
 	}
 	return list
+}
+
+// hasLoss reports whether s has a quarantined range without bytes.
+func hasLoss(s *segment.Segment) bool {
+	return slices.ContainsFunc(s.CorruptRanges(), func(d segment.Damage) bool { return d.Size == 0 })
 }
 
 // placeOf returns the place that offset has in s, or the end of s.
@@ -281,12 +303,16 @@ func (l *Log) removeAllLocked(o *Offsets, dispose disposal) error {
 		return err
 	}
 	for i, s := range slices.Backward(o.segments) {
-		if i == 0 && o.LogStart < s.BaseOffset() { // see RestartIncomplete
+		leavesOnlyRemote := i == 0 && o.LogStart < s.BaseOffset()
+		if leavesOnlyRemote {
+			// The producer state of the remote records is about to be removed. After a crash, the missing epochs tell
+			// RestartIncomplete that the log must not continue after those records.
 			l.epochs.Clear()
 			if err := l.syncEpochsSoon(); err != nil {
 				return err
 			}
 		}
+		// A segment at the log end has no records whose removal could look like a loss.
 		if s.BaseOffset() < o.End {
 			if err := l.removeEndSourcesLocked(o.segments[:i], s.BaseOffset()); err != nil {
 				return err
@@ -300,6 +326,7 @@ func (l *Log) removeAllLocked(o *Offsets, dispose disposal) error {
 		return err
 	}
 	l.epochs.Clear()
+	// The loop has kept the snapshots up to the first base offset. They would give the new log the old one's producers.
 	if len(l.mu.snapshots.Offsets) > 0 {
 		return l.removeEndSourcesLocked(nil, -1)
 	}
@@ -313,6 +340,7 @@ func (l *Log) retire(dir string, segments []*segment.Segment) error {
 		if err := s.ChangeSuffix("", segment.DeletedSuffix); err != nil {
 			return err
 		}
+		// Renames can reach the disk in any order. A crash could otherwise leave a gap between the remaining segments.
 		if err := l.fs.SyncDir(dir); err != nil {
 			return err
 		}
@@ -321,6 +349,7 @@ func (l *Log) retire(dir string, segments []*segment.Segment) error {
 	return nil
 }
 
+// releaseLater calls release for each segment after file.delete.delay.ms, once no CleanerView or sync uses its files.
 func (l *Log) releaseLater(segments []*segment.Segment, release func(*segment.Segment) error) {
 	if len(segments) == 0 {
 		return
