@@ -113,16 +113,24 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 	l.mu.Lock()
 	info, err := l.appendValidLocked(&v, leaderEpoch, o, c)
 	l.unlockRolled()
-	if err != nil || o.Replicated && len(l.epochs.Entries()) > 1 {
+	if err != nil {
 		return info, err
+	}
+	// After a failover, thousands of partitions start an epoch at once, and would all wait for leader-epoch-checkpoint.
+	// Recovery finds a later epoch in the batches, so SyncEpochs can write it afterwards.
+	epochCanWait := o.Replicated && len(l.epochs.Entries()) > 1
+	if epochCanWait {
+		return info, nil
 	}
 	return info, l.syncEpochsSoon()
 }
 
+// appendValidLocked runs the checks that depend on the state of the log, assigns the offsets and writes the set.
 func (l *Log) appendValidLocked(v *record.Validated, leaderEpoch int32, o AppendOptions, c *Config) (AppendInfo, error) {
 	if err := l.usableLocked(); err != nil {
 		return AppendInfo{}, err
 	}
+	// ContinueAt has failed or has not run. Without this, the batch would get offsets that lost records had.
 	if l.HasPendingGaps() {
 		if err := l.acceptGapsLocked(leaderEpoch, c); err != nil {
 			return AppendInfo{}, err
@@ -134,14 +142,16 @@ func (l *Log) appendValidLocked(v *record.Validated, leaderEpoch int32, o Append
 	if v.Magic < 2 {
 		return l.appendMessagesLocked(v, o, c)
 	}
-	if len(v.Set) > c.SegmentBytes {
+	if len(v.Set) > c.SegmentBytes { // not even an empty segment could hold it
 		return AppendInfo{}, fmt.Errorf("%w: %d bytes, limit %d", ErrRecordListTooLarge, len(v.Set), c.SegmentBytes)
 	}
 	batch := record.Batch(v.Set)
 	if batch.ProducerID() >= 0 {
-		if b, duplicate, err := l.admitLocked(batch, o); err != nil {
+		b, duplicate, err := l.admitLocked(batch, o)
+		if err != nil {
 			return AppendInfo{}, err
-		} else if duplicate {
+		}
+		if duplicate {
 			return l.duplicateLocked(b, c), nil
 		}
 	}
@@ -172,17 +182,22 @@ func (l *Log) appendValidLocked(v *record.Validated, leaderEpoch int32, o Append
 // possible only if no later batch or marker of the producer follows the first copy.
 func (l *Log) admitLocked(batch record.Batch, o AppendOptions) (b producer.BatchInfo, duplicate bool, err error) {
 	producers := l.mu.producers
-	if o.Origin == record.Client {
+	if o.Origin == record.Client { // a coordinator's batches have no sequence numbers by which to recognize a retry
 		b, duplicate, err = producers.FindRetried(batch, l.offsets.Load().segments)
 		if err != nil {
 			return b, false, &StepError{l.partition, "append", err}
 		}
 		if o.FirstBatchDue {
+			// If a later batch overtook the first one, all retries of the first would be rejected (KAFKA-15591).
 			err = producers.CheckFirst(batch)
 		}
 	}
 	if !duplicate {
-		return b, false, cmp.Or(producers.Check(batch, o.Origin, o.TransactionVersion), producers.CheckGuard(batch, o.Guard), err)
+		return b, false, cmp.Or(
+			producers.Check(batch, o.Origin, o.TransactionVersion),
+			producers.CheckGuard(batch, o.Guard),
+			err,
+		)
 	}
 	lost, err := l.isLost(b, producers.NewestBatch(batch) == b)
 	switch {
@@ -190,7 +205,7 @@ func (l *Log) admitLocked(batch record.Batch, o AppendOptions) (b producer.Batch
 		return b, false, &StepError{l.partition, "append", err}
 	case !lost:
 		return b, true, nil
-	case !producers.EndsWith(batch, b):
+	case !producers.EndsWith(batch, b): // a second copy would be out of order, or outside its transaction
 		return b, false, fmt.Errorf("%v: %w: the first copy of the retried batch, at offset %d, is corrupt, and the producer has written since", l.partition, record.ErrCorrupt, b.FirstOffset())
 	}
 	l.logger.Warn("appending retried batch because its first copy is corrupt", "partition", l.partition, "offset", b.FirstOffset(), "producer", batch.ProducerID())
@@ -202,6 +217,7 @@ func (l *Log) admitLocked(batch record.Batch, o AppendOptions) (b producer.Batch
 func (l *Log) isLost(b producer.BatchInfo, newest bool) (bool, error) {
 	o := l.offsets.Load()
 	i := segment.Floor(o.segments, b.LastOffset)
+	// A batch that was deleted or has moved to remote storage is not lost.
 	if i < 0 || b.LastOffset < o.LogStart {
 		return false, nil
 	}
@@ -215,6 +231,7 @@ func (l *Log) isLost(b producer.BatchInfo, newest bool) (bool, error) {
 	case err != nil:
 		return false, err
 	}
+	// A read in a gap returns the next batch.
 	found := slice.First().BaseOffset <= b.LastOffset
 	slice.Release()
 	return newest && !found, nil
@@ -229,6 +246,8 @@ func (l *Log) firstOffsetOf(v *record.Validated) (int64, error) {
 	return end, nil
 }
 
+// duplicateLocked returns the result for a retry whose first copy is b. That copy may still be waiting for the sync
+// that flush.messages requires, so the retry has a FlushTo as well.
 func (l *Log) duplicateLocked(b producer.BatchInfo, c *Config) AppendInfo {
 	o, appendTime := l.offsets.Load(), int64(-1)
 	if c.TimestampType == record.LogAppendTime {
@@ -258,8 +277,10 @@ func (l *Log) AppendAsFollower(set []byte, maxEpoch int32) (AppendInfo, error) {
 // cluster, and the epoch of EnterEpoch continues to start at the log end.
 func (l *Log) AppendMirrored(set []byte, maxEpoch int32) (AppendInfo, error) {
 	use := diskspace.NewRecords
-	if first, err := record.First(set); err == nil && first.IsControl() && first.LeaderEpoch() == maxEpoch {
-		use = diskspace.Completion // the markers of a promotion
+	first, err := record.First(set)
+	isPromotionMarker := err == nil && first.IsControl() && first.LeaderEpoch() == maxEpoch
+	if isPromotionMarker { // readers wait for it, so it may use space that new records may not
+		use = diskspace.Completion
 	}
 	return l.appendUnchanged(set, maxEpoch, use, true)
 }
@@ -279,15 +300,27 @@ func (l *Log) appendUnchanged(set []byte, maxEpoch int32, use diskspace.Use, mir
 	}
 	if len(s.bytes) == 0 {
 		o := l.offsets.Load()
-		return AppendInfo{FirstOffset: -1, LastOffset: o.End - 1, MaxTimestamp: -1, LogAppendTime: -1, LogStartOffset: o.LogStart}, nil
+		return AppendInfo{
+			FirstOffset:    -1,
+			LastOffset:     o.End - 1,
+			MaxTimestamp:   -1,
+			LogAppendTime:  -1,
+			LogStartOffset: o.LogStart,
+		}, nil
 	}
 	s.mirrored = mirrored
 	l.mu.Lock()
-	_, followed := l.epochs.Latest()
+	_, hadEpochs := l.epochs.Latest()
 	info, err := l.appendFetchedLocked(&s)
 	l.unlockRolled()
-	if err != nil || followed && len(l.epochs.Entries()) > 1 {
+	if err != nil {
 		return info, err
+	}
+	// After a failover, thousands of partitions start an epoch at once, and would all wait for leader-epoch-checkpoint.
+	// Only the first epochs of a log are written here. Recovery finds later ones in the batches.
+	epochCanWait := hadEpochs && len(l.epochs.Entries()) > 1
+	if epochCanWait {
+		return info, nil
 	}
 	return info, l.syncEpochsSoon()
 }
@@ -298,7 +331,7 @@ func verifyBatches(set []byte, maxEpoch int32) (stampedSet, error) {
 	size := 0
 	for size < len(set) {
 		b, err := record.First(set[size:])
-		if errors.Is(err, record.ErrShort) {
+		if errors.Is(err, record.ErrShort) { // the size limit of a fetch can end inside a batch
 			break
 		}
 		if err == nil {
@@ -307,6 +340,8 @@ func verifyBatches(set []byte, maxEpoch int32) (stampedSet, error) {
 		if err != nil {
 			return s, err
 		}
+		// The leader's log may have been truncated and rewritten in a later epoch while it sent the response
+		// (KAFKA-18723).
 		if b.LeaderEpoch() > maxEpoch {
 			break
 		}
@@ -314,12 +349,14 @@ func verifyBatches(set []byte, maxEpoch int32) (stampedSet, error) {
 		if err != nil {
 			return s, err
 		}
+		// No checksum covers the base offset, so only the order can show that it is wrong.
 		if first <= s.last || b.LastOffset() < first {
 			return s, fmt.Errorf("%w: batch with offsets %d to %d follows offset %d", ErrOffsetsOutOfOrder, first, b.LastOffset(), s.last)
 		}
 		if size == 0 {
 			s.first = first
 		}
+		// writeLocked finds a gap before the first batch itself, by the end of the log's data.
 		s.endsAfterGap = size > 0 && first > s.last+1
 		s.last = b.LastOffset()
 		s.maxTimestamp = max(s.maxTimestamp, b.MaxTimestamp())
@@ -340,7 +377,7 @@ func (l *Log) appendFetchedLocked(s *stampedSet) (AppendInfo, error) {
 	if end := l.offsets.Load().End; s.first < end {
 		return AppendInfo{}, fmt.Errorf("%v: %w", l.partition, &UnexpectedOffsetError{s.first, s.last, end})
 	}
-	if s.last == math.MaxInt64 {
+	if s.last == math.MaxInt64 { // the log end offset would overflow
 		return AppendInfo{}, &StepError{l.partition, "append", ErrNoOffsets}
 	}
 	l.assignEpochs(s.bytes, s.mirrored)
@@ -374,7 +411,10 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 	}
 	o := l.offsets.Load()
 	active := o.active()
-	if s.hasProducer && !active.TxnIndexVerified() && hasAbortMarker(s.bytes) {
+	// An abort marker adds an entry to the transaction index, and a failure after the write would fail the log. A
+	// malformed index is therefore repaired first.
+	extendsUnverifiedIndex := s.hasProducer && !active.TxnIndexVerified() && hasAbortMarker(s.bytes)
+	if extendsUnverifiedIndex {
 		if err := l.txns.PrepareMarker(l.txnViewLocked(), active, s.first); err != nil {
 			return AppendInfo{}, l.stepError("verify transaction index", err)
 		}
@@ -385,14 +425,17 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 	}
 	if s.hasProducer {
 		if err := l.applyProducersLocked(s.bytes, start); err != nil {
+			// The batches are in the file. Without the index entry, consumers would take aborted records for committed.
 			return AppendInfo{}, l.fail("append to transaction index", err)
 		}
 	}
 	if s.hasPlaceholder {
+		// This precedes the new log end, so that a consumer that sees the placeholder also searches for it.
 		l.placeholders.expect(s.last + 1)
 	}
 	followsGap := s.endsAfterGap || s.first > l.offsets.data
 	l.mu.producers.End, l.offsets.data = s.last+1, s.last+1
+	// Unless the log is compacted, recovery would take a last batch after a gap for one with a corrupt base offset.
 	if followsGap && !c.Compact {
 		l.confirmEndLocked()
 	}
@@ -400,6 +443,7 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 	next.end = segment.Place{Offset: s.last + 1, Segment: active, Position: active.Size()}
 	l.offsets.addRecent(next.end)
 	flushTo := l.flushTarget(s.last+1, c)
+	// If flush.messages requires a sync, consumers must not see the records before it.
 	if s.commits && flushTo == 0 {
 		next.highWatermark = next.end
 	}
@@ -434,8 +478,10 @@ func (l *Log) applyProducersLocked(set []byte, at segment.Place) error {
 			if ended {
 				l.mu.producers.Complete(t)
 			}
+			// This spares readers of the earlier segment the search for the marker.
 			if ended && t.FirstOffset < at.Segment.BaseOffset() {
-				l.txns.Closed(l.offsets.Load().segments, at.Segment, segment.OpenTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
+				txn := segment.OpenTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset}
+				l.txns.Closed(l.offsets.Load().segments, at.Segment, txn)
 			}
 		}
 		at.Position += int64(b.Size())

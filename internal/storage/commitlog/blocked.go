@@ -10,5 +10,12 @@ func (l *Log) Blocked() (progress int64, blocked bool) {
 	}
 	l.mu.Unlock()
 	due := l.flushTarget(end, l.config.Load()) > 0 // FlushDue would take the lock
-	return l.RecoveryPoint(), due || l.flush.callers.Load() > 0 || end == 0 || l.metadataPending.Load()
+	progress = l.RecoveryPoint()
+	waitsForSync := due || l.flush.callers.Load() > 0
+	if waitsForSync {
+		return progress, true
+	}
+	// The first append to a log also syncs leader-epoch-checkpoint, and partition.metadata if that is pending.
+	waitsForNewFiles := end == 0 || l.metadataPending.Load()
+	return progress, waitsForNewFiles
 }

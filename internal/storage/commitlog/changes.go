@@ -85,12 +85,13 @@ func (l *Log) MarkChanged() { l.offsets.change.mark() }
 // mark must be called after the change has become visible.
 func (e *changeEntry) mark() {
 	c := e.list.Load()
+	// A log that has already changed in this round is due for every task, so a busy log need not take the lock.
 	if c == nil || e.round.Load() == c.round.Load() {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e.list.Load() == c {
+	if e.list.Load() == c { // the log may have been removed during the wait for the lock
 		c.moveToFrontLocked(e)
 	}
 }

@@ -35,17 +35,21 @@ type CleanSegment struct {
 
 // CleanerView returns a snapshot of the log. The caller must release it.
 func (l *Log) CleanerView() *CleanerView {
+	// The pin comes first, so that no segment of the snapshot can be deleted before it.
 	l.pins.hold()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o := l.offsets.Load()
 	return &CleanerView{
-		LogStart: o.LogStart, LastStable: o.LastStable, HighWatermark: o.HighWatermark, End: o.End,
-		Segments:    o.CleanSegments(),
-		log:         l,
-		offsets:     o,
-		truncations: l.mu.truncations,
-		producers:   l.mu.producers.Tails(),
+		LogStart:      o.LogStart,
+		LastStable:    o.LastStable,
+		HighWatermark: o.HighWatermark,
+		End:           o.End,
+		Segments:      o.CleanSegments(),
+		log:           l,
+		offsets:       o,
+		truncations:   l.mu.truncations,
+		producers:     l.mu.producers.Tails(),
 	}
 }
 
@@ -84,7 +88,7 @@ func (v *CleanerView) EndsProducer(id int64, epoch int16, lastOffset int64, cont
 	switch {
 	case !ok || id < 0:
 		return false
-	case end.LastOffset >= 0:
+	case end.LastOffset >= 0: // the producer has written data
 		return lastOffset == end.LastOffset
 	}
 	return control && epoch == end.Epoch

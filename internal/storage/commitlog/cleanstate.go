@@ -65,6 +65,11 @@ func (f *fileState) name() string {
 	return checkpoint.PartitionMetadataFile
 }
 
+// matches reports whether info describes the file as it was at the shutdown.
+func (f *fileState) matches(info fs.FileInfo) bool {
+	return !info.IsDir() && info.Size() == f.size && info.ModTime().UnixNano() == f.modified
+}
+
 // fileStateOf classifies a file name. counts is true for the files that a CleanState describes. ok is false for a file
 // that recovery must see, such as the leftover of an interrupted operation.
 func fileStateOf(name string) (f fileState, counts, ok bool) {
@@ -73,9 +78,12 @@ func fileStateOf(name string) (f fileState, counts, ok bool) {
 		return fileState{kind: epochsFile}, true, true
 	case name == checkpoint.PartitionMetadataFile:
 		return fileState{kind: metadataFile}, true, true
-	case strings.HasSuffix(name, segment.DeletedSuffix), strings.HasSuffix(name, segment.CleanedSuffix),
-		strings.HasSuffix(name, segment.SwapSuffix), name == checkpoint.Losses, name == checkpoint.TransactionsFile:
+	case strings.HasSuffix(name, segment.DeletedSuffix): // recovery completes the deletion
 		return f, false, false
+	case strings.HasSuffix(name, segment.CleanedSuffix), strings.HasSuffix(name, segment.SwapSuffix):
+		return f, false, false // recovery completes or undoes the replacement
+	case name == checkpoint.Losses, name == checkpoint.TransactionsFile:
+		return f, false, false // a CleanState does not have their contents, and only recovery loads them
 	}
 	if base, kind, suffix, ok := segment.ParseName(name); ok {
 		return fileState{kind: logFile, offset: base}, kind == segment.LogFile && suffix == "", true
@@ -129,6 +137,7 @@ func (l *Log) CleanState() (*CleanState, error) {
 		f.size, f.modified = info.Size(), info.ModTime().UnixNano()
 		s.files = append(s.files, f)
 	}
+	// The next Open would load the listed files as the log, so recovery must examine any that differ from it.
 	if !s.describes(l.offsets.Load(), l.mu.snapshots.Offsets) {
 		return nil, nil
 	}
@@ -151,6 +160,8 @@ func (l *Log) isAsLoadedLocked(now *CleanState) bool {
 	if loaded == nil || loaded.dirModified != now.dirModified {
 		return false
 	}
+	// A truncation and later appends can restore the old sizes. Losses and recorded transactions have files that rule
+	// out a CleanState.
 	undisturbed := l.mu.truncations == 0 && l.mu.losses == nil && l.txns.Recorded().IsEmpty()
 	sameContents := slices.Equal(loaded.epochs, now.epochs) && slices.Equal(loaded.segments, o.segments)
 	return undisturbed && sameContents && (&CleanState{files: loaded.files}).describes(o, l.mu.snapshots.Offsets)
@@ -170,13 +181,14 @@ func (s *CleanState) describes(o *Offsets, snapshots []int64) bool {
 			found = append(found, f.offset)
 		}
 	}
-	return slices.EqualFunc(segments, o.segments, func(base int64, s *segment.Segment) bool { return base == s.BaseOffset() }) &&
-		slices.Equal(found, snapshots)
+	hasBase := func(base int64, s *segment.Segment) bool { return base == s.BaseOffset() }
+	return slices.EqualFunc(segments, o.segments, hasBase) && slices.Equal(found, snapshots)
 }
 
 // verify checks that the directory is unchanged, and returns the FileInfo of each .log file.
 func (s *CleanState) verify(fsys vfs.FS, dir string) ([]fs.FileInfo, bool) {
 	info, err := fsys.Stat(dir)
+	// Creating, removing or renaming a file changes the time of the directory.
 	if err != nil || info.ModTime().UnixNano() != s.dirModified {
 		return nil, false
 	}
@@ -192,7 +204,7 @@ func (s *CleanState) verify(fsys vfs.FS, dir string) ([]fs.FileInfo, bool) {
 			continue
 		}
 		info, err := fsys.Stat(filepath.Join(dir, f.name()))
-		if err != nil || info.IsDir() || info.Size() != f.size || info.ModTime().UnixNano() != f.modified {
+		if err != nil || !f.matches(info) {
 			return nil, false
 		}
 		if f.kind == logFile {
@@ -205,8 +217,14 @@ func (s *CleanState) verify(fsys vfs.FS, dir string) ([]fs.FileInfo, bool) {
 // loadClean opens the log from o.CleanState. ok is false if there is none or it is stale.
 func (l *Log) loadClean(o *Options) (ok bool, err error) {
 	s := o.CleanState
-	usable := s != nil && o.Clean && s.end >= o.LogStartOffset
-	if !usable || !o.TopicID.IsZero() && o.TopicID != s.topicID {
+	if s == nil || !o.Clean {
+		return false, nil
+	}
+	if s.end < o.LogStartOffset { // the checkpoint contradicts the state, and only recovery can resolve that
+		return false, nil
+	}
+	isOtherTopic := !o.TopicID.IsZero() && o.TopicID != s.topicID
+	if isOtherTopic { // loadMetadata rejects the directory, or gives it the ID that it lacks
 		return false, nil
 	}
 	logs, ok := s.verify(l.fs, o.Dir)
@@ -235,7 +253,7 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 	}
 	end := s.end
 	for i, seg := range slices.Backward(r.Segments) {
-		if len(s.timestamps) == len(r.Segments) {
+		if len(s.timestamps) == len(r.Segments) { // the findings are optional
 			seg.RecallTimestamp(s.timestamps[i])
 		}
 		seg.OnCorruption(report)
@@ -259,7 +277,12 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 	if s.txns == nil { // an earlier release has written the state
 		l.recallTxnSummaries()
 	}
-	l.mu.loadedFiles = &loadedFiles{s.dirModified, s.files, s.epochs, r.Segments}
+	l.mu.loadedFiles = &loadedFiles{
+		dirModified: s.dirModified,
+		files:       s.files,
+		epochs:      s.epochs,
+		segments:    r.Segments,
+	}
 	return true, nil
 }
 

@@ -38,7 +38,7 @@ func (l *Log) close(flush func() error, closeSegment func(*segment.Segment) erro
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.closed {
+	if l.mu.closed { // a second Close succeeds, although prepare has returned ErrClosed
 		return nil
 	}
 	l.mu.closed = true
@@ -53,6 +53,7 @@ func (l *Log) snapshotAtEnd() error {
 	l.mu.Lock()
 	end := l.offsets.dataEnd()
 	l.mu.producers.End = end
+	// A snapshot or an epoch beyond the last batch would make the next startup report the offsets in between as lost.
 	if end < l.offsets.Load().End { // drop the gap that a truncation left at the end
 		next := l.offsets.next()
 		next.end.Offset = end

@@ -16,6 +16,7 @@ func (l *Log) appendMessagesLocked(v *record.Validated, o AppendOptions, c *Conf
 	if err := v.Stamp(first, -1); err != nil {
 		return AppendInfo{}, err
 	}
+	// The size is known only now, because Stamp compresses a set of format v0.
 	if len(v.Set) > c.SegmentBytes {
 		return AppendInfo{}, fmt.Errorf("%w: %d bytes, limit %d", ErrRecordListTooLarge, len(v.Set), c.SegmentBytes)
 	}

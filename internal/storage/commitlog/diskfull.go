@@ -117,11 +117,15 @@ func leaderUse(name string, origin record.Origin) diskspace.Use {
 func followerUse(name string, set []byte, epoch int32) diskspace.Use {
 	first, err := record.First(set)
 	switch {
-	case epoch == math.MaxInt32 || err != nil:
+	case epoch == math.MaxInt32: // a move between log directories stops together with the producers
+		return diskspace.NewRecords
+	case err != nil: // there is no batch to classify
 		return diskspace.NewRecords
 	case topic.IsBrokerState(name):
 		return diskspace.BrokerState
-	case first.LeaderEpoch() < epoch || first.Size() == len(set) && first.IsControl():
+	case first.LeaderEpoch() < epoch: // the new leader has no end offset until these records are committed
+		return diskspace.Completion
+	case first.Size() == len(set) && first.IsControl(): // a single marker, which read_committed consumers wait for
 		return diskspace.Completion
 	}
 	return diskspace.Copies

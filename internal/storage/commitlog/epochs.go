@@ -11,6 +11,7 @@ import (
 func (l *Log) verifiedEpochs() *epoch.Cache {
 	if !l.epochs.Verified() {
 		o := l.offsets.Load()
+		// If the log has changed, a deleted file may have caused the error, and the next call tries again.
 		if err := l.verifyEpochs(o); err != nil && o == l.offsets.Load() {
 			l.logger.Warn("cannot verify the leader epoch cache against the batches", "partition", l.partition, "err", err)
 		}
@@ -43,7 +44,8 @@ func (l *Log) rebuildEpochs(o *Offsets, repaired []int32) error {
 func (l *Log) lacksEpochOf(b record.Batch) bool {
 	o := l.offsets.Load()
 	known, _ := l.epochs.EpochFor(max(b.BaseOffset(), o.LogStart), o.End)
-	return b.Magic() == 2 && b.LeaderEpoch() >= 0 && b.LeaderEpoch() != known
+	hasEpoch := b.Magic() == 2 && b.LeaderEpoch() >= 0
+	return hasEpoch && b.LeaderEpoch() != known
 }
 
 // replaceEpochs installs the entries that a scan of o found, unless the log was truncated during the scan.
@@ -51,10 +53,13 @@ func (l *Log) replaceEpochs(o *Offsets, entries []checkpoint.EpochEntry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, old := l.offsets.Load(), l.epochs.Entries()
-	if o.LogStart < o.LocalStart() { // no batch shows the epochs of remote records
+	if o.hasRemoteOnly() { // no batch shows the epochs of remote records
 		entries = withEarlierEpochs(old, entries, o.LocalStart())
 	}
-	if now.End >= o.End && l.epochs.Rebuild(entries, now.LogStart, o.End) {
+	if now.End < o.End { // the entries may describe batches that were truncated
+		return
+	}
+	if l.epochs.Rebuild(entries, now.LogStart, o.End) {
 		l.MarkChanged()
 		l.logger.Warn("leader epoch cache did not match the batches and was rebuilt", "partition", l.partition, "old", old, "new", l.epochs.Entries())
 	}
@@ -104,7 +109,7 @@ func (l *Log) SyncEpochs() {
 	}
 	err := l.syncOnce(l.syncEpochsSoon)
 	if err != nil && l.Failed() == nil {
-		l.MarkChanged()
+		l.MarkChanged() // so that the periodic task tries again
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // fail makes the log reject all changes until it is reopened, because the content of a file is unknown after a failed
 // write.
 func (l *Log) fail(op string, err error) error {
-	if errors.Is(err, ErrStorage) {
+	if errors.Is(err, ErrStorage) { // an inner step has already decided whether the log fails
 		return err
 	}
 	e := &StorageError{l.partition, op, err}
@@ -35,8 +35,8 @@ func (l *Log) stepError(op string, err error) error {
 	switch vfs.FaultOf(err) {
 	case vfs.SpaceFault:
 		return &DiskFullError{l.partition, op, err}
-	case vfs.ValueFault, vfs.ProcessFault:
-		if _, ok := errors.AsType[*StepError](err); ok || errors.Is(err, ErrStorage) {
+	case vfs.ValueFault, vfs.ProcessFault: // invalid values, or a lack of descriptors or memory
+		if _, ok := errors.AsType[*StepError](err); ok || errors.Is(err, ErrStorage) { // already wrapped
 			return err
 		}
 		return &StepError{l.partition, op, err}

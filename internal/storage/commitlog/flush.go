@@ -56,6 +56,7 @@ func (l *Log) FlushDue(end int64) (synced int64, due bool) {
 		return 0, false
 	}
 	synced = l.RecoveryPoint()
+	// The recovery point never passes the last batch, so a gap that a truncation left at the end would be due forever.
 	return synced, synced < min(end, l.DataEnd())
 }
 
@@ -69,9 +70,11 @@ func (l *Log) FlushTo(offset int64) error {
 		if err := l.Failed(); err != nil {
 			return err
 		}
+		// A truncation may have removed the records. The recovery point would then never reach offset.
 		if l.offsets.recoveryPoint.Load() >= min(offset, l.DataEnd()) {
 			return nil
 		}
+		// The running sync may have started before the records were appended, so the loop checks again after it.
 		if f.running {
 			f.done.Wait()
 			continue
@@ -137,6 +140,7 @@ func (l *Log) flushSealed() (err error) {
 	if l.flush.rolls.Add(1) > 1 {
 		return nil
 	}
+	// A call that arrives during a sync may be for a segment that this sync lacks, so it causes another one.
 	for pending := int32(1); pending > 0; pending = l.flush.rolls.Add(-pending) {
 		err = l.syncOnce(l.syncSealed)
 	}
@@ -224,6 +228,7 @@ func (l *Log) captureLocked(end int64) syncJob {
 // (KAFKA-9892), and old segments before new ones.
 func (j *syncJob) run() error {
 	l := j.log
+	// Synced files are lost all the same if a power loss takes the name of their directory.
 	if l.newDir.Load() {
 		if err := l.fs.SyncDir(filepath.Dir(j.dir)); err != nil {
 			return err
@@ -242,7 +247,7 @@ func (j *syncJob) run() error {
 	if j.active != nil {
 		segments = append(segments, j.active)
 	}
-	if len(j.snapshots) > 0 {
+	if len(j.snapshots) > 0 { // the names of the snapshots must be durable too
 		if err := segment.SyncDir(l.fs, j.dir, segments...); err != nil {
 			return err
 		}
@@ -269,6 +274,7 @@ func (j *syncJob) finish() {
 	j.lock()
 	defer l.mu.Unlock()
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool { return slices.Contains(j.segments, s) })
+	// The offsets below j.end may now belong to other records, which the job has not synced.
 	if j.truncations != l.mu.truncations {
 		return
 	}
@@ -300,7 +306,7 @@ func (l *Log) syncAllInTurn() error {
 	d.makeSyncs.Do(func() { d.syncs = make(chan struct{}, SyncsPerDisk) })
 	d.syncs <- struct{}{}
 	defer func() { <-d.syncs }()
-	if err := l.Failed(); err != nil {
+	if err := l.Failed(); err != nil { // the log may have failed or been closed during the wait
 		return err
 	}
 	return l.syncAll(l.mu.Lock)

@@ -54,7 +54,12 @@ const timestampReadsMax = 1000
 // retention has not checked yet.
 func (l *Log) Forecast(now time.Time) (*Forecast, error) {
 	for {
-		f := &Forecast{Offsets: l.offsets.Load(), Config: l.Config(), TieredEnd: l.TieredEnd(), now: now}
+		f := &Forecast{
+			Offsets:   l.offsets.Load(),
+			Config:    l.Config(),
+			TieredEnd: l.TieredEnd(),
+			now:       now,
+		}
 		err := f.load()
 		if err == nil {
 			return f, nil
@@ -66,9 +71,16 @@ func (l *Log) Forecast(now time.Time) (*Forecast, error) {
 }
 
 func (f *Forecast) load() (err error) {
-	if !f.Config.Delete && !f.Config.Tiered && len(f.segments) > timestampReadsMax {
+	retentionUsesTime := f.Config.Delete || f.Config.Tiered
+	if !retentionUsesTime && len(f.segments) > timestampReadsMax {
 		for _, s := range f.CleanSegments() {
-			f.infos = append(f.infos, retentionInfo{s.BaseOffset(), s.Next, s.Bytes, s.KnownTimestamp(), s.Segment == f.active()})
+			f.infos = append(f.infos, retentionInfo{
+				base:    s.BaseOffset(),
+				end:     s.Next,
+				size:    s.Bytes,
+				largest: s.KnownTimestamp(),
+				last:    s.Segment == f.active(),
+			})
 		}
 		return nil
 	}
@@ -88,7 +100,13 @@ func (f *Forecast) Find(offset int64) int { return f.floor(offset) }
 // Segment returns the segment with index i.
 func (f *Forecast) Segment(i int) ForecastSegment {
 	s := f.infos[i]
-	return ForecastSegment{s.base, s.end, s.size, s.largest, len(f.segments[i].CorruptRanges()) > 0}
+	return ForecastSegment{
+		Base:    s.base,
+		End:     s.end,
+		Size:    s.size,
+		Largest: s.largest,
+		Corrupt: len(f.segments[i].CorruptRanges()) > 0,
+	}
 }
 
 // An Expiry is the time from which a rule deletes a segment.
@@ -101,7 +119,9 @@ type Expiry struct {
 // Expiry returns when total retention allows the deletion of segment i, provided that the high watermark has passed the
 // segment by then. ok is false if time alone never allows it.
 func (f *Forecast) Expiry(i int) (e Expiry, ok bool) {
-	return f.expiry(i, func(c *Config, at time.Time) (int, string) { return expired(f.infos, c, f.LogStart, f.End, at) })
+	return f.expiry(i, func(c *Config, at time.Time) (int, string) {
+		return expired(f.infos, c, f.LogStart, f.End, at)
+	})
 }
 
 // DueWithoutTime returns the offset below which total retention deletes the segments whatever their timestamps.
@@ -164,5 +184,6 @@ func (l *Log) NextRoll() (afterMs, bytesLeft int64, err error) {
 	if !q.hasTimestamps() {
 		q.first = created.UnixMilli()
 	}
+	// The limit keeps a large segment.ms from overflowing the sum.
 	return q.first + min(age, math.MaxInt64-q.first), bytesLeft, nil
 }

@@ -44,6 +44,7 @@ func newGaps(t checkpoint.LossTable, end int64) *gaps {
 		return nil
 	}
 	g := &gaps{holes: t.Unsynced, skipped: t.Skipped}
+	// gregor-losses lists holes and the tail alike. The tail is the entry that reaches beyond the log end.
 	if last := len(g.holes) - 1; last >= 0 && g.holes[last].End > end {
 		g.holes, g.tail = g.holes[:last], g.holes[last]
 	}
@@ -136,7 +137,7 @@ func (l *Log) ForgetGaps() error {
 	}
 	before := l.gaps.Swap(l.gaps.Load().settled())
 	if err := l.storeLossesLocked(l.mu.losses.Table().Lost); err != nil {
-		l.gaps.Store(before)
+		l.gaps.Store(before) // gregor-losses still lists them, so the next call must try again
 		return l.stepError("write "+checkpoint.Losses, err)
 	}
 	return nil
@@ -148,10 +149,14 @@ func (l *Log) ExtendGapsToEnd() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	old := l.gaps.Load()
-	if old == nil || len(old.holes) == 0 || old.tail.End > 0 {
+	if old == nil || len(old.holes) == 0 { // without a hole, nothing is truncated
+		return
+	}
+	if old.tail.End > 0 { // the gaps already reach beyond the log end
 		return
 	}
 	g, first := *old, old.holes[len(old.holes)-1].End
+	// The last hole may end at the log end, and the tail must not be empty.
 	g.tail = checkpoint.Loss{First: first, End: max(l.offsets.Load().End, first+1)}
 	l.gaps.Store(&g)
 }
@@ -165,6 +170,7 @@ func (l *Log) ContinueAt(offset int64, leaderEpoch int32) error {
 		return nil
 	}
 	l.mu.Lock()
+	// This precedes everything that can fail, so that the next append finds a pending gap and cannot reuse its offsets.
 	l.raiseTailLocked(offset)
 	l.mu.Unlock()
 	if err := l.prepare(); err != nil {
@@ -195,11 +201,13 @@ func (l *Log) raiseTailLocked(offset int64) {
 	}
 }
 
+// acceptGapsLocked gives up the records of the pending gaps, and extends the log past them with empty batches.
 func (l *Log) acceptGapsLocked(leaderEpoch int32, c *Config) error {
 	g, o := l.gaps.Load(), l.offsets.Load()
 	if g == nil {
 		return nil
 	}
+	// A truncation or retention may have removed holes from the log since it was opened.
 	holes := slices.DeleteFunc(slices.Clone(g.holes), func(h checkpoint.Loss) bool { return !o.hasHole(h) })
 	lost, end := holes, g.tail.End
 	if end > o.End {
@@ -225,9 +233,15 @@ func (l *Log) acceptGapsLocked(leaderEpoch int32, c *Config) error {
 // fillLocked appends empty batches up to end.
 func (l *Log) fillLocked(end int64, leaderEpoch int32, c *Config) error {
 	for first := l.offsets.Load().End; first < end; first = l.offsets.Load().End {
-		last := first + min(end-first, math.MaxInt32) - 1
+		last := first + min(end-first, math.MaxInt32) - 1 // the offset delta of a batch has 32 bits
 		l.epochs.Assign(leaderEpoch, first)
-		s := stampedSet{bytes: record.GapBatch(first, last, leaderEpoch, -1), first: first, last: last, maxTimestamp: -1, hasPlaceholder: true}
+		s := stampedSet{
+			bytes:          record.GapBatch(first, last, leaderEpoch, -1),
+			first:          first,
+			last:           last,
+			maxTimestamp:   -1,
+			hasPlaceholder: true,
+		}
 		if _, err := l.writeLocked(&s, c); err != nil {
 			return err
 		}
@@ -237,6 +251,7 @@ func (l *Log) fillLocked(end int64, leaderEpoch int32, c *Config) error {
 
 // storeAccepted updates gregor-losses, once the empty batch is on disk.
 func (l *Log) storeAccepted() {
+	// If the file dropped the gaps first, a power loss could take the batch too, and their offsets would be reused.
 	err := l.Flush()
 	l.mu.Lock()
 	defer l.mu.Unlock()

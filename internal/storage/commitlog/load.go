@@ -33,8 +33,10 @@ func Open(o Options) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	if (o.TornTails || l.mu.losses.Table().Unclassified) && l.upgradeLosses(o.TornTails) {
+	fromEarlierRelease := o.TornTails || l.mu.losses.Table().Unclassified
+	if fromEarlierRelease && l.upgradeLosses(o.TornTails) {
 		l.Abandon()
+		// The upgrade may have truncated files, which the sizes from the shutdown would make look like a loss.
 		o.TornTails, o.CleanState, o.SizesAtShutdown = false, nil, nil
 		return Open(o)
 	}
@@ -89,13 +91,14 @@ func (l *Log) load(o *Options) error {
 	l.recovered = !r.Created && !o.Clean
 	if r.Created {
 		l.metadataPending.Store(!o.TopicID.IsZero())
-		l.mu.recreated = r.End > 0
+		l.mu.recreated = r.End > 0 // the checkpoints know offsets that the missing directory had
 	}
 	l.start(r)
 	if !o.Clean {
 		l.recoveredEnd = r.End
 	}
 	l.recallTxnSummaries()
+	// After a crash of the process the records may be only in the page cache, and consumers must not see them unsynced.
 	if _, due := l.FlushDue(r.End); due {
 		if err := l.syncRecovered(r); err != nil {
 			l.Abandon()

@@ -203,7 +203,9 @@ func (l *Log) MinInsyncReplicas() int { return l.config.Load().MinInsyncReplicas
 // tiering off raises the log start to the local start.
 func (l *Log) SetConfig(c Config) {
 	if l.Tiered() && !c.Tiered {
-		defer l.runLater(l.SyncEpochs) // see recordStart
+		// The log start rises to the first segment. If the stored epochs still started below it after a crash, recovery
+		// would report missing segments.
+		defer l.runLater(l.SyncEpochs)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -246,7 +248,7 @@ func (l *Log) usableLocked() error {
 func (l *Log) syncMetadata() error {
 	dir, unlock := l.epochs.LockDir()
 	defer unlock()
-	if !l.metadataPending.Load() {
+	if !l.metadataPending.Load() { // another caller has written it during the wait for the lock
 		return nil
 	}
 	path := filepath.Join(dir, checkpoint.PartitionMetadataFile)
@@ -289,7 +291,7 @@ func (l *Log) SetHighWatermark(offset int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o := l.offsets.Load()
-	offset = min(max(offset, o.LocalStart()), o.End)
+	offset = min(max(offset, o.LocalStart()), o.End) // remote records are committed, and the leader may be ahead
 	if offset != o.HighWatermark {
 		l.offsets.moveHighWatermark(offset, l.mu.producers)
 	}
@@ -368,6 +370,7 @@ func (l *Log) renameDir(dir string) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Retired segments must learn the new name too, or their removal would not find the files.
 	segments := append(l.retired.list(), l.offsets.Load().segments...)
 	rename := func() error { return segment.RenameDir(l.fs, l.dirLocked(), dir, segments) }
 	if err := l.epochs.MoveDir(dir, rename); err != nil {

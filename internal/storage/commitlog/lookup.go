@@ -35,6 +35,7 @@ func (l *Log) Lookup(r LookupRequest) (t segment.TimestampOffset, ok bool, err e
 		if err == nil || l.offsets.Load() == o {
 			break
 		}
+		// A truncation or a deletion may have removed a file, so try again.
 	}
 	if err != nil {
 		err = fmt.Errorf("%v: %w", l.partition, err)
@@ -69,6 +70,7 @@ func (l *Log) lookup(o *Offsets, r LookupRequest) (segment.TimestampOffset, bool
 		if err != nil {
 			return segment.TimestampOffset{}, false, err
 		}
+		// A time index entry for a v0 message cannot be verified. If it is too low, it would hide the later batches.
 		if max(largest, shown) < r.Timestamp {
 			continue
 		}

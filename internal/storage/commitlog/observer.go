@@ -34,5 +34,6 @@ func (o *Offsets) BytesSince(before *Offsets, i Isolation) (n int64, ok bool) {
 	if from.Offset == to.Offset {
 		return 0, true
 	}
-	return to.Position - from.Position, to.Segment != nil && to.Segment == from.Segment && to.Position > from.Position
+	inSameFile := to.Segment != nil && to.Segment == from.Segment // without a segment, the position is unknown
+	return to.Position - from.Position, inSameFile && to.Position > from.Position
 }

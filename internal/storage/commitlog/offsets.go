@@ -126,11 +126,13 @@ func (w *offsets) publish(o *Offsets, producers *producer.State) {
 		o.highWatermark = o.end // the end may have moved to a new segment
 	}
 	o.HighWatermark = o.highWatermark.Offset
+	// A transaction holds back the last stable offset until its marker is committed, because the marker could be
+	// truncated.
 	producers.Release(max(o.HighWatermark, o.LogStart))
 	o.lastStable = o.highWatermark
 	if first, ok := producers.FirstUnstable(); ok && first.Offset < o.HighWatermark {
 		o.lastStable = first
-		if first.Offset < o.LogStart {
+		if first.Offset < o.LogStart { // the first records of the transaction are deleted
 			o.lastStable = segment.Place{Offset: o.LogStart}
 		}
 	}
@@ -177,7 +179,9 @@ func (w *offsets) hasUnsynced() bool { return w.recoveryPoint.Load() < w.data }
 
 // trackUnsynced updates unsyncedSince. Only the first append after a sync reads the clock.
 func (w *offsets) trackUnsynced() {
-	switch unsynced, tracked := w.hasUnsynced(), w.unsyncedSince.Load() != nil; {
+	unsynced := w.hasUnsynced()
+	tracked := w.unsyncedSince.Load() != nil
+	switch {
 	case unsynced && !tracked:
 		now := time.Now()
 		w.unsyncedSince.Store(&now)
@@ -235,7 +239,7 @@ func (t *recentAppends) find(offset int64) (segment.Place, bool) {
 		return segment.Place{}, false
 	}
 	for _, p := range t.positions {
-		if p.Segment != nil && p.Offset == offset {
+		if p.Segment != nil && p.Offset == offset { // an unused entry has no segment, and would match offset 0
 			return p, true
 		}
 	}

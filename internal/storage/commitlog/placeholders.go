@@ -47,25 +47,26 @@ func (h *placeholderHints) expect(end int64) {
 // mayBePlaceholder reports whether a batch is a placeholder in a log that is not compacted.
 func mayBePlaceholder(b record.Batch) bool {
 	switch {
-	case b.Magic() < 2:
+	case b.Magic() < 2: // gregor writes placeholders only in format v2
 		return false
-	case b.IsControl():
+	case b.IsControl(): // a marker that compaction has emptied has no record, and a real one has a timestamp
 		return b.Count() > 0 && b.MaxTimestamp() < 0
 	}
-	return b.Count() == 0 && b.ProducerID() < 0
+	return b.Count() == 0 && b.ProducerID() < 0 // an empty batch of a producer preserves its sequence
 }
 
 // LeadingPlaceholder reports whether a slice of this log, local or remote, begins with a placeholder, and returns the offset after it.
 func (l *Log) LeadingPlaceholder(s segment.Slice) (next int64, found bool) {
 	size := s.First().Size
-	if size != record.HeaderSize && size != markerSize || s.FirstBatchIncomplete() {
+	hasPlaceholderSize := size == record.HeaderSize || size == markerSize // spares most fetches the read below
+	if !hasPlaceholderSize || s.FirstBatchIncomplete() {
 		return 0, false
 	}
 	b := make(record.Batch, size)
 	if n, _ := s.ReadAt(b, 0); n < size { // whoever sends the slice gets the error too
 		return 0, false
 	}
-	if !mayBePlaceholder(b) || b.Verify() != nil {
+	if !mayBePlaceholder(b) || b.Verify() != nil { // a consumer must not silently pass over a corrupt batch
 		return 0, false
 	}
 	// The cleaner keeps the header of the last batch that it has emptied, with its timestamp. Kafka sends that to consumers.
@@ -79,6 +80,7 @@ func (l *Log) placeholderAt(o *Offsets, offset int64) (at segment.BatchPosition,
 	err = l.read(&r, offset, markerSize, ReadLogEnd, segment.CutFirst, txnindex.ScanPolicy{Short: true})
 	defer r.Slice.Release()
 	_, found = l.LeadingPlaceholder(r.Slice)
+	// A read in a gap returns the next batch, which does not contain the offset.
 	return r.Slice.First(), found && r.Slice.First().BaseOffset <= offset, err
 }
 
@@ -86,7 +88,10 @@ func (l *Log) placeholderAt(o *Offsets, offset int64) (at segment.BatchPosition,
 func (l *Log) placeholdersBefore(o *Offsets, end int64) int64 {
 	hints := &l.placeholders
 	bound := hints.bound.Load()
-	if end > bound || end <= o.LocalStart() {
+	if end > bound { // no placeholder ends this high
+		return end
+	}
+	if end <= o.LocalStart() { // no local batch precedes end
 		return end
 	}
 	leaderEpoch, _ := l.epochs.EpochFor(end-1, o.End) // EpochForOffset may scan the log
@@ -106,6 +111,7 @@ func (l *Log) placeholdersBefore(o *Offsets, end int64) int64 {
 		first = max(at.BaseOffset, o.LocalStart())
 	}
 	if first == bound {
+		// No placeholder ends at the bound, so later calls for this end need not read. An append may have raised it.
 		hints.bound.CompareAndSwap(bound, bound-1)
 	} else {
 		hints.tail.Store(&placeholderRun{first, last})
@@ -126,10 +132,10 @@ func (l *Log) ConsumerOffsets(from int64, upTo Isolation) *Offsets {
 		return o
 	}
 	lowered := *o
-	if o.HighWatermark == limit {
+	if o.HighWatermark == limit { // otherwise the limit is the last stable offset, and records follow it
 		lowered.HighWatermark, lowered.highWatermark = end, segment.Place{Offset: end}
 	}
-	if o.LastStable > end {
+	if o.LastStable > end { // it must not exceed the high watermark
 		lowered.LastStable, lowered.lastStable = end, segment.Place{Offset: end}
 	}
 	return &lowered
@@ -138,7 +144,9 @@ func (l *Log) ConsumerOffsets(from int64, upTo Isolation) *Offsets {
 // TryReadAsConsumer is like TryRead, but within ConsumerOffsets. The slice may begin with a placeholder.
 func (l *Log) TryReadAsConsumer(start int64, maxBytes int, upTo Isolation, first segment.FirstBatch) (r ReadResult, err error) {
 	r.Offsets = l.ConsumerOffsets(start, upTo)
-	isLowered := r.Offsets.Limit(upTo) < l.offsets.Load().Limit(upTo) && r.Offsets.Limit(upTo) <= l.placeholders.bound.Load()
+	limit := r.Offsets.Limit(upTo)
+	// The log's limit may also have risen meanwhile. A limit above the bound was not lowered for placeholders.
+	isLowered := limit < l.offsets.Load().Limit(upTo) && limit <= l.placeholders.bound.Load()
 	if !isLowered || l.read(&r, start, maxBytes, upTo, first, txnindex.ScanPolicy{Short: true}) != nil {
 		r, err = l.TryRead(start, maxBytes, upTo, first) // which also handles the error
 	}
@@ -158,15 +166,18 @@ func (l *Log) endBeforePlaceholder(r *ReadResult) {
 		later--
 	}
 	for _, e := range epochs[later:] {
-		if e.StartOffset >= min(o.HighWatermark, l.placeholders.bound.Load()) || o.floor(e.StartOffset) != o.floor(first.BaseOffset) {
-			return
+		if e.StartOffset >= min(o.HighWatermark, l.placeholders.bound.Load()) {
+			return // the slice has no placeholder from here on
+		}
+		if o.floor(e.StartOffset) != o.floor(first.BaseOffset) {
+			return // a slice ends with its segment, and positions in another one cannot be compared
 		}
 		at, found, err := l.placeholderAt(o, e.StartOffset)
 		before := int(at.Position - first.Position)
 		if err != nil || before >= r.Slice.Size() {
 			return
 		}
-		if found && before > 0 {
+		if found && before > 0 { // an empty slice would keep the consumer from advancing
 			r.Slice, r.Full = r.Slice.Cut(before), true
 			return
 		}

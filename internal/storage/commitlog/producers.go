@@ -56,10 +56,13 @@ func (l *Log) rebuildProducersLocked(next *Offsets, ongoing []segment.OpenTxn) e
 // adoptProducersLocked makes the result of a replay the producer state.
 func (l *Log) adoptProducersLocked(state *producer.State, ongoing []segment.OpenTxn) {
 	state.Resume(func(producerID, first int64) bool {
-		return l.mu.producers.IsOpenAt(producerID, first) || slices.Contains(ongoing, segment.OpenTxn{ProducerID: producerID, FirstOffset: first})
+		// A replay cannot tell whether a corrupt range has the marker, but the previous state or the caller may know.
+		txn := segment.OpenTxn{ProducerID: producerID, FirstOffset: first}
+		return l.mu.producers.IsOpenAt(producerID, first) || slices.Contains(ongoing, txn)
 	})
 	state.EndReplay()
 	l.mu.producers = state
+	// The last stable offset follows from the open transactions, so it is published again.
 	again := l.offsets.next()
 	l.offsets.publish(again, l.mu.producers)
 }
@@ -146,7 +149,7 @@ const unlimited = time.Duration(math.MaxInt64)
 func (l *Log) confirmEndLocked() {
 	base, end := l.offsets.Load().active().BaseOffset(), l.mu.producers.End
 	if err := l.mu.snapshots.Write(l.mu.producers); err != nil {
-		_ = l.mu.snapshots.Discard(end)
+		_ = l.mu.snapshots.Discard(end) // an incomplete file would look corrupt
 		return
 	}
 	_ = l.mu.snapshots.RemoveIf(func(offset int64) bool { return base < offset && offset < end })

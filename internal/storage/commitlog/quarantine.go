@@ -87,6 +87,7 @@ func (l *Log) storeLossesLocked(list []checkpoint.Loss) (err error) {
 	t := checkpoint.LossTable{Lost: list}
 	if g, o := l.gaps.Load(), l.offsets.Load(); g != nil {
 		t.Unsynced = g.pending()
+		// Holes that retention or a truncation has removed need no entry any more.
 		t.Skipped = slices.DeleteFunc(slices.Clone(g.skipped), func(h checkpoint.Loss) bool { return !o.hasHole(h) })
 	}
 	l.mu.losses, err = l.mu.losses.Replace(l.fs, l.dirLocked(), t)

@@ -58,7 +58,14 @@ func (l *Log) readWith(start int64, maxBytes int, upTo Isolation, first segment.
 		if err = l.read(&r, start, maxBytes, upTo, first, scan); err != nil {
 			l.readFailed(err)
 		}
-		if err == nil || l.offsets.Load() == o || errors.Is(err, ErrNotReady) || scan.Pace != nil && scan.Pace(0) != nil {
+		switch {
+		case err == nil:
+			return r, nil
+		case l.offsets.Load() == o: // the log is unchanged, so another attempt would fail in the same way
+			return r, err
+		case errors.Is(err, ErrNotReady): // only PrepareRead helps
+			return r, err
+		case scan.Pace != nil && scan.Pace(0) != nil: // the caller has stopped the scan
 			return r, err
 		}
 		r = ReadResult{} // a truncation or a deletion may have removed the file, so try again
@@ -89,7 +96,7 @@ func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, fir
 		s := o.segments[i]
 		end := limit.Position
 		if s != limit.Segment {
-			if s.BaseOffset() > limit.Segment.BaseOffset() {
+			if s.BaseOffset() > limit.Segment.BaseOffset() { // the whole segment is beyond the limit
 				break
 			}
 			end = s.Size() // a sealed segment does not grow
@@ -98,13 +105,13 @@ func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, fir
 			return fmt.Errorf("%v: %w", l.partition, err)
 		}
 		r.Slice, err = s.Read(start, maxBytes, end, first)
-		if err == segment.ErrNotFound {
+		if err == segment.ErrNotFound { // start is in a gap at the end of the segment
 			continue
 		}
 		if err != nil {
 			return fmt.Errorf("%v: %w", l.partition, err)
 		}
-		if r.Slice.Size() == 0 {
+		if r.Slice.Size() == 0 { // even an empty slice holds a reference to its file
 			r.Slice.Release()
 			r.Slice = segment.Slice{}
 			return nil
@@ -112,7 +119,8 @@ func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, fir
 		if upTo == ReadCommitted {
 			err = l.addTransactions(i, start, r, scan)
 		}
-		r.Full = s != limit.Segment || r.Slice.Position()+int64(r.Slice.Size()) < end
+		endsEarly := r.Slice.Position()+int64(r.Slice.Size()) < end
+		r.Full = s != limit.Segment || endsEarly
 		return err
 	}
 	return nil
@@ -121,12 +129,18 @@ func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, fir
 // locate looks up the file position of a limit if it is unknown or refers to a replaced segment. A limit inside a batch
 // gets the position of that batch.
 func (l *Log) locate(o *Offsets, limit segment.Place, scan txnindex.ScanPolicy) (segment.Place, error) {
+	// This is the usual case, and needs no search.
 	if s := limit.Segment; s == o.active() && s.BaseOffset() <= limit.Offset {
 		return limit, nil
 	}
 	floor := max(0, o.floor(limit.Offset))
-	if s := limit.Segment; s != nil && (s == o.segments[floor] || floor > 0 && s == o.segments[floor-1]) {
-		return limit, nil
+	if s := limit.Segment; s != nil {
+		// The position is valid while its segment is in the log. A limit at a base offset may have been stored as the
+		// end of the previous segment.
+		inPrevious := floor > 0 && s == o.segments[floor-1]
+		if s == o.segments[floor] || inPrevious {
+			return limit, nil
+		}
 	}
 	for i := floor; i < len(o.segments); i++ {
 		if err := prepareIndexes(o.segments[i], limit.Offset, scan); err != nil {
@@ -136,7 +150,9 @@ func (l *Log) locate(o *Offsets, limit segment.Place, scan txnindex.ScanPolicy) 
 		if err != nil {
 			return limit, fmt.Errorf("%v: %w", l.partition, err)
 		}
-		if ok && (i < len(o.segments)-1 || p.Position < o.end.Position) {
+		// The active segment may have grown since o was published, and a reader must stay within o.
+		inSnapshot := i < len(o.segments)-1 || p.Position < o.end.Position
+		if ok && inSnapshot {
 			return segment.Place{Offset: limit.Offset, Segment: o.segments[i], Position: p.Position}, nil
 		}
 	}
@@ -156,7 +172,7 @@ func (l *Log) addTransactions(i int, start int64, r *ReadResult, scan txnindex.S
 	o := r.Offsets
 	aborted, ok := l.txns.LookAhead(o.segments, i, r.Slice)
 	if l.txns.WantsVerification() {
-		l.MarkChanged()
+		l.MarkChanged() // so that the periodic task calls VerifyTxnIndexes
 	}
 	if ok {
 		r.Aborted = aborted
@@ -172,11 +188,14 @@ func (l *Log) addTransactions(i int, start int64, r *ReadResult, scan txnindex.S
 		upper = o.End
 	}
 	first := max(start, r.Slice.First().BaseOffset)
-	q := txnindex.Query{Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: first, End: upper, Scan: scan}
+	q := txnindex.Query{
+		Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: first, End: upper, Scan: scan,
+	}
 	aborted, undecided, err := l.txns.Lookup((*txnLog)(l), &q)
 	if err == nil && len(undecided) > 0 {
 		r.Slice, err = endBeforeUndecided(s, r.Slice, start, undecided)
 	}
+	// Without the abort marker, a consumer would also skip the producer's later records in the same response.
 	if lost := l.txns.Recorded().AbortsEndingIn(first, upper); err == nil && len(lost) > 0 {
 		r.Slice, err = endAfterOffset(s, r.Slice, lost[0].LastOffset)
 	}
@@ -189,12 +208,16 @@ func (l *Log) addTransactions(i int, start int64, r *ReadResult, scan txnindex.S
 	return nil
 }
 
+// endBeforeUndecided ends a slice that was read from offset start before the first batch of an undecided transaction.
+// If that is the first batch of the slice, it returns a *segment.CorruptError.
 func endBeforeUndecided(s *segment.Segment, slice segment.Slice, start int64, undecided []UndecidedTxn) (segment.Slice, error) {
 	first := segment.Header{Position: -1}
 	err := s.Headers(slice.Position(), slice.Position()+int64(slice.Size()), func(h segment.Header) bool {
-		if h.Transactional && !h.Control && h.Last >= start && slices.ContainsFunc(undecided, func(u UndecidedTxn) bool {
+		hasTxnRecords := h.Transactional && !h.Control
+		containsBatch := func(u UndecidedTxn) bool {
 			return u.ProducerID == h.ProducerID && h.First >= u.FirstOffset && h.First < u.EndOffset
-		}) {
+		}
+		if hasTxnRecords && h.Last >= start && slices.ContainsFunc(undecided, containsBatch) {
 			first = h
 		}
 		return first.Position < 0
@@ -202,7 +225,7 @@ func endBeforeUndecided(s *segment.Segment, slice segment.Slice, start int64, un
 	switch {
 	case err != nil || first.Position < 0:
 		return slice, err
-	case first.Position == slice.Position():
+	case first.Position == slice.Position(): // with an empty slice, the consumer would wait forever without an error
 		return slice, &segment.CorruptError{
 			Path: s.Path(segment.LogFile), Position: first.Position, Offset: first.First, Err: errUndecided, End: first.Last + 1,
 		}

@@ -26,7 +26,7 @@ type rollInput struct {
 // fit, because a new one would be no better otherwise.
 func (q rollInput) mustRoll() string {
 	switch delta := q.last - q.base; {
-	case delta < 0 || delta > math.MaxInt32:
+	case delta < 0 || delta > math.MaxInt32: // the indexes store offsets as 32 bits, relative to the base
 		return "offset range"
 	case q.size == 0:
 		return ""
@@ -89,7 +89,8 @@ func (l *Log) maybeRollLocked(s *stampedSet, c *Config) error {
 // (KAFKA-4451).
 func (l *Log) rollBaseLocked(s *stampedSet) int64 {
 	base := l.offsets.data
-	if base <= l.offsets.Load().active().BaseOffset() || s.last-base > math.MaxInt32 {
+	nameIsTaken := base <= l.offsets.Load().active().BaseOffset() // the active segment has no batch
+	if nameIsTaken || s.last-base > math.MaxInt32 {
 		return s.first
 	}
 	return base
@@ -154,6 +155,7 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	}
 	if err != nil {
 		l.mu.producers.End = before
+		// If the new file stayed, the old segment would grow past its base offset.
 		if undo := errors.Join(s.Remove(), l.mu.snapshots.Discard(base)); undo != nil {
 			return l.fail("undo a roll", undo)
 		}

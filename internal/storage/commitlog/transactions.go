@@ -80,7 +80,9 @@ func (l *Log) DecideTxn(producerID, firstOffset int64, commit bool) error {
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(list, func(u UndecidedTxn) bool { return u.ProducerID == producerID && u.FirstOffset == firstOffset })
+	i := slices.IndexFunc(list, func(u UndecidedTxn) bool {
+		return u.ProducerID == producerID && u.FirstOffset == firstOffset
+	})
 	if i < 0 {
 		return fmt.Errorf("%v: %w: producer %d, offset %d", l.partition, ErrNotUndecided, producerID, firstOffset)
 	}

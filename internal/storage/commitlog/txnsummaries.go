@@ -46,6 +46,7 @@ func (l *Log) VerifyTxnIndexes(pace func(bytes int) error) error {
 // has changed since the last call. An error does not fail the log.
 func (l *Log) StoreTxnSummaries() error {
 	o := l.offsets.Load()
+	// Only synced segments are summarized, because a power loss can still change the others.
 	sealed := o.floor(l.RecoveryPoint())
 	if sealed <= 0 {
 		return nil
@@ -65,14 +66,18 @@ func (l *Log) StoreTxnSummaries() error {
 	}
 	path, data := filepath.Join(dir, checkpoint.TxnSummaries), file.Encode()
 	old, err := vfs.ReadFile(l.fs, path, summaryFileSizeMax)
-	current = bytes.Equal(old, data) || errors.Is(err, fs.ErrNotExist) && len(file.Segments) == 0
+	needsNoFile := errors.Is(err, fs.ErrNotExist) && len(file.Segments) == 0
+	current = bytes.Equal(old, data) || needsNoFile
 
 	if !l.files.TryLock() { // excludes a truncation and a rename of the directory
-		return nil // the next call tries again; one task serves all logs, and a compaction may be waiting for a slow sync
+		// One task serves all logs, and a compaction may be waiting for a slow sync. The next call tries again.
+		return nil
 	}
 	defer l.files.Unlock()
 	l.summaries.Lock()
 	defer l.summaries.Unlock()
+	// Before the lock was taken, the log may have been closed, or a change may have made the summaries or the path
+	// wrong.
 	if l.Failed() != nil || l.txns.Version() != state.version {
 		return nil // the next call tries again
 	}
@@ -103,13 +108,18 @@ func (l *Log) sealedSummaries(end int64) (*txnindex.SummaryFile, error) {
 		if err != nil {
 			return nil, err
 		}
-		file.Segments = append(file.Segments, txnindex.SealedSummary{ID: segmentID(v.Segments, i, modified.UnixNano()), Summary: summaries[i]})
+		file.Segments = append(file.Segments, txnindex.SealedSummary{
+			ID:      segmentID(v.Segments, i, modified.UnixNano()),
+			Summary: summaries[i],
+		})
 	}
 	return file, nil
 }
 
 func segmentID(segments []*segment.Segment, i int, modified int64) txnindex.SegmentID {
-	return txnindex.SegmentID{Base: segments[i].BaseOffset(), End: segments[i+1].BaseOffset(), Size: segments[i].Size(), Modified: modified}
+	return txnindex.SegmentID{
+		Base: segments[i].BaseOffset(), End: segments[i+1].BaseOffset(), Size: segments[i].Size(), Modified: modified,
+	}
 }
 
 func writeSummaryFile(fsys vfs.FS, path string, data []byte) error {
@@ -137,7 +147,7 @@ func (l *Log) removeTxnSummariesLocked() error {
 // recallTxnSummaries restores the summaries of the sealed segments that are unchanged. Only Open may call it.
 func (l *Log) recallTxnSummaries() {
 	v := l.txnViewLocked()
-	if len(v.Segments) == 1 {
+	if len(v.Segments) == 1 { // only sealed segments have stored summaries
 		return
 	}
 	path := filepath.Join(l.dirLocked(), checkpoint.TxnSummaries)
@@ -149,12 +159,17 @@ func (l *Log) recallTxnSummaries() {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.logger.Info("ignoring unusable transaction summaries; the transaction indexes will be verified again", "partition", l.partition, "file", path, "err", err)
 	}
-	if err != nil || file.TopicID != l.TopicID() || file.Partition != l.partition.Partition {
+	if err != nil {
+		return
+	}
+	isOfOtherLog := file.TopicID != l.TopicID() || file.Partition != l.partition.Partition
+	if isOfOtherLog {
 		return
 	}
 	summaries := make([]*txnindex.Summary, len(v.Segments))
 	for _, s := range file.Segments {
 		i := segment.Floor(v.Segments[:len(v.Segments)-1], s.ID.Base)
+		// Kafka or an operator may have changed the segment. Created is the time that its file had when it was opened.
 		if i >= 0 && s.ID == segmentID(v.Segments, i, v.Segments[i].Created().UnixNano()) {
 			summaries[i] = s.Summary
 		}

@@ -39,6 +39,7 @@ var ErrNoLeaderEpoch = errors.New("its records have no leader epoch, as in messa
 // needed. A segment with corrupt batches is quarantined, and the error matches segment.ErrCorrupt until it has been
 // repaired.
 func (l *Log) NextUpload(ctx context.Context, from int64, now time.Time) (*Upload, error) {
+	// A view takes the append lock, so it is taken only if a segment is due. The check is then repeated on the view.
 	if i, err := l.dueSegment(l.offsets.Load(), from, now); i < 0 || err != nil {
 		return nil, err
 	}
@@ -67,18 +68,27 @@ func (l *Log) dueSegment(o *Offsets, from int64, now time.Time) (int, error) {
 	c, i := l.config.Load(), max(0, o.floor(max(from, o.LogStart)))
 	uploads := c.Tiered && !c.CopyDisabled
 	isActive := i+1 == len(o.segments)
-	if !uploads || isActive || o.segments[i+1].BaseOffset() > o.LastStable {
+	if !uploads || isActive {
+		return -1, nil
+	}
+	// Records above the last stable offset can still be truncated, or their transaction has no outcome to upload yet.
+	if o.segments[i+1].BaseOffset() > o.LastStable {
 		return -1, nil
 	}
 	lagMs, lagBytes := c.copyLag()
-	if lagMs == 0 || lagBytes == 0 || lagBytes > 0 && sizeOf(o.segments[i+1:]) >= lagBytes {
+	if lagMs == 0 || lagBytes == 0 { // 0 in either key means no delay
+		return i, nil
+	}
+	if lagBytes > 0 && sizeOf(o.segments[i+1:]) >= lagBytes {
 		return i, nil
 	}
 	largest, err := o.segments[i].LargestTimestamp()
 	if err != nil {
 		return -1, fmt.Errorf("%v: %w", l.partition, err)
 	}
-	if age := now.UnixMilli() - largest; lagMs > 0 && (age >= lagMs || age < 0) {
+	age := now.UnixMilli() - largest
+	inFuture := age < 0 // waiting for such a timestamp would hold up the uploads of all later segments
+	if lagMs > 0 && (age >= lagMs || inFuture) {
 		return i, nil
 	}
 	return -1, nil
@@ -96,10 +106,13 @@ func (l *Log) describeUpload(ctx context.Context, u *Upload, i int) error {
 	o, s := u.view.offsets, u.view.Segments[i]
 	if len(s.CorruptRanges()) > 0 { // a retry must not read the whole segment again
 		d := s.CorruptRanges()[0]
-		return &segment.CorruptError{Path: s.Path(segment.LogFile), Position: d.Position, Offset: d.First, End: d.End, Err: d.Err}
+		return &segment.CorruptError{
+			Path: s.Path(segment.LogFile), Position: d.Position, Offset: d.First, End: d.End, Err: d.Err,
+		}
 	}
-	epochs := slices.DeleteFunc(slices.Clone(l.Epochs()), func(e checkpoint.EpochEntry) bool { return e.StartOffset >= s.Next })
-	if len(epochs) == 0 {
+	startsLater := func(e checkpoint.EpochEntry) bool { return e.StartOffset >= s.Next }
+	epochs := slices.DeleteFunc(slices.Clone(l.Epochs()), startsLater)
+	if len(epochs) == 0 { // a log recognizes its remote segments by their leader epochs
 		return ErrNoLeaderEpoch
 	}
 	indexes, err := s.Export(func(int) error { return ctx.Err() })
@@ -179,7 +192,9 @@ func (l *Log) outcomes(o *Offsets, i int, open []segment.OpenTxn) ([]remote.Outc
 	committed := map[int64]*remote.Outcome{} // whose marker has not been found yet
 	for k, t := range open {
 		list[k] = remote.Outcome{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, LastOffset: -1}
-		if n := slices.IndexFunc(aborted, func(a segment.AbortedTxn) bool { return a.ProducerID == t.ProducerID && a.LastOffset >= end }); n >= 0 {
+		// An abort with its marker below end belongs to an earlier transaction of the producer.
+		abortsTxn := func(a segment.AbortedTxn) bool { return a.ProducerID == t.ProducerID && a.LastOffset >= end }
+		if n := slices.IndexFunc(aborted, abortsTxn); n >= 0 {
 			list[k].LastOffset, list[k].Aborted = aborted[n].LastOffset, true
 		} else {
 			committed[t.ProducerID] = &list[k]
@@ -249,7 +264,9 @@ type UploadLag struct {
 // UploadLag returns what is left to upload.
 func (l *Log) UploadLag() (lag UploadLag) {
 	o, end := l.offsets.Load(), l.TieredEnd()
-	for i := max(0, o.floor(max(end+1, o.LogStart))); i < len(o.segments); i++ {
+	firstPending := max(end+1, o.LogStart)
+	hasPending := firstPending < o.End // the active segment may have only records that are deleted or uploaded
+	for i := max(0, o.floor(firstPending)); i < len(o.segments); i++ {
 		s := o.segments[i]
 		if s != o.active() {
 			lag.Segments, lag.Bytes = lag.Segments+1, lag.Bytes+s.Size()
@@ -257,7 +274,7 @@ func (l *Log) UploadLag() (lag UploadLag) {
 		if s.BaseOffset() > end {
 			lag.OnlyLocal += s.Size()
 		}
-		if lag.Oldest.IsZero() && s.Size() > 0 && max(end+1, o.LogStart) < o.End {
+		if hasPending && lag.Oldest.IsZero() && s.Size() > 0 {
 			lag.Oldest = firstWrite(s, l.now())
 		}
 	}
@@ -268,7 +285,9 @@ func (l *Log) UploadLag() (lag UploadLag) {
 // timestamp counts only if it lies between the segment's creation and now.
 func firstWrite(s *segment.Segment, now time.Time) time.Time {
 	created := s.Created()
-	if first, err := s.FirstTimestamp(); err == nil && first > created.UnixMilli() && first <= now.UnixMilli() {
+	first, err := s.FirstTimestamp()
+	plausible := first > created.UnixMilli() && first <= now.UnixMilli()
+	if err == nil && plausible {
 		return time.UnixMilli(first)
 	}
 	return created
@@ -278,7 +297,9 @@ func firstWrite(s *segment.Segment, now time.Time) time.Time {
 // segment has records that are not in remote storage. It reports whether it did.
 func (l *Log) RollOlderThan(age time.Duration, now time.Time) (bool, error) {
 	o := l.offsets.Load()
-	if s := o.active(); s.Size() == 0 || max(l.TieredEnd()+1, o.LogStart) >= o.End || now.Sub(firstWrite(s, now)) < age {
+	s := o.active()
+	hasPending := s.Size() != 0 && max(l.TieredEnd()+1, o.LogStart) < o.End
+	if !hasPending || now.Sub(firstWrite(s, now)) < age {
 		return false, nil
 	}
 	err := l.Roll()
