@@ -34,7 +34,8 @@ type AppendOptions struct {
 	// At, if above 0, makes the append fail with ErrUnexpectedOffset unless the log ends at that offset.
 	At int64
 
-	// FirstBatchDue means that the producer is about to retry its first batch. If the log ends at offset 0, it accepts no other.
+	// FirstBatchDue means that the producer is about to retry its first batch. If the log ends at offset 0, it accepts
+	// no other.
 	FirstBatchDue bool
 
 	// Checker, if not nil, can reject records.
@@ -126,7 +127,12 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 }
 
 // appendValidLocked runs the checks that depend on the state of the log, assigns the offsets and writes the set.
-func (l *Log) appendValidLocked(v *record.Validated, leaderEpoch int32, o AppendOptions, c *Config) (AppendInfo, error) {
+func (l *Log) appendValidLocked(
+	v *record.Validated,
+	leaderEpoch int32,
+	o AppendOptions,
+	c *Config,
+) (AppendInfo, error) {
 	if err := l.usableLocked(); err != nil {
 		return AppendInfo{}, err
 	}
@@ -173,7 +179,8 @@ func (l *Log) appendValidLocked(v *record.Validated, leaderEpoch int32, o Append
 	}
 	l.epochs.Assign(leaderEpoch, s.first)
 	info, err := l.writeLocked(&s, c)
-	info.LogAppendTime, info.Converted = v.LogAppendTime, v.Converted
+	info.LogAppendTime = v.LogAppendTime
+	info.Converted = v.Converted
 	return info, err
 }
 
@@ -206,9 +213,13 @@ func (l *Log) admitLocked(batch record.Batch, o AppendOptions) (b producer.Batch
 	case !lost:
 		return b, true, nil
 	case !producers.EndsWith(batch, b): // a second copy would be out of order, or outside its transaction
-		return b, false, fmt.Errorf("%v: %w: the first copy of the retried batch, at offset %d, is corrupt, and the producer has written since", l.partition, record.ErrCorrupt, b.FirstOffset())
+		return b, false, fmt.Errorf("%v: %w: the first copy of the retried batch, at offset %d, is corrupt, and the producer has written since",
+			l.partition, record.ErrCorrupt, b.FirstOffset())
 	}
-	l.logger.Warn("appending retried batch because its first copy is corrupt", "partition", l.partition, "offset", b.FirstOffset(), "producer", batch.ProducerID())
+	l.logger.Warn("appending retried batch because its first copy is corrupt",
+		"partition", l.partition,
+		"offset", b.FirstOffset(),
+		"producer", batch.ProducerID())
 	return b, false, nil
 }
 
@@ -249,7 +260,8 @@ func (l *Log) firstOffsetOf(v *record.Validated) (int64, error) {
 // duplicateLocked returns the result for a retry whose first copy is b. That copy may still be waiting for the sync
 // that flush.messages requires, so the retry has a FlushTo as well.
 func (l *Log) duplicateLocked(b producer.BatchInfo, c *Config) AppendInfo {
-	o, appendTime := l.offsets.Load(), int64(-1)
+	o := l.offsets.Load()
+	appendTime := int64(-1)
 	if c.TimestampType == record.LogAppendTime {
 		appendTime = b.Timestamp
 	}
@@ -273,8 +285,8 @@ func (l *Log) AppendAsFollower(set []byte, maxEpoch int32) (AppendInfo, error) {
 	return l.appendUnchanged(set, maxEpoch, followerUse(l.partition.Topic, set, maxEpoch), false)
 }
 
-// AppendMirrored is AppendAsFollower for the leader of a mirrored partition. The batches have the lower leader epochs of another
-// cluster, and the epoch of EnterEpoch continues to start at the log end.
+// AppendMirrored is AppendAsFollower for the leader of a mirrored partition. The batches have the lower leader epochs
+// of another cluster, and the epoch of EnterEpoch continues to start at the log end.
 func (l *Log) AppendMirrored(set []byte, maxEpoch int32) (AppendInfo, error) {
 	use := diskspace.NewRecords
 	first, err := record.First(set)
@@ -351,7 +363,8 @@ func verifyBatches(set []byte, maxEpoch int32) (stampedSet, error) {
 		}
 		// No checksum covers the base offset, so only the order can show that it is wrong.
 		if first <= s.last || b.LastOffset() < first {
-			return s, fmt.Errorf("%w: batch with offsets %d to %d follows offset %d", ErrOffsetsOutOfOrder, first, b.LastOffset(), s.last)
+			return s, fmt.Errorf("%w: batch with offsets %d to %d follows offset %d",
+				ErrOffsetsOutOfOrder, first, b.LastOffset(), s.last)
 		}
 		if size == 0 {
 			s.first = first
@@ -434,7 +447,8 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 		l.placeholders.expect(s.last + 1)
 	}
 	followsGap := s.endsAfterGap || s.first > l.offsets.data
-	l.mu.producers.End, l.offsets.data = s.last+1, s.last+1
+	l.mu.producers.End = s.last + 1
+	l.offsets.data = s.last + 1
 	// Unless the log is compacted, recovery would take a last batch after a gap for one with a corrupt base offset.
 	if followsGap && !c.Compact {
 		l.confirmEndLocked()

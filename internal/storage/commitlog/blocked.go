@@ -1,8 +1,8 @@
 package commitlog
 
 // Blocked reports whether a write would have to wait now: for the append lock, for a sync that flush.messages or an
-// abort of version 1 requires, or for the files of a new log. A busy log is often blocked for a moment, but then progress differs between
-// calls. Blocked never waits.
+// abort of version 1 requires, or for the files of a new log. A busy log is often blocked for a moment, but then
+// progress differs between calls. Blocked never waits.
 func (l *Log) Blocked() (progress int64, blocked bool) {
 	end := l.Offsets().End
 	if !l.mu.TryLock() {

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// Changes orders a set of logs by their last change, so that a periodic task visits only those that have changed since its
-// previous run. A log changes with its offsets, segments, recovery point, configuration, leader epochs, producers,
+// Changes orders a set of logs by their last change, so that a periodic task visits only those that have changed since
+// its previous run. A log changes with its offsets, segments, recovery point, configuration, leader epochs, producers,
 // transaction indexes and corrupt ranges, and when it fails. The zero value is empty. It is safe for concurrent use.
 type Changes struct {
 	// round increases with each read. A log takes mu only for its first change in a round.
@@ -101,7 +101,8 @@ func (c *Changes) moveToFrontLocked(e *changeEntry) {
 	if c.newest != nil {
 		c.newest.newer = e
 	}
-	e.older, c.newest = c.newest, e
+	e.older = c.newest
+	c.newest = e
 	e.round.Store(c.round.Load())
 	if c.next != nil {
 		close(c.next)

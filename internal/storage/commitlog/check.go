@@ -25,7 +25,8 @@ func (l *Log) Check() error {
 		if next, err := s.NextOffset(); err != nil {
 			errs = append(errs, err)
 		} else if next > end {
-			errs = append(errs, fmt.Errorf("segment %d ends at offset %d, beyond the next base offset or log end %d", s.BaseOffset(), next, end))
+			errs = append(errs, fmt.Errorf("segment %d ends at offset %d, beyond the next base offset or log end %d",
+				s.BaseOffset(), next, end))
 		}
 	}
 	errs = append(errs, l.checkProducersLocked(o))
@@ -42,13 +43,15 @@ func (o *Offsets) checkOrder() error {
 	}
 	for i := 1; i < len(o.segments); i++ {
 		if o.segments[i-1].BaseOffset() >= o.segments[i].BaseOffset() {
-			return fmt.Errorf("segments are out of order: %d follows %d", o.segments[i].BaseOffset(), o.segments[i-1].BaseOffset())
+			return fmt.Errorf("segments are out of order: %d follows %d",
+				o.segments[i].BaseOffset(), o.segments[i-1].BaseOffset())
 		}
 	}
 	return nil
 }
 
-// checkEnd holds only between operations, because a follower rolls to the base offset of a batch before it appends that batch.
+// checkEnd holds only between operations, because a follower rolls to the base offset of a batch before it appends that
+// batch.
 func (o *Offsets) checkEnd() error {
 	if o.End < o.ActiveBase() {
 		return fmt.Errorf("log end offset %d is below the active segment %d", o.End, o.ActiveBase())

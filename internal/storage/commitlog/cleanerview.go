@@ -9,8 +9,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
 )
 
-// A CleanerView is an immutable snapshot of a log for the cleaner. The files of its segments stay readable until Release,
-// even if the segments leave the log.
+// A CleanerView is an immutable snapshot of a log for the cleaner. The files of its segments stay readable until
+// Release, even if the segments leave the log.
 type CleanerView struct {
 	LogStart      int64
 	LastStable    int64
@@ -99,7 +99,12 @@ func (v *CleanerView) EndsProducer(id int64, epoch int16, lastOffset int64, cont
 func (v *CleanerView) Aborted(start, end int64) (list []segment.AbortedTxn, undecided []UndecidedTxn, err error) {
 	o := v.offsets
 	q := txnindex.Query{
-		Segments: o.segments, LastStable: o.LastStable, First: max(0, o.floor(start)), Last: max(0, o.floor(end-1)), Start: start, End: end,
+		Segments:   o.segments,
+		LastStable: o.LastStable,
+		First:      max(0, o.floor(start)),
+		Last:       max(0, o.floor(end-1)),
+		Start:      start,
+		End:        end,
 	}
 	list, undecided, err = v.log.txns.Lookup((*txnLog)(v.log), &q)
 	return slices.Clip(list), undecided, err

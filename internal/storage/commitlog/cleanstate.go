@@ -156,7 +156,8 @@ type loadedFiles struct {
 // isAsLoadedLocked reports whether the log has changed none of its files since it was opened from a CleanState. It does
 // not rely on the modification time of the directory alone, because that may be coarse.
 func (l *Log) isAsLoadedLocked(now *CleanState) bool {
-	loaded, o := l.mu.loadedFiles, l.offsets.Load()
+	loaded := l.mu.loadedFiles
+	o := l.offsets.Load()
 	if loaded == nil || loaded.dirModified != now.dirModified {
 		return false
 	}
@@ -232,12 +233,16 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 		return false, nil
 	}
 	r := recovery.Result{
-		Segments: make([]*segment.Segment, 0, len(logs)), End: s.end, RecoveryPoint: s.end,
-		Epochs: epoch.Restore(l.fs, o.Dir, s.epochs), Producers: producer.NewState(s.end),
-		Snapshots: producer.Snapshots{FS: l.fs, Dir: o.Dir},
-		Txns:      new(txnindex.Index), // a directory with gregor-transactions has no CleanState
+		Segments:      make([]*segment.Segment, 0, len(logs)),
+		End:           s.end,
+		RecoveryPoint: s.end,
+		Epochs:        epoch.Restore(l.fs, o.Dir, s.epochs),
+		Producers:     producer.NewState(s.end),
+		Snapshots:     producer.Snapshots{FS: l.fs, Dir: o.Dir},
+		Txns:          new(txnindex.Index), // a directory with gregor-transactions has no CleanState
 	}
-	c, report := l.segmentConfig(&o.Config), l.logCorruption
+	c := l.segmentConfig(&o.Config)
+	report := l.logCorruption
 	for _, f := range s.files {
 		switch f.kind {
 		case logFile:

@@ -141,8 +141,10 @@ func (c *Config) maxSegmentMs() int64 {
 // segmentConfig returns the configuration for the log's segments.
 func (l *Log) segmentConfig(c *Config) segment.Config {
 	sc := segment.Config{
-		IndexIntervalBytes: c.indexInterval(), MaxIndexSize: c.SegmentIndexBytes,
-		Files: l.disk.Caches.Files, Indexes: l.disk.Caches.Indexes,
+		IndexIntervalBytes: c.indexInterval(),
+		MaxIndexSize:       c.SegmentIndexBytes,
+		Files:              l.disk.Caches.Files,
+		Indexes:            l.disk.Caches.Indexes,
 	}
 	if c.Preallocate {
 		sc.Preallocate = int64(c.SegmentBytes)

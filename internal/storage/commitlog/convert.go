@@ -30,6 +30,7 @@ func (l *Log) appendMessagesLocked(v *record.Validated, o AppendOptions, c *Conf
 	}
 	l.epochs.Clear()
 	info, err := l.writeLocked(&s, c)
-	info.LogAppendTime, info.Converted = v.LogAppendTime, v.Converted
+	info.LogAppendTime = v.LogAppendTime
+	info.Converted = v.Converted
 	return info, err
 }

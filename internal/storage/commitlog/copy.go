@@ -44,8 +44,10 @@ func (l *Log) CopyCorruptRange(from *Log, err error) (int, error) {
 	if err := l.copyRangeLocked(s, d, &snapshots); err != nil {
 		return 0, errors.Join(l.stepError("copy corrupt range", err), l.truncateLocked(end, l.retire))
 	}
-	o, source := l.offsets.Load(), from.offsets.Load()
-	copied, i := o.segments[max(0, o.floor(d.End-1))], slices.Index(source.segments, s)
+	o := l.offsets.Load()
+	source := from.offsets.Load()
+	copied := o.segments[max(0, o.floor(d.End-1))]
+	i := slices.Index(source.segments, s)
 	// Retention uses the file time of a segment without a valid batch, so the move would restart its retention.
 	hasNoValidBatch := copied.Size() <= d.Size
 	if i >= 0 && hasNoValidBatch {
@@ -107,9 +109,11 @@ func (l *Log) snapshotsNow() producer.Snapshots {
 }
 
 func (l *Log) copyRangeLocked(from *segment.Segment, d segment.Damage, snapshots *producer.Snapshots) error {
-	o, c := l.offsets.Load(), l.config.Load()
+	o := l.offsets.Load()
+	c := l.config.Load()
 	if d.First < o.End { // the copy starts inside the range, so it gets the offsets but no bytes
-		d.First, d.Size = o.End, 0
+		d.First = o.End
+		d.Size = 0
 	}
 	active := o.active()
 	tooLarge := active.Size() > 0 && active.Size()+d.Size > int64(c.SegmentBytes)

@@ -20,12 +20,14 @@ type Disk struct {
 	// RollSeed seeds segment.jitter.ms. The same seed, partition and base offset always give the same jitter.
 	RollSeed uint64
 
-	// OnLogStart, if not nil, stores the log start after IncrementLogStart or retention has raised it, because the files of
-	// the log do not show it. It must not take locks of the log. The calling method returns its error, unless the disk is full.
+	// OnLogStart, if not nil, stores the log start after IncrementLogStart or retention has raised it, because the
+	// files of the log do not show it. It must not take locks of the log. The calling method returns its error, unless
+	// the disk is full.
 	OnLogStart func(*Log) error
 
-	// EpochsShowStart is true while the leader epochs of all logs are known to have been written before their old segments
-	// were deleted. OnStaleEpochs, if not nil, is called before a log breaks that rule, and must store that it no longer holds.
+	// EpochsShowStart is true while the leader epochs of all logs are known to have been written before their old
+	// segments were deleted. OnStaleEpochs, if not nil, is called before a log breaks that rule, and must store that it
+	// no longer holds.
 	EpochsShowStart atomic.Bool
 	OnStaleEpochs   func() error
 
@@ -112,8 +114,8 @@ func leaderUse(name string, origin record.Origin) diskspace.Use {
 	return diskspace.NewRecords
 }
 
-// followerUse returns the purpose of an append that was fetched in a leader epoch. A copy within the broker has the epoch
-// math.MaxInt32.
+// followerUse returns the purpose of an append that was fetched in a leader epoch. A copy within the broker has the
+// epoch math.MaxInt32.
 func followerUse(name string, set []byte, epoch int32) diskspace.Use {
 	first, err := record.First(set)
 	switch {

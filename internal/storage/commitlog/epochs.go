@@ -13,7 +13,9 @@ func (l *Log) verifiedEpochs() *epoch.Cache {
 		o := l.offsets.Load()
 		// If the log has changed, a deleted file may have caused the error, and the next call tries again.
 		if err := l.verifyEpochs(o); err != nil && o == l.offsets.Load() {
-			l.logger.Warn("cannot verify the leader epoch cache against the batches", "partition", l.partition, "err", err)
+			l.logger.Warn("cannot verify the leader epoch cache against the batches",
+				"partition", l.partition,
+				"err", err)
 		}
 	}
 	return l.epochs
@@ -39,8 +41,8 @@ func (l *Log) rebuildEpochs(o *Offsets, repaired []int32) error {
 	return err
 }
 
-// lacksEpochOf reports whether the leader epoch cache disagrees with a batch that a repair puts back. The epochs of lost
-// records may have been lost with them.
+// lacksEpochOf reports whether the leader epoch cache disagrees with a batch that a repair puts back. The epochs of
+// lost records may have been lost with them.
 func (l *Log) lacksEpochOf(b record.Batch) bool {
 	o := l.offsets.Load()
 	known, _ := l.epochs.EpochFor(max(b.BaseOffset(), o.LogStart), o.End)
@@ -52,7 +54,8 @@ func (l *Log) lacksEpochOf(b record.Batch) bool {
 func (l *Log) replaceEpochs(o *Offsets, entries []checkpoint.EpochEntry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now, old := l.offsets.Load(), l.epochs.Entries()
+	now := l.offsets.Load()
+	old := l.epochs.Entries()
 	if o.hasRemoteOnly() { // no batch shows the epochs of remote records
 		entries = withEarlierEpochs(old, entries, o.LocalStart())
 	}
@@ -61,7 +64,10 @@ func (l *Log) replaceEpochs(o *Offsets, entries []checkpoint.EpochEntry) {
 	}
 	if l.epochs.Rebuild(entries, now.LogStart, o.End) {
 		l.MarkChanged()
-		l.logger.Warn("leader epoch cache did not match the batches and was rebuilt", "partition", l.partition, "old", old, "new", l.epochs.Entries())
+		l.logger.Warn("leader epoch cache did not match the batches and was rebuilt",
+			"partition", l.partition,
+			"old", old,
+			"new", l.epochs.Entries())
 	}
 }
 

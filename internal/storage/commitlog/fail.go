@@ -21,7 +21,10 @@ func (l *Log) fail(op string, err error) error {
 	first := l.setFailure(e)
 	if first {
 		l.MarkChanged()
-		l.logger.Error("log failed and rejects writes until it is reopened", "partition", l.partition, "op", op, "err", err)
+		l.logger.Error("log failed and rejects writes until it is reopened",
+			"partition", l.partition,
+			"op", op,
+			"err", err)
 		if l.onFailure != nil {
 			l.onFailure(e)
 		}

@@ -24,7 +24,8 @@ type flusher struct {
 	done    sync.Cond // signaled when a sync ends
 	running bool
 
-	// handover passes Log.mu from an append to a background sync; see lockInBackground. It is nil unless one is waiting.
+	// handover passes Log.mu from an append to a background sync; see lockInBackground. It is nil unless one is
+	// waiting.
 	handover atomic.Pointer[chan struct{}]
 
 	callers atomic.Int32 // of FlushForRequests
@@ -37,8 +38,8 @@ type flusher struct {
 // checkpoint periodically and after each truncation. A checkpoint that is too low is safe.
 func (l *Log) RecoveryPoint() int64 { return l.offsets.recoveryPoint.Load() }
 
-// UnsyncedSince reports whether the log has records that may not be on disk, and when the oldest of them was appended. It
-// takes no lock.
+// UnsyncedSince reports whether the log has records that may not be on disk, and when the oldest of them was appended.
+// It takes no lock.
 func (l *Log) UnsyncedSince() (since time.Time, unsynced bool) {
 	if t := l.offsets.unsyncedSince.Load(); t != nil {
 		return *t, true
@@ -103,8 +104,9 @@ func (l *Log) FlushInBackground() error {
 	return l.syncOnce(func() error { return l.syncAll(l.lockInBackground) })
 }
 
-// lockInBackground takes Log.mu without waiting on the mutex. Virtual time stops while a goroutine does that, so every test
-// that makes a write slow would hang. A busy log may never be found unlocked, so its next append hands the lock over.
+// lockInBackground takes Log.mu without waiting on the mutex. Virtual time stops while a goroutine does that, so every
+// test that makes a write slow would hang. A busy log may never be found unlocked, so its next append hands the lock
+// over.
 func (l *Log) lockInBackground() {
 	if l.mu.TryLock() {
 		return
@@ -134,8 +136,8 @@ func (l *Log) unlockOrHandOver() {
 }
 
 // flushSealed syncs the sealed segments and moves the recovery point past them, so that a crash leaves only the active
-// segment to recover. If another call is in progress, that one does the work, so that a log with a slow sync occupies only
-// one of the workers that all logs share.
+// segment to recover. If another call is in progress, that one does the work, so that a log with a slow sync occupies
+// only one of the workers that all logs share.
 func (l *Log) flushSealed() (err error) {
 	if l.flush.rolls.Add(1) > 1 {
 		return nil
@@ -273,7 +275,9 @@ func (j *syncJob) finish() {
 	l := j.log
 	j.lock()
 	defer l.mu.Unlock()
-	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool { return slices.Contains(j.segments, s) })
+	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool {
+		return slices.Contains(j.segments, s)
+	})
 	// The offsets below j.end may now belong to other records, which the job has not synced.
 	if j.truncations != l.mu.truncations {
 		return

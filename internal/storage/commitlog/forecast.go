@@ -10,8 +10,8 @@ import (
 // forecastMs is how far FirstTime looks ahead: 200 years, which a time.Duration can hold.
 const forecastMs = 200 * 365 * 24 * 3600_000
 
-// FirstTime returns the first millisecond from now on at which holds is true. Once true, holds must stay true. Forecasts
-// use FirstTime to apply the broker's real rules to future times.
+// FirstTime returns the first millisecond from now on at which holds is true. Once true, holds must stay true.
+// Forecasts use FirstTime to apply the broker's real rules to future times.
 func FirstTime(now time.Time, holds func(time.Time) bool) (at time.Time, ok bool) {
 	if holds(now) {
 		return now, true
@@ -30,7 +30,8 @@ func FirstTime(now time.Time, holds func(time.Time) bool) (at time.Time, ok bool
 	return time.UnixMilli(high), true
 }
 
-// A Forecast is a snapshot of a log that predicts what retention does if nothing more is appended. Its methods do no I/O.
+// A Forecast is a snapshot of a log that predicts what retention does if nothing more is appended. Its methods do no
+// I/O.
 type Forecast struct {
 	*Offsets
 	Config    Config
@@ -152,7 +153,8 @@ func (f *Forecast) expiry(i int, rules func(*Config, time.Time) (count int, rule
 		return e, false
 	}
 	count, rule := rules(&f.Config, e.At)
-	e.Rule, e.End = rule, f.infos[count-1].end
+	e.Rule = rule
+	e.End = f.infos[count-1].end
 
 	// The rules name only the last one that applied, which may concern a later segment.
 	timeless := f.Config
@@ -166,11 +168,13 @@ func (f *Forecast) expiry(i int, rules func(*Config, time.Time) (count int, rule
 	return e, true
 }
 
-// NextRoll returns the conditions under which an append rolls the active segment: its timestamp is later than afterMs, or
-// it has more than bytesLeft bytes. afterMs is math.MaxInt64 if the segment is empty.
+// NextRoll returns the conditions under which an append rolls the active segment: its timestamp is later than afterMs,
+// or it has more than bytesLeft bytes. afterMs is math.MaxInt64 if the segment is empty.
 func (l *Log) NextRoll() (afterMs, bytesLeft int64, err error) {
-	c, active := l.config.Load(), l.offsets.Load().active()
-	afterMs, bytesLeft = math.MaxInt64, max(int64(c.SegmentBytes)-active.Size(), 0)
+	c := l.config.Load()
+	active := l.offsets.Load().active()
+	afterMs = math.MaxInt64
+	bytesLeft = max(int64(c.SegmentBytes)-active.Size(), 0)
 	if active.Size() == 0 {
 		return afterMs, bytesLeft, nil
 	}
@@ -179,7 +183,8 @@ func (l *Log) NextRoll() (afterMs, bytesLeft int64, err error) {
 		return 0, 0, fmt.Errorf("%v: %w", l.partition, err)
 	}
 	l.mu.Lock()
-	created, age := l.mu.created, c.maxSegmentMs()-l.mu.jitterMs
+	created := l.mu.created
+	age := c.maxSegmentMs() - l.mu.jitterMs
 	l.mu.Unlock()
 	if !q.hasTimestamps() {
 		q.first = created.UnixMilli()

@@ -28,11 +28,13 @@ type gaps struct {
 	tail     checkpoint.Loss   // pending, and after the last segment; the zero value if there is none
 	accepted []Gap             // since Open
 
-	// skipped are the accepted holes. They stay in gregor-losses, because an unexplained gap between two segments is a loss.
+	// skipped are the accepted holes. They stay in gregor-losses, because an unexplained gap between two segments is a
+	// loss.
 	skipped []checkpoint.Loss
 }
 
-// A Gap is a range of offsets [First, End) whose records are lost, and after which this replica has continued as the leader.
+// A Gap is a range of offsets [First, End) whose records are lost, and after which this replica has continued as the
+// leader.
 type Gap struct {
 	First, End int64
 	Accepted   time.Time
@@ -97,7 +99,8 @@ func (l *Log) FirstHole() (offset int64, found bool) {
 // hasHole reports whether a hole is still part of the log.
 func (o *Offsets) hasHole(h checkpoint.Loss) bool { return o.LocalStart() < h.End && h.End <= o.End }
 
-// dropSkippedLocked forgets the skipped holes that a truncation to end removes, because the log may reach their offsets again.
+// dropSkippedLocked forgets the skipped holes that a truncation to end removes, because the log may reach their offsets
+// again.
 func (l *Log) dropSkippedLocked(end int64) {
 	if old := l.gaps.Load(); old != nil {
 		g := *old
@@ -143,8 +146,8 @@ func (l *Log) ForgetGaps() error {
 	return nil
 }
 
-// ExtendGapsToEnd makes the pending gaps of a log with holes reach its end. ContinueAt then skips the offsets that a truncation at
-// FirstHole removes. That truncation stores the gaps.
+// ExtendGapsToEnd makes the pending gaps of a log with holes reach its end. ContinueAt then skips the offsets that a
+// truncation at FirstHole removes. That truncation stores the gaps.
 func (l *Log) ExtendGapsToEnd() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -155,16 +158,17 @@ func (l *Log) ExtendGapsToEnd() {
 	if old.tail.End > 0 { // the gaps already reach beyond the log end
 		return
 	}
-	g, first := *old, old.holes[len(old.holes)-1].End
+	g := *old
+	first := old.holes[len(old.holes)-1].End
 	// The last hole may end at the log end, and the tail must not be empty.
 	g.tail = checkpoint.Loss{First: first, End: max(l.offsets.Load().End, first+1)}
 	l.gaps.Store(&g)
 }
 
-// ContinueAt prepares the log of a new leader. It accepts the pending gaps, and extends the log past them and at least to
-// offset, so that no offset is assigned twice. The extension is a placeholder, which followers copy like any other
-// batch. It has the new leader epoch, by which a client or replica that has read the
-// lost records notices the loss. If ContinueAt fails, each AppendAsLeader repeats it first.
+// ContinueAt prepares the log of a new leader. It accepts the pending gaps, and extends the log past them and at least
+// to offset, so that no offset is assigned twice. The extension is a placeholder, which followers copy like any other
+// batch. It has the new leader epoch, by which a client or replica that has read the lost records notices the loss. If
+// ContinueAt fails, each AppendAsLeader repeats it first.
 func (l *Log) ContinueAt(offset int64, leaderEpoch int32) error {
 	if !l.HasPendingGaps() && offset <= l.offsets.Load().End {
 		return nil
@@ -203,13 +207,15 @@ func (l *Log) raiseTailLocked(offset int64) {
 
 // acceptGapsLocked gives up the records of the pending gaps, and extends the log past them with empty batches.
 func (l *Log) acceptGapsLocked(leaderEpoch int32, c *Config) error {
-	g, o := l.gaps.Load(), l.offsets.Load()
+	g := l.gaps.Load()
+	o := l.offsets.Load()
 	if g == nil {
 		return nil
 	}
 	// A truncation or retention may have removed holes from the log since it was opened.
 	holes := slices.DeleteFunc(slices.Clone(g.holes), func(h checkpoint.Loss) bool { return !o.hasHole(h) })
-	lost, end := holes, g.tail.End
+	lost := holes
+	end := g.tail.End
 	if end > o.End {
 		lost = append(slices.Clip(holes), checkpoint.Loss{First: o.End, End: end})
 	} else if len(holes) > 0 && holes[len(holes)-1].End == o.End {
@@ -223,7 +229,9 @@ func (l *Log) acceptGapsLocked(leaderEpoch int32, c *Config) error {
 	for _, r := range lost {
 		g.accepted = append(g.accepted, Gap{r.First, r.End, l.now()})
 		l.logger.Warn("records that no available replica had on disk are lost; the log continues after their offsets",
-			"partition", l.partition, "first", r.First, "last", r.End-1)
+			"partition", l.partition,
+			"first", r.First,
+			"last", r.End-1)
 	}
 	l.gaps.Store(g)
 	l.runLater(l.storeAccepted)

@@ -112,7 +112,8 @@ func (l *Log) load(o *Options) error {
 	return nil
 }
 
-// RecoveredEnd returns the log end offset with which the log was loaded after an unclean shutdown, or 0 after a clean one.
+// RecoveredEnd returns the log end offset with which the log was loaded after an unclean shutdown, or 0 after a clean
+// one.
 func (l *Log) RecoveredEnd() int64 { return l.recoveredEnd }
 
 // syncRecovered syncs the records above the recovery point. After a crash of the process they may be only in the page
@@ -134,12 +135,28 @@ func (l *Log) syncRecovered(r *recovery.Result) error {
 func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 	now := l.now()
 	r := &recovery.Options{
-		FS: l.fs, Dir: o.Dir, Partition: l.partition, Segment: l.segmentConfig(&o.Config), Compact: o.Config.Compact,
-		RecoveryPoint: o.RecoveryPoint, HighWatermark: o.HighWatermark, LogStart: o.LogStartOffset,
-		Clean: o.Clean || strings.HasSuffix(o.Dir, checkpoint.DeleteDirSuffix), // a log that is being deleted is never read
-		Now:   now, Cutoff: l.expiryCutoff(now), Meter: o.Recovery, Logger: l.logger, OnCorruption: l.logCorruption,
-		Durable: o.Config.durable(), SyncsInBackground: o.Config.syncsInBackground(), Tiered: o.Config.Tiered, LogStartKnown: o.LogStartKnown,
-		SizesAtShutdown: o.SizesAtShutdown, Replicated: o.Replicated, OnAction: o.OnRecovery,
+		FS:            l.fs,
+		Dir:           o.Dir,
+		Partition:     l.partition,
+		Segment:       l.segmentConfig(&o.Config),
+		Compact:       o.Config.Compact,
+		RecoveryPoint: o.RecoveryPoint,
+		HighWatermark: o.HighWatermark,
+		LogStart:      o.LogStartOffset,
+		// A log that is being deleted is never read, so it needs no recovery.
+		Clean:             o.Clean || strings.HasSuffix(o.Dir, checkpoint.DeleteDirSuffix),
+		Now:               now,
+		Cutoff:            l.expiryCutoff(now),
+		Meter:             o.Recovery,
+		Logger:            l.logger,
+		OnCorruption:      l.logCorruption,
+		Durable:           o.Config.durable(),
+		SyncsInBackground: o.Config.syncsInBackground(),
+		Tiered:            o.Config.Tiered,
+		LogStartKnown:     o.LogStartKnown,
+		SizesAtShutdown:   o.SizesAtShutdown,
+		Replicated:        o.Replicated,
+		OnAction:          o.OnRecovery,
 		// If tiering was switched off while the broker was down, the epochs still cover the remote records.
 		EpochsShowStart: l.disk.EpochsShowStart.Load() && !o.Config.DeleteOnDisable,
 	}
@@ -151,8 +168,12 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 
 // start takes over what was loaded and publishes the first Offsets.
 func (l *Log) start(r *recovery.Result) {
-	l.epochs, l.txns = r.Epochs, r.Txns
-	l.mu.producers, l.mu.snapshots, l.mu.losses, l.mu.unsynced = r.Producers, r.Snapshots, r.Losses, r.Unsynced
+	l.epochs = r.Epochs
+	l.txns = r.Txns
+	l.mu.producers = r.Producers
+	l.mu.snapshots = r.Snapshots
+	l.mu.losses = r.Losses
+	l.mu.unsynced = r.Unsynced
 	l.gaps.Store(newGaps(r.Losses.Table(), r.End))
 	l.placeholders.expect(r.End)
 	l.bytesTruncated = r.BytesTruncated

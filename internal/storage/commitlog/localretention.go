@@ -40,7 +40,8 @@ func orElse(value, unset, other int64) int64 {
 // remote, only retention.bytes applies: a local segment with old timestamps must not expire the records before it.
 // The log start is stored in any case, because the segments that are deleted next no longer show it.
 func (l *Log) expireTiered(now time.Time) error {
-	o, c := l.offsets.Load(), l.Config()
+	o := l.offsets.Load()
+	c := l.Config()
 	infos, err := o.retentionInfosAt(&c, now)
 	if err != nil {
 		return fmt.Errorf("%v: %w", l.partition, err)
@@ -54,7 +55,11 @@ func (l *Log) expireTiered(now time.Time) error {
 		start = infos[count-1].end
 		first := max(l.TieredEnd()+1, o.LogStart)
 		if first < start && !c.CopyDisabled { // with copying disabled, no upload is expected
-			l.logger.Info("retention expires records that are not known to be in remote storage", "partition", l.partition, "first", first, "end", start, "reason", reason)
+			l.logger.Info("retention expires records that are not known to be in remote storage",
+				"partition", l.partition,
+				"first", first,
+				"end", start,
+				"reason", reason)
 		}
 	}
 	return l.IncrementLogStart(start)
@@ -63,7 +68,12 @@ func (l *Log) expireTiered(now time.Time) error {
 // expiredLocally returns how many of the oldest segments of a tiered log to delete: those below the log start, and
 // those beyond local retention that end at or below uploaded. roll is true if only the active segment is left and it
 // is beyond local retention too, because it cannot be uploaded before it is sealed.
-func expiredLocally(segments []retentionInfo, c *Config, logStart, uploaded int64, now time.Time) (count int, reason string, roll bool) {
+func expiredLocally(
+	segments []retentionInfo,
+	c *Config,
+	logStart, uploaded int64,
+	now time.Time,
+) (count int, reason string, roll bool) {
 	// An empty active segment is kept, because another empty segment of the same name would have to replace it.
 	used := func(s retentionInfo) bool { return !s.last || s.size > 0 }
 	for count < len(segments) && segments[count].end <= logStart && used(segments[count]) {
@@ -85,17 +95,23 @@ func expiredLocally(segments []retentionInfo, c *Config, logStart, uploaded int6
 	return count, reason, activeIsDue && !c.CopyDisabled // without uploads, a roll would free nothing
 }
 
-// LimitLocalRetention makes local retention call limit before it deletes uploaded segments. limit receives the offset after
-// them, and returns the offset below which records may leave the disk. It must not block or call the log.
+// LimitLocalRetention makes local retention call limit before it deletes uploaded segments. limit receives the offset
+// after them, and returns the offset below which records may leave the disk. It must not block or call the log.
 func (l *Log) LimitLocalRetention(limit func(wanted int64) int64) { l.localLimit.Store(&limit) }
 
 // planLocalRetention applies local retention to the log, and keeps the producer state that the deletion would lose.
-func (l *Log) planLocalRetention(o *Offsets, infos []retentionInfo, c *Config, now time.Time) (count int, reason string, roll bool, err error) {
+func (l *Log) planLocalRetention(
+	o *Offsets,
+	infos []retentionInfo,
+	c *Config,
+	now time.Time,
+) (count int, reason string, roll bool, err error) {
 	if err := o.replaceFutureTimestamps(infos, now); err != nil {
 		return 0, "", false, err
 	}
 	// The records of an open transaction stay on the disk, even if another replica has uploaded them.
-	uploaded, limit := min(l.TieredEnd()+1, o.LastStable), l.localLimit.Load()
+	uploaded := min(l.TieredEnd()+1, o.LastStable)
+	limit := l.localLimit.Load()
 	count, reason, roll = o.leavingDisk(infos, c, uploaded, now)
 	if limit != nil && count > 0 {
 		count, reason, _ = o.leavingDisk(infos, c, min(uploaded, (*limit)(infos[count-1].end)), now)
@@ -125,7 +141,12 @@ func (o *Offsets) replaceFutureTimestamps(infos []retentionInfo, now time.Time) 
 
 // leavingDisk is expiredLocally with one more rule. An uploaded segment that has become corrupt is deleted early, with
 // those before it, so that reads use its intact copy in remote storage.
-func (o *Offsets) leavingDisk(infos []retentionInfo, c *Config, uploaded int64, now time.Time) (count int, reason string, roll bool) {
+func (o *Offsets) leavingDisk(
+	infos []retentionInfo,
+	c *Config,
+	uploaded int64,
+	now time.Time,
+) (count int, reason string, roll bool) {
 	count, reason, roll = expiredLocally(infos, c, o.LogStart, uploaded, now)
 	// The active segment, which is the last, has not been uploaded.
 	for i := count; i+1 < len(infos) && infos[i].end <= uploaded; i++ {
@@ -139,14 +160,16 @@ func (o *Offsets) leavingDisk(infos []retentionInfo, c *Config, uploaded int64, 
 // keepProducers makes sure that the producer snapshot at segments[i] is on disk. Once the segments before it are
 // deleted, only that snapshot knows the transactions that begin in remote records. The caller must hold l.files.
 func (l *Log) keepProducers(o *Offsets, i int) error {
-	base, snapshots := o.segments[i].BaseOffset(), l.snapshotsNow()
+	base := o.segments[i].BaseOffset()
+	snapshots := l.snapshotsNow()
 	state, err := snapshots.Read(base)
 	if err != nil {
 		return err
 	}
 	// A missing or corrupt snapshot can be rebuilt only now, while the segments before it exist.
 	if state == nil || !slices.Contains(snapshots.Offsets, base) {
-		state, err = producer.Replay(&snapshots, o.segments[:i], l.txns.Recorded().List(), o.segments[0].BaseOffset(), base, noExpiry)
+		recorded := l.txns.Recorded().List()
+		state, err = producer.Replay(&snapshots, o.segments[:i], recorded, o.segments[0].BaseOffset(), base, noExpiry)
 		if err != nil {
 			return err
 		}

@@ -48,7 +48,8 @@ type Options struct {
 	CleanState *CleanState
 	// SizesAtShutdown has the size of each .log file at a clean shutdown, for a caller that has no CleanState.
 	SizesAtShutdown map[int64]int64
-	// TornTails is true if the last shutdown was that of a release which kept the torn writes of a power loss in quarantine.
+	// TornTails is true if the last shutdown was that of a release which kept the torn writes of a power loss in
+	// quarantine.
 	TornTails bool
 
 	ProducerIDExpiration time.Duration // producer.id.expiration.ms; 0 is never
@@ -272,14 +273,18 @@ func (l *Log) loadMetadata(o *Options) error {
 	case errors.Is(err, fs.ErrNotExist):
 		l.metadataPending.Store(!id.IsZero())
 	case errors.Is(err, checkpoint.ErrCorrupt):
-		l.logger.Error("partition.metadata is corrupt; using the topic ID from the cluster metadata, if any", "partition", l.partition, "id", id, "err", err)
+		l.logger.Error("partition.metadata is corrupt; using the topic ID from the cluster metadata, if any",
+			"partition", l.partition,
+			"id", id,
+			"err", err)
 		l.metadataPending.Store(!id.IsZero())
 	case err != nil:
 		return err
 	case id.IsZero():
 		id = m.TopicID
 	case id != m.TopicID:
-		return fmt.Errorf("%v: %w: found %v in %s, expected %v", l.partition, ErrInconsistentTopicID, m.TopicID, o.Dir, id)
+		return fmt.Errorf("%v: %w: found %v in %s, expected %v",
+			l.partition, ErrInconsistentTopicID, m.TopicID, o.Dir, id)
 	}
 	l.topicID.Store(&id)
 	return nil

@@ -30,7 +30,9 @@ func (l *Log) IncrementLogStart(offset int64) error {
 func (l *Log) storeRaisedStart(before int64) error {
 	err := l.storeLogStart(before)
 	if vfs.IsFull(err) {
-		l.logger.Warn("cannot store the log start offset because the disk is full; DeleteRecords fails until space is freed", "partition", l.partition, "err", err)
+		l.logger.Warn("cannot store the log start offset because the disk is full; DeleteRecords fails until space is freed",
+			"partition", l.partition,
+			"err", err)
 		return nil
 	}
 	return err
@@ -51,8 +53,8 @@ func (l *Log) storeLogStart(before int64) error {
 	return nil
 }
 
-// ConfirmedLogStart returns the log start offset, or the previous one if it could not be stored. A crash can bring back the
-// records between them, so their deletion must not be acknowledged. It takes no lock.
+// ConfirmedLogStart returns the log start offset, or the previous one if it could not be stored. A crash can bring back
+// the records between them, so their deletion must not be acknowledged. It takes no lock.
 func (l *Log) ConfirmedLogStart() int64 {
 	start := l.offsets.Load().LogStart
 	if stale := l.staleStart.Load(); stale != nil {
@@ -75,7 +77,8 @@ func (l *Log) raiseLogStart(offset int64) error {
 	o := l.offsets.Load()
 	switch {
 	case offset > o.HighWatermark: // uncommitted records may still be truncated, which would move the log start back
-		return fmt.Errorf("%v: %w: log start %d above high watermark %d", l.partition, ErrOffsetOutOfRange, offset, o.HighWatermark)
+		return fmt.Errorf("%v: %w: log start %d above high watermark %d",
+			l.partition, ErrOffsetOutOfRange, offset, o.HighWatermark)
 	case offset > o.LogStart: // a lower offset would bring deleted records back
 		l.raiseLogStartLocked(offset, o.segments)
 	}
@@ -163,7 +166,11 @@ func (l *Log) DeleteOldSegments(permit hold.Permit, now time.Time) (int, error) 
 	if err != nil || len(gone) == 0 {
 		return 0, err
 	}
-	l.logger.Info("segments deleted", "partition", l.partition, "count", len(gone), "last", gone[len(gone)-1].BaseOffset(), "reason", reason)
+	l.logger.Info("segments deleted",
+		"partition", l.partition,
+		"count", len(gone),
+		"last", gone[len(gone)-1].BaseOffset(),
+		"reason", reason)
 	if err := l.removeSnapshotsOf(gone); err != nil {
 		return 0, err
 	}

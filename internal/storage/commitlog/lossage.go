@@ -8,8 +8,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// The timestamps of lost records are unknown, so retention estimates them from the records that follow. An estimate that
-// is too early makes followers delete their intact copies. One that is too late keeps all later segments on the disk.
+// The timestamps of lost records are unknown, so retention estimates them from the records that follow. An estimate
+// that is too early makes followers delete their intact copies. One that is too late keeps all later segments on the
+// disk.
 
 // retentionTimestamp returns the time from which retention.ms counts for segments[i], in ms.
 func (o *Offsets) retentionTimestamp(i int) (int64, error) {
@@ -64,6 +65,9 @@ func (l *Log) backdate(s *segment.Segment, source *Offsets, i int) {
 		err = s.SetModTime(time.UnixMilli(timestamp))
 	}
 	if err != nil {
-		l.logger.Warn("cannot store the age of lost records; retention may be delayed", "partition", l.partition, "segment", s.BaseOffset(), "err", err)
+		l.logger.Warn("cannot store the age of lost records; retention may be delayed",
+			"partition", l.partition,
+			"segment", s.BaseOffset(),
+			"err", err)
 	}
 }

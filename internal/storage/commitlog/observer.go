@@ -1,7 +1,7 @@
 package commitlog
 
-// An Observer learns of the changes of a log that readers can see. Its methods may run under the append lock, so they must not
-// block or change the log.
+// An Observer learns of the changes of a log that readers can see. Its methods may run under the append lock, so they
+// must not block or change the log.
 type Observer interface {
 	// OffsetsChanged is called when after has replaced before.
 	OffsetsChanged(before, after *Offsets)
@@ -27,8 +27,8 @@ func (l *Log) setFailure(e *StorageError) bool {
 	return first
 }
 
-// BytesSince returns how many bytes have become readable with an isolation since an earlier snapshot. ok is false if the
-// snapshots do not tell, or if the limit has gone back.
+// BytesSince returns how many bytes have become readable with an isolation since an earlier snapshot. ok is false if
+// the snapshots do not tell, or if the limit has gone back.
 func (o *Offsets) BytesSince(before *Offsets, i Isolation) (n int64, ok bool) {
 	from, to := before.limit(i), o.limit(i)
 	if from.Offset == to.Offset {

@@ -210,7 +210,8 @@ const blockMax, singleOffsets = 16, 6
 func (s *offsetsBlock) next() *Offsets {
 	if len(s.block) == 0 {
 		size := min(max(1, s.used-singleOffsets+1), blockMax)
-		s.block, s.used = make([]Offsets, size), min(s.used+size, singleOffsets+blockMax)
+		s.block = make([]Offsets, size)
+		s.used = min(s.used+size, singleOffsets+blockMax)
 	}
 	o := &s.block[0]
 	s.block = s.block[1:]
@@ -248,8 +249,8 @@ func (t *recentAppends) find(offset int64) (segment.Place, bool) {
 
 func (w *offsets) clearRecent() { w.recent = nil }
 
-// CleanSegments describes the segments for the cleaner, oldest first. Unlike a CleanerView it takes no lock and does not
-// keep the files from being deleted.
+// CleanSegments describes the segments for the cleaner, oldest first. Unlike a CleanerView it takes no lock and does
+// not keep the files from being deleted.
 func (o *Offsets) CleanSegments() []CleanSegment {
 	list := make([]CleanSegment, len(o.segments))
 	for i, s := range o.segments {
@@ -261,8 +262,8 @@ func (o *Offsets) CleanSegments() []CleanSegment {
 	return list
 }
 
-// SegmentEnd returns the offset after the segment that contains offset, or after the first segment if offset is lower. For
-// the active segment it returns the log end.
+// SegmentEnd returns the offset after the segment that contains offset, or after the first segment if offset is lower.
+// For the active segment it returns the log end.
 func (o *Offsets) SegmentEnd(offset int64) int64 {
 	if i := max(0, o.floor(offset)); i+1 < len(o.segments) {
 		return o.segments[i+1].BaseOffset()

@@ -10,8 +10,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// Earlier releases treated the unsynced tail that a power loss takes as corruption. They listed it in a gregor-losses file of
-// version 0, or kept its torn bytes at the end of a segment. This file turns such tails into gaps.
+// Earlier releases treated the unsynced tail that a power loss takes as corruption. They listed it in a gregor-losses
+// file of version 0, or kept its torn bytes at the end of a segment. This file turns such tails into gaps.
 
 // upgradeLosses reports whether the log must be opened again, because it still has the tails in quarantine.
 func (l *Log) upgradeLosses(torn bool) (reopen bool) {
@@ -53,17 +53,23 @@ func (l *Log) upgradeLosses(torn bool) (reopen bool) {
 		}
 	}
 	if err != nil {
-		l.logger.Warn("cannot turn the offsets that a power loss has taken into a gap; they stay quarantined", "partition", l.partition, "err", err)
+		l.logger.Warn("cannot turn the offsets that a power loss has taken into a gap; they stay quarantined",
+			"partition", l.partition,
+			"err", err)
 		return false
 	}
 	for _, r := range tails {
-		l.logger.Warn("offsets that a power loss has taken are now a gap, which consumers pass", "partition", l.partition, "first", r.First, "last", r.End-1)
+		l.logger.Warn("offsets that a power loss has taken are now a gap, which consumers pass",
+			"partition", l.partition,
+			"first", r.First,
+			"last", r.End-1)
 	}
 	return len(tails) > 0
 }
 
-// wasTail recognizes a range that was the end of the log at a startup: a leader epoch had begun before it, and ends with it.
-// A follower that lost all its records has also lost that epoch, because it stored its epochs only with a flush.
+// wasTail recognizes a range that was the end of the log at a startup: a leader epoch had begun before it, and ends
+// with it. A follower that lost all its records has also lost that epoch, because it stored its epochs only with a
+// flush.
 func (l *Log) wasTail(r checkpoint.Loss) bool {
 	epochs := l.epochs.Entries()
 	inKnownEpoch := len(epochs) > 0 && epochs[0].StartOffset <= r.First

@@ -8,10 +8,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
 )
 
-// A placeholder is a batch that gregor itself has added to a log, and that has no meaning for consumers. It is either a batch
-// without records that stands for lost offsets (record.GapBatch), or a marker without a timestamp, which clears a producer's
-// state and ends no transaction. Replicas, mirrors and backups copy placeholders. Consumers pass over them, because some
-// libraries never get past a response with only an empty batch, and some deliver a marker as a record.
+// A placeholder is a batch that gregor itself has added to a log, and that has no meaning for consumers. It is either a
+// batch without records that stands for lost offsets (record.GapBatch), or a marker without a timestamp, which clears a
+// producer's state and ends no transaction. Replicas, mirrors and backups copy placeholders. Consumers pass over them,
+// because some libraries never get past a response with only an empty batch, and some deliver a marker as a record.
 
 // markerSize is the size of a transaction marker.
 const markerSize = record.HeaderSize + 17
@@ -55,7 +55,8 @@ func mayBePlaceholder(b record.Batch) bool {
 	return b.Count() == 0 && b.ProducerID() < 0 // an empty batch of a producer preserves its sequence
 }
 
-// LeadingPlaceholder reports whether a slice of this log, local or remote, begins with a placeholder, and returns the offset after it.
+// LeadingPlaceholder reports whether a slice of this log, local or remote, begins with a placeholder, and returns the
+// offset after it.
 func (l *Log) LeadingPlaceholder(s segment.Slice) (next int64, found bool) {
 	size := s.First().Size
 	hasPlaceholderSize := size == record.HeaderSize || size == markerSize // spares most fetches the read below
@@ -69,12 +70,14 @@ func (l *Log) LeadingPlaceholder(s segment.Slice) (next int64, found bool) {
 	if !mayBePlaceholder(b) || b.Verify() != nil { // a consumer must not silently pass over a corrupt batch
 		return 0, false
 	}
-	// The cleaner keeps the header of the last batch that it has emptied, with its timestamp. Kafka sends that to consumers.
+	// The cleaner keeps the header of the last batch that it has emptied, with its timestamp. Kafka sends that to
+	// consumers.
 	leftByCleaner := l.Config().Compact && b.MaxTimestamp() >= 0
 	return b.NextOffset(), !leftByCleaner
 }
 
-// placeholderAt reports whether an offset is in a placeholder, and returns the location of the batch that a read finds there.
+// placeholderAt reports whether an offset is in a placeholder, and returns the location of the batch that a read finds
+// there.
 func (l *Log) placeholderAt(o *Offsets, offset int64) (at segment.BatchPosition, found bool, err error) {
 	r := ReadResult{Offsets: o}
 	err = l.read(&r, offset, markerSize, ReadLogEnd, segment.CutFirst, txnindex.ScanPolicy{Short: true})
@@ -119,8 +122,9 @@ func (l *Log) placeholdersBefore(o *Offsets, end int64) int64 {
 	return first
 }
 
-// ConsumerOffsets returns Offsets as a consumer at the offset from sees them. If only placeholders precede the limit of its
-// isolation, the limit is before them, so that a consumer that reads to the end arrives there. It is not lowered below from.
+// ConsumerOffsets returns Offsets as a consumer at the offset from sees them. If only placeholders precede the limit of
+// its isolation, the limit is before them, so that a consumer that reads to the end arrives there. It is not lowered
+// below from.
 func (l *Log) ConsumerOffsets(from int64, upTo Isolation) *Offsets {
 	o := l.offsets.Load()
 	limit := o.Limit(upTo)
@@ -142,7 +146,12 @@ func (l *Log) ConsumerOffsets(from int64, upTo Isolation) *Offsets {
 }
 
 // TryReadAsConsumer is like TryRead, but within ConsumerOffsets. The slice may begin with a placeholder.
-func (l *Log) TryReadAsConsumer(start int64, maxBytes int, upTo Isolation, first segment.FirstBatch) (r ReadResult, err error) {
+func (l *Log) TryReadAsConsumer(
+	start int64,
+	maxBytes int,
+	upTo Isolation,
+	first segment.FirstBatch,
+) (r ReadResult, err error) {
 	r.Offsets = l.ConsumerOffsets(start, upTo)
 	limit := r.Offsets.Limit(upTo)
 	// The log's limit may also have risen meanwhile. A limit above the bound was not lowered for placeholders.
@@ -156,10 +165,11 @@ func (l *Log) TryReadAsConsumer(start int64, maxBytes int, upTo Isolation, first
 	return r, err
 }
 
-// endBeforePlaceholder cuts a slice before a later leader epoch that begins with a placeholder. That is where a new leader
-// writes them after a power loss or a promotion.
+// endBeforePlaceholder cuts a slice before a later leader epoch that begins with a placeholder. That is where a new
+// leader writes them after a power loss or a promotion.
 func (l *Log) endBeforePlaceholder(r *ReadResult) {
-	o, first := r.Offsets, r.Slice.First()
+	o := r.Offsets
+	first := r.Slice.First()
 	epochs := l.epochs.Entries()
 	later := len(epochs)
 	for later > 0 && epochs[later-1].StartOffset > first.BaseOffset {
@@ -178,7 +188,8 @@ func (l *Log) endBeforePlaceholder(r *ReadResult) {
 			return
 		}
 		if found && before > 0 { // an empty slice would keep the consumer from advancing
-			r.Slice, r.Full = r.Slice.Cut(before), true
+			r.Slice = r.Slice.Cut(before)
+			r.Full = true
 			return
 		}
 	}

@@ -19,8 +19,14 @@ type (
 )
 
 // replayProducers returns the producer state at end, from the newest usable snapshot and the batches after it.
-func (l *Log) replayProducers(snapshots *producer.Snapshots, recorded txnindex.Recorded, segments []*segment.Segment, end int64) (*producer.State, error) {
-	state, err := producer.Replay(snapshots, segments, recorded.List(), segments[0].BaseOffset(), end, l.expiryCutoff(l.now()))
+func (l *Log) replayProducers(
+	snapshots *producer.Snapshots,
+	recorded txnindex.Recorded,
+	segments []*segment.Segment,
+	end int64,
+) (*producer.State, error) {
+	cutoff := l.expiryCutoff(l.now())
+	state, err := producer.Replay(snapshots, segments, recorded.List(), segments[0].BaseOffset(), end, cutoff)
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w", l.partition, err)
 	}
@@ -118,7 +124,8 @@ func (l *Log) HasWrittenSince(epoch int32) bool {
 	return ok && latest.Epoch >= epoch
 }
 
-// ForgetProducers removes the matching producers that have no open transaction. It does nothing once HasWrittenSince(epoch) is true.
+// ForgetProducers removes the matching producers that have no open transaction. It does nothing once
+// HasWrittenSince(epoch) is true.
 func (l *Log) ForgetProducers(epoch int32, match func(id int64) bool) error {
 	err := l.prepare()
 	if err != nil {
@@ -143,9 +150,10 @@ func (l *Log) SetProducerIDExpiration(d time.Duration) {
 // unlimited is the expiration time with which producers never expire.
 const unlimited = time.Duration(math.MaxInt64)
 
-// confirmEndLocked writes a snapshot at the log end, in place of earlier ones inside the active segment. Without it, recovery takes
-// a last batch that follows a gap for corrupt, unless the log is compacted. A truncation can leave such a gap, and so can an earlier
-// cleanup.policy. The batch is already written, so an error only loses this protection until the next checkpoint.
+// confirmEndLocked writes a snapshot at the log end, in place of earlier ones inside the active segment. Without it,
+// recovery takes a last batch that follows a gap for corrupt, unless the log is compacted. A truncation can leave such
+// a gap, and so can an earlier cleanup.policy. The batch is already written, so an error only loses this protection
+// until the next checkpoint.
 func (l *Log) confirmEndLocked() {
 	base, end := l.offsets.Load().active().BaseOffset(), l.mu.producers.End
 	if err := l.mu.snapshots.Write(l.mu.producers); err != nil {

@@ -78,8 +78,14 @@ func (l *Log) ScrubPart(c *segment.ScrubCursor, size int64, pace func(bytes int)
 
 func (l *Log) logCorruption(path string, d segment.Damage) {
 	l.MarkChanged()
-	l.logger.Error("corrupt data is quarantined; reads of these offsets fail until the segment is repaired", "partition", l.partition, "file", path, "position", d.Position, "bytes", d.Size,
-		"first", d.First, "end", d.End, "err", d.Err)
+	l.logger.Error("corrupt data is quarantined; reads of these offsets fail until the segment is repaired",
+		"partition", l.partition,
+		"file", path,
+		"position", d.Position,
+		"bytes", d.Size,
+		"first", d.First,
+		"end", d.End,
+		"err", d.Err)
 }
 
 // storeLossesLocked makes gregor-losses list the given ranges and the gaps, or removes the file if there are none.

@@ -19,8 +19,8 @@ type ReadResult struct {
 	// Aborted lists, for ReadCommitted, the aborted transactions that have records in the slice. It may include others.
 	Aborted []segment.AbortedTxn
 
-	// Full means that the slice has records, and that no append would make it longer: it ends at the byte limit, at the end of a
-	// sealed segment, or before a corrupt range.
+	// Full means that the slice has records, and that no append would make it longer: it ends at the byte limit, at the
+	// end of a sealed segment, or before a corrupt range.
 	Full bool
 }
 
@@ -41,9 +41,15 @@ func (l *Log) TryRead(start int64, maxBytes int, upTo Isolation, first segment.F
 }
 
 // PrepareRead runs the scans that a read needs, and returns the read's error. ready is false if TryRead still returns
-// ErrNotReady. pace is called with the number of bytes that a scan has read. It must not sleep, and once it has returned an
-// error to stop the scan, it must keep doing so.
-func (l *Log) PrepareRead(start int64, maxBytes int, upTo Isolation, first segment.FirstBatch, pace func(bytes int) error) (ready bool, err error) {
+// ErrNotReady. pace is called with the number of bytes that a scan has read. It must not sleep, and once it has
+// returned an error to stop the scan, it must keep doing so.
+func (l *Log) PrepareRead(
+	start int64,
+	maxBytes int,
+	upTo Isolation,
+	first segment.FirstBatch,
+	pace func(bytes int) error,
+) (ready bool, err error) {
 	r, err := l.readWith(start, maxBytes, upTo, first, txnindex.ScanPolicy{Pace: pace})
 	r.Slice.Release()
 	r, again := l.TryRead(start, maxBytes, upTo, first)
@@ -51,7 +57,13 @@ func (l *Log) PrepareRead(start int64, maxBytes int, upTo Isolation, first segme
 	return !errors.Is(again, ErrNotReady), err
 }
 
-func (l *Log) readWith(start int64, maxBytes int, upTo Isolation, first segment.FirstBatch, scan txnindex.ScanPolicy) (r ReadResult, err error) {
+func (l *Log) readWith(
+	start int64,
+	maxBytes int,
+	upTo Isolation,
+	first segment.FirstBatch,
+	scan txnindex.ScanPolicy,
+) (r ReadResult, err error) {
 	for {
 		o := l.offsets.Load()
 		r.Offsets = o
@@ -73,7 +85,14 @@ func (l *Log) readWith(start int64, maxBytes int, upTo Isolation, first segment.
 }
 
 // read fills in r, in which only Offsets is set.
-func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, first segment.FirstBatch, scan txnindex.ScanPolicy) error {
+func (l *Log) read(
+	r *ReadResult,
+	start int64,
+	maxBytes int,
+	upTo Isolation,
+	first segment.FirstBatch,
+	scan txnindex.ScanPolicy,
+) error {
 	o := r.Offsets
 	if start < o.LogStart || start > o.End {
 		return ErrOffsetOutOfRange
@@ -189,7 +208,13 @@ func (l *Log) addTransactions(i int, start int64, r *ReadResult, scan txnindex.S
 	}
 	first := max(start, r.Slice.First().BaseOffset)
 	q := txnindex.Query{
-		Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: first, End: upper, Scan: scan,
+		Segments:   o.segments,
+		LastStable: o.LastStable,
+		First:      i,
+		Last:       i,
+		Start:      first,
+		End:        upper,
+		Scan:       scan,
 	}
 	aborted, undecided, err := l.txns.Lookup((*txnLog)(l), &q)
 	if err == nil && len(undecided) > 0 {
@@ -210,7 +235,12 @@ func (l *Log) addTransactions(i int, start int64, r *ReadResult, scan txnindex.S
 
 // endBeforeUndecided ends a slice that was read from offset start before the first batch of an undecided transaction.
 // If that is the first batch of the slice, it returns a *segment.CorruptError.
-func endBeforeUndecided(s *segment.Segment, slice segment.Slice, start int64, undecided []UndecidedTxn) (segment.Slice, error) {
+func endBeforeUndecided(
+	s *segment.Segment,
+	slice segment.Slice,
+	start int64,
+	undecided []UndecidedTxn,
+) (segment.Slice, error) {
 	first := segment.Header{Position: -1}
 	err := s.Headers(slice.Position(), slice.Position()+int64(slice.Size()), func(h segment.Header) bool {
 		hasTxnRecords := h.Transactional && !h.Control
@@ -227,7 +257,11 @@ func endBeforeUndecided(s *segment.Segment, slice segment.Slice, start int64, un
 		return slice, err
 	case first.Position == slice.Position(): // with an empty slice, the consumer would wait forever without an error
 		return slice, &segment.CorruptError{
-			Path: s.Path(segment.LogFile), Position: first.Position, Offset: first.First, Err: errUndecided, End: first.Last + 1,
+			Path:     s.Path(segment.LogFile),
+			Position: first.Position,
+			Offset:   first.First,
+			Err:      errUndecided,
+			End:      first.Last + 1,
 		}
 	}
 	return slice.Cut(int(first.Position - slice.Position())), nil
@@ -245,8 +279,8 @@ func endAfterOffset(s *segment.Segment, slice segment.Slice, offset int64) (segm
 	return slice.Cut(size), err
 }
 
-// prepareIndexes runs before a read looks up offset in s. It returns ErrNotReady if the lookup would wait for a rebuild of
-// the indexes, and scan does not allow that.
+// prepareIndexes runs before a read looks up offset in s. It returns ErrNotReady if the lookup would wait for a rebuild
+// of the indexes, and scan does not allow that.
 func prepareIndexes(s *segment.Segment, offset int64, scan txnindex.ScanPolicy) error {
 	switch {
 	case scan.Short && s.NeedsRebuild(offset):

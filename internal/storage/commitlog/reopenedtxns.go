@@ -27,9 +27,11 @@ func (l *Log) ReopenedTxns(offset int64) ([]Excerpt, error) {
 	if err != nil || len(txns) == 0 {
 		return nil, err
 	}
-	firsts, lowest := map[int64]int64{}, offset
+	firsts := map[int64]int64{}
+	lowest := offset
 	for _, t := range txns {
-		firsts[t.ProducerID], lowest = max(t.FirstOffset, o.LogStart), min(lowest, t.FirstOffset)
+		firsts[t.ProducerID] = max(t.FirstOffset, o.LogStart)
+		lowest = min(lowest, t.FirstOffset)
 	}
 	var list []Excerpt
 	for _, s := range o.segments[max(0, o.floor(lowest)) : o.floor(offset-1)+1] {
@@ -47,7 +49,8 @@ func (l *Log) ReopenedTxns(offset int64) ([]Excerpt, error) {
 // txnsEndingFrom returns the transactions that are open at offset, but not at the log end.
 func (l *Log) txnsEndingFrom(o *Offsets, offset int64) ([]segment.OpenTxn, error) {
 	snapshots := l.snapshotsNow()
-	state, err := producer.Replay(&snapshots, o.segments, l.txns.Recorded().List(), o.segments[0].BaseOffset(), offset, noExpiry)
+	recorded := l.txns.Recorded().List()
+	state, err := producer.Replay(&snapshots, o.segments, recorded, o.segments[0].BaseOffset(), offset, noExpiry)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +83,8 @@ func excerptOf(s *segment.Segment, firsts map[int64]int64, end int64) (Excerpt, 
 			e.Base = b.Batch.BaseOffset()
 		}
 		size := int64(b.Batch.Size())
-		parts, e.Size = append(parts, io.NewSectionReader(segmentReader{s}, b.Position, size)), e.Size+size
+		parts = append(parts, io.NewSectionReader(segmentReader{s}, b.Position, size))
+		e.Size += size
 	}
 	e.Reader = io.MultiReader(parts...)
 	return e, nil

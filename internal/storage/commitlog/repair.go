@@ -22,10 +22,10 @@ var ErrNotRepaired = errors.New("the other replica cannot repair the corrupt ran
 // ErrGap is the ErrNotRepaired for a replica that lacks the offsets too.
 var ErrGap = fmt.Errorf("%w: it lacks these offsets too", ErrNotRepaired)
 
-// Repair rewrites the segment at base, replacing its quarantined ranges by batches from other replicas. Offsets that the
-// source lacks too stay quarantined, as losses. If it lacks all of them, the error is ErrGap and the segment is unchanged.
-// The new segments replace the old one atomically, like the output of compaction, so the cleaner must not run at the same
-// time. beforeSwap lets the caller durably discard what it has derived from the corrupt segment.
+// Repair rewrites the segment at base, replacing its quarantined ranges by batches from other replicas. Offsets that
+// the source lacks too stay quarantined, as losses. If it lacks all of them, the error is ErrGap and the segment is
+// unchanged. The new segments replace the old one atomically, like the output of compaction, so the cleaner must not
+// run at the same time. beforeSwap lets the caller durably discard what it has derived from the corrupt segment.
 func (l *Log) Repair(base int64, source RepairSource, beforeSwap ...func() error) error {
 	return l.repair(base, segmentRepair{source: source}, beforeSwap)
 }
@@ -39,7 +39,8 @@ type Filling struct {
 }
 
 // Rewrite is Repair for an offline tool, which decides what replaces each corrupt range. fill must cover the given
-// offsets in order. The corrupt bytes leave the segment even if nothing replaces them, so the caller must save them first.
+// offsets in order. The corrupt bytes leave the segment even if nothing replaces them, so the caller must save them
+// first.
 func (l *Log) Rewrite(base int64, fill func(first, end int64) iter.Seq2[Filling, error]) error {
 	return l.repair(base, segmentRepair{fillings: fill}, nil)
 }
@@ -58,7 +59,9 @@ func (l *Log) repair(base int64, m segmentRepair, beforeSwap []func() error) err
 		return ErrSegmentsChanged
 	}
 	old := v.Segments[i]
-	m.log, m.logStart, m.compacted = l, v.LogStart, l.Config().Compact
+	m.log = l
+	m.logStart = v.LogStart
+	m.compacted = l.Config().Compact
 	if m.source != nil {
 		err := m.source.probe(old.CorruptRanges(), m.logStart, m.compacted)
 		if err != nil {
@@ -124,8 +127,8 @@ func (l *Log) saveCorruptBytes(s *segment.Segment, d segment.Damage) error {
 	return errors.Join(err, f.Sync(), f.Close(), l.fs.SyncDir(l.Dir()))
 }
 
-// prepareRepairSwap stores what a startup needs after a crash during the swap. gregor-losses then covers both the old and
-// the new segments, which is correct for either, because recovery ignores the offsets that a segment has.
+// prepareRepairSwap stores what a startup needs after a crash during the swap. gregor-losses then covers both the old
+// and the new segments, which is correct for either, because recovery ignores the offsets that a segment has.
 func (l *Log) prepareRepairSwap(v *CleanerView, m *segmentRepair) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,8 +161,8 @@ func lossesOf(segments []*segment.Segment) (merged []checkpoint.Loss) {
 	return merged
 }
 
-// finishRepair removes the repaired offsets from gregor-losses and the obsolete entries from gregor-transactions. If the
-// repair affects producers, it also rebuilds the producer state from the offset first on.
+// finishRepair removes the repaired offsets from gregor-losses and the obsolete entries from gregor-transactions. If
+// the repair affects producers, it also rebuilds the producer state from the offset first on.
 func (l *Log) finishRepair(first int64, m *segmentRepair, replay *earlyReplay) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -176,8 +179,9 @@ func (l *Log) finishRepair(first int64, m *segmentRepair, replay *earlyReplay) e
 	return l.finishReplayLocked(replay)
 }
 
-// FinishRewrite completes a Rewrite that was interrupted before it had removed an obsolete entry from gregor-transactions. The
-// producer state treats that entry as the end of its transaction. The transaction may still be open, so the state is rebuilt.
+// FinishRewrite completes a Rewrite that was interrupted before it had removed an obsolete entry from
+// gregor-transactions. The producer state treats that entry as the end of its transaction. The transaction may still be
+// open, so the state is rebuilt.
 func (l *Log) FinishRewrite(obsolete UndecidedTxn) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -192,8 +196,8 @@ func (l *Log) FinishRewrite(obsolete UndecidedTxn) error {
 	return l.rebuildProducersLocked(o, nil)
 }
 
-// changesProducers reports whether the producer state must be rebuilt after the repair of a batch. Most idempotent batches
-// do not require that, which matters because a rebuild reads the rest of the log.
+// changesProducers reports whether the producer state must be rebuilt after the repair of a batch. Most idempotent
+// batches do not require that, which matters because a rebuild reads the rest of the log.
 func (l *Log) changesProducers(b record.Batch) bool {
 	if b.ProducerID() < 0 {
 		return false

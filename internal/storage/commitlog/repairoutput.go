@@ -11,16 +11,16 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// repairSegmentsMax limits the segments that replace one. In a topic that is no longer compacted, every gap that compaction
-// has left in the source looks like a loss.
+// repairSegmentsMax limits the segments that replace one. In a topic that is no longer compacted, every gap that
+// compaction has left in the source looks like a loss.
 const repairSegmentsMax = 1000
 
 // repairSegmentBytes ends an output segment, because one loss can span more missing segments than fit in one file.
 const repairSegmentBytes = 1 << 30
 
-// A segmentRepair writes new segments from the valid batches of an old one and the batches of a RepairSource. Offsets that
-// stay lost end a segment, because a loss is recognized only between two segments. The output has no corrupt bytes,
-// because recovery trusts the batch headers of a .swap file.
+// A segmentRepair writes new segments from the valid batches of an old one and the batches of a RepairSource. Offsets
+// that stay lost end a segment, because a loss is recognized only between two segments. The output has no corrupt
+// bytes, because recovery trusts the batch headers of a .swap file.
 type segmentRepair struct {
 	log       *Log
 	source    RepairSource
@@ -33,7 +33,7 @@ type segmentRepair struct {
 	lost segment.Damage // the loss after the last batch, if Err is set
 
 	incomplete   []segment.Damage // the old ranges of which some offsets stay lost
-	markersKnown []segment.Damage // those that are restored with every marker that they had, so the batches show all outcomes
+	markersKnown []segment.Damage // those restored with all their markers, so that the batches show all outcomes
 
 	producers bool           // the repair affects the producer state or the outcome of transactions
 	epochs    []int32        // of the repaired batches that the leader epoch cache does not describe
@@ -81,8 +81,11 @@ func (m *segmentRepair) copyIntact(old *segment.Segment, from, to int64) error {
 
 // fill writes the source's batches for the offsets of a corrupt range.
 func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
-	size, count, complete := int64(0), int64(0), true
-	mayHaveGrown, mayLackMarker := false, false
+	size := int64(0)
+	count := int64(0)
+	complete := true
+	mayHaveGrown := false
+	mayLackMarker := false
 	// The source may have deleted the offsets below the log start, and the output already has those below m.next.
 	for p, err := range m.pieces(max(d.First, m.logStart, m.next), d.End) {
 		switch {
@@ -94,7 +97,8 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 			err = boundaryError(p.batch)
 		case p.batch != nil:
 			complete = complete && !givesUp(p.batch, d)
-			size, count = size+int64(p.batch.Size()), count+p.recordCount()
+			size += int64(p.batch.Size())
+			count += p.recordCount()
 			_, hasHorizon := p.batch.DeleteHorizon()
 			mayHaveGrown = mayHaveGrown || hasHorizon
 			if !m.producers && !p.replayed {
@@ -130,8 +134,8 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 	return nil
 }
 
-// givesUp reports whether a batch only covers the offsets of a range whose loss was accepted, so that the corrupt bytes are still all
-// that is left of its records.
+// givesUp reports whether a batch only covers the offsets of a range whose loss was accepted, so that the corrupt bytes
+// are still all that is left of its records.
 func givesUp(b record.Batch, d segment.Damage) bool {
 	isFiller := b.Count() == 0 && b.MaxTimestamp() < 0 && b.ProducerID() < 0
 	return isFiller && d.Size != int64(b.Size()) // a range of the same size has no room for records
@@ -166,8 +170,9 @@ func (p repairPiece) recordCount() int64 {
 	return int64(p.batch.Count())
 }
 
-// recordsIn returns the record count in the first batch header of a corrupt range, or 0 if that header is not plausible.
-// The size alone does not show that a replica has more records: a batch also grows when compaction sets its delete horizon.
+// recordsIn returns the record count in the first batch header of a corrupt range, or 0 if that header is not
+// plausible. The size alone does not show that a replica has more records: a batch also grows when compaction sets its
+// delete horizon.
 func recordsIn(s *segment.Segment, d segment.Damage) (count int64) {
 	d.Size = min(d.Size, record.HeaderSize)
 	err := s.ReadCorruptRange(d, func(b []byte, _ int64) error {

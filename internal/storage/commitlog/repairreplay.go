@@ -8,8 +8,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// An earlyReplay is the producer state that a log will have after a repair, and the inputs that it was computed from. It
-// takes a read of the whole log after the repaired segment, so it is computed before the swap while appends continue.
+// An earlyReplay is the producer state that a log will have after a repair, and the inputs that it was computed from.
+// It takes a read of the whole log after the repaired segment, so it is computed before the swap while appends
+// continue.
 type earlyReplay struct {
 	state       *producer.State
 	recorded    []checkpoint.LostTransaction
@@ -55,8 +56,8 @@ func (l *Log) canContinueLocked(r *earlyReplay, o *Offsets) bool {
 	return slices.Equal(r.recorded, l.txns.Recorded().List()) && slices.Equal(r.losses, lossesOf(o.segments))
 }
 
-// finishReplayLocked brings r up to the log end and makes it the producer state. It replays everything again if an input
-// has changed.
+// finishReplayLocked brings r up to the log end and makes it the producer state. It replays everything again if an
+// input has changed.
 func (l *Log) finishReplayLocked(r *earlyReplay) error {
 	o := l.offsets.Load()
 	if !l.canContinueLocked(r, o) {

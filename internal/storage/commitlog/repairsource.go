@@ -36,7 +36,8 @@ func (source RepairSource) pieces(at, end int64, compacted bool) iter.Seq2[repai
 			if !yield(p, err) || err != nil {
 				return
 			}
-			at, set = p.end, set[len(p.batch):]
+			at = p.end
+			set = set[len(p.batch):]
 		}
 	}
 }
@@ -83,7 +84,8 @@ func firstPiece(set []byte, at, end int64, compacted bool) (repairPiece, error) 
 }
 
 func boundaryError(b record.Batch) error {
-	return fmt.Errorf("%w: its batch with offsets [%d,%d) crosses the boundary of the range", ErrNotRepaired, b.BaseOffset(), b.NextOffset())
+	return fmt.Errorf("%w: its batch with offsets [%d,%d) crosses the boundary of the range",
+		ErrNotRepaired, b.BaseOffset(), b.NextOffset())
 }
 
 // probe returns ErrGap if the source has nothing for the corrupt ranges. It reads no local data, so a loss that is

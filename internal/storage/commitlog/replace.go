@@ -19,7 +19,8 @@ var ErrSegmentsChanged = txnindex.ErrSegmentsChanged
 // caller must pass it to ReplaceSegments or remove it.
 func (l *Log) CreateCleaned(base int64) (*segment.Segment, error) {
 	c := l.segmentConfig(l.config.Load())
-	c.Suffix, c.Preallocate = segment.CleanedSuffix, 0
+	c.Suffix = segment.CleanedSuffix
+	c.Preallocate = 0
 	dir := l.Dir()
 	s, err := segment.Create(l.fs, dir, base, c, l.now())
 	if !errors.Is(err, fs.ErrExist) {
@@ -99,7 +100,11 @@ func (l *Log) replace(v *CleanerView, cleaned, old []*segment.Segment) error {
 			return l.fail("replace segments", err)
 		}
 	}
-	l.logger.Debug("segments replaced", "partition", l.partition, "base", old[0].BaseOffset(), "segments", len(old), "by", len(cleaned))
+	l.logger.Debug("segments replaced",
+		"partition", l.partition,
+		"base", old[0].BaseOffset(),
+		"segments", len(old),
+		"by", len(cleaned))
 	return nil
 }
 

@@ -13,7 +13,12 @@ type retentionInfo struct {
 // expired returns how many of the oldest segments to delete, and the last rule that added any. The rules run in Kafka's
 // order: log start offset, size, time. Each stops at the first segment that it keeps. Segments that reach above the
 // high watermark are kept, and so is an empty active segment.
-func expired(segments []retentionInfo, c *Config, logStart, highWatermark int64, now time.Time) (count int, reason string) {
+func expired(
+	segments []retentionInfo,
+	c *Config,
+	logStart, highWatermark int64,
+	now time.Time,
+) (count int, reason string) {
 	deletable := func(s retentionInfo) bool {
 		committed := s.end <= highWatermark  // otherwise the log start would pass the high watermark
 		emptyActive := s.last && s.size == 0 // another empty segment of the same name would have to replace it
@@ -60,7 +65,12 @@ func beyondSize(segments []retentionInfo, limit int64, deletable func(retentionI
 
 // beyondTime counts the segments whose newest record is too old. A timestamp in the future keeps its segment and all
 // later ones.
-func beyondTime(segments []retentionInfo, retentionMs int64, now time.Time, deletable func(retentionInfo) bool) (count int) {
+func beyondTime(
+	segments []retentionInfo,
+	retentionMs int64,
+	now time.Time,
+	deletable func(retentionInfo) bool,
+) (count int) {
 	if retentionMs < 0 {
 		return 0
 	}

@@ -41,8 +41,8 @@ func (o *Offsets) retentionInfos() (list []retentionInfo, err error) {
 	return list, nil
 }
 
-// retentionInfosAt is retentionInfos for a check that deletes segments. A segment whose timestamp is not confirmed counts
-// as written now, so that no time limit deletes it; see ConfirmExpired.
+// retentionInfosAt is retentionInfos for a check that deletes segments. A segment whose timestamp is not confirmed
+// counts as written now, so that no time limit deletes it; see ConfirmExpired.
 func (o *Offsets) retentionInfosAt(c *Config, now time.Time) ([]retentionInfo, error) {
 	return o.retentionInfosWith(c, now, func(i int) (int64, error) {
 		confirmed := o.segments[i].TimestampConfirmed() // first, because a confirmation can raise the timestamp
@@ -54,11 +54,12 @@ func (o *Offsets) retentionInfosAt(c *Config, now time.Time) ([]retentionInfo, e
 	})
 }
 
-// ConfirmExpired loads the timestamps that DeleteOldSegments needs, and confirms those that are past a time limit. It may
-// read whole segments, so the caller must hold no lock. DeleteOldSegments reports a timestamp that cannot be loaded. A
-// failed confirmation is only logged, so that the other retention rules still apply.
+// ConfirmExpired loads the timestamps that DeleteOldSegments needs, and confirms those that are past a time limit. It
+// may read whole segments, so the caller must hold no lock. DeleteOldSegments reports a timestamp that cannot be
+// loaded. A failed confirmation is only logged, so that the other retention rules still apply.
 func (l *Log) ConfirmExpired(now time.Time) {
-	o, c := l.offsets.Load(), l.config.Load()
+	o := l.offsets.Load()
+	c := l.config.Load()
 	_, _ = o.retentionInfosWith(c, now, func(i int) (int64, error) {
 		s := o.segments[i]
 		largest, err := o.retentionTimestamp(i)
@@ -73,7 +74,9 @@ func (l *Log) ConfirmExpired(now time.Time) {
 		// The error is expected if the log has failed or was closed, or if the segment has left it.
 		if l.Failed() == nil && slices.Contains(l.offsets.Load().segments, s) {
 			l.logger.Warn("cannot read the timestamps of a segment; retention by time keeps it until a read succeeds; check the disk",
-				"partition", l.partition, "segment", s.BaseOffset(), "err", err)
+				"partition", l.partition,
+				"segment", s.BaseOffset(),
+				"err", err)
 		}
 		return unreadTimestamp, nil
 	})
@@ -89,7 +92,11 @@ func (c *Config) pastTimeLimit(ageMs int64) bool {
 
 // retentionInfosWith describes the segments for one check. Unless the log is tiered, it calls timestamp only for the
 // segments that retention.ms deletes, and for the first one that it keeps.
-func (o *Offsets) retentionInfosWith(c *Config, now time.Time, timestamp func(i int) (int64, error)) (list []retentionInfo, err error) {
+func (o *Offsets) retentionInfosWith(
+	c *Config,
+	now time.Time,
+	timestamp func(i int) (int64, error),
+) (list []retentionInfo, err error) {
 	list = o.retentionSizes()
 	byOtherRules := 0
 	if !c.Tiered {
@@ -113,8 +120,9 @@ func (o *Offsets) retentionInfosWith(c *Config, now time.Time, timestamp func(i 
 	return list, nil
 }
 
-// LoadTimestamps reads the largest timestamps that are not known yet, so that a lookup by time need not. It takes no lock
-// of the log, and ends early if stop returns true. It ignores errors, because the next use of a timestamp reports them.
+// LoadTimestamps reads the largest timestamps that are not known yet, so that a lookup by time need not. It takes no
+// lock of the log, and ends early if stop returns true. It ignores errors, because the next use of a timestamp reports
+// them.
 func (l *Log) LoadTimestamps(stop func() bool) {
 	for _, s := range l.offsets.Load().segments {
 		if stop() || l.Failed() != nil {
@@ -126,8 +134,8 @@ func (l *Log) LoadTimestamps(stop func() bool) {
 	}
 }
 
-// ExpiredBelow returns the end of the segments that other values of retention.ms and retention.bytes would delete. It returns 0
-// if there are none, or if a timestamp cannot be read.
+// ExpiredBelow returns the end of the segments that other values of retention.ms and retention.bytes would delete. It
+// returns 0 if there are none, or if a timestamp cannot be read.
 func (l *Log) ExpiredBelow(retentionMs, retentionBytes int64, now time.Time) int64 {
 	o := l.offsets.Load()
 	c := &Config{Delete: l.config.Load().Delete, RetentionMs: retentionMs, RetentionBytes: retentionBytes}

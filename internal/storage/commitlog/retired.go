@@ -42,7 +42,8 @@ func (l *Log) removeLater(segments []*segment.Segment) {
 }
 
 // removeSnapshotsOf removes the producer snapshots at the base offsets of segments that have left the log, without
-// blocking appends. The caller must hold Log.files, which keeps the directory from being renamed. An error fails the log.
+// blocking appends. The caller must hold Log.files, which keeps the directory from being renamed. An error fails the
+// log.
 func (l *Log) removeSnapshotsOf(gone []*segment.Segment) error {
 	for _, s := range gone {
 		l.mu.Lock()

@@ -129,8 +129,8 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 		return l.stepError("seal segment", err)
 	}
 	if l.offsets.recoveryPoint.Load() >= base && !c.syncsInBackground() {
-		// The checkpoint may already be at base, and then recovery would not verify the sealed segment. With background syncs
-		// it does, so that no producer waits here; see recovery.Options.SyncsInBackground.
+		// The checkpoint may already be at base, and then recovery would not verify the sealed segment. With background
+		// syncs it does, so that no producer waits here; see recovery.Options.SyncsInBackground.
 		if err := old.active().Flush(); err != nil {
 			return l.fail("flush sealed segment", err)
 		}
@@ -178,7 +178,8 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 // unlockRolled releases the append lock after an operation that may have rolled the log. It then creates the index
 // files of the new segment, so that other appends do not wait for that.
 func (l *Log) unlockRolled() {
-	needsIndexFiles, active := l.mu.needsIndexFiles, l.offsets.Load().active()
+	needsIndexFiles := l.mu.needsIndexFiles
+	active := l.offsets.Load().active()
 	l.mu.needsIndexFiles = false
 	l.unlockOrHandOver()
 	if needsIndexFiles {

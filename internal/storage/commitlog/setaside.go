@@ -24,8 +24,8 @@ func (l *Log) HasRecordsAfter(epoch int32) bool {
 	return l.epochs.LatestEpoch() > epoch && l.LastRecordEpoch() > epoch
 }
 
-// SegmentTail returns the bytes that a truncation to offset removes from the last segment that it keeps, and a base offset
-// for a file of them. It returns nil if there are none. The log must not change while the caller reads them.
+// SegmentTail returns the bytes that a truncation to offset removes from the last segment that it keeps, and a base
+// offset for a file of them. It returns nil if there are none. The log must not change while the caller reads them.
 func (l *Log) SegmentTail(offset int64) (base int64, tail *io.SectionReader, err error) {
 	o := l.offsets.Load()
 	if offset < o.segments[0].BaseOffset() {
@@ -46,7 +46,8 @@ func (l *Log) TruncateInto(dir string, offset int64) error {
 	return l.truncate(offset, l.moveInto(dir))
 }
 
-// TruncateFullyInto is like TruncateFullyAndStartAt, but moves all segments into another directory of the same file system.
+// TruncateFullyInto is like TruncateFullyAndStartAt, but moves all segments into another directory of the same file
+// system.
 func (l *Log) TruncateFullyInto(dir string, offset int64) error {
 	return l.truncateFully(offset, l.moveInto(dir))
 }

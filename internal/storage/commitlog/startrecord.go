@@ -3,8 +3,8 @@ package commitlog
 // The first entry of leader-epoch-checkpoint records where a log starts. If it is below the first segment, recovery
 // concludes that segments are missing. The file must therefore be written before segments are deleted.
 
-// recordStart writes the leader epochs after the log start offset has risen. A full disk must not prevent a deletion, so
-// after a failed write the log directory stops relying on these files instead.
+// recordStart writes the leader epochs after the log start offset has risen. A full disk must not prevent a deletion,
+// so after a failed write the log directory stops relying on these files instead.
 func (l *Log) recordStart() error {
 	if l.epochs.Sync() == nil || l.disk.OnStaleEpochs == nil {
 		return nil
@@ -22,6 +22,7 @@ func (l *Log) maybeRecordStart() {
 	}
 	if err := l.recordStart(); err != nil {
 		l.logger.Warn("cannot store the log start offset in the leader epochs; after a crash, deleted segments may be reported as missing",
-			"partition", l.partition, "err", err)
+			"partition", l.partition,
+			"err", err)
 	}
 }

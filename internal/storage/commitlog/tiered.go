@@ -65,7 +65,8 @@ func (l *Log) Epochs() []checkpoint.EpochEntry { return l.verifiedEpochs().Entri
 // LacksRemoteEpochs reports whether the log has remote offsets whose leader epochs it does not know, as after the loss
 // of leader-epoch-checkpoint. Such a log cannot tell which remote segments are its own; see AddRemoteEpochs.
 func (l *Log) LacksRemoteEpochs() bool {
-	o, epochs := l.offsets.Load(), l.Epochs()
+	o := l.offsets.Load()
+	epochs := l.Epochs()
 	epochsReachStart := len(epochs) > 0 && epochs[0].StartOffset <= o.LogStart
 	return o.hasRemoteOnly() && !epochsReachStart
 }
@@ -143,7 +144,13 @@ func (l *Log) abortedIn(o *Offsets, start, end int64, scan txnindex.ScanPolicy) 
 			break
 		}
 		q := txnindex.Query{
-			Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: start, End: end, Scan: scan,
+			Segments:   o.segments,
+			LastStable: o.LastStable,
+			First:      i,
+			Last:       i,
+			Start:      start,
+			End:        end,
+			Scan:       scan,
 		}
 		aborted, undecided, err := l.txns.Lookup((*txnLog)(l), &q)
 		if err != nil {
@@ -152,7 +159,11 @@ func (l *Log) abortedIn(o *Offsets, start, end int64, scan txnindex.ScanPolicy) 
 		if len(undecided) > 0 {
 			u := undecided[0]
 			return nil, &segment.CorruptError{
-				Path: s.Path(segment.LogFile), Position: -1, Offset: u.FirstOffset, End: u.EndOffset, Err: errUndecided,
+				Path:     s.Path(segment.LogFile),
+				Position: -1,
+				Offset:   u.FirstOffset,
+				End:      u.EndOffset,
+				Err:      errUndecided,
 			}
 		}
 		list = append(list, aborted...)

@@ -25,7 +25,8 @@ func (r *RemoteState) Validate() error {
 
 func (r *RemoteState) producers() (*producer.State, error) {
 	if r.LogStart < 0 || r.End < r.LogStart {
-		return nil, fmt.Errorf("%w: the remote records end at %d, but the log starts at %d", ErrOffsetOutOfRange, r.End, r.LogStart)
+		return nil, fmt.Errorf("%w: the remote records end at %d, but the log starts at %d",
+			ErrOffsetOutOfRange, r.End, r.LogStart)
 	}
 	state, err := producer.DecodeSnapshot(r.Snapshot, r.End)
 	if err != nil {
@@ -50,7 +51,8 @@ func (l *Log) RestartAfter(r RemoteState) error {
 	l.mu.Lock()
 	if !l.Tiered() {
 		l.mu.Unlock()
-		return fmt.Errorf("%v: cannot start after remote records, because tiered storage is off for the topic or this broker", l.partition)
+		return fmt.Errorf("%v: cannot start after remote records, because tiered storage is off for the topic or this broker",
+			l.partition)
 	}
 	err = l.restartAfterLocked(&r, state)
 	l.mu.Unlock()
@@ -95,7 +97,9 @@ func (l *Log) RestartIncomplete() bool {
 // RemoteState returns the state with which a copy of this log starts at its first segment. LogStart must be below that
 // segment.
 func (l *Log) RemoteState() (RemoteState, error) {
-	epochs, snapshots, o := l.Epochs(), l.snapshotsNow(), l.offsets.Load()
+	epochs := l.Epochs()
+	snapshots := l.snapshotsNow()
+	o := l.offsets.Load()
 	r := RemoteState{LogStart: o.LogStart, End: o.LocalStart(), Epochs: slices.Clone(epochs)}
 	state, err := snapshots.Read(r.End)
 	if err != nil {

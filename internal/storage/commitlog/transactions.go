@@ -33,9 +33,16 @@ func (t *txnLog) Unlock() {
 func (l *Log) txnViewLocked() txnindex.View {
 	o := l.offsets.Load()
 	return txnindex.View{
-		Segments: o.segments, LogStart: o.LocalStart(), Producers: l.mu.producers, Snapshots: &l.mu.snapshots,
-		Cutoff: l.expiryCutoff(l.now()), Compact: l.config.Load().Compact,
-		Partition: l.partition, Logger: l.logger, Failed: l.Failed(), WriteFailed: l.stepError,
+		Segments:    o.segments,
+		LogStart:    o.LocalStart(),
+		Producers:   l.mu.producers,
+		Snapshots:   &l.mu.snapshots,
+		Cutoff:      l.expiryCutoff(l.now()),
+		Compact:     l.config.Load().Compact,
+		Partition:   l.partition,
+		Logger:      l.logger,
+		Failed:      l.Failed(),
+		WriteFailed: l.stepError,
 	}
 }
 

@@ -10,7 +10,8 @@ func (l *Log) TrimCopy(from *Log) error {
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
-	o, c := l.offsets.Load(), l.config.Load()
+	o := l.offsets.Load()
+	c := l.config.Load()
 	// As with retention, only committed records are deleted, or the log start would pass the high watermark.
 	count := o.floor(min(from.Offsets().LocalStart(), o.HighWatermark))
 	if count <= 0 {

@@ -136,7 +136,12 @@ func (l *Log) shrinkLocked(kept []*segment.Segment, end segment.Place) *Offsets 
 }
 
 // truncateFilesLocked disposes of the later segments, newest first, and truncates the new active segment to offset.
-func (l *Log) truncateFilesLocked(active *segment.Segment, later []*segment.Segment, offset int64, dispose disposal) error {
+func (l *Log) truncateFilesLocked(
+	active *segment.Segment,
+	later []*segment.Segment,
+	offset int64,
+	dispose disposal,
+) error {
 	gone := slices.Clone(later)
 	slices.Reverse(gone) // a crash in between must not leave a gap
 	if err := dispose(l.dirLocked(), gone); err != nil {
@@ -284,7 +289,8 @@ func (l *Log) restartLocked(base, logStart int64, dispose disposal) error {
 	l.invalidateSyncsLocked(base)
 	l.uploaded.Store(0)
 	l.mu.unsynced = nil
-	l.mu.producers, l.offsets.data = producer.NewState(base), base
+	l.mu.producers = producer.NewState(base)
+	l.offsets.data = base
 	next := l.offsets.next()
 	next.segments = []*segment.Segment{s}
 	next.end = segment.Place{Offset: base, Segment: s, Position: 0}

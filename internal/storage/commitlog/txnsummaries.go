@@ -14,8 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// This file reads and writes gregor-txn-summaries (txnindex.SummaryFile). The file is never synced, because its checksum
-// detects a torn write and its loss only causes work.
+// This file reads and writes gregor-txn-summaries (txnindex.SummaryFile). The file is never synced, because its
+// checksum detects a torn write and its loss only causes work.
 
 const summaryFileSizeMax = 256 << 20
 
@@ -42,8 +42,8 @@ func (l *Log) VerifyTxnIndexes(pace func(bytes int) error) error {
 	})
 }
 
-// StoreTxnSummaries brings gregor-txn-summaries up to date. It does no I/O if the log has no sealed segment or if nothing
-// has changed since the last call. An error does not fail the log.
+// StoreTxnSummaries brings gregor-txn-summaries up to date. It does no I/O if the log has no sealed segment or if
+// nothing has changed since the last call. An error does not fail the log.
 func (l *Log) StoreTxnSummaries() error {
 	o := l.offsets.Load()
 	// Only synced segments are summarized, because a power loss can still change the others.
@@ -64,7 +64,8 @@ func (l *Log) StoreTxnSummaries() error {
 	if err != nil {
 		return err
 	}
-	path, data := filepath.Join(dir, checkpoint.TxnSummaries), file.Encode()
+	path := filepath.Join(dir, checkpoint.TxnSummaries)
+	data := file.Encode()
 	old, err := vfs.ReadFile(l.fs, path, summaryFileSizeMax)
 	needsNoFile := errors.Is(err, fs.ErrNotExist) && len(file.Segments) == 0
 	current = bytes.Equal(old, data) || needsNoFile
@@ -118,7 +119,10 @@ func (l *Log) sealedSummaries(end int64) (*txnindex.SummaryFile, error) {
 
 func segmentID(segments []*segment.Segment, i int, modified int64) txnindex.SegmentID {
 	return txnindex.SegmentID{
-		Base: segments[i].BaseOffset(), End: segments[i+1].BaseOffset(), Size: segments[i].Size(), Modified: modified,
+		Base:     segments[i].BaseOffset(),
+		End:      segments[i+1].BaseOffset(),
+		Size:     segments[i].Size(),
+		Modified: modified,
 	}
 }
 
@@ -157,7 +161,10 @@ func (l *Log) recallTxnSummaries() {
 		file, err = txnindex.DecodeSummaryFile(data)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		l.logger.Info("ignoring unusable transaction summaries; the transaction indexes will be verified again", "partition", l.partition, "file", path, "err", err)
+		l.logger.Info("ignoring unusable transaction summaries; the transaction indexes will be verified again",
+			"partition", l.partition,
+			"file", path,
+			"err", err)
 	}
 	if err != nil {
 		return

@@ -35,8 +35,8 @@ var ErrNoLeaderEpoch = errors.New("its records have no leader epoch, as in messa
 
 // NextUpload returns the segment that contains the offset from, or the log start if that is higher, provided that it is
 // due: it is sealed, ends at or below the last stable offset, and the copy lag has passed. Otherwise, and if copying is
-// disabled, it returns nil. It reads the whole segment unless ctx ends, and rebuilds indexes and the producer snapshot as
-// needed. A segment with corrupt batches is quarantined, and the error matches segment.ErrCorrupt until it has been
+// disabled, it returns nil. It reads the whole segment unless ctx ends, and rebuilds indexes and the producer snapshot
+// as needed. A segment with corrupt batches is quarantined, and the error matches segment.ErrCorrupt until it has been
 // repaired.
 func (l *Log) NextUpload(ctx context.Context, from int64, now time.Time) (*Upload, error) {
 	// A view takes the append lock, so it is taken only if a segment is due. The check is then repeated on the view.
@@ -65,7 +65,8 @@ func (l *Log) NextUpload(ctx context.Context, from int64, now time.Time) (*Uploa
 
 // dueSegment returns the position of the segment that NextUpload returns, or -1.
 func (l *Log) dueSegment(o *Offsets, from int64, now time.Time) (int, error) {
-	c, i := l.config.Load(), max(0, o.floor(max(from, o.LogStart)))
+	c := l.config.Load()
+	i := max(0, o.floor(max(from, o.LogStart)))
 	uploads := c.Tiered && !c.CopyDisabled
 	isActive := i+1 == len(o.segments)
 	if !uploads || isActive {
@@ -103,11 +104,16 @@ func sizeOf(segments []*segment.Segment) (size int64) {
 
 // describeUpload verifies the segment at position i of the upload's view, and fills in u.
 func (l *Log) describeUpload(ctx context.Context, u *Upload, i int) error {
-	o, s := u.view.offsets, u.view.Segments[i]
+	o := u.view.offsets
+	s := u.view.Segments[i]
 	if len(s.CorruptRanges()) > 0 { // a retry must not read the whole segment again
 		d := s.CorruptRanges()[0]
 		return &segment.CorruptError{
-			Path: s.Path(segment.LogFile), Position: d.Position, Offset: d.First, End: d.End, Err: d.Err,
+			Path:     s.Path(segment.LogFile),
+			Position: d.Position,
+			Offset:   d.First,
+			End:      d.End,
+			Err:      d.Err,
 		}
 	}
 	startsLater := func(e checkpoint.EpochEntry) bool { return e.StartOffset >= s.Next }
@@ -131,7 +137,8 @@ func (l *Log) describeUpload(ctx context.Context, u *Upload, i int) error {
 		return err
 	}
 	snapshots := l.snapshotsNow()
-	state, err := producer.Replay(&snapshots, o.segments[:i+1], l.txns.Recorded().List(), o.segments[0].BaseOffset(), s.Next, noExpiry)
+	recorded := l.txns.Recorded().List()
+	state, err := producer.Replay(&snapshots, o.segments[:i+1], recorded, o.segments[0].BaseOffset(), s.Next, noExpiry)
 	if err != nil {
 		return err
 	}
@@ -140,13 +147,22 @@ func (l *Log) describeUpload(ctx context.Context, u *Upload, i int) error {
 		return err
 	}
 	u.Segment = remote.Segment{
-		Partition: remote.Partition{Topic: l.partition.Topic, TopicID: l.TopicID(), Index: l.partition.Partition},
-		Start:     s.BaseOffset(), End: s.Next - 1, MaxTimestamp: largest, Size: s.Bytes,
-		Epochs: epochsFrom(epochs, s.BaseOffset()), TxnIndexEmpty: len(aborted) == 0,
+		Partition:     remote.Partition{Topic: l.partition.Topic, TopicID: l.TopicID(), Index: l.partition.Partition},
+		Start:         s.BaseOffset(),
+		End:           s.Next - 1,
+		MaxTimestamp:  largest,
+		Size:          s.Bytes,
+		Epochs:        epochsFrom(epochs, s.BaseOffset()),
+		TxnIndexEmpty: len(aborted) == 0,
 	}
 	u.Files = remote.Files{
-		Log: segmentReader{s.Segment}, OffsetIndex: indexes.Offsets, TimeIndex: indexes.Times, TxnIndex: segment.EncodeAborted(aborted),
-		ProducerSnapshot: state.Encode(), LeaderEpochs: checkpoint.EncodeEpochs(epochs), Outcomes: outcomes,
+		Log:              segmentReader{s.Segment},
+		OffsetIndex:      indexes.Offsets,
+		TimeIndex:        indexes.Times,
+		TxnIndex:         segment.EncodeAborted(aborted),
+		ProducerSnapshot: state.Encode(),
+		LeaderEpochs:     checkpoint.EncodeEpochs(epochs),
+		Outcomes:         outcomes,
 	}
 	return nil
 }
@@ -195,7 +211,8 @@ func (l *Log) outcomes(o *Offsets, i int, open []segment.OpenTxn) ([]remote.Outc
 		// An abort with its marker below end belongs to an earlier transaction of the producer.
 		abortsTxn := func(a segment.AbortedTxn) bool { return a.ProducerID == t.ProducerID && a.LastOffset >= end }
 		if n := slices.IndexFunc(aborted, abortsTxn); n >= 0 {
-			list[k].LastOffset, list[k].Aborted = aborted[n].LastOffset, true
+			list[k].LastOffset = aborted[n].LastOffset
+			list[k].Aborted = true
 		} else {
 			committed[t.ProducerID] = &list[k]
 		}
@@ -207,7 +224,8 @@ func (l *Log) outcomes(o *Offsets, i int, open []segment.OpenTxn) ([]remote.Outc
 		}
 		err := s.Headers(0, s.Size(), func(h segment.Header) bool {
 			if t := committed[h.ProducerID]; t != nil && h.Control {
-				t.LastOffset, t.Whole = h.Last, !continued[h.ProducerID]
+				t.LastOffset = h.Last
+				t.Whole = !continued[h.ProducerID]
 				delete(committed, h.ProducerID)
 			} else if t != nil {
 				continued[h.ProducerID] = true
@@ -258,18 +276,20 @@ type UploadLag struct {
 	Segments  int       // sealed segments
 	Bytes     int64     // of those segments
 	OnlyLocal int64     // bytes of all segments that begin above the tiered end, for retention.bytes
-	Oldest    time.Time // when the oldest of the records, also in the active segment, was written; zero if there is none
+	Oldest    time.Time // when the oldest of the records, also in the active segment, was written; zero if none
 }
 
 // UploadLag returns what is left to upload.
 func (l *Log) UploadLag() (lag UploadLag) {
-	o, end := l.offsets.Load(), l.TieredEnd()
+	o := l.offsets.Load()
+	end := l.TieredEnd()
 	firstPending := max(end+1, o.LogStart)
 	hasPending := firstPending < o.End // the active segment may have only records that are deleted or uploaded
 	for i := max(0, o.floor(firstPending)); i < len(o.segments); i++ {
 		s := o.segments[i]
 		if s != o.active() {
-			lag.Segments, lag.Bytes = lag.Segments+1, lag.Bytes+s.Size()
+			lag.Segments++
+			lag.Bytes += s.Size()
 		}
 		if s.BaseOffset() > end {
 			lag.OnlyLocal += s.Size()
