@@ -419,6 +419,9 @@ func (l *Log) assignEpochs(set []byte, mirrored bool) {
 
 // writeLocked rolls the log if necessary, writes the set, and publishes the new log end.
 func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
+	if invariant.Enabled() {
+		invariant.Assert(l.offsets.Load().checkAppend(s))
+	}
 	if err := l.maybeRollLocked(s, c); err != nil {
 		return AppendInfo{}, err
 	}

@@ -3,6 +3,9 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 )
 
 // Check reads the whole log and reports every broken invariant. It checks the framing, checksums, offsets and indexes
@@ -58,6 +61,111 @@ func (o *Offsets) checkEnd() error {
 	}
 	if active := o.active(); o.end.Segment != active || o.end.Position != active.Size() {
 		return fmt.Errorf("log end is at byte %d, but the active segment has %d bytes", o.end.Position, active.Size())
+	}
+	return nil
+}
+
+// checkAppend states the invariant of every append: the set has no offset that the log has already assigned.
+func (o *Offsets) checkAppend(s *stampedSet) error {
+	if s.first < o.End {
+		return fmt.Errorf("append of offsets %d to %d to a log that ends at %d", s.first, s.last, o.End)
+	}
+	return nil
+}
+
+// checkGapsPassed states the invariant of accepting gaps: the log then ends at or above the end of each pending gap
+// that it still has, so that no new record gets the offset of a lost one.
+func (o *Offsets) checkGapsPassed(holes []checkpoint.Loss, tail checkpoint.Loss) error {
+	for _, g := range append(slices.Clip(holes), tail) {
+		if g.End > o.End {
+			return fmt.Errorf("gap [%d,%d) is accepted, but the log ends at %d", g.First, g.End, o.End)
+		}
+	}
+	return nil
+}
+
+// checkCoverageLocked states the invariant of raising the recovery point: no sealed segment that is older than those of
+// the job is still unsynced. It holds only if the log was not truncated during the job.
+func (j *syncJob) checkCoverageLocked() error {
+	sealedEnd := j.end
+	if j.active != nil {
+		sealedEnd = j.active.BaseOffset() // a roll during the job lists that segment again, for its indexes
+	}
+	for _, s := range j.log.mu.unsynced {
+		if s.BaseOffset() < sealedEnd {
+			return fmt.Errorf("recovery point rises to %d, but segment %d is not synced", j.end, s.BaseOffset())
+		}
+	}
+	return nil
+}
+
+// checkDeletion states the invariant of deleting the count oldest segments of o: they are those that were selected in
+// seen, and all their records were committed then. The high watermark of o does not count, because a follower may have
+// lowered it since.
+func (o *Offsets) checkDeletion(seen *Offsets, count int) error {
+	if count == 0 {
+		return nil
+	}
+	if !slices.Equal(o.segments[:count], seen.segments[:count]) {
+		return fmt.Errorf("the %d oldest segments have changed since they were selected for deletion", count)
+	}
+	// A follower may have rolled to a base offset above the log end, for a batch that it then failed to append.
+	end := min(o.segments[count].BaseOffset(), o.End)
+	if end > seen.HighWatermark {
+		return fmt.Errorf("deletion of the offsets below %d, but the high watermark was %d", end, seen.HighWatermark)
+	}
+	return nil
+}
+
+// checkLocalDeletion states the invariant of local retention: each segment that leaves the disk is below the log start
+// offset or in remote storage. uploaded is the offset after the records that are known to be there.
+func (o *Offsets) checkLocalDeletion(leaving []retentionInfo, uploaded int64) error {
+	for _, s := range leaving {
+		if s.end > max(o.LogStart, uploaded) {
+			return fmt.Errorf("local retention deletes the only copy of [%d,%d): log start %d, uploaded below %d",
+				s.base, s.end, o.LogStart, uploaded)
+		}
+	}
+	return nil
+}
+
+// checkTruncationLocked states the invariant for removing the bytes from offset on: the published offsets, the recovery
+// point, the leader epochs and the producer snapshots no longer show records there. Otherwise a reader would get
+// removed bytes, or a crash would turn the truncation into a loss.
+func (l *Log) checkTruncationLocked(offset int64) error {
+	if end := l.offsets.Load().End; end > offset {
+		return fmt.Errorf("truncation to %d, but readers see the log end %d", offset, end)
+	}
+	if synced := l.RecoveryPoint(); synced > offset {
+		return fmt.Errorf("truncation to %d, but the recovery point is %d", offset, synced)
+	}
+	if e, ok := l.epochs.Latest(); ok && e.StartOffset >= offset {
+		return fmt.Errorf("truncation to %d, but leader epoch %d starts at %d", offset, e.Epoch, e.StartOffset)
+	}
+	if slices.ContainsFunc(l.mu.snapshots.Offsets, func(at int64) bool { return at > offset }) {
+		return fmt.Errorf("truncation to %d, but there are producer snapshots at %v", offset, l.mu.snapshots.Offsets)
+	}
+	return nil
+}
+
+// checkNothingLeftLocked states the invariant of a full truncation: the new log inherits no leader epoch and no
+// producer snapshot from the old one, because it may use the same offsets for other records.
+func (l *Log) checkNothingLeftLocked() error {
+	epochs := l.epochs.Entries()
+	snapshots := l.mu.snapshots.Offsets
+	if len(epochs) > 0 || len(snapshots) > 0 {
+		return fmt.Errorf("a full truncation has left leader epochs %v and producer snapshots %v", epochs, snapshots)
+	}
+	return nil
+}
+
+// checkStable states the invariant of an upload: the segment is sealed, and all its records are committed and in no
+// open transaction. The remote copy may become the only one, and is never changed.
+func (u *Upload) checkStable() error {
+	v := u.view
+	if u.Segment.End >= min(v.LastStable, v.Active().BaseOffset()) {
+		return fmt.Errorf("upload of offsets %d to %d: last stable offset %d, active segment %d",
+			u.Segment.Start, u.Segment.End, v.LastStable, v.Active().BaseOffset())
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -281,6 +282,9 @@ func (j *syncJob) finish() {
 	// The offsets below j.end may now belong to other records, which the job has not synced.
 	if j.truncations != l.mu.truncations {
 		return
+	}
+	if invariant.Enabled() {
+		invariant.Assert(j.checkCoverageLocked())
 	}
 	l.offsets.synced(j.end)
 	if j.active != nil && l.offsets.hasUnsynced() { // the remaining records were appended during the sync

@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // Records that a power loss takes before they are synced leave gaps, which readers pass. A gap is pending from recovery
@@ -223,6 +224,9 @@ func (l *Log) acceptGapsLocked(leaderEpoch int32, c *Config) error {
 	}
 	if err := l.fillLocked(end, leaderEpoch, c); err != nil {
 		return err
+	}
+	if invariant.Enabled() {
+		invariant.Assert(l.offsets.Load().checkGapsPassed(holes, g.tail))
 	}
 	g = g.settled()
 	g.skipped = append(g.skipped, holes...)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -115,6 +116,9 @@ func (l *Log) planLocalRetention(
 	count, reason, roll = o.leavingDisk(infos, c, uploaded, now)
 	if limit != nil && count > 0 {
 		count, reason, _ = o.leavingDisk(infos, c, min(uploaded, (*limit)(infos[count-1].end)), now)
+	}
+	if invariant.Enabled() {
+		invariant.Assert(o.checkLocalDeletion(infos[:count], uploaded))
 	}
 	// If all segments are deleted, the roll writes the snapshot for the new one.
 	deletesSome := count > 0 && count < len(infos)

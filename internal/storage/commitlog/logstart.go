@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -222,6 +223,9 @@ func (l *Log) dropOldestLocked(seen *Offsets, count int, c *Config) ([]*segment.
 		default:
 			return nil, err
 		}
+	}
+	if invariant.Enabled() {
+		invariant.Assert(o.checkDeletion(seen, count))
 	}
 	gone := slices.Clone(o.segments[:count])
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool { return slices.Contains(gone, s) })

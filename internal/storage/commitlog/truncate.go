@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // PrepareTruncation lowers the recovery point and the high watermark to offset. The caller must write both to their
@@ -142,6 +143,9 @@ func (l *Log) truncateFilesLocked(
 	offset int64,
 	dispose disposal,
 ) error {
+	if invariant.Enabled() {
+		invariant.Assert(l.checkTruncationLocked(offset))
+	}
 	gone := slices.Clone(later)
 	slices.Reverse(gone) // a crash in between must not leave a gap
 	if err := dispose(l.dirLocked(), gone); err != nil {
@@ -281,6 +285,9 @@ func (l *Log) restartLocked(base, logStart int64, dispose disposal) error {
 	l.logger.Debug("log truncated fully", "partition", l.partition, "from", o.End, "to", base)
 	if err := l.removeAllLocked(o, dispose); err != nil {
 		return err
+	}
+	if invariant.Enabled() {
+		invariant.Assert(l.checkNothingLeftLocked())
 	}
 	s, err := l.createCompleteLocked(base, l.config.Load())
 	if err != nil {

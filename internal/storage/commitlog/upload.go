@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // An Upload is a verified, sealed segment. Its file stays readable until Release, even if it leaves the log.
@@ -59,6 +60,9 @@ func (l *Log) NextUpload(ctx context.Context, from int64, now time.Time) (*Uploa
 	if err != nil {
 		v.Release()
 		return nil, fmt.Errorf("%v: cannot upload segment %d: %w", l.partition, v.Segments[i].BaseOffset(), err)
+	}
+	if invariant.Enabled() {
+		invariant.Assert(u.checkStable())
 	}
 	return u, nil
 }
