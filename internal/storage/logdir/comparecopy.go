@@ -31,21 +31,24 @@ func (c *comparer) compareAt(offset int64) (next int64, err error) {
 	c.copiedSet, copiedErr = readSet(c.copied, offset, c.copiedSet)
 	switch {
 	case liveErr != nil && !errors.Is(liveErr, record.ErrCorrupt):
-		return offset, liveErr
+		return offset, liveErr // a failed read says nothing about the contents
 	case copiedErr != nil && !isCorruptLog(copiedErr):
+		// The same holds for the copy, except that a missing or invalid file counts as a difference.
 		return offset, copiedErr
 	case liveErr != nil || copiedErr != nil:
+		// A log without a quarantined range at this offset gives 0, so the logs then differ.
 		next = min(quarantineEnd(liveErr), quarantineEnd(copiedErr))
 	case len(c.copiedSet) > 0:
 		next = commonEnd(c.liveSet, c.copiedSet)
 	default: // the copy ends with a gap
+		// The logs are equal only as far as the live log has no batch either.
 		next = c.live.Offsets().End
 		first, err := record.First(c.liveSet)
 		if err == nil {
 			next = first.BaseOffset()
 		}
 	}
-	if next <= offset {
+	if next <= offset { // nothing at this offset is equal
 		return offset, fmt.Errorf("%w at offset %d", errCopyDiffers, offset)
 	}
 	return next, nil
@@ -78,7 +81,8 @@ func commonEnd(a, b []byte) (end int64) {
 		if err != nil || !bytes.HasPrefix(b, batch) {
 			break
 		}
-		b, end = b[batch.Size():], batch.NextOffset()
+		b = b[batch.Size():]
+		end = batch.NextOffset()
 	}
 	return end
 }
@@ -86,6 +90,7 @@ func commonEnd(a, b []byte) (end int64) {
 // checkComplete checks what reads do not show: that the copy starts early enough, and that its open files still exist.
 func checkComplete(fsys vfs.FS, live, copied *commitlog.Log) error {
 	start := copied.Offsets().LocalStart()
+	// The promotion would lose the oldest records of the live log.
 	if start > live.Offsets().LocalStart() {
 		return fmt.Errorf("%w: it starts at offset %d", errCopyDiffers, start)
 	}
@@ -93,6 +98,8 @@ func checkComplete(fsys vfs.FS, live, copied *commitlog.Log) error {
 		if s.Size == 0 {
 			continue
 		}
+		// A file that was removed externally stays readable through its descriptor, but its records would be lost at a
+		// restart.
 		_, err := fsys.Stat(filepath.Join(copied.Dir(), segment.Name(s.BaseOffset, segment.LogFile, "")))
 		if errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w: %w", errCopyDiffers, err)

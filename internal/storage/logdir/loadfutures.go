@@ -29,29 +29,38 @@ func (l *loader) loadFutures(ctx context.Context, dirs []*dir, found []listing) 
 func (l *loader) loadFuture(d *dir, at FoundPartition) error {
 	m, p := l.m, at.Partition
 	live, ok := m.registry.entry(p)
+	// A move needs a source in another log directory.
 	if !ok || live.dir == d {
 		return l.setAsideOrphan(d, at)
 	}
 	o := m.logOptions(d, p, live.log.TopicID(), live.log.Config())
-	o.Dir, o.Clean = at.Path, d.startedClean
+	o.Dir = at.Path
+	o.Clean = d.startedClean
 	d.setCheckpointOffsets(&o, p)
 	log, err := m.openLog(o)
 	switch {
 	case errors.Is(err, commitlog.ErrStopped):
-		return nil
+		return nil // startup was canceled, and the log stays parked
 	case isCorruptLog(err):
-		return l.restartMove(d, at, live, discard.Unmatched, "the future log of an interrupted move cannot be opened: "+err.Error())
+		return l.restartMove(d, at, live, discard.Unmatched,
+			"the future log of an interrupted move cannot be opened: "+err.Error())
 	case err != nil:
 		return err
 	case log.Offsets().End > live.log.Offsets().End:
+		// The copy has records that the live log lacks, and continuing the move would truncate them.
 		_ = log.Close() // its files are kept in any state
-		return l.restartMove(d, at, live, discard.Diverged, "the future log of an interrupted move was longer than the log")
+		return l.restartMove(d, at, live, discard.Diverged,
+			"the future log of an interrupted move was longer than the log")
 	}
 	d.loaded(log)
-	m.logger.Info("resuming move between log directories", "partition", p, "from", live.dir.path, "to", d.path, "offset", log.Offsets().End)
+	m.logger.Info("resuming move between log directories",
+		"partition", p,
+		"from", live.dir.path,
+		"to", d.path,
+		"offset", log.Offsets().End)
 	var state verification
 	state.found.Store(true)
-	return m.mover.putFuture(p, entry{log, d, -1}, &state)
+	return m.mover.putFuture(p, newEntry(log, d), &state)
 }
 
 // restartMove sets a future log aside and begins a new one.
@@ -63,8 +72,8 @@ func (l *loader) restartMove(d *dir, at FoundPartition, live entry, reason disca
 	return l.m.mover.begin(at.Partition, live, d, &verification{})
 }
 
-// setAsideOrphan sets aside a future log that has no live log in another log directory, because it may be the last copy.
-// If its partition has left this broker, it gets the same reason as a live log would.
+// setAsideOrphan sets aside a future log that has no live log in another log directory, because it may be the last
+// copy. If its partition has left this broker, it gets the same reason as a live log would.
 func (l *loader) setAsideOrphan(d *dir, at FoundPartition) error {
 	if discard.ReadEntry(l.m.cfg.FS, at.Path, discard.Note{}).Empty() {
 		l.m.logger.Warn("ignoring empty future log because the source of its move is not loaded", "dir", at.Path)
@@ -75,5 +84,6 @@ func (l *loader) setAsideOrphan(d *dir, at FoundPartition) error {
 		l.m.readTopicID(&at)
 		why = l.o.Decide(at)
 	}
-	return l.m.renameAside(d, at.Partition, at.Path, cmp.Or(why.Kind, discard.Unmatched), "the future log of an interrupted move has lost its source")
+	return l.m.renameAside(d, at.Partition, at.Path, cmp.Or(why.Kind, discard.Unmatched),
+		"the future log of an interrupted move has lost its source")
 }

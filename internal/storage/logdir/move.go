@@ -37,6 +37,7 @@ func (v *mover) cancel(p topic.Partition) error {
 	return v.host.discard(e)
 }
 
+// begin creates an empty future log in target and registers it.
 func (v *mover) begin(p topic.Partition, live entry, target *dir, state *verification) error {
 	name, err := futureName(v.random, p)
 	if err != nil {
@@ -48,7 +49,7 @@ func (v *mover) begin(p topic.Partition, live entry, target *dir, state *verific
 		return err
 	}
 	v.logger.Info("started move between log directories", "partition", p, "from", live.dir.path, "to", target.path)
-	if err := v.putFuture(p, entry{l, target, -1}, state); err != nil {
+	if err := v.putFuture(p, newEntry(l, target), state); err != nil {
 		l.Abandon()
 		return err
 	}
@@ -61,36 +62,47 @@ func (v *mover) begin(p topic.Partition, live entry, target *dir, state *verific
 func (v *mover) promote(p topic.Partition, verified *commitlog.Log) (*commitlog.Log, error) {
 	leave, err := v.host.change(p)
 	if err != nil {
-		return nil, nil
+		return nil, nil // the manager is closed, and the next startup resumes the move
 	}
 	defer leave()
 	future, moving := v.registry.future(p)
 	live, ok := v.registry.entry(p)
+	// The comparison ran without the partition's lock. Meanwhile the partition may have been deleted, or the move may
+	// have been replaced by one whose copy was not compared.
 	sameMove := moving && ok && future.log == verified
-	if !sameMove || future.log.Offsets().End != live.log.Offsets().End {
+	if !sameMove {
 		return nil, nil
+	}
+	if future.log.Offsets().End != live.log.Offsets().End {
+		return nil, nil // the live log changed before appends were blocked
 	}
 	if err := v.nameCopy(p, live, future); err != nil {
 		v.host.failSoon(future.dir, err)
 		return nil, err
 	}
+	// The copy is durable under the plain name by now, so startup finds a complete log after a crash at any later step.
 	if err := v.host.discard(live); err != nil {
 		return nil, err
 	}
 	v.registry.promote(p)
 	v.forgetVerification(future.log)
-	v.cleaner.Resume(p)
+	v.cleaner.Resume(p) // putFuture has paused it
+	// The move is complete even if this fails, because startup accepts a marked directory that is the only one.
 	if err := v.unmark(future.dir.file(p.String())); err != nil {
 		v.host.failSoon(future.dir, err)
 	}
 	live.dir.markGone(p) // again, because the old log was still registered when discard ran
-	v.logger.Info("completed move between log directories", "partition", p, "from", live.dir.path, "to", future.dir.path)
+	v.logger.Info("completed move between log directories",
+		"partition", p,
+		"from", live.dir.path,
+		"to", future.dir.path)
 	return future.log, nil
 }
 
 // nameCopy flushes a complete copy, marks it, and renames it to the partition's plain name.
 func (v *mover) nameCopy(p topic.Partition, live, future entry) error {
 	o := live.log.Offsets()
+	// The high watermark comes first, because the log start offset cannot be raised above it.
 	future.log.SetHighWatermark(o.HighWatermark)
 	if err := future.log.IncrementLogStart(o.LogStart); err != nil {
 		return err
@@ -107,6 +119,7 @@ func (v *mover) nameCopy(p topic.Partition, live, future entry) error {
 	if err := v.cleaner.CopyState(p, live.dir.path, future.dir.path); err != nil {
 		return err
 	}
+	// The mark precedes the rename. Without it, startup could not tell the two directories apart, and would fail.
 	if err := vfs.WriteFileAtomic(v.fs, filepath.Join(future.log.Dir(), checkpoint.CopyMarker), nil); err != nil {
 		return err
 	}
@@ -116,6 +129,7 @@ func (v *mover) nameCopy(p topic.Partition, live, future entry) error {
 	return v.fs.SyncDir(future.dir.path)
 }
 
+// unmark durably removes gregor-copy from the directory of a promoted copy.
 func (v *mover) unmark(dir string) error {
 	if err := v.fs.Remove(filepath.Join(dir, checkpoint.CopyMarker)); err != nil {
 		return err
@@ -136,21 +150,31 @@ func (v *mover) resolveCopies(dirs []*dir, found []listing) {
 	}
 	for i, d := range dirs {
 		found[i].live = slices.DeleteFunc(found[i].live, func(at FoundPartition) bool {
-			if d.failure() != nil || found[i].states[at.Partition] != nil || !v.isMarked(at.Path) {
+			if d.failure() != nil {
+				return false
+			}
+			closedAsLiveLog := found[i].states[at.Partition] != nil // this saves a stat for each log
+			if closedAsLiveLog || !v.isMarked(at.Path) {
 				return false
 			}
 			var err error
 			gone := true
 			switch {
 			case count[at.Partition] > 1:
+				// The old log was not renamed yet, so it is still the partition's log.
 				at.Path, err = v.renameBack(d, at)
 				found[i].future = append(found[i].future, at)
 			case v.dirs.someOffline():
-				v.logger.Error("partition is not loaded because its move was interrupted and its current log may be in an offline log directory", "dir", at.Path)
+				// The old log may have accepted records after the copy was marked, so the copy must not be served.
+				v.logger.Error("partition is not loaded because its move was interrupted and its current log may be in an offline log directory",
+					"dir", at.Path)
 				d.park(at.Partition, at.Path, ErrMayExist)
 			default:
-				v.logger.Info("completed interrupted move between log directories", "partition", at.Partition, "dir", at.Path)
-				gone, err = false, v.unmark(at.Path)
+				v.logger.Info("completed interrupted move between log directories",
+					"partition", at.Partition,
+					"dir", at.Path)
+				gone = false
+				err = v.unmark(at.Path)
 			}
 			if err != nil {
 				v.host.loadFailed(d, err)

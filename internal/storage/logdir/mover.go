@@ -35,8 +35,8 @@ type mover struct {
 	pace  throttle.Throttler // shared by all moves
 	woken chan struct{}      // capacity 1; signals that there may be something to copy
 
-	// steps has a lock for each partition. It is held from the read of records until their append to the copy, and while
-	// a log and its copy are truncated.
+	// steps has a lock for each partition. It is held from the read of records until their append to the copy, and
+	// while a log and its copy are truncated.
 	steps partitionLocks
 
 	// mu guards the two maps, but not the verifications themselves. A partition is in busy while one goroutine runs a
@@ -73,8 +73,14 @@ type moverHost interface {
 }
 
 func (v *mover) init(m *Manager) {
-	v.host, v.registry, v.dirs = m, &m.registry, &m.dirs
-	v.fs, v.cleaner, v.logger, v.replaceLog, v.onMoved = m.cfg.FS, m.cfg.Cleaner, m.logger, m.cfg.ReplaceLog, m.cfg.OnMoved
+	v.host = m
+	v.registry = &m.registry
+	v.dirs = &m.dirs
+	v.fs = m.cfg.FS
+	v.cleaner = m.cfg.Cleaner
+	v.logger = m.logger
+	v.replaceLog = m.cfg.ReplaceLog
+	v.onMoved = m.cfg.OnMoved
 	v.random = m.cfg.Random
 	v.woken = make(chan struct{}, 1)
 	v.mu.busy = make(map[topic.Partition]bool)
@@ -164,28 +170,41 @@ func (v *mover) round(ctx context.Context, p topic.Partition) bool {
 	future, moving := v.registry.future(p)
 	live, ok := v.registry.entry(p)
 	state := v.verificationOf(future.log)
-	if !moving || !ok || state == nil {
+	if !moving || !ok || state == nil { // the move has ended since the caller listed it
 		return false
 	}
 	progress, err := v.advance(ctx, live.log, future.log, state)
 	if errors.Is(err, errCopyDiffers) {
 		err = v.reject(future, err)
 	}
+	// An error during shutdown is expected, and a failed log has reported its failure itself.
 	if err != nil && ctx.Err() == nil && future.log.Failed() == nil {
-		v.logger.Warn("move between log directories is stalled; will retry", "partition", p, "to", future.dir.path, "offset", future.log.Offsets().End, "err", err)
+		v.logger.Warn("move between log directories is stalled; will retry",
+			"partition", p,
+			"to", future.dir.path,
+			"offset", future.log.Offsets().End,
+			"err", err)
 		return false
 	}
 	return progress
 }
 
 // advance runs the stages of a move until one of them has used up its round.
-func (v *mover) advance(ctx context.Context, live, future *commitlog.Log, state *verification) (progress bool, err error) {
+func (v *mover) advance(
+	ctx context.Context,
+	live,
+	future *commitlog.Log,
+	state *verification,
+) (progress bool, err error) {
 	if state.found.Load() {
+		// A copy from before startup may have records that the live log lacks. It is compared first, because catchUp
+		// could truncate them.
 		_, err = v.verify(ctx, live, future, state)
 		return err == nil, err
 	}
 	copied, caughtUp, err := v.catchUp(ctx, live, future)
 	if !caughtUp {
+		// The comparison waits until the copy has caught up.
 		return copied, err
 	}
 	done, err := v.verify(ctx, live, future, state)
@@ -209,7 +228,8 @@ func (v *mover) advance(ctx context.Context, live, future *commitlog.Log, state 
 // catchUp copies up to roundBytes.
 func (v *mover) catchUp(ctx context.Context, live, future *commitlog.Log) (progress, caughtUp bool, err error) {
 	copied, err := copyLog(ctx, live, future, roundBytes, v.copyStepper(live.Partition()))
-	return copied > 0, err == nil && future.Offsets().End == live.Offsets().End, err
+	caughtUp = err == nil && future.Offsets().End == live.Offsets().End
+	return copied > 0, caughtUp, err
 }
 
 // complete promotes the copy while the owner of the partition blocks appends.
@@ -263,7 +283,9 @@ func copyLog(ctx context.Context, from, to *commitlog.Log, limit int, step stepp
 // copySome appends the data that follows the end of the copy: up to readBytes, one larger batch, or a quarantined
 // range. It returns the number of bytes, and buf, which it may have grown.
 func copySome(from, to *commitlog.Log, buf []byte) (int, []byte, error) {
-	r, err := from.Read(to.Offsets().End, min(readBytes, to.Config().SegmentBytes), commitlog.ReadLogEnd, segment.WholeFirst)
+	offset := to.Offsets().End
+	limit := min(readBytes, to.Config().SegmentBytes) // an append is not split between segments
+	r, err := from.Read(offset, limit, commitlog.ReadLogEnd, segment.WholeFirst)
 	defer r.Slice.Release()
 	size := r.Slice.Size()
 	if err == nil && size > 0 {
@@ -276,6 +298,7 @@ func copySome(from, to *commitlog.Log, buf []byte) (int, []byte, error) {
 		}
 	}
 	if errors.Is(err, record.ErrCorrupt) {
+		// Without this, the move would stall at the first corrupt batch or lost range.
 		size, err = to.CopyCorruptRange(from, err)
 	}
 	if err != nil {
@@ -284,10 +307,12 @@ func copySome(from, to *commitlog.Log, buf []byte) (int, []byte, error) {
 	return size, buf, err
 }
 
+// appendCopied appends batches of the live log to its copy.
 func appendCopied(to *commitlog.Log, set []byte) error {
 	_, err := to.AppendAsFollower(set, math.MaxInt32)
 	o := to.Offsets()
-	if below, ok := errors.AsType[*commitlog.UnexpectedOffsetError](err); ok && o.LogStart == o.End {
+	isEmpty := o.LogStart == o.End // so the truncation destroys no record
+	if below, ok := errors.AsType[*commitlog.UnexpectedOffsetError](err); ok && isEmpty {
 		// The log start offset is inside a batch, so the copy must start at that batch.
 		if err = to.TruncateFullyAndStartAt(below.FirstOffset); err == nil {
 			_, err = to.AppendAsFollower(set, math.MaxInt32)
@@ -300,7 +325,11 @@ func appendCopied(to *commitlog.Log, set []byte) error {
 func align(from, to *commitlog.Log) error {
 	live, copied := from.Offsets(), to.Offsets()
 	needsRestart := func() bool {
-		return copied.End < live.LocalStart() || to.RestartIncomplete() && !from.RestartIncomplete()
+		if copied.End < live.LocalStart() {
+			return true // the next records of the copy are only in remote storage
+		}
+		// A crash has interrupted the restart of the copy. Repeating it helps only if the live log has the state.
+		return to.RestartIncomplete() && !from.RestartIncomplete()
 	}
 	hasRemoteRecords := live.LogStart < live.LocalStart()
 	switch {
@@ -310,13 +339,14 @@ func align(from, to *commitlog.Log) error {
 			return err
 		}
 		return to.RestartAfter(r)
-	case copied.End < live.LogStart:
+	case copied.End < live.LogStart: // the live log has deleted all records of the copy, and the next ones too
 		return to.TruncateFullyAndStartAt(live.LogStart)
-	case copied.End > live.End:
+	case copied.End > live.End: // the live log was truncated
 		return to.TruncateTo(live.End)
 	}
 	to.SetHighWatermark(live.HighWatermark)
 	to.SetTieredEnd(from.TieredEnd())
+	// The log start offset cannot be raised above the high watermark.
 	if start := min(live.LogStart, to.Offsets().HighWatermark); start > copied.LogStart {
 		return to.IncrementLogStart(start)
 	}

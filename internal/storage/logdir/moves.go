@@ -40,10 +40,13 @@ func (m *Manager) Move(p topic.Partition, path string) error {
 		return fmt.Errorf("%w: %s", ErrNoDirectory, path)
 	}
 	live, ok := m.registry.entry(p)
+	// A move to the current directory only cancels another move, so a cordon does not prevent it.
 	if target.cordoned.Load() && live.dir != target {
 		return fmt.Errorf("%w: %s", ErrCordoned, path)
 	}
 	if !ok {
+		// The partition may have a log that is not open, or one in an offline directory. It must not be reported as
+		// unknown.
 		if err := m.mayCreate(p, false); err != nil {
 			return err
 		}
@@ -52,7 +55,7 @@ func (m *Manager) Move(p topic.Partition, path string) error {
 	}
 	future, moving := m.registry.future(p)
 	if moving && future.dir == target {
-		return nil
+		return nil // a repeated request keeps the progress of the move
 	}
 	if moving {
 		if err := m.mover.withdraw(p); err != nil {

@@ -35,6 +35,11 @@ type entry struct {
 	loadedHighWatermark int64
 }
 
+// newEntry returns the entry of a log that has no checkpointed high watermark from startup.
+func newEntry(log *commitlog.Log, d *dir) entry {
+	return entry{log: log, dir: d, loadedHighWatermark: -1}
+}
+
 func (l *registry) init() {
 	l.logs = make(map[topic.Partition]entry)
 	l.futures = make(map[topic.Partition]entry)
@@ -130,7 +135,7 @@ func (l *registry) replace(p topic.Partition, log *commitlog.Log, d *dir) {
 	if old, ok := l.logs[p]; ok {
 		l.changes.Remove(old.log)
 	}
-	l.logs[p] = entry{log, d, -1}
+	l.logs[p] = newEntry(log, d)
 	l.changes.Add(log)
 }
 
@@ -153,24 +158,27 @@ func (l *registry) promote(p topic.Partition) {
 	defer l.mu.Unlock()
 	live, future := l.logs[p], l.futures[p]
 	delete(l.futures, p)
-	l.logs[p] = entry{future.log, future.dir, -1}
+	l.logs[p] = newEntry(future.log, future.dir)
 	live.dir.logCount--
 	l.changes.Remove(live.log)
-	future.log.MarkChanged()
+	future.log.MarkChanged() // tasks that visit only live logs have ignored its changes so far
 }
 
-// preferredMax limits the preferences for partitions that do not exist yet, because a client can name any number of them.
+// preferredMax limits the preferences for partitions that do not exist yet, because a client can name any number of
+// them.
 const preferredMax = 50_000
 
 // prefer records where the log of a partition is to be created. At the limit it forgets an arbitrary other preference.
 func (l *registry) prefer(p topic.Partition, d *dir) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// No topic can have such a name, and storing it would let a client use any amount of memory.
 	if len(p.Topic) > topic.NameLengthMax {
 		return
 	}
 	for other := range l.preferred {
-		if len(l.preferred) < preferredMax || l.preferred[p] != nil {
+		hasRoom := len(l.preferred) < preferredMax || l.preferred[p] != nil
+		if hasRoom {
 			break
 		}
 		delete(l.preferred, other)
@@ -186,7 +194,7 @@ func (l *registry) reserve(p topic.Partition, id uuid.UUID, dirs []*dir) (*dir, 
 	d := l.preferred[p]
 	delete(l.preferred, p)
 	switch {
-	case d != nil && d.failure() == nil:
+	case d != nil && d.failure() == nil: // Move has requested this directory
 	case len(dirs) == 0:
 		return nil, fmt.Errorf("%w: directory.id=%v", ErrNoDirectory, id)
 	default:

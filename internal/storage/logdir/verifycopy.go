@@ -36,7 +36,8 @@ func (v *mover) forgetVerification(future *commitlog.Log) {
 	delete(v.mu.verifications, future)
 }
 
-// verify compares up to roundBytes, and reports whether the comparison is complete. Otherwise it applies the rate limit.
+// verify compares up to roundBytes, and reports whether the comparison is complete. Otherwise it applies the rate
+// limit.
 func (v *mover) verify(ctx context.Context, live, future *commitlog.Log, state *verification) (done bool, err error) {
 	c := comparer{live: live, copied: future}
 	size := 0
@@ -58,9 +59,12 @@ func (s *verification) advance(c *comparer) (done bool, err error) {
 		return false, fmt.Errorf("%w, which was truncated", errCopyDiffers)
 	}
 	end := c.copied.Offsets().End
+	// The end is fixed when the comparison begins, so that it finishes although the log grows. It only follows a
+	// truncation.
 	if s.end == 0 || s.end > end {
 		s.end = end
 	}
+	// Offsets that have left the disk of the live log cannot be compared.
 	s.next = max(s.next, c.live.Offsets().LocalStart())
 	if s.next < s.end {
 		s.next, err = c.compareAt(s.next)
@@ -75,15 +79,22 @@ func (s *verification) advance(c *comparer) (done bool, err error) {
 // followTruncation repeats a truncation of the live log on its future log, unless that may have records of its own. The
 // caller must hold the partition's lock in v.steps.
 func (v *mover) followTruncation(live, future *commitlog.Log, truncate func(*commitlog.Log) error) error {
-	state, o := v.verificationOf(future), live.Offsets()
+	state := v.verificationOf(future)
+	o := live.Offsets()
 	switch {
-	case state == nil:
+	case state == nil: // the move has ended
 		return nil
 	case state.found.Load():
-		state.stale = state.stale || o.End < future.Offsets().End || o.LocalStart() == o.End
+		// The copy stays unchanged. If the live log is now shorter or empty, the comparison can no longer show that the
+		// copy is redundant, so it must fail and set the copy aside.
+		if o.End < future.Offsets().End || o.LocalStart() == o.End {
+			state.stale = true
+		}
 		return nil
 	}
-	state.next, state.end = min(state.next, o.End), 0
+	// The truncated offsets will get other records, which must be compared again.
+	state.next = min(state.next, o.End)
+	state.end = 0
 	return truncate(future)
 }
 
@@ -96,7 +107,8 @@ func (v *mover) verifyAgain(p topic.Partition) {
 	}
 	unlock := v.steps.lock(p)
 	defer unlock()
-	state.next, state.end = 0, 0
+	state.next = 0
+	state.end = 0
 }
 
 // reject sets aside a future log that differs from its live log, and starts the move again. It does that only once, so
@@ -105,12 +117,12 @@ func (v *mover) reject(future entry, cause error) error {
 	p := future.log.Partition()
 	leave, err := v.host.change(p)
 	if err != nil {
-		return nil
+		return nil // the manager is closed, and the next startup compares the copy again
 	}
 	defer leave()
 	state := v.verificationOf(future.log)
 	live, ok := v.registry.entry(p)
-	if state == nil || !ok {
+	if state == nil || !ok { // the move has ended since the comparison
 		return nil
 	}
 	err = v.setAsideFuture(p, cause.Error())
@@ -118,9 +130,14 @@ func (v *mover) reject(future entry, cause error) error {
 		return err
 	}
 	if state.repeated {
-		v.logger.Error("canceled move between log directories because its second copy also differs from the log; check both disks", "partition", p, "from", live.dir.path, "to", future.dir.path, "err", cause)
+		v.logger.Error("canceled move between log directories because its second copy also differs from the log; check both disks",
+			"partition", p,
+			"from", live.dir.path,
+			"to", future.dir.path,
+			"err", cause)
 		return nil
 	}
+	// A copy from before startup can differ without a faulty disk, so its rejection does not count.
 	return v.begin(p, live, future.dir, &verification{repeated: !state.found.Load()})
 }
 
@@ -130,6 +147,8 @@ func (v *mover) withdraw(p topic.Partition) error {
 	future, _ := v.registry.future(p)
 	state := v.verificationOf(future.log)
 	live, ok := v.registry.entry(p)
+	// A copy from before startup has not been compared yet. Any copy may have intact batches where the live log is
+	// corrupt.
 	liveHasAll := func() bool { return ok && !state.found.Load() && len(live.log.Quarantine()) == 0 }
 	if state == nil || liveHasAll() {
 		return v.cancel(p)
@@ -156,14 +175,19 @@ func (v *mover) trimFutures() {
 	for _, future := range v.registry.allFutures(nil) {
 		state := v.verificationOf(future.log)
 		live, ok := v.registry.entry(future.log.Partition())
-		if !ok || state == nil || state.found.Load() {
-			continue
+		if !ok || state == nil {
+			continue // the move has ended
+		}
+		if state.found.Load() {
+			continue // the copy may have records of its own, and must not change before it is compared
 		}
 		unlock := v.steps.lock(live.log.Partition())
 		err := future.log.TrimCopy(live.log)
 		unlock()
-		if err != nil && future.log.Failed() == nil {
-			v.logger.Error("cannot delete old segments of a future log; will retry", "partition", live.log.Partition(), "err", err)
+		if err != nil && future.log.Failed() == nil { // a failed log has reported its failure itself
+			v.logger.Error("cannot delete old segments of a future log; will retry",
+				"partition", live.log.Partition(),
+				"err", err)
 		}
 	}
 }
