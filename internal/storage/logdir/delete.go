@@ -31,6 +31,7 @@ func (m *Manager) Delete(partitions ...topic.Partition) error {
 		}
 		errs = append(errs, err)
 	}
+	// One sync per directory makes all renames durable.
 	for d := range touched {
 		if err := m.cfg.FS.SyncDir(d.path); err != nil {
 			m.failSoon(d, err)
@@ -57,6 +58,8 @@ func (m *Manager) dirsOf(partitions []topic.Partition) []*dir {
 
 // renameForDeletion renames the directory of a partition to -delete and schedules its removal.
 func (m *Manager) renameForDeletion(p topic.Partition) (*dir, error) {
+	// A future log is deleted with its partition. The next startup would otherwise set it aside as a possible last
+	// copy.
 	if err := m.mover.cancel(p); err != nil {
 		return nil, err
 	}
@@ -67,6 +70,8 @@ func (m *Manager) renameForDeletion(p topic.Partition) (*dir, error) {
 		err := e.log.RenameDir(path)
 		if err != nil {
 			m.failSoon(e.dir, err)
+			// Such an error leaves the directory online. Without a retry, the log would stay open and its name unusable
+			// until a restart.
 			if isTemporary(err) {
 				m.postponeDeletion(e, err)
 			}
@@ -92,13 +97,16 @@ const deleteRetryInterval = 5 * time.Second
 // that is the case while another program has a file open in it. Meanwhile, Create fails with cause.
 func (m *Manager) postponeDeletion(e entry, cause error) {
 	p := e.log.Partition()
-	_ = e.log.Flush() // the directory may outlast a clean shutdown; a log that fails here reports its disk itself
+	// The directory may outlast a clean shutdown. A log that fails here reports its disk itself.
+	_ = e.log.Flush()
 	e.log.Abandon()
 	e.dir.park(p, e.log.Dir(), fmt.Errorf("%w: %w", errDeleting, cause))
 	var retry func()
 	retry = func() {
 		l, ok := e.dir.parked(p)
-		stillDue := ok && errors.Is(l.err, errDeleting) && e.dir.failure() == nil
+		// Another call may have completed the deletion, and the name may belong to a new partition by now.
+		stillParked := ok && errors.Is(l.err, errDeleting)
+		stillDue := stillParked && e.dir.failure() == nil
 		if stillDue && isTemporary(m.Delete(p)) {
 			m.deleteLater(deleteRetryInterval, retry)
 		}
@@ -106,6 +114,7 @@ func (m *Manager) postponeDeletion(e entry, cause error) {
 	m.deleteLater(deleteRetryInterval, retry)
 }
 
+// renameParkedForDeletion is renameForDeletion for a partition whose log is not open, or whose directory is missing.
 func (m *Manager) renameParkedForDeletion(p topic.Partition) (*dir, error) {
 	if d := m.dirs.parkedIn(p); d != nil {
 		l, _ := d.parked(p)
@@ -118,7 +127,7 @@ func (m *Manager) renameParkedForDeletion(p topic.Partition) (*dir, error) {
 		m.removeLater(d, p, path, func() error { return vfs.RemoveAll(m.cfg.FS, path) })
 		return d, nil
 	}
-	if d := m.dirs.missingFrom(p); d != nil {
+	if d := m.dirs.missingFrom(p); d != nil { // only its checkpoint entries are left
 		d.unpark(p)
 		d.markGone(p)
 		err := m.dropEntries(d, p) // immediately, because no -delete directory records this deletion
@@ -136,7 +145,7 @@ func (m *Manager) removeLater(d *dir, p topic.Partition, path string, remove fun
 	d.markGone(p)
 	var run func()
 	run = func() {
-		if wait := m.dropDelay(d, p); wait > 0 {
+		if wait := m.dropDelay(d, p); wait > 0 { // many removals then share one rewrite of the checkpoints
 			m.deleteLater(wait, run)
 			return
 		}
@@ -144,7 +153,9 @@ func (m *Manager) removeLater(d *dir, p topic.Partition, path string, remove fun
 			m.failSoon(d, err) // continue, because the removal frees space if the disk is full
 		}
 		if err := remove(); err != nil {
-			m.logger.Warn("cannot remove the files of a deleted partition; the next startup will retry", "dir", path, "err", err)
+			m.logger.Warn("cannot remove the files of a deleted partition; the next startup will retry",
+				"dir", path,
+				"err", err)
 		}
 	}
 	m.deleteLater(m.fileDeleteDelay(), run)
@@ -165,10 +176,12 @@ func (m *Manager) dropDelay(d *dir, p topic.Partition) time.Duration {
 	now := m.cfg.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.mu.gone[p] == 0 {
+	if d.mu.gone[p] == 0 { // an earlier rewrite has dropped the entries
 		return 0
 	}
-	if wait := d.nextDrop.Sub(now); wait > 0 && wait <= sharedDropInterval { // it is longer if the clock was set back
+	wait := d.nextDrop.Sub(now)
+	clockWasSetBack := wait > sharedDropInterval
+	if wait > 0 && !clockWasSetBack {
 		return wait
 	}
 	d.nextDrop = now.Add(sharedDropInterval)
@@ -195,6 +208,7 @@ func (m *Manager) dropEntries(d *dir, p topic.Partition) error {
 	return m.dropAllEntries(d)
 }
 
+// dropAllEntries removes the checkpoint entries of all partitions that have left the directory.
 func (m *Manager) dropAllEntries(d *dir) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
@@ -209,11 +223,16 @@ func (m *Manager) dropAllEntries(d *dir) error {
 		return err
 	}
 	for k := range checkpointKinds {
-		listed := func(p topic.Partition) bool {
-			_, ok := d.written[k][p]
-			return ok || d.written[k] == nil || k == logStarts && d.starts.offset(p) > 0
+		mayBeListed := func(p topic.Partition) bool {
+			_, listed := d.written[k][p]
+			contentsUnknown := d.written[k] == nil
+			if listed || contentsUnknown {
+				return true
+			}
+			// gregor-log-starts gets its entries before Kafka's checkpoint, and is rewritten together with it.
+			return k == logStarts && d.starts.offset(p) > 0
 		}
-		if !slices.ContainsFunc(gone, listed) {
+		if !slices.ContainsFunc(gone, mayBeListed) {
 			continue
 		}
 		if err := m.writeCheckpointLocked(d, k); err != nil {
@@ -222,6 +241,7 @@ func (m *Manager) dropAllEntries(d *dir) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	// A partition that has left again during the writes stays marked, because the files may list its latest log.
 	maps.DeleteFunc(d.mu.gone, func(p topic.Partition, times int) bool { return seen[p] == times })
 	d.mu.gone = shrunk(d.mu.gone) // otherwise each call would iterate over the map's peak capacity
 	return nil
@@ -231,8 +251,9 @@ func (m *Manager) deleteLater(delay time.Duration, remove func()) {
 	m.deletions.add(m.cfg.Now().Add(delay), remove)
 }
 
-// Repair calls commitlog.Log.Repair while cleaning of the partition is paused. It moves the cleaner checkpoint back to the
-// segment, which compaction has skipped. Otherwise tombstones would expire without having removed the records of their keys.
+// Repair calls commitlog.Log.Repair while cleaning of the partition is paused. It moves the cleaner checkpoint back to
+// the segment, which compaction has skipped. Otherwise tombstones would expire without having removed the records of
+// their keys.
 func (m *Manager) Repair(p topic.Partition, base int64, source commitlog.RepairSource) error {
 	m.cfg.Cleaner.Pause(p)
 	defer m.cfg.Cleaner.Resume(p)
@@ -246,6 +267,7 @@ func (m *Manager) Repair(p topic.Partition, base int64, source commitlog.RepairS
 		return m.cfg.Cleaner.Truncated(e.dir.path, p, base)
 	})
 	if swapping { // attempts that find nothing must not keep a move from finishing
+		// A future log may have the corrupt segment, and its promotion would undo the repair.
 		m.mover.verifyAgain(p)
 	}
 	return err

@@ -31,7 +31,7 @@ func (q *deletions) add(due time.Time, remove func()) {
 	heap.Push(&q.mu.queue, deletion{due, remove})
 	first := q.mu.queue[0].due.Equal(due)
 	q.mu.Unlock()
-	if first {
+	if first { // the timer of run is set for a later deadline, or not at all
 		select {
 		case q.added <- struct{}{}:
 		default:
@@ -48,7 +48,8 @@ func (q *deletions) removeDue(now time.Time) (next time.Time, ok bool) {
 		}
 		d, due := q.pop(now)
 		if !due {
-			return d.due, d.remove != nil
+			queued := d.remove != nil // pop returns the zero value for an empty queue
+			return d.due, queued
 		}
 		d.remove()
 	}

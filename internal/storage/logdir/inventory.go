@@ -34,8 +34,10 @@ type inventory struct {
 }
 
 func (v *inventory) init(fsys vfs.FS, logger *slog.Logger) {
-	v.fs, v.logger = fsys, logger
-	v.mu.entries, v.mu.filling = map[string]*discard.Entry{}, map[topic.Partition]bool{}
+	v.fs = fsys
+	v.logger = logger
+	v.mu.entries = map[string]*discard.Entry{}
+	v.mu.filling = map[topic.Partition]bool{}
 }
 
 // begin announces that data of p is being set aside. The caller passes the directory to finish, or "" if there is none.
@@ -47,7 +49,11 @@ func (v *inventory) begin(p topic.Partition) (finish func(path string)) {
 		if path != "" {
 			e := discard.ReadEntry(v.fs, path, discard.ReadNote(v.fs, path, p))
 			v.put(e)
-			v.logger.Warn("data is set aside instead of being deleted (see gregor set-aside list)", "partition", p, "dir", path, "bytes", e.Size, "reason", e.Detail)
+			v.logger.Warn("data is set aside instead of being deleted (see gregor set-aside list)",
+				"partition", p,
+				"dir", path,
+				"bytes", e.Size,
+				"reason", e.Detail)
 		}
 		v.mu.Lock()
 		defer v.mu.Unlock()
@@ -75,6 +81,7 @@ func (v *inventory) find(path string) *discard.Entry {
 
 // discover adds a -stray directory whose name shows the partition p, unless it is being filled. It returns its note.
 func (v *inventory) discover(path string, p topic.Partition) discard.Note {
+	// Only a directory that was unreadable or empty is read again.
 	if e := v.find(path); e != nil && e.Err == nil && !e.Empty() {
 		return e.Note
 	}
@@ -82,7 +89,9 @@ func (v *inventory) discover(path string, p topic.Partition) discard.Note {
 	filling := slices.Collect(maps.Keys(v.mu.filling))
 	v.mu.Unlock()
 	n := discard.ReadNote(v.fs, path, p)
-	if !slices.ContainsFunc(filling, func(p topic.Partition) bool { return isRetiredNameOf(filepath.Base(path), p) }) {
+	// An incomplete directory would be listed with too few records. The function that begin returns lists it.
+	ownsPath := func(p topic.Partition) bool { return isRetiredNameOf(filepath.Base(path), p) }
+	if !slices.ContainsFunc(filling, ownsPath) {
 		v.put(discard.ReadEntry(v.fs, path, n))
 	}
 	return n
@@ -139,6 +148,7 @@ func (m *Manager) RemoveSetAside(path string, reason discard.Reason) error {
 	}
 	e := m.setAside.find(path)
 	i := slices.IndexFunc(m.dirs, func(d *dir) bool { return d.path == filepath.Dir(path) })
+	// The path may come from a request, so only a listed directory directly in a log directory is removed.
 	if e == nil || i < 0 {
 		return fmt.Errorf("%s: %w", path, ErrNotSetAside)
 	}
@@ -150,7 +160,11 @@ func (m *Manager) RemoveSetAside(path string, reason discard.Reason) error {
 		return err
 	}
 	m.setAside.forget(path)
-	m.logger.Info("removed data that was set aside", "partition", e.ID(), "dir", path, "bytes", e.Size, "reason", reason)
+	m.logger.Info("removed data that was set aside",
+		"partition", e.ID(),
+		"dir", path,
+		"bytes", e.Size,
+		"reason", reason)
 	return nil
 }
 
@@ -160,7 +174,8 @@ func (m *Manager) removeStray(d *dir, e *discard.Entry) error {
 		return err
 	}
 	defer leave()
-	// After a crash, only the -stray name shows that the partition's checkpoint entries are stale.
+	// After a crash, only the -stray name shows that the partition's checkpoint entries are stale. A full disk does not
+	// stop the removal, because the removal frees space.
 	if err := m.dropEntries(d, e.ID()); err != nil && !vfs.IsFull(err) {
 		return err
 	}
@@ -173,7 +188,11 @@ func (m *Manager) removeSkipped(d *dir, e *discard.Entry) error {
 		return err
 	}
 	defer leave()
-	if l, _ := d.parked(e.ID()); !errors.Is(l.err, ErrSkipped) || m.dirs.parkedIn(e.ID()) != d {
+	// The entry may be outdated. renameParkedForDeletion takes only the partition, so it would delete a log that is
+	// parked for another reason, or in another log directory.
+	l, _ := d.parked(e.ID())
+	stillSkipped := errors.Is(l.err, ErrSkipped)
+	if !stillSkipped || m.dirs.parkedIn(e.ID()) != d {
 		return fmt.Errorf("%s: %w", e.Path, ErrNotSetAside)
 	}
 	if _, err := m.renameParkedForDeletion(e.ID()); err != nil {
@@ -192,16 +211,17 @@ func ReadSetAside(fsys vfs.FS, logDir string) ([]*discard.Entry, error) {
 	}
 	skipped, err := checkpoint.ReadOffsets(fsys, filepath.Join(logDir, checkpoint.LeftAlone))
 	for p := range skipped {
-		e := discard.ReadEntry(fsys, filepath.Join(logDir, p.String()), skippedNote(p, "the last startup could not match the directory to the metadata"))
-		if !errors.Is(e.Err, fs.ErrNotExist) {
+		note := skippedNote(p, "the last startup could not match the directory to the metadata")
+		e := discard.ReadEntry(fsys, filepath.Join(logDir, p.String()), note)
+		if !errors.Is(e.Err, fs.ErrNotExist) { // the directory may have been removed since that startup
 			v.put(e)
 		}
 	}
 	return v.list(), err
 }
 
-// RemoveStray destroys a -stray directory of a stopped node. It rejects a skipped partition, because only a running broker
-// knows that the metadata still does not match it.
+// RemoveStray destroys a -stray directory of a stopped node. It rejects a skipped partition, because only a running
+// broker knows that the metadata still does not match it.
 func RemoveStray(fsys vfs.FS, path string) error {
 	if kind, _ := classify(filepath.Base(path)); kind != strayDir {
 		return fmt.Errorf("%s is a skipped partition, which only its running broker can remove", path)

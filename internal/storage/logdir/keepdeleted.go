@@ -18,8 +18,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// This file keeps the logs of deleted topics for their grace period. Such a log is closed, and has a note in its -delete
-// directory. Kafka and earlier releases remove it like any other -delete directory. The manager never ends a grace period.
+// This file keeps the logs of deleted topics for their grace period. Such a log is closed, and has a note in its
+// -delete directory. Kafka and earlier releases remove it like any other -delete directory. The manager never ends a
+// grace period.
 
 // A KeptLog is the log of a deleted topic. It is never modified.
 type KeptLog struct {
@@ -98,6 +99,7 @@ func (m *Manager) CheckKept(k *KeptLog) error {
 		return err
 	}
 	e := discard.ReadEntry(m.cfg.FS, k.Path, discard.Note{})
+	// The size reveals segments that were removed or truncated during the grace period.
 	if e.Err == nil && e.Size != k.Size {
 		return fmt.Errorf("%s has %d bytes of segments, but had %d when its topic was deleted", k.Path, e.Size, k.Size)
 	}
@@ -106,6 +108,7 @@ func (m *Manager) CheckKept(k *KeptLog) error {
 
 // RemoveKept destroys a log in the background.
 func (m *Manager) RemoveKept(k *KeptLog) {
+	// A log that is no longer listed has been undeleted, set aside or removed. An offline directory is never changed.
 	if !m.kept.take(k) || k.dir.failure() != nil {
 		return
 	}
@@ -132,8 +135,8 @@ type Deletion struct {
 // errKeeping is the reason why a log is parked while it changes between a live log and a KeptLog.
 var errKeeping = errors.New("the topic is being deleted or undeleted")
 
-// KeepDeleted is like Delete, but flushes and closes the logs, and keeps them until RemoveKept or Undelete. It deletes a log
-// that it cannot keep, because the name must become free, and returns the reason.
+// KeepDeleted is like Delete, but flushes and closes the logs, and keeps them until RemoveKept or Undelete. It deletes
+// a log that it cannot keep, because the name must become free, and returns the reason.
 func (m *Manager) KeepDeleted(list []Deletion) error {
 	var partitions []topic.Partition
 	for _, d := range list {
@@ -175,12 +178,21 @@ type closingLog struct {
 
 // beginClosing takes a log out of the registry. Its checkpoint entries stay until its directory is renamed.
 func (m *Manager) beginClosing(e entry, closedIn int32) *closingLog {
-	l, p := e.log, e.log.Partition()
+	l := e.log
+	p := l.Partition()
 	start, stored := l.StoredLogStart()
 	c := &closingLog{entry: e, note: checkpoint.DeletedNote{
-		Dir: retiredName(m.cfg.Random, p, checkpoint.DeleteDirSuffix), Topic: p.Topic, TopicID: l.TopicID(), Partition: p.Partition, ClosedIn: closedIn,
-		LogStart: start.Offset, LogStartStored: stored, HighWatermark: highWatermarks.offsetOf(l), RecoveryPoint: l.RecoveryPoint(),
+		Dir:            retiredName(m.cfg.Random, p, checkpoint.DeleteDirSuffix),
+		Topic:          p.Topic,
+		TopicID:        l.TopicID(),
+		Partition:      p.Partition,
+		ClosedIn:       closedIn,
+		LogStart:       start.Offset,
+		LogStartStored: stored,
+		HighWatermark:  highWatermarks.offsetOf(l),
+		RecoveryPoint:  l.RecoveryPoint(),
 	}}
+	// Parking comes first. A checkpoint that is written between the two steps would otherwise omit the partition.
 	e.dir.parkWithOffsets(p, l.Dir(), &c.note)
 	m.registry.take(p)
 	return c
@@ -192,10 +204,16 @@ func (d *dir) parkWithOffsets(p topic.Partition, path string, n *checkpoint.Dele
 	defer d.mu.Unlock()
 	d.unparkLocked(p)
 	d.mu.parked[p] = parkedLog{path, errKeeping}
-	for k, offset := range [checkpointKinds]int64{recoveryPoints: n.RecoveryPoint, logStarts: n.LogStart, highWatermarks: n.HighWatermark} {
+	fromNote := [checkpointKinds]int64{
+		recoveryPoints: n.RecoveryPoint,
+		logStarts:      n.LogStart,
+		highWatermarks: n.HighWatermark,
+	}
+	for k, offset := range fromNote {
 		if d.mu.found[k] == nil {
 			d.mu.found[k] = map[topic.Partition]int64{}
 		}
+		// As for an open log, the log start offset is listed only if the names of the segments do not show it.
 		if checkpointKind(k) != logStarts || n.LogStartStored {
 			d.mu.found[k][p] = offset
 		}
@@ -216,6 +234,7 @@ func (m *Manager) keepIn(d *dir, logs []*closingLog) error {
 	}
 	forEachLog(len(logs), func(i int) {
 		c := logs[i]
+		// The shared sync does not cover a partition's directory that is on another file system.
 		c.unsynced = shareSync && d.fileSystem.holds(c.log.Dir())
 		c.err = m.closeWithNote(c)
 	})
@@ -228,6 +247,7 @@ func (m *Manager) keepIn(d *dir, logs []*closingLog) error {
 			return err
 		}
 	}
+	// The renames come last, because startup removes a -delete directory that has no note.
 	var errs []error
 	for _, c := range logs {
 		errs = append(errs, m.renameKept(c))
@@ -253,37 +273,51 @@ func forEachLog(n int, do func(i int)) {
 	workers.Wait()
 }
 
-// closeWithNote closes a log and writes its note. A log that fails to close is still kept, and is recovered when it is opened.
+// closeWithNote closes a log and writes its note. A log that fails to close is still kept, and is recovered when it is
+// opened.
 func (m *Manager) closeWithNote(c *closingLog) error {
-	l, n := c.log, &c.note
-	n.End, n.LastEpoch, n.OpenProducers = l.DataEnd(), l.LastRecordEpoch(), openProducers(l)
+	l := c.log
+	n := &c.note
+	n.End = l.DataEnd()
+	n.LastEpoch = l.LastRecordEpoch()
+	n.OpenProducers = openProducers(l)
 	closeFiles := l.Close
 	if c.unsynced || hasOnlyEmptyFiles(l) { // the sync of the directory below stores their names
 		closeFiles = l.CloseUnsynced
 	}
+	// A failed log, one that replaces a missing directory, and one whose restart after remote records was interrupted
+	// may all lack data. This is read before the log is closed, because a closed log counts as failed.
 	intact := l.Failed() == nil && !l.Recreated() && !l.RestartIncomplete()
 	n.Clean = closeFiles() == nil
 	if n.Clean {
+		// Closing has synced the log, or the caller does so before the rename.
 		n.RecoveryPoint = n.End
 	}
 	if !n.Clean || !intact {
+		// With the current leader epoch, the controller would take this replica for a complete copy in an undelete.
 		n.ClosedIn = -1
 	}
 	files := discard.ReadEntry(m.cfg.FS, l.Dir(), discard.Note{})
 	n.Size = files.Size
 	path := filepath.Join(l.Dir(), checkpoint.DeletedNoteFile)
 	err := cmp.Or(files.Err, checkpoint.WriteDeletedNote(m.cfg.FS, path, *n))
-	if err != nil || c.unsynced {
+	if err != nil {
 		return err
+	}
+	if c.unsynced {
+		return nil // the caller's sync of the file system covers the note
 	}
 	return cmp.Or(checkpoint.Sync(m.cfg.FS, path), m.cfg.FS.SyncDir(l.Dir()))
 }
 
 // hasOnlyEmptyFiles reports whether closing a log leaves no contents to sync.
 func hasOnlyEmptyFiles(l *commitlog.Log) bool {
-	return l.Offsets().End == 0 && l.Size() == 0 && !l.Recovered() && !l.Config().Preallocate
+	hasNoRecords := l.Offsets().End == 0 && l.Size() == 0
+	// Recovery may have changed the files of an empty log, and closing trims a preallocated segment.
+	return hasNoRecords && !l.Recovered() && !l.Config().Preallocate
 }
 
+// openProducers returns the IDs of the producers that have an open transaction.
 func openProducers(l *commitlog.Log) (ids []int64) {
 	for _, p := range l.Producers() {
 		if p.TxnStartOffset >= 0 {
@@ -295,7 +329,8 @@ func openProducers(l *commitlog.Log) (ids []int64) {
 
 // renameKept gives a closed log the name in its note. If it has no note or cannot be renamed, it is deleted instead.
 func (m *Manager) renameKept(c *closingLog) error {
-	d, p := c.dir, c.log.Partition()
+	d := c.dir
+	p := c.log.Partition()
 	k := &KeptLog{DeletedNote: c.note, Path: d.file(c.note.Dir), dir: d}
 	err := c.err
 	if err == nil {
@@ -304,6 +339,7 @@ func (m *Manager) renameKept(c *closingLog) error {
 	if err == nil {
 		d.unpark(p)
 		d.markGone(p)
+		// The list has one log for each partition of a topic ID, and the log that was just closed is the current one.
 		if older := m.kept.find(k.TopicID, k.Partition); older != nil {
 			m.RemoveKept(older)
 		}
@@ -311,6 +347,7 @@ func (m *Manager) renameKept(c *closingLog) error {
 		return nil
 	}
 	m.failSoon(d, err)
+	// The name must become free for a new topic. A directory that has gone offline is left unchanged.
 	if d.failure() == nil {
 		if _, err := m.renameParkedForDeletion(p); isTemporary(err) {
 			m.postponeDeletion(c.entry, err)

@@ -20,7 +20,7 @@ type startsFile struct {
 	// it, and waiting on a mutex would stop the virtual clock of tests.
 	token    chan struct{}
 	entries  map[topic.Partition]checkpoint.LogStart // the contents of the file; nil if it does not exist
-	size     int64                                   // position of the next append; 0 if the file must be rewritten first
+	size     int64                                   // position of the next append; 0 if a rewrite must come first
 	appended int                                     // entries appended since the last rewrite
 
 	syncQueued atomic.Bool
@@ -45,15 +45,19 @@ func (f *startsFile) offset(p topic.Partition) int64 {
 // logStartRaised stores a log start offset. Like a record, it survives a process crash immediately. It survives a power
 // failure immediately if flush.messages is set, and otherwise after a background sync or SyncLogStarts.
 func (m *Manager) logStartRaised(d *dir, l *commitlog.Log) error {
-	return m.storeLogStart(d, l, l.Config().FlushMessages != math.MaxInt64)
+	hasFlushMessages := l.Config().FlushMessages != math.MaxInt64
+	return m.storeLogStart(d, l, hasFlushMessages)
 }
 
-// tieringSwitched stores the start offset of a log whose tiering was switched on or off. A tiered log starts at its stored
-// offset even if that is below its first segment, so a stale entry would bring deleted records back after a crash.
+// tieringSwitched stores the start offset of a log whose tiering was switched on or off. A tiered log starts at its
+// stored offset even if that is below its first segment, so a stale entry would bring deleted records back after a
+// crash.
 func (m *Manager) tieringSwitched(d *dir, l *commitlog.Log) {
 	err := m.storeLogStart(d, l, false)
 	if err != nil {
-		m.logger.Warn("cannot store the log start offset; deleted remote records may reappear if the broker crashes before the next checkpoint", "partition", l.Partition(), "err", err)
+		m.logger.Warn("cannot store the log start offset; deleted remote records may reappear if the broker crashes before the next checkpoint",
+			"partition", l.Partition(),
+			"err", err)
 	}
 }
 
@@ -67,11 +71,12 @@ func (m *Manager) SyncLogStarts(partitions []topic.Partition) map[topic.Partitio
 		if !ok {
 			continue
 		}
+		// On a full disk the offset may have been raised only in memory, and a crash would bring the records back.
 		if err := e.log.ConfirmLogStart(); err != nil {
 			failed[p] = err
 			continue
 		}
-		if e.dir.starts.offset(p) == 0 {
+		if e.dir.starts.offset(p) == 0 { // there is no entry to sync, and the file may not exist
 			continue
 		}
 		if _, synced := results[e.dir]; !synced {
@@ -96,12 +101,15 @@ func (m *Manager) syncLogStarts(d *dir) error {
 func (m *Manager) storeLogStart(d *dir, l *commitlog.Log, durable bool) error {
 	listed, err := m.appendLogStart(d, l)
 	switch {
-	case err != nil || !listed:
+	case err != nil:
 		return err
+	case !listed: // nothing needs a sync
+		return nil
 	case durable:
 		return m.syncLogStarts(d)
-	case !d.starts.syncQueued.Swap(true):
+	case !d.starts.syncQueued.Swap(true): // one queued sync covers all appends before it
 		m.enqueue(func() {
+			// This precedes the sync, so that an append during the sync queues another one.
 			d.starts.syncQueued.Store(false)
 			_ = m.syncLogStarts(d) // it reports errors itself
 		})
@@ -112,21 +120,31 @@ func (m *Manager) storeLogStart(d *dir, l *commitlog.Log, durable bool) error {
 // appendLogStart appends the log's start offset to the file, or rewrites the file. listed reports whether the log has
 // an entry that may still need a sync.
 func (m *Manager) appendLogStart(d *dir, l *commitlog.Log) (listed bool, err error) {
-	f, p := &d.starts, l.Partition()
+	f := &d.starts
+	p := l.Partition()
 	defer f.lock()()
 	if !m.registry.holds(d, l) {
-		return false, d.failure() // or the log was deleted, and its name may have been reused
+		// The directory is offline, or the log was deleted. In that case the entry may belong to a new log.
+		return false, d.failure()
 	}
 	start, needed := l.StoredLogStart()
 	stored, listed := f.entries[p]
 	switch {
-	case listed && stored.Offset == start.Offset, !listed && !needed:
-		return listed, nil
-	case f.size == 0 || f.appended >= max(appendedMin, len(f.entries)):
+	case listed && stored.Offset == start.Offset:
+		return true, nil // the call that wrote the entry may not have synced it
+	case !listed && !needed:
+		// The first segment shows the offset. An existing entry is updated even then, because startup takes an offset
+		// below the first segment for a sign of remote records.
+		return false, nil
+	}
+	cannotAppend := f.size == 0
+	hasGrown := f.appended >= max(appendedMin, len(f.entries))
+	if cannotAppend || hasGrown {
 		_, err := m.replaceLogStartsLocked(d)
 		return false, err // a rewrite is already durable
 	}
-	if f.size, err = checkpoint.AppendLogStart(m.cfg.FS, d.file(checkpoint.LogStarts), f.size, p, start); err != nil {
+	f.size, err = checkpoint.AppendLogStart(m.cfg.FS, d.file(checkpoint.LogStarts), f.size, p, start)
+	if err != nil {
 		return false, err
 	}
 	f.entries[p] = start
@@ -144,7 +162,9 @@ func (m *Manager) replaceLogStartsLocked(d *dir) (map[topic.Partition]int64, err
 	f := &d.starts
 	entries := make(map[topic.Partition]checkpoint.LogStart)
 	for p, offset := range d.carriedOver(logStarts) { // first, because a log is registered before it is unparked
-		if entries[p] = f.entries[p]; entries[p].Offset != offset {
+		// A log that is not open keeps its entry, whose topic ID and leader epoch apply only to the same offset.
+		entries[p] = f.entries[p]
+		if entries[p].Offset != offset {
 			entries[p] = checkpoint.LogStart{Offset: offset, LeaderEpoch: -1}
 		}
 	}
@@ -159,6 +179,7 @@ func (m *Manager) replaceLogStartsLocked(d *dir) (map[topic.Partition]int64, err
 	}
 	same := func(a, b checkpoint.LogStart) bool { return a.Offset == b.Offset && a.TopicID == b.TopicID }
 	needsNoFile := f.entries == nil && len(entries) == 0
+	// Appended entries may not be synced yet, so a file that has any is rewritten even if its offsets are right.
 	current := f.size > 0 && f.appended == 0 && maps.EqualFunc(f.entries, entries, same)
 	if needsNoFile || current {
 		return offsets, nil
@@ -171,26 +192,37 @@ func (m *Manager) replaceLogStartsLocked(d *dir) (map[topic.Partition]int64, err
 		f.size = 0 // the error may have come after the rename
 		return nil, err
 	}
-	f.entries, f.size, f.appended = entries, size, 0
+	f.entries = entries
+	f.size = size
+	f.appended = 0
 	return offsets, nil
 }
 
 // resolveLogStarts reads gregor-log-starts at startup and uses it to correct the entries of Kafka's checkpoint in read.
 // It reports whether the files must be rewritten.
-func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets, configOf func(topic string) commitlog.Config) (stale bool, err error) {
+func (m *Manager) resolveLogStarts(
+	d *dir,
+	live []FoundPartition,
+	read offsets,
+	configOf func(topic string) commitlog.Config,
+) (stale bool, err error) {
 	path := d.file(checkpoint.LogStarts)
 	table, err := checkpoint.ReadLogStarts(m.cfg.FS, path)
 	if vfs.FaultOf(err) == vfs.ProcessFault {
+		// The file may be intact, and rebuilding it would lose its entries.
 		return false, err
 	}
 	if err != nil {
-		m.logger.Error("log start offsets file is corrupt; rebuilding it from "+checkpoint.LogStartOffsets, "file", path, "err", err)
+		m.logger.Error("log start offsets file is corrupt; rebuilding it from "+checkpoint.LogStartOffsets,
+			"file", path,
+			"err", err)
 	}
 	stale = err != nil || table.Appended
 	d.starts.entries = table.Entries
 	if err != nil && table.Entries == nil {
 		d.starts.entries = make(map[topic.Partition]checkpoint.LogStart) // not nil, because the file exists
 	}
+	// A stale file keeps the size 0, so that it is rewritten before the next append.
 	if info, err := m.cfg.FS.Stat(path); err == nil && !stale {
 		d.starts.size = info.Size()
 	}
@@ -203,21 +235,36 @@ func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets, 
 			unused--
 		}
 		start, err := table.Resolve(m.cfg.FS, checkpoint.FoundLog{
-			Partition: p, Dir: at.Path, TopicID: at.TopicID, LogStart: listed, RecoveryPoint: read[recoveryPoints][p], Clean: d.startedClean,
-			Tiered: own.Offset != listed && configOf(p.Topic).Tiered, // the configuration matters only if the files disagree
+			Partition:     p,
+			Dir:           at.Path,
+			TopicID:       at.TopicID,
+			LogStart:      listed,
+			RecoveryPoint: read[recoveryPoints][p],
+			Clean:         d.startedClean,
+			// The configuration matters only if the files disagree.
+			Tiered: own.Offset != listed && configOf(p.Topic).Tiered,
 		})
 		if vfs.FaultOf(err) == vfs.ProcessFault {
 			return false, err
-		} else if err != nil { // loading the log reports the error; keep deleted records hidden
+		}
+		if err != nil { // loading the log reports the error; keep deleted records hidden
 			start = max(listed, table.Entries[p].Offset)
 		}
-		if start != listed && (d.startedClean || start < listed) { // after a crash Kafka's file may just lag
-			m.logger.Error(checkpoint.LogStartOffsets+" is missing or corrupt; the log start offset is restored", "dir", d.path, "partition", p, "found", listed, "restored", start)
+		corrected := start != listed
+		lagsAfterCrash := !d.startedClean && listed < start // normal, because Kafka's file is written periodically
+		if corrected && !lagsAfterCrash {
+			m.logger.Error(checkpoint.LogStartOffsets+" is missing or corrupt; the log start offset is restored",
+				"dir", d.path,
+				"partition", p,
+				"found", listed,
+				"restored", start)
 		}
-		if start != listed || stored && start == own.Offset { // a tiered log also needs an entry of 0
+		confirmsOwnEntry := stored && start == own.Offset // a tiered log also needs an entry of 0
+		if corrected || confirmsOwnEntry {
 			read[logStarts][p] = start
 		}
-		filesDisagree := start != listed || start != own.Offset
+		filesDisagree := corrected || start != own.Offset
+		// Resolve ignores an entry with another topic ID, so the entry must get the ID of this log.
 		otherTopic := start > 0 && own.TopicID != at.TopicID
 		stale = stale || filesDisagree || otherTopic
 	}
@@ -227,6 +274,7 @@ func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets, 
 // deleteAllRecords durably advances the log start offset to the log end offset. A crash while the segments are removed
 // then does not look like a loss of checkpointed records.
 func (m *Manager) deleteAllRecords(e entry) error {
+	// The log start offset cannot pass the high watermark, which SetHighWatermark limits to the log end offset.
 	end := e.log.SetHighWatermark(math.MaxInt64)
 	return errors.Join(e.log.IncrementLogStart(end), m.storeLogStart(e.dir, e.log, true))
 }

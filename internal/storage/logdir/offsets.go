@@ -60,6 +60,8 @@ func (k checkpointKind) offsetOf(l *commitlog.Log) int64 {
 	case logStarts:
 		return l.Offsets().LogStart
 	default:
+		// After a truncation the log can end with a gap. Recovery would take a checkpoint in that gap for a sign of
+		// missing records.
 		return min(l.Offsets().HighWatermark, l.DataEnd())
 	}
 }
@@ -70,7 +72,9 @@ func (m *Manager) current(d *dir, k checkpointKind) (map[topic.Partition]int64, 
 	if k == logStarts {
 		return m.replaceLogStarts(d)
 	}
-	carried, logs := d.carriedOver(k), m.registry.allOf(d)
+	// In this order no log is missed, because a log is registered before it is unparked.
+	carried := d.carriedOver(k)
+	logs := m.registry.allOf(d)
 	entries := make(map[topic.Partition]int64, len(carried)+len(logs))
 	maps.Copy(entries, carried)
 	for _, e := range logs {
@@ -115,10 +119,12 @@ func (m *Manager) writeCheckpointLocked(d *dir, k checkpointKind) error {
 		return d.failure()
 	}
 	entries, err := m.current(d, k)
-	if err := cmp.Or(d.failure(), err); err != nil { // the logs of a failed directory may no longer be registered
+	// The logs of a failed directory may no longer be registered, and the file would lose their entries.
+	if err := cmp.Or(d.failure(), err); err != nil {
 		return err
 	}
-	if d.written[k] != nil && maps.Equal(d.written[k], entries) {
+	contentsKnown := d.written[k] != nil // maps.Equal takes nil for an empty file
+	if contentsKnown && maps.Equal(d.written[k], entries) {
 		return nil
 	}
 	return m.storeCheckpointLocked(d, k, entries)
@@ -136,8 +142,14 @@ func (m *Manager) storeCheckpointLocked(d *dir, k checkpointKind, entries map[to
 // isCurrentLocked reports whether a checkpoint is known to list exactly the open logs with their offsets.
 func (m *Manager) isCurrentLocked(d *dir, k checkpointKind) bool {
 	written := d.written[k]
-	if k == logStarts || written == nil || len(d.carriedOver(k)) > 0 || len(m.registry.allFutures(d)) > 0 {
-		return false
+	if k == logStarts {
+		return false // it lists only some logs, and gregor-log-starts may need a rewrite too
+	}
+	if written == nil {
+		return false // the contents of the file are unknown
+	}
+	if len(d.carriedOver(k)) > 0 || len(m.registry.allFutures(d)) > 0 {
+		return false // the comparison below covers only live logs
 	}
 	logs := m.registry.entriesOf(d)
 	return len(logs) == len(written) && !slices.ContainsFunc(logs, func(e entry) bool {
@@ -173,7 +185,8 @@ func (m *Manager) checkpointAll(k checkpointKind) {
 
 // checkpointDir writes one kind of checkpoint. A disk error takes the directory offline.
 func (m *Manager) checkpointDir(d *dir, k checkpointKind) {
-	if err := errors.Join(m.foldTruncations(d), m.refreshCheckpoint(d, k), m.writeSkippedIfDue(d)); err != nil {
+	err := errors.Join(m.foldTruncations(d), m.refreshCheckpoint(d, k), m.writeSkippedIfDue(d))
+	if err != nil {
 		m.failSoon(d, err)
 	}
 }
@@ -183,19 +196,27 @@ func (m *Manager) refreshCheckpoint(d *dir, k checkpointKind) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	changed, removed := m.registry.changes.Since(&d.refreshed[k])
-	entries, stale := d.written[k], false
-	if entries == nil || removed || k == logStarts && len(changed) > 0 || d.failure() != nil {
+	entries := d.written[k]
+	// The loop below only updates known entries in place. It cannot drop the entry of a removed log, and it does not
+	// maintain gregor-log-starts. For an offline directory, writeCheckpointLocked returns the error.
+	startsChanged := k == logStarts && len(changed) > 0
+	needsAllLogs := entries == nil || removed || startsChanged
+	if needsAllLogs || d.failure() != nil {
 		err := m.writeCheckpointLocked(d, k)
 		if err != nil {
-			d.refreshed[k] = 0
+			d.refreshed[k] = 0 // the next call must see the same changes again
 		}
 		return err
 	}
+	stale := false
 	for _, l := range changed {
-		if m.registry.holds(d, l) {
+		if m.registry.holds(d, l) { // changed has the logs of all directories
 			old, listed := entries[l.Partition()]
 			offset := k.offsetOf(l)
-			entries[l.Partition()], stale = offset, stale || !listed || offset != old
+			entries[l.Partition()] = offset
+			if !listed || offset != old {
+				stale = true
+			}
 		}
 	}
 	if !stale {
@@ -213,7 +234,10 @@ func (m *Manager) readCheckpoint(d *dir, k checkpointKind) (map[topic.Partition]
 		return nil, err
 	}
 	if err != nil {
-		m.logger.Error("checkpoint file is corrupt; entries that cannot be read are treated as offset 0", "file", path, "read", len(entries), "err", err)
+		m.logger.Error("checkpoint file is corrupt; entries that cannot be read are treated as offset 0",
+			"file", path,
+			"read", len(entries),
+			"err", err)
 	}
 	return entries, nil
 }

@@ -34,17 +34,26 @@ func (m *Manager) reclaim(d *dir, wanted int64, exhausted bool) {
 	}
 	r.eachFile(d, wanted, isDeletedSegment, r.empty)
 	r.eachFile(d, wanted, r.isRebuildableIndex, r.remove)
+	// The remaining files cost more to rebuild, so they are removed only to let the metadata log be written at all.
 	if exhausted && r.freed < diskspace.MetadataRoom {
-		r.remove(filepath.Join(d.path, metadataLogName, checkpoint.PartitionMetadataFile)) // its topic ID is a constant
+		// The topic ID of the metadata log is a constant.
+		r.remove(filepath.Join(d.path, metadataLogName, checkpoint.PartitionMetadataFile))
 		r.eachFile(d, diskspace.MetadataRoom, r.isRebuildableEpochs, r.remove)
 	}
 	const namesMax = 40
 	m.logger.Warn("disk is completely full and its reserve file is missing or nearly used up; removed files that can be rebuilt, so that the node can start; free space or delete a topic",
-		"dir", d.path, "count", len(r.removed), "files", r.removed[:min(len(r.removed), namesMax)])
+		"dir", d.path,
+		"count", len(r.removed),
+		"files", r.removed[:min(len(r.removed), namesMax)])
 }
 
 // eachFile calls free for the matching files of the partitions until enough bytes are free.
-func (r *reclaimer) eachFile(d *dir, enough int64, matches func(path string, siblings []fs.DirEntry) bool, free func(path string)) {
+func (r *reclaimer) eachFile(
+	d *dir,
+	enough int64,
+	matches func(path string, siblings []fs.DirEntry) bool,
+	free func(path string),
+) {
 	for _, at := range d.listing.live {
 		if r.freed >= enough {
 			return
@@ -63,12 +72,12 @@ func isDeletedSegment(path string, _ []fs.DirEntry) bool {
 	return strings.HasSuffix(path, ".log"+segment.DeletedSuffix)
 }
 
-// isRebuildableIndex reports whether a file is the offset index of an intact segment. Any other index may be the only sign
-// that a segment is missing, truncated or overwritten.
+// isRebuildableIndex reports whether a file is the offset index of an intact segment. Any other index may be the only
+// sign that a segment is missing, truncated or overwritten.
 func (r *reclaimer) isRebuildableIndex(path string, _ []fs.DirEntry) bool {
 	base, kind, suffix, ok := segment.ParseName(filepath.Base(path))
 	isOffsetIndex := ok && kind == segment.IndexFile && suffix == ""
-	if !isOffsetIndex || r.sizeOf(path) == 0 {
+	if !isOffsetIndex || r.sizeOf(path) == 0 { // an empty file frees nothing
 		return false
 	}
 	_, intact := r.segmentEnd(filepath.Dir(path), base)
@@ -78,25 +87,34 @@ func (r *reclaimer) isRebuildableIndex(path string, _ []fs.DirEntry) bool {
 // segmentEnd returns the offset after the last batch of a segment. intact means that its .log file exists, starts at or
 // above its base offset, ends with a whole batch, and reaches the last entries of its indexes.
 func (r *reclaimer) segmentEnd(dir string, base int64) (end int64, intact bool) {
-	s, err := segment.Open(r.fs, dir, base, segment.Config{ReadOnly: true, Files: r.caches.Files, Indexes: r.caches.Indexes})
+	s, err := segment.Open(r.fs, dir, base, segment.Config{
+		ReadOnly: true,
+		Files:    r.caches.Files,
+		Indexes:  r.caches.Indexes,
+	})
 	if err != nil {
 		return 0, false
 	}
 	defer s.Abandon()
 	position, offset, err := s.LastIndexed()
-	if err != nil || position >= s.Size() {
+	if err != nil || position >= s.Size() { // an index entry past the end shows that the file was truncated
 		return 0, false
 	}
 	below, err := s.FirstBelowBase()
-	if err != nil || below > 0 {
+	if err != nil || below > 0 { // the file may have been overwritten with another segment
 		return 0, false
 	}
 	end, size, err := s.End()
-	return end, err == nil && size == s.Size() && offset < end
+	if err != nil {
+		return end, false
+	}
+	endsWithWholeBatch := size == s.Size()
+	reachesLastIndexed := offset < end
+	return end, endsWithWholeBatch && reachesLastIndexed
 }
 
-// isRebuildableEpochs reports whether a file lists leader epochs that begin with the first segment and do not pass the end
-// of the last one. Others also describe remote or missing records.
+// isRebuildableEpochs reports whether a file lists leader epochs that begin with the first segment and do not pass the
+// end of the last one. Others also describe remote or missing records.
 func (r *reclaimer) isRebuildableEpochs(path string, siblings []fs.DirEntry) bool {
 	if filepath.Base(path) != checkpoint.LeaderEpochs {
 		return false
@@ -109,12 +127,14 @@ func (r *reclaimer) isRebuildableEpochs(path string, siblings []fs.DirEntry) boo
 			bases = append(bases, base)
 		}
 	}
+	// The batches cannot restore the epochs of lost offsets, nor those of offsets before the first segment.
 	hasLosses := slices.ContainsFunc(siblings, func(e fs.DirEntry) bool { return e.Name() == checkpoint.Losses })
 	beginTogether := len(epochs) != 0 && len(bases) != 0 && bases[0] == epochs[0].StartOffset
 	if err != nil || hasLosses || !beginTogether {
 		return false
 	}
 	end, intact := r.segmentEnd(filepath.Dir(path), bases[len(bases)-1])
+	// An epoch that starts past the log end may be the only sign that records are missing.
 	return intact && epochs[len(epochs)-1].StartOffset <= end
 }
 
@@ -130,12 +150,15 @@ func (r *reclaimer) remove(path string) {
 	}
 }
 
-// empty truncates a deleted segment. Its name stays, because it tells recovery that the segment is not lost. A file with
-// another hard link stays as it is, because that link may be a backup and keeps the blocks in use anyway.
+// empty truncates a deleted segment. Its name stays, because it tells recovery that the segment is not lost. A file
+// with another hard link stays as it is, because that link may be a backup and keeps the blocks in use anyway.
 func (r *reclaimer) empty(path string) {
 	info, err := r.fs.Stat(path)
 	hasBytes := err == nil && info.Size() != 0
-	if !hasBytes || r.onHost && !hasOneLink(path) {
+	if !hasBytes {
+		return
+	}
+	if r.onHost && !hasOneLink(path) { // only the host's file system has hard links
 		return
 	}
 	f, err := r.fs.OpenFile(path, os.O_RDWR, 0)

@@ -25,19 +25,22 @@ func (m *Manager) Truncate(p topic.Partition, t discard.Truncation) error {
 
 // truncateAside renames whole segments. It copies a part of one segment, and the transactions that lose their markers.
 func (m *Manager) truncateAside(p topic.Partition, t discard.Truncation) error {
-	move, destroy := (*commitlog.Log).TruncateInto, (*commitlog.Log).TruncateTo
+	move := (*commitlog.Log).TruncateInto
+	destroy := (*commitlog.Log).TruncateTo
 	if t.Fully {
-		move, destroy = (*commitlog.Log).TruncateFullyInto, (*commitlog.Log).TruncateFullyAndStartAt
+		move = (*commitlog.Log).TruncateFullyInto
+		destroy = (*commitlog.Log).TruncateFullyAndStartAt
 	}
 	var live *commitlog.Log
 	var path string
 	prepare := func(e entry) (stays int64, err error) {
 		live = e.log
 		if path, err = m.prepareAside(e, t); err != nil {
-			return 0, fmt.Errorf("cannot set aside records that may have been committed, so the log is not truncated: %w", err)
+			return 0, fmt.Errorf("cannot set aside records that may have been committed, so the log is not truncated: %w",
+				err)
 		}
 		if t.Fully {
-			return 0, nil
+			return 0, nil // no offset stays, so the checkpoints are lowered to 0
 		}
 		return live.Offsets().TruncationEnd(t.Offset), nil
 	}
@@ -52,25 +55,31 @@ func (m *Manager) truncateAside(p topic.Partition, t discard.Truncation) error {
 	return err
 }
 
-// prepareAside creates the directory for the records that t removes, and copies those into it whose segment stays in the log.
-// It runs before the high watermark is lowered, because that may be all that shows that the records were committed.
+// prepareAside creates the directory for the records that t removes, and copies those into it whose segment stays in
+// the log. It runs before the high watermark is lowered, because that may be all that shows that the records were
+// committed.
 func (m *Manager) prepareAside(e entry, t discard.Truncation) (path string, err error) {
 	n := m.noteFor(e.log, t.Reason, t.Detail)
 	if t.Lost {
+		// The truncation removes the log's own record of the loss, so the note must keep reporting it.
 		n.Lost = true
 		n.Detail += "; this replica had lost committed records that the leader lacks too"
 	}
 	if t.Fully {
+		// Every segment is renamed as a whole, so nothing is copied.
 		return discard.Create(m.cfg.FS, e.dir.path, e.log.TopicID(), n)
 	}
 	n.Start = max(n.Start, t.Offset)
+	// The records of a transaction that loses its marker stay in the log. They are copied too, because the new leader
+	// may abort the transaction, and compaction would then remove them.
 	copies, err := e.log.ReopenedTxns(t.Offset)
 	if err != nil {
 		return "", err
 	}
 	if len(copies) > 0 {
 		n.Start = copies[0].Base
-		n.Detail += fmt.Sprintf("; the records below offset %d are copies from the transactions whose markers were removed", t.Offset)
+		n.Detail += fmt.Sprintf("; the records below offset %d are copies from the transactions whose markers were removed",
+			t.Offset)
 	}
 	base, tail, err := e.log.SegmentTail(t.Offset)
 	if err != nil {
@@ -88,6 +97,7 @@ func (m *Manager) copyAside(e entry, n discard.Note, copies []commitlog.Excerpt)
 	for _, c := range copies {
 		size += c.Size
 	}
+	// A copy must not use the disk reserve. The note alone may, so that whole segments can be set aside on a full disk.
 	if size > 0 {
 		if err := m.space().checkFits(e.dir, size); err != nil {
 			return "", err
@@ -99,6 +109,7 @@ func (m *Manager) copyAside(e entry, n discard.Note, copies []commitlog.Excerpt)
 	}
 	for _, c := range copies {
 		if err := discard.Copy(m.cfg.FS, path, segment.Name(c.Base, segment.LogFile, ""), c); err != nil {
+			// The log still has all records, so the incomplete directory holds nothing of its own.
 			return "", errors.Join(err, vfs.RemoveAll(m.cfg.FS, path))
 		}
 	}
@@ -106,12 +117,22 @@ func (m *Manager) copyAside(e entry, n discard.Note, copies []commitlog.Excerpt)
 }
 
 func (m *Manager) noteFor(l *commitlog.Log, reason discard.Reason, detail string) discard.Note {
-	p, o := l.Partition(), l.Offsets()
-	return discard.Note{Topic: p.Topic, Partition: p.Partition, Reason: reason, Detail: detail, Time: m.cfg.Now(), Start: o.LocalStart(), End: o.End, Expires: true}
+	p := l.Partition()
+	o := l.Offsets()
+	return discard.Note{
+		Topic:     p.Topic,
+		Partition: p.Partition,
+		Reason:    reason,
+		Detail:    detail,
+		Time:      m.cfg.Now(),
+		Start:     o.LocalStart(),
+		End:       o.End,
+		Expires:   true,
+	}
 }
 
-// SetAside is like Delete for one partition, but keeps its files. If the directory cannot be renamed, it is skipped until
-// the next startup.
+// SetAside is like Delete for one partition, but keeps its files. If the directory cannot be renamed, it is skipped
+// until the next startup.
 func (m *Manager) SetAside(p topic.Partition, reason discard.Reason, detail string) error {
 	leave, err := m.change(p)
 	if err != nil {
@@ -128,11 +149,13 @@ func (m *Manager) SetAside(p topic.Partition, reason discard.Reason, detail stri
 		return fmt.Errorf("%v: %w", p, ErrUnknownPartition)
 	}
 	n := m.noteFor(e.log, reason, detail)
+	// An error does not stop the rename, because the files are kept in any state.
 	closeErr := e.log.Close()
 	finish := m.setAside.begin(p)
 	path, err := discard.Rename(m.cfg.FS, e.log.Dir(), n)
 	finish(path)
 	if path == "" {
+		// The directory still has the partition's name. Without this, Create would open it as the new log.
 		m.skip(e.dir, p, e.log.Dir(), detail)
 	} else {
 		e.dir.markGone(p)
@@ -143,15 +166,26 @@ func (m *Manager) SetAside(p topic.Partition, reason discard.Reason, detail stri
 	return errors.Join(closeErr, err)
 }
 
-// renameAside sets aside a directory of p whose log is not open. It drops the checkpoint entries of p, unless they belong
-// to another directory.
+// renameAside sets aside a directory of p whose log is not open. It drops the checkpoint entries of p, unless they
+// belong to another directory.
 func (m *Manager) renameAside(d *dir, p topic.Partition, path string, reason discard.Reason, detail string) error {
 	finish := m.setAside.begin(p)
-	renamed, err := discard.Rename(m.cfg.FS, path, discard.Note{Topic: p.Topic, Partition: p.Partition, Reason: reason, Detail: detail, Time: m.cfg.Now(), Expires: true})
+	renamed, err := discard.Rename(m.cfg.FS, path, discard.Note{
+		Topic:     p.Topic,
+		Partition: p.Partition,
+		Reason:    reason,
+		Detail:    detail,
+		Time:      m.cfg.Now(),
+		Expires:   true,
+	})
 	finish(renamed)
 	other, parked := d.parked(p)
 	live, _ := m.registry.entry(p)
-	ownsEntries := live.dir != d && (!parked || other.path == path)
+	// Checkpoint entries are listed by partition. If path was a future or -delete directory, the entries may be those
+	// of another log of p in d, which needs them for its recovery.
+	hasOpenLog := live.dir == d
+	hasOtherParkedLog := parked && other.path != path
+	ownsEntries := !hasOpenLog && !hasOtherParkedLog
 	if renamed != "" && ownsEntries {
 		d.unpark(p)
 		d.markGone(p)

@@ -20,7 +20,11 @@ func (m *Manager) TruncateTo(p topic.Partition, offset int64) error {
 // TruncateFullyAndStartAt empties a log, which continues at an offset.
 func (m *Manager) TruncateFullyAndStartAt(p topic.Partition, offset int64) error {
 	stays := func(e entry) (int64, error) {
-		if end := e.log.Offsets().End; offset >= end && m.deleteAllRecords(e) == nil {
+		// If the stored log start offset is the log end offset, a crash during the truncation cannot look like data
+		// loss, and the checkpoints need not be lowered. In all other cases they are lowered to 0.
+		end := e.log.Offsets().End
+		movesForward := offset >= end
+		if movesForward && m.deleteAllRecords(e) == nil {
 			return end, nil
 		}
 		return 0, nil
@@ -30,6 +34,7 @@ func (m *Manager) TruncateFullyAndStartAt(p topic.Partition, offset int64) error
 
 // RestartAfter empties a tiered log, which continues after its remote records.
 func (m *Manager) RestartAfter(p topic.Partition, r commitlog.RemoteState) error {
+	// Validate first, because the next step destroys the local records.
 	if err := r.Validate(); err != nil {
 		return fmt.Errorf("%v: %w", p, err)
 	}
@@ -37,12 +42,19 @@ func (m *Manager) RestartAfter(p topic.Partition, r commitlog.RemoteState) error
 	if err := m.TruncateFullyAndStartAt(p, r.LogStart); err != nil {
 		return err
 	}
-	return m.truncate(p, r.End, func(entry) (int64, error) { return r.LogStart, nil }, func(l *commitlog.Log) error { return l.RestartAfter(r) })
+	stays := func(entry) (int64, error) { return r.LogStart, nil }
+	return m.truncate(p, r.End, stays, func(l *commitlog.Log) error { return l.RestartAfter(r) })
 }
 
 // truncate lowers the checkpoints before any record is removed, so that a crash does not look like data loss. prepare
 // runs first, and returns an offset below which the log end offset never drops during the truncation.
-func (m *Manager) truncate(p topic.Partition, offset int64, prepare func(entry) (int64, error), truncate func(*commitlog.Log) error) error {
+func (m *Manager) truncate(
+	p topic.Partition,
+	offset int64,
+	prepare func(entry) (int64, error),
+	truncate func(*commitlog.Log) error,
+) error {
+	// The cleaner must not replace segments while they are truncated.
 	m.cfg.Cleaner.Pause(p)
 	defer m.cfg.Cleaner.Resume(p)
 	unlock := m.mover.steps.lock(p) // the future log is truncated together with the live log
@@ -56,6 +68,8 @@ func (m *Manager) truncate(p topic.Partition, offset int64, prepare func(entry) 
 		return err
 	}
 	e.log.PrepareTruncation(stays)
+	// If this fails, the records stay. Recovery would otherwise report them as lost, because the checkpoints cover
+	// them.
 	if err := m.lowerCheckpoints(e); err != nil {
 		m.failSoon(e.dir, err)
 		return err
@@ -66,11 +80,15 @@ func (m *Manager) truncate(p topic.Partition, offset int64, prepare func(entry) 
 	if future, ok := m.registry.future(p); ok {
 		err := m.mover.followTruncation(e.log, future.log, truncate)
 		if err != nil {
-			m.logger.Warn("cannot truncate the future log of a move", "partition", p, "err", err) // the future log has failed
+			// The error is not returned, because the live log is truncated and only the future log has failed.
+			m.logger.Warn("cannot truncate the future log of a move", "partition", p, "err", err)
 		}
 	}
+	// With a cleaner checkpoint above the new end, compaction would take the next records for clean.
 	err = m.cfg.Cleaner.Truncated(e.dir.path, p, offset)
 	if err == nil {
+		// The truncation may have lowered the offsets further: it removes a batch as a whole, and can lower the log
+		// start offset.
 		err = m.lowerCheckpoints(e)
 	}
 	if err != nil {
@@ -97,15 +115,22 @@ func (m *Manager) lowerCheckpoints(e entry) error {
 	if err := m.lowerKafkaCheckpoints(e); err != nil {
 		return err
 	}
-	stored, start := e.dir.starts.offset(e.log.Partition()), e.log.Offsets().LogStart
-	if stored == start || stored < start && !e.log.Tiered() {
+	stored := e.dir.starts.offset(e.log.Partition())
+	start := e.log.Offsets().LogStart
+	if stored == start {
+		return nil
+	}
+	// A tiered log starts at its stored offset even if that is below its first segment, so a low entry would bring
+	// deleted records back after a crash. An entry that is too high would hide records of any log.
+	if stored < start && !e.log.Tiered() {
 		return nil
 	}
 	return m.storeLogStart(e.dir, e.log, true)
 }
 
 func (m *Manager) lowerKafkaCheckpoints(e entry) error {
-	d, p := e.dir, e.log.Partition()
+	d := e.dir
+	p := e.log.Partition()
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	if err := d.failure(); err != nil {
@@ -121,34 +146,42 @@ func (m *Manager) lowerKafkaCheckpoints(e entry) error {
 				return err
 			}
 		}
-		if d.written[k][p] > offset && (!limited || limit > offset) {
-			tooHigh, lowest = append(tooHigh, k), min(lowest, offset)
+		// Startup applies a limit in gregor-truncations to the entry, so an entry with a low limit is harmless.
+		alreadyLimited := limited && limit <= offset
+		if d.written[k][p] > offset && !alreadyLimited {
+			tooHigh = append(tooHigh, k)
+			lowest = min(lowest, offset)
 		}
 	}
 	switch {
 	case len(tooHigh) == 0:
 		return nil
 	case d.truncations.rewrites < rewritesMax:
+		// Kafka does not read gregor-truncations, so the first few truncations rewrite its files.
 		d.truncations.rewrites++
 		return m.writeCheckpointsLocked(d, tooHigh...)
 	}
 	return m.appendTruncationLocked(d, p, lowest)
 }
 
+// appendTruncationLocked durably adds a limit to gregor-truncations. The caller must hold d.writing.
 func (m *Manager) appendTruncationLocked(d *dir, p topic.Partition, limit int64) error {
-	t, path := &d.truncations, d.file(checkpoint.Truncations)
+	t := &d.truncations
+	path := d.file(checkpoint.Truncations)
 	if t.limits == nil {
+		// This precedes the write, so that foldTruncations also removes a file that a failed write has left.
 		t.limits = make(map[topic.Partition]int64)
 	}
 	size, err := checkpoint.AppendTruncation(m.cfg.FS, path, t.size, p, limit)
 	if err == nil {
 		err = checkpoint.Sync(m.cfg.FS, path)
 	}
-	if err == nil && t.size == 0 {
+	if err == nil && t.size == 0 { // the file is new, so its name must become durable too
 		err = m.cfg.FS.SyncDir(d.path)
 	}
 	if err == nil {
-		t.limits[p], t.size = limit, size
+		t.limits[p] = limit
+		t.size = size
 	}
 	return err
 }
@@ -161,10 +194,12 @@ func (m *Manager) foldTruncations(d *dir) error {
 		d.truncations.rewrites = 0
 		return nil
 	}
+	// The checkpoints come first, because only the limits make their old entries harmless.
 	if err := m.writeCheckpointsLocked(d, allCheckpoints...); err != nil {
 		return err
 	}
-	if err := m.cfg.FS.Remove(d.file(checkpoint.Truncations)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err := m.cfg.FS.Remove(d.file(checkpoint.Truncations))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	d.truncations = truncations{}
@@ -175,7 +210,7 @@ func (m *Manager) foldTruncations(d *dir) error {
 // clean shutdown the file is stale, because Kafka must have run since it was written.
 func (m *Manager) readTruncations(d *dir, read offsets) error {
 	limits, err := checkpoint.ReadTruncations(m.cfg.FS, d.file(checkpoint.Truncations))
-	if limits == nil {
+	if limits == nil { // the file is missing or cannot be read
 		return err
 	}
 	if !d.startedClean {

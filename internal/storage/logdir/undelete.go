@@ -23,8 +23,8 @@ func (u *Undeletion) partition() topic.Partition {
 	return topic.Partition{Topic: u.Topic, Partition: u.Log.Partition}
 }
 
-// Undelete renames and opens kept logs. It reads none of their older segments. Create does the same for a single partition, and
-// fails if that does, so an empty log never takes the place of a kept one.
+// Undelete renames and opens kept logs. It reads none of their older segments. Create does the same for a single
+// partition, and fails if that does, so an empty log never takes the place of a kept one.
 func (m *Manager) Undelete(list []Undeletion) error {
 	var partitions []topic.Partition
 	for i := range list {
@@ -40,13 +40,18 @@ func (m *Manager) undeleteLocked(list []Undeletion) error {
 	byDir := map[*dir][]Undeletion{}
 	for _, u := range list {
 		p := u.partition()
-		if m.Log(p) != nil || m.kept.find(u.Log.TopicID, p.Partition) != u.Log {
-			continue
+		if m.Log(p) != nil {
+			continue // the name is in use, for example because Create has undeleted the log
 		}
+		if m.kept.find(u.Log.TopicID, p.Partition) != u.Log {
+			continue // the log has left the list since the caller read it
+		}
+		// The kept log is the partition's log, so other directories that are offline do not matter.
 		if err := cmp.Or(u.Log.dir.failure(), m.mayCreate(p, true)); err != nil {
 			errs = append(errs, err)
 			continue
 		}
+		// Startup found checkpoint entries without a directory for this name. The offsets of the note replace them.
 		if was := m.dirs.missingFrom(p); was != nil {
 			was.unpark(p)
 			was.markGone(p)
@@ -61,8 +66,8 @@ func (m *Manager) undeleteLocked(list []Undeletion) error {
 	return errors.Join(errs...)
 }
 
-// undeleteIn writes the checkpoints before it renames the directories. After a crash, each log therefore has its offsets either
-// in its note or in the checkpoints.
+// undeleteIn writes the checkpoints before it renames the directories. After a crash, each log therefore has its
+// offsets either in its note or in the checkpoints.
 func (m *Manager) undeleteIn(d *dir, list []Undeletion) error {
 	leave, err := m.enter(d)
 	if err != nil {
@@ -73,6 +78,8 @@ func (m *Manager) undeleteIn(d *dir, list []Undeletion) error {
 	for i := range list {
 		partitions = append(partitions, list[i].partition())
 	}
+	// Earlier logs with these names may have left checkpoint entries, truncation limits and cleaner checkpoints, which
+	// must not apply to the undeleted logs.
 	err = cmp.Or(m.dropAllEntries(d), m.foldTruncations(d), m.cfg.Cleaner.Forget(d.path, partitions...))
 	for i, p := range partitions {
 		d.parkWithOffsets(p, d.file(p.String()), &list[i].Log.DeletedNote)
@@ -90,7 +97,7 @@ func (m *Manager) undeleteIn(d *dir, list []Undeletion) error {
 	synced := m.cfg.FS.SyncDir(d.path)
 	forEachLog(len(list), func(i int) {
 		p := partitions[i]
-		if errs[i] != nil {
+		if errs[i] != nil { // the log was not renamed, so it stays a KeptLog and its new entries are dropped
 			d.unpark(p)
 			d.markGone(p)
 			m.failSoon(d, errs[i])
@@ -98,11 +105,13 @@ func (m *Manager) undeleteIn(d *dir, list []Undeletion) error {
 		}
 		m.kept.take(list[i].Log)
 		errs[i] = synced
+		// A log must not accept records while a power loss could bring its -delete name back.
 		if synced == nil {
 			errs[i] = m.openKept(d, &list[i])
 		}
 		if errs[i] != nil {
-			d.park(p, d.file(p.String()), errs[i]) // until the next startup
+			// Create now fails until the next startup, which loads the renamed directory.
+			d.park(p, d.file(p.String()), errs[i])
 			m.failSoon(d, errs[i])
 		}
 	})
@@ -117,16 +126,18 @@ func (m *Manager) undeleteIn(d *dir, list []Undeletion) error {
 
 // openKept opens and registers a kept log whose directory has been renamed.
 func (m *Manager) openKept(d *dir, u *Undeletion) error {
-	k, p := u.Log, u.partition()
+	k := u.Log
+	p := u.partition()
 	o := m.logOptions(d, p, k.TopicID, u.Config)
 	d.setCheckpointOffsets(&o, p)
+	// A log needs recovery if closing it failed, or if its segments have changed during the grace period.
 	o.Clean = k.Clean && discard.ReadEntry(m.cfg.FS, o.Dir, discard.Note{}).Size == k.Size
 	l, err := m.openLog(o)
 	if err != nil {
 		return err
 	}
 	l.SetHighWatermark(k.HighWatermark)
-	if err := m.registry.put(p, entry{l, d, k.HighWatermark}); err != nil {
+	if err := m.registry.put(p, entry{log: l, dir: d, loadedHighWatermark: k.HighWatermark}); err != nil {
 		return errors.Join(err, l.Close())
 	}
 	d.unpark(p)
@@ -143,8 +154,10 @@ func (m *Manager) SetAsideKept(k *KeptLog, topicName string) error {
 		return err
 	}
 	defer leave()
+	// An offline directory is never changed. A log that is no longer listed has been undeleted, set aside or removed.
 	if k.dir.failure() != nil || !m.kept.take(k) {
 		return nil
 	}
-	return m.renameAside(k.dir, p, k.Path, discard.Reassigned, "the topic was undeleted, and the partition no longer uses this replica")
+	return m.renameAside(k.dir, p, k.Path, discard.Reassigned,
+		"the topic was undeleted, and the partition no longer uses this replica")
 }
