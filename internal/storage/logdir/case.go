@@ -30,6 +30,7 @@ func (m *Manager) checkCase(p topic.Partition) error {
 	var other string
 	find := func(partitions iter.Seq[topic.Partition]) {
 		for q := range partitions {
+			// A directory's name includes the partition number, so only equal numbers collide.
 			if q.Partition == p.Partition && q.Topic != p.Topic && strings.EqualFold(q.Topic, p.Topic) {
 				other = q.Topic
 			}
@@ -45,7 +46,8 @@ func (m *Manager) checkCase(p topic.Partition) error {
 		d.mu.Unlock()
 	}
 	if other != "" {
-		return fmt.Errorf("the file system ignores case, and topic %s has a directory with the same name; delete one of the topics", other)
+		return fmt.Errorf("the file system ignores case, and topic %s has a directory with the same name; delete one of the topics",
+			other)
 	}
 	return nil
 }

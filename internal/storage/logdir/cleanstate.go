@@ -46,13 +46,17 @@ func (m *Manager) writeCleanState(d *dir, states cleanStates) {
 	}
 	marker, err := m.cfg.FS.Stat(d.cleanShutdown())
 	if err == nil {
-		err = writeHint(m.cfg.FS, d.file(checkpoint.CleanState), encodeCleanStates(states, marker.ModTime().UnixNano()))
+		data := encodeCleanStates(states, marker.ModTime().UnixNano())
+		err = writeHint(m.cfg.FS, d.file(checkpoint.CleanState), data)
 	}
 	if err != nil {
-		m.logger.Warn("cannot write the clean state file; the next startup will be slower", "file", d.file(checkpoint.CleanState), "err", err)
+		m.logger.Warn("cannot write the clean state file; the next startup will be slower",
+			"file", d.file(checkpoint.CleanState),
+			"err", err)
 	}
 }
 
+// writeHint overwrites a file without a sync. It is for files whose loss does no harm.
 func writeHint(fsys vfs.FS, path string, data []byte) error {
 	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
@@ -66,11 +70,12 @@ func writeHint(fsys vfs.FS, path string, data []byte) error {
 func (m *Manager) readCleanState(d *dir) cleanStates {
 	path := d.file(checkpoint.CleanState)
 	data, err := vfs.ReadFile(m.cfg.FS, path, cleanStateSizeMax)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 { // an empty file is the start marker
+	isStartMarker := err == nil && len(data) == 0
+	if errors.Is(err, fs.ErrNotExist) || isStartMarker {
 		return nil
 	}
 	marker, statErr := m.cfg.FS.Stat(d.cleanShutdown())
-	if errors.Is(statErr, fs.ErrNotExist) {
+	if errors.Is(statErr, fs.ErrNotExist) { // a broker has run since the file was written, and has crashed
 		return nil
 	}
 	var states cleanStates
@@ -81,6 +86,7 @@ func (m *Manager) readCleanState(d *dir) cleanStates {
 		m.logger.Warn("ignoring unusable clean state file; startup will be slower", "file", path, "err", err)
 		return nil
 	}
+	// A release that writes no trailer has recorded unsynced tails as corruption.
 	d.tornTails = !bytes.HasSuffix(data, []byte(cleanStateTrailer))
 	return states
 }
@@ -92,7 +98,9 @@ func (m *Manager) removeCleanState(d *dir) bool {
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return true
 	}
-	m.logger.Warn("ignoring clean state file because it cannot be removed; startup will be slower", "file", d.file(checkpoint.CleanState), "err", err)
+	m.logger.Warn("ignoring clean state file because it cannot be removed; startup will be slower",
+		"file", d.file(checkpoint.CleanState),
+		"err", err)
 	return false
 }
 
@@ -104,7 +112,9 @@ func encodeCleanStates(states cleanStates, markerTime int64) []byte {
 		b = binary.AppendUvarint(b, uint64(len(p.Topic)))
 		b = append(b, p.Topic...)
 		b = binary.AppendUvarint(b, uint64(p.Partition))
-		b, findings, txns = s.AppendTo(b), s.AppendFindings(findings), s.AppendTxnSummaries(txns)
+		b = s.AppendTo(b)
+		findings = s.AppendFindings(findings)
+		txns = s.AppendTxnSummaries(txns)
 	}
 	b = slices.Concat(b, findings, txns, []byte(cleanStateTrailer))
 	seal(b, markerTime)
@@ -124,7 +134,10 @@ var (
 )
 
 func decodeCleanStates(b []byte, markerTime int64) (cleanStates, error) {
-	if len(b) < cleanStateHeader || string(b[:4]) != cleanStateMagic || crc32c.Checksum(b[8:]) != binary.BigEndian.Uint32(b[4:]) {
+	if len(b) < cleanStateHeader || string(b[:4]) != cleanStateMagic {
+		return nil, errBadCleanState
+	}
+	if crc32c.Checksum(b[8:]) != binary.BigEndian.Uint32(b[4:]) {
 		return nil, errBadCleanState
 	}
 	if int64(binary.BigEndian.Uint64(b[8:])) != markerTime {
@@ -132,7 +145,7 @@ func decodeCleanStates(b []byte, markerTime int64) (cleanStates, error) {
 	}
 	b = b[cleanStateHeader:]
 	count, n := binary.Uvarint(b)
-	if n <= 0 || count > uint64(len(b)) {
+	if n <= 0 || count > uint64(len(b)) { // a count that cannot fit must not size the allocations below
 		return nil, errBadCleanState
 	}
 	b = b[n:]
@@ -171,7 +184,11 @@ func decodeCleanStates(b []byte, markerTime int64) (cleanStates, error) {
 }
 
 // parseOptional reads a section that has an entry for each state, unless the file has ended, and returns the rest.
-func parseOptional(b []byte, states []*commitlog.CleanState, parse func(*commitlog.CleanState, []byte) ([]byte, error)) (_ []byte, err error) {
+func parseOptional(
+	b []byte,
+	states []*commitlog.CleanState,
+	parse func(*commitlog.CleanState, []byte) ([]byte, error),
+) (_ []byte, err error) {
 	if len(b) == 0 {
 		return nil, nil
 	}

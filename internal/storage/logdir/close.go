@@ -71,27 +71,34 @@ func (m *Manager) close(ctx context.Context) error {
 func (m *Manager) closeDir(ctx context.Context, d *dir) error {
 	d.changing.Lock() // wait for operations that have entered the directory
 	defer d.changing.Unlock()
+	// On a full disk, indexes and producer snapshots must not use up the reserve that the next startup needs.
 	defer d.space.Conserve()()
 	states, err := m.closeLogs(ctx, d)
 	d.mu.Lock()
-	listed, mark := d.mu.listed, d.isCleanLocked()
+	listed := d.mu.listed
+	mark := d.isCleanLocked()
 	d.mu.Unlock()
 	if err != nil {
-		if ctx.Err() != nil && listed { // so that the next startup need not recover the logs that were closed
+		// There is no marker after an error. If time has run out, the checkpoints still spare the next startup the
+		// recovery of the logs that were closed.
+		if ctx.Err() != nil && listed {
 			err = errors.Join(err, m.writeAllCheckpoints(d))
 		}
 		return err
 	}
 	if !listed {
+		// Load has not read the checkpoints, so writing them would drop the entries of all logs.
 		return m.renewMarker(d)
 	}
 	if err := m.writeAllCheckpoints(d); err != nil {
 		return err
 	}
 	if !mark {
-		m.logger.Warn("no clean shutdown marker written because some logs were not loaded; the next startup will run log recovery", "dir", d.path)
+		m.logger.Warn("no clean shutdown marker written because some logs were not loaded; the next startup will run log recovery",
+			"dir", d.path)
 		return nil
 	}
+	// The marker disables recovery, so it follows the logs and the checkpoints.
 	if err := checkpoint.WriteCleanShutdown(m.cfg.FS, d.cleanShutdown(), m.brokerEpoch.Load()); err != nil {
 		return err
 	}
@@ -102,15 +109,17 @@ func (m *Manager) closeDir(ctx context.Context, d *dir) error {
 // isCleanLocked reports whether the directory may get a clean-shutdown marker once its open logs are closed. Every log
 // that is not open must have been clean at startup, be listed in gregor-left-alone, or be deleted.
 func (d *dir) isCleanLocked() bool {
+	// The logs that are not open are still as the last clean shutdown left them.
 	if d.startedClean {
 		return true
 	}
 	for _, l := range d.mu.parked {
+		// Any other parked log still needs the recovery that a marker would disable.
 		if !errors.Is(l.err, ErrSkipped) && !errors.Is(l.err, errDeleting) {
 			return false
 		}
 	}
-	return d.mu.loaded
+	return d.mu.loaded // gregor-left-alone is not written before that
 }
 
 // closeWorkers is how many logs of a directory are closed concurrently. Each waits for a few syncs, and the file system
@@ -139,6 +148,7 @@ func (m *Manager) closeLogs(ctx context.Context, d *dir) (cleanStates, error) {
 					continue
 				}
 				l := entries[i].log
+				// The shared sync does not cover a partition's directory that is on another file system.
 				unsynced := shareSync && l.CloseSyncs() && d.fileSystem.holds(l.Dir())
 				closed[i], errs[i] = closeLog(l, unsynced)
 				deferred[i] = unsynced && errs[i] == nil
@@ -156,7 +166,9 @@ func (m *Manager) closeLogs(ctx context.Context, d *dir) (cleanStates, error) {
 		}
 	}
 	if n := left.Load(); n > 0 {
-		errs = append(errs, fmt.Errorf("%s: %d of %d logs were not closed in time; the next startup will recover them: %w", d.path, n, len(entries), ctx.Err()))
+		err := fmt.Errorf("%s: %d of %d logs were not closed in time; the next startup will recover them: %w",
+			d.path, n, len(entries), ctx.Err())
+		errs = append(errs, err)
 	}
 	return states, errors.Join(errs...)
 }

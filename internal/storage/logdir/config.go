@@ -46,7 +46,8 @@ type Config struct {
 	ScrubInterval       time.Duration // gregor.scrub.interval.ms
 	ScrubBytesPerSecond int64         // gregor.scrub.bytes.per.second
 
-	// Space is the ledger through which FS writes, with all directories. Nil means that only the periodic check finds a full disk.
+	// Space is the ledger through which FS writes, with all directories. Nil means that only the periodic check finds a
+	// full disk.
 	Space *diskspace.Ledger
 	// OnSpace, if not nil, receives the results of the periodic check.
 	OnSpace func(dir string, total, free int64)
@@ -157,7 +158,8 @@ type LoadOptions struct {
 	// Belongs reports whether a partition that has checkpoint entries but no directory is assigned to this broker. If
 	// it is nil, all such partitions are.
 	Belongs func(topic.Partition) bool
-	// InSyncElsewhere, if not nil, reports whether another broker has an in-sync or eligible leader replica of a partition.
+	// InSyncElsewhere, if not nil, reports whether another broker has an in-sync or eligible leader replica of a
+	// partition.
 	InSyncElsewhere func(topic.Partition) bool
 	// Replicated, if not nil, reports whether a partition has more than one replica.
 	Replicated func(topic.Partition) bool
@@ -166,7 +168,7 @@ type LoadOptions struct {
 	TopicID func(topicName string) uuid.UUID
 	// KeepsDeleted, if not nil, reports whether the logs that KeepDeleted has closed for a topic must stay.
 	KeepsDeleted func(topicID uuid.UUID) bool
-	// MissedDeletion, if not nil, returns a result for each partition that Load must pass to KeepDeleted instead of Decide,
-	// and otherwise nil. It is called concurrently.
+	// MissedDeletion, if not nil, returns a result for each partition that Load must pass to KeepDeleted instead of
+	// Decide, and otherwise nil. It is called concurrently.
 	MissedDeletion func(FoundPartition) *MissedDeletion
 }

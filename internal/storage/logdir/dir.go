@@ -148,7 +148,11 @@ func (d *dir) loaded(l *commitlog.Log) {
 	defer d.mu.Unlock()
 	p := l.Partition()
 	o := l.Offsets()
-	if l.RecoveryPoint() < d.mu.found[recoveryPoints][p] || o.End < d.mu.found[highWatermarks][p] || o.LogStart < d.mu.found[logStarts][p] {
+	recoveryPointTooHigh := d.mu.found[recoveryPoints][p] > l.RecoveryPoint()
+	highWatermarkTooHigh := d.mu.found[highWatermarks][p] > o.End
+	logStartTooHigh := d.mu.found[logStarts][p] > o.LogStart
+	if recoveryPointTooHigh || highWatermarkTooHigh || logStartTooHigh {
+		// correctCheckpoints rewrites the files, because such an entry would look valid once the log has grown.
 		d.mu.tooHigh = true
 	}
 	d.unparkLocked(p)
@@ -221,14 +225,25 @@ func (m *Manager) dirsWith(current, future []entry) []Dir {
 	futures := make(map[*dir][]Future)
 	for _, e := range future {
 		if live := m.Log(e.log.Partition()); live != nil {
-			futures[e.dir] = append(futures[e.dir], Future{e.log, max(0, live.Offsets().End-e.log.Offsets().End)})
+			lag := max(0, live.Offsets().End-e.log.Offsets().End)
+			futures[e.dir] = append(futures[e.dir], Future{Log: e.log, Lag: lag})
 		}
 	}
 	var list []Dir
 	for _, d := range m.dirs {
 		if d.holdsLogs {
 			err := d.failure()
-			list = append(list, Dir{Path: d.path, Absolute: d.absolute, ID: d.id, Online: err == nil, Cordoned: d.cordoned.Load(), Err: errors.Unwrap(err), Logs: logs[d], Futures: futures[d], fs: m.cfg.FS})
+			list = append(list, Dir{
+				Path:     d.path,
+				Absolute: d.absolute,
+				ID:       d.id,
+				Online:   err == nil,
+				Cordoned: d.cordoned.Load(),
+				Err:      errors.Unwrap(err),
+				Logs:     logs[d],
+				Futures:  futures[d],
+				fs:       m.cfg.FS,
+			})
 		}
 	}
 	return list

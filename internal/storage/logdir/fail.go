@@ -38,7 +38,9 @@ func takesDirOffline(fault vfs.Fault) bool { return fault == vfs.FileFault || fa
 // lost ones.
 func (m *Manager) loadFailed(d *dir, cause error) {
 	if vfs.FaultOf(cause) == vfs.ProcessFault {
-		m.logger.Error("cannot load logs because the process is out of file descriptors or memory; startup fails", "dir", d.path, "err", cause)
+		m.logger.Error("cannot load logs because the process is out of file descriptors or memory; startup fails",
+			"dir", d.path,
+			"err", cause)
 		m.shortage.CompareAndSwap(nil, &cause)
 		return
 	}
@@ -58,9 +60,14 @@ func (m *Manager) failNow(d *dir, cause error) {
 func (m *Manager) failSoon(d *dir, cause error) {
 	switch fault := vfs.FaultOf(cause); {
 	case fault == vfs.SpaceFault:
-		m.logger.Error("disk of the log directory is full; free space or lower the retention limits", "dir", d.path, "err", cause)
+		m.logger.Error("disk of the log directory is full; free space or lower the retention limits",
+			"dir", d.path,
+			"err", cause)
 	case !takesDirOffline(fault):
-		m.logger.Error("operation failed, but not because of the disk; the log directory stays online", "dir", d.path, "fault", fault, "err", cause)
+		m.logger.Error("operation failed, but not because of the disk; the log directory stays online",
+			"dir", d.path,
+			"fault", fault,
+			"err", cause)
 	case d.setFailure(cause):
 		m.background(func() { m.takeOffline(d, cause) })
 	}
@@ -96,6 +103,7 @@ func (m *Manager) takeOffline(d *dir, cause error) {
 	d.changing.Lock()
 	swept := m.sweep(d)
 	m.cfg.Cleaner.DirFailed(d.path, partitionsOf(swept)...)
+	// The logs are not flushed, because the disk has failed.
 	for _, e := range swept {
 		e.log.Abandon()
 	}
@@ -123,7 +131,9 @@ func (m *Manager) sweep(d *dir) []entry {
 		}
 	}
 	for _, e := range m.registry.allFutures(nil) {
-		if _, ok := m.registry.entry(e.log.Partition()); e.dir == d || !ok {
+		// A move cannot continue without its target or its source. The files of the copy stay for the next startup.
+		_, hasLiveLog := m.registry.entry(e.log.Partition())
+		if e.dir == d || !hasLiveLog {
 			m.mover.takeFuture(e.log.Partition())
 			swept = append(swept, e)
 		}

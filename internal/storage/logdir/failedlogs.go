@@ -93,21 +93,27 @@ func (m *Manager) reopenFailedLogs(ctx context.Context) bool {
 func (m *Manager) reopen(p topic.Partition) (*commitlog.Log, error) {
 	leave, err := m.change(p)
 	if err != nil {
-		return nil, nil
+		return nil, nil // the manager is closed
 	}
 	defer leave()
 	e, ok := m.registry.entry(p)
-	if !ok || e.log.Failed() == nil || e.dir.failure() != nil {
-		return nil, nil
+	if !ok || e.log.Failed() == nil {
+		return nil, nil // the partition was deleted or has another log by now
 	}
+	if e.dir.failure() != nil {
+		return nil, nil // the directory stays offline until the broker restarts
+	}
+	// Opening would create a missing directory, and an empty log in its place would reuse offsets.
 	if _, err := m.cfg.FS.Stat(e.log.Dir()); err != nil {
-		return nil, fmt.Errorf("cannot access the partition directory: %w", err) // an empty log in its place would reuse offsets
+		return nil, fmt.Errorf("cannot access the partition directory: %w", err)
 	}
 	m.cfg.Cleaner.Pause(p)
 	defer m.cfg.Cleaner.Resume(p)
 	before := e.log.Offsets()
 	o := m.logOptions(e.dir, p, e.log.TopicID(), e.log.Config())
-	o.Clean, o.RecoveryPoint, o.LogStartOffset = false, e.log.RecoveryPoint(), before.LogStart
+	o.Clean = false // the failed operation may have left a partial write
+	o.RecoveryPoint = e.log.RecoveryPoint()
+	o.LogStartOffset = before.LogStart
 	o.LogStartKnown = true
 	l, err := m.openLog(o)
 	if err != nil {
@@ -115,12 +121,14 @@ func (m *Manager) reopen(p topic.Partition) (*commitlog.Log, error) {
 	}
 	if end := l.Offsets().End; end < before.End {
 		l.Abandon() // offsets that were already assigned would be reused
-		return nil, fmt.Errorf("log end offset was %d, but the segment files end at %d; reopening would reuse offsets", before.End, end)
+		return nil, fmt.Errorf("log end offset was %d, but the segment files end at %d; reopening would reuse offsets",
+			before.End, end)
 	}
 	l.SetHighWatermark(before.HighWatermark)
 	m.registry.replace(p, l, e.dir)
 	e.log.Abandon()
-	if l.RecoveryPoint() < o.RecoveryPoint { // see commitlog.Open
+	// With the old checkpoint, recovery after a crash would not verify the next appends. See commitlog.Open.
+	if l.RecoveryPoint() < o.RecoveryPoint {
 		if err := m.writeCheckpoint(e.dir, recoveryPoints); err != nil {
 			m.failSoon(e.dir, err)
 		}

@@ -14,8 +14,8 @@ const (
 	// defaultFlushInterval is the time between two rounds of a flusher if log.flush.scheduler.interval.ms is not set.
 	defaultFlushInterval = time.Second
 
-	// concurrentFlushes is enough for the file system to share journal commits. With more, each sync on a disk that limits
-	// its IOPS would wait for so many others that the disk could look stalled.
+	// concurrentFlushes is enough for the file system to share journal commits. With more, each sync on a disk that
+	// limits its IOPS would wait for so many others that the disk could look stalled.
 	concurrentFlushes = 16
 
 	// busyCheckpointInterval is how often the recovery points are stored while every round has logs to sync.
@@ -23,8 +23,8 @@ const (
 )
 
 // A flusher syncs the logs of one directory in the background (Kafka's kafka-log-flusher task). It works in rounds, and
-// visits only the logs that have changed. Two rules limit its load on the disk, and both delay only the logs that have no
-// flush.ms: a round syncs at most roundLimit of them, and the disk then rests for as long as these syncs took.
+// visits only the logs that have changed. Two rules limit its load on the disk, and both delay only the logs that have
+// no flush.ms: a round syncs at most roundLimit of them, and the disk then rests for as long as these syncs took.
 type flusher struct {
 	m    *Manager
 	d    *dir
@@ -38,7 +38,13 @@ type flusher struct {
 }
 
 func newFlusher(m *Manager, d *dir) *flusher {
-	return &flusher{m: m, d: d, pool: parallel.NewPoolOf(concurrentFlushes), waiting: map[*commitlog.Log]bool{}, checkpointed: time.Now()}
+	return &flusher{
+		m:            m,
+		d:            d,
+		pool:         parallel.NewPoolOf(concurrentFlushes),
+		waiting:      map[*commitlog.Log]bool{},
+		checkpointed: time.Now(),
+	}
 }
 
 // run runs rounds until ctx ends or the directory goes offline.
@@ -55,6 +61,7 @@ func (f *flusher) run(ctx context.Context) {
 		began := time.Now()
 		rest := f.round(ctx, began)
 		if idle := len(f.waiting) == 0 && !f.checkpointDue; idle {
+			// An idle directory needs no rounds until a log changes.
 			f.m.registry.changes.Await(ctx, f.cursor)
 			began = time.Now()
 		}
@@ -83,7 +90,8 @@ type unsyncedLog struct {
 	since time.Time
 }
 
-// due returns the logs whose flush.ms would have elapsed by the next round, and this round's share of those without flush.ms.
+// due returns the logs whose flush.ms would have elapsed by the next round, and this round's share of those without
+// flush.ms.
 func (f *flusher) due(now time.Time) (overdue, byDefault []unsyncedLog) {
 	changed, _ := f.m.registry.changes.Since(&f.cursor)
 	for _, l := range changed {
@@ -112,8 +120,9 @@ func (f *flusher) owns(l *commitlog.Log) bool {
 	return e.log == l && e.dir == f.d && l.Failed() == nil
 }
 
-// roundLimit returns how many of n waiting logs one round syncs. With a square root, more partitions cost both a little more
-// work and a little more delay: 144 logs are synced in every round, 500 in every second one, and 5,000 in every sixth.
+// roundLimit returns how many of n waiting logs one round syncs. With a square root, more partitions cost both a little
+// more work and a little more delay: 144 logs are synced in every round, 500 in every second one, and 5,000 in every
+// sixth.
 func roundLimit(n int) int {
 	return min(n, int(12*math.Sqrt(float64(n))))
 }
@@ -124,14 +133,14 @@ func (f *flusher) flush(ctx context.Context, logs []unsyncedLog) {
 			return // closing a log syncs it
 		}
 		l := logs[i].Log
-		if err := l.FlushInBackground(); err != nil && f.m.isServing(l) {
-			f.m.logger.Debug("flush is postponed", "partition", l.Partition(), "err", err) // a log reports a failed sync itself
+		if err := l.FlushInBackground(); err != nil && f.m.isServing(l) { // a log reports a failed sync itself
+			f.m.logger.Debug("flush is postponed", "partition", l.Partition(), "err", err)
 		}
 	})
 }
 
-// maybeCheckpoint stores the recovery points after syncs, because recovery takes missing records above the stored ones for a
-// normal result of a power loss. The file lists all logs, so a busy directory does not write it in every round.
+// maybeCheckpoint stores the recovery points after syncs, because recovery takes missing records above the stored ones
+// for a normal result of a power loss. The file lists all logs, so a busy directory does not write it in every round.
 func (f *flusher) maybeCheckpoint(busy bool) {
 	if busy && f.m.cfg.CheckpointAfterFlush {
 		f.checkpointDue = true

@@ -17,7 +17,8 @@ func (m *Manager) rebuildIndexes(ctx context.Context, q *segment.RebuildQueue) {
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		m.logger.Warn("cannot rebuild a corrupt index, so lookups in its segment are slower; check the disk", "err", err)
+		m.logger.Warn("cannot rebuild a corrupt index, so lookups in its segment are slower; check the disk",
+			"err", err)
 		select {
 		case <-ctx.Done():
 		case <-time.After(indexRebuildBackoff):

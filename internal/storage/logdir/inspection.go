@@ -83,7 +83,9 @@ func (m *Manager) inspectDir(d *dir) error {
 		at := &found.live[i]
 		_, at.Accepted = accepted[at.Partition]
 		if s := found.states[at.Partition]; s != nil {
-			at.TopicID, at.fromCleanState = s.TopicID(), true
+			// This saves reading partition.metadata. Load notices if that file has changed.
+			at.TopicID = s.TopicID()
+			at.fromCleanState = true
 			if at.TopicID.IsZero() {
 				at.IDErr = fs.ErrNotExist
 			}
@@ -92,7 +94,8 @@ func (m *Manager) inspectDir(d *dir) error {
 		unread = append(unread, at)
 	}
 	m.readTopicIDs(unread)
-	d.listing, d.found.Partitions = found, found.live
+	d.listing = found
+	d.found.Partitions = found.live
 	return nil
 }
 
@@ -113,7 +116,9 @@ func (m *Manager) readTopicIDs(list []*FoundPartition) {
 // readTopicID reads the topic ID of a partition. A disk error is only recorded, because Load will encounter it too.
 func (m *Manager) readTopicID(at *FoundPartition) {
 	meta, err := checkpoint.ReadPartitionMetadata(m.cfg.FS, filepath.Join(at.Path, checkpoint.PartitionMetadataFile))
-	at.TopicID, at.IDErr, at.fromCleanState = meta.TopicID, err, false
+	at.TopicID = meta.TopicID
+	at.IDErr = err
+	at.fromCleanState = false
 	if err != nil {
 		at.TopicID = uuid.Zero
 	}

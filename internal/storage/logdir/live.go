@@ -21,9 +21,11 @@ func (m *Manager) Reconfigure(c Config) {
 	m.live.fileDeleteDelay.Store(int64(c.FileDeleteDelay))
 	m.mover.pace.SetRate(float64(c.MoveRate))
 	for _, d := range m.dirs {
-		d.cordoned.Store(slices.ContainsFunc(c.Cordoned, func(path string) bool { return filepath.Clean(path) == d.path }))
+		isThisDir := func(path string) bool { return filepath.Clean(path) == d.path }
+		d.cordoned.Store(slices.ContainsFunc(c.Cordoned, isThisDir))
 	}
-	if m.live.producerIDExpiration.Swap(int64(c.ProducerIDExpiration)) == int64(c.ProducerIDExpiration) {
+	previous := m.live.producerIDExpiration.Swap(int64(c.ProducerIDExpiration))
+	if previous == int64(c.ProducerIDExpiration) {
 		return
 	}
 	for _, e := range append(m.registry.entries(), m.registry.allFutures(nil)...) {

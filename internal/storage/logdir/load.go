@@ -45,8 +45,11 @@ func (m *Manager) Load(ctx context.Context, o LoadOptions) error {
 	dirs := m.dirs.online()
 	found := make([]listing, len(dirs))
 	for i, d := range dirs {
+		// On a full disk, rebuilt indexes and producer snapshots must not use up the reserve that the metadata log
+		// needs.
 		defer d.space.Conserve()()
-		found[i], d.listing = d.listing, listing{}
+		found[i] = d.listing
+		d.listing = listing{}
 		d.fileSystem = fileSystemOf(d.lock, d.path)
 		if !m.takeCleanState(d) {
 			found[i].states = nil
@@ -71,11 +74,13 @@ func (m *Manager) Load(ctx context.Context, o LoadOptions) error {
 	l.loadFutures(ctx, dirs, found)
 	stopReporting()
 	reporter.Wait()
+	// This also runs after a cancellation, because recovery may already have lowered the offsets of some logs.
 	m.correctCheckpoints(dirs)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	l.keepMissed()
+	// The logs that could not be opened must not be mistaken for lost ones.
 	if err := m.shortage.Load(); err != nil {
 		return *err
 	}
@@ -135,7 +140,12 @@ func (m *Manager) list(d *dir) (listing, error) {
 			continue
 		}
 		kind, p := classify(e.Name())
-		if kind == deletedDir || kind == strayDir && m.setAside.discover(path, p).Renamed {
+		// A -stray directory that holds only a truncated tail does not explain why the partition's directory is absent.
+		wasReplica := kind == deletedDir
+		if kind == strayDir {
+			wasReplica = m.setAside.discover(path, p).Renamed
+		}
+		if wasReplica {
 			l.retired = append(l.retired, e.Name())
 		}
 		switch kind {
@@ -146,12 +156,14 @@ func (m *Manager) list(d *dir) (listing, error) {
 		case deletedDir:
 			l.deleted = append(l.deleted, path)
 		case foreignDir:
-			m.logger.Warn("ignoring directory that is not a partition; Kafka would not start with it in a log directory", "dir", path)
+			m.logger.Warn("ignoring directory that is not a partition; Kafka would not start with it in a log directory",
+				"dir", path)
 		}
 	}
 	return l, nil
 }
 
+// isDir reports whether an entry is a directory, or a symbolic link to one.
 func (m *Manager) isDir(path string, e fs.DirEntry) bool {
 	if e.Type()&fs.ModeSymlink == 0 {
 		return e.IsDir()
@@ -163,6 +175,10 @@ func (m *Manager) isDir(path string, e fs.DirEntry) bool {
 // checkDuplicates returns an error if a partition exists in two directories, because either could be the right one. If
 // isCopy is not nil, duplicates are allowed where it reports one of them as the copy of an interrupted move.
 func checkDuplicates(found []listing, isCopy func(FoundPartition) bool) error {
+	isInterruptedMove := func(at FoundPartition, other string) bool {
+		return isCopy != nil && (isCopy(at) || isCopy(FoundPartition{Path: other}))
+	}
+	// A partition may have one live and one future directory, so each kind is checked separately.
 	for _, kind := range []func(listing) []FoundPartition{
 		func(l listing) []FoundPartition { return l.live },
 		func(l listing) []FoundPartition { return l.future },
@@ -172,7 +188,7 @@ func checkDuplicates(found []listing, isCopy func(FoundPartition) bool) error {
 		for _, l := range found {
 			for _, at := range kind(l) {
 				other, ok := first[at.Partition]
-				if ok && (isCopy == nil || !isCopy(at) && !isCopy(FoundPartition{Path: other})) {
+				if ok && !isInterruptedMove(at, other) {
 					const format = "%w: partition %v exists in both %s and %s; move one of them out of the log directories"
 					duplicates = append(duplicates, fmt.Errorf(format, ErrDuplicate, at.Partition, other, at.Path))
 				}
@@ -193,8 +209,10 @@ func commonEpoch(dirs []*dir) int64 {
 	for i, d := range dirs {
 		switch {
 		case !d.holdsLogs:
-		case d.failure() != nil || !d.startedClean || i > 0 && d.brokerEpoch != epoch:
-			return unknownEpoch
+		case d.failure() != nil || !d.startedClean:
+			return unknownEpoch // the broker may lack records that it had acknowledged
+		case i > 0 && d.brokerEpoch != epoch:
+			return unknownEpoch // the markers are from different shutdowns
 		default:
 			epoch = d.brokerEpoch
 		}
@@ -243,6 +261,7 @@ func (l *loader) loadDir(ctx context.Context, d *dir, found listing) {
 		})
 	}
 	workers.Wait()
+	// finish marks the directory as loaded, which is true only if the workers have not stopped early.
 	if ctx.Err() == nil && d.failure() == nil {
 		if err := l.finish(d, found); err != nil {
 			l.m.loadFailed(d, err)
@@ -276,6 +295,8 @@ func (l *loader) prepare(d *dir, found listing) (err error) {
 			return err
 		}
 	}
+	// A parked log keeps its checkpoint entries until it is open. If a partition has both kinds of directory here, the
+	// live one must be the one that stays parked.
 	for _, at := range found.future {
 		d.park(at.Partition, at.Path, errFuture)
 	}
@@ -284,7 +305,9 @@ func (l *loader) prepare(d *dir, found listing) (err error) {
 	}
 	if !d.startedClean && len(found.live) > 0 {
 		m.afterCrash.Store(true)
-		m.logger.Info("unclean shutdown detected; recovering logs from their recovery points", "dir", d.path, "logs", len(found.live))
+		m.logger.Info("unclean shutdown detected; recovering logs from their recovery points",
+			"dir", d.path,
+			"logs", len(found.live))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -297,7 +320,8 @@ func (l *loader) prepare(d *dir, found listing) (err error) {
 // loadLog opens one log, unless LoadOptions.Decide rejects it. A log that is too corrupt to open is parked. An error
 // takes the directory offline.
 func (l *loader) loadLog(d *dir, at FoundPartition) error {
-	m, p := l.m, at.Partition
+	m := l.m
+	p := at.Partition
 	if missed := l.missedDeletion(at); missed != nil {
 		return l.loadMissed(d, at, missed)
 	}
@@ -305,12 +329,14 @@ func (l *loader) loadLog(d *dir, at FoundPartition) error {
 		return err
 	}
 	log, err := l.open(d, at)
-	if err == nil && at.fromCleanState && log.TopicID() != at.TopicID { // partition.metadata has changed since the shutdown
+	if err == nil && at.fromCleanState && log.TopicID() != at.TopicID {
+		// partition.metadata has changed since the shutdown, so the decision was based on the wrong topic ID.
 		m.readTopicID(&at)
 		at.Changed = true
 		return errors.Join(closeForReopen(log), l.loadLog(d, at))
 	}
 	if err == nil && log.TopicID().IsZero() && l.o.TopicID != nil {
+		// The directory has no topic ID, as before Kafka 2.8. Opening the log with an ID writes partition.metadata.
 		err = closeForReopen(log)
 		if err == nil {
 			log, err = l.openAs(d, p, l.o.TopicID(p.Topic))
@@ -320,26 +346,29 @@ func (l *loader) loadLog(d *dir, at FoundPartition) error {
 		return nil // it stays parked
 	}
 	if isCorruptLog(err) {
-		m.logger.Error("log is corrupt and cannot be opened; the partition is offline on this broker (run gregor check on the directory)", "partition", p, "dir", at.Path, "err", err)
+		m.logger.Error("log is corrupt and cannot be opened; the partition is offline on this broker (run gregor check on the directory)",
+			"partition", p,
+			"dir", at.Path,
+			"err", err)
 		d.park(p, at.Path, err)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	e := entry{log, d, d.foundOffset(highWatermarks, p)}
+	e := entry{log: log, dir: d, loadedHighWatermark: d.foundOffset(highWatermarks, p)}
 	if e.loadedHighWatermark >= 0 {
 		log.SetHighWatermark(e.loadedHighWatermark)
 	}
 	if err := m.registry.put(p, e); err != nil {
 		return errors.Join(err, log.Close())
 	}
-	d.loaded(log)
+	d.loaded(log) // only after put, so that a concurrent checkpoint sees the log as parked or as registered
 	return nil
 }
 
-// closeForReopen closes a log that was just loaded and is about to be loaded again. A full disk is no error, because the
-// next load rebuilds whatever could not be written.
+// closeForReopen closes a log that was just loaded and is about to be loaded again. A full disk is no error, because
+// the next load rebuilds whatever could not be written.
 func closeForReopen(log *commitlog.Log) error {
 	err := log.Close()
 	if vfs.FaultOf(err) == vfs.SpaceFault {
@@ -355,13 +384,22 @@ func (l *loader) applyDecision(d *dir, at *FoundPartition) (kept bool, err error
 	}
 	switch decision := l.o.Decide(*at); decision.Action {
 	case RewriteTopicID:
-		l.m.logger.Warn("topic ID in partition.metadata is corrupt; rewriting it from the cluster metadata", "dir", at.Path, "id", decision.TopicID, "found", at.TopicID, "reason", decision.Reason)
-		if err := checkpoint.WritePartitionMetadata(l.m.cfg.FS, filepath.Join(at.Path, checkpoint.PartitionMetadataFile), decision.TopicID); err != nil {
-			l.m.logger.Warn("cannot rewrite partition.metadata; the next startup will retry", "dir", at.Path, "err", err)
+		l.m.logger.Warn("topic ID in partition.metadata is corrupt; rewriting it from the cluster metadata",
+			"dir", at.Path,
+			"id", decision.TopicID,
+			"found", at.TopicID,
+			"reason", decision.Reason)
+		path := filepath.Join(at.Path, checkpoint.PartitionMetadataFile)
+		if err := checkpoint.WritePartitionMetadata(l.m.cfg.FS, path, decision.TopicID); err != nil {
+			l.m.logger.Warn("cannot rewrite partition.metadata; the next startup will retry",
+				"dir", at.Path,
+				"err", err)
 		}
 		l.m.readTopicID(at)
 	case Skip:
-		l.m.logger.Error("partition directory is skipped and not served; its files are left alone", "dir", at.Path, "reason", decision.Reason)
+		l.m.logger.Error("partition directory is skipped and not served; its files are left alone",
+			"dir", at.Path,
+			"reason", decision.Reason)
 		l.m.skip(d, at.Partition, at.Path, decision.Reason)
 		return false, nil
 	case RenameToStray:
@@ -373,7 +411,9 @@ func (l *loader) applyDecision(d *dir, at *FoundPartition) (kept bool, err error
 // open opens a log with the topic ID from its own directory.
 func (l *loader) open(d *dir, at FoundPartition) (*commitlog.Log, error) {
 	o := l.options(d, at.Partition, uuid.Zero)
-	if o.TopicIDRead = at.IDErr == nil && !at.fromCleanState; o.TopicIDRead {
+	// An ID from gregor-clean-state is not passed on, so that loadLog can compare it with the log's own.
+	o.TopicIDRead = at.IDErr == nil && !at.fromCleanState
+	if o.TopicIDRead {
 		o.TopicID = at.TopicID
 	}
 	return l.m.openLog(o)
@@ -388,8 +428,10 @@ func (l *loader) options(d *dir, p topic.Partition, id uuid.UUID) commitlog.Opti
 	o := l.m.logOptions(d, p, id, l.o.LogConfig(p.Topic))
 	d.setCheckpointOffsets(&o, p)
 	o.Replicated = l.o.Replicated != nil && l.o.Replicated(p)
-	if o.Clean = d.isClean(p); o.Clean {
-		o.CleanState, o.TornTails = d.cleanState(p), d.tornTails
+	o.Clean = d.isClean(p)
+	if o.Clean {
+		o.CleanState = d.cleanState(p)
+		o.TornTails = d.tornTails
 	}
 	return o
 }
@@ -399,7 +441,8 @@ func (l *loader) options(d *dir, p topic.Partition, id uuid.UUID) commitlog.Opti
 // log of another topic, and files whose contents do not match their names.
 func isCorruptLog(err error) bool {
 	fault := vfs.FaultOf(err)
-	badFile := (fault == vfs.ValueFault || fault == vfs.FileFault) && !errors.Is(err, commitlog.ErrStopped)
+	notTheDisk := fault == vfs.ValueFault || fault == vfs.FileFault
+	badFile := notTheDisk && !errors.Is(err, commitlog.ErrStopped) // a canceled recovery says nothing about the files
 	return badFile || errors.Is(err, record.ErrCorrupt) || errors.Is(err, commitlog.ErrInconsistentTopicID)
 }
 
@@ -461,6 +504,7 @@ func (m *Manager) openLog(o commitlog.Options) (*commitlog.Log, error) {
 
 // openCopy creates or opens the future log of a live log.
 func (m *Manager) openCopy(d *dir, name string, live *commitlog.Log) (*commitlog.Log, error) {
+	// The partition may have been in this directory before, and the copy must not inherit those checkpoint entries.
 	if err := m.dropEntries(d, live.Partition()); err != nil {
 		return nil, err
 	}
@@ -476,6 +520,7 @@ func (l *loader) renameToStray(d *dir, at FoundPartition, why Decision) error {
 	if vfs.IsFull(err) && inPlace { // even the longer name does not fit
 		l.m.skip(d, at.Partition, at.Path, why.Reason)
 	}
+	// finish rewrites the checkpoints once for all partitions that were renamed.
 	d.mu.Lock()
 	d.mu.stale = true
 	d.mu.Unlock()
@@ -509,7 +554,7 @@ func (l *loader) finish(d *dir, found listing) error {
 	}
 	for _, p := range d.mu.found.partitions() {
 		if _, ok := d.mu.parked[p]; ok || d.mu.missing[p] {
-			continue
+			continue // a later startup or Create still needs its entries
 		}
 		if l.isGone(p, found) {
 			d.mu.stale = true
@@ -519,11 +564,15 @@ func (l *loader) finish(d *dir, found listing) error {
 		}
 		d.mu.missing[p] = true
 		_, hasStart := d.mu.found[logStarts][p]
-		if !hasStart && states[p] != nil && states[p].FirstSegment() > 0 { // the earlier offsets were deleted, and are not lost
+		// The offsets before the first segment were deleted, and must not be reported as lost.
+		if !hasStart && states[p] != nil && states[p].FirstSegment() > 0 {
 			d.mu.found[logStarts][p] = states[p].FirstSegment()
 		}
-		l.m.logger.Error("partition directory is missing and its local records are lost; the log will be recreated empty at its checkpointed end offset", "partition", p, "dir", d.file(p.String()),
-			"recovery point", d.mu.found[recoveryPoints][p], "high watermark", d.mu.found[highWatermarks][p])
+		l.m.logger.Error("partition directory is missing and its local records are lost; the log will be recreated empty at its checkpointed end offset",
+			"partition", p,
+			"dir", d.file(p.String()),
+			"recovery point", d.mu.found[recoveryPoints][p],
+			"high watermark", d.mu.found[highWatermarks][p])
 	}
 	stale := d.mu.stale
 	d.mu.Unlock()
@@ -546,16 +595,18 @@ func (l *loader) isGone(p topic.Partition, found listing) bool {
 	if l.o.Belongs != nil && !l.o.Belongs(p) {
 		return true
 	}
-	if l.o.TopicID != nil && l.m.kept.find(l.o.TopicID(p.Topic), p.Partition) != nil { // an undelete was interrupted
+	// An undelete was interrupted between writing the checkpoints and renaming the directory.
+	if l.o.TopicID != nil && l.m.kept.find(l.o.TopicID(p.Topic), p.Partition) != nil {
 		return true
 	}
-	return found.hasRetired(p) || slices.ContainsFunc(l.found, func(other listing) bool { return other.hasLive(p) })
+	return found.hasRetired(p) || l.hasLive(p)
 }
 
 // hasLive reports whether the listing has a live directory for the partition. It relies on the lists being sorted by
 // name.
 func (l *listing) hasLive(p topic.Partition) bool {
-	_, ok := slices.BinarySearchFunc(l.live, p.String(), func(at FoundPartition, name string) int { return strings.Compare(filepath.Base(at.Path), name) })
+	byName := func(at FoundPartition, name string) int { return strings.Compare(filepath.Base(at.Path), name) }
+	_, ok := slices.BinarySearchFunc(l.live, p.String(), byName)
 	return ok
 }
 
@@ -563,7 +614,10 @@ func (l *listing) hasLive(p topic.Partition) bool {
 func (l *listing) hasRetired(p topic.Partition) bool {
 	for _, suffix := range []string{checkpoint.DeleteDirSuffix, checkpoint.StrayDirSuffix} {
 		prefix := retiredPrefix(p, suffix)
-		if i, _ := slices.BinarySearch(l.retired, prefix); i < len(l.retired) && strings.HasPrefix(l.retired[i], prefix) && isRetiredNameOf(l.retired[i], p) {
+		i, _ := slices.BinarySearch(l.retired, prefix)
+		hasPrefix := i < len(l.retired) && strings.HasPrefix(l.retired[i], prefix)
+		// The prefix is not enough, because a topic name may contain dots: "a-0." also begins "a-0.b-1.ID-delete".
+		if hasPrefix && isRetiredNameOf(l.retired[i], p) {
 			return true
 		}
 	}
@@ -576,7 +630,8 @@ func (l *listing) hasRetired(p topic.Partition) bool {
 func (m *Manager) correctCheckpoints(dirs []*dir) {
 	for _, d := range dirs {
 		d.mu.Lock()
-		tooHigh, usable := d.mu.tooHigh, d.mu.listed && d.mu.err == nil
+		tooHigh := d.mu.tooHigh
+		usable := d.mu.listed && d.mu.err == nil // writing checkpoints that were not read would drop their entries
 		d.mu.Unlock()
 		if !usable {
 			continue
@@ -600,6 +655,8 @@ func (m *Manager) correctCheckpoints(dirs []*dir) {
 // removeAll removes the directory of a deleted partition, and logs a failure.
 func (m *Manager) removeAll(path string) {
 	if err := vfs.RemoveAll(m.cfg.FS, path); err != nil {
-		m.logger.Warn("cannot remove the files of a deleted partition; the next startup will retry", "dir", path, "err", err)
+		m.logger.Warn("cannot remove the files of a deleted partition; the next startup will retry",
+			"dir", path,
+			"err", err)
 	}
 }

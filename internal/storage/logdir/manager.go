@@ -49,7 +49,7 @@ type Manager struct {
 	nextRetention atomic.Int64 // Unix time in ms
 
 	// halted is set by Halt.
-	halted atomic.Bool // the stop has begun
+	halted atomic.Bool
 
 	// tasks tracks the goroutines of Start, which stop cancels, and those that take a failed directory offline (at most
 	// one per directory). Close waits for all of them. No goroutine is added once closing is set.
@@ -126,6 +126,7 @@ func (m *Manager) Logs() iter.Seq2[topic.Partition, *commitlog.Log] {
 // Changed returns the open logs that have changed after cursor, and advances it. See commitlog.Changes.
 func (m *Manager) Changed(cursor *commitlog.Cursor) []*commitlog.Log {
 	changed, _ := m.registry.changes.Since(cursor)
+	// The list also has future logs.
 	return slices.DeleteFunc(changed, func(l *commitlog.Log) bool { return m.Log(l.Partition()) != l })
 }
 
@@ -155,6 +156,8 @@ func (m *Manager) SetConfig(topicName string, partitions int, c commitlog.Config
 			wasTiered := e.log.Tiered()
 			m.setConfig(e.log, c)
 			if e.log.Tiered() != wasTiered {
+				// The write runs in the background, because the caller holds a mutex whose waiters must not wait for
+				// the disk.
 				m.enqueue(func() { m.tieringSwitched(e.dir, e.log) })
 			}
 		}
@@ -171,6 +174,7 @@ func (m *Manager) setConfig(l *commitlog.Log, c commitlog.Config) {
 	}
 	l.SetConfig(c)
 	if before.Compact && !c.Compact {
+		// A running cleaning would remove records that the new cleanup.policy keeps.
 		m.cfg.Cleaner.Abort(l.Partition())
 	}
 }

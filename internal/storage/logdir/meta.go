@@ -44,7 +44,7 @@ func identify(found []FoundDir, clusterID string, nodeID int32) (identity, error
 	if !node.known {
 		node.value = defaultNodeID
 	}
-	return identity{cluster.value, node.value, cluster.known}, nil
+	return identity{clusterID: cluster.value, nodeID: node.value, clusterKnown: cluster.known}, nil
 }
 
 // An agreement is one value that several sources must have in common.
@@ -58,7 +58,9 @@ type agreement[T comparable] struct {
 func (a *agreement[T]) add(path string, value T) error {
 	switch {
 	case !a.known:
-		a.value, a.known, a.path = value, true, path
+		a.value = value
+		a.known = true
+		a.path = path
 	case a.value == value:
 	case a.path == "":
 		return fmt.Errorf("%w: %s: %s=%v, but this broker's is %v", ErrWrongDirectory, path, a.key, value, a.value)
@@ -80,7 +82,8 @@ func checkDirectoryIDs(found []FoundDir) error {
 			return fmt.Errorf("%w: %s: directory.id=%v is reserved", ErrWrongDirectory, f.metaPath(), id)
 		}
 		if other, ok := first[id]; ok {
-			return fmt.Errorf("%w: %s: directory.id=%v also appears in %s; one directory is a copy of the other, so remove one from log.dirs", ErrWrongDirectory, f.metaPath(), id, other)
+			return fmt.Errorf("%w: %s: directory.id=%v also appears in %s; one directory is a copy of the other, so remove one from log.dirs",
+				ErrWrongDirectory, f.metaPath(), id, other)
 		}
 		first[id] = f.metaPath()
 	}
@@ -99,7 +102,8 @@ func (m *Manager) readMeta() (identity, error) {
 		meta, err := checkpoint.ReadMetaProperties(m.cfg.FS, d.metaProperties())
 		has := !errors.Is(err, fs.ErrNotExist)
 		if errors.Is(err, checkpoint.ErrCorrupt) || errors.Is(err, vfs.ErrTooLong) {
-			return identity{}, fmt.Errorf("%w: %w; restore the file from a backup, or, if the directory belongs to this broker, remove the file so that startup recreates it from the other directories or the configuration", ErrWrongDirectory, err)
+			return identity{}, fmt.Errorf("%w: %w; restore the file from a backup, or, if the directory belongs to this broker, remove the file so that startup recreates it from the other directories or the configuration",
+				ErrWrongDirectory, err)
 		}
 		if err != nil && has {
 			if err := m.failedToOpen(d, err); err != nil {
@@ -107,7 +111,10 @@ func (m *Manager) readMeta() (identity, error) {
 			}
 			continue
 		}
-		d.found.Path, d.found.HoldsLogs, d.found.HasMeta, d.found.Meta = d.path, d.holdsLogs, has, meta
+		d.found.Path = d.path
+		d.found.HoldsLogs = d.holdsLogs
+		d.found.HasMeta = has
+		d.found.Meta = meta
 		found = append(found, d.found)
 	}
 	id, err := identify(found, m.cfg.ClusterID, m.cfg.NodeID)
@@ -123,22 +130,29 @@ func (m *Manager) readMeta() (identity, error) {
 // writeMeta writes the meta.properties files that are missing or incomplete. Directories of a ZooKeeper broker are left
 // for CompleteMeta.
 func (m *Manager) writeMeta(id identity) error {
-	m.clusterID, m.nodeID = id.clusterID, id.nodeID
+	m.clusterID = id.clusterID
+	m.nodeID = id.nodeID
 	lost := m.lostDirectoryID()
 	for _, d := range m.dirs {
 		if d.failure() != nil {
 			continue
 		}
 		d.meta = d.found.Meta
-		d.meta.ClusterID, d.meta.NodeID = id.clusterID, id.nodeID
+		d.meta.ClusterID = id.clusterID
+		d.meta.NodeID = id.nodeID
 		switch zero := d.meta.DirectoryID.IsZero(); {
 		case zero && d.hasLostID() && !lost.IsZero():
-			m.logger.Warn("directory.id is missing from meta.properties; restoring it from the cluster metadata", "dir", d.path, "id", lost)
+			m.logger.Warn("directory.id is missing from meta.properties; restoring it from the cluster metadata",
+				"dir", d.path,
+				"id", lost)
 			d.meta.DirectoryID = lost
 		case zero:
 			d.meta.DirectoryID = uuid.From(m.cfg.Random)
 		}
-		d.id, d.metaDue = d.meta.DirectoryID, !d.found.HasMeta || d.found.Meta != d.meta
+		d.id = d.meta.DirectoryID
+		d.metaDue = !d.found.HasMeta || d.found.Meta != d.meta
+		// A KRaft file must not precede the metadata log, or a crash would look like the loss of that log. beforeKRaft
+		// needs the list of partitions, so it runs before that is dropped.
 		wait := d.found.beforeKRaft()
 		d.found.Partitions = nil // d.listing keeps the list for Load
 		if wait {
@@ -158,20 +172,21 @@ func (m *Manager) lostDirectoryID() (id uuid.UUID) {
 	if m.cfg.Registered == nil {
 		return uuid.Zero
 	}
-	left, losers := m.cfg.Registered(m.nodeID), 0
+	unused := m.cfg.Registered(m.nodeID)
+	withoutID := 0
 	for _, d := range m.dirs {
 		if d.failure() != nil {
 			return uuid.Zero // the unused ID may belong to the offline directory
 		}
-		left = slices.DeleteFunc(left, func(id uuid.UUID) bool { return id == d.found.Meta.DirectoryID })
+		unused = slices.DeleteFunc(unused, func(id uuid.UUID) bool { return id == d.found.Meta.DirectoryID })
 		if d.hasLostID() {
-			losers++
+			withoutID++
 		}
 	}
-	if losers != 1 || len(left) != 1 {
-		return uuid.Zero
+	if withoutID != 1 || len(unused) != 1 {
+		return uuid.Zero // a guess could give a directory the ID of another one
 	}
-	return left[0]
+	return unused[0]
 }
 
 // hasLostID reports whether a directory's meta.properties should have a directory.id but does not. That excludes the
@@ -186,12 +201,15 @@ func (d *dir) hasLostID() bool {
 
 // beforeKRaft reports whether a directory has never been used by a KRaft broker.
 func (f *FoundDir) beforeKRaft() bool {
-	return f.HasMeta && f.Meta.Version == 0 || !f.HasMeta && len(f.Partitions) > 0
+	if f.HasMeta {
+		return f.Meta.Version == 0 // a ZooKeeper broker writes version 0
+	}
+	return len(f.Partitions) > 0 // the oldest Kafka releases write no meta.properties
 }
 
-// CompleteMeta converts the meta.properties files of a ZooKeeper broker to KRaft's format. Call it once the metadata log
-// exists; Load calls it at the latest. If it ran earlier, a crash could leave a KRaft directory with partitions but no
-// metadata log, which looks like a lost metadata log.
+// CompleteMeta converts the meta.properties files of a ZooKeeper broker to KRaft's format. Call it once the metadata
+// log exists; Load calls it at the latest. If it ran earlier, a crash could leave a KRaft directory with partitions but
+// no metadata log, which looks like a lost metadata log.
 func (m *Manager) CompleteMeta() error {
 	for _, d := range m.dirs {
 		if d.failure() != nil {

@@ -37,7 +37,11 @@ const (
 var dirSuffixes = []struct {
 	suffix string
 	kind   dirKind
-}{{checkpoint.DeleteDirSuffix, deletedDir}, {checkpoint.StrayDirSuffix, strayDir}, {checkpoint.FutureDirSuffix, futureDir}}
+}{
+	{checkpoint.DeleteDirSuffix, deletedDir},
+	{checkpoint.StrayDirSuffix, strayDir},
+	{checkpoint.FutureDirSuffix, futureDir},
+}
 
 // classify determines the kind and partition of a directory from its name. For -delete and -stray directories the topic
 // name may be truncated.
@@ -45,17 +49,20 @@ func classify(name string) (dirKind, topic.Partition) {
 	if name == metadataLogName || name == remoteIndexName {
 		return otherDir, topic.Partition{}
 	}
-	kind, text := liveDir, name
+	kind := liveDir
+	text := name
 	for _, s := range dirSuffixes {
 		rest, ok := strings.CutSuffix(name, s.suffix)
 		if !ok {
 			continue
 		}
 		dot := strings.LastIndexByte(rest, '.')
-		if dot < 0 || dot == len(rest)-1 {
+		hasID := dot >= 0 && dot < len(rest)-1
+		if !hasID { // no broker has made this name, so the directory must not be removed or loaded
 			return foreignDir, topic.Partition{}
 		}
-		kind, text = s.kind, rest[:dot]
+		kind = s.kind
+		text = rest[:dot]
 	}
 	p, err := topic.ParsePartition(text)
 	if err != nil || topic.ValidateName(p.Topic) != nil {
@@ -66,7 +73,8 @@ func classify(name string) (dirKind, topic.Partition) {
 
 // checkMovable returns ErrNameTooLong if p cannot have a future log, whose name must contain the whole topic name.
 func checkMovable(p topic.Partition) error {
-	if length := len(p.String()) + len(".") + idLength + len(checkpoint.FutureDirSuffix); length > nameLengthMax {
+	length := len(p.String()) + len(".") + idLength + len(checkpoint.FutureDirSuffix)
+	if length > nameLengthMax {
 		return fmt.Errorf("%v: %w: %d bytes", p, ErrNameTooLong, length)
 	}
 	return nil
@@ -101,7 +109,11 @@ func isRetiredNameOf(name string, p topic.Partition) bool {
 		return false
 	}
 	text, ok := strings.CutSuffix(name[:dot], "-"+strconv.Itoa(int(p.Partition)))
-	return ok && (text == p.Topic || len(name) >= nameLengthMax && strings.HasPrefix(p.Topic, text))
+	if !ok {
+		return false
+	}
+	mayBeTruncated := len(name) >= nameLengthMax
+	return text == p.Topic || mayBeTruncated && strings.HasPrefix(p.Topic, text)
 }
 
 func (d *dir) file(name string) string { return filepath.Join(d.path, name) }

@@ -24,7 +24,7 @@ func Open(cfg Config) (*Manager, error) {
 	m := &Manager{cfg: cfg, logger: cfg.Logger, previousEpoch: unknownEpoch}
 	m.brokerEpoch.Store(unknownEpoch)
 	m.registry.init()
-	m.callbacks = logCallbacks{m.deleteLater, m.enqueue}
+	m.callbacks = logCallbacks{later: m.deleteLater, soon: m.enqueue}
 	m.mover.init(m)
 	m.scrubber.init(m)
 	m.failedLogs.init()
@@ -60,11 +60,12 @@ func (m *Manager) open() error {
 	if err := m.rejectDuplicates(); err != nil {
 		return err
 	}
+	// The checks have passed. From here on, the directories are changed.
 	m.loadSpace()
 	if err := m.writeMeta(id); err != nil {
 		return err
 	}
-	return m.dirs.checkUsable(m.cfg.MetadataDir)
+	return m.dirs.checkUsable(m.cfg.MetadataDir) // again, because a failed write takes a directory offline
 }
 
 // rejectDuplicates detects duplicate partitions before anything is written. It allows two directories if one is marked
@@ -95,7 +96,8 @@ func (m *Manager) addDirs() error {
 		m.dirs = append(m.dirs, newDir(path, false))
 	}
 	for _, d := range m.dirs {
-		d.disk.Caches, d.disk.RollSeed = m.cfg.Caches, random.Uint64(m.cfg.Random)
+		d.disk.Caches = m.cfg.Caches
+		d.disk.RollSeed = random.Uint64(m.cfg.Random)
 		d.disk.OnLogStart = func(l *commitlog.Log) error { return m.logStartRaised(d, l) }
 		d.disk.OnStaleEpochs = func() error { return m.removeStartMarker(d) }
 	}
@@ -127,6 +129,7 @@ func (m *Manager) lockDir(d *dir) error {
 	if err != nil {
 		return m.failedToOpen(d, err)
 	}
+	// Only a lock on the host's file system has a descriptor.
 	_, d.onHost = d.lock.(interface{ Fd() (uintptr, bool) })
 	if d.holdsLogs && ignoresCase(m.cfg.FS, d) {
 		m.ignoresCase.Store(true)
@@ -140,7 +143,9 @@ func (m *Manager) failedToOpen(d *dir, err error) error {
 	if vfs.FaultOf(err) == vfs.ProcessFault {
 		return err
 	}
-	m.logger.Error("log directory is offline because it cannot be opened; fix the error and restart the broker", "dir", d.path, "err", err)
+	m.logger.Error("log directory is offline because it cannot be opened; fix the error and restart the broker",
+		"dir", d.path,
+		"err", err)
 	d.setFailure(err)
 	if err := d.unlock(); err != nil {
 		m.logger.Warn("cannot remove the lock file", "dir", d.path, "err", err)

@@ -21,7 +21,7 @@ type partitionLocks struct {
 // lock acquires the locks of the partitions in a fixed order, and holds them until release is called.
 func (c *partitionLocks) lock(partitions ...topic.Partition) (release func()) {
 	sorted := slices.SortedFunc(slices.Values(partitions), topic.Partition.Compare)
-	sorted = slices.Compact(sorted)
+	sorted = slices.Compact(sorted) // locking a partition twice would deadlock
 	for _, p := range sorted {
 		c.lockOne(p)
 	}
@@ -79,6 +79,7 @@ func (m *Manager) enter(dirs ...*dir) (leave func(), err error) {
 			entered = append(entered, d)
 		}
 	}
+	// Close sets the flag before it locks the directories. It therefore waits for every caller that passes this check.
 	if m.closed.Load() {
 		leave()
 		return nil, ErrClosed

@@ -20,7 +20,7 @@ func (m *Manager) readPreviousEpoch() int64 {
 	}
 	for _, d := range dirs {
 		for p := range d.listing.states {
-			if !present[p] { // removed while the broker was stopped
+			if !present[p] { // it was removed while the broker was stopped, so its records are lost
 				return unknownEpoch
 			}
 		}
@@ -28,13 +28,17 @@ func (m *Manager) readPreviousEpoch() int64 {
 	return commonEpoch(m.dirs)
 }
 
-// renewMarker writes the current broker epoch into the clean-shutdown marker of a directory that was never loaded. The broker may
-// have registered before its startup was interrupted, and the controller would take the old epoch for an unclean shutdown.
+// renewMarker writes the current broker epoch into the clean-shutdown marker of a directory that was never loaded. The
+// broker may have registered before its startup was interrupted, and the controller would take the old epoch for an
+// unclean shutdown.
 func (m *Manager) renewMarker(d *dir) error {
 	epoch := m.brokerEpoch.Load()
 	marker, err := m.cfg.FS.Stat(d.cleanShutdown())
-	if err != nil || !d.startedClean || epoch == unknownEpoch {
-		return nil
+	if err != nil || !d.startedClean {
+		return nil // a new marker would disable a recovery that the logs may need
+	}
+	if epoch == unknownEpoch {
+		return nil // the broker has not registered, so the old epoch is still right
 	}
 	if err := checkpoint.WriteCleanShutdown(m.cfg.FS, d.cleanShutdown(), epoch); err != nil {
 		return err

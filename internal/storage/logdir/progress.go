@@ -102,8 +102,12 @@ func (m *Manager) Progress() Progress {
 func (d *dir) progress(elapsed time.Duration) DirProgress {
 	l := &d.meter
 	p := DirProgress{Path: d.path, Clean: l.clean.Load()}
-	p.LogsDone, p.SegmentsDone, p.BytesDone = l.done.Load(), l.recovery.SegmentsDone.Load(), l.recovery.BytesDone.Load()
-	p.LogsMeasured, p.Segments, p.Bytes = l.recovery.Logs.Load(), l.recovery.Segments.Load(), l.recovery.Bytes.Load()
+	p.LogsDone = l.done.Load()
+	p.SegmentsDone = l.recovery.SegmentsDone.Load()
+	p.BytesDone = l.recovery.BytesDone.Load()
+	p.LogsMeasured = l.recovery.Logs.Load()
+	p.Segments = l.recovery.Segments.Load()
+	p.Bytes = l.recovery.Bytes.Load()
 	p.Logs = l.logs.Load()
 	if !l.ended.Load() && d.failure() == nil {
 		p.Left = timeLeft(&p, elapsed)
@@ -116,7 +120,8 @@ func (d *dir) progress(elapsed time.Duration) DirProgress {
 func timeLeft(p *DirProgress, elapsed time.Duration) time.Duration {
 	done, all := float64(p.LogsDone), float64(p.Logs)
 	if p.Bytes > 0 && p.LogsMeasured > 0 {
-		done, all = float64(p.BytesDone), float64(p.Bytes)*float64(p.Logs)/float64(p.LogsMeasured)
+		done = float64(p.BytesDone)
+		all = float64(p.Bytes) * float64(p.Logs) / float64(p.LogsMeasured)
 	}
 	if done == 0 {
 		return unknownTime
@@ -143,11 +148,17 @@ func (m *Manager) logRecovery(p Progress) {
 	var logs, segments, bytes int64
 	for _, d := range p.Dirs {
 		if !d.Clean {
-			logs, segments, bytes = logs+d.LogsDone, segments+d.SegmentsDone, bytes+d.BytesDone
+			logs += d.LogsDone
+			segments += d.SegmentsDone
+			bytes += d.BytesDone
 		}
 	}
 	if logs > 0 {
-		m.logger.Info("log recovery completed", "logs", logs, "segments", segments, "bytesChecked", bytes, "took", p.Elapsed.Round(time.Millisecond))
+		m.logger.Info("log recovery completed",
+			"logs", logs,
+			"segments", segments,
+			"bytesChecked", bytes,
+			"took", p.Elapsed.Round(time.Millisecond))
 	}
 }
 

@@ -9,9 +9,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// The files gregor-stopped-replicas and gregor-adding-replicas list replicas, each with a leader epoch. They have the format
-// of an offset checkpoint, and exist only while there are such replicas. Every log directory has the whole list, because logs
-// move between them.
+// The files gregor-stopped-replicas and gregor-adding-replicas list replicas, each with a leader epoch. They have the
+// format of an offset checkpoint, and exist only while there are such replicas. Every log directory has the whole list,
+// because logs move between them.
 
 // ReplicaList reads the list with a file name. It uses what it can read of a corrupt file.
 func (m *Manager) ReplicaList(name string) map[topic.Partition]int64 {

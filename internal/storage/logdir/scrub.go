@@ -65,11 +65,15 @@ type Scrubber struct {
 }
 
 func (s *Scrubber) init(m *Manager) {
-	s.registry, s.dirs, s.fs, s.interval = &m.registry, &m.dirs, m.cfg.FS, m.cfg.ScrubInterval
+	s.registry = &m.registry
+	s.dirs = &m.dirs
+	s.fs = m.cfg.FS
+	s.interval = m.cfg.ScrubInterval
 	rate := float64(m.cfg.ScrubBytesPerSecond)
 	s.pace.SetRate(rate)
 	s.partSize = int64(min(max(rate*scrubPartSeconds, scrubPartMin), scrubPartMax))
-	s.now, s.logger = m.cfg.Now, m.logger
+	s.now = m.cfg.Now
+	s.logger = m.logger
 }
 
 func (s *Scrubber) begin(logs int) {
@@ -81,7 +85,12 @@ func (s *Scrubber) begin(logs int) {
 
 // Progress returns the progress of the current scrub, or of the last one if none is running.
 func (s *Scrubber) Progress() ScrubProgress {
-	return ScrubProgress{Running: s.running.Load(), LogsDone: s.done.Load(), Logs: s.logs.Load(), Bytes: s.bytes.Load()}
+	return ScrubProgress{
+		Running:  s.running.Load(),
+		LogsDone: s.done.Load(),
+		Logs:     s.logs.Load(),
+		Bytes:    s.bytes.Load(),
+	}
 }
 
 // Last returns the report of the last completed scrub, or nil.
@@ -105,8 +114,9 @@ func (s *Scrubber) run(ctx context.Context) {
 	}
 }
 
-// scrub starts or continues a scrub. It reads the logs in partition order, at no more than gregor.scrub.bytes.per.second.
-// Each log quarantines and reports its own corrupt ranges. The only possible error is that of ctx.
+// scrub starts or continues a scrub. It reads the logs in partition order, at no more than
+// gregor.scrub.bytes.per.second. Each log quarantines and reports its own corrupt ranges. The only possible error is
+// that of ctx.
 func (s *Scrubber) scrub(ctx context.Context) error {
 	var partitions []topic.Partition
 	for _, e := range s.registry.entries() {
@@ -121,6 +131,8 @@ func (s *Scrubber) scrub(ctx context.Context) error {
 		s.state.Started = s.now()
 	}
 	for _, p := range partitions {
+		// A scrub that continues after a restart skips the partitions before state.Next, and resumes that one at its
+		// offset.
 		order := p.Compare(partitionAt(s.state.Next))
 		if order > 0 {
 			s.state.Next = scrubPlace(p, 0)
@@ -133,15 +145,25 @@ func (s *Scrubber) scrub(ctx context.Context) error {
 		}
 		s.done.Add(1)
 	}
-	r := &ScrubReport{Started: s.state.Started, Ended: s.now(), Logs: len(partitions), Bytes: s.bytes.Load(), Damage: s.corruptions()}
+	r := &ScrubReport{
+		Started: s.state.Started,
+		Ended:   s.now(),
+		Logs:    len(partitions),
+		Bytes:   s.bytes.Load(),
+		Damage:  s.corruptions(),
+	}
 	s.state = checkpoint.ScrubState{Ended: r.Ended}
 	s.last.Store(r)
-	s.logger.Info("scrub of all logs completed", "logs", r.Logs, "bytes", r.Bytes, "took", r.Ended.Sub(r.Started).Round(time.Millisecond), "corruptRanges", len(r.Damage))
+	s.logger.Info("scrub of all logs completed",
+		"logs", r.Logs,
+		"bytes", r.Bytes,
+		"took", r.Ended.Sub(r.Started).Round(time.Millisecond),
+		"corruptRanges", len(r.Damage))
 	return nil
 }
 
-// scrubLog verifies a partition from state.Next on. It stops at the present log end, because the log may grow faster than
-// it is read. It looks the log up for each part, because the partition may be moved or deleted.
+// scrubLog verifies a partition from state.Next on. It stops at the present log end, because the log may grow faster
+// than it is read. It looks the log up for each part, because the partition may be moved or deleted.
 func (s *Scrubber) scrubLog(ctx context.Context, p topic.Partition) {
 	pace := func(n int) error {
 		s.bytes.Add(int64(n))
@@ -151,7 +173,8 @@ func (s *Scrubber) scrubLog(ctx context.Context, p topic.Partition) {
 	if !ok {
 		return
 	}
-	c, end := segment.ScrubCursor{Offset: s.state.Next.Offset}, e.log.Offsets().End
+	c := segment.ScrubCursor{Offset: s.state.Next.Offset}
+	end := e.log.Offsets().End
 	for ; ok && c.Offset <= end; e, ok = s.registry.entry(p) {
 		done, err := e.log.ScrubPart(&c, s.partSize, pace)
 		if ctx.Err() != nil {
@@ -159,7 +182,7 @@ func (s *Scrubber) scrubLog(ctx context.Context, p topic.Partition) {
 		}
 		s.logFailure(e.log, err)
 		s.state.Next.Offset = c.Offset
-		if s.now().Sub(s.state.Saved).Abs() >= scrubSaveInterval {
+		if s.now().Sub(s.state.Saved).Abs() >= scrubSaveInterval { // the clock may have been set back
 			s.save()
 		}
 		if done {
@@ -180,7 +203,7 @@ func (s *Scrubber) logFailure(l *commitlog.Log, err error) {
 func (s *Scrubber) corruptions() (list []ScrubCorruption) {
 	for _, e := range s.registry.entries() {
 		for _, q := range e.log.Quarantine() {
-			list = append(list, ScrubCorruption{e.log.Partition(), e.log.Dir(), q})
+			list = append(list, ScrubCorruption{Partition: e.log.Partition(), Dir: e.log.Dir(), Quarantined: q})
 		}
 	}
 	return list

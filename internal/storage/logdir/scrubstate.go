@@ -25,9 +25,9 @@ const (
 // firstScrubDelay returns the time between startup and the start or continuation of a scrub.
 func firstScrubDelay(state checkpoint.ScrubState, interval time.Duration, now time.Time) time.Duration {
 	switch {
-	case !state.Started.IsZero():
+	case !state.Started.IsZero(): // a scrub is unfinished
 		return min(interval, overdueScrubDelay)
-	case state.Ended.IsZero() || state.Ended.After(now):
+	case state.Ended.IsZero() || state.Ended.After(now): // a time in the future shows a wrong clock
 		return min(interval, firstScrubMax)
 	}
 	return min(interval, max(interval-now.Sub(state.Ended), overdueScrubDelay))
@@ -44,13 +44,14 @@ func partitionAt(at checkpoint.ScrubPlace) topic.Partition {
 // load returns the oldest state of the log directories, because one that was offline has missed the later scrubs.
 func (s *Scrubber) load() (oldest checkpoint.ScrubState) {
 	for _, d := range s.dirs.online() {
-		if s.registry.count(d) == 0 {
+		if s.registry.count(d) == 0 { // it has no log that could have missed a scrub
 			continue
 		}
 		state, err := checkpoint.ReadScrubState(s.fs, d.file(checkpoint.Scrub))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.logger.Warn("cannot read the progress of scrubbing; the next scrub starts at the first log", "err", err)
 		}
+		// A full list may omit corrupt ranges, which only a new scrub finds again.
 		if err != nil || len(state.Corrupt) >= storedCorruptionsMax {
 			return checkpoint.ScrubState{}
 		}
@@ -69,7 +70,8 @@ func (s *Scrubber) restore(ctx context.Context) {
 		if !ok {
 			continue
 		}
-		_, err := e.log.ScrubPart(&segment.ScrubCursor{Offset: at.Offset}, 0, func(n int) error { return s.pace.Use(ctx, n) })
+		pace := func(n int) error { return s.pace.Use(ctx, n) }
+		_, err := e.log.ScrubPart(&segment.ScrubCursor{Offset: at.Offset}, 0, pace)
 		if ctx.Err() != nil {
 			return
 		}
@@ -80,10 +82,11 @@ func (s *Scrubber) restore(ctx context.Context) {
 	}
 }
 
-// save stores the state in every log directory. A failure only causes repeated work after a restart, and the checkpoints
-// report a failed disk.
+// save stores the state in every log directory. A failure only causes repeated work after a restart, and the
+// checkpoints report a failed disk.
 func (s *Scrubber) save() {
-	s.state.Saved, s.state.Corrupt = s.now(), nil
+	s.state.Saved = s.now()
+	s.state.Corrupt = nil
 	list := s.corruptions()
 	for _, c := range list[:min(len(list), storedCorruptionsMax)] {
 		s.state.Corrupt = append(s.state.Corrupt, scrubPlace(c.Partition, c.First))

@@ -37,7 +37,8 @@ func BrokerConfig(b *config.Broker) Config {
 	}
 }
 
-// flushInterval returns log.flush.scheduler.interval.ms if it is set. Kafka's default means that the flusher never runs.
+// flushInterval returns log.flush.scheduler.interval.ms if it is set. Kafka's default means that the flusher never
+// runs.
 func flushInterval(b *config.Broker) time.Duration {
 	const key = "log.flush.scheduler.interval.ms"
 	if !b.IsSet(key) {
@@ -151,7 +152,9 @@ var compactionStrategies = map[string]commitlog.CompactionStrategy{
 
 func schemaRules(t config.Topic) record.SchemaRules {
 	strategies := map[string]record.SubjectStrategy{
-		"TopicNameStrategy": record.TopicName, "RecordNameStrategy": record.RecordName, "TopicRecordNameStrategy": record.TopicRecordName,
+		"TopicNameStrategy":       record.TopicName,
+		"RecordNameStrategy":      record.RecordName,
+		"TopicRecordNameStrategy": record.TopicRecordName,
 	}
 	key, value := t.SubjectStrategies()
 	return record.SchemaRules{Key: strategies[key], Value: strategies[value], Payload: t.ValidatesPayloads()}

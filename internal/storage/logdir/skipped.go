@@ -24,7 +24,10 @@ func (m *Manager) readSkipped(d *dir) (map[topic.Partition]int64, error) {
 	list, err := checkpoint.ReadOffsets(m.cfg.FS, d.file(checkpoint.LeftAlone))
 	if errors.Is(err, checkpoint.ErrCorrupt) {
 		d.skippedCorrupt = true
-		m.logger.Warn("list of skipped partitions is corrupt and will be rebuilt; all logs that it does not list are recovered", "file", d.file(checkpoint.LeftAlone), "read", len(list), "err", err)
+		m.logger.Warn("list of skipped partitions is corrupt and will be rebuilt; all logs that it does not list are recovered",
+			"file", d.file(checkpoint.LeftAlone),
+			"read", len(list),
+			"err", err)
 		err = nil
 	}
 	d.skipped = list
@@ -57,12 +60,13 @@ func (m *Manager) writeSkipped(d *dir) error {
 	}
 	d.mu.Unlock()
 	switch {
-	case maps.Equal(list, d.skipped) && !d.skippedCorrupt:
+	case maps.Equal(list, d.skipped) && !d.skippedCorrupt: // a corrupt file is replaced in any case
 		return nil
 	case len(list) > 0:
 		return checkpoint.WriteOffsets(m.cfg.FS, d.file(checkpoint.LeftAlone), list)
 	}
-	if err := m.cfg.FS.Remove(d.file(checkpoint.LeftAlone)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err := m.cfg.FS.Remove(d.file(checkpoint.LeftAlone))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return m.cfg.FS.SyncDir(d.path)
@@ -72,7 +76,9 @@ func (m *Manager) writeSkipped(d *dir) error {
 func (d *dir) isClean(p topic.Partition) bool {
 	state, listed := d.skipped[p]
 	if !listed {
+		// An unreadable line of gregor-left-alone may have listed this log as unclean.
 		return d.startedClean && !d.skippedCorrupt
 	}
+	// The clean-shutdown marker does not cover a log that was skipped.
 	return d.startedClean && state == skippedClean
 }

@@ -38,8 +38,13 @@ type diskSpace struct {
 
 func (m *Manager) space() *diskSpace {
 	return &diskSpace{
-		fs: m.cfg.FS, dirs: m.dirs, reserve: m.cfg.DiskReserve, observe: m.cfg.OnSpace, logger: m.logger,
-		full: map[*dir]bool{}, holdFailed: map[*dir]bool{},
+		fs:         m.cfg.FS,
+		dirs:       m.dirs,
+		reserve:    m.cfg.DiskReserve,
+		observe:    m.cfg.OnSpace,
+		logger:     m.logger,
+		full:       map[*dir]bool{},
+		holdFailed: map[*dir]bool{},
 	}
 }
 
@@ -55,7 +60,8 @@ func (m *Manager) attachSpace() {
 	}
 }
 
-// loadSpace measures the directories before anything is written to them, and makes room where a startup would find none.
+// loadSpace measures the directories before anything is written to them, and makes room where a startup would find
+// none.
 func (m *Manager) loadSpace() {
 	if m.cfg.Space == nil {
 		return
@@ -104,12 +110,17 @@ func (s *diskSpace) check() {
 
 // maybeHold creates or refills the reserve file if that is due. An in-memory disk gets one only if it is small.
 func (s *diskSpace) maybeHold(d *dir, level diskspace.Level) {
-	if level.Free >= holdBelow && !(d.onHost && s.age >= holdDelay) {
+	// The delay keeps the short-lived brokers of tests small.
+	spaceIsLow := level.Free < holdBelow
+	delayHasPassed := d.onHost && s.age >= holdDelay
+	if !spaceIsLow && !delayHasPassed {
 		return
 	}
 	err := d.space.Hold(level)
 	if err != nil && !s.holdFailed[d] {
-		s.logger.Warn("cannot allocate the reserve file; retrying, because the node needs it if another program fills the disk", "dir", d.path, "err", err)
+		s.logger.Warn("cannot allocate the reserve file; retrying, because the node needs it if another program fills the disk",
+			"dir", d.path,
+			"err", err)
 	}
 	s.holdFailed[d] = err != nil
 }
@@ -121,7 +132,10 @@ func (s *diskSpace) report(d *dir, level diskspace.Level) {
 	}
 	switch {
 	case level.Full() && !s.full[d]:
-		s.logger.Error("disk is full; appends are rejected until free space exceeds gregor.disk.reserve.bytes", "dir", d.path, "free", level.Free, "reserve", level.Reserve)
+		s.logger.Error("disk is full; appends are rejected until free space exceeds gregor.disk.reserve.bytes",
+			"dir", d.path,
+			"free", level.Free,
+			"reserve", level.Reserve)
 	case !level.Full() && s.full[d]:
 		s.logger.Info("disk has free space again; appends are accepted", "dir", d.path, "free", level.Free)
 	}
@@ -132,7 +146,8 @@ func (s *diskSpace) report(d *dir, level diskspace.Level) {
 func (s *diskSpace) checkFits(d *dir, size int64) error {
 	total, free, err := s.fs.Space(d.path)
 	if err == nil && free-size < diskspace.ReserveOf(s.reserve, total) {
-		return fmt.Errorf("%s needs %d bytes of free space in addition to gregor.disk.reserve.bytes: %w", d.path, size, syscall.ENOSPC)
+		return fmt.Errorf("%s needs %d bytes of free space in addition to gregor.disk.reserve.bytes: %w",
+			d.path, size, syscall.ENOSPC)
 	}
 	return nil
 }
@@ -151,7 +166,13 @@ func (m *Manager) Spaces() []Space { return m.space().list() }
 func (s *diskSpace) list() (list []Space) {
 	for _, d := range s.dirs.online() {
 		if total, free, err := s.fs.Space(d.path); err == nil {
-			list = append(list, Space{d.path, total, free, diskspace.ReserveOf(s.reserve, total), d.space.Full()})
+			list = append(list, Space{
+				Path:    d.path,
+				Total:   total,
+				Free:    free,
+				Reserve: diskspace.ReserveOf(s.reserve, total),
+				Full:    d.space.Full(),
+			})
 		}
 	}
 	return list

@@ -15,7 +15,7 @@ import (
 // reliable, it leaves the start marker, so that they stay so after a crash during this startup.
 func (m *Manager) takeCleanState(d *dir) bool {
 	info, err := m.cfg.FS.Stat(d.file(checkpoint.CleanState))
-	if err == nil && info.Size() == 0 {
+	if err == nil && info.Size() == 0 { // the file is the start marker of the last run, and stays
 		d.disk.EpochsShowStart.Store(true)
 		return true
 	}
@@ -29,15 +29,23 @@ func (m *Manager) takeCleanState(d *dir) bool {
 	return true
 }
 
-// writeStartMarker creates the marker, unless a log has failed to write its leader epochs. It is not synced, because its
-// loss only disables a check.
+// writeStartMarker creates the marker, unless a log has failed to write its leader epochs. It is not synced, because
+// its loss only disables a check.
 func (m *Manager) writeStartMarker(d *dir) {
-	if !d.holdsLogs || d.starts.staleEpochs.Load() || d.disk.EpochsShowStart.Swap(true) {
+	if !d.holdsLogs {
+		return
+	}
+	if d.starts.staleEpochs.Load() {
+		return // with the marker, the next startup would report deleted segments as lost
+	}
+	alreadyMarked := d.disk.EpochsShowStart.Swap(true)
+	if alreadyMarked {
 		return
 	}
 	if err := writeHint(m.cfg.FS, d.file(checkpoint.CleanState), nil); err != nil {
 		m.logger.Warn("cannot create a marker file; a startup after a crash will not detect that a log's oldest segments are missing",
-			"file", d.file(checkpoint.CleanState), "err", err)
+			"file", d.file(checkpoint.CleanState),
+			"err", err)
 	}
 }
 

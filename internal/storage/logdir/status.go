@@ -16,12 +16,18 @@ type Status struct {
 	Full      bool  // free space is below gregor.disk.reserve.bytes
 }
 
-// Statuses returns the status of each directory, including the metadata directory. It does not access the disks, and its cost
-// does not depend on the number of logs.
+// Statuses returns the status of each directory, including the metadata directory. It does not access the disks, and
+// its cost does not depend on the number of logs.
 func (m *Manager) Statuses() []Status {
 	list := make([]Status, len(m.dirs))
 	for i, d := range m.dirs {
-		list[i] = Status{Path: d.path, ID: d.id, HoldsLogs: d.holdsLogs, Err: errors.Unwrap(d.failure()), Full: d.holdsLogs && d.space.Full()}
+		list[i] = Status{
+			Path:      d.path,
+			ID:        d.id,
+			HoldsLogs: d.holdsLogs,
+			Err:       errors.Unwrap(d.failure()),
+			Full:      d.holdsLogs && d.space.Full(),
+		}
 	}
 	return list
 }

@@ -23,8 +23,11 @@ const sharedSyncLogs = 250
 
 // sharesSync reports whether the logs are to be closed with one sync of the file system.
 func (d *dir) sharesSync(entries []entry) bool {
+	if d.fileSystem == nil {
+		return false
+	}
 	written := 0
-	for i := 0; d.fileSystem != nil && i < len(entries) && written < sharedSyncLogs; i++ {
+	for i := 0; i < len(entries) && written < sharedSyncLogs; i++ {
 		if entries[i].log.CloseSyncs() {
 			written++
 		}
@@ -53,8 +56,10 @@ func (m *Manager) syncClosed(d *dir, entries []entry, deferred []bool) error {
 func (m *Manager) discardFailedWrites(l *commitlog.Log) {
 	segments := l.Segments()
 	for i, s := range segments {
-		if i == len(segments)-1 || segments[i+1].BaseOffset > l.RecoveryPoint() {
-			_ = checkpoint.Sync(m.cfg.FS, filepath.Join(l.Dir(), segment.Name(s.BaseOffset, segment.LogFile, ""))) // the shutdown has already failed
+		isActive := i == len(segments)-1
+		if isActive || segments[i+1].BaseOffset > l.RecoveryPoint() {
+			path := filepath.Join(l.Dir(), segment.Name(s.BaseOffset, segment.LogFile, ""))
+			_ = checkpoint.Sync(m.cfg.FS, path) // the caller already returns the error of the shared sync
 		}
 	}
 }

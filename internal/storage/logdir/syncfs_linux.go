@@ -27,8 +27,13 @@ func fileSystemOf(lock io.Closer, dir string) fileSystem {
 	h := &hostFileSystem{dir: dir, fd: int(fd)}
 	var kind unix.Statfs_t
 	var kernel unix.Utsname
-	if !ok || unix.Fstat(h.fd, &h.stat) != nil || unix.Fstatfs(h.fd, &kind) != nil || unix.Uname(&kernel) != nil ||
-		!syncfsReportsErrors(unix.ByteSliceToString(kernel.Release[:]), uint32(kind.Type)) {
+	if !ok {
+		return nil
+	}
+	if unix.Fstat(h.fd, &h.stat) != nil || unix.Fstatfs(h.fd, &kind) != nil || unix.Uname(&kernel) != nil {
+		return nil // syncing each file is always safe
+	}
+	if !syncfsReportsErrors(unix.ByteSliceToString(kernel.Release[:]), uint32(kind.Type)) {
 		return nil
 	}
 	return h
@@ -37,10 +42,17 @@ func fileSystemOf(lock io.Closer, dir string) fileSystem {
 // syncfsReportsErrors reports whether syncfs can be trusted with a kernel release and a type of file system.
 func syncfsReportsErrors(release string, kind uint32) bool {
 	var major, minor int
-	if _, err := fmt.Sscanf(release, "%d.%d", &major, &minor); err != nil || major < 5 || major == 5 && minor < 18 {
+	if _, err := fmt.Sscanf(release, "%d.%d", &major, &minor); err != nil {
 		return false
 	}
-	return kind == unix.EXT4_SUPER_MAGIC || kind == unix.XFS_SUPER_MAGIC || kind == unix.BTRFS_SUPER_MAGIC || kind == unix.TMPFS_MAGIC
+	if major < 5 || major == 5 && minor < 18 {
+		return false // these kernels do not report all failures
+	}
+	switch kind {
+	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC:
+		return true
+	}
+	return false // for example, overlayfs drops errors and FUSE ignores the call
 }
 
 func (h *hostFileSystem) holds(dir string) bool {

@@ -119,6 +119,7 @@ func (m *Manager) retain(now time.Time) {
 			continue
 		}
 		m.cfg.Cleaner.Pause(e.log.Partition()) // the topic may become compacted at any time
+		// The log may have been deleted, moved or reopened since the list was taken.
 		if m.registry.holds(e.dir, e.log) {
 			m.retainLog(e.log, now)
 		}
@@ -127,8 +128,8 @@ func (m *Manager) retain(now time.Time) {
 	m.mover.trimFutures()
 }
 
-// RetentionSchedule returns when retention next checks the logs that are not compacted, and the interval between checks.
-// The time is in the past while a check is running. The interval is 0 if there are no checks.
+// RetentionSchedule returns when retention next checks the logs that are not compacted, and the interval between
+// checks. The time is in the past while a check is running. The interval is 0 if there are no checks.
 func (m *Manager) RetentionSchedule() (next time.Time, interval time.Duration) {
 	if !isEnabled(m.cfg.RetentionInterval) {
 		return time.Time{}, 0
@@ -140,7 +141,7 @@ func (m *Manager) RetentionSchedule() (next time.Time, interval time.Duration) {
 func (m *Manager) retainLog(l *commitlog.Log, now time.Time) {
 	n, err := l.DeleteOldSegments(m.cfg.Holds.Permit(hold.Expire, l.Partition().Topic), now)
 	switch {
-	case err == hold.ErrHeld:
+	case err == hold.ErrHeld: // a hold has suspended retention, which is no failure
 	case err != nil && m.isServing(l):
 		m.logger.Error("retention failed", "partition", l.Partition(), "err", err)
 	case n > 0:
@@ -148,7 +149,8 @@ func (m *Manager) retainLog(l *commitlog.Log, now time.Time) {
 	}
 }
 
-// isServing reports whether a log has neither failed nor been deleted or replaced, so that its errors are worth logging.
+// isServing reports whether a log has neither failed nor been deleted or replaced, so that its errors are worth
+// logging.
 func (m *Manager) isServing(l *commitlog.Log) bool {
 	return l.Failed() == nil && m.Log(l.Partition()) == l
 }
@@ -174,8 +176,8 @@ func (m *Manager) countProducers(cursor *commitlog.Cursor) {
 // ProducerCount returns the sum over all logs of their number of producer IDs. It is updated once a minute.
 func (m *Manager) ProducerCount() int64 { return m.producerCount.Load() }
 
-// loadTimestamps reads the largest timestamp of each segment that lacks it. On a cold disk that can take many minutes, so
-// it is not part of the retention task.
+// loadTimestamps reads the largest timestamp of each segment that lacks it. On a cold disk that can take many minutes,
+// so it is not part of the retention task.
 func (m *Manager) loadTimestamps(ctx context.Context) {
 	stop := func() bool { return m.halted.Load() || ctx.Err() != nil }
 	for _, l := range m.Logs() {

@@ -26,8 +26,11 @@ func (m *Manager) verifyTxnIndexes(ctx context.Context, logs []*commitlog.Log) {
 			return
 		}
 		err := l.VerifyTxnIndexes(pace)
+		// An error during shutdown is expected, and a failed log has reported its failure itself.
 		if err != nil && ctx.Err() == nil && l.Failed() == nil {
-			m.logger.Warn("cannot verify a transaction index; the next read_committed fetch causes another attempt", "partition", l.Partition(), "err", err)
+			m.logger.Warn("cannot verify a transaction index; the next read_committed fetch causes another attempt",
+				"partition", l.Partition(),
+				"err", err)
 		}
 	}
 }
@@ -40,8 +43,14 @@ func (m *Manager) storeTxnSummaries(ctx context.Context, logs []*commitlog.Log) 
 			return
 		}
 		err := l.StoreTxnSummaries()
-		if err != nil && !warned && !vfs.IsFull(err) && l.Failed() == nil {
-			m.logger.Warn("cannot store transaction summaries; after a crash the transaction indexes will be verified again", "partition", l.Partition(), "err", err)
+		if err == nil || warned {
+			continue
+		}
+		reportedElsewhere := vfs.IsFull(err) || l.Failed() != nil
+		if !reportedElsewhere {
+			m.logger.Warn("cannot store transaction summaries; after a crash the transaction indexes will be verified again",
+				"partition", l.Partition(),
+				"err", err)
 			warned = true
 		}
 	}
