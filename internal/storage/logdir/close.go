@@ -114,7 +114,7 @@ func (d *dir) isCleanLocked() bool {
 		return true
 	}
 	for _, l := range d.mu.parked {
-		// Any other parked log still needs the recovery that a marker would disable.
+		// A log that is parked for another reason still needs the recovery that a marker would disable.
 		if !errors.Is(l.err, ErrSkipped) && !errors.Is(l.err, errDeleting) {
 			return false
 		}

@@ -38,7 +38,7 @@ func (m *Manager) Create(
 		}
 		return l, nil
 	}
-	// The topic was undeleted, and an empty log must not take the place of the kept one.
+	// A kept log with this topic ID means that the topic was undeleted. An empty log must not take its place.
 	if k := m.kept.find(topicID, p.Partition); k != nil {
 		err := m.undeleteLocked([]Undeletion{{Log: k, Topic: p.Topic, Config: c}})
 		if l := m.Log(p); l != nil || err != nil {

@@ -192,8 +192,7 @@ func (v *mover) round(ctx context.Context, p topic.Partition) bool {
 // advance runs the stages of a move until one of them has used up its round.
 func (v *mover) advance(
 	ctx context.Context,
-	live,
-	future *commitlog.Log,
+	live, future *commitlog.Log,
 	state *verification,
 ) (progress bool, err error) {
 	if state.found.Load() {

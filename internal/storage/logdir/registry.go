@@ -172,7 +172,7 @@ const preferredMax = 50_000
 func (l *registry) prefer(p topic.Partition, d *dir) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// No topic can have such a name, and storing it would let a client use any amount of memory.
+	// No topic can have such a name, and preferredMax limits only the number of names, not their size.
 	if len(p.Topic) > topic.NameLengthMax {
 		return
 	}
