@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // Halt begins the shutdown. It stops the background tasks and rejects further creations and moves, so that a caller
@@ -98,11 +99,32 @@ func (m *Manager) closeDir(ctx context.Context, d *dir) error {
 			"dir", d.path)
 		return nil
 	}
+	if invariant.Enabled() {
+		invariant.Assert(m.checkCleanShutdown(d, states))
+	}
 	// The marker disables recovery, so it follows the logs and the checkpoints.
 	if err := checkpoint.WriteCleanShutdown(m.cfg.FS, d.cleanShutdown(), m.brokerEpoch.Load()); err != nil {
 		return err
 	}
 	m.writeCleanState(d, states)
+	return nil
+}
+
+// checkCleanShutdown checks what the next startup takes for granted if it finds the marker: each log with a clean state
+// accepts no more changes, and no checkpoint entry is above its end.
+func (m *Manager) checkCleanShutdown(d *dir, states cleanStates) error {
+	for _, e := range m.registry.entriesOf(d) {
+		p := e.log.Partition()
+		if states[p] == nil {
+			continue // a Load that has timed out may still register logs
+		}
+		if e.log.Failed() == nil {
+			return fmt.Errorf("%v: %s gets a clean-shutdown marker, but the log still accepts writes", p, d.path)
+		}
+		if err := e.checkCheckpointsWithinLog(); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -152,6 +154,9 @@ func (m *Manager) removeLater(d *dir, p topic.Partition, path string, remove fun
 		if err := m.dropEntries(d, p); err != nil && d.failure() == nil {
 			m.failSoon(d, err) // continue, because the removal frees space if the disk is full
 		}
+		if invariant.Enabled() {
+			invariant.Assert(m.checkRemovable(path))
+		}
 		if err := remove(); err != nil {
 			m.logger.Warn("cannot remove the files of a deleted partition; the next startup will retry",
 				"dir", path,
@@ -159,6 +164,22 @@ func (m *Manager) removeLater(d *dir, p topic.Partition, path string, remove fun
 		}
 	}
 	m.deleteLater(m.fileDeleteDelay(), run)
+}
+
+// checkRemovable checks that the files of a partition are removed only under a -delete name, which no live log has, and
+// never while they are listed for an undelete.
+func (m *Manager) checkRemovable(path string) error {
+	if !strings.HasSuffix(path, checkpoint.DeleteDirSuffix) {
+		return fmt.Errorf("%s is removed, but was not renamed for deletion", path)
+	}
+	m.kept.mu.Lock()
+	defer m.kept.mu.Unlock()
+	for _, k := range m.kept.logs {
+		if k.Path == path {
+			return fmt.Errorf("%s is removed, but is kept for an undelete of topic %v", path, k.TopicID)
+		}
+	}
+	return nil
 }
 
 // In a directory with at least sharedDropLogs logs, removals rewrite the checkpoints at most once per

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -179,7 +180,19 @@ func (m *Manager) removeStray(d *dir, e *discard.Entry) error {
 	if err := m.dropEntries(d, e.ID()); err != nil && !vfs.IsFull(err) {
 		return err
 	}
+	if invariant.Enabled() {
+		invariant.Assert(checkStray(e))
+	}
 	return errors.Join(vfs.RemoveAll(m.cfg.FS, e.Path), m.cfg.FS.SyncDir(d.path))
+}
+
+// checkStray checks that an entry is removed without the partition's lock only if it has a -stray name. A skipped
+// directory has the name of a live log.
+func checkStray(e *discard.Entry) error {
+	if !strings.HasSuffix(e.Path, checkpoint.StrayDirSuffix) {
+		return fmt.Errorf("%s (reason %s) is removed as a -stray directory", e.Path, e.Reason)
+	}
+	return nil
 }
 
 func (m *Manager) removeSkipped(d *dir, e *discard.Entry) error {

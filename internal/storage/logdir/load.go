@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -654,6 +655,9 @@ func (m *Manager) correctCheckpoints(dirs []*dir) {
 
 // removeAll removes the directory of a deleted partition, and logs a failure.
 func (m *Manager) removeAll(path string) {
+	if invariant.Enabled() {
+		invariant.Assert(m.checkRemovable(path))
+	}
 	if err := vfs.RemoveAll(m.cfg.FS, path); err != nil {
 		m.logger.Warn("cannot remove the files of a deleted partition; the next startup will retry",
 			"dir", path,

@@ -1,11 +1,13 @@
 package logdir
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -80,6 +82,9 @@ func (v *mover) promote(p topic.Partition, verified *commitlog.Log) (*commitlog.
 		v.host.failSoon(future.dir, err)
 		return nil, err
 	}
+	if invariant.Enabled() {
+		invariant.Assert(v.checkReplaceable(live, future))
+	}
 	// The copy is durable under the plain name by now, so startup finds a complete log after a crash at any later step.
 	if err := v.host.discard(live); err != nil {
 		return nil, err
@@ -97,6 +102,20 @@ func (v *mover) promote(p topic.Partition, verified *commitlog.Log) (*commitlog.
 		"from", live.dir.path,
 		"to", future.dir.path)
 	return future.log, nil
+}
+
+// checkReplaceable checks that a live log is discarded only for a copy that is in another log directory, was compared
+// with it, and still ends at the same offset. The end offsets differ if the caller has not blocked appends.
+func (v *mover) checkReplaceable(live, future entry) error {
+	p := live.log.Partition()
+	if live.dir == future.dir {
+		return fmt.Errorf("%v: the log and its copy are both in %s", p, live.dir.path)
+	}
+	liveEnd := live.log.Offsets().End
+	if end := future.log.Offsets().End; end != liveEnd {
+		return fmt.Errorf("%v: a copy that ends at %d replaces a log that ends at %d", p, end, liveEnd)
+	}
+	return v.checkCompared(future.log)
 }
 
 // nameCopy flushes a complete copy, marks it, and renames it to the partition's plain name.

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/throttle"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -226,6 +227,9 @@ func (v *mover) advance(
 
 // catchUp copies up to roundBytes.
 func (v *mover) catchUp(ctx context.Context, live, future *commitlog.Log) (progress, caughtUp bool, err error) {
+	if invariant.Enabled() {
+		invariant.Assert(v.checkCompared(future))
+	}
 	copied, err := copyLog(ctx, live, future, roundBytes, v.copyStepper(live.Partition()))
 	caughtUp = err == nil && future.Offsets().End == live.Offsets().End
 	return copied > 0, caughtUp, err

@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -144,10 +146,25 @@ func (r *reclaimer) remove(path string) {
 	if size == 0 {
 		return
 	}
+	if invariant.Enabled() {
+		invariant.Assert(checkDerived(path))
+	}
 	err := r.fs.Remove(path)
 	if err == nil {
 		r.count(path, size)
 	}
+}
+
+// checkDerived checks that making room removes only the kinds of files that loading can rebuild, or that nothing reads.
+func checkDerived(path string) error {
+	name := filepath.Base(path)
+	switch {
+	case strings.HasSuffix(name, ".tmp"), strings.HasSuffix(name, ".index"), name == checkpoint.LeaderEpochs:
+		return nil
+	case name == checkpoint.PartitionMetadataFile && filepath.Base(filepath.Dir(path)) == metadataLogName:
+		return nil
+	}
+	return fmt.Errorf("%s is removed to make room, but cannot be rebuilt", path)
 }
 
 // empty truncates a deleted segment. Its name stays, because it tells recovery that the segment is not lost. A file

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -93,8 +94,34 @@ func (m *Manager) truncate(
 	}
 	if err != nil {
 		m.failSoon(e.dir, err)
+		return err
 	}
-	return err
+	if invariant.Enabled() {
+		invariant.Assert(e.checkCheckpointsWithinLog())
+	}
+	return nil
+}
+
+// checkCheckpointsWithinLog checks that no checkpoint entry of a log, as the next startup would read it, is above the
+// log end offset. Recovery would report the offsets in between as lost. The log must not be truncated concurrently.
+func (e entry) checkCheckpointsWithinLog() error {
+	d := e.dir
+	if !d.writing.TryLock() {
+		return nil // a check must not wait for the disk
+	}
+	defer d.writing.Unlock()
+	p := e.log.Partition()
+	end := e.log.Offsets().End
+	if limit, limited := d.truncations.limits[p]; limited && limit <= end {
+		return nil
+	}
+	for _, k := range allCheckpoints {
+		if stored := d.written[k][p]; stored > end {
+			return fmt.Errorf("%v: %s has offset %d, but the log ends at %d",
+				p, d.file(checkpointNames[k]), stored, end)
+		}
+	}
+	return nil
 }
 
 // truncations is the file gregor-truncations of a directory. dir.writing guards it.

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -87,6 +88,9 @@ func (m *Manager) undeleteIn(d *dir, list []Undeletion) error {
 	if err == nil {
 		err = m.writeCheckpoints(d, allCheckpoints...)
 	}
+	if err == nil && invariant.Enabled() {
+		invariant.Assert(d.checkCheckpointed(partitions))
+	}
 	errs := make([]error, len(list))
 	for i, p := range partitions {
 		errs[i] = err
@@ -120,6 +124,26 @@ func (m *Manager) undeleteIn(d *dir, list []Undeletion) error {
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("cannot open the logs of an undeleted topic: %w", err)
+	}
+	return nil
+}
+
+// checkCheckpointed checks that the checkpoints list kept logs before these get their live names, under which startup
+// ignores their notes.
+func (d *dir) checkCheckpointed(partitions []topic.Partition) error {
+	if !d.writing.TryLock() {
+		return nil // a check must not wait for the disk
+	}
+	defer d.writing.Unlock()
+	for _, k := range []checkpointKind{recoveryPoints, highWatermarks} {
+		if d.written[k] == nil {
+			continue // a later write has failed, so the contents are unknown
+		}
+		for _, p := range partitions {
+			if _, listed := d.written[k][p]; !listed {
+				return fmt.Errorf("%v is undeleted, but %s does not list it", p, d.file(checkpointNames[k]))
+			}
+		}
 	}
 	return nil
 }

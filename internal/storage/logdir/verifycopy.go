@@ -36,6 +36,16 @@ func (v *mover) forgetVerification(future *commitlog.Log) {
 	delete(v.mu.verifications, future)
 }
 
+// checkCompared checks that a future log from before startup is extended, truncated by the mover or promoted only after
+// it was compared with the live log. Until then it may have the last copy of some records.
+func (v *mover) checkCompared(future *commitlog.Log) error {
+	if state := v.verificationOf(future); state != nil && state.found.Load() {
+		return fmt.Errorf("%v: the copy from before startup, which ends at %d, is used before its comparison",
+			future.Partition(), future.Offsets().End)
+	}
+	return nil
+}
+
 // verify compares up to roundBytes, and reports whether the comparison is complete. Otherwise it applies the rate
 // limit.
 func (v *mover) verify(ctx context.Context, live, future *commitlog.Log, state *verification) (done bool, err error) {
