@@ -9,9 +9,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// addingReplicas lets the copy of a compacted log continue after a restart. It has the leader epoch in which each replica that a
-// reassignment is adding has begun to follow. The removal of a replica raises the leader epoch. So if the epoch is the same after
-// a restart, the replica has stayed assigned, and the others have kept their tombstones for it.
+// addingReplicas lets the copy of a compacted log continue after a restart. It has the leader epoch in which each
+// replica that a reassignment is adding has begun to follow. The removal of a replica raises the leader epoch. So if
+// the epoch is the same after a restart, the replica has stayed assigned, and the others have kept their tombstones for
+// it.
 //
 // An entry that is missing or out of date only costs a new copy.
 type addingReplicas struct {

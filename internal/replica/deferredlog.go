@@ -31,6 +31,7 @@ func (p *Partition) createDeferred(now time.Time) *commitlog.Log {
 	if err != nil {
 		return p.log.Load()
 	}
+	// Requests use the log as soon as it is stored, so it needs its epoch and its observer first.
 	p.enterEpoch(log, p.state.Load())
 	log.Observe((*logObserver)(p))
 	if p.log.CompareAndSwap(nil, log) {

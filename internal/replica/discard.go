@@ -12,26 +12,35 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// wasSuperseded reports whether a cleanly elected leader had already replaced the follower's diverging records before an
-// unclean election. That is so if the leader's log has a later epoch from the time of the clean elections.
+// wasSuperseded reports whether a cleanly elected leader had already replaced the follower's diverging records before
+// an unclean election. That is so if the leader's log has a later epoch from the time of the clean elections.
 func (f *fetcher) wasSuperseded(w *followedPartition) (bool, error) {
 	last, ok := w.p.State().assigned.CleanUntil(w.LastEpoch)
-	if !ok || metadata.RecoveredSince(w.LeaderEpoch, w.LastEpoch) {
+	if !ok {
+		return false, nil
+	}
+	if metadata.RecoveredSince(w.LeaderEpoch, w.LastEpoch) {
+		// Leader epochs may have been reused before the recovery, so a later epoch in the leader's log shows nothing.
 		return false, nil
 	}
 	id := w.p.ID()
 	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, last)
-	return w.LastEpoch < theirs.Epoch && theirs.Epoch < last, err // a leader without such epochs repeats the requested one
+	// The epoch last itself does not count, because a leader without such epochs repeats the requested one.
+	return w.LastEpoch < theirs.Epoch && theirs.Epoch < last, err
 }
 
 // truncateTail removes the records from offset on, which the leader lacks. At or past the log end it only drops leader
-// epochs that have no records. superseded is true if wasSuperseded has shown that for them. The caller must hold p.follows.
+// epochs that have no records. superseded is true if wasSuperseded has shown that for them. The caller must hold
+// p.follows.
 func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View, superseded bool) error {
 	if offset >= v.End {
 		return log.TruncateTo(offset)
 	}
-	m, mp := p.topic.manager, p.State().assigned
+	m := p.topic.manager
+	mp := p.State().assigned
 	drillStart, inDrill := p.drillStart(log)
+	// An attempt that a crash has interrupted has lowered the high watermark. The next attempt would otherwise take
+	// committed records for uncommitted ones, and delete them.
 	isEarlierAttempt := func(e *discard.Entry) bool {
 		coversTail := e.Start <= offset && v.End <= e.End
 		return e.ID() == p.ID() && e.Reason == discard.Diverged && coversTail
@@ -47,24 +56,31 @@ func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View, supe
 		return p.stop(log, mp)
 	}
 	t := discard.Truncation{Offset: offset, Reason: decided.reason}
-	if decided.reason != discard.Requested {
+	if decided.reason != discard.Requested { // the records of a drill need no note
+		// The truncation also drops the log's record of lost committed offsets, so the note must report them instead.
 		t.Lost = endOfCommittedLosses(log) > offset
-		t.Detail = fmt.Sprintf("broker %d, the leader in epoch %d, lacks these records; the high watermark here was %d", mp.Leader, mp.LeaderEpoch, v.HW)
+		t.Detail = fmt.Sprintf("broker %d, the leader in epoch %d, lacks these records; the high watermark here was %d",
+			mp.Leader, mp.LeaderEpoch, v.HW)
 	}
 	return p.truncate(log, t)
 }
 
-// setAsideUnverified handles a follower whose log has no offset in common with the leader's, which starts at leaderStart.
-// Leader epochs then cannot show whether the leader has deleted these records or others with the same offsets. If done is
-// false, the caller may delete them. The caller must hold p.follows.
-func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leaderStart int64, v *View) (done bool, err error) {
+// setAsideUnverified handles a follower whose log has no offset in common with the leader's, which starts at
+// leaderStart. Leader epochs then cannot show whether the leader has deleted these records or others with the same
+// offsets. If done is false, the caller may delete them. The caller must hold p.follows.
+func (p *Partition) setAsideUnverified(
+	log *commitlog.Log, f *fetchState, leaderStart int64, v *View,
+) (done bool, err error) {
 	if losesNothing := v.LogStart >= min(v.End, leaderStart); losesNothing {
 		return false, nil
 	}
-	m, mp, mirrored := p.topic.manager, p.State().assigned, p.topic.mirror.Load()
+	m := p.topic.manager
+	mp := p.State().assigned
+	mirrored := p.topic.mirror.Load()
 	var known facts
 	known.add(inSync, slices.Contains(mp.ISR, m.o.NodeID))
 	known.add(passedOn, mp.Inherited(log.LastRecordEpoch(), v.End))
+	// A topic that the mirror has adopted had records before, which need not be the source's.
 	known.add(ofSource, mirrored.ReadOnly() && !mirrored.Adopted)
 	known.add(retentionWentBack, p.retentionWentBack())
 	known.add(brokerStopped, m.HasStopped())
@@ -83,32 +99,48 @@ func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leader
 		cause = "it may have applied the retention of metadata that has gone back"
 	}
 	f.setPosition(leaderStart, -1)
-	return true, p.truncate(log, discard.Truncation{Offset: leaderStart, Fully: true, Reason: decided.reason,
-		Detail: fmt.Sprintf("the log of broker %d starts at offset %d, and %s", mp.Leader, leaderStart, cause)})
+	return true, p.truncate(log, discard.Truncation{
+		Offset: leaderStart,
+		Fully:  true,
+		Reason: decided.reason,
+		Detail: fmt.Sprintf("the log of broker %d starts at offset %d, and %s", mp.Leader, leaderStart, cause),
+	})
 }
 
 // hasOnlyExpiredRecords reports whether retention.ms is known to have passed for all records of a log.
 func hasOnlyExpiredRecords(log *commitlog.Log) bool {
 	c := log.Config()
-	if !c.Delete || c.RetentionMs < 0 {
+	expiresByTime := c.Delete && c.RetentionMs >= 0
+	if !expiresByTime {
 		return false
 	}
-	_, retained, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(0, time.Now().UnixMilli()-c.RetentionMs), Isolation: commitlog.ReadLogEnd})
+	_, retained, err := log.Lookup(commitlog.LookupRequest{
+		Timestamp: max(0, time.Now().UnixMilli()-c.RetentionMs), // negative timestamps have special meanings
+		Isolation: commitlog.ReadLogEnd,
+	})
 	return err == nil && !retained
 }
 
-// applyMissedLogStart makes the winner of a best-log election delete the records that the other replicas have deleted without it.
-// The caller must hold p.follows, and must not have published s yet.
+// applyMissedLogStart makes the winner of a best-log election delete the records that the other replicas have deleted
+// without it. The caller must hold p.follows, and must not have published s yet.
 func (p *Partition) applyMissedLogStart(log *commitlog.Log, s *PartitionState) error {
-	if log == nil || !s.Leading || p.rollback.Load() != nil {
+	if log == nil || !s.Leading {
 		return nil
+	}
+	if p.rollback.Load() != nil {
+		return nil // the metadata has gone back, so the log stays unchanged until a recovery
 	}
 	start := s.assigned.MissedLogStart()
-	if start == 0 || log.LatestEpoch() >= s.LeaderEpoch { // the election has compared an earlier state of the log
+	switch {
+	case start == 0:
 		return nil
-	}
-	if p.suspended() || p.topic.mirror.Load().ReadOnly() { // a mirror follows the log start offset of its source
+	case log.LatestEpoch() >= s.LeaderEpoch:
+		// This broker has already led in the epoch, so the election has compared an earlier state of the log.
 		return nil
+	case p.suspended():
+		return nil // the others may have applied the retention of metadata that has gone back
+	case p.topic.mirror.Load().ReadOnly():
+		return nil // a mirror follows the log start offset of its source
 	}
 	log.IncrementHighWatermark(start) // only committed records can be deleted
 	return log.IncrementLogStart(start)
@@ -118,6 +150,7 @@ func (p *Partition) applyMissedLogStart(log *commitlog.Log, s *PartitionState) e
 func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
 	defer p.wakeFetches() // the leader epochs can change without the offsets
 	if log.Size() == 0 && !t.Lost {
+		// There is nothing to set aside. But a loss needs its note even without records.
 		t.Reason = discard.Derived
 	}
 	divergedMirror := t.Reason == discard.Diverged && !t.Lost && p.topic.mirror.Load().ReadOnly()
@@ -132,6 +165,7 @@ func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
 func (m *Manager) deleteLogs(gone []*Partition) error {
 	var ids []topic.Partition
 	for _, p := range gone {
+		// A withheld log is on the disk, although the partition does not serve it.
 		if p.log.Load() != nil || p.Withheld() {
 			ids = append(ids, p.ID())
 		}
@@ -167,7 +201,9 @@ func (m *Manager) removeReassigned(t *metadata.Topic, gone []*Partition) error {
 
 // factsOfReassigned describes a replica that the metadata after no longer has.
 func (p *Partition) factsOfReassigned(after *metadata.Partition) (known facts) {
-	log, before, self := p.log.Load(), p.State(), p.topic.manager.o.NodeID
+	log := p.log.Load()
+	before := p.State()
+	self := p.topic.manager.o.NodeID
 	known.add(onOldDisk, p.Withheld())
 	if log == nil || log.Size() == 0 {
 		return known | noRecords
@@ -175,7 +211,8 @@ func (p *Partition) factsOfReassigned(after *metadata.Partition) (known facts) {
 	known.add(replicaStopped, p.rollback.Load() != nil)
 	known.add(inSync, slices.Contains(before.ISR, self))
 	known.add(beingAdded, slices.Contains(before.assigned.AddingReplicas, self))
-	matchedIn := log.LastRecordEpoch() // the last leader epoch in which the log is known to have been a part of the leader's
+	// matchedIn is the last leader epoch in which the log is known to have been a part of the leader's.
+	matchedIn := log.LastRecordEpoch()
 	if known&inSync != 0 {
 		matchedIn = before.LeaderEpoch
 	}

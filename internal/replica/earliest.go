@@ -9,27 +9,37 @@ import (
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
 )
 
-// If a log's oldest segments are missing, consumers start after them. The log start offset and the quarantined ranges do not
-// change, so followers, mirrors and backups keep their copies, and the segments can still be put back.
+// If a log's oldest segments are missing, consumers start after them. The log start offset and the quarantined ranges
+// do not change, so followers, mirrors and backups keep their copies, and the segments can still be put back.
 
-// replicaWait is how long after its election a leader waits for a replica outside the ISR that may have the missing segments.
-// After a restart of the whole cluster, the replica that lacks them can be the first to lead.
+// replicaWait is how long after its election a leader waits for a replica outside the ISR that may have the missing
+// segments. After a restart of the whole cluster, the replica that lacks them can be the first to lead.
 const replicaWait = 30 * time.Second
 
-// EarliestOffset returns the first offset for consumers. That is the log start offset, or the end of the missing oldest segments.
-// While a repair may restore those, it returns their end together with ErrRepairPending. It never waits for the disk.
+// EarliestOffset returns the first offset for consumers. That is the log start offset, or the end of the missing oldest
+// segments. While a repair may restore those, it returns their end together with ErrRepairPending. It never waits for
+// the disk.
 func (p *Partition) EarliestOffset(log *commitlog.Log) (int64, error) {
 	o := log.Offsets()
-	end, repairable := o.LogStart, false
+	end := o.LogStart
+	repairable := false
 	for _, d := range log.Quarantine() {
 		if d.End <= end {
 			continue
 		}
-		if d.First > end || d.Size > 0 || log.Tiered() { // the tier may have a copy
+		followsReadable := d.First > end // skipping the range would hide the records before it
+		bytesExist := d.Size > 0         // the segment is corrupt, not missing
+		if followsReadable || bytesExist {
 			break
 		}
+		if log.Tiered() {
+			break // the tier may have a copy
+		}
 		end = d.End
-		repairable = repairable || end > p.skipsBelow.Load() && p.mayBeRepaired(d.Segment)
+		// Once consumers have skipped a range, they do not wait for it again in a later leader epoch.
+		if !repairable && end > p.skipsBelow.Load() {
+			repairable = p.mayBeRepaired(d.Segment)
+		}
 	}
 	switch {
 	case repairable:
@@ -45,19 +55,25 @@ func (p *Partition) EarliestOffset(log *commitlog.Log) (int64, error) {
 func (p *Partition) skipBelow(offset int64) {
 	if p.skipsBelow.Load() != offset {
 		p.skipsBelow.Store(offset)
-		p.markChanged()
+		p.markChanged() // sessions must report the new start offset also for an idle partition
 	}
 }
 
 // mayBeRepaired reports whether it is worth waiting for another replica to supply a missing segment.
 func (p *Partition) mayBeRepaired(base int64) bool {
-	s, last := p.State(), p.lastRepair(base)
+	s := p.State()
+	last := p.lastRepair(base)
 	switch {
-	case len(s.Replicas()) == 1, last.status == corruptEverywhere && len(last.isr) == len(s.Replicas()):
+	case len(s.Replicas()) == 1:
 		return false
-	case s.leadership == nil, last.status == repairPending && len(s.ISR) > 1:
-		return true
+	case last.status == corruptEverywhere && len(last.isr) == len(s.Replicas()):
+		return false // the repairer has tried every replica, and none has the segment
+	case s.leadership == nil:
+		return true // a follower has no election from which replicaWait could count
+	case last.status == repairPending && len(s.ISR) > 1:
+		return true // another in-sync replica has not responded yet, or the repair is running
 	}
+	// A replica outside the ISR may have the segment, but may also never return.
 	return p.topic.manager.nowMs()-s.leadership.sinceMs < replicaWait.Milliseconds()
 }
 
@@ -70,7 +86,8 @@ func (p *Partition) requestEarliest(log *commitlog.Log) (int64, error) {
 	return earliest, err
 }
 
-// reviewEarliest applies the results of the repairer's last round, and wakes the consumers that may be waiting for them.
+// reviewEarliest applies the results of the repairer's last round, and wakes the consumers that may be waiting for
+// them.
 func (p *Partition) reviewEarliest() {
 	if log, _, err := p.hosted(); err == nil {
 		if _, err := p.EarliestOffset(log); err == nil {
@@ -79,7 +96,8 @@ func (p *Partition) reviewEarliest() {
 	}
 }
 
-// consumerOffsets returns o with the last result of EarliestOffset as its log start offset. It costs a healthy log one load.
+// consumerOffsets returns o with the last result of EarliestOffset as its log start offset. It costs a healthy log one
+// load.
 func (p *Partition) consumerOffsets(o *commitlog.Offsets) *commitlog.Offsets {
 	earliest := p.skipsBelow.Load()
 	if earliest == 0 || o == nil || earliest <= o.LogStart {
@@ -90,8 +108,8 @@ func (p *Partition) consumerOffsets(o *commitlog.Offsets) *commitlog.Offsets {
 	return &raised
 }
 
-// readAsConsumer is readLocal for a consumer. For corrupt or lost offsets that another replica may still supply, the error is
-// ErrRepairPending. Otherwise missing oldest segments are out of range.
+// readAsConsumer is readLocal for a consumer. For corrupt or lost offsets that another replica may still supply, the
+// error is ErrRepairPending. Otherwise missing oldest segments are out of range.
 func (p *Partition) readAsConsumer(log *commitlog.Log, q reader.Query, try tryRead) (commitlog.ReadResult, error) {
 	read, err := p.readLocal(log, q, try)
 	if err != nil && errors.Is(err, segment.ErrCorrupt) {
@@ -99,6 +117,7 @@ func (p *Partition) readAsConsumer(log *commitlog.Log, q reader.Query, try tryRe
 		case q.Offset < earliest && waiting != nil:
 			err = waiting
 		case q.Offset < earliest:
+			// The oldest segments are missing for good. This error makes the consumer reset its offset.
 			err = commitlog.ErrOffsetOutOfRange
 		case p.expectsRepair(log, q.Offset) && p.RequestRepair():
 			err = ErrRepairPending

@@ -34,6 +34,7 @@ func (m *Manager) countElection(img *metadata.Image, id topic.Partition, before,
 	}
 	m.events[LeaderElections].Add(1)
 	wasComplete := slices.Contains(before.ISR, after.Leader) || slices.Contains(before.ELR, after.Leader)
+	// Members of the ISR and the ELR have all committed records, so their election is clean.
 	if !wasComplete && after.RecoveryState == metadata.Recovering {
 		m.events[UncleanLeaderElections].Add(1)
 		if m.lastLogGone[id] || mayLoseRecords(img, before, after) {
@@ -43,8 +44,8 @@ func (m *Manager) countElection(img *metadata.Image, id topic.Partition, before,
 	delete(m.lastLogGone, id)
 }
 
-// lastLeaderChangesDisk reports whether the last leader of an offline partition starts over in another log directory. It then
-// takes part in the election, but no longer has the records that only it had.
+// lastLeaderChangesDisk reports whether the last leader of an offline partition starts over in another log directory.
+// It then takes part in the election, but no longer has the records that only it had.
 func lastLeaderChangesDisk(before, after *metadata.Partition) bool {
 	return slices.ContainsFunc(slices.Concat(before.ISR, before.LastKnownELR), func(id int32) bool {
 		old, _ := before.Directory(id)
@@ -53,8 +54,8 @@ func lastLeaderChangesDisk(before, after *metadata.Partition) bool {
 	})
 }
 
-// mayLoseRecords reports whether an unclean election had to do without a replica, or has found that committed records are gone.
-// Otherwise it has chosen the best of all logs, as it does after every crash of all replicas.
+// mayLoseRecords reports whether an unclean election had to do without a replica, or has found that committed records
+// are gone. Otherwise it has chosen the best of all logs, as it does after every crash of all replicas.
 func mayLoseRecords(img *metadata.Image, before, after *metadata.Partition) bool {
 	isAbsent := func(id int32) bool { return !img.Online(before, id) && id != after.Leader }
 	return after.UsedOffsets > before.UsedOffsets || slices.ContainsFunc(before.Replicas, isAbsent)

@@ -6,7 +6,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 )
 
-// This file decides what becomes of records that a follower is about to give up. The callers collect the facts and do the I/O.
+// This file decides what becomes of records that a follower is about to give up. The callers collect the facts and do
+// the I/O.
 
 // An occasion is why a follower considers giving up records.
 type occasion int8
@@ -23,12 +24,12 @@ const (
 type facts uint16
 
 const (
-	// belowHighWatermark shows that some were committed. Its absence shows nothing, because a follower's high watermark trails the
-	// leader's, and is only checkpointed every few seconds.
+	// belowHighWatermark shows that some were committed. Its absence shows nothing, because a follower's high watermark
+	// trails the leader's, and is only checkpointed every few seconds.
 	belowHighWatermark facts = 1 << iota
 	passedOn                 // elections have passed all that were committed on to the leader
 	ofDrill                  // they were written in a mirror's drill that is ending or has ended
-	partlySetAside           // a crash has interrupted an attempt to set them aside, which has lowered the high watermark
+	partlySetAside           // a crash has interrupted setting them aside, which has lowered the high watermark
 	inSync                   // the replica is in the ISR
 	beingAdded               // a reassignment is adding the replica
 	ofSource                 // all replicas have the history of a mirror's source, whatever the elections were
@@ -94,7 +95,11 @@ var fateRules = [occasions][]fateRule{
 		{fate: fate{setRecordsAside, discard.Reassigned}},
 	},
 	startsWhileIdle: {
-		{with: passedOn, without: noRecords | epochsReused | retentionHeld, fate: fate{deleteRecords, discard.Retention}},
+		{
+			with:    passedOn,
+			without: noRecords | epochsReused | retentionHeld,
+			fate:    fate{deleteRecords, discard.Retention},
+		},
 		{fate: fate{action: keepRecords}}, // until a fetcher has compared the log
 	},
 }
@@ -102,7 +107,9 @@ var fateRules = [occasions][]fateRule{
 // fateOf decides what becomes of records.
 func fateOf(o occasion, known facts) fate {
 	for _, rule := range fateRules[o] {
-		if known&rule.with == rule.with && known&rule.without == 0 {
+		hasAllRequired := known&rule.with == rule.with
+		hasNoneExcluded := known&rule.without == 0
+		if hasAllRequired && hasNoneExcluded {
 			return rule.fate
 		}
 	}

@@ -24,7 +24,11 @@ func (p *Partition) asFollower(in *fetchState, f func(log *commitlog.Log, v *Vie
 	log, s, err := p.hosted()
 	followsInEpoch := !s.Removed && !s.Leading && s.LeaderEpoch == in.LeaderEpoch
 	switch {
-	case !followsInEpoch || p.assignment.Load() != in.assignment:
+	case !followsInEpoch:
+		// The step is based on a response of a former leader. It could truncate a log that is now the leader's.
+		return errNotFollowing
+	case p.assignment.Load() != in.assignment:
+		// The partition has left the step's fetcher, and another fetcher may be writing to the log in the same epoch.
 		return errNotFollowing
 	case err != nil:
 		return err
@@ -42,7 +46,7 @@ func (p *Partition) startFollowing(f *fetchState) error {
 		if err := p.checkRoomToCopy(); err != nil {
 			return err
 		}
-		w := p.fullView(log, log.Offsets())
+		w := p.fullView(log, log.Offsets()) // prepareLog may have truncated the log
 		next := newFetchState(f.LeaderEpoch, log.LatestEpoch(), &w)
 		next.assignment = f.assignment
 		*f = next
@@ -70,13 +74,16 @@ func (p *Partition) truncateDiverging(f *fetchState, leader EpochEnd, leaderStar
 		var ours EpochEnd
 		ours.Epoch, ours.End = log.EpochEndOffset(leader.Epoch)
 		t := TruncationFor(leader, ours, v)
-		t.Offset = max(t.Offset, v.LogStart)
+		t.Offset = max(t.Offset, v.LogStart) // the records before it are already deleted
 		if t.Offset <= leaderStart {
+			// The leader has none of the records that would remain, so the epochs have not verified them.
 			if done, err := p.setAsideUnverified(log, f, leaderStart, v); done {
 				return err
 			}
 		}
-		if err := p.truncateTail(log, t.Offset, v, superseded && t.Offset >= leader.End); err != nil {
+		// superseded says nothing about the records below leader.End, which may have been committed.
+		allSuperseded := superseded && t.Offset >= leader.End
+		if err := p.truncateTail(log, t.Offset, v, allSuperseded); err != nil {
 			return err
 		}
 		f.setPosition(log.Offsets().End, log.LatestEpoch())
@@ -91,12 +98,16 @@ func (p *Partition) restart(f *fetchState, start, end int64) error {
 		var err error
 		switch {
 		case r.TruncateFully:
+			// The leader's log start offset alone does not show that it ever had these records.
 			if done, err := p.setAsideUnverified(log, f, start, v); done {
 				return err
 			}
 			err = p.truncate(log, discard.Truncation{Offset: r.Offset, Fully: true, Reason: discard.Retention})
 		case r.Truncate:
-			p.topic.manager.o.Logger.Warn("truncating the follower's log because the leader's log is shorter", "partition", p.ID(), "leader log end", end, "log end", v.End)
+			p.topic.manager.o.Logger.Warn("truncating the follower's log because the leader's log is shorter",
+				"partition", p.ID(),
+				"leader log end", end,
+				"log end", v.End)
 			err = p.truncateTail(log, r.Offset, v, false)
 		}
 		if err == nil {
@@ -110,12 +121,16 @@ func (p *Partition) restart(f *fetchState, start, end int64) error {
 func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 	return p.asFollower(f, func(log *commitlog.Log, v *View) error {
 		if f.Offset != v.End {
+			// The log has changed since the request, so the leader has checked another log end for divergence.
 			return fmt.Errorf("%w: fetch offset %d differs from log end offset %d", errNotFollowing, f.Offset, v.End)
 		}
 		if !f.responded {
-			f.responded, f.firstLeaderStart = true, a.LogStart
+			f.responded = true
+			f.firstLeaderStart = a.LogStart // for keepsFront
 		}
-		if a.LogStart >= v.End && !p.retentionWentBack() { // see keepsFront
+		// Adopting such a log start offset would delete all records, although the leader has none left to compare them
+		// with. While the retention has gone back, keepsFront keeps them in the log instead.
+		if a.LogStart >= v.End && !p.retentionWentBack() {
 			if done, err := p.setAsideUnverified(log, f, a.LogStart, v); done {
 				return err
 			}
@@ -123,7 +138,7 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 		if done, err := p.setAsideGivenUp(log, f, a.Records, v); done {
 			return err
 		}
-		err := log.ForgetGaps()
+		err := log.ForgetGaps() // the leader supplies the offsets that a power loss has taken from the tail
 		if err == nil {
 			err = recordSkipped(log, a, f.LeaderEpoch)
 		}
@@ -134,18 +149,24 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 			err = p.appendFetched(log, a.Records, f.LeaderEpoch, log.AppendAsFollower)
 		}
 		if err == nil && a.CorruptEnd > 0 {
-			err = log.Flush() // see maybeAppendAfterGap
+			// If a power loss tore the batch after the skipped offsets, it would count as a lost record in elections.
+			// See maybeAppendAfterGap.
+			err = log.Flush()
 		}
+		// The offsets are updated also after an error, because some batches may have been appended. The high watermark
+		// comes first, because the log start offset cannot pass it.
 		o := log.Offsets()
 		w := p.fullView(log, o)
 		log.IncrementHighWatermark(FollowerHighWatermark(a.HighWatermark, &w))
 		w.HW = log.Offsets().HighWatermark
 		start := FollowerLogStart(a.LogStart, &w)
-		_, full := errors.AsType[*commitlog.DiskFullError](err) // the deletion is the remedy
+		// A full disk does not stop the deletion, because the deletion is what frees space.
+		_, full := errors.AsType[*commitlog.DiskFullError](err)
 		mayDelete := err == nil || full
 		if mayDelete && start > w.LogStart && !p.keepsFront(f, a.LogStart) {
 			err = errors.Join(err, log.IncrementLogStart(start))
 		}
+		// Retry a failed write. Fetches report only a stored log start offset, and DeleteRecords waits for that.
 		if mayDelete && a.LogStart > log.ConfirmedLogStart() {
 			err = errors.Join(err, log.ConfirmLogStart()) // an error makes the fetcher try again
 		}
@@ -154,8 +175,8 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 	})
 }
 
-// recordSkipped records the lost offsets that the leader has skipped before the first batch of a response. Otherwise this
-// log would pass for complete, in elections and with consumers.
+// recordSkipped records the lost offsets that the leader has skipped before the first batch of a response. Otherwise
+// this log would pass for complete, in elections and with consumers.
 func recordSkipped(log *commitlog.Log, a *ResponsePartition, leaderEpoch int32) error {
 	if a.CorruptEnd == 0 {
 		return nil
@@ -174,6 +195,7 @@ type appender func(set []byte, maxEpoch int32) (commitlog.AppendInfo, error)
 // and at the first batch whose leader epoch is above maxEpoch, for a follower that of the fetch (KAFKA-18723).
 func (p *Partition) appendFetched(log *commitlog.Log, records []byte, maxEpoch int32, appendTo appender) error {
 	if b, err := record.First(records); err == nil && b.LeaderEpoch() > maxEpoch {
+		// Without an error, the fetcher would request the same batch again at once, without a backoff.
 		return fmt.Errorf("%w: offset %d has leader epoch %d", errLaterEpoch, b.BaseOffset(), b.LeaderEpoch())
 	}
 	maxBytes := log.Config().SegmentBytes
@@ -196,10 +218,15 @@ func wholeBatches(set []byte, maxBytes int, maxEpoch int32) (size int, err error
 		b, err := record.First(set[size:])
 		switch {
 		case errors.Is(err, record.ErrShort):
-			return size, nil
+			return size, nil // the size limit of a response can end it inside a batch
 		case err != nil && size == 0:
 			return 0, err
-		case err != nil || b.LeaderEpoch() > maxEpoch || size > 0 && size+b.Size() > maxBytes:
+		case err != nil:
+			return size, nil // the batches before it are usable, and the next call returns the error
+		case b.LeaderEpoch() > maxEpoch:
+			// The leader may have truncated its log in that epoch, after it checked the fetch (KAFKA-18723).
+			return size, nil
+		case size > 0 && size+b.Size() > maxBytes:
 			return size, nil
 		}
 		size += b.Size()
@@ -216,10 +243,13 @@ func (p *Partition) appendSet(log *commitlog.Log, set []byte, maxEpoch int32, ap
 		return err
 	}
 	o := log.Offsets()
-	if o.LogStart != o.End || unexpected.FirstOffset >= o.End || unexpected.LastOffset < o.End {
+	empty := o.LogStart == o.End // otherwise the reset would destroy records
+	startsInsideSet := unexpected.FirstOffset < o.End && o.End <= unexpected.LastOffset
+	if !empty || !startsInsideSet {
 		return err
 	}
-	if err := p.truncate(log, discard.Truncation{Offset: unexpected.FirstOffset, Fully: true, Reason: discard.Retention}); err != nil {
+	reset := discard.Truncation{Offset: unexpected.FirstOffset, Fully: true, Reason: discard.Retention}
+	if err := p.truncate(log, reset); err != nil {
 		return err
 	}
 	_, err = appendTo(set, maxEpoch)

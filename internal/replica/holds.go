@@ -24,10 +24,13 @@ func (m *Manager) Holds() (list []hold.Hold) {
 	}
 	m.Partitions(func(p *Partition) {
 		if mp := p.State().assigned; mp != nil && p.log.Load() == nil && m.isOnlyReplicaWithoutDisk(mp) {
-			h := hold.New(problem.DiskLost, "the disk with the only replica is missing or has failed", p.PartitionID(), mp.Directories)
-			h.Blocks, h.Cost = "all requests for the partition", "the partition continues without the records on that disk, and assigns their offsets again"
+			h := hold.New(problem.DiskLost, "the disk with the only replica is missing or has failed",
+				p.PartitionID(), mp.Directories)
+			h.Blocks = "all requests for the partition"
+			h.Cost = "the partition continues without the records on that disk, and assigns their offsets again"
 			if p.Withheld() {
-				h.Cause, h.Cost = supersededCause, "the partition continues with this copy, without the records on the missing disk, and assigns their offsets again"
+				h.Cause = supersededCause
+				h.Cost = "the partition continues with this copy, without the records on the missing disk, and assigns their offsets again"
 			}
 			h.Accept = func(context.Context) error { return nil } // the command then requests an unclean election
 			add(p.ID(), h)
@@ -50,24 +53,34 @@ func (m *Manager) setAsideHold(e *discard.Entry) hold.Hold {
 	return h
 }
 
-// lostRangeHolds returns the corrupt or lost offsets of a leader, and those of a follower that no in-sync replica can repair.
+// lostRangeHolds returns the corrupt or lost offsets of a leader, and those of a follower that no in-sync replica can
+// repair.
 func (p *Partition) lostRangeHolds() (list []hold.Hold) {
 	log, s, err := p.hosted()
 	if err != nil {
 		return nil
 	}
 	for _, d := range log.Quarantine() {
-		first, oldest := max(d.First, log.Offsets().LogStart), d.First <= log.Offsets().LogStart
-		if d.End <= first || !s.Leading && (oldest || p.repairStatusOf(d.Segment) != corruptEverywhere) {
+		first := max(d.First, log.Offsets().LogStart)
+		oldest := d.First <= log.Offsets().LogStart
+		switch {
+		case d.End <= first:
+			continue // the range has no offsets, or only deleted ones
+		case s.Leading:
+		case oldest:
 			continue
+		case p.repairStatusOf(d.Segment) != corruptEverywhere:
+			continue // the in-sync replicas are not known to lack the records
 		}
-		h := hold.New(problem.RecordsCorrupt, fmt.Sprintf("offsets %d-%d are corrupt or lost", first, d.End-1), p.PartitionID(), first, d.End)
+		cause := fmt.Sprintf("offsets %d-%d are corrupt or lost", first, d.End-1)
+		h := hold.New(problem.RecordsCorrupt, cause, p.PartitionID(), first, d.End)
 		if earliest, waiting := p.EarliestOffset(log); waiting == nil && d.End <= earliest {
-			h.Code = problem.OldestMissing
+			h.Code = problem.OldestMissing // consumers already start after the range
 		} else {
 			h.Blocks = "consumers at these offsets"
 		}
 		if p.topic.Name == topic.RemoteLogMetadata {
+			// These records describe the remote segments, so they are rebuilt instead of skipped.
 			h.Remedy = "run gregor tier rebuild"
 		} else {
 			h.Cost = "consumers skip these offsets for good"

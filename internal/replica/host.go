@@ -84,6 +84,7 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 	}
 	dir := m.directoryFor(mp)
 	isNew := mp.PartitionEpoch == 0
+	// At the first Apply, even a partition in its first epoch may have had records before the restart.
 	p.created = !isNew || !m.applied
 	create := func() (*commitlog.Log, error) {
 		return m.o.Logs.Create(id, t.ID, m.o.LogConfig(t.Name), dir, isNew)
@@ -93,6 +94,8 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 	case err == nil:
 		p.setLog(log)
 	case fault == vfs.ProcessFault || fault == vfs.SpaceFault:
+		// A lack of descriptors, memory or space can end. Without a retry, the replica would be offline until a
+		// restart.
 		p.deferred = &deferredLog{create: create}
 	case m.isOnlyReplicaWithoutDisk(mp):
 		err = fmt.Errorf("%v: %w: %w", id, err, ErrOnlyDiskMissing)
@@ -100,28 +103,42 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 	return p, err
 }
 
-// mayBeSuperseded reports whether an only replica may have continued on a disk that is missing now, after the disk of log was given up.
-// Serving log would then hide the newer records, and assign their offsets again.
+// mayBeSuperseded reports whether an only replica may have continued on a disk that is missing now, after the disk of
+// log was given up. Serving log would then hide the newer records, and assign their offsets again.
 func (m *Manager) mayBeSuperseded(log *commitlog.Log, mp *metadata.Partition) bool {
 	dir, _ := mp.Directory(m.o.NodeID)
 	diskMissing := dir != uuid.Lost && m.isOnlyReplicaWithoutDisk(mp)
-	if !diskMissing || m.o.OnUsedDisk == nil || !m.o.OnUsedDisk(log.Partition()) {
+	if !diskMissing {
+		return false
+	}
+	// A directory that has got its ID at this startup cannot be a disk that was given up earlier.
+	onUsedDisk := m.o.OnUsedDisk != nil && m.o.OnUsedDisk(log.Partition())
+	if !onUsedDisk {
 		return false
 	}
 	last := max(log.LatestEpoch(), 0)
-	return mp.LeaderEpoch > last+1 && !metadata.RecoveredSince(mp.LeaderEpoch, last) // the loss of the leader takes one epoch
+	// The loss of the leader takes one epoch, so only a further one shows that the partition has had a leader since. A
+	// recovery raises the epoch without that.
+	return mp.LeaderEpoch > last+1 && !metadata.RecoveredSince(mp.LeaderEpoch, last)
 }
 
-// Withheld reports whether the broker has a log of the partition that it does not serve, because a missing disk may have a newer one.
+// Withheld reports whether the broker has a log of the partition that it does not serve, because a missing disk may
+// have a newer one.
 func (p *Partition) Withheld() bool { return p.superseded && p.log.Load() == nil }
 
-// hostOnNewDisk gives an only replica a log after an unclean election has given up its lost disk. That is the withheld log, or a new one.
+// hostOnNewDisk gives an only replica a log after an unclean election has given up its lost disk. That is the withheld
+// log, or a new one.
 func (m *Manager) hostOnNewDisk(p *Partition, mp *metadata.Partition) error {
 	lost, _ := p.State().assigned.Directory(m.o.NodeID)
 	dir, _ := mp.Directory(m.o.NodeID)
 	electedUncleanly := mp.Leader == m.o.NodeID && mp.RecoveryState == metadata.Recovering
-	if dir == lost || p.deferred != nil || !electedUncleanly {
-		return nil
+	switch {
+	case dir == lost:
+		return nil // the replica is still assigned to the lost disk
+	case p.deferred != nil:
+		return nil // the log is missing for a transient reason, and Partition.Log creates it
+	case !electedUncleanly:
+		return nil // only an unclean election may give up the records on the lost disk
 	}
 	log, err := m.o.Logs.Create(p.ID(), p.TopicID(), m.o.LogConfig(p.topic.Name), dir, false)
 	if err == nil {
@@ -150,6 +167,8 @@ func (m *Manager) isOnlyReplicaWithoutDisk(mp *metadata.Partition) bool {
 func (m *Manager) directoryFor(mp *metadata.Partition) uuid.UUID {
 	self := m.o.NodeID
 	dir, _ := mp.Directory(self)
+	// An empty log in the place of a replica that may be elected would make the other replicas truncate committed
+	// records.
 	if b := m.Image().Broker(self); b != nil && !b.Serves(dir) && !isReliedOn(mp, self) {
 		return uuid.Unassigned
 	}

@@ -32,8 +32,10 @@ func TruncationFor(leader, ours EpochEnd, v *View) Truncation {
 	case leader.End < 0:
 		return Truncation{v.HW, true} // the leader does not know the epoch's end
 	case leader.Epoch < 0 || ours.Epoch < 0:
+		// One of the logs has no epoch to compare, so only the end offset of the leader is known.
 		return Truncation{min(leader.End, v.End), true}
 	case ours.Epoch != leader.Epoch:
+		// The leader has not said where the follower's earlier epoch ends in its log, and that may be lower.
 		return Truncation{min(ours.End, v.End), false}
 	}
 	return Truncation{min(leader.End, ours.End, v.End), true}
@@ -54,6 +56,7 @@ func RestartFor(start, end int64, v *View) Restart {
 	case start > v.End:
 		return Restart{Offset: start, TruncateFully: true}
 	}
+	// The leader's log contains the offset now, for example because it has grown since the fetch.
 	return Restart{Offset: v.End}
 }
 
@@ -61,5 +64,6 @@ func RestartFor(start, end int64, v *View) Restart {
 // leader reports a lower one until fetches have shown it what is committed.
 func FollowerHighWatermark(hw int64, v *View) int64 { return max(v.HW, min(hw, v.End)) }
 
-// FollowerLogStart returns a follower's log start offset when the leader's is start.
+// FollowerLogStart returns a follower's log start offset when the leader's is start. It never decreases, and does not
+// pass the follower's high watermark, because only committed records can be deleted.
 func FollowerLogStart(start int64, v *View) int64 { return max(v.LogStart, min(start, v.HW)) }
