@@ -30,13 +30,19 @@ type failover struct {
 	}
 }
 
-// Suspect records that a fetch from a leader has failed or is long overdue, so that the controller will probably fence that broker.
+// Suspect records that a fetch from a leader has failed or is long overdue, so that the controller will probably fence
+// that broker.
 func (m *Manager) Suspect(broker int32) {
 	f := &m.failover
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if _, known := f.mu.suspects[broker]; known || !m.o.FastFailover || !m.Image().Broker(broker).Active() {
+	switch _, known := f.mu.suspects[broker]; {
+	case known:
+		return // further failures must not extend the wait of the requests
+	case !m.o.FastFailover:
 		return
+	case !m.Image().Broker(broker).Active():
+		return // it is already fenced or shutting down, so there is no fencing to wait for
 	}
 	if f.mu.suspects == nil {
 		f.mu.suspects = map[int32]time.Time{}
@@ -130,16 +136,21 @@ func (p *Partition) AwaitLeadership(ctx context.Context) {
 	if p.State().Removed || !m.o.FastFailover {
 		return
 	}
-	f, limit := &m.failover, time.Now().Add(FailoverWait)
+	f := &m.failover
+	limit := time.Now().Add(FailoverWait)
 	f.await(ctx, func() time.Time {
-		if mp := m.Image().Partition(p.ID()); f.mu.applying && mp != nil && mp.Leader == m.o.NodeID {
+		// Apply stores the image before it updates the partitions, so the image shows an election first.
+		mp := m.Image().Partition(p.ID())
+		elected := mp != nil && mp.Leader == m.o.NodeID
+		if f.mu.applying && elected {
 			return limit
 		}
 		return f.mu.suspects[p.State().Leader]
 	})
 }
 
-// awaitElections calls AwaitLeadership for the partitions of which a consumer knows a later leader epoch than this broker.
+// awaitElections calls AwaitLeadership for the partitions of which a consumer knows a later leader epoch than this
+// broker.
 func awaitElections(ctx context.Context, parts []*FetchPartition) {
 	for _, f := range parts {
 		if f.partition != nil && f.LeaderEpoch > f.partition.State().LeaderEpoch {
@@ -157,12 +168,13 @@ func (p *Partition) AwaitOffsets(ctx context.Context) {
 	if !p.State().Leading {
 		p.AwaitLeadership(ctx)
 	}
-	m, l := p.topic.manager, p.State().leadership
+	m := p.topic.manager
+	l := p.State().leadership
 	if l == nil || !m.o.FastFailover {
 		return
 	}
-	if log := p.log.Load(); log != nil && log.Offsets().HighWatermark >= l.epochStart { // the usual case, which needs no clock
-		return
+	if log := p.log.Load(); log != nil && log.Offsets().HighWatermark >= l.epochStart {
+		return // the usual case, which needs no clock
 	}
 	if left := offsetsWait - time.Duration(m.nowMs()-l.sinceMs)*time.Millisecond; left > 0 {
 		_ = p.await(ctx, time.Now().Add(left), func() (bool, error) { // Lookup reports the outcome
@@ -173,18 +185,21 @@ func (p *Partition) AwaitOffsets(ctx context.Context) {
 }
 
 // brokersChanged updates the partitions that this broker leads after a follower's broker was fenced or unfenced. The
-// metadata of a partition does not change then if the follower is outside its ISR. But a fenced follower no longer holds
-// back the watermarks, and an unfenced one may join the ISR with its next fetch.
+// metadata of a partition does not change then if the follower is outside its ISR. But a fenced follower no longer
+// holds back the watermarks, and an unfenced one may join the ISR with its next fetch.
 func (m *Manager) brokersChanged(d *metadata.Delta) {
 	var changed []int32
 	for _, id := range d.Brokers {
 		before, after := d.Before.Broker(id), d.After.Broker(id)
-		if before == nil || after != nil && sameFencing(before, after) {
+		if before == nil {
 			continue
+		}
+		if after != nil && sameFencing(before, after) {
+			continue // other changes of a registration are not worth a visit of all partitions
 		}
 		changed = append(changed, id)
 		if after.Active() {
-			m.unfencings.Add(1)
+			m.unfencings.Add(1) // ends the waiting fetches of followers; see awaitBytes
 		}
 	}
 	if len(changed) == 0 {
@@ -192,18 +207,21 @@ func (m *Manager) brokersChanged(d *metadata.Delta) {
 	}
 	m.Partitions(func(p *Partition) {
 		s := p.State()
-		if slices.ContainsFunc(changed, func(id int32) bool { return s.follower(id) != nil && !slices.Contains(s.ISR, id) }) {
+		followsOutsideISR := func(id int32) bool { return s.follower(id) != nil && !slices.Contains(s.ISR, id) }
+		if slices.ContainsFunc(changed, followsOutsideISR) {
 			p.recheckWatermarks()
 		}
 	})
 }
 
-// sameFencing reports whether two registrations of a broker are equal in all that a leader's watermarks and ISR depend on.
+// sameFencing reports whether two registrations of a broker are equal in all that a leader's watermarks and ISR depend
+// on.
 func sameFencing(before, after *metadata.Broker) bool {
 	return before.Epoch == after.Epoch && before.Fenced == after.Fenced && before.Active() == after.Active()
 }
 
-// recheckWatermarks advances the leader's high watermark if possible, and wakes all requests that wait on the partition.
+// recheckWatermarks advances the leader's high watermark if possible, and wakes all requests that wait on the
+// partition.
 func (p *Partition) recheckWatermarks() {
 	p.mu.RLock()
 	if log, s, err := p.leading(NoEpoch); err == nil {
@@ -220,15 +238,16 @@ func (m *Manager) FollowerSilence() time.Duration {
 	return time.Duration(m.nowMs()-m.followerFetchMs.Load()) * time.Millisecond
 }
 
-// FollowersSilent reports whether this broker leads a partition with an in-sync follower, but has received no fetch from
-// any follower for the given time.
+// FollowersSilent reports whether this broker leads a partition with an in-sync follower, but has received no fetch
+// from any follower for the given time.
 func (m *Manager) FollowersSilent(d time.Duration) (silent bool) {
 	if m.FollowerSilence() < d {
 		return false
 	}
 	m.Partitions(func(p *Partition) {
 		s := p.State()
-		silent = silent || s.Leading && len(s.ISR) > 1
+		expectsFetches := s.Leading && len(s.ISR) > 1
+		silent = silent || expectsFetches
 	})
 	return silent
 }

@@ -40,11 +40,13 @@ func (p *Partition) AwaitFlushed(ctx context.Context, in Tenure, offset int64) e
 			return err
 		}
 		if log.RecoveryPoint() >= offset {
-			p.commitFlushed()
+			p.commitFlushed() // the sync may not have moved the high watermark yet
 			return nil
 		}
 		f := p.startFlush(log)
+		// The offset math.MaxInt64 ignores moves of the high watermark, which cannot end this wait.
 		err = p.awaitFrom(ctx, time.Now().Add(flushWaitMax), math.MaxInt64, &f.waiters, func() (bool, error) {
+			// A sync can hang on a former leader. The client should retry with the new one instead.
 			if p.Tenure() != in {
 				return true, ErrNotLeaderOrFollower
 			}
@@ -53,6 +55,7 @@ func (p *Partition) AwaitFlushed(ctx context.Context, in Tenure, offset int64) e
 			}
 			return false, nil
 		})
+		// A sync that was already running may not cover the records. The next one does.
 		if err != nil || f.end >= offset {
 			return err
 		}
@@ -61,7 +64,7 @@ func (p *Partition) AwaitFlushed(ctx context.Context, in Tenure, offset int64) e
 
 // Sync is AwaitFlushed for all records that the leader has now, with a deadline.
 func (p *Partition) Sync(ctx context.Context, deadline time.Time) error {
-	tenure := p.Tenure()
+	tenure := p.Tenure() // first, so that any later change of the leader fails the wait
 	log, _, err := p.leading(NoEpoch)
 	if err != nil {
 		return err
@@ -84,16 +87,18 @@ func (p *Partition) startFlush(log *commitlog.Log) *leaderFlush {
 }
 
 func (p *Partition) runFlush(log *commitlog.Log, f *leaderFlush) {
+	// Clear the flag before reading the log end, so that it stays set for an append that this sync does not cover.
 	p.flushWanted.Store(false)
 	f.end = log.Offsets().End
 	f.err = log.FlushForRequests(f.end)
-	p.flushing.Store(nil)
+	p.flushing.Store(nil) // before commitFlushed, which may start the next sync
 	switch {
 	case f.err == nil:
 		p.commitFlushed()
 	case log.Failed() != nil:
-		p.produces.WakeAll()
+		p.produces.WakeAll() // they get the error of the log instead of a timeout
 	default:
+		// The sync could not start. Without a retry, the records would stay uncommitted until the next request.
 		time.AfterFunc(flushRetryDelay, p.commitFlushed)
 	}
 	f.done.Store(true)
@@ -121,7 +126,9 @@ func (p *Partition) committable(log *commitlog.Log, replicated, end int64) int64
 	if !due {
 		return replicated
 	}
-	if (replicated >= synced || p.flushWanted.Load()) && p.flushing.Load() == nil {
+	// An append with acks=0 or acks=1 sets flushWanted, because its sync does not depend on the followers.
+	syncHelps := replicated >= synced || p.flushWanted.Load()
+	if syncHelps && p.flushing.Load() == nil {
 		p.startFlush(log)
 	}
 	return min(replicated, synced)
@@ -134,7 +141,7 @@ func (p *Partition) awaitDueFlush(ctx context.Context, in Tenure, offset int64) 
 		return err
 	}
 	limit := log.Config().FlushMessages
-	if limit == math.MaxInt64 {
+	if limit == math.MaxInt64 { // the default, which requires no sync
 		return nil
 	}
 	if synced := log.RecoveryPoint(); log.Offsets().End-synced < limit {

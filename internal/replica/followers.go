@@ -29,7 +29,8 @@ type ReplicaState struct {
 	// The leader's log end offset at the follower's last fetch, and the time of that fetch.
 	fetchEnd int64
 	fetchMs  int64
-	// interruptedMs is when the follower last left the ISR or restarted. How close it was before says nothing about its lag now.
+	// interruptedMs is when the follower last left the ISR or restarted. How close it was before says nothing about its
+	// lag now.
 	interruptedMs int64
 
 	BrokerEpoch int64 // from the follower's last fetch
@@ -100,24 +101,36 @@ func (s *PartitionState) Fetched(f FollowerFetch, v *View) (changed bool, err er
 	}
 	b := v.Brokers.Broker(f.ID)
 	unfenced := b != nil && !b.Fenced
-	if f.BrokerEpoch != NoBrokerEpoch && unfenced && f.BrokerEpoch < b.Epoch {
+	fromBeforeRestart := f.BrokerEpoch != NoBrokerEpoch && unfenced && f.BrokerEpoch < b.Epoch
+	if fromBeforeRestart {
+		// A delayed fetch of the broker's previous process may report records that the restart has lost.
 		return false, ErrNotLeaderOrFollower
 	}
-	r.CaughtUpMs, r.idle = r.lastCaughtUpMs(), nil
+	r.CaughtUpMs = r.lastCaughtUpMs() // before r.idle is dropped, which has the times of the skipped fetches
+	r.idle = nil
 	switch {
 	case f.stuck(v):
+		// The follower counts as lagging at once, so that ShrinkISR removes it.
 		r.CaughtUpMs = 0
 	case f.Offset >= v.End:
-		r.CaughtUpMs, r.idle = max(r.CaughtUpMs, v.NowMs), f.idle
-	case f.Offset >= r.fetchEnd: // it has caught up to the leader's log end as of its previous fetch
+		r.CaughtUpMs = max(r.CaughtUpMs, v.NowMs)
+		r.idle = f.idle
+	case f.Offset >= r.fetchEnd:
+		// The follower has reached the leader's log end as of its previous fetch. Under a steady stream of appends, it
+		// may never reach the current one, and would drop out of the ISR although it keeps up.
 		r.CaughtUpMs = max(r.CaughtUpMs, r.fetchMs)
 	}
-	if r.BrokerEpoch >= 0 && f.BrokerEpoch > r.BrokerEpoch {
+	restarted := r.BrokerEpoch >= 0 && f.BrokerEpoch > r.BrokerEpoch
+	if restarted {
+		// It may have returned with an empty disk, so it must not count as about to join the ISR.
 		r.interruptedMs = v.NowMs
 	}
 	changed = r.LogEnd != f.Offset
-	r.LogStart, r.LogEnd, r.BrokerEpoch = f.LogStart, f.Offset, f.BrokerEpoch
-	r.fetchEnd, r.fetchMs = max(r.fetchEnd, v.End), v.NowMs
+	r.LogStart = f.LogStart
+	r.LogEnd = f.Offset
+	r.BrokerEpoch = f.BrokerEpoch
+	r.fetchEnd = max(r.fetchEnd, v.End)
+	r.fetchMs = v.NowMs
 	return changed, nil
 }
 
@@ -136,13 +149,17 @@ func (s *PartitionState) eligible(r *ReplicaState, brokers Brokers) bool {
 	b := brokers.Broker(r.ID)
 	dir, _ := s.assigned.Directory(r.ID)
 	online := b.Active() && b.Serves(dir)
+	// A broker that has registered again since its last fetch may have lost the records that it reported.
 	return online && (r.BrokerEpoch == NoBrokerEpoch || r.BrokerEpoch == b.Epoch)
 }
 
-// minLogEnd returns the lowest log end offset among the replicas that the high watermark waits for. Besides the ISR, those are the
-// followers that are about to join it. A follower that has just returned is not among them, because it may have a whole log to copy.
+// minLogEnd returns the lowest log end offset among the replicas that the high watermark waits for. Besides the ISR,
+// those are the followers that are about to join it. A follower that has just returned is not among them, because it
+// may have a whole log to copy.
 func (s *PartitionState) minLogEnd(v *View) int64 {
-	l, isr, end := s.leadership, s.MaximalISR(), v.End
+	l := s.leadership
+	isr := s.MaximalISR()
+	end := v.End
 	for i := range l.followers {
 		r := &l.followers[i]
 		if slices.Contains(isr, r.ID) || s.isAboutToJoin(r, v) {
@@ -154,19 +171,28 @@ func (s *PartitionState) minLogEnd(v *View) int64 {
 
 // isAboutToJoin reports whether a follower has caught up since its last interruption, and may join the ISR.
 func (s *PartitionState) isAboutToJoin(r *ReplicaState, v *View) bool {
+	// A follower that was caught up shortly before a restart may now have a whole log to copy. Counting it would block
+	// acks=all writes until replica.lag.time.max.ms has passed.
 	return r.caughtUp(v) && r.lastCaughtUpMs() >= r.interruptedMs && s.eligible(r, v.Brokers)
 }
 
 // Next returns the state that results from new metadata. It returns s itself if the metadata is unchanged or has an
 // older epoch. s is nil for the partition's first metadata.
 func (s *PartitionState) Next(p *metadata.Partition, local int32, v *View) *PartitionState {
-	stale := s != nil && (p.PartitionEpoch < s.PartitionEpoch || p.LeaderEpoch < s.LeaderEpoch)
-	if stale || s != nil && s.equal(p) {
-		return s
+	if s != nil {
+		// An AlterPartition response can overtake the metadata. Older metadata would then undo a committed ISR change.
+		stale := p.PartitionEpoch < s.PartitionEpoch || p.LeaderEpoch < s.LeaderEpoch
+		if stale || s.equal(p) {
+			return s
+		}
 	}
 	next := &PartitionState{
-		Leading: p.Leader == local, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
-		ISR: p.ISR, assigned: p,
+		Leading:        p.Leader == local,
+		Leader:         p.Leader,
+		LeaderEpoch:    p.LeaderEpoch,
+		PartitionEpoch: p.PartitionEpoch,
+		ISR:            p.ISR,
+		assigned:       p,
 	}
 	if next.Leading && len(p.Replicas) > 1 {
 		next.leadership = s.lead(next, local, v)
@@ -181,21 +207,29 @@ func (s *PartitionState) Next(p *metadata.Partition, local int32, v *View) *Part
 // previous response. Dropping the change would let the high watermark pass a follower that the controller is about to
 // add.
 func (s *PartitionState) keepsPending(old *PartitionState) bool {
-	assigned := func(id int32) bool { return slices.Contains(s.Replicas(), id) }
-	return s.PartitionEpoch == old.PartitionEpoch && s.LeaderEpoch == old.LeaderEpoch && !slices.ContainsFunc(old.Pending.ISR, func(id int32) bool { return !assigned(id) })
+	// The controller rejects a change that is based on other epochs, or that names a broker without a replica.
+	sameEpochs := s.PartitionEpoch == old.PartitionEpoch && s.LeaderEpoch == old.LeaderEpoch
+	isUnassigned := func(id int32) bool { return !slices.Contains(s.Replicas(), id) }
+	return sameEpochs && !slices.ContainsFunc(old.Pending.ISR, isUnassigned)
 }
 
 // lead returns the follower states for the transition from s to next. A snapshot or a batch of changes may skip leader
 // epochs. Another broker may have led in those, and followers may have truncated their logs, so their positions are
 // then forgotten.
 func (s *PartitionState) lead(next *PartitionState, local int32, v *View) *leadership {
+	// Only if no epoch was skipped is it certain that no other broker has led in between.
 	led := s != nil && s.Leading && next.LeaderEpoch-s.LeaderEpoch <= 1
 	newEpoch := s == nil || next.LeaderEpoch > s.LeaderEpoch
-	l := &leadership{epochStart: v.End, sinceMs: v.NowMs, followers: make([]ReplicaState, 0, len(next.Replicas())-1)}
+	l := &leadership{
+		epochStart: v.End,
+		sinceMs:    v.NowMs,
+		followers:  make([]ReplicaState, 0, len(next.Replicas())-1),
+	}
 	switch {
-	case newEpoch:
-	case s.leadership != nil:
-		l.epochStart, l.sinceMs = s.leadership.epochStart, s.leadership.sinceMs
+	case newEpoch: // it starts now, at the log end
+	case s.leadership != nil: // the epoch continues
+		l.epochStart = s.leadership.epochStart
+		l.sinceMs = s.leadership.sinceMs
 	default: // the partition had no followers, so a new one must reach the high watermark
 		l.epochStart = v.HW
 	}
@@ -208,7 +242,9 @@ func (s *PartitionState) lead(next *PartitionState, local int32, v *View) *leade
 			if old := s.follower(id); old != nil {
 				r = *old
 			}
-			if slices.Contains(s.ISR, id) && !slices.Contains(next.ISR, id) {
+			leftISR := slices.Contains(s.ISR, id) && !slices.Contains(next.ISR, id)
+			if leftISR {
+				// Otherwise it could count as about to join, and the high watermark would still wait for it.
 				r.interruptedMs = v.NowMs
 			}
 		}
@@ -223,7 +259,11 @@ func (s *PartitionState) lead(next *PartitionState, local int32, v *View) *leade
 // enterEpoch resets a follower's timers for a new leader epoch. An in-sync follower gets replica.lag.time.max.ms to
 // fetch. Any other follower does not hold back the high watermark, and can join the ISR only after a fetch.
 func (r *ReplicaState) enterEpoch(led, inSync bool, v *View) {
-	r.CaughtUpMs, r.fetchMs, r.fetchEnd, r.idle = 0, 0, -1, nil
+	r.CaughtUpMs = 0
+	r.fetchMs = 0
+	r.fetchEnd = -1
+	r.idle = nil
+	// As in Kafka, a leader that continues treats the start of the epoch as the follower's previous fetch.
 	if led {
 		r.fetchEnd = v.End
 	}

@@ -41,13 +41,21 @@ type ISRResponse struct {
 func (s *PartitionState) ExpandISR(id int32, v *View) *PartitionState {
 	r := s.follower(id)
 	switch {
-	case r == nil || s.Pending != nil || slices.Contains(s.ISR, id):
+	case r == nil || slices.Contains(s.ISR, id):
 		return nil
-	case s.lacksCommitted(r, v) || r.LogStart < v.LogStart && !v.Suspended:
+	case s.Pending != nil:
+		// The controller accepts only one change for a partition epoch, and MaximalISR covers only one.
+		return nil
+	case s.lacksCommitted(r, v):
+		// Any member of the ISR may be elected, and the other replicas would then truncate these records.
+		return nil
+	case r.LogStart < v.LogStart && !v.Suspended:
+		// If the follower were elected, it would serve deleted records again. While retention is suspended, it keeps
+		// them on purpose, and leaving it out of the ISR would block acks=all producers.
 		return nil
 	case !s.EnoughInSync(v.MinISR) && r.LogEnd == v.HW && !r.caughtUp(v):
-		// The high watermark stands still, so a follower that cannot append also has it. That follower would commit nothing,
-		// and producers would time out instead of getting NOT_ENOUGH_REPLICAS.
+		// The high watermark stands still, so a follower that cannot append also has it. That follower would commit
+		// nothing, and producers would time out instead of getting NOT_ENOUGH_REPLICAS.
 		return nil
 	case !s.eligible(r, v.Brokers):
 		return nil
@@ -57,17 +65,24 @@ func (s *PartitionState) ExpandISR(id int32, v *View) *PartitionState {
 
 // lacksCommitted reports whether a follower lacks records that this leader or an earlier one may have committed.
 func (s *PartitionState) lacksCommitted(r *ReplicaState, v *View) bool {
+	// A new leader's high watermark can trail that of the previous leader, so any record from before this epoch may be
+	// committed.
 	return r.LogEnd < v.HW || r.LogEnd < s.leadership.epochStart
 }
 
 // ShrinkISR returns a state in which the removal of lagging followers from the ISR is pending, or nil if none lags.
 func (s *PartitionState) ShrinkISR(v *View) *PartitionState {
-	if s.leadership == nil || s.Pending != nil {
+	if s.leadership == nil {
+		return nil
+	}
+	if s.Pending != nil {
+		// A second change would replace the pending one, although the controller may still commit that.
 		return nil
 	}
 	isr := slices.DeleteFunc(slices.Clone(s.ISR), func(id int32) bool {
 		r := s.follower(id)
-		return id != s.Leader && (r == nil || !r.caughtUp(v))
+		inSync := id == s.Leader || r != nil && r.caughtUp(v) // the leader has no follower state
+		return !inSync
 	})
 	if len(isr) == len(s.ISR) {
 		return nil
@@ -76,7 +91,12 @@ func (s *PartitionState) ShrinkISR(v *View) *PartitionState {
 }
 
 func (s *PartitionState) propose(isr []int32, expands bool, v *View) *PartitionState {
-	c := &ISRChange{ISR: isr, Expands: expands, LeaderEpoch: s.LeaderEpoch, PartitionEpoch: s.PartitionEpoch}
+	c := &ISRChange{
+		ISR:            isr,
+		Expands:        expands,
+		LeaderEpoch:    s.LeaderEpoch,
+		PartitionEpoch: s.PartitionEpoch,
+	}
 	for _, id := range isr {
 		c.BrokerEpochs = append(c.BrokerEpochs, s.brokerEpochOf(id, v))
 	}
@@ -93,7 +113,7 @@ func (s *PartitionState) brokerEpochOf(id int32, v *View) int64 {
 			return b.Epoch
 		}
 	} else if r := s.follower(id); r != nil {
-		return max(r.BrokerEpoch, NoBrokerEpoch)
+		return max(r.BrokerEpoch, NoBrokerEpoch) // the controller does not know unknownBrokerEpoch
 	}
 	return NoBrokerEpoch
 }
@@ -107,16 +127,22 @@ func (s *PartitionState) ApplyISRResponse(c *ISRChange, a *ISRResponse) (next *P
 	case s.Pending != c:
 		return s, false
 	case a.Err == nil && (a.LeaderEpoch != s.LeaderEpoch || a.PartitionEpoch < s.PartitionEpoch):
+		// The response describes another leader epoch or an older ISR. The change stays pending until newer metadata
+		// replaces it.
 		return s, false
 	case a.Err == nil:
-		committed.ISR, committed.PartitionEpoch = a.ISR, a.PartitionEpoch
+		committed.ISR = a.ISR
+		committed.PartitionEpoch = a.PartitionEpoch
 		return &committed, false
 	case isOneOf(a.Err, ErrIneligibleReplica, ErrOperationNotAttempted):
 		return &committed, false // the epochs were current, and the change will never be committed
 	case isOneOf(a.Err, ErrFencedLeaderEpoch, ErrInvalidUpdateVersion, ErrInvalidRequest, ErrNewLeaderElected,
 		ErrUnknownTopicOrPartition, ErrUnknownTopicID):
-		return s, false // newer metadata is about to arrive
+		// Newer metadata is about to arrive. The change stays pending until then, because an earlier attempt may have
+		// committed it.
+		return s, false
 	}
+	// The outcome is unknown. Dropping an addition could let the high watermark pass a member of the ISR.
 	return s, true
 }
 

@@ -81,7 +81,8 @@ func (s *isrSender) take(again []isrItem) []isrItem {
 	if s.mu.closed {
 		list = nil
 	}
-	s.mu.queue, s.mu.busy = nil, len(list) > 0
+	s.mu.queue = nil
+	s.mu.busy = len(list) > 0
 	return list
 }
 
@@ -90,8 +91,10 @@ func (s *isrSender) submit(list []isrItem) (again []isrItem) {
 	var wanted []isrItem
 	var requests []ISRRequest
 	for _, i := range list {
+		// Newer metadata may have resolved the change while it was queued.
 		if i.p.State().Pending == i.c {
-			wanted, requests = append(wanted, i), append(requests, ISRRequest{i.p.PartitionID(), i.c})
+			wanted = append(wanted, i)
+			requests = append(requests, ISRRequest{i.p.PartitionID(), i.c})
 		}
 	}
 	if len(wanted) == 0 {

@@ -29,18 +29,23 @@ func (p *Partition) onFollowerFetch(f FollowerFetch, epoch int32, end int64) err
 
 // recordFetch records a follower's position. It reports whether the low watermark advanced and whether the follower's
 // log end offset changed, and returns the ISR change to send, if any.
-func (p *Partition) recordFetch(log *commitlog.Log, s *PartitionState, f FollowerFetch, end int64) (low, changed bool, c *ISRChange, err error) {
+func (p *Partition) recordFetch(
+	log *commitlog.Log, s *PartitionState, f FollowerFetch, end int64,
+) (low, changed bool, c *ISRChange, err error) {
 	p.followers.Lock()
 	defer p.followers.Unlock()
 	r := s.follower(f.ID)
 	otherSession := r != nil && r.idle != nil && r.idle != f.idle
 	affectsSelection := r != nil && r.LogEnd != f.Offset && p.topic.manager.o.RackAware
 	if otherSession || affectsSelection {
-		defer p.markChanged() // another session must record its position again, or the preferred replica may change
+		// Sessions skip idle partitions. But the other session must record its position again, and consumers may get
+		// another preferred replica.
+		defer p.markChanged()
 	}
 	v := p.view(s, log, log.Offsets())
 	before := s.LowWatermark(&v)
-	v.End, v.Suspended = end, p.suspended()
+	v.End = end // appends since the read do not count as lag
+	v.Suspended = p.suspended()
 	p.progress.Lock()
 	changed, err = s.Fetched(f, &v)
 	p.progress.Unlock()
@@ -52,6 +57,7 @@ func (p *Partition) recordFetch(log *commitlog.Log, s *PartitionState, f Followe
 	}
 	var next *PartitionState
 	if f.stuck(&v) {
+		// Waiting for ShrinkISRs would make acks=all writes time out on a follower that cannot append.
 		next = s.ShrinkISR(&v)
 	} else {
 		next = s.ExpandISR(f.ID, &v)
@@ -62,7 +68,14 @@ func (p *Partition) recordFetch(log *commitlog.Log, s *PartitionState, f Followe
 // propose replaces s with next, a state that has a pending ISR change, and returns that change. It returns nil if next
 // is nil or the state has changed concurrently.
 func (p *Partition) propose(s, next *PartitionState) *ISRChange {
-	if next == nil || p.topic.manager.alter == nil || !p.state.CompareAndSwap(s, next) {
+	if next == nil {
+		return nil
+	}
+	if p.topic.manager.alter == nil {
+		return nil // nothing would send the change, so it would stay pending
+	}
+	// The caller holds p.mu only for reading, so another fetch may have proposed a change since s was loaded.
+	if !p.state.CompareAndSwap(s, next) {
 		return nil
 	}
 	return next.Pending
@@ -100,14 +113,23 @@ func (m *Manager) ShrinkISRs() {
 	})
 }
 
-// awaitsFollowers reports whether a leader has records that are uncommitted or that a follower lacks. Otherwise the passing
-// of time changes neither its ISR nor its high watermark.
+// awaitsFollowers reports whether a leader has records that are uncommitted or that a follower lacks. Otherwise the
+// passing of time changes neither its ISR nor its high watermark.
 func (p *Partition) awaitsFollowers(log *commitlog.Log) bool {
 	p.followers.Lock()
 	defer p.followers.Unlock()
-	s, o := p.State(), log.Offsets()
-	return s.leadership != nil && (s.Pending != nil || o.HighWatermark < o.End ||
-		slices.ContainsFunc(s.leadership.followers, func(r ReplicaState) bool { return r.LogEnd != o.End }))
+	s := p.State()
+	o := log.Offsets()
+	switch {
+	case s.leadership == nil:
+		return false
+	case s.Pending != nil:
+		return true // ShrinkISR does nothing until the change is resolved
+	case o.HighWatermark < o.End:
+		return true // a follower outside the ISR may stop holding back the high watermark
+	}
+	// A follower that has all records stays in sync, however long ago it fetched.
+	return slices.ContainsFunc(s.leadership.followers, func(r ReplicaState) bool { return r.LogEnd != o.End })
 }
 
 // shrink returns the ISR change that removes lagging followers, if any. It also advances the high watermark, because a

@@ -31,8 +31,8 @@ func (p *Partition) Lookup(q Lookup) (segment.TimestampOffset, error) {
 	return p.LookupContext(context.Background(), q)
 }
 
-// TouchForLookups reads the memory that lookups in the partitions will read, and skips nil entries. One lookup waits for several
-// cache misses in turn, whereas those of these short loops overlap.
+// TouchForLookups reads the memory that lookups in the partitions will read, and skips nil entries. One lookup waits
+// for several cache misses in turn, whereas those of these short loops overlap.
 func TouchForLookups(partitions []*Partition) {
 	var sum int64
 	for _, p := range partitions {
@@ -62,10 +62,15 @@ func (p *Partition) LookupContext(ctx context.Context, q Lookup) (segment.Timest
 	}
 	unavailable := p.checkOffsets(log, s, q)
 	if unavailable != nil && q.Timestamp == commitlog.Latest {
+		// The result could be lower than one from the previous leader. Other lookups are right if they find a record.
 		return noOffset, unavailable
 	}
 	if q.Timestamp == commitlog.Latest && s.Leading { // with the current epoch, even if that has no records yet
-		return segment.TimestampOffset{Timestamp: -1, Offset: latestFor(log, q), LeaderEpoch: p.currentEpochOfRecords(log, s)}, nil
+		return segment.TimestampOffset{
+			Timestamp:   -1,
+			Offset:      latestFor(log, q),
+			LeaderEpoch: p.currentEpochOfRecords(log, s),
+		}, nil
 	}
 	earliest, err := p.earliestFor(log, q)
 	if err != nil {
@@ -73,13 +78,19 @@ func (p *Partition) LookupContext(ctx context.Context, q Lookup) (segment.Timest
 	}
 	t, ok, err := p.lookupInTiers(ctx, log, q)
 	if ok && t.Offset < earliest {
-		t.Offset, t.LeaderEpoch = earliest, log.EpochForOffset(earliest)
+		// The oldest segments are missing, so the client could not fetch from the offset that was found.
+		t.Offset = earliest
+		t.LeaderEpoch = log.EpochForOffset(earliest)
 	}
+	searchesRecords := q.Timestamp >= 0 || q.Timestamp == commitlog.MaxTimestamp
 	switch {
-	case err == nil && !ok && (q.Timestamp >= 0 || q.Timestamp == commitlog.MaxTimestamp):
-		return noOffset, unavailable
-	case err != nil || !ok:
+	case err != nil:
 		return noOffset, err
+	case !ok && searchesRecords:
+		// A matching record may be committed, but still above the high watermark of a new leader (KIP-207).
+		return noOffset, unavailable
+	case !ok:
+		return noOffset, nil
 	}
 	if t.LeaderEpoch == s.LeaderEpoch {
 		t.LeaderEpoch = p.currentEpochOfRecords(log, s)
@@ -103,8 +114,8 @@ func (p *Partition) currentEpochOfRecords(log *commitlog.Log, s *PartitionState)
 	return s.LeaderEpoch
 }
 
-// earliestFor returns the lowest offset that q may find, or 0 if missing oldest segments do not affect it. Brokers see the log's
-// own start offset.
+// earliestFor returns the lowest offset that q may find, or 0 if missing oldest segments do not affect it. Brokers see
+// the log's own start offset.
 func (p *Partition) earliestFor(log *commitlog.Log, q Lookup) (int64, error) {
 	fromStart := q.Timestamp >= 0 || q.Timestamp == commitlog.Earliest || q.Timestamp == commitlog.EarliestLocal
 	if !fromStart || q.Isolation == commitlog.ReadLogEnd {
@@ -129,6 +140,8 @@ func (p *Partition) checkOffsets(log *commitlog.Log, s *PartitionState, q Lookup
 		return nil
 	}
 	if q.ForStatus && p.awaitsFirstFetch(s) {
+		// An idle partition would look usable, although the new leader does not know yet whether its followers reach
+		// it.
 		return ErrOffsetNotAvailable
 	}
 	return s.CheckOffsets(&View{HW: log.Offsets().HighWatermark}) // a full view would read the clock
@@ -146,6 +159,7 @@ func (p *Partition) SegmentOffsets(q Lookup, count int) ([]int64, error) {
 	}
 	offsets, err := log.SegmentOffsets(q.Timestamp, count, q.Isolation)
 	for i := range offsets {
+		// Consumers cannot fetch from missing oldest segments.
 		offsets[i] = max(offsets[i], earliest)
 	}
 	return slices.Compact(offsets), err
@@ -154,8 +168,8 @@ func (p *Partition) SegmentOffsets(q Lookup, count int) ([]int64, error) {
 // HighWatermark, passed to BeginDeleteRecords as the offset, deletes all committed records.
 const HighWatermark int64 = -1
 
-// BeginDeleteRecords makes offset the leader's log start offset and wakes the followers' fetches. It returns the offset to
-// pass to AwaitDeleted.
+// BeginDeleteRecords makes offset the leader's log start offset and wakes the followers' fetches. It returns the offset
+// to pass to AwaitDeleted.
 func (p *Partition) BeginDeleteRecords(offset int64) (int64, error) {
 	log, _, err := p.leading(NoEpoch)
 	if err != nil {
@@ -165,7 +179,9 @@ func (p *Partition) BeginDeleteRecords(offset int64) (int64, error) {
 		return -1, err
 	}
 	if t := p.topic.mirror.Load(); t.Restorable() {
-		return -1, fmt.Errorf("%w: records cannot be deleted during the drill of mirror %s", ErrPolicyViolation, t.Mirror)
+		// The end of the drill removes only what was appended. It could not bring deleted records back.
+		return -1, fmt.Errorf("%w: records cannot be deleted during the drill of mirror %s",
+			ErrPolicyViolation, t.Mirror)
 	}
 	if !log.Config().Delete {
 		return -1, fmt.Errorf("%w: deleting records requires cleanup.policy to include \"delete\"", ErrPolicyViolation)
@@ -175,7 +191,10 @@ func (p *Partition) BeginDeleteRecords(offset int64) (int64, error) {
 		offset = hw
 	}
 	if offset < 0 || offset > hw {
-		return -1, fmt.Errorf("%w: offset %d is not between 0 and the high watermark %d", commitlog.ErrOffsetOutOfRange, offset, hw)
+		// Only committed records can be deleted. An election may still replace the others, and assign their offsets
+		// again.
+		return -1, fmt.Errorf("%w: offset %d is not between 0 and the high watermark %d",
+			commitlog.ErrOffsetOutOfRange, offset, hw)
 	}
 	if err := log.IncrementLogStart(offset); err != nil {
 		return -1, err
@@ -183,8 +202,8 @@ func (p *Partition) BeginDeleteRecords(offset int64) (int64, error) {
 	return offset, nil
 }
 
-// AwaitDeleted waits until all live replicas start at offset or later, and returns the low watermark: the smallest of their log
-// start offsets. At the deadline, or at the end of ctx, the error is ErrTimedOut.
+// AwaitDeleted waits until all live replicas start at offset or later, and returns the low watermark: the smallest of
+// their log start offsets. At the deadline, or at the end of ctx, the error is ErrTimedOut.
 func (p *Partition) AwaitDeleted(ctx context.Context, offset int64, deadline time.Time) (low int64, err error) {
 	deletes := &p.topic.manager.delayedDeletes
 	deletes.Add(1)

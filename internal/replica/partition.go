@@ -38,7 +38,8 @@ type Partition struct {
 	deferred *deferredLog
 	// rollback is set while the replica is stopped because its log has a leader epoch that the metadata has lost.
 	//
-	// Invariant: only a recovery that has raised the leader epoch clears it, so no leader can reuse an epoch of this log.
+	// Invariant: only a recovery that has raised the leader epoch clears it, so no leader can reuse an epoch of this
+	// log.
 	rollback atomic.Pointer[rollbackError]
 	// mirror is nil unless this broker leads a mirrored partition.
 	mirror atomic.Pointer[mirrorCopy]
@@ -48,13 +49,14 @@ type Partition struct {
 	loaded *loadedTransactions
 	// unconfirmed is nil unless this broker leads and has unconfirmed transactions. It is set under mu.
 	unconfirmed atomic.Pointer[unconfirmedSet]
-	// skipsBelow is the end of the missing oldest segments once consumers no longer wait for them, or 0. See EarliestOffset.
+	// skipsBelow is the end of the missing oldest segments once consumers no longer wait for them, or 0. See
+	// EarliestOffset.
 	skipsBelow atomic.Int64
 
 	// tierCheck is not checkNothing while a new leader waits for the end of the tier. It is changed under mu.
 	tierCheck atomic.Int32
-	// created means that the log was missing although the partition may have had records. It is set before the partition
-	// is published.
+	// created means that the log was missing although the partition may have had records. It is set before the
+	// partition is published.
 	created    bool
 	superseded bool // the result of mayBeSuperseded; see Withheld
 
@@ -66,8 +68,8 @@ type Partition struct {
 	// Both fields are guarded by fetchers.mu.
 	fetcher    *runningFetcher
 	followedIn int32
-	// assignment changes whenever the partition joins or leaves a fetcher. That fences the steps that are still queued from
-	// before, even if the leader epoch is the same.
+	// assignment changes whenever the partition joins or leaves a fetcher. That fences the steps that are still queued
+	// from before, even if the leader epoch is the same.
 	assignment atomic.Uint32
 	// beingAdded records that a reassignment was adding this replica when it last started to follow. It is guarded by
 	// follows.
@@ -81,8 +83,8 @@ type Partition struct {
 	// followers guards the follower positions in state, and proposals of ISR changes. It is locked after mu and before
 	// the log's mutex.
 	followers sync.Mutex
-	// progress is held in addition to followers while a follower's offsets or CaughtUpMs change, so either lock suffices to
-	// read them. Unlike followers, it is never held during a wait for the disk. It is locked last.
+	// progress is held in addition to followers while a follower's offsets or CaughtUpMs change, so either lock
+	// suffices to read them. Unlike followers, it is never held during a wait for the disk. It is locked last.
 	progress sync.Mutex
 
 	fetches  [commitlog.ReadLogEnd + 1]purgatory.List // by isolation; see wakeups.go
@@ -116,6 +118,7 @@ func (p *Partition) State() *PartitionState { return p.state.Load() }
 // commitlog.ErrStorage.
 func (p *Partition) Log() (*commitlog.Log, error) {
 	log := p.log.Load()
+	// A log that was created for a removed replica would stay on the disk, because its deletion has already run.
 	if log == nil && p.deferred != nil && !p.state.Load().Removed {
 		log = p.createDeferred(time.Now())
 	}
@@ -134,10 +137,15 @@ func (p *Partition) Log() (*commitlog.Log, error) {
 // hosted is like online, but also fails while the leader waits for the end of the tier.
 func (p *Partition) hosted() (*commitlog.Log, *PartitionState, error) {
 	log, s, err := p.online()
-	if err == nil && p.tierCheck.Load() != checkNothing && s.Leading && log.Tiered() {
+	if err != nil {
+		return log, s, err
+	}
+	awaitsTier := p.tierCheck.Load() != checkNothing && s.Leading && log.Tiered()
+	if awaitsTier {
+		// The log may be shorter than the tier. Serving it would assign the offsets of uploaded records again.
 		return nil, s, ErrNotLeaderOrFollower
 	}
-	return log, s, err
+	return log, s, nil
 }
 
 // online returns the log and the state, or an error if the replica is removed, resigned or offline.
@@ -168,15 +176,25 @@ func (p *Partition) view(s *PartitionState, log *commitlog.Log, o *commitlog.Off
 	if s.leadership != nil {
 		return p.fullView(log, o)
 	}
-	return View{MinISR: log.MinInsyncReplicas(), LogStart: o.LogStart, HW: o.HighWatermark, End: o.End}
+	return View{
+		MinISR:   log.MinInsyncReplicas(),
+		LogStart: o.LogStart,
+		HW:       o.HighWatermark,
+		End:      o.End,
+	}
 }
 
 // fullView returns a View that includes the time and the brokers.
 func (p *Partition) fullView(log *commitlog.Log, o *commitlog.Offsets) View {
 	m := p.topic.manager
 	return View{
-		NowMs: m.nowMs(), LagTimeMaxMs: m.o.LagTimeMaxMs, Brokers: m.Image(),
-		MinISR: log.MinInsyncReplicas(), LogStart: o.LogStart, HW: o.HighWatermark, End: o.End,
+		NowMs:        m.nowMs(),
+		LagTimeMaxMs: m.o.LagTimeMaxMs,
+		Brokers:      m.Image(),
+		MinISR:       log.MinInsyncReplicas(),
+		LogStart:     o.LogStart,
+		HW:           o.HighWatermark,
+		End:          o.End,
 	}
 }
 
@@ -228,17 +246,30 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 	if err := p.forgetCopiedProducers(log, s.LeaderEpoch); err != nil {
 		return info, false, err
 	}
-	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil, At: o.At, Checker: o.Checker}
-	ao.FirstBatchDue = o.FirstBatchDue
+	ao := commitlog.AppendOptions{
+		Origin:             o.Origin,
+		TransactionVersion: o.TransactionVersion,
+		Guard:              o.Guard,
+		Commits:            s.Commits(minISR),
+		Replicated:         s.leadership != nil,
+		At:                 o.At,
+		Checker:            o.Checker,
+		FirstBatchDue:      o.FirstBatchDue,
+	}
 	if info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao); err != nil {
 		return info, false, err
 	}
 	if info.FlushTo > 0 && !o.AllInSync {
+		// The producer does not wait for the followers, so the sync for flush.messages must not wait for their fetches
+		// either; see committable.
 		p.flushWanted.Store(true)
 	}
 	if s.leadership != nil || info.FlushTo > 0 {
+		// The leader may be alone in the ISR, so that no fetch would move the high watermark. advance also starts the
+		// sync that is due.
 		moved = p.advance(log, s)
 	} else {
+		// An only replica has committed the records as it wrote them. A duplicate has written nothing.
 		moved = ao.Commits && !info.Duplicate
 	}
 	return info, moved, nil
@@ -246,6 +277,7 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 
 // checkAppend decides who may write. A client that must not is told so even while too few replicas are in sync.
 func (p *Partition) checkAppend(s *PartitionState, o AppendOptions, minISR int) error {
+	// A follower returns the error of CheckAppend instead, which sends the client to the leader.
 	if err := p.checkWritable(o.Origin); err != nil && s.Leading {
 		return err
 	}
@@ -262,7 +294,7 @@ func (p *Partition) SchemaRules() record.SchemaRules {
 
 // Guard calls commitlog.Log.Guard if this broker is the leader.
 func (p *Partition) Guard(producer record.Producer, ownEpoch bool) (*commitlog.VerificationGuard, error) {
-	if p.resigned(p.state.Load()) {
+	if p.resigned(p.state.Load()) { // before the lock, which is not released while the disk hangs
 		return nil, ErrNotLeaderOrFollower
 	}
 	p.awaitConfirmed(producer.ID)
@@ -281,10 +313,11 @@ func (p *Partition) Guard(producer record.Producer, ownEpoch bool) (*commitlog.V
 	return log.Guard(producer, ownEpoch)
 }
 
-// NextAppendSyncs reports whether the next append will wait for the disk, because it is the first one in the log or in the
-// current leader epoch.
+// NextAppendSyncs reports whether the next append will wait for the disk, because it is the first one in the log or in
+// the current leader epoch.
 func (p *Partition) NextAppendSyncs() bool {
-	log, s := p.log.Load(), p.state.Load()
+	log := p.log.Load()
+	s := p.state.Load()
 	epoch := s.LeaderEpoch
 	if s.leadership != nil {
 		epoch = NoEpoch // with followers, only the log's very first append waits
@@ -320,6 +353,8 @@ func (p *Partition) Committed(in Tenure, offset int64) (done bool, err error) {
 		return true, err
 	}
 	v := p.view(s, log, log.Offsets())
+	// Check the tenure after reading the offsets. Otherwise a high watermark from a later tenure, in which these
+	// offsets may hold other records, could acknowledge the append.
 	if p.Tenure() != in {
 		return true, ErrNotLeaderOrFollower
 	}
@@ -334,6 +369,7 @@ func (p *Partition) AwaitCommitted(ctx context.Context, in Tenure, offset int64,
 	if err != ErrTimedOut {
 		return err
 	}
+	// The deadline may have passed only because of the leader's own sync. After that sync, check once more.
 	if err := p.awaitDueFlush(ctx, in, offset); err != nil {
 		return err
 	}
@@ -347,7 +383,9 @@ func (p *Partition) await(ctx context.Context, deadline time.Time, done func() (
 
 // awaitFrom is like await, but ignores moves of the watermarks while the high watermark is below offset. It also calls
 // done again when also is woken, unless that is nil.
-func (p *Partition) awaitFrom(ctx context.Context, deadline time.Time, offset int64, also *purgatory.List, done func() (bool, error)) error {
+func (p *Partition) awaitFrom(
+	ctx context.Context, deadline time.Time, offset int64, also *purgatory.List, done func() (bool, error),
+) error {
 	if ok, err := done(); ok {
 		return err
 	}
@@ -362,6 +400,7 @@ func (p *Partition) awaitFrom(ctx context.Context, deadline time.Time, offset in
 		op.Watch(also)
 	}
 	for {
+		// Check again before the first wait, because a change before Watch has woken nothing.
 		if ok, err := done(); ok {
 			return err
 		}
@@ -388,7 +427,10 @@ func (p *Partition) applyMetadata(mp *metadata.Partition, local int32) bool {
 func (p *Partition) markRemoved(err error) {
 	p.change(func(s *PartitionState) *PartitionState {
 		next := *s
-		next.Leading, next.Removed, next.Pending, next.leadership = false, true, nil, nil
+		next.Leading = false
+		next.Removed = true
+		next.Pending = nil
+		next.leadership = nil
 		next.removal = err
 		return &next
 	})
@@ -408,11 +450,17 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	if invariant.Enabled() {
 		invariant.Assert(s.checkAfter(old))
 	}
+	// Fetches and lookups take no lock, so a new leader must prepare its log before s is published. They would
+	// otherwise read past a hole, or read records that the other replicas have deleted.
 	if err := p.cutLeaderAtHole(s); err != nil {
-		p.topic.manager.o.Logger.Warn("cannot truncate the leader's log at the records that a power loss has taken", "partition", p.ID(), "err", err)
+		p.topic.manager.o.Logger.Warn("cannot truncate the leader's log at the records that a power loss has taken",
+			"partition", p.ID(),
+			"err", err)
 	}
 	if err := p.applyMissedLogStart(p.log.Load(), s); err != nil {
-		p.topic.manager.o.Logger.Warn("cannot delete the records that the other replicas have deleted before the election", "partition", p.ID(), "err", err)
+		p.topic.manager.o.Logger.Warn("cannot delete the records that the other replicas have deleted before the election",
+			"partition", p.ID(),
+			"err", err)
 	}
 	p.setTierCheck(old, s)
 	p.enterEpoch(p.log.Load(), s)
@@ -420,15 +468,17 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	if old != nil && old.Leading {
 		p.recordLeaderChange(old, s)
 	}
+	// Appends are still blocked, so no client can take a lost offset or write before a missed marker.
 	p.acceptGaps()
 	p.writeMissedMarkers()
 	p.holdUnconfirmed(old, s)
 	if log, s, err := p.leading(NoEpoch); err == nil {
 		if old == nil && s.Commits(log.MinInsyncReplicas()) {
-			// The recovery point of a loaded log is that of the last checkpoint. It must not hide what consumers have seen.
+			// The recovery point of a loaded log is that of the last checkpoint. It must not hide what consumers have
+			// seen.
 			log.IncrementHighWatermark(log.Offsets().End)
 		}
-		p.advance(log, s)
+		p.advance(log, s)             // a smaller ISR may commit records without another fetch
 		_, _ = p.requestEarliest(log) // sets skipsBelow, or starts the repair
 	}
 	p.mu.Unlock()
@@ -451,7 +501,9 @@ func (p *Partition) recordLeaderChange(old, s *PartitionState) {
 
 // enterEpoch tells the log in which epoch this broker leads. It must run before the log serves requests as the leader.
 func (p *Partition) enterEpoch(log *commitlog.Log, s *PartitionState) {
-	if log != nil && s != nil && s.Leading && p.rollback.Load() == nil {
+	leads := s != nil && s.Leading
+	// A replica that a rollback has stopped keeps its leader epochs, which may be higher than that of s.
+	if log != nil && leads && p.rollback.Load() == nil {
 		log.EnterEpoch(s.LeaderEpoch)
 	}
 }
@@ -465,6 +517,7 @@ func (p *Partition) ReplaceLog(open func() (*commitlog.Log, error)) error {
 	defer p.resumeWakeups()
 	log, err := open()
 	if log != nil {
+		// An epoch without records is only in the memory of the old log.
 		p.enterEpoch(log, p.state.Load())
 		p.setLog(log)
 	}

@@ -35,12 +35,19 @@ type PartitionState struct {
 
 // checkAfter returns an error if s breaks an invariant. old is the previous state, or nil.
 func (s *PartitionState) checkAfter(old *PartitionState) error {
+	c := s.Pending
+	epochsGoBack := old != nil && (s.LeaderEpoch < old.LeaderEpoch || s.PartitionEpoch < old.PartitionEpoch)
+	pendingIsStale := c != nil && (c.LeaderEpoch != s.LeaderEpoch || c.PartitionEpoch != s.PartitionEpoch)
+	leadsWithoutReplica := s.Leading && s.Removed
+	tracksFollowersWithoutLeading := !s.Leading && s.leadership != nil
 	switch {
-	case old != nil && (s.LeaderEpoch < old.LeaderEpoch || s.PartitionEpoch < old.PartitionEpoch):
-		return fmt.Errorf("the epochs of a partition go back from %d and %d to %d and %d", old.LeaderEpoch, old.PartitionEpoch, s.LeaderEpoch, s.PartitionEpoch)
-	case s.Pending != nil && (s.Pending.LeaderEpoch != s.LeaderEpoch || s.Pending.PartitionEpoch != s.PartitionEpoch):
-		return fmt.Errorf("the pending ISR change %+v is not for the epochs %d and %d", *s.Pending, s.LeaderEpoch, s.PartitionEpoch)
-	case s.Leading && s.Removed, !s.Leading && s.leadership != nil:
+	case epochsGoBack:
+		return fmt.Errorf("the epochs of a partition go back from %d and %d to %d and %d",
+			old.LeaderEpoch, old.PartitionEpoch, s.LeaderEpoch, s.PartitionEpoch)
+	case pendingIsStale:
+		return fmt.Errorf("the pending ISR change %+v is not for the epochs %d and %d",
+			*c, s.LeaderEpoch, s.PartitionEpoch)
+	case leadsWithoutReplica || tracksFollowersWithoutLeading:
 		return fmt.Errorf("a partition has contradictory roles: %+v", *s)
 	}
 	return nil
@@ -99,6 +106,7 @@ func (s *PartitionState) removalError() error { return cmp.Or(s.removal, ErrUnkn
 func (s *PartitionState) CheckLeader(epoch int32) error {
 	switch err := s.checkEpoch(epoch); {
 	case s.Removed:
+		// The epochs of a removed replica no longer follow the metadata, so a mismatch would mislead the client.
 		return s.removalError()
 	case err != nil:
 		return err
@@ -113,6 +121,7 @@ func (s *PartitionState) CheckAppend(epoch int32, allInSync bool, minISR int) er
 	if err := s.CheckLeader(epoch); err != nil {
 		return err
 	}
+	// With acks=0 or acks=1, the producer has not asked for copies, so a small ISR does not reject its records.
 	if allInSync && !s.EnoughInSync(minISR) {
 		return ErrNotEnoughReplicas
 	}
@@ -139,10 +148,14 @@ func (s *PartitionState) Commits(minISR int) bool {
 func (s *PartitionState) CheckCommitted(offset int64, v *View) (done bool, err error) {
 	switch {
 	case !s.Leading || s.Removed:
+		// A former leader cannot tell. Its high watermark may pass offset after the next leader has replaced the
+		// records.
 		return true, s.CheckLeader(NoEpoch)
 	case v.HW < offset:
 		return false, nil
 	case len(s.MaximalISR()) < min(v.MinISR, len(s.assigned.Replicas)):
+		// As in Kafka, acks=all requires min.insync.replicas until the response. The ISR may have shrunk since the
+		// append.
 		return true, ErrNotEnoughReplicasAfterAppend
 	}
 	return true, nil
@@ -173,7 +186,9 @@ func (s *PartitionState) LowWatermark(v *View) int64 {
 	}
 	for _, r := range s.leadership.followers {
 		b := v.Brokers.Broker(r.ID)
+		// A withdrawn replica does not fetch, so waiting for its log start offset would make DeleteRecords time out.
 		online := b != nil && !b.Fenced && !s.withdrawn(r.ID)
+		// An offline replica that may be elected would serve the deleted records again.
 		if online || s.mayBeElected(r.ID) {
 			low = min(low, r.LogStart)
 		}
@@ -198,7 +213,9 @@ func (s *PartitionState) ReplicatedStart(start int64) int64 {
 // mayBeElected reports whether a follower may be in the ISR or the ELR. AlterPartition responses lack the ELR, so a
 // follower that has left the ISR counts until the metadata says whether it has joined the ELR.
 func (s *PartitionState) mayBeElected(id int32) bool {
-	return slices.Contains(s.MaximalISR(), id) || slices.Contains(s.assigned.ISR, id) || slices.Contains(s.assigned.ELR, id)
+	return slices.Contains(s.MaximalISR(), id) ||
+		slices.Contains(s.assigned.ISR, id) ||
+		slices.Contains(s.assigned.ELR, id)
 }
 
 // CheckOffsets returns ErrOffsetNotAvailable while a new leader's high watermark is below the start of its epoch. Until
@@ -213,8 +230,15 @@ func (s *PartitionState) CheckOffsets(v *View) error {
 // equal reports whether the state already matches the metadata p. A state that has its partition epoch from an
 // AlterPartition response does not, because the response lacks the ELR.
 func (s *PartitionState) equal(p *metadata.Partition) bool {
-	return s.Leader == p.Leader && s.LeaderEpoch == p.LeaderEpoch && s.PartitionEpoch == p.PartitionEpoch &&
-		s.assigned.PartitionEpoch == p.PartitionEpoch && slices.Equal(s.Replicas(), p.Replicas) && slices.Equal(s.ISR, p.ISR)
+	sameLeader := s.Leader == p.Leader && s.LeaderEpoch == p.LeaderEpoch
+	if !sameLeader || s.PartitionEpoch != p.PartitionEpoch {
+		return false
+	}
+	if s.assigned.PartitionEpoch != p.PartitionEpoch {
+		// Without the ELR of p, DeleteRecords would not wait for a follower that this leader has just moved there.
+		return false
+	}
+	return slices.Equal(s.Replicas(), p.Replicas) && slices.Equal(s.ISR, p.ISR)
 }
 
 // hasLeaderToFollow reports whether the replica is a follower of a partition that has a leader.
