@@ -16,11 +16,13 @@ type clientSession struct {
 	dropped   []PartitionID                      // in known, but no longer followed
 }
 
-// next adds or updates the requested partitions, removes the forgotten ones, and fills q with the differences from the leader's
-// copy. forgotten must include dropped.
+// next adds or updates the requested partitions, removes the forgotten ones, and fills q with the differences from the
+// leader's copy. forgotten must include dropped.
 func (s *clientSession) next(requested []RequestedPartition, forgotten []PartitionID, q *LeaderFetch) {
-	q.SessionID, q.SessionEpoch = s.id, s.epoch
-	q.Partitions, q.Forgotten = q.Partitions[:0], append(q.Forgotten[:0], forgotten...)
+	q.SessionID = s.id
+	q.SessionEpoch = s.epoch
+	q.Partitions = q.Partitions[:0]
+	q.Forgotten = append(q.Forgotten[:0], forgotten...)
 	for _, id := range forgotten {
 		delete(s.known, id)
 	}
@@ -34,6 +36,7 @@ func (s *clientSession) next(requested []RequestedPartition, forgotten []Partiti
 			s.known[a.PartitionID] = a
 		}
 	}
+	// The request lists the partitions grouped by topic.
 	slices.SortFunc(q.Partitions, func(a, b RequestedPartition) int { return a.compare(b.PartitionID) })
 	slices.SortFunc(q.Forgotten, PartitionID.compare)
 }
@@ -45,7 +48,13 @@ func (s *clientSession) handleResponse(a *LeaderResponse) bool {
 	foreign := slices.ContainsFunc(a.Partitions, func(p ResponsePartition) bool { return !known(p) })
 	full := s.epoch == InitialEpoch
 	switch {
-	case a.Err != nil && full, foreign, full && len(a.Partitions) != len(s.known):
+	case a.Err != nil && full: // the leader has created no session that the next fetch could close
+		s.restart(0)
+		return false
+	case foreign: // the leader's copy of the session differs from this one
+		s.restart(0)
+		return false
+	case full && len(a.Partitions) != len(s.known): // only an incremental response may omit partitions
 		s.restart(0)
 		return false
 	case a.Err != nil:
@@ -53,11 +62,12 @@ func (s *clientSession) handleResponse(a *LeaderResponse) bool {
 		return false
 	case a.SessionID == 0: // the leader's session cache is full
 		s.restart(0)
-	case !full && a.SessionID != s.id:
+	case !full && a.SessionID != s.id: // the response has the changes of another session
 		s.restart(0)
 		return false
 	default:
-		s.id, s.epoch = a.SessionID, nextSessionEpoch(s.epoch)
+		s.id = a.SessionID
+		s.epoch = nextSessionEpoch(s.epoch)
 	}
 	return true
 }
@@ -77,7 +87,7 @@ func (s *clientSession) restart(instead int32) { *s = clientSession{id: instead,
 
 func nextSessionEpoch(epoch int32) int32 {
 	if epoch == math.MaxInt32 {
-		return 1
+		return 1 // 0 would start a new session, and -1 would close it
 	}
 	return epoch + 1
 }

@@ -19,7 +19,8 @@ var (
 	ErrPolicyViolation = errors.New("the topic's configuration does not allow this operation")
 	ErrMirrored        = errors.New("the topic is a read-only mirror of another cluster's topic")
 	ErrPromoting       = errors.New("the mirrored topic is being promoted, and will accept records soon")
-	// ErrMirroredMarker rejects the marker of a transaction from before a failback. The source decides that transaction.
+	// ErrMirroredMarker rejects the marker of a transaction from before a failback. The source decides that
+	// transaction.
 	ErrMirroredMarker = errors.New("only the source of a mirrored topic ends its transactions")
 	// ErrOffsetNotAvailable means that a new leader's high watermark has not caught up yet (KIP-207).
 	ErrOffsetNotAvailable = errors.New("offset is not available until the new leader's high watermark has caught up")

@@ -24,9 +24,9 @@ type FetchRequest struct {
 	Follower *Follower
 	// AnyReplica lets a consumer read from a follower, up to the follower's high watermark (KIP-392).
 	AnyReplica bool
-	// Copies marks a client without Follower that keeps a copy of the log. Like a follower, it gets the log's own start offset, and
-	// missing oldest segments count as corrupt. It would otherwise take them for deleted, and delete its copy of them. It also
-	// gets placeholders, and does not wait for repairs.
+	// Copies marks a client without Follower that keeps a copy of the log. Like a follower, it gets the log's own start
+	// offset, and missing oldest segments count as corrupt. It would otherwise take them for deleted, and delete its
+	// copy of them. It also gets placeholders, and does not wait for repairs.
 	Copies bool
 	// Rack is the rack of a consumer that may read from a follower, or empty. It points into the request's bytes.
 	Rack []byte
@@ -40,7 +40,8 @@ type FetchRequest struct {
 
 	// Gate, if not nil, can reject a partition with an error, whether or not the partition is hosted here.
 	Gate interface{ Admit(*FetchPartition) error }
-	// Access is what the decisions of Gate depend on. A session does not ask Gate about its idle partitions while it is unchanged.
+	// Access is what the decisions of Gate depend on. A session does not ask Gate about its idle partitions while it is
+	// unchanged.
 	Access acl.Basis
 
 	session *Session // nil for a fetch without one
@@ -108,8 +109,8 @@ type FetchResult struct {
 	skippedTo  int64 // the end of the lost ranges that a follower's read has skipped, or 0
 }
 
-// CorruptEnd returns the end of the corrupt or lost offsets that start at the fetch offset, or 0 if there are none. Either
-// the fetch has failed for that reason, or it is a follower's and continues after them.
+// CorruptEnd returns the end of the corrupt or lost offsets that start at the fetch offset, or 0 if there are none.
+// Either the fetch has failed for that reason, or it is a follower's and continues after them.
 func (r *FetchResult) CorruptEnd() int64 {
 	if r.Err == nil {
 		return r.skippedTo
@@ -127,11 +128,15 @@ func (m *Manager) resolve(req *FetchRequest, f *FetchPartition) {
 		return
 	}
 	t := req.last
-	if t == nil || t.manager != m || !f.isOf(t) || t.Partition(f.Index) == nil { // a deleted topic has no partitions
+	// A reused request keeps its last topic. That may belong to another Manager, or have been deleted since. A deleted
+	// topic has no partitions, and its name may now stand for a new topic.
+	sameTopic := t != nil && t.manager == m && f.isOf(t)
+	if !sameTopic || t.Partition(f.Index) == nil {
 		t = m.find(f)
 		req.last = t
 	}
-	f.partition, f.unresolved = nil, nil
+	f.partition = nil
+	f.unresolved = nil
 	if t != nil {
 		f.session.resolvedAs(t)
 		f.partition = t.Partition(f.Index)
@@ -167,7 +172,7 @@ func (m *Manager) unresolved(f *FetchPartition) error {
 	}
 	// The session saw the topic, so it was deleted.
 	if m.Image().Topic(known) != nil {
-		return ErrInconsistentTopicID
+		return ErrInconsistentTopicID // and created again with the same name
 	}
 	return ErrUnknownTopicOrPartition
 }
@@ -187,28 +192,33 @@ const misfitsMax = 4
 // read reads the partitions once. respond reports that the client needs a response regardless of the number of bytes.
 // The first read of a follower's fetch also records the follower's position.
 func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, respond bool) {
-	left, misfits := req.MaxBytes, 0
-	req.awaitsRemote, req.awaitsScan = false, false
+	left := req.MaxBytes
+	misfits := 0
+	req.awaitsRemote = false
+	req.awaitsScan = false
 	req.prefetches = prefetchPlan{enabled: req.prefetches.enabled}
 	for _, p := range parts {
 		p.Result = FetchResult{}
 		if p.partition == nil {
 			p.Result.Err = p.unresolved
 		} else {
+			// The first batch of a response may exceed the limits, or the client could never pass it (KIP-74).
 			p.partition.fetch(p, req, min(max(p.MaxBytes, 0), max(left, 0)), segment.FirstBatch(bytes == 0))
+			// A later read may belong to a request that the follower has abandoned. It would overwrite the position
+			// from a newer request.
 			if first && req.Follower != nil {
 				p.recordPosition(*req.Follower)
 			}
 		}
 		r := &p.Result
-		respond = respond || r.Err != nil || r.Diverging || r.Redirected || req.Follower != nil && req.session != nil && p.startMoved()
+		respond = respond || p.needsResponseNow(req)
 		n := r.Read.Slice.Size()
-		respond = respond || cannotGrow(&r.Read)
 		bytes += n
 		left -= n
-		if r.tooLarge && left < p.MaxBytes {
+		if r.tooLarge && left < p.MaxBytes { // the limit of the response was too low, not that of the partition
 			misfits++
 		}
+		// Below MinBytes, the fetch would wait although other partitions may have batches that fit.
 		if misfits >= misfitsMax && bytes >= req.MinBytes {
 			left = 0
 		}
@@ -217,6 +227,18 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, re
 		req.prefetches.start(req)
 	}
 	return bytes, respond
+}
+
+// needsResponseNow reports whether the result ends the wait of a fetch, however few bytes that has.
+func (f *FetchPartition) needsResponseNow(req *FetchRequest) bool {
+	r := &f.Result
+	switch {
+	case r.Err != nil || r.Diverging || r.Redirected:
+		return true // the client has to act before it can get records
+	case req.Follower != nil && req.session != nil && f.startMoved():
+		return true // DeleteRecords waits until the followers have learned the log start offset
+	}
+	return cannotGrow(&r.Read)
 }
 
 // cannotGrow reports whether a read has records, and waiting would add none. The client can get the next ones only with
@@ -235,9 +257,16 @@ func (f *FetchPartition) recordPosition(from Follower) {
 	case errors.Is(r.Err, segment.ErrCorrupt): // the leader's log is corrupt, but the follower's position is valid
 		end = f.partition.log.Load().Offsets().End
 	default:
+		// The follower may have other records below its offset. Counting them could commit records that it lacks.
 		return
 	}
-	fetch := FollowerFetch{Follower: from, Offset: f.Offset, LogStart: f.LogStart, DiskFull: f.DiskFull, idle: f.session.follower}
+	fetch := FollowerFetch{
+		Follower: from,
+		Offset:   f.Offset,
+		LogStart: f.LogStart,
+		DiskFull: f.DiskFull,
+		idle:     f.session.follower,
+	}
 	if err := f.partition.onFollowerFetch(fetch, f.LeaderEpoch, end); err != nil {
 		r.Read.Slice.Release()
 		*r = FetchResult{Err: err}
@@ -260,15 +289,17 @@ func (p *Partition) checkFetch(log *commitlog.Log, s *PartitionState, req *Fetch
 
 // mayStandInForLeader reports whether a follower may serve a client. If not, the client returns to the leader.
 //
-// Outside the ISR, a replica may have stopped fetching, and a consumer would take its old high watermark for the end of the
-// partition. A broker that compares or repairs its log asks for this very replica.
+// Outside the ISR, a replica may have stopped fetching, and a consumer would take its old high watermark for the end of
+// the partition. A broker that compares or repairs its log asks for this very replica.
 func (p *Partition) mayStandInForLeader(log *commitlog.Log, s *PartitionState, req *FetchRequest) bool {
 	inSync := slices.Contains(s.ISR, p.topic.manager.o.NodeID)
+	// A client that reads past a hole would skip committed records.
 	return (inSync || req.Copies) && !hasHole(log)
 }
 
-// redirectsToLeader reports whether a follower that may not serve a consumer names the leader as the preferred replica, instead of
-// returning an error. After an error, franz-go, KafkaJS and kafka-python stay with a preferred replica for minutes.
+// redirectsToLeader reports whether a follower that may not serve a consumer names the leader as the preferred replica,
+// instead of returning an error. After an error, franz-go, KafkaJS and kafka-python stay with a preferred replica for
+// minutes.
 func (p *Partition) redirectsToLeader(s *PartitionState, req *FetchRequest) bool {
 	choseFollower := req.AnyReplica && len(req.Rack) > 0 && req.isConsumer()
 	return choseFollower && s.hasLeaderToFollow() && p.topic.manager.Image().Broker(s.Leader).Active()
@@ -277,10 +308,12 @@ func (p *Partition) redirectsToLeader(s *PartitionState, req *FetchRequest) bool
 // isConsumer reports whether the client reads the records for an application, and keeps no copy of the log.
 func (r *FetchRequest) isConsumer() bool { return r.Follower == nil && !r.Copies }
 
-// fetchFromTiers reads the partition into f.Result from whichever tier has the offset. A consumer's read passes over placeholders.
+// fetchFromTiers reads the partition into f.Result from whichever tier has the offset. A consumer's read passes over
+// placeholders.
 func (p *Partition) fetchFromTiers(log *commitlog.Log, f *FetchPartition, req *FetchRequest, q reader.Query) {
 	for r := &f.Result; ; {
 		p.fetchLocal(log, f, req, q)
+		// A follower gets the error instead, and then continues after the remote records.
 		if r.Err == commitlog.ErrOffsetRemote && req.Follower == nil {
 			p.fetchRemote(log, f, req, q)
 		}
@@ -288,7 +321,7 @@ func (p *Partition) fetchFromTiers(log *commitlog.Log, f *FetchPartition, req *F
 			return
 		}
 		next, found := log.LeadingPlaceholder(r.Read.Slice)
-		if !found || next <= q.Offset {
+		if !found || next <= q.Offset { // without progress, the loop would not end
 			return
 		}
 		r.Read.Slice.Release()
@@ -303,7 +336,9 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 	if err == nil {
 		err = p.checkFetch(log, s, req, f.LeaderEpoch)
 		if err == ErrNotLeaderOrFollower && p.redirectsToLeader(s, req) {
-			r.Redirected, r.Preferred, r.Read.Offsets = true, s.Leader, log.Offsets()
+			r.Redirected = true
+			r.Preferred = s.Leader
+			r.Read.Offsets = log.Offsets()
 			return
 		}
 	}
@@ -318,32 +353,44 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 		return
 	}
 	if req.Follower != nil && p.throttlesFollower(req.Follower.ID) && p.topic.manager.leaderQuota.Debt() > 0 {
-		maxBytes, first = 0, segment.CutFirst
+		// The follower gets the watermarks but no records, not even the first batch that may exceed the limit.
+		maxBytes = 0
+		first = segment.CutFirst
 	}
 	if req.prefetches.enabled && p.awaitsPrefetch(log, f, req, maxBytes) {
 		r.Read.Offsets = log.Offsets()
 		return
 	}
-	p.fetchFromTiers(log, f, req, reader.Query{Offset: f.Offset, MaxBytes: maxBytes, Isolation: req.Isolation, First: first})
+	p.fetchFromTiers(log, f, req, reader.Query{
+		Offset:    f.Offset,
+		MaxBytes:  maxBytes,
+		Isolation: req.Isolation,
+		First:     first,
+	})
 	if r.Err != nil && req.Follower != nil {
+		// A follower skips the offsets that no replica has. Otherwise it could never rejoin the ISR.
 		for at := f.Offset; ; { // corrupt ranges can be adjacent
 			end, lost := p.lostEverywhere(log, r.Err)
 			if !lost || end <= at {
 				break
 			}
-			if at, r.Err = end, p.maybeAppendAfterGap(log, end, s.LeaderEpoch); r.Err == nil {
+			at = end
+			r.Err = p.maybeAppendAfterGap(log, end, s.LeaderEpoch)
+			if r.Err == nil {
 				r.Read, r.Err = log.Read(at, maxBytes, req.Isolation, first)
 				r.skippedTo = at
 			}
 		}
 	}
 	if req.Follower != nil && r.Read.Slice.Size() == maxBytes {
+		// The limit has probably ended the slice inside a batch, which the follower would discard.
 		r.Read.Slice = withoutPartialBatch(r.Read.Slice, req.MinBytes)
 	}
 	if r.Read.Slice.FirstBatchIncomplete() {
 		// The client cannot use a partial batch. It gets the whole batch in its next fetch.
 		r.Read.Slice.Release()
-		r.Read.Slice, r.tooLarge = segment.Slice{}, true
+		r.Read.Slice = segment.Slice{}
+		r.tooLarge = true
 	}
 }
 
@@ -357,10 +404,13 @@ func (p *Partition) selectReplica(log *commitlog.Log, f *FetchPartition, req *Fe
 	}
 	p.followers.Lock()
 	defer p.followers.Unlock()
-	s, o := p.state.Load(), log.Offsets()
+	s := p.state.Load()
+	o := log.Offsets()
 	v := p.fullView(log, o)
 	if id := s.PreferredReplica(req.Rack, f.Offset, &v); s.Leading && id != s.Leader {
-		f.Result.Redirected, f.Result.Preferred, f.Result.Read.Offsets = true, id, o
+		f.Result.Redirected = true
+		f.Result.Preferred = id
+		f.Result.Read.Offsets = o
 	}
 }
 
@@ -370,10 +420,15 @@ func (p *Partition) checkDivergence(log *commitlog.Log, f *FetchPartition) error
 	o := log.Offsets()
 	epoch, end := log.EpochEndOffset(f.LastFetchedEpoch)
 	if epoch < 0 || f.Offset < o.LogStart {
+		// This log has no epoch or no record with which to compare the client's position.
 		return commitlog.ErrOffsetOutOfRange
 	}
-	if epoch < f.LastFetchedEpoch || end < f.Offset {
-		r.Diverging, r.DivergingEpoch, r.DivergingEnd = true, epoch, end
+	lacksEpoch := epoch < f.LastFetchedEpoch
+	epochEndsEarlier := end < f.Offset
+	if lacksEpoch || epochEndsEarlier {
+		r.Diverging = true
+		r.DivergingEpoch = epoch
+		r.DivergingEnd = end
 		r.Read.Offsets = o
 	}
 	return nil

@@ -20,13 +20,16 @@ type FollowOptions struct {
 	Leader func(broker int32, fetcher int) Leader
 	// BrokerEpoch returns the epoch of this broker's current registration.
 	BrokerEpoch func() int64
-	// Leased reports whether the controller cannot have replaced this broker for silence. It must not block. Nil means always.
+	// Leased reports whether the controller cannot have replaced this broker for silence. It must not block. Nil means
+	// always.
 	Leased func() bool
-	// RetentionWentBack reports whether the metadata has gone back to settings that delete more of a topic. It may be nil.
+	// RetentionWentBack reports whether the metadata has gone back to settings that delete more of a topic. It may be
+	// nil.
 	RetentionWentBack func(topic string) bool
 	// Tier is nil on a broker without tiered storage.
 	Tier *FollowTier
-	// RealTime means that the broker cannot be running on the virtual time of a test. It also applies to the fetchers of mirrors.
+	// RealTime means that the broker cannot be running on the virtual time of a test. It also applies to the fetchers
+	// of mirrors.
 	RealTime bool
 
 	FetchersPerLeader int           // num.replica.fetchers
@@ -40,8 +43,8 @@ type FollowOptions struct {
 	GrowsMax, GrowsPartitionMax bool
 }
 
-// A fetcher replicates a set of partitions from one leader, for as long as the set is not empty. Its loop sends the fetches
-// and runs the quick steps. Steps that wait for the disk run in the background; see steps.go. (Kafka class
+// A fetcher replicates a set of partitions from one leader, for as long as the set is not empty. Its loop sends the
+// fetches and runs the quick steps. Steps that wait for the disk run in the background; see steps.go. (Kafka class
 // ReplicaFetcherThread.)
 type fetcher struct {
 	m       *Manager
@@ -113,14 +116,24 @@ type followedPartition struct {
 }
 
 func newFetcher(m *Manager, key fetcherKey) *fetcher {
-	f := &fetcher{m: m, key: key, wake: make(chan struct{}, 1), stopped: make(chan struct{}), followed: map[PartitionID]*followedPartition{}}
-	f.source, f.o, f.quota = key.source, &m.o.Follow, &m.followerQuota
+	f := &fetcher{
+		m:        m,
+		key:      key,
+		source:   key.source,
+		o:        &m.o.Follow,
+		quota:    &m.followerQuota,
+		wake:     make(chan struct{}, 1),
+		stopped:  make(chan struct{}),
+		followed: map[PartitionID]*followedPartition{},
+	}
 	if f.source != nil {
-		f.o, f.quota = &f.source.Follow, &f.source.Quota
+		f.o = &f.source.Follow
+		f.quota = &f.source.Quota
 		f.contact.Store(&sourceContact{})
 	}
 	connect := func() Leader { return f.o.Leader(key.leader, key.index) }
-	f.conn, f.leader = connect(), newSharedLeader(connect)
+	f.conn = connect()
+	f.leader = newSharedLeader(connect)
 	f.size = newFetchSize(f.o)
 	f.steps.init(f)
 	f.ctx, f.cancel = context.WithCancel(context.Background())
@@ -133,7 +146,7 @@ func newFetcher(m *Manager, key fetcherKey) *fetcher {
 func (f *fetcher) change(c followChange) {
 	f.mu.Lock()
 	f.mu.changes = append(f.mu.changes, c)
-	followsElection := !c.remove && c.epoch > 0
+	followsElection := !c.remove && c.epoch > 0 // a new partition has the leader epoch 0
 	if followsElection && f.mu.cancelRound != nil && f.source == nil {
 		f.mu.cancelRound()
 	}
@@ -190,20 +203,24 @@ func (f *fetcher) takeChanges() {
 		w := f.followed[id]
 		switch _, known := f.session.known[id]; {
 		case known && c.remove && w != nil:
+			// The next request removes the partition from the session, which is cheaper than a new session.
 			f.session.dropped = append(f.session.dropped, id)
 		case known: // the last response may have been dropped, and this session would not repeat it
 			f.session.failed()
 		}
 		if w != nil {
 			w.pace.dropped = true
-			if !w.pace.busy {
+			if !w.pace.busy { // otherwise the step owns the load
 				w.cancelLoad()
 			}
 		}
 		if c.remove {
 			delete(f.followed, id)
 		} else {
-			f.followed[id] = &followedPartition{fetchState: fetchState{LeaderEpoch: c.epoch, assignment: c.assignment}, p: c.p}
+			f.followed[id] = &followedPartition{
+				fetchState: fetchState{LeaderEpoch: c.epoch, assignment: c.assignment},
+				p:          c.p,
+			}
 			f.agenda.touch(f.followed[id])
 		}
 	}
@@ -245,25 +262,31 @@ func (f *fetcher) fetch(round context.Context) {
 	sent := f.session.known // kept, because the response may restart the session
 	began := time.Now()
 	a, err := f.conn.Fetch(round, &f.request)
-	f.request.AfterSync, f.request.KeepRecords = false, false
+	f.request.AfterSync = false
+	f.request.KeepRecords = false
 	switch {
 	case err != nil:
-		f.session.failed()
+		f.session.failed() // it is unknown whether the leader has applied the request
 		f.size = newFetchSize(f.o)
 		if f.source != nil {
 			f.lostSource(err, round.Err() != nil)
 		} else if round.Err() == nil && f.failingSince.IsZero() {
+			// A fetch that this broker has canceled says nothing about the leader. Only the first of a series of
+			// failures announces a failover.
 			f.m.Suspect(f.key.leader)
 		}
 		f.backOff(round, err, leaderAbsenceMax)
 		return
 	case !f.session.handleResponse(a):
+		// A full fetch repairs a broken session at once. If the full fetch has failed itself, repeating it without a
+		// backoff would spin.
 		if f.request.SessionEpoch == InitialEpoch {
 			f.backOff(round, a.Err, 0)
 		}
 		return
 	}
-	f.loggedAt, f.failingSince = time.Time{}, time.Time{}
+	f.loggedAt = time.Time{}
+	f.failingSince = time.Time{}
 	if f.source != nil {
 		f.reachedSource(began.UnixMilli(), a.Withheld)
 	}
@@ -297,12 +320,16 @@ const failureLogInterval = time.Minute
 // Package mirror reports the errors of a source.
 func (f *fetcher) backOff(round context.Context, err error, tolerated time.Duration) {
 	if round.Err() != nil {
-		return
+		return // a change or the shutdown has canceled the fetch, so the leader has not failed
 	}
 	f.failingSince = cmp.Or(f.failingSince, time.Now())
-	if err != nil && f.source == nil && time.Since(f.loggedAt) >= failureLogInterval && time.Since(f.failingSince) >= tolerated {
+	reportable := err != nil && f.source == nil
+	if reportable && time.Since(f.loggedAt) >= failureLogInterval && time.Since(f.failingSince) >= tolerated {
 		f.loggedAt = time.Now()
-		f.m.o.Logger.Warn("replica fetch from the leader failed; retrying", "leader", f.key.leader, "fetcher", f.key.index, "err", err)
+		f.m.o.Logger.Warn("replica fetch from the leader failed; retrying",
+			"leader", f.key.leader,
+			"fetcher", f.key.index,
+			"err", err)
 	}
 	backoff.Sleep(round, f.retryDelay(time.Since(f.failingSince)))
 }
@@ -321,8 +348,11 @@ func (f *fetcher) retryDelay(failing time.Duration) time.Duration {
 func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]RequestedPartition) {
 	w := f.followed[a.PartitionID]
 	req, ok := sent[a.PartitionID]
-	if w == nil || !ok || w.pace.busy {
-		return
+	if w == nil || !ok {
+		return // the partition is no longer followed, or was not requested
+	}
+	if w.pace.busy {
+		return // a partition has at most one step, which owns its state
 	}
 	kind := w.stepFor(req.LeaderEpoch, req.Offset, a.Err, a.Diverging != nil)
 	if f.source != nil {
@@ -330,6 +360,7 @@ func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]Requ
 	}
 	switch {
 	case kind == stepRestart && f.source == nil && f.skipsUploaded(w):
+		// An empty follower starts after the uploaded records instead of copying them from the leader.
 		kind = stepTieredStart
 	case kind == stepAppend && f.throttles(w):
 		f.quota.Charge(len(a.Records))
@@ -349,12 +380,14 @@ func (f *fetcher) do(s *step) {
 		f.doMirrored(s)
 		return
 	}
-	w, a := s.w, &s.response
+	w := s.w
+	a := &s.response
 	switch s.kind {
 	case stepStart:
 		f.recordFailure(w, f.start(w))
 	case stepAppend:
 		err := w.p.applyResponse(&w.fetchState, a)
+		// A response without records writes nothing, so it does not show whether the disk has space.
 		if len(a.Records) > 0 {
 			_, w.diskFull = errors.AsType[*commitlog.DiskFullError](err)
 			w.fullAt = w.Offset
@@ -369,6 +402,8 @@ func (f *fetcher) do(s *step) {
 		}
 		f.recordResult(w, err)
 		if w.phase == phaseFetching && (w.uncompared || f.mayHaveReusedEpochs(w)) {
+			// Leader epochs may have been reused, so the truncation does not show that the rest agrees. The next start
+			// compares the batches.
 			w.reset(0)
 		}
 	case stepRestart:
@@ -384,7 +419,8 @@ func (f *fetcher) do(s *step) {
 	}
 }
 
-// recordFailure is recordResult for a step whose success must not reset the backoff, because the next one may still fail.
+// recordFailure is recordResult for a step whose success must not reset the backoff, because the next one may still
+// fail.
 func (f *fetcher) recordFailure(w *followedPartition, err error) {
 	if err != nil {
 		f.recordResult(w, err)
@@ -398,6 +434,8 @@ func (f *fetcher) restart(w *followedPartition) error {
 		return err
 	}
 	if start < 0 || end < start {
+		// These are not the offsets of a log, for example because the leader cannot tell. They must not decide a
+		// truncation.
 		return commitlog.ErrOffsetOutOfRange
 	}
 	return w.p.restart(&w.fetchState, start, end)
@@ -406,7 +444,8 @@ func (f *fetcher) restart(w *followedPartition) error {
 // recordResult records the result of a step. After an error it resets the partition, which is retried after a backoff.
 func (f *fetcher) recordResult(w *followedPartition, err error) {
 	if err == nil {
-		w.lastLogged, w.failingSince = "", time.Time{}
+		w.lastLogged = ""
+		w.failingSince = time.Time{}
 		return
 	}
 	now := time.Now()
@@ -416,8 +455,13 @@ func (f *fetcher) recordResult(w *followedPartition, err error) {
 		failing /= 8 // the leader is about to learn of its election, and its producers then wait for this follower
 	}
 	w.reset(f.m.nowMs() + f.retryDelay(failing).Milliseconds())
+	// Stopping the fetcher makes its steps fail, and package mirror reports the errors of a source.
 	if f.ctx.Err() == nil && f.source == nil && w.shouldLog(err, now) {
-		f.m.o.Logger.Warn("cannot replicate the partition from its leader; retrying, but it may become under-replicated", "partition", w.p.ID(), "leader", f.key.leader, "leader epoch", w.LeaderEpoch, "err", err)
+		f.m.o.Logger.Warn("cannot replicate the partition from its leader; retrying, but it may become under-replicated",
+			"partition", w.p.ID(),
+			"leader", f.key.leader,
+			"leader epoch", w.LeaderEpoch,
+			"err", err)
 	}
 }
 
@@ -428,10 +472,14 @@ const metadataLagMax = 5 * time.Second
 // the two brokers has newer metadata, unless they persist.
 func (w *followedPartition) shouldLog(err error, now time.Time) bool {
 	text := err.Error()
+	metadataDiffers := isOneOf(err,
+		ErrUnknownTopicID, ErrUnknownTopicOrPartition, ErrNotLeaderOrFollower, ErrUnknownLeaderEpoch, errLaterEpoch)
 	switch {
-	case errors.Is(err, errNotFollowing), text == w.lastLogged:
+	case errors.Is(err, errNotFollowing):
+		return false // this is normal after an election or a reassignment
+	case text == w.lastLogged:
 		return false
-	case isOneOf(err, ErrUnknownTopicID, ErrUnknownTopicOrPartition, ErrNotLeaderOrFollower, ErrUnknownLeaderEpoch, errLaterEpoch) && now.Sub(w.failingSince) < metadataLagMax:
+	case metadataDiffers && now.Sub(w.failingSince) < metadataLagMax:
 		return false
 	}
 	w.lastLogged = text

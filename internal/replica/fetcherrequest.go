@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// An agenda lists the partitions that a fetcher must visit for its next request, so that a round costs only what has changed.
-// Every other partition is in the session with its current position, is busy with a step, or has failed.
+// An agenda lists the partitions that a fetcher must visit for its next request, so that a round costs only what has
+// changed. Every other partition is in the session with its current position, is busy with a step, or has failed.
 type agenda struct {
 	touched []*followedPartition // changed since the last request
 	waiting []*followedPartition // left out for a backoff, a load or the quota
@@ -72,11 +72,13 @@ func (f *fetcher) queueStarts() {
 		f.session.failed() // this session would not repeat the leader's log start offset
 	}
 	if f.session.epoch == InitialEpoch {
+		// A full fetch must list every partition, not only those that have changed.
 		f.touchAll()
 	}
 	for _, w := range f.agenda.touched {
 		switch {
-		case w.pace.busy, w.pace.dropped:
+		case w.pace.busy: // a partition has at most one step
+		case w.pace.dropped:
 		case w.phase == phaseLoading:
 			f.checkLoad(w)
 		case w.phase <= phaseTruncating && now >= w.WaitUntilMs:
@@ -85,9 +87,14 @@ func (f *fetcher) queueStarts() {
 	}
 }
 
-// retriesLogStart reports whether a partition that could not store its log start offset resumes without having left the session.
+// retriesLogStart reports whether a partition that could not store its log start offset resumes without having left the
+// session.
 func (f *fetcher) retriesLogStart(w *followedPartition, nowMs int64) bool {
-	if w.pace.busy || w.phase != phaseNew || nowMs < w.WaitUntilMs {
+	if w.pace.busy {
+		return false // the step owns the fields that follow
+	}
+	resumes := w.phase == phaseNew && nowMs >= w.WaitUntilMs
+	if !resumes {
 		return false
 	}
 	_, known := f.session.known[w.p.PartitionID()]
@@ -97,15 +104,22 @@ func (f *fetcher) retriesLogStart(w *followedPartition, nowMs int64) bool {
 
 // prepare builds the next request. If no partition is ready, it waits and returns false.
 func (f *fetcher) prepare() bool {
-	o, q := f.o, &f.request
+	q := &f.request
 	q.Follower = f.self()
-	q.MaxWait, q.MinBytes, q.MaxBytes, q.PartitionMax = o.MaxWait, o.MinBytes, f.size.response, f.size.partition
+	q.MaxWait = f.o.MaxWait
+	q.MinBytes = f.o.MinBytes
+	q.MaxBytes = f.size.response
+	q.PartitionMax = f.size.partition
 	if f.steps.busy > 0 {
-		q.MaxWait, q.AfterSync = min(q.MaxWait, f.steps.pollInterval()), true
+		// A busy partition can rejoin the session only with the next request, so this one must not wait long.
+		q.MaxWait = min(q.MaxWait, f.steps.pollInterval())
+		q.AfterSync = true
 	} else {
-		f.leader.Close()
+		f.leader.Close() // only steps use that connection
 	}
-	now, debt := f.m.nowMs(), min(f.quota.Debt(), throttleRecheck).Truncate(time.Millisecond)
+	now := f.m.nowMs()
+	// The whole debt can take hours at a low rate, and an operator may raise the rate meanwhile.
+	debt := min(f.quota.Debt(), throttleRecheck).Truncate(time.Millisecond)
 	if debt > 0 && f.source != nil { // the quota applies to all partitions
 		f.sleep(debt)
 		return false
@@ -115,27 +129,32 @@ func (f *fetcher) prepare() bool {
 		f.touchAll()
 	}
 	f.collect(now, debt)
-	if len(f.requested) == 0 && len(f.forgotten) >= len(f.session.known) {
-		f.agenda.touched = slices.DeleteFunc(f.agenda.touched, func(w *followedPartition) bool { return w.pace.dropped })
+	sessionWouldBeEmpty := len(f.requested) == 0 && len(f.forgotten) >= len(f.session.known)
+	if sessionWouldBeEmpty {
+		// No request is sent, so the changes stay on the agenda for the next one.
+		isDropped := func(w *followedPartition) bool { return w.pace.dropped }
+		f.agenda.touched = slices.DeleteFunc(f.agenda.touched, isDropped)
 		f.sleep(f.agenda.untilDue(now))
 		return false
 	}
-	q.MaxWait = min(q.MaxWait, f.agenda.untilDue(now))
+	q.MaxWait = min(q.MaxWait, f.agenda.untilDue(now)) // a postponed partition must not wait for this fetch
 	f.session.next(f.requested, f.forgotten, q)
 	f.agenda.clearTouched()
 	return true
 }
 
-// collect sorts the touched partitions into those to request and those that leave the session. A busy one leaves it, because
-// the leader would send its records again.
+// collect sorts the touched partitions into those to request and those that leave the session. A busy one leaves it,
+// because the leader would send its records again.
 func (f *fetcher) collect(nowMs int64, debt time.Duration) {
-	f.requested, f.forgotten = f.requested[:0], append(f.forgotten[:0], f.session.dropped...)
+	f.requested = f.requested[:0]
+	f.forgotten = append(f.forgotten[:0], f.session.dropped...)
 	for _, w := range f.agenda.touched {
 		id := w.p.PartitionID()
 		switch {
 		case w.pace.dropped:
-			continue
-		case w.pace.busy, w.phase == phaseFailed:
+			continue // takeChanges has already updated the session
+		case w.pace.busy: // the end of its step puts it on the agenda again
+		case w.phase == phaseFailed: // only new metadata resumes it
 		case debt > 0 && f.throttles(w):
 			f.agenda.postpone(w, nowMs+debt.Milliseconds())
 		case w.isReady(nowMs):
@@ -152,7 +171,11 @@ func (f *fetcher) collect(nowMs int64, debt time.Duration) {
 
 func (w *followedPartition) toRequest() RequestedPartition {
 	return RequestedPartition{
-		PartitionID: w.p.PartitionID(), Offset: w.Offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: w.LastEpoch,
-		DiskFull: w.diskFull && w.fullAt == w.Offset,
+		PartitionID: w.p.PartitionID(),
+		Offset:      w.Offset,
+		LogStart:    w.p.logStart(),
+		LeaderEpoch: w.LeaderEpoch,
+		LastEpoch:   w.LastEpoch,
+		DiskFull:    w.diskFull && w.fullAt == w.Offset, // a failure at another offset is out of date
 	}
 }

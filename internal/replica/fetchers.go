@@ -55,14 +55,22 @@ func (fs *fetchers) follow(p *Partition) {
 
 // wantedLocked returns the fetcher that a partition needs, and the epoch of the leader from which it fetches.
 func (fs *fetchers) wantedLocked(p *Partition) (key fetcherKey, epoch int32, ok bool) {
-	s, self := p.State(), fs.m.o.NodeID
+	s := p.State()
+	self := fs.m.o.NodeID
 	order := p.mirrorOrder(s)
 	switch {
 	case fs.mu.closed:
 		return key, 0, false
 	case order != nil:
 		return fetcherKey{leader: order.Broker, source: order.Source}, order.Epoch, true
-	case fs.m.o.Follow.Leader == nil, !s.hasLeaderToFollow(), s.Leader == self, fs.isLeaving(s), s.withdrawn(self):
+	case fs.m.o.Follow.Leader == nil:
+		return key, 0, false // this broker replicates nothing
+	case !s.hasLeaderToFollow() || s.Leader == self:
+		return key, 0, false
+	case fs.isLeaving(s):
+		return key, 0, false // it cannot rejoin the ISR, so its fetches would only load the new leader
+	case s.withdrawn(self):
+		// The replica cannot write, but a Kafka leader would add it to the ISR of an idle partition again.
 		return key, 0, false
 	}
 	return fs.keyOf(p, s), s.LeaderEpoch, true
@@ -73,13 +81,14 @@ func (fs *fetchers) wantedLocked(p *Partition) (key fetcherKey, epoch int32, ok 
 func (fs *fetchers) isLeaving(s *PartitionState) bool {
 	o := &fs.m.o
 	b := fs.m.Image().Broker(o.NodeID)
+	// The image may still have the registration of this broker's previous process, whose shutdown is over.
 	shuttingDown := b != nil && b.InControlledShutdown && b.Epoch == o.Follow.BrokerEpoch()
 	return shuttingDown && !slices.Contains(s.ISR, o.NodeID)
 }
 
 func (fs *fetchers) leaveLocked(p *Partition, f *runningFetcher) {
 	p.fetcher = nil
-	p.assignment.Add(1)
+	p.assignment.Add(1) // fences the steps that f has queued for the partition
 	p.mirror.Load().unassign()
 	f.partitions--
 	if f.partitions == 0 {
@@ -124,7 +133,8 @@ func (fs *fetchers) keyOf(p *Partition, s *PartitionState) fetcherKey {
 		hash = 31*hash + int32(c)
 	}
 	hash = 31*hash + p.index
-	return fetcherKey{leader: s.Leader, index: int(uint32(hash)&0x7fffffff) % max(cmp.Or(fs.mu.perLeader, fs.m.o.Follow.FetchersPerLeader), 1)}
+	count := max(cmp.Or(fs.mu.perLeader, fs.m.o.Follow.FetchersPerLeader), 1)
+	return fetcherKey{leader: s.Leader, index: int(uint32(hash)&0x7fffffff) % count}
 }
 
 // background runs task on a goroutine that close waits for. It returns false and does nothing after close.
@@ -148,8 +158,8 @@ func (fs *fetchers) close() {
 	fs.done.Wait()
 }
 
-// SetFetchers changes num.replica.fetchers and spreads the followed partitions over new fetchers. It must not run concurrently with
-// Apply. It does not wait for the old fetchers, because Partition.assignment fences their steps.
+// SetFetchers changes num.replica.fetchers and spreads the followed partitions over new fetchers. It must not run
+// concurrently with Apply. It does not wait for the old fetchers, because Partition.assignment fences their steps.
 func (m *Manager) SetFetchers(count int) {
 	fs := &m.fetchers
 	fs.mu.Lock()
@@ -160,6 +170,7 @@ func (m *Manager) SetFetchers(count int) {
 	fs.mu.perLeader = count
 	var moved []*Partition
 	m.Partitions(func(p *Partition) {
+		// The setting does not apply to the fetchers of a mirror's source.
 		if p.fetcher != nil && p.fetcher.source == nil {
 			fs.leaveLocked(p, p.fetcher)
 			moved = append(moved, p)

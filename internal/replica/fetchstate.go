@@ -58,7 +58,10 @@ func newFetchState(leaderEpoch, latestEpoch int32, v *View) fetchState {
 }
 
 // setPosition sets the next offset to fetch and the leader epoch of the record before it.
-func (f *fetchState) setPosition(offset int64, epoch int32) { f.Offset, f.LastEpoch = offset, epoch }
+func (f *fetchState) setPosition(offset int64, epoch int32) {
+	f.Offset = offset
+	f.LastEpoch = epoch
+}
 
 // isReady reports whether the partition belongs in the next fetch request.
 func (f *fetchState) isReady(nowMs int64) bool {
@@ -86,12 +89,17 @@ const (
 
 // stepFor returns what to do with the response to a fetch of fetchOffset in fetchEpoch.
 func (f *fetchState) stepFor(fetchEpoch int32, fetchOffset int64, err error, diverging bool) followStep {
+	sameRequest := fetchEpoch == f.LeaderEpoch && fetchOffset == f.Offset
 	switch {
-	case fetchEpoch != f.LeaderEpoch || fetchOffset != f.Offset || f.phase != phaseFetching:
-		return stepIgnore
+	case !sameRequest:
+		return stepIgnore // the leader has checked a position that the follower no longer has
+	case f.phase != phaseFetching:
+		return stepIgnore // the partition has been reset, is loading or has failed since the request
 	case err == nil && diverging:
 		return stepTruncate
-	case err == nil && f.uncompared: // the log of a copy's leader has grown in the same leader epoch
+	case err == nil && f.uncompared:
+		// The expected truncation has not come, because the log of a copy's leader has grown in the same leader epoch.
+		// Appending without a comparison could leave the replicas with different records.
 		return stepStart
 	case err == nil:
 		return stepAppend

@@ -24,9 +24,11 @@ func (m *Manager) Fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 	return err
 }
 
-// FetchSession is Fetch for the partitions of a session. It appends those that it has read to list. The results of the others
-// would be what the client was last sent.
-func (m *Manager) FetchSession(ctx context.Context, req *FetchRequest, s *Session, list []*FetchPartition) ([]*FetchPartition, error) {
+// FetchSession is Fetch for the partitions of a session. It appends those that it has read to list. The results of the
+// others would be what the client was last sent.
+func (m *Manager) FetchSession(
+	ctx context.Context, req *FetchRequest, s *Session, list []*FetchPartition,
+) ([]*FetchPartition, error) {
 	req.session = s
 	s.begin(req, m.nowMs())
 	err := m.fetch(ctx, req, &s.fetchSet, s.Len())
@@ -36,11 +38,13 @@ func (m *Manager) FetchSession(ctx context.Context, req *FetchRequest, s *Sessio
 // fetch serves a request for size partitions, of which it reads the active ones.
 func (m *Manager) fetch(ctx context.Context, req *FetchRequest, set *fetchSet, size int) error {
 	if req.Follower != nil {
-		if now := m.nowMs(); now != m.followerFetchMs.Load() { // all followers share it
+		// All followers share this value, so avoid the write if it would change nothing.
+		if now := m.nowMs(); now != m.followerFetchMs.Load() {
 			m.followerFetchMs.Store(now)
 		}
 	}
-	if size == 0 && (req.Follower == nil || req.session == nil) {
+	inFollowerSession := req.Follower != nil && req.session != nil
+	if size == 0 && !inFollowerSession {
 		return nil
 	}
 	m.admit(req, set.active)
@@ -48,10 +52,13 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, set *fetchSet, s
 		awaitElections(ctx, set.active)
 		err := m.awaitBytes(ctx, req, set)
 		if req.awaitsScan && !req.longPolls() {
+			// Such a client would conclude from an empty response that the offsets have no records.
 			failAwaitedScans(set.active)
 		}
 		return err
 	}
+	// A prefetch keeps one partition from delaying the others. It returns no records at first, so the follower must be
+	// willing to wait.
 	req.prefetches.enabled = req.MinBytes > 0 && size > 1
 	if debt := m.leaderQuota.Debt(); debt > 0 {
 		req.MaxWait = min(req.MaxWait, debt, throttleRecheck) // throttled partitions may be readable by then
@@ -69,7 +76,8 @@ func (m *Manager) admit(req *FetchRequest, parts []*FetchPartition) {
 			continue
 		}
 		if err := req.Gate.Admit(f); err != nil {
-			f.partition, f.unresolved = nil, err
+			f.partition = nil
+			f.unresolved = err
 		}
 	}
 }
@@ -82,6 +90,7 @@ func (m *Manager) awaitBytes(ctx context.Context, req *FetchRequest, set *fetchS
 		return nil
 	}
 	if req.Output != nil {
+		// The responses to the connection's earlier requests must not wait with this fetch.
 		if err := req.Output.Flush(); err != nil {
 			Release(set.active)
 			return err
@@ -91,14 +100,16 @@ func (m *Manager) awaitBytes(ctx context.Context, req *FetchRequest, set *fetchS
 	for deadline := time.Now().Add(wait); !complete; {
 		set.op.Expect(int64(max(req.MinBytes-bytes, 1)))
 		reason := set.op.Wait(ctx, deadline)
-		Release(set.active)
+		Release(set.active) // the next read replaces all results
 		set.collect()
 		bytes, complete = set.read(req, false)
 		if req.awaitsRemote && reason == purgatory.Expired {
 			m.o.RemoteReader.Stats.ExpiredFetches.Add(1)
 		}
 		mayJoin := req.Follower != nil && m.unfencings.Load() != unfencings // its next fetch may add it to the ISR
-		complete = complete || mayJoin || reason != purgatory.Signalled || time.Until(deadline) < 0
+		complete = complete || mayJoin
+		// Check the deadline after a signal too, so that a stream of signals cannot extend the wait.
+		complete = complete || reason != purgatory.Signalled || time.Until(deadline) < 0
 	}
 	return nil
 }
@@ -115,7 +126,9 @@ func (set *fetchSet) collect() {
 	set.op.Changed(func(item any) { set.activate(item.(*FetchPartition)) })
 	if set.unsorted {
 		set.active = slices.DeleteFunc(set.active, func(f *FetchPartition) bool { return f.session.topic == nil })
-		slices.SortFunc(set.active, func(a, b *FetchPartition) int { return cmp.Compare(a.session.turn, b.session.turn) })
+		slices.SortFunc(set.active, func(a, b *FetchPartition) int {
+			return cmp.Compare(a.session.turn, b.session.turn)
+		})
 		set.unsorted = false
 	}
 }
@@ -130,6 +143,7 @@ func (set *fetchSet) read(req *FetchRequest, first bool) (bytes int, complete bo
 			f.watch.Stop()
 			continue
 		}
+		// Watch before reading, so that a change after the read wakes the fetch.
 		set.op.Track(&f.partition.fetches[req.Isolation], &f.watch, f)
 	}
 	bytes, respond := read(req, set.active, first)

@@ -9,9 +9,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 )
 
-// A session can have thousands of partitions, of which only a few change between fetches. A partition is idle while the client has
-// all of its records and watermarks, and fetches skip it. It becomes active when it wakes the session (wakeups.go), when the
-// client changes its position, and when the terms of the fetch change.
+// A session can have thousands of partitions, of which only a few change between fetches. A partition is idle while the
+// client has all of its records and watermarks, and fetches skip it. It becomes active when it wakes the session
+// (wakeups.go), when the client changes its position, and when the terms of the fetch change.
 
 // idleCountIntervalMs is how often a consumer's session adds the fetches that have skipped partitions to FetchRequests.
 const idleCountIntervalMs = 5000
@@ -26,12 +26,20 @@ type fetchTerms struct {
 
 // begin selects the partitions that a request must read first. nowMs must be from before the call.
 func (s *Session) begin(req *FetchRequest, nowMs int64) {
-	terms := fetchTerms{isolation: req.Isolation, access: req.Access, gated: req.Gate != nil, anyReplica: req.AnyReplica, keepsCopy: req.Copies}
+	terms := fetchTerms{
+		isolation:  req.Isolation,
+		access:     req.Access,
+		gated:      req.Gate != nil,
+		anyReplica: req.AnyReplica,
+		keepsCopy:  req.Copies,
+	}
 	if req.Follower != nil {
 		terms.follower = *req.Follower
 	}
 	if terms != s.terms || string(req.Rack) != s.rack {
-		s.terms, s.rack = terms, string(req.Rack)
+		// The result of an idle partition may differ now, although its log has not changed.
+		s.terms = terms
+		s.rack = string(req.Rack)
 		s.activateAll()
 	}
 	s.collect()
@@ -39,7 +47,7 @@ func (s *Session) begin(req *FetchRequest, nowMs int64) {
 	if nowMs-s.countedMs >= idleCountIntervalMs {
 		s.countedMs = nowMs
 		for t := range s.topics {
-			t.addIdle(0)
+			t.addIdle(0) // only counts the skipped fetches
 		}
 	}
 }
@@ -54,7 +62,8 @@ func (s *Session) activateAll() {
 func (set *fetchSet) activate(f *FetchPartition) {
 	if f.session.idle {
 		f.session.setIdle(false)
-		set.active, set.unsorted = append(set.active, f), true
+		set.active = append(set.active, f)
+		set.unsorted = true
 	}
 }
 
@@ -72,12 +81,17 @@ func (s *Session) end() {
 
 func (s *Session) mayIdle(f *FetchPartition) bool {
 	o := f.Result.Read.Offsets
-	if o == nil || f.Changed() || f.Offset < o.Limit(s.terms.isolation) {
-		return false
-	}
-	if s.terms.isolation != commitlog.ReadLogEnd {
+	switch {
+	case o == nil:
+		return false // the partition was not read successfully
+	case f.Changed():
+		return false // the result has records, an error or watermarks that the client was not sent before
+	case f.Offset < o.Limit(s.terms.isolation):
+		return false // records are waiting, and no change of the log would announce them again
+	case s.terms.isolation != commitlog.ReadLogEnd:
 		return true
 	}
+	// A follower's fetch also moves the high watermark and adds it to the ISR. A skipped fetch does neither.
 	return o.HighWatermark == o.End && f.partition.knowsPosition(s.terms.follower.ID, f)
 }
 
@@ -103,14 +117,17 @@ func (e *sessionEntry) setIdle(idle bool) {
 
 // addIdle changes the number of idle partitions, after counting the fetches that have skipped them so far.
 func (t *sessionTopic) addIdle(n int) {
+	// The metric does not include the partitions that a follower's session skips.
 	if skipped := t.idle * int(t.session.fetches-t.counted); skipped > 0 && !t.session.privileged {
 		t.hosted.StatsOf(t.session.ID).Add(FetchRequests, skipped) // the ID only spreads the sessions over the counters
 	}
-	t.idle, t.counted = t.idle+n, t.session.fetches
+	t.idle += n
+	t.counted = t.session.fetches
 }
 
-// An idleFollower tells a partition's leader about the fetches that have skipped the partition. The follower was caught up at each
-// of them. Without that knowledge, the first record after a long pause would make it look as if it had lagged all the time.
+// An idleFollower tells a partition's leader about the fetches that have skipped the partition. The follower was caught
+// up at each of them. Without that knowledge, the first record after a long pause would make it look as if it had
+// lagged all the time.
 type idleFollower struct {
 	sessionMs *atomic.Int64 // Session.lastFetchMs
 	endedMs   atomic.Int64  // its value when the partition became active, or stillIdle

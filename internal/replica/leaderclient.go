@@ -35,8 +35,10 @@ type LeaderFetch struct {
 	Forgotten    []PartitionID        // grouped by topic
 
 	// These fields are not sent to the leader.
-	AfterSync   bool // the follower has waited for its disk since its previous fetch
-	KeepRecords bool // the buffer of the previous response must not be reused, because its records are in use or it is too large
+	AfterSync bool // the follower has waited for its disk since its previous fetch
+	// KeepRecords means that the buffer of the previous response must not be reused, because its records are in use or
+	// it is too large.
+	KeepRecords bool
 }
 
 // A RequestedPartition is one partition of a LeaderFetch.
