@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -148,6 +149,9 @@ func (p *Partition) applyMissedLogStart(log *commitlog.Log, s *PartitionState) e
 
 // truncate removes records from the follower's log. The caller must hold p.follows.
 func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
+	if invariant.Enabled() {
+		invariant.Assert(p.checkTruncationIsSafe(log, t))
+	}
 	defer p.wakeFetches() // the leader epochs can change without the offsets
 	if log.Size() == 0 && !t.Lost {
 		// There is nothing to set aside. But a loss needs its note even without records.
@@ -161,10 +165,45 @@ func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
 	return p.topic.manager.o.Logs.Truncate(p.ID(), t)
 }
 
+// checkTruncationIsSafe returns an error if t would destroy records that its reason does not cover. The invariants are:
+//
+//   - Records that are deleted as uncommitted are at or above the high watermark.
+//   - A truncation for retention removes the whole log, and only if no record is at or above the new log start offset.
+func (p *Partition) checkTruncationIsSafe(log *commitlog.Log, t discard.Truncation) error {
+	o := log.Offsets()
+	var safe bool
+	switch t.Reason {
+	case discard.Uncommitted:
+		safe = !t.Fully && t.Offset >= o.HighWatermark
+	case discard.Retention:
+		empty := o.LogStart == o.End
+		safe = t.Fully && (empty || t.Offset >= o.End)
+	default:
+		return nil
+	}
+	if !safe {
+		return fmt.Errorf("%v: the truncation %+v destroys too much of the offsets [%d, %d) with the high watermark %d",
+			p.ID(), t, o.LogStart, o.End, o.HighWatermark)
+	}
+	return nil
+}
+
+// checkNoLongerHosted returns an error if the partition is still in use. The invariant is that a replica is marked as
+// removed before its log is deleted, so that no append to that log can be acknowledged.
+func (p *Partition) checkNoLongerHosted() error {
+	if s := p.State(); !s.Removed {
+		return fmt.Errorf("%v: the log is deleted while the replica is still hosted: %+v", p.ID(), *s)
+	}
+	return nil
+}
+
 // deleteLogs deletes the logs of partitions that are no longer hosted.
 func (m *Manager) deleteLogs(gone []*Partition) error {
 	var ids []topic.Partition
 	for _, p := range gone {
+		if invariant.Enabled() {
+			invariant.Assert(p.checkNoLongerHosted())
+		}
 		// A withheld log is on the disk, although the partition does not serve it.
 		if p.log.Load() != nil || p.Withheld() {
 			ids = append(ids, p.ID())

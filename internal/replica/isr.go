@@ -2,7 +2,10 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 )
 
 // An ISRChange is a leader's request to the controller for a new ISR. (Kafka's AlterPartition request.)
@@ -103,6 +106,40 @@ func (s *PartitionState) propose(isr []int32, expands bool, v *View) *PartitionS
 	next := *s
 	next.Pending = c
 	return &next
+}
+
+// checkProposal returns an error if the pending change of next, which replaces s, is not safe. o has the current
+// offsets of the log. The caller must hold Partition.followers. The invariants are:
+//
+//   - At most one change is pending.
+//   - An expansion removes no member, because MaximalISR then returns only the pending ISR.
+//   - No change removes the leader.
+//   - A new member has all committed records, and counts for the high watermark from now on.
+func (s *PartitionState) checkProposal(next *PartitionState, o *commitlog.Offsets) error {
+	c := next.Pending
+	if s.Pending != nil {
+		return fmt.Errorf("the ISR change %+v replaces the pending change %+v", *c, *s.Pending)
+	}
+	for _, id := range s.ISR {
+		mustStay := c.Expands || id == s.Leader
+		if mustStay && !slices.Contains(c.ISR, id) {
+			return fmt.Errorf("the ISR change %+v of leader %d removes broker %d", *c, s.Leader, id)
+		}
+	}
+	for _, id := range c.ISR {
+		if slices.Contains(s.ISR, id) {
+			continue
+		}
+		r := s.follower(id)
+		// A mirror's leader can restart its log at a higher offset at any time. No record is committed then.
+		noneCommitted := o.HighWatermark == o.LogStart
+		hasCommitted := r != nil && (r.LogEnd >= o.HighWatermark || noneCommitted)
+		if !hasCommitted || !slices.Contains(next.MaximalISR(), id) {
+			return fmt.Errorf("the ISR change %+v adds broker %d with the state %+v at the high watermark %d",
+				*c, id, r, o.HighWatermark)
+		}
+	}
+	return nil
 }
 
 // brokerEpochOf returns the broker epoch of an ISR member. A member that has not fetched needs none: if it restarts,

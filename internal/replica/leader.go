@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // onFollowerFetch records a follower's position, then updates the high watermark and the ISR. end is the leader's log
@@ -77,6 +78,10 @@ func (p *Partition) propose(s, next *PartitionState) *ISRChange {
 	// The caller holds p.mu only for reading, so another fetch may have proposed a change since s was loaded.
 	if !p.state.CompareAndSwap(s, next) {
 		return nil
+	}
+	if invariant.Enabled() {
+		invariant.Assert(next.checkAfter(s))
+		invariant.Assert(s.checkProposal(next, p.log.Load().Offsets()))
 	}
 	return next.Pending
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A Lookup is a request for the offset at a timestamp.
@@ -222,7 +223,11 @@ func (p *Partition) lowWatermark(log *commitlog.Log, s *PartitionState) int64 {
 	p.followers.Lock()
 	defer p.followers.Unlock()
 	v := p.view(s, log, log.Offsets())
-	return s.LowWatermark(&v)
+	low := s.LowWatermark(&v)
+	if invariant.Enabled() {
+		invariant.Assert(s.checkDeletedBelow(low))
+	}
+	return low
 }
 
 // Range returns the earliest offset and the high watermark of a partition that this broker leads in the given epoch.

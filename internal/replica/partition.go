@@ -335,7 +335,13 @@ func (p *Partition) advance(log *commitlog.Log, s *PartitionState) bool {
 	v := p.view(s, log, log.Offsets())
 	hw, _ := s.HighWatermark(&v)
 	hw = p.committable(log, hw, v.End)
-	return hw > v.HW && log.IncrementHighWatermark(hw)
+	if hw <= v.HW {
+		return false
+	}
+	if invariant.Enabled() {
+		invariant.Assert(s.checkMayCommit(hw))
+	}
+	return log.IncrementHighWatermark(hw)
 }
 
 // A Tenure identifies a period in which this broker leads a partition without interruption. In a later tenure, the
@@ -449,6 +455,7 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	}
 	if invariant.Enabled() {
 		invariant.Assert(s.checkAfter(old))
+		invariant.Assert(s.checkElection(old))
 	}
 	// Fetches and lookups take no lock, so a new leader must prepare its log before s is published. They would
 	// otherwise read past a hole, or read records that the other replicas have deleted.

@@ -53,6 +53,58 @@ func (s *PartitionState) checkAfter(old *PartitionState) error {
 	return nil
 }
 
+// checkElection returns an error if a new leader starts with the position of a follower. old is the previous state, or
+// nil. The invariant is that positions are kept only while this broker leads in every leader epoch. Under another
+// leader, a follower may have truncated its log, so its earlier position could commit records that it lacks.
+//
+// The caller must hold Partition.mu for writing.
+func (s *PartitionState) checkElection(old *PartitionState) error {
+	ledThroughout := old != nil && old.Leading && s.LeaderEpoch-old.LeaderEpoch <= 1
+	if s.leadership == nil || ledThroughout {
+		return nil
+	}
+	for _, r := range s.leadership.followers {
+		if r.LogStart >= 0 || r.LogEnd >= 0 {
+			return fmt.Errorf("the new leader in epoch %d assumes that follower %d has the offsets [%d, %d)",
+				s.LeaderEpoch, r.ID, r.LogStart, r.LogEnd)
+		}
+	}
+	return nil
+}
+
+// checkMayCommit returns an error if the high watermark must not advance to hw. The invariant is that only a leader
+// commits records, and only those that each member of the committed ISR and of a pending ISR has reported. If s has
+// followers, the caller must hold Partition.followers.
+func (s *PartitionState) checkMayCommit(hw int64) error {
+	if !s.Leading {
+		return fmt.Errorf("the high watermark advances to %d as if this broker led epoch %d", hw, s.LeaderEpoch)
+	}
+	members := s.ISR
+	if s.Pending != nil {
+		members = slices.Concat(members, s.Pending.ISR)
+	}
+	for _, id := range members {
+		if r := s.follower(id); r != nil && r.LogEnd < hw {
+			return fmt.Errorf("the high watermark advances to %d, but the log of in-sync follower %d ends at %d",
+				hw, id, r.LogEnd)
+		}
+	}
+	return nil
+}
+
+// checkDeletedBelow returns an error if DeleteRecords must not be acknowledged up to low. The invariant is that no
+// replica that the controller may elect has reported a record below the low watermark. The caller must hold
+// Partition.followers.
+func (s *PartitionState) checkDeletedBelow(low int64) error {
+	for _, id := range slices.Concat(s.MaximalISR(), s.assigned.ISR, s.assigned.ELR) {
+		if r := s.follower(id); r != nil && r.LogStart < low {
+			return fmt.Errorf("the low watermark is %d, but the log of follower %d, which may be elected, starts at %d",
+				low, id, r.LogStart)
+		}
+	}
+	return nil
+}
+
 // A View is the other input to a PartitionState's decisions: the current time, settings, log offsets and brokers.
 type View struct {
 	NowMs        int64
