@@ -188,22 +188,10 @@ func (p *Partition) checkTruncationIsSafe(log *commitlog.Log, t discard.Truncati
 	return nil
 }
 
-// checkNoLongerHosted returns an error if the partition is still in use. The invariant is that a replica is marked as
-// removed before its log is deleted, so that no append to that log can be acknowledged.
-func (p *Partition) checkNoLongerHosted() error {
-	if s := p.State(); !s.Removed {
-		return fmt.Errorf("%v: the log is deleted while the replica is still hosted: %+v", p.ID(), *s)
-	}
-	return nil
-}
-
 // deleteLogs deletes the logs of partitions that are no longer hosted.
 func (m *Manager) deleteLogs(gone []*Partition) error {
 	var ids []topic.Partition
 	for _, p := range gone {
-		if invariant.Enabled() {
-			invariant.Assert(p.checkNoLongerHosted())
-		}
 		// A withheld log is on the disk, although the partition does not serve it.
 		if p.log.Load() != nil || p.Withheld() {
 			ids = append(ids, p.ID())

@@ -153,6 +153,7 @@ var tierPlants = []planted.Fault{
 var operatorPlants = []planted.Fault{
 	{Name: "diverged records truncated", Seed: 2, Symptom: `has destroyed the last copy`, Changes: [][3]string{
 		{"../../replica/discard.go", "known.add(belowHighWatermark, offset < v.HW)", "known.add(passedOn, true)"},
+		{"../../replica/discard.go", "invariant.Assert(p.checkTruncationIsSafe(log, t))", ""}, // it would fail before the simulator's check
 	}},
 	{Name: "logs not compared", Seed: 1, Symptom: `the best log is not served`, Changes: [][3]string{
 		{"../../extension/bestlog/compare.go", "slices.MinFunc(candidates, func", "slices.MinFunc(candidates[:1], func"},
