@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -42,7 +43,7 @@ func (m *Manager) prepare(changed []metadata.TopicChange) []topicChange {
 		list[i] = m.topicChange(c)
 		all = append(all, list[i].added...)
 	}
-	forEachConcurrently(len(all), hostWorkers, func(i int) {
+	parallel.NewPoolOf(hostWorkers).Each(len(all), func(i int) {
 		n := &all[i]
 		n.p, n.err = m.host(n.topic, n.number, n.data)
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
 )
 
 // LeaderlessLogs describes this broker's replicas of the partitions that have no leader. It may read from disk, because
@@ -24,7 +25,7 @@ func (m *Manager) LeaderlessLogs() []bestlog.Report {
 			})
 		}
 	})
-	forEachConcurrently(len(partitions), hostWorkers, func(i int) {
+	parallel.NewPoolOf(hostWorkers).Each(len(partitions), func(i int) {
 		log, err := partitions[i].Log()
 		if err == nil {
 			// The records of a drill have the highest leader epochs, and would win the election.

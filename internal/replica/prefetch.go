@@ -6,6 +6,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/pagecache"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
 )
 
 // One response carries all partitions of a follower's fetcher. If the leader read old records from its disk for that
@@ -114,7 +115,7 @@ func (plan *prefetchPlan) start(req *FetchRequest) {
 // only at the end, because each wakeup reads all partitions of the fetch again.
 func runPrefetches(list []*prefetch, maxBytes int) {
 	var bytes atomic.Int64
-	forEachConcurrently(len(list), prefetchWorkers, func(i int) {
+	parallel.NewPoolOf(prefetchWorkers).Each(len(list), func(i int) {
 		f := list[i]
 		if bytes.Load() >= int64(maxBytes) {
 			f.state.Store(prefetchSkipped)

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -232,7 +233,7 @@ func (m *Manager) keepIn(d *dir, logs []*closingLog) error {
 			}
 		}
 	}
-	forEachLog(len(logs), func(i int) {
+	parallel.NewPoolOf(closeWorkers).Each(len(logs), func(i int) {
 		c := logs[i]
 		// The shared sync does not cover a partition's directory that is on another file system.
 		c.unsynced = shareSync && d.fileSystem.holds(c.log.Dir())
@@ -257,20 +258,6 @@ func (m *Manager) keepIn(d *dir, logs []*closingLog) error {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
-}
-
-// forEachLog calls do for each index below n, with closeWorkers goroutines.
-func forEachLog(n int, do func(i int)) {
-	var next atomic.Int64
-	var workers sync.WaitGroup
-	for range min(closeWorkers, n) {
-		workers.Go(func() {
-			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-				do(i)
-			}
-		})
-	}
-	workers.Wait()
 }
 
 // closeWithNote closes a log and writes its note. A log that fails to close is still kept, and is recovered when it is

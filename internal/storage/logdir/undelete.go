@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
+	"github.com/gregor-kafka/gregor/internal/support/parallel"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -99,7 +100,7 @@ func (m *Manager) undeleteIn(d *dir, list []Undeletion) error {
 		}
 	}
 	synced := m.cfg.FS.SyncDir(d.path)
-	forEachLog(len(list), func(i int) {
+	parallel.NewPoolOf(closeWorkers).Each(len(list), func(i int) {
 		p := partitions[i]
 		if errs[i] != nil { // the log was not renamed, so it stays a KeptLog and its new entries are dropped
 			d.unpark(p)
