@@ -30,12 +30,19 @@ type applier struct {
 func Apply(f *Findings, p *Plan) (*Result, error) {
 	o := f.options
 	a := applier{Options: o, f: f, r: &Result{
-		Segments: handles(f.segments), LogStart: p.LogStart, End: p.End, RecoveryPoint: p.RecoveryPoint,
-		Epochs: f.epochs, Producers: f.producers, Txns: txnindex.New(f.recorded), Losses: f.lossFile,
-		Snapshots: producer.Snapshots{FS: o.FS, Dir: o.Dir, Offsets: f.snapshots.trusted},
+		Segments:      handles(f.segments),
+		LogStart:      p.LogStart,
+		End:           p.End,
+		RecoveryPoint: p.RecoveryPoint,
+		Epochs:        f.epochs,
+		Producers:     f.producers,
+		Txns:          txnindex.New(f.recorded),
+		Losses:        f.lossFile,
+		Snapshots:     producer.Snapshots{FS: o.FS, Dir: o.Dir, Offsets: f.snapshots.trusted},
 	}}
 	err := a.run(p)
 	if err != nil || p.Rescan {
+		// No log takes these segments over. The next scan opens the files again.
 		f.abandon()
 		return &Result{Retired: a.r.Retired}, err
 	}
@@ -43,6 +50,7 @@ func Apply(f *Findings, p *Plan) (*Result, error) {
 }
 
 func (a *applier) run(p *Plan) error {
+	// Only the final scan reports corruption, so that no range is reported twice.
 	if !p.Rescan {
 		a.reportCorruption()
 	}
@@ -59,6 +67,7 @@ func (a *applier) run(p *Plan) error {
 		return nil
 	}
 	r := a.r
+	// The scan has kept the old index files unchanged because they can show a loss. That is now decided and stored.
 	for _, s := range r.Segments {
 		s.ReleaseIndexFiles()
 	}
@@ -78,7 +87,8 @@ func (a *applier) reportCorruption() {
 }
 
 func (a *applier) log(action *Action) {
-	level := [...]slog.Level{Routine: slog.LevelDebug, Warning: slog.LevelWarn, Error: slog.LevelError}[action.Severity]
+	levels := [...]slog.Level{Routine: slog.LevelDebug, Warning: slog.LevelWarn, Error: slog.LevelError}
+	level := levels[action.Severity]
 	if !a.Logger.Enabled(context.Background(), level) {
 		return
 	}
@@ -98,7 +108,8 @@ func (a *applier) log(action *Action) {
 }
 
 func (a *applier) perform(action *Action) (err error) {
-	r, offset := a.r, action.Offset
+	r := a.r
+	offset := action.Offset
 	switch action.Kind {
 	case Report:
 	case CreateDir:
@@ -120,17 +131,14 @@ func (a *applier) perform(action *Action) (err error) {
 	case CreateSegment:
 		err = a.createSegment(offset)
 	case SealSegment:
+		// Sealing does not sync, so the log must do that before its recovery point passes the segment.
 		r.Unsynced = append(r.Unsynced, a.segmentAt(offset))
 		err = a.segmentAt(offset).SealRecovered()
 	case SyncSegment:
 		r.Unsynced = slices.DeleteFunc(r.Unsynced, func(s *segment.Segment) bool { return s.BaseOffset() == offset })
 		err = a.segmentAt(offset).Flush()
 	case WriteSnapshot, KeepSnapshot:
-		rebuilt := a.f.snapshots.rebuilt
-		err = r.Snapshots.Add(offset, rebuilt[slices.IndexFunc(rebuilt, func(s rebuiltSnapshot) bool { return s.offset == offset })].data)
-		if vfs.IsFull(err) { // the next recovery replays the batches from an earlier snapshot
-			err = r.Snapshots.Discard(offset)
-		}
+		err = a.addSnapshot(offset)
 	case SyncSnapshots:
 		err = a.syncSnapshots()
 	case WriteLosses:
@@ -153,6 +161,18 @@ func (a *applier) perform(action *Action) (err error) {
 	return err
 }
 
+// addSnapshot writes the producer snapshot that Scan has rebuilt at offset, or keeps a file that has the same content.
+func (a *applier) addSnapshot(offset int64) error {
+	rebuilt := a.f.snapshots.rebuilt
+	i := slices.IndexFunc(rebuilt, func(s rebuiltSnapshot) bool { return s.offset == offset })
+	err := a.r.Snapshots.Add(offset, rebuilt[i].data)
+	if vfs.IsFull(err) {
+		// A full disk must not prevent startup. The next recovery replays the batches from an earlier snapshot.
+		return a.r.Snapshots.Discard(offset)
+	}
+	return err
+}
+
 // segmentAt returns the segment of the log that contains offset.
 func (a *applier) segmentAt(offset int64) *segment.Segment {
 	return a.r.Segments[max(0, segment.Floor(a.r.Segments, offset))]
@@ -160,19 +180,27 @@ func (a *applier) segmentAt(offset int64) *segment.Segment {
 
 func (a *applier) view() txnindex.View {
 	return txnindex.View{
-		Segments: a.r.Segments, LogStart: a.r.LogStart, Producers: a.r.Producers, Snapshots: &a.r.Snapshots,
-		Cutoff: a.Cutoff, Compact: a.Compact, Partition: a.Partition, Logger: a.Logger,
+		Segments:  a.r.Segments,
+		LogStart:  a.r.LogStart,
+		Producers: a.r.Producers,
+		Snapshots: &a.r.Snapshots,
+		Cutoff:    a.Cutoff,
+		Compact:   a.Compact,
+		Partition: a.Partition,
+		Logger:    a.Logger,
 	}
 }
 
 func (a *applier) createDir() error {
-	a.r.Epochs, a.r.Producers = epoch.Restore(a.FS, a.Dir, nil), producer.NewState(a.r.End)
+	a.r.Epochs = epoch.Restore(a.FS, a.Dir, nil)
+	a.r.Producers = producer.NewState(a.r.End)
 	if err := vfs.MkdirAll(a.FS, filepath.Dir(a.Dir), 0o755); err != nil {
 		return err
 	}
 	return a.FS.Mkdir(a.Dir, 0o755)
 }
 
+// finishSwap removes the .swap suffix from the named files.
 func (a *applier) finishSwap(names []string) error {
 	for _, name := range names {
 		path := filepath.Join(a.Dir, name)
@@ -193,8 +221,10 @@ func (a *applier) renameAside(base int64) error {
 	if i := slices.IndexFunc(a.f.foreign, func(f foreignFile) bool { return f.base == base }); i >= 0 {
 		s = a.f.foreign[i].Segment
 	} else {
+		// The last segment has only corrupt bytes, and a later action creates an empty one under its name.
 		last := len(a.r.Segments) - 1
-		s, a.r.Segments = a.r.Segments[last], a.r.Segments[:last]
+		s = a.r.Segments[last]
+		a.r.Segments = a.r.Segments[:last]
 	}
 	defer s.Abandon()
 	return s.ChangeSuffix("", AsideSuffix)
@@ -210,6 +240,8 @@ func (a *applier) commit(s *segmentInfo) error {
 	if err := txnindex.Reconcile(a.r.Segments, s.Segment, v.aborts); err != nil {
 		return err
 	}
+	// The markers of these aborts are lost, so the replay has not found them. Without the old entries, read_committed
+	// consumers would get the aborted records.
 	for _, entry := range v.lostEnd {
 		if err := s.AppendAborted(entry); err != nil {
 			return err
@@ -228,10 +260,12 @@ func (a *applier) createSegment(base int64) error {
 	if err != nil {
 		return err
 	}
+	// Create defers the index files. A missing segment may have left stale ones under the same names.
 	if err := s.MakeIndexFiles(); err != nil {
 		return errors.Join(err, s.Remove())
 	}
 	s.OnCorruption(a.OnCorruption)
+	// The offsets of a segment end at the next base offset, which also limits a corrupt range at the end of its file.
 	i := segment.Floor(a.r.Segments, base) + 1
 	if i < len(a.r.Segments) {
 		s.EnableQuarantine(a.r.Segments[i].BaseOffset())

@@ -22,48 +22,84 @@ type extent struct {
 
 // extent decides where the log starts and ends. It is pure.
 func (f *Findings) extent() extent {
-	x := extent{endDecision: resolveLogEnd(f.end), logStart: f.logStart, losses: slices.Clip(f.losses), gaps: slices.Clip(f.gaps), front: -1, kept: len(f.segments)}
-	if len(f.missing) > 0 && (x.kept == 0 || max(f.missing[0].base, x.logStart) < f.segments[0].base) {
+	x := extent{
+		endDecision: resolveLogEnd(f.end),
+		logStart:    f.logStart,
+		losses:      slices.Clip(f.losses), // clipped, so that adding to them leaves f unchanged
+		gaps:        slices.Clip(f.gaps),
+		front:       -1,
+		kept:        len(f.segments),
+	}
+	if f.lacksFirstSegment() {
+		// Without a segment in its place, the log would start later, and the loss would look like retention.
 		x.front = f.missing[0].base
 	}
 	if x.logStart > x.end {
-		x.logStart = 0
+		x.logStart = 0 // resolveLogEnd has rejected the checkpoint's entry
 	}
-	if first := max(f.end.found, x.logStart); x.kept > 0 && !f.corruptTail && f.isUnsyncedTail(first, x.end) {
+	// A power loss does not explain a log without any segment, nor a tail that the scan has kept as corrupt records.
+	mayEndInGap := x.kept > 0 && !f.corruptTail
+	if first := max(f.end.found, x.logStart); mayEndInGap && f.isUnsyncedTail(first, x.end) {
+		// The log ends before the gap, so that a follower can fetch these records again.
 		x.gaps.add(first, x.end, ErrLost)
 		x.end = first
 	}
-	if x.end > f.end.found {
+	endsAfterBatches := x.end > f.end.found
+	if endsAfterBatches {
 		x.losses.add(max(f.end.found, x.logStart, 0), x.end, fmt.Errorf("%w according to: %s", ErrLost, x.basis))
 	}
-	if x.kept > 0 {
-		x.newActive = x.end > f.end.found || f.corruptTail && x.end > f.segments[x.kept-1].base
-		if f.corruptTail && !x.newActive {
-			x.kept--
-		}
+	if x.kept == 0 {
+		x.front = f.frontWithoutSegments(x)
+		x.newActive = x.front >= 0
 		return x
 	}
-	switch {
-	case x.front >= 0, f.options.Tiered:
-	case x.logStart > 0:
-		x.front = x.logStart
-	case f.firstEpoch >= 0:
-		x.front = f.firstEpoch
-	default: // nothing shows that retention has deleted any record
-		x.front = max(0, x.end-math.MaxInt32)
+	// Nothing is appended after corrupt bytes, because new data could make them look valid.
+	corruptLastHasOffsets := f.corruptTail && x.end > f.segments[x.kept-1].base
+	x.newActive = endsAfterBatches || corruptLastHasOffsets
+	if f.corruptTail && !x.newActive {
+		// The log ends at the base offset of the corrupt file, so the new segment needs that file's name.
+		x.kept--
 	}
-	if x.front >= x.end {
-		x.front = -1
-	}
-	x.newActive = x.front >= 0
 	return x
+}
+
+// lacksFirstSegment reports whether a missing .log file had offsets of the log that precede all remaining segments.
+func (f *Findings) lacksFirstSegment() bool {
+	if len(f.missing) == 0 {
+		return false
+	}
+	// A missing file is no loss if all its offsets are below the log start offset.
+	return len(f.segments) == 0 || max(f.missing[0].base, f.logStart) < f.segments[0].base
+}
+
+// frontWithoutSegments returns the base offset of the empty segment that stands in for the lost records of a log
+// without any .log file. It returns -1 if no such segment is needed.
+func (f *Findings) frontWithoutSegments(x extent) int64 {
+	var front int64
+	switch {
+	case x.front >= 0: // the name of the first missing file is known
+		front = x.front
+	case f.options.Tiered: // the records may be in remote storage, and are then not lost
+		return -1
+	case x.logStart > 0:
+		front = x.logStart
+	case f.firstEpoch >= 0: // retention raises the start offset of the first leader epoch
+		front = f.firstEpoch
+	default: // nothing shows that retention has deleted any record, so the segment spans as many offsets as it can
+		front = max(0, x.end-math.MaxInt32)
+	}
+	if front >= x.end {
+		return -1 // all records had been deleted, or there never were any
+	}
+	return front
 }
 
 // TieredLogStart returns the log start offset of a tiered log, given its checkpoint entry and its first local offset.
 // It is not raised to the first segment (KAFKA-15351). Without an entry, the topic became tiered while the broker was
 // down, or the checkpoints are lost. The first leader epoch then starts at the log start or below it.
 func TieredLogStart(entry int64, known bool, epochs []checkpoint.EpochEntry, localStart int64) int64 {
-	if entry == 0 && !known && len(epochs) > 0 {
+	hasEntry := entry != 0 || known
+	if !hasEntry && len(epochs) > 0 {
 		return min(epochs[0].StartOffset, localStart)
 	}
 	return entry
@@ -84,6 +120,7 @@ func (f *Findings) lostRanges(x extent) (lost losses) {
 		lost = x.losses.in(x.front, min(f.nextBase(x.front), x.end))
 	}
 	for i, s := range f.segments[:x.kept] {
+		// Scan has set s.end only for the segments that a loss or a gap overlaps.
 		if end := x.endOf(f.segments, i); x.losses.overlap(s.base, end) {
 			lost = append(lost, x.losses.in(s.end, end)...)
 		}

@@ -9,9 +9,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// No checksum covers the base offset and the leader epoch of a batch. For most batches, the next one shows a wrong value. The last
-// one has no successor, and it decides which replica an election prefers. So this file compares it with its predecessor and with
-// the checkpoints. If they contradict it, the scan starts again and treats the batch as corrupt bytes.
+// No checksum covers the base offset and the leader epoch of a batch. For most batches, the next one shows a wrong
+// value. The last one has no successor, and it decides which replica an election prefers. So this file compares it with
+// its predecessor and with the checkpoints. If they contradict it, the scan starts again and treats the batch as
+// corrupt bytes.
 
 // minBitFlipGap is the smallest gap before the last batch that counts as a bit flip without help from the time index.
 const minBitFlipGap = 1 << 16
@@ -33,38 +34,52 @@ func (s *scanner) rejectLastBatch(base int64) {
 	s.retry = true
 }
 
-// hasWrongOffset reports whether the gap before the last batch comes from a corrupt base offset. Compaction leaves true gaps,
-// which followers and mirrors copy. So does a truncation into such a gap.
+// hasWrongOffset reports whether the gap before the last batch comes from a corrupt base offset. Compaction leaves true
+// gaps, which followers and mirrors copy. So does a truncation into such a gap.
 func (s *segmentScan) hasWrongOffset(b record.Batch, afterCorruption bool) (bool, error) {
 	gap := b.BaseOffset() - s.found
-	wrapper := b.Magic() < 2 && b.Codec() != record.None // its offset field holds the last offset
-	if wrapper || gap <= 0 || !s.isLast || s.isCheckpointed(b.NextOffset()) {
+	isLegacyWrapper := b.Magic() < 2 && b.Codec() != record.None
+	if isLegacyWrapper {
+		return false, nil // its offset field holds its last offset, so it appears to follow a gap
+	}
+	// Only a gap before the last batch of the last segment moves the log end.
+	movesLogEnd := gap > 0 && s.isLast
+	if !movesLogEnd || s.isCheckpointed(b.NextOffset()) {
 		return false, nil
 	}
 	endWithoutGap := b.NextOffset() - gap
+	// A checkpoint has the end that the batch would have without the gap. That shows nothing after a corrupt range,
+	// where one of the corrupt batches may have ended at the same offset.
 	if !afterCorruption && s.isCheckpointed(endWithoutGap) {
 		return true, nil
 	}
-	if bits.OnesCount64(uint64(b.BaseOffset()^s.found)) != 1 {
-		return false, nil
+	isOneBitFlip := bits.OnesCount64(uint64(b.BaseOffset()^s.found)) == 1
+	if !isOneBitFlip {
+		return false, nil // the remaining signs are weaker, and count only for the likeliest corruption
 	}
-	known := slices.Max(s.end.offsets[:])
-	if gap >= minBitFlipGap && s.found < known && known <= endWithoutGap {
+	highestSource := slices.Max(s.end.offsets[:])
+	// A source shows that offsets after the previous batch were used, but none reaches further than the batch would
+	// without the gap.
+	sourceIsInBatch := s.found < highestSource && highestSource <= endWithoutGap
+	if gap >= minBitFlipGap && sourceIsInBatch {
 		return true, nil
 	}
 	if afterCorruption { // the corrupt range had the missing offsets, so the index may well know them
 		return false, nil
 	}
+	// The time index has the offset that the batch had when it was appended.
 	indexed, err := s.seg.TimeIndexHas(endWithoutGap-1, b.MaxTimestamp())
 	if indexed {
 		s.hints.flippedEnd = endWithoutGap
 	}
+	// Without compaction, a batch normally starts where its predecessor ends.
 	gapsAreUnexpected := !s.options.Compact && !s.hasGaps && s.previous.known()
-	return indexed || gapsAreUnexpected && known <= endWithoutGap, err
+	gapIsUnexplained := gapsAreUnexpected && highestSource <= endWithoutGap
+	return indexed || gapIsUnexplained, err
 }
 
-// isCheckpointed reports whether a checkpoint or the newest snapshot shows that a batch ends at an offset. The log start offset
-// shows nothing, because a user can move it, and the other two checkpoints with it, to any offset.
+// isCheckpointed reports whether a checkpoint or the newest snapshot shows that a batch ends at an offset. The log
+// start offset shows nothing, because a user can move it, and the other two checkpoints with it, to any offset.
 func (s *scanner) isCheckpointed(end int64) bool {
 	sources := s.end.offsets
 	return end > sources[fromLogStart] &&
@@ -97,10 +112,11 @@ func (s *scanner) storedEpoch(b batchEpoch) int32 {
 	return -1
 }
 
-// hasWrongEpoch reports whether the last batch, and not leader-epoch-checkpoint, is the reason why the two disagree. It reads the
-// previous batch if the caller does not know it.
+// hasWrongEpoch reports whether the last batch, and not leader-epoch-checkpoint, is the reason why the two disagree. It
+// reads the previous batch if the caller does not know it.
 func (s *scanner) hasWrongEpoch(last, previous batchEpoch) (wrong bool, err error) {
 	stored := s.storedEpoch(last)
+	// Without an entry, there is nothing to compare the batch with.
 	if stored < 0 || stored == last.epoch {
 		return false, nil
 	}
@@ -119,8 +135,9 @@ func (s *scanner) hasWrongEpoch(last, previous batchEpoch) (wrong bool, err erro
 	case previous.known() && previous.epoch == stored:
 		return true, nil
 	}
-	// The batch is the only one of its epoch, so nothing else confirms the entry, which has no checksum either. If one changed
-	// digit explains the difference, the only copy of the batch gets the benefit of the doubt.
+	// The batch is the only one of its epoch, so nothing else confirms the entry, which has no checksum either. If one
+	// changed digit explains the difference, the only copy of the batch is trusted. A replicated batch can be repaired
+	// instead.
 	return s.options.Replicated || !differInOneDigit(stored, last.epoch), nil
 }
 
@@ -144,10 +161,11 @@ func (s *scanner) lastWithBytes() int {
 	return i
 }
 
-// checkLastEpoch does for the leader epoch after a clean shutdown what checkLastBatch does after a crash. The log ends at end.
+// checkLastEpoch does for the leader epoch after a clean shutdown what checkLastBatch does after a crash. The log ends
+// at end.
 func (s *scanner) checkLastEpoch(end int64) error {
 	if s.segments[len(s.segments)-1].Size() == 0 {
-		return nil // such a startup opens no sealed segment
+		return nil // the last batch is in a sealed segment, which a startup after a clean shutdown does not open
 	}
 	last, err := s.epochBefore(end)
 	if err != nil {
@@ -172,9 +190,11 @@ func (s *scanner) epochBefore(end int64) (batchEpoch, error) {
 		return batchEpoch{}, segment.IgnoreCorrupt(err)
 	}
 	head := make(record.Batch, min(p.Size, record.HeaderSize))
+	// A batch that is smaller than a v2 header has an older format, and therefore no leader epoch.
 	if err := seg.ReadBytes(head, p.Position); err != nil || len(head) < record.HeaderSize {
 		return batchEpoch{}, err
 	}
+	// If no batch has the offset end-1, Translate finds a later one.
 	if b := epochAt(head); b.end == end {
 		return b, nil
 	}

@@ -58,7 +58,7 @@ func newListing(names []string) *listing {
 	for _, name := range names {
 		base, kind, suffix, ok := segment.ParseName(name)
 		switch {
-		case strings.HasSuffix(name, metadataSnapshotSuffix):
+		case strings.HasSuffix(name, metadataSnapshotSuffix): // must not count as a deleted segment
 		case strings.HasSuffix(name, segment.DeletedSuffix):
 			l.deleted = append(l.deleted, name)
 		case strings.HasSuffix(name, segment.CleanedSuffix):
@@ -103,7 +103,8 @@ func contains[E cmp.Ordered](sorted []E, e E) bool {
 
 // has reports whether the segment at base has an index of the given kind.
 func (l *listing) has(base int64, kind segment.Kind) bool {
-	i, _ := slices.BinarySearchFunc(l.indexes, base, func(f indexFile, base int64) int { return cmp.Compare(f.base, base) })
+	compare := func(f indexFile, base int64) int { return cmp.Compare(f.base, base) }
+	i, _ := slices.BinarySearchFunc(l.indexes, base, compare)
 	for ; i < len(l.indexes) && l.indexes[i].base == base; i++ {
 		if l.indexes[i].kind == kind {
 			return true
@@ -126,12 +127,14 @@ func (l *listing) halfDeleted() int64 {
 
 // inTransition reports whether the segment at base was being deleted or replaced, which explains missing files.
 func (l *listing) inTransition(base int64) bool {
-	return slices.ContainsFunc(slices.Concat(l.deleted, l.cleaned, l.swaps), func(name string) bool { return baseOf(name) == base })
+	leftovers := slices.Concat(l.deleted, l.cleaned, l.swaps)
+	return slices.ContainsFunc(leftovers, func(name string) bool { return baseOf(name) == base })
 }
 
 // wasReplaced reports whether the segment at base has both an index and a deleted one, as compaction leaves it.
 func (l *listing) wasReplaced(base int64) bool {
-	return l.has(base, segment.IndexFile) && contains(l.deleted, segment.Name(base, segment.IndexFile, segment.DeletedSuffix))
+	return l.has(base, segment.IndexFile) &&
+		contains(l.deleted, segment.Name(base, segment.IndexFile, segment.DeletedSuffix))
 }
 
 // lacksIndex reports whether the segment at base has a .log file but, for no known reason, no .index file.

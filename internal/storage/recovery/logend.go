@@ -25,8 +25,14 @@ const (
 
 func (s offsetSource) String() string {
 	return [numSources]string{
-		fromRecoveryPoint: "recovery point", fromHighWatermark: "high watermark", fromLogStart: "log start offset",
-		fromSnapshot: "producer snapshot", fromEpoch: "leader epoch", fromSegment: "segment", fromLoss: "known loss", fromIndex: "index",
+		fromRecoveryPoint: "recovery point",
+		fromHighWatermark: "high watermark",
+		fromLogStart:      "log start offset",
+		fromSnapshot:      "producer snapshot",
+		fromEpoch:         "leader epoch",
+		fromSegment:       "segment",
+		fromLoss:          "known loss",
+		fromIndex:         "index",
 	}[s]
 }
 
@@ -78,32 +84,39 @@ type endRule struct {
 
 // endRules are tried in order, and the first one that applies decides.
 var endRules = []endRule{
+	// A log without files may have ended at any offset, so the distance that the next rule tests means nothing.
 	{"there is nothing to compare it with", true, func(o loneOffset) bool {
 		return o.found < 0 && o.agreed == 0
 	}},
+	// One corrupt digit could otherwise move the log end so far that no offsets remain.
 	{"it is more than one segment above all other sources", false, func(o loneOffset) bool {
 		return o.offsets[o.source]-o.agreed > maxSegmentOffsets
 	}},
 	// Two of these three are enough: the last batch, the recovery point and the newest snapshot.
 	{"the log ended elsewhere at the clean shutdown", false, func(o loneOffset) bool {
-		point, snapshot := o.offsets[fromRecoveryPoint], o.offsets[fromSnapshot]
+		point := o.offsets[fromRecoveryPoint]
+		snapshot := o.offsets[fromSnapshot]
 		batchAgrees := o.intact && o.foundBy(fromRecoveryPoint, fromSnapshot)
 		filesAgree := point == snapshot && point > 0
 		return o.clean && (batchAgrees || filesAgree)
 	}},
-	// An empty log has the recovery point 0 and no snapshot. One that has lost its batches still has at least one of them.
+	// An empty log has the recovery point 0 and no snapshot. One that has lost its batches still has at least one of
+	// them.
 	{"the log was empty at the clean shutdown", false, func(o loneOffset) bool {
 		empty := o.found == 0 && max(o.offsets[fromRecoveryPoint], o.offsets[fromSnapshot]) <= 0
-		return o.clean && empty && (o.source == fromEpoch || o.source == fromHighWatermark)
+		isEpochOrHighWatermark := o.source == fromEpoch || o.source == fromHighWatermark
+		return o.clean && empty && isEpochOrHighWatermark
 	}},
 	// A recovery point is written after a sync, so no crash can lose the batches below it.
 	{"the file ends exactly at the high watermark or at a snapshot", false, func(o loneOffset) bool {
-		return o.source == fromRecoveryPoint && (o.intact || o.found == 0) && o.foundBy(fromHighWatermark, fromSnapshot)
+		mayBeComplete := o.intact || o.found == 0 // an empty file never counts as intact
+		return o.source == fromRecoveryPoint && mayBeComplete && o.foundBy(fromHighWatermark, fromSnapshot)
 	}},
 	// A roll leaves a segment and a snapshot, which would be two sources.
 	{"a segment without a snapshot follows an intact file", false, func(o loneOffset) bool {
 		return o.source == fromSegment && o.intact
 	}},
+	// Another source confirms the last batch. found must be above 0, because a source without an offset has 0 too.
 	{"the index belongs to another log", false, func(o loneOffset) bool {
 		return o.source == fromIndex && o.found > 0 && o.foundBy(fromRecoveryPoint, fromSnapshot, fromHighWatermark)
 	}},
@@ -111,6 +124,7 @@ var endRules = []endRule{
 	{"the file ends exactly at a checkpoint below the snapshot", false, func(o loneOffset) bool {
 		return o.isSnapshotOfIntactLog() && o.foundBy(fromHighWatermark, fromRecoveryPoint)
 	}},
+	// The shutdown has written the log end as the recovery point, so no snapshot of this log is above it.
 	{"the clean shutdown wrote a recovery point below the snapshot", false, func(o loneOffset) bool {
 		return o.isSnapshotOfIntactLog() && o.clean && o.offsets[fromRecoveryPoint] > 0
 	}},
@@ -138,11 +152,13 @@ func resolveLogEnd(in endOffsetInputs) endDecision {
 			d.end = offset
 		}
 	}
+	// The rest only explains the decision, for the log messages.
 	var basis []string
 	for i, offset := range in.offsets {
 		switch source := offsetSource(i); {
 		case offset > d.end:
-			d.rejected = append(d.rejected, rejection{source, loneOffset{&in, source, agreed}.rule().name})
+			rule := loneOffset{&in, source, agreed}.rule()
+			d.rejected = append(d.rejected, rejection{source, rule.name})
 		case offset > in.found && offset > 0:
 			basis = append(basis, fmt.Sprintf("%v %d", source, offset))
 		}
@@ -157,7 +173,10 @@ func (in *endOffsetInputs) agreement() int64 {
 	offsets := in.offsets
 	slices.SortFunc(offsets[:], func(a, b int64) int { return cmp.Compare(b, a) })
 	for i, offset := range offsets[1:] {
-		if offsets[i]-offset <= maxSegmentOffsets || in.found >= 0 && offset-in.found <= maxSegmentOffsets {
+		// Two sources that are corrupt independently are both too high, but far from each other and from the batches.
+		nearHigherSource := offsets[i]-offset <= maxSegmentOffsets
+		nearLastBatch := in.found >= 0 && offset-in.found <= maxSegmentOffsets
+		if nearHigherSource || nearLastBatch {
 			return offset
 		}
 	}

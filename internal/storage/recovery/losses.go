@@ -72,7 +72,9 @@ func (f *LossFile) Table() checkpoint.LossTable {
 		return checkpoint.LossTable{}
 	}
 	t := f.table
-	t.Lost, t.Unsynced, t.Skipped = slices.Clone(t.Lost), slices.Clone(t.Unsynced), slices.Clone(t.Skipped)
+	t.Lost = slices.Clone(t.Lost)
+	t.Unsynced = slices.Clone(t.Unsynced)
+	t.Skipped = slices.Clone(t.Skipped)
 	return t
 }
 
@@ -86,8 +88,12 @@ func (f *LossFile) Latest() checkpoint.Loss {
 
 // matches reports whether the file already has exactly the given content. Without ranges it must not exist.
 func (f *LossFile) matches(t checkpoint.LossTable) bool {
-	if empty := len(t.All()) == 0; f == nil || empty {
-		return f == nil && empty
+	empty := len(t.All()) == 0
+	if f == nil {
+		return empty
+	}
+	if empty {
+		return false // the file exists, and must be removed
 	}
 	return !f.corrupt && t.Equal(f.table)
 }

@@ -83,7 +83,9 @@ func (p *Plan) addFiles(kind Kind, files []string, reason string) {
 
 // addLogged adds an action that an operator must hear about.
 func (p *Plan) addLogged(severity Severity, a Action, reason, detail string) {
-	a.Severity, a.Reason, a.Detail = severity, reason, detail
+	a.Severity = severity
+	a.Reason = reason
+	a.Detail = detail
 	p.Actions = append(p.Actions, a)
 }
 
@@ -101,76 +103,105 @@ func NewPlan(f *Findings) *Plan {
 	case f.swap != nil:
 		p.planSwap(f.swap, f.dir)
 	case f.overflow != nil:
-		p.addLogged(Warning, onSegment(SplitSegment, f.overflow.base), "segment has offsets that do not fit its indexes and is split (KAFKA-6264)", "")
+		p.addLogged(Warning, onSegment(SplitSegment, f.overflow.base),
+			"segment has offsets that do not fit its indexes and is split (KAFKA-6264)", "")
 		p.Rescan = true
 	case f.holed != nil:
-		p.addLogged(Warning, onSegment(SplitAtHoles, f.holed.base), "segment has batches after a torn write and is split", "")
+		p.addLogged(Warning, onSegment(SplitAtHoles, f.holed.base),
+			"segment has batches after a torn write and is split", "")
 		p.Rescan = true
 	case f.hiddenAborts:
 		p.add(WriteRecorded, 0, "a transaction index lists aborts whose markers are in a gap")
 		p.Rescan = true
 	default:
-		x := f.extent()
-		lost := f.lostRanges(x)
-		p.planReports(f, x)
-		p.planEmptySegments(f.superseded, "the segment is empty, and a restored file has its offsets")
-		p.planLossFile(f, x, lost)
-		p.planEmptySegments(f.unwritten, "the segment is empty, and the unsynced records before it are lost")
-		p.planSegments(f, x)
-		p.planSnapshots(&f.snapshots)
-		bases := p.planLosses(f, x, lost)
-		p.planTransactions(f, bases, lost)
-		p.planCleanup(f, bases)
-		p.LogStart, p.End, p.RecoveryPoint = max(x.logStart, bases[0]), x.end, x.end
-		if o := f.options; o.Tiered {
-			stored := f.epochs.Entries()
-			if f.firstEpoch < 0 {
-				stored = nil // the scan has rebuilt them from the local batches, so they do not show the log start
-			}
-			p.LogStart = TieredLogStart(x.logStart, o.LogStartKnown, stored, p.LogStart)
-		}
-		if f.recoverFrom >= 0 && !(x.newActive && x.logStart == x.end) {
-			p.RecoveryPoint = min(f.recoveryPoint(), x.end)
-		}
+		p.planLoad(f)
 	}
 	return p
 }
 
-// planNewDirectory creates an empty log. Nothing is synced, so that creating many logs does not wait for the disk. If the partition
-// has had records, the next scan treats them like those of missing segments. A tiered log may have them in remote storage.
+// planLoad plans the recovery of a directory that the scan has read to the log end.
+func (p *Plan) planLoad(f *Findings) {
+	x := f.extent()
+	lost := f.lostRanges(x)
+	p.planReports(f, x)
+	// The next recovery recognizes a superseded segment only by its loss, so the segment goes before gregor-losses
+	// drops that. The names of unwritten segments show where a gap ends, so they go after gregor-losses has stored it.
+	p.planEmptySegments(f.superseded, "the segment is empty, and a restored file has its offsets")
+	p.planLossFile(f, x, lost)
+	p.planEmptySegments(f.unwritten, "the segment is empty, and the unsynced records before it are lost")
+	p.planSegments(f, x)
+	p.planSnapshots(&f.snapshots)
+	bases := p.planLosses(f, x, lost)
+	p.planTransactions(f, bases, lost)
+	p.planCleanup(f, bases)
+	p.LogStart = max(x.logStart, bases[0])
+	p.End = x.end
+	p.RecoveryPoint = x.end
+	if o := f.options; o.Tiered {
+		stored := f.epochs.Entries()
+		if f.firstEpoch < 0 {
+			stored = nil // the scan has rebuilt them from the local batches, so they do not show the log start
+		}
+		p.LogStart = TieredLogStart(x.logStart, o.LogStartKnown, stored, p.LogStart)
+	}
+	verifiedAfterCrash := f.recoverFrom >= 0
+	restartsEmpty := x.newActive && x.logStart == x.end
+	if verifiedAfterCrash && !restartsEmpty {
+		// The verified batches and their new indexes may be only in the page cache. With a higher recovery point, the
+		// next recovery would trust them after a power loss.
+		p.RecoveryPoint = min(f.recoveryPoint(), x.end)
+	}
+}
+
+// planNewDirectory creates an empty log. Nothing is synced, so that creating many logs does not wait for the disk. If
+// the partition has had records, the next scan treats them like those of missing segments. A tiered log may have them
+// in remote storage.
 func (p *Plan) planNewDirectory(d endDecision, o *Options) {
 	if d.end > 0 {
-		p.addLogged(Error, Action{Kind: CreateDir, Offset: d.end}, "partition directory is missing and its records are lost; the log continues after them", d.basis)
+		p.addLogged(Error, Action{Kind: CreateDir, Offset: d.end},
+			"partition directory is missing and its records are lost; the log continues after them", d.basis)
 	} else {
 		p.add(CreateDir, 0, "the partition is new")
 	}
 	if !o.Tiered && o.LogStart < d.end {
+		// The next scan records the loss. A log that simply started at its old end would look as it does after
+		// retention.
 		p.Rescan = true
 		return
 	}
-	p.LogStart, p.End, p.RecoveryPoint = min(o.LogStart, d.end), d.end, d.end
+	p.LogStart = min(o.LogStart, d.end)
+	p.End = d.end
+	p.RecoveryPoint = d.end
 	p.add(CreateSegment, d.end, "a log needs an active segment")
 }
 
 // planReports logs the problems that need no action of their own.
 func (p *Plan) planReports(f *Findings, x extent) {
 	for _, c := range f.corruptFiles {
-		p.addLogged(Error, Action{Kind: Report, Files: []string{c.name}}, "file is corrupt; the readable entries, if any, are used", c.err.Error())
+		p.addLogged(Error, Action{Kind: Report, Files: []string{c.name}},
+			"file is corrupt; the readable entries, if any, are used", c.err.Error())
 	}
 	for _, base := range f.strays {
-		p.addLogged(Warning, Action{Kind: Report, Offset: base}, "index files belong to no segment of the log and are removed", "")
+		p.addLogged(Warning, Action{Kind: Report, Offset: base},
+			"index files belong to no segment of the log and are removed", "")
 	}
 	for _, m := range f.missing {
-		if m.base < x.end || !f.mayBeUnsynced(m.base) {
+		// A power loss can take a new .log file and leave its indexes. That is part of a gap, and no error.
+		neverSynced := m.base >= x.end && f.mayBeUnsynced(m.base)
+		if !neverSynced {
 			p.addLogged(Error, onSegment(Report, m.base), "segment file is missing", "")
 		}
 	}
 	for _, r := range x.rejected {
-		p.addLogged(Error, Action{Kind: Report, Offset: f.end.offsets[r.source]}, "ignoring an offset that the log cannot have reached",
-			fmt.Sprintf("%v %d is above the log end %d: %s", r.source, f.end.offsets[r.source], x.end, r.rule))
+		offset := f.end.offsets[r.source]
+		p.addLogged(Error, Action{Kind: Report, Offset: offset}, "ignoring an offset that the log cannot have reached",
+			fmt.Sprintf("%v %d is above the log end %d: %s", r.source, offset, x.end, r.rule))
 	}
-	if len(f.segments) == 0 && len(f.missing) == 0 && x.end > 0 {
-		p.addLogged(Error, Action{Kind: Report, Offset: x.end}, "partition has no segments and its records are lost; the log continues after them", x.basis)
+	// Missing files whose names are known have been reported above.
+	noTraceOfSegments := len(f.segments) == 0 && len(f.missing) == 0
+	if noTraceOfSegments && x.end > 0 {
+		p.addLogged(Error, Action{Kind: Report, Offset: x.end},
+			"partition has no segments and its records are lost; the log continues after them", x.basis)
 	}
 }
 
@@ -178,7 +209,7 @@ func (p *Plan) planReports(f *Findings, x extent) {
 func (p *Plan) planSegments(f *Findings, x extent) {
 	for i, s := range f.segments {
 		switch {
-		case s.verified == nil:
+		case s.verified == nil: // its files were trusted, so nothing was rebuilt
 			continue
 		case s.verified.tornTail > 0:
 			p.addLogged(Warning, onSegment(TruncateTail, s.base), "truncating a torn write at the end of the log",
@@ -196,7 +227,8 @@ func (p *Plan) planSegments(f *Findings, x extent) {
 		p.addLogged(Error, onSegment(RenameAside, s.base), aside, s.why)
 	}
 	for _, s := range f.segments[x.kept:] {
-		p.addLogged(Error, onSegment(RenameAside, s.base), aside, "it has only corrupt bytes, and the log ends at its base offset")
+		p.addLogged(Error, onSegment(RenameAside, s.base), aside,
+			"it has only corrupt bytes, and the log ends at its base offset")
 	}
 	if len(f.foreign) > 0 || x.kept < len(f.segments) {
 		p.add(SyncDir, 0, "a renamed file must not come back after records were appended in its place")
@@ -208,7 +240,10 @@ func (p *Plan) planLossFile(f *Findings, x extent, lost losses) {
 	old := f.lossFile.Table()
 	t := checkpoint.LossTable{Lost: lost.entries(), Unclassified: old.Unclassified}
 	for _, gap := range f.unsyncedRanges(x).entries() {
+		// The start of a gap rises with the log start offset, so an old entry may begin earlier.
 		same := func(l checkpoint.Loss) bool { return l.First <= gap.First && l.End == gap.End }
+		// A skipped gap is pending again if the log ends before it, as after a crash during a truncation. Its entry
+		// would otherwise hide a later hole at the same offsets.
 		if gap.End <= x.end && slices.ContainsFunc(old.Skipped, same) {
 			t.Skipped = append(t.Skipped, gap)
 		} else {
@@ -216,12 +251,16 @@ func (p *Plan) planLossFile(f *Findings, x extent, lost losses) {
 		}
 	}
 	if !f.lossFile.matches(t) {
-		p.Actions = append(p.Actions, Action{Kind: WriteLosses, table: t, Reason: "later startups must tell these gaps from those of compaction"})
+		p.Actions = append(p.Actions, Action{
+			Kind:   WriteLosses,
+			Reason: "later startups must tell these gaps from those of compaction",
+			table:  t,
+		})
 	}
 }
 
-// planLosses quarantines the lost ranges, and creates the segments that delimit them. It returns the base offsets of the
-// log's segments afterwards.
+// planLosses quarantines the lost ranges, and creates the segments that delimit them. It returns the base offsets of
+// the log's segments afterwards.
 func (p *Plan) planLosses(f *Findings, x extent, lost losses) (bases []int64) {
 	if x.front >= 0 {
 		p.add(CreateSegment, x.front, "the first segment is missing, and the log still starts at its base offset")
@@ -235,8 +274,9 @@ func (p *Plan) planLosses(f *Findings, x extent, lost losses) (bases []int64) {
 			p.add(SyncSegment, s.base, "a later recovery may start after it")
 		}
 	}
+	lastIsRenamed := x.kept < len(f.segments)
 	switch {
-	case x.newActive || x.kept < len(f.segments):
+	case x.newActive || lastIsRenamed:
 		p.add(CreateSegment, x.end, "nothing may be appended directly after lost offsets or corrupt bytes")
 		p.add(SyncSegment, x.end, "its name is now a source of the log end")
 		bases = append(bases, x.end)
@@ -245,7 +285,12 @@ func (p *Plan) planLosses(f *Findings, x extent, lost losses) (bases []int64) {
 		bases = append(bases, x.end)
 	}
 	for _, l := range lost {
-		p.Actions = append(p.Actions, Action{Kind: QuarantineLoss, Offset: l.first, loss: l, Reason: "readers must not skip lost offsets silently"})
+		p.Actions = append(p.Actions, Action{
+			Kind:   QuarantineLoss,
+			Offset: l.first,
+			Reason: "readers must not skip lost offsets silently",
+			loss:   l,
+		})
 	}
 	return bases
 }
@@ -257,7 +302,7 @@ func (p *Plan) planTransactions(f *Findings, bases []int64, lost losses) {
 		p.add(TrimRecorded, 0, "a crash may have interrupted a truncation")
 	}
 	if f.recoverFrom < 0 {
-		return
+		return // the scan has verified no segment
 	}
 	for i, base := range bases {
 		end := int64(math.MaxInt64)
@@ -267,7 +312,8 @@ func (p *Plan) planTransactions(f *Findings, bases []int64, lost losses) {
 		k := f.search(base)
 		corrupt := k < len(f.segments) && f.segments[k].base == base && f.segments[k].corrupt
 		hasLoss := slices.ContainsFunc(lost, func(l loss) bool { return base <= l.first && l.first < end })
-		if end >= f.recoverFrom && (corrupt || hasLoss) { // includes the segment before the first verified one
+		reachesVerified := end >= f.recoverFrom // includes the segment before the first verified one
+		if reachesVerified && (corrupt || hasLoss) {
 			p.add(ResolveTxns, base, "the segment has corrupt or lost batches, which may include markers")
 		}
 	}
@@ -276,14 +322,19 @@ func (p *Plan) planTransactions(f *Findings, bases []int64, lost losses) {
 	}
 }
 
-// planCleanup removes leftover files. This comes last, because the next scan needs them if this recovery is interrupted.
+// planCleanup removes leftover files. This comes last, because the next scan needs them if this recovery is
+// interrupted.
 func (p *Plan) planCleanup(f *Findings, bases []int64) {
 	if len(f.dir.orphans) > 0 {
-		orphans := slices.DeleteFunc(slices.Clone(f.dir.orphans), func(name string) bool { return contains(bases, baseOf(name)) })
+		// A segment that this plan has created in place of a missing one now owns the index files with its name.
+		inUse := func(name string) bool { return contains(bases, baseOf(name)) }
+		orphans := slices.DeleteFunc(slices.Clone(f.dir.orphans), inUse)
 		p.addFiles(RemoveFiles, orphans, "index files have no .log file")
 		p.add(SyncDir, 0, "the indexes must be gone before the .deleted files that explain them")
 	}
-	if !f.options.Clean && f.original.halfDeleted() != math.MaxInt64 {
+	// A deletion that a crash has interrupted makes the scan verify segments below the recovery point.
+	crashedDuringDeletion := !f.options.Clean && f.original.halfDeleted() != math.MaxInt64
+	if crashedDuringDeletion {
 		const reason = "without the .deleted files, the next recovery would trust what was rebuilt here"
 		p.add(SyncSnapshots, 0, reason)
 		for _, s := range f.segments {

@@ -25,8 +25,9 @@ type Options struct {
 	// Replicated is true if another broker has a replica, from which a quarantined batch can be repaired.
 	Replicated bool
 
-	// SyncsInBackground is true if the recovery point can reach the end of a segment while that is still active. A roll then does
-	// not wait for the indexes, so they are on disk only once the recovery point is past the next segment's base offset.
+	// SyncsInBackground is true if the recovery point can reach the end of a segment while that is still active. A roll
+	// then does not wait for the indexes, so they are on disk only once the recovery point is past the next segment's
+	// base offset.
 	SyncsInBackground bool
 
 	// RecoveryPoint, HighWatermark and LogStart come from the checkpoints of the log directory. 0 means no entry.
@@ -83,9 +84,11 @@ func Run(o *Options) (*Result, error) {
 		if err != nil {
 			return nil, err
 		}
-		retired, created = append(retired, r.Retired...), created || f.dir == nil
+		retired = append(retired, r.Retired...)
+		created = created || f.dir == nil
 		if !p.Rescan {
-			r.Retired, r.Created = retired, created
+			r.Retired = retired
+			r.Created = created
 			return r, nil
 		}
 		previous = f

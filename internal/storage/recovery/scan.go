@@ -108,8 +108,10 @@ func Scan(o *Options, previous *Findings) (*Findings, error) {
 	}
 	original := dir
 	if previous != nil && previous.original != nil {
+		// An earlier plan has removed the leftover files, but they still explain why other files are missing.
 		original = previous.original
 	} else if len(dir.cleaned) > 0 || len(dir.swaps) > 0 {
+		// Until the swap is completed or undone, the .log files are not the segments of the log.
 		f := newFindings(o, dir, original)
 		f.swap, err = scanSwap(o, dir)
 		return f, err
@@ -117,6 +119,7 @@ func Scan(o *Options, previous *Findings) (*Findings, error) {
 	h := hints{flippedBase: math.MaxInt64}
 	for {
 		s := scanner{Findings: newFindings(o, dir, original), hints: &h}
+		// Without this, a full disk would make each scan ask for the same split again.
 		s.cannotSplit = previous != nil && previous.cannotSplit
 		if err = s.run(); err == nil && !s.retry {
 			return s.Findings, nil
@@ -129,10 +132,18 @@ func Scan(o *Options, previous *Findings) (*Findings, error) {
 }
 
 func newFindings(o *Options, dir, original *listing) *Findings {
-	offsets := endOffsets{fromRecoveryPoint: o.RecoveryPoint, fromHighWatermark: o.HighWatermark, fromLogStart: o.LogStart}
+	offsets := endOffsets{
+		fromRecoveryPoint: o.RecoveryPoint,
+		fromHighWatermark: o.HighWatermark,
+		fromLogStart:      o.LogStart,
+	}
 	return &Findings{
-		options: o, dir: dir, original: original, firstEpoch: -1, recoverFrom: -1,
-		end: endOffsetInputs{found: -1, clean: o.Clean && dir != nil, offsets: offsets},
+		options:     o,
+		dir:         dir,
+		original:    original,
+		firstEpoch:  -1,
+		recoverFrom: -1,
+		end:         endOffsetInputs{found: -1, clean: o.Clean && dir != nil, offsets: offsets},
 	}
 }
 
@@ -149,14 +160,17 @@ func (f *Findings) abandon() {
 // stopped reports whether the pass has ended before the log end.
 func (s *scanner) stopped() bool { return s.retry || s.overflow != nil || s.holed != nil }
 
+// run makes one pass. It leaves its results in s.Findings, unless it sets s.retry.
 func (s *scanner) run() error {
 	o := s.options
 	s.trusted = (&producer.Snapshots{FS: o.FS, Dir: o.Dir, Offsets: s.dir.snapshots}).ReadOnly()
-	s.end.offsets[fromSnapshot], s.end.offsets[fromSegment] = s.trusted.Latest(), s.hints.flippedEnd
+	s.end.offsets[fromSnapshot] = s.trusted.Latest()
+	s.end.offsets[fromSegment] = s.hints.flippedEnd // the offsets of a rejected last batch must not be used again
 	if !s.hints.badLogStart {
 		s.logStart = o.LogStart
 	}
-	for _, step := range []func() error{s.readSmallFiles, s.openSegments, s.findMissing, s.findShortened, s.findSuperseded} {
+	steps := []func() error{s.readSmallFiles, s.openSegments, s.findMissing, s.findShortened, s.findSuperseded}
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
 		}
@@ -165,6 +179,8 @@ func (s *scanner) run() error {
 	if len(s.segments) == 0 {
 		scan = s.scanWithoutSegments
 	} else if o.Clean && s.hints.flippedBase == math.MaxInt64 {
+		// A last batch with a corrupt header needs the other scan even after a clean shutdown, because only that one
+		// can quarantine a batch whose checksum is valid.
 		scan = s.scanAfterCleanShutdown
 	}
 	x, err := scan()
@@ -172,7 +188,9 @@ func (s *scanner) run() error {
 		return err
 	}
 	if s.logStart > x.end {
-		s.hints.badLogStart, s.retry = true, true
+		// The log start offset is corrupt, and this pass has relied on it for the losses and the producer state.
+		s.hints.badLogStart = true
+		s.retry = true
 		return nil
 	}
 	s.snapshots.trusted = s.trusted.Offsets
@@ -192,7 +210,9 @@ func (s *scanner) readSmallFiles() (err error) {
 	if s.epochs, err = epoch.Open(o.FS, o.Dir); tolerate(checkpoint.LeaderEpochs, err) != nil {
 		return err
 	}
-	if err == nil && s.epochs != nil && !s.epochs.Dirty() {
+	// Only an intact file may contradict the leader epoch of the last batch.
+	epochsAreIntact := err == nil && s.epochs != nil && !s.epochs.Dirty()
+	if epochsAreIntact {
 		s.storedEpochs = s.epochs.Entries()
 	}
 	if s.epochs == nil {
@@ -206,7 +226,7 @@ func (s *scanner) readSmallFiles() (err error) {
 		if tolerate(checkpoint.Losses, err) != nil {
 			return err
 		}
-		s.lossFile = &LossFile{table, err != nil}
+		s.lossFile = &LossFile{table: table, corrupt: err != nil}
 		s.end.offsets[fromLoss] = s.lossFile.Latest().End
 		for _, l := range table.Lost {
 			s.losses.add(l.First, l.End, ErrLost)
@@ -231,9 +251,10 @@ func (s *scanner) openSegments() error {
 		if err != nil {
 			return err
 		}
+		// The old index files can show that batches are lost, so no rebuild may replace them during the scan.
 		seg.HoldIndexFiles()
 		if !s.dir.has(base, segment.TxnIndexFile) {
-			seg.SetNoTxnIndex()
+			seg.SetNoTxnIndex() // saves a failed open
 		}
 		infos[i] = segmentInfo{base: base, Segment: seg}
 		s.segments = append(s.segments, &infos[i])
@@ -269,7 +290,9 @@ func (s *scanner) enableQuarantine(n int) {
 func (s *scanner) inputs(found int64, intact bool) endOffsetInputs {
 	in := s.end
 	in.found = found
-	in.intact = intact && !slices.ContainsFunc(s.missing, func(f missingFile) bool { return f.indexed && f.base >= found })
+	// The indexes of a later segment suggest that the log was longer, even if its last file ends with a whole batch.
+	followsBatches := func(f missingFile) bool { return f.indexed && f.base >= found }
+	in.intact = intact && !slices.ContainsFunc(s.missing, followsBatches)
 	if latest, ok := s.epochs.Latest(); ok {
 		in.offsets[fromEpoch] = latest.StartOffset
 	}
@@ -305,11 +328,14 @@ func (s *scanner) scanWithoutSegments() (x extent, err error) {
 	return x, s.replayProducers(nil, max(x.front, x.logStart), x.end)
 }
 
-// findSegmentEnds reads where the batches end in the segments that a loss or a gap overlaps. Only later offsets are lost.
+// findSegmentEnds reads where the batches end in the segments that a loss or a gap overlaps. Only later offsets are
+// lost.
 func (s *scanner) findSegmentEnds(x extent) (err error) {
 	s.enableQuarantine(len(s.segments))
 	for i, seg := range s.segments[:x.kept] {
-		if end := x.endOf(s.segments, i); x.losses.overlap(seg.base, end) || x.gaps.overlap(seg.base, end) {
+		end := x.endOf(s.segments, i)
+		// The other segments are not read, so that startup does not open every file of a healthy log.
+		if x.losses.overlap(seg.base, end) || x.gaps.overlap(seg.base, end) {
 			seg.EnableQuarantine(end)
 			if seg.end, err = seg.NextOffset(); err != nil {
 				return err

@@ -61,7 +61,7 @@ func (s *scanner) scanAfterCrash() (x extent, err error) {
 	newest := s.newestSnapshot()
 	s.dropSnapshots(func(offset int64) bool { return s.isStraySnapshot(offset, newest, x.end) }, snapshotStray)
 	if s.producers.End > s.newestSnapshot() {
-		s.rebuildSnapshot(&c.unverified)
+		s.rebuildSnapshot(&c.unverified) // a snapshot at the log end, as a shutdown would have left it
 	}
 	return x, nil
 }
@@ -70,6 +70,8 @@ func (s *scanner) scanAfterCrash() (x extent, err error) {
 func (s *scanner) firstUnverified() int {
 	offset := s.options.RecoveryPoint
 	if s.options.SyncsInBackground {
+		// The recovery point can reach the end of a segment before its indexes are on disk. If it equals a base offset,
+		// the segment before that is therefore verified too.
 		offset--
 	}
 	offset = min(offset, s.recoveryPoint())
@@ -78,22 +80,29 @@ func (s *scanner) firstUnverified() int {
 
 // begin loads the producer state at the start of segments[first], and finds where the segment before it ends.
 func (c *crashScan) begin(first int) (err error) {
-	o, base := c.options, c.segments[first].base
+	o := c.options
+	base := c.segments[first].base
 	c.recoverFrom = base
 	c.enableQuarantine(first)
 	c.unverified = c.trusted.ReadOnly()
+	// Later snapshots may describe batches that the crash has lost. The replay rebuilds them.
 	c.dropUnverifiedSnapshots(func(offset int64) bool { return offset > base })
 
-	before, oldest := handles(c.segments[:first]), c.segments[0].base
+	before := handles(c.segments[:first])
+	oldest := c.segments[0].base
 	v := producer.Verifier{Segments: before, Snapshots: &c.trusted, LogStart: c.logStart, Cutoff: o.Cutoff}
 	err = c.verifySnapshots(oldest, base, func(state *producer.State) (*producer.Mismatch, error) {
+		// This snapshot is old, so a transaction that it has as open may have been aborted and compacted since. The
+		// exceptions are those that an earlier pass has found to be still open at the log end; see findNeverBegun.
 		return v.Check(state, func(offset int64) bool { return !c.hints.neverBegun[offset] })
 	})
 	if err == nil {
 		err = c.replayProducers(before, oldest, base)
 	}
 	c.unverified.Offsets = slices.DeleteFunc(c.unverified.Offsets, func(offset int64) bool {
-		return offset < base || offset == base && c.trusted.Latest() != base
+		// snapshotAt keeps a file at base as it is, so one that the steps above have dropped must not remain here.
+		droppedAtBase := offset == base && c.trusted.Latest() != base
+		return offset < base || droppedAtBase
 	})
 	c.found = base
 	if err == nil && first > 0 {
@@ -109,6 +118,7 @@ func (c *crashScan) readSegments(i int) (n int, err error) {
 	defer c.progress.end()
 	for ; i < len(c.segments); i++ {
 		seg := c.segments[i]
+		// Offsets are missing before this segment. It may be a stray file, or follow a loss, a gap or compaction.
 		if i > 0 && seg.base > c.found {
 			if ok, err := c.continuesAt(i, c.found, false); !ok || err != nil {
 				return i, err
@@ -119,6 +129,7 @@ func (c *crashScan) readSegments(i int) (n int, err error) {
 		}
 		err := c.readSegment(i)
 		if errors.Is(err, segment.ErrOffsetOverflow) {
+			// The segment must be split, and the scan then starts again. The same applies to holes, below.
 			c.overflow = seg
 			return i, nil
 		}
@@ -143,6 +154,7 @@ func (c *crashScan) continuesAt(i int, found int64, corrupt bool) (bool, error) 
 		}
 	}
 	base := c.segments[i].base
+	// The log then ends at its last batch, so that a follower can fetch the missing records again.
 	lacksOnlyUnsynced := !corrupt && c.isUnsyncedTail(max(found, c.logStart), base)
 	return !lacksOnlyUnsynced && c.reaches(base, found, c.intact && !corrupt), nil
 }
@@ -152,20 +164,25 @@ func (c *crashScan) readGap(previous *segmentInfo, base int64) error {
 	// Above the recovery point, a gap is data that had not reached the disk when later segments had. That does not hold
 	// for a compacted log, nor for a gap so large that it made a roll or a split start the segment at a later offset.
 	torn := previous.verified != nil && previous.verified.tornTail > 0
-	unwritten := !c.options.Compact && base > c.recoveryPoint() && base-previous.base <= maxSegmentOffsets
+	fitsInSegment := base-previous.base <= maxSegmentOffsets
+	unwritten := !c.options.Compact && base > c.recoveryPoint() && fitsInSegment
 	if torn || unwritten {
 		c.lose(c.found, base, ErrLost)
 	}
 	previous.EnableQuarantine(base)
 	d, lost, err := c.lostEnd(previous, base)
+	// An index shows that batches are missing. They are only a gap if they had not been synced and are no known loss.
 	if lost && c.mayBeUnsynced(c.found) && !c.losses.overlap(c.found, base) {
 		c.gaps.add(c.found, base, d.Err)
-		previous.verified.lostEnd, lost = nil, false
+		previous.verified.lostEnd = nil
+		lost = false
 	}
 	if c.gaps.overlap(c.found, base) {
+		// A gap is not quarantined, so nothing else would notice that it held the marker of an open transaction.
 		c.findHiddenAborts(c.found, base)
 	}
 	if err == nil && lost && d.End > c.producers.End {
+		// The lost batches may include markers, and the producer state has not passed them yet.
 		previous.corrupt = true
 		err = c.applyCorruptRange(previous, d)
 	}
@@ -179,11 +196,14 @@ func (c *crashScan) readGap(previous *segmentInfo, base int64) error {
 // read, only the transaction index counts here, because readSegment has checked the other two.
 func (c *crashScan) lostEnd(s *segmentInfo, base int64) (d segment.Damage, lost bool, err error) {
 	if v := s.verified; v != nil {
-		v.lostEnd = slices.DeleteFunc(slices.Clone(v.stored), func(a segment.AbortedTxn) bool { return a.LastOffset < c.found || a.LastOffset >= base })
-		return segment.Damage{Position: s.Size(), First: c.found, End: base, Err: segment.ErrEndLost}, len(v.lostEnd) > 0, nil
+		outsideGap := func(a segment.AbortedTxn) bool { return a.LastOffset < c.found || a.LastOffset >= base }
+		v.lostEnd = slices.DeleteFunc(slices.Clone(v.stored), outsideGap)
+		d = segment.Damage{Position: s.Size(), First: c.found, End: base, Err: segment.ErrEndLost}
+		return d, len(v.lostEnd) > 0, nil
 	}
 	d, lost, err = s.LostEnd()
-	if list := s.CorruptRanges(); len(list) > 0 && errors.Is(list[len(list)-1].Err, segment.ErrEndLost) { // already quarantined
+	// LostEnd does not return a range that is already quarantined.
+	if list := s.CorruptRanges(); len(list) > 0 && errors.Is(list[len(list)-1].Err, segment.ErrEndLost) {
 		return list[len(list)-1], true, err
 	}
 	return d, lost, err
@@ -196,7 +216,7 @@ func (c *crashScan) applyCorruptRange(s *segmentInfo, d segment.Damage) error {
 	}
 	var stored []segment.AbortedTxn
 	if s.verified != nil {
-		stored = s.verified.stored
+		stored = s.verified.stored // the old transaction index knows the ABORT markers that the range has held
 	}
 	t, ended, err := c.producers.ApplyCorruptRange(s.Segment, d, stored)
 	if ended {
@@ -214,7 +234,8 @@ func (s *scanner) findNeverBegun(lost losses) error {
 		if segment.Floor(segments, t.FirstOffset) < 0 || s.hints.neverBegun[t.FirstOffset] {
 			continue // its start was deleted, or an earlier pass has dealt with it
 		}
-		ok, err := producer.MayBegin(segments, t.ProducerID, t.FirstOffset, func(offset int64) bool { return lost.overlap(offset, offset+1) })
+		isLost := func(offset int64) bool { return lost.overlap(offset, offset+1) }
+		ok, err := producer.MayBegin(segments, t.ProducerID, t.FirstOffset, isLost)
 		if err != nil {
 			return err
 		}
@@ -222,7 +243,8 @@ func (s *scanner) findNeverBegun(lost losses) error {
 			if s.hints.neverBegun == nil {
 				s.hints.neverBegun = map[int64]bool{}
 			}
-			s.hints.neverBegun[t.FirstOffset], s.retry = true, true
+			s.hints.neverBegun[t.FirstOffset] = true
+			s.retry = true
 		}
 	}
 	return nil
@@ -233,18 +255,19 @@ func (s *scanner) findNeverBegun(lost losses) error {
 // not count as duplicates. A log whose records were all deleted starts without producers.
 func (c *crashScan) restoreProducers(x extent) error {
 	if !x.newActive {
-		return nil
+		return nil // the log ends where the replay has ended
 	}
 	if x.logStart == x.end {
 		c.producers = producer.NewState(x.end)
 		return nil
 	}
 	c.producers.End = x.end
-	if c.options.RecoveryPoint < x.end || !contains(c.unverified.Offsets, x.end) {
+	lostWereSynced := c.options.RecoveryPoint >= x.end
+	if !lostWereSynced || !contains(c.unverified.Offsets, x.end) {
 		return nil
 	}
 	state, err := c.unverified.Read(x.end)
-	if state != nil {
+	if state != nil { // nil for a corrupt file, in which case the replayed state stays
 		c.producers = state
 	}
 	return err

@@ -41,8 +41,13 @@ func (s *scanner) findMissing() error {
 			continue
 		}
 		s.missing = append(s.missing, f)
-		s.losses.add(max(f.base, s.logStart), s.nextBase(f.base), fmt.Errorf("%w: %s is missing", ErrLost, s.logPath(f.base)))
-		if f.indexed || s.end.offsets[fromSnapshot] == f.base { // as a roll leaves it
+		// Records below the log start offset were deleted, and are no loss.
+		cause := fmt.Errorf("%w: %s is missing", ErrLost, s.logPath(f.base))
+		s.losses.add(max(f.base, s.logStart), s.nextBase(f.base), cause)
+		// A roll leaves both indexes and a snapshot. A single index could be a stray file, and must not raise the log
+		// end.
+		leftByRoll := f.indexed || s.end.offsets[fromSnapshot] == f.base
+		if leftByRoll {
 			s.end.offsets[fromSegment] = max(s.end.offsets[fromSegment], f.base)
 		}
 	}
@@ -52,8 +57,10 @@ func (s *scanner) findMissing() error {
 // listMissing lists the segments that have indexes, or existed at the clean shutdown, but have no .log file. A crash
 // during compaction also leaves such indexes, but never for the last segment, which is not compacted.
 func (s *scanner) listMissing() {
-	o, lastBase := s.options, int64(-1)
-	if n := len(s.segments); n > 0 && !o.Clean && o.Compact {
+	o := s.options
+	lastBase := int64(-1) // indexes up to this base offset do not show a missing segment
+	mayHaveCrashedInCompaction := !o.Clean && o.Compact
+	if n := len(s.segments); n > 0 && mayHaveCrashedInCompaction {
 		lastBase = s.segments[n-1].base
 	}
 	var bases []int64
@@ -70,11 +77,16 @@ func (s *scanner) listMissing() {
 	slices.Sort(bases)
 	for _, base := range slices.Compact(bases) {
 		_, certain := o.SizesAtShutdown[base]
-		// The .deleted files of a segment that existed at the shutdown are those that compaction had replaced.
-		existed := certain || o.Clean && s.original.wasReplaced(base)
-		if dir := s.original; !dir.inTransition(base) || existed && len(dir.swaps) == 0 {
-			s.missing = append(s.missing, missingFile{base, certain, dir.has(base, segment.IndexFile) && dir.has(base, segment.TimeIndexFile)})
+		dir := s.original
+		// Leftover files normally explain why a .log file is gone. But the .deleted files of a segment that existed at
+		// the shutdown are those that compaction had replaced, and explain nothing.
+		existed := certain || o.Clean && dir.wasReplaced(base)
+		leftoversAreUnrelated := existed && len(dir.swaps) == 0
+		if dir.inTransition(base) && !leftoversAreUnrelated {
+			continue
 		}
+		indexed := dir.has(base, segment.IndexFile) && dir.has(base, segment.TimeIndexFile)
+		s.missing = append(s.missing, missingFile{base: base, certain: certain, indexed: indexed})
 	}
 }
 
@@ -84,14 +96,17 @@ func (s *scanner) listMissing() {
 func (s *scanner) findCopies() error {
 	kept := make([]*segmentInfo, 0, len(s.segments))
 	for i, seg := range s.segments {
-		unindexed, below := s.original.lacksIndex(seg.base), 0
-		if seg.Size() > 0 && (unindexed || i == len(s.segments)-1) {
+		unindexed := s.original.lacksIndex(seg.base)
+		isLast := i == len(s.segments)-1
+		below := 0 // how many of its first two batches are below its base offset
+		if seg.Size() > 0 && (unindexed || isLast) {
 			var err error
 			if below, err = seg.FirstBelowBase(); err != nil {
 				return err
 			}
 		}
-		if below == 0 || below == 1 && !unindexed {
+		mayBeBitFlip := below == 1 && !unindexed
+		if below == 0 || mayBeBitFlip {
 			kept = append(kept, seg)
 			continue
 		}
@@ -99,7 +114,8 @@ func (s *scanner) findCopies() error {
 		if err != nil {
 			return err
 		}
-		s.foreign = append(s.foreign, foreignFile{seg, "its first batch is below its base offset, so it is a copy of another segment"})
+		const why = "its first batch is below its base offset, so it is a copy of another segment"
+		s.foreign = append(s.foreign, foreignFile{seg, why})
 		if !unindexed && offsets+times > 0 { // the indexes are those of a file that it overwrote
 			s.missing = append(s.missing, missingFile{base: seg.base, certain: true, indexed: true})
 		}
@@ -112,12 +128,14 @@ func (s *scanner) findCopies() error {
 // has batches beyond their base offset. In a compacted log, one index without the other proves nothing either.
 func (s *scanner) isStray(f missingFile) (bool, error) {
 	i := s.search(f.base)
-	if f.certain || i == 0 {
+	if f.certain || i == 0 { // the file is known to have existed, or no previous segment can contradict it
 		return false, nil
 	}
 	end, err := s.segments[i-1].NextOffset()
+	// Before Kafka 0.10.1, every segment had only one index.
 	lone := !f.indexed && s.options.Compact && s.original.usesTimeIndexes()
-	return lone || err == nil && end > f.base, segment.IgnoreCorrupt(err)
+	insidePrevious := err == nil && end > f.base
+	return lone || insidePrevious, segment.IgnoreCorrupt(err)
 }
 
 // findShortened adds a loss for each sealed segment that is smaller than at the clean shutdown, or is empty although
@@ -125,7 +143,9 @@ func (s *scanner) isStray(f missingFile) (bool, error) {
 func (s *scanner) findShortened() error {
 	for _, seg := range s.segments[:max(0, len(s.segments)-1)] {
 		if had := s.options.SizesAtShutdown[seg.base]; seg.Size() < had {
-			cause := fmt.Errorf("%w: %s has %d bytes but had %d at shutdown", segment.ErrEndLost, s.logPath(seg.base), seg.Size(), had)
+			cause := fmt.Errorf("%w: %s has %d bytes but had %d at shutdown",
+				segment.ErrEndLost, s.logPath(seg.base), seg.Size(), had)
+			// The loss covers the whole segment here. lostRanges keeps only the part after its last batch.
 			s.losses.add(seg.base, s.nextBase(seg.base), cause)
 		}
 		if seg.Size() > 0 {
@@ -149,7 +169,8 @@ func (f *Findings) logPath(base int64) string { return filepath.Join(f.options.D
 
 // search returns the position of the first segment whose base offset is at least offset.
 func (f *Findings) search(offset int64) int {
-	i, _ := slices.BinarySearchFunc(f.segments, offset, func(s *segmentInfo, offset int64) int { return cmp.Compare(s.base, offset) })
+	compare := func(s *segmentInfo, offset int64) int { return cmp.Compare(s.base, offset) }
+	i, _ := slices.BinarySearchFunc(f.segments, offset, compare)
 	return i
 }
 

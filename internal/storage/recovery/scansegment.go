@@ -23,13 +23,16 @@ type segmentScan struct {
 // readSegment verifies segments[i], rebuilds its indexes in memory, and applies its batches to the producer state and
 // the leader epochs.
 func (c *crashScan) readSegment(i int) (err error) {
-	seg, v := c.segments[i], &verifiedSegment{fileSize: c.segments[i].Size()}
+	seg := c.segments[i]
+	v := &verifiedSegment{fileSize: seg.Size()}
 	s := segmentScan{crashScan: c, seg: seg, i: i, isLast: i+1 == len(c.segments), size: seg.Size()}
 	s.hasLastBatch = i == c.lastWithBytes()
-	seg.verified, c.found = v, max(c.found, seg.base)
+	seg.verified = v
+	c.found = max(c.found, seg.base)
 	if err := c.snapshotAt(seg.base); err != nil {
 		return err
 	}
+	// The old transaction index may be the only record of ABORT markers that are corrupt or lost.
 	if v.stored, _, err = seg.StoredAborted(); err != nil {
 		return err
 	}
@@ -37,18 +40,22 @@ func (c *crashScan) readSegment(i int) (err error) {
 	if !s.isLast {
 		nextBase = c.segments[i+1].base
 	}
+	// A batch at or above the limit counts as corrupt, which is how a last batch with a corrupt header is rejected.
 	limit := min(nextBase, c.hints.flippedBase)
 	c.unsyncedEnd = s.isLast && c.options.Durable // a roll syncs the earlier segments of such a log
 	if v.pending, err = seg.BeginRecovery(s.visit, limit, s.keepTail, s.startsTornTail); err != nil {
 		return err
 	}
 	if s.hasLastBatch && c.hints.flippedBase != math.MaxInt64 {
+		// Its checksum is valid, so a later verification would lift the quarantine, and a repair would copy the header.
 		seg.PinLastRange()
 	}
 	if err := s.finish(nextBase); err != nil {
 		return err
 	}
-	v.end, v.tornTail, v.open = c.found, v.pending.Cut, c.producers.OpenTxns()
+	v.end = c.found
+	v.tornTail = v.pending.Cut
+	v.open = c.producers.OpenTxns()
 	c.intact = !s.short && seg.Size() > 0
 	c.progress.endSegment(s.size)
 	return nil
@@ -66,6 +73,8 @@ func (c *crashScan) snapshotAt(base int64) error {
 		// The state comes from this file, which may be the only record of deleted batches. A rewrite could tear it.
 		c.snapshots.rebuilt = append(c.snapshots.rebuilt, rebuiltSnapshot{offset: base})
 	case base > 0 && c.producers.End == base:
+		// A roll leaves a snapshot at each base offset but 0. A state that has passed base does not describe that
+		// offset.
 		c.rebuildSnapshot(&c.unverified)
 	}
 	return nil
@@ -73,23 +82,33 @@ func (c *crashScan) snapshotAt(base int64) error {
 
 // visit processes a valid batch, and the corrupt range before it if there is one.
 func (s *segmentScan) visit(at segment.Located) error {
-	b, gap := at.Batch, at.Position-s.next
+	b := at.Batch
+	corruptBytes := at.Position - s.next // directly before b
 	s.next = at.Position + int64(b.Size())
-	endsLog := s.isLast && s.next == s.size
-	if s.hasLastBatch && s.next == s.size && s.hints.flippedBase == math.MaxInt64 {
-		if err := s.checkLastBatch(b, gap > 0); err != nil || s.retry {
+	endsFile := s.next == s.size
+	endsLog := s.isLast && endsFile
+	// A rejection restarts the scan, so it is made only once.
+	alreadyRejected := s.hints.flippedBase != math.MaxInt64
+	if s.hasLastBatch && endsFile && !alreadyRejected {
+		if err := s.checkLastBatch(b, corruptBytes > 0); err != nil || s.retry {
 			return err
 		}
 	}
 	s.previous = epochAt(b)
 	s.hasGaps = s.hasGaps || b.BaseOffset() > s.found
-	if gap > 0 {
-		d := segment.Damage{Position: at.Position - gap, Size: gap, First: s.found, End: b.BaseOffset()}
+	if corruptBytes > 0 {
+		d := segment.Damage{
+			Position: at.Position - corruptBytes,
+			Size:     corruptBytes,
+			First:    s.found,
+			End:      b.BaseOffset(),
+		}
 		if err := s.applyCorruptRange(s.seg, d); err != nil {
 			return err
 		}
 	}
 	s.epochs.Recover(b)
+	// The producer state already includes the batches below its end.
 	if b.ProducerID() >= 0 && b.LastOffset() >= s.producers.End {
 		if err := s.applyBatch(at); err != nil {
 			return err
@@ -107,7 +126,8 @@ func (s *segmentScan) visit(at segment.Located) error {
 
 // applyBatch applies a batch with a producer ID to the producer state and to the transaction index in memory.
 func (s *segmentScan) applyBatch(at segment.Located) (err error) {
-	t, ended := s.producers.Apply(at.Batch, segment.Place{Offset: at.Batch.BaseOffset(), Segment: s.seg.Segment, Position: at.Position})
+	place := segment.Place{Offset: at.Batch.BaseOffset(), Segment: s.seg.Segment, Position: at.Position}
+	t, ended := s.producers.Apply(at.Batch, place)
 	if !ended {
 		return nil
 	}
@@ -117,7 +137,8 @@ func (s *segmentScan) applyBatch(at segment.Located) (err error) {
 		err = s.seg.AppendAborted(a)
 	}
 	if t.FirstOffset < s.seg.base {
-		s.seg.verified.closed = append(s.seg.verified.closed, segment.OpenTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
+		closed := segment.OpenTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset}
+		s.seg.verified.closed = append(s.seg.verified.closed, closed)
 	}
 	s.producers.Complete(t)
 	return err
@@ -139,12 +160,14 @@ func (s *segmentScan) checkIndexesEnd() error {
 // batch if its producer retries it and another replica has the first copy.
 func (s *segmentScan) startsTornTail(d segment.Damage) (bool, error) {
 	if !s.unsyncedEnd {
+		// In any other segment, valid batches after the range may have been acknowledged, and must stay.
 		return false, s.findUnwritten(d)
 	}
 	unwritten, err := s.seg.LooksUnwritten(d, segment.AssumeFlipped)
 	if err != nil {
 		return false, err
 	}
+	// A source that shows a later offset means that the range had been synced, so it is corrupt and not torn.
 	if unwritten && resolveLogEnd(s.inputs(d.First, false)).end <= d.First {
 		s.short = true
 		return true, nil
@@ -161,13 +184,14 @@ func (s *segmentScan) startsTornTail(d segment.Damage) (bool, error) {
 func (s *segmentScan) keepTail(first int64) (end int64, keep bool, err error) {
 	s.short = true
 	if s.seg.verified.unwrittenTail {
-		return first, false, nil
+		return first, false, nil // a power loss has interrupted the write; see findUnwritten
 	}
 	if !s.isLast {
 		keep, err = s.continuesAt(s.i+1, first, true)
 		return s.segments[s.i+1].base, keep, err
 	}
 	end = resolveLogEnd(s.inputs(first, false)).end
+	// Records below the log start offset were deleted, so they are no reason to keep the bytes.
 	s.corruptTail = end > max(first, s.logStart)
 	return end, s.corruptTail, nil
 }
@@ -176,7 +200,7 @@ func (s *segmentScan) keepTail(first int64) (end int64, keep bool, err error) {
 func (s *segmentScan) finish(nextBase int64) error {
 	for _, d := range s.seg.CorruptRanges() {
 		s.found = max(s.found, d.End)
-		if d.Position >= s.next {
+		if d.Position >= s.next { // visit has applied the ranges that precede a valid batch
 			if err := s.applyCorruptRange(s.seg, d); err != nil {
 				return err
 			}
@@ -186,9 +210,11 @@ func (s *segmentScan) finish(nextBase int64) error {
 	if s.isLast { // see findCleanEnd for why the indexes of the last segment prove nothing
 		return nil
 	}
+	// A file that was truncated between two batches looks compacted, unless its old indexes show more.
 	end, err := s.seg.IndexedEnd(s.found, nextBase)
 	if end > 0 {
-		s.lose(s.found, nextBase, fmt.Errorf("%w: the indexes have entries up to offset %d", segment.ErrEndLost, end))
+		cause := fmt.Errorf("%w: the indexes have entries up to offset %d", segment.ErrEndLost, end)
+		s.lose(s.found, nextBase, cause)
 	}
 	return err
 }

@@ -59,7 +59,8 @@ func (s *scanner) isStraySnapshot(offset, newest, end int64) bool {
 	i := s.search(offset)
 	atBase := i < len(s.segments) && s.segments[i].base == offset
 	fromShutdown := offset == newest && i >= len(s.segments)
-	return offset > end || !atBase && !fromShutdown
+	belongsToSegment := atBase || fromShutdown
+	return offset > end || !belongsToSegment
 }
 
 // newestSnapshot returns the offset of the newest trusted or rebuilt snapshot, or -1.
@@ -72,7 +73,9 @@ func (s *scanner) newestSnapshot() int64 {
 
 // verifySnapshots drops the newest snapshot in [oldest, end] for as long as check finds a mismatch in it. An
 // older snapshot and the batches after it give the same state.
-func (s *scanner) verifySnapshots(oldest, end int64, check func(*producer.State) (*producer.Mismatch, error)) error {
+func (s *scanner) verifySnapshots(
+	oldest, end int64, check func(*producer.State) (*producer.Mismatch, error),
+) error {
 	for offset := s.trusted.Newest(oldest, end); offset >= 0; offset = s.trusted.Newest(oldest, end) {
 		state, err := s.trusted.Read(offset)
 		if err != nil || state == nil {
@@ -94,8 +97,9 @@ func (s *scanner) verifySnapshots(oldest, end int64, check func(*producer.State)
 
 // replayProducers loads the producer state at end from the trusted snapshots and the segments.
 func (s *scanner) replayProducers(segments []*segment.Segment, oldest, end int64) (err error) {
-	readable := s.trusted.ReadOnly()
-	if s.producers, err = producer.Replay(&readable, segments, s.recorded.List(), oldest, end, s.options.Cutoff); err != nil {
+	readable := s.trusted.ReadOnly() // Replay drops the corrupt snapshots from this copy
+	s.producers, err = producer.Replay(&readable, segments, s.recorded.List(), oldest, end, s.options.Cutoff)
+	if err != nil {
 		return fmt.Errorf("%v: %w", s.options.Partition, err)
 	}
 	s.dropSnapshots(func(offset int64) bool { return !contains(readable.Offsets, offset) }, snapshotCorrupt)
@@ -120,17 +124,21 @@ func (p *Plan) planSnapshots(f *snapshotFindings) {
 		switch d.reason {
 		case snapshotUnverified:
 			if slices.ContainsFunc(f.rebuilt, func(r rebuiltSnapshot) bool { return r.offset == d.offset }) {
-				continue
+				continue // the file is kept or rewritten below
 			}
-			a.Reason, sync = "producer snapshot may describe batches that were lost", true
+			a.Reason = "producer snapshot may describe batches that were lost"
+			sync = true
 		case snapshotStray:
 			a.Reason = "producer snapshot belongs to no segment"
 		case snapshotCorrupt:
 			a.Reason = "producer snapshot is corrupt"
 		case snapshotIncomplete:
-			a.Reason, a.Detail = "producer snapshot lacks a producer that may have expired; the producer state is rebuilt from the batches", d.detail
+			a.Reason = "producer snapshot lacks a producer that may have expired; the producer state is rebuilt from the batches"
+			a.Detail = d.detail
 		case snapshotContradicted:
-			a.Reason, a.Detail, a.Severity = "producer snapshot does not match the log; the producer state is rebuilt from the batches", d.detail, Error
+			a.Reason = "producer snapshot does not match the log; the producer state is rebuilt from the batches"
+			a.Detail = d.detail
+			a.Severity = Error
 		}
 		a.Files = []string{producer.SnapshotName(d.offset)}
 		p.Actions = append(p.Actions, a)

@@ -17,13 +17,19 @@ func (a *applier) split(s *segment.Segment) error {
 		return err
 	}
 	if lost := s.Size() - sp.copied; lost > 0 {
-		a.Logger.Warn("split dropped the data after the first invalid batch", "partition", a.Partition, "segment", s.BaseOffset(), "bytes", lost)
+		a.Logger.Warn("split dropped the data after the first invalid batch",
+			"partition", a.Partition,
+			"segment", s.BaseOffset(),
+			"bytes", lost)
 	}
+	// The first part is renamed last. Until then, its .cleaned name tells a recovery that the .swap files are
+	// incomplete.
 	for _, p := range slices.Backward(sp.parts) {
 		if err := a.renameDurably(p, segment.CleanedSuffix, segment.SwapSuffix); err != nil {
 			return err
 		}
 	}
+	// From here on, a recovery completes the swap, so the old segment can go.
 	if err := a.renameDurably(s, "", segment.DeletedSuffix); err != nil {
 		return err
 	}
@@ -62,6 +68,7 @@ func (sp *splitter) copy(s *segment.Segment) error {
 		return err
 	}
 	for at, err := range s.Batches(0, s.Size()) {
+		// Offsets must increase, and no checksum covers them.
 		invalid := err == nil && (at.Batch.Verify() != nil || at.Batch.LastOffset() <= sp.last)
 		if errors.Is(err, record.ErrCorrupt) || invalid {
 			break
@@ -74,11 +81,13 @@ func (sp *splitter) copy(s *segment.Segment) error {
 		}
 	}
 	if len(sp.parts) == 0 {
+		// A swap needs at least one part, even if no batch was valid.
 		if err := sp.begin(sp.base); err != nil {
 			return err
 		}
 	}
 	for _, p := range sp.parts {
+		// Retention can depend on the modification time, so the parts keep that of the old file.
 		if err := errors.Join(p.Seal(), p.Flush(), p.SetModTime(modified)); err != nil {
 			return err
 		}
@@ -100,10 +109,11 @@ func (sp *splitter) add(b record.Batch) error {
 	if n := len(sp.parts); n > 0 {
 		base = sp.parts[n-1].BaseOffset()
 	}
-	if fits := b.LastOffset()-base <= maxSegmentOffsets; len(sp.parts) == 0 || !fits {
-		if !fits {
-			base = b.BaseOffset()
-		}
+	fits := b.LastOffset()-base <= maxSegmentOffsets // an index stores offsets relative to the base, in 32 bits
+	if !fits {
+		base = b.BaseOffset()
+	}
+	if len(sp.parts) == 0 || !fits {
 		if err := sp.begin(base); err != nil {
 			return err
 		}

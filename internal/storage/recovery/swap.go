@@ -29,6 +29,7 @@ func scanSwap(o *Options, dir *listing) (*interruptedSwap, error) {
 	}
 	s := &interruptedSwap{first: math.MaxInt64, end: -1}
 	for _, name := range dir.swaps {
+		// The output is renamed to .swap from the highest base offset down, so a lower .cleaned file is a part of it.
 		if offset, ok := checkpoint.LeadingOffset(name); ok && offset >= firstCleaned {
 			s.incomplete = append(s.incomplete, name)
 			continue
@@ -39,7 +40,8 @@ func scanSwap(o *Options, dir *listing) (*interruptedSwap, error) {
 			if err != nil {
 				return nil, err
 			}
-			s.first, s.end = min(s.first, base), max(s.end, end)
+			s.first = min(s.first, base)
+			s.end = max(s.end, end)
 		}
 	}
 	return s, nil
@@ -48,7 +50,12 @@ func scanSwap(o *Options, dir *listing) (*interruptedSwap, error) {
 // endOfSwap returns the offset after the last batch of a .swap segment.
 func endOfSwap(o *Options, base int64) (int64, error) {
 	caches := segment.NewCaches() // private, because the segment is closed at once
-	s, err := segment.Open(o.FS, o.Dir, base, segment.Config{Suffix: segment.SwapSuffix, ReadOnly: true, Files: caches.Files, Indexes: caches.Indexes})
+	s, err := segment.Open(o.FS, o.Dir, base, segment.Config{
+		Suffix:   segment.SwapSuffix,
+		ReadOnly: true,
+		Files:    caches.Files,
+		Indexes:  caches.Indexes,
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -60,11 +67,13 @@ func endOfSwap(o *Options, base int64) (int64, error) {
 func (p *Plan) planSwap(s *interruptedSwap, dir *listing) {
 	replaced := slices.DeleteFunc(slices.Clone(dir.names), func(name string) bool {
 		base, _, suffix, ok := segment.ParseName(name)
+		isSegmentFile := ok && suffix == ""
 		inRange := base >= s.first && base < s.end
-		return !ok || suffix != "" || !inRange
+		return !isSegmentFile || !inRange
 	})
 	// The .swap files go first, because only the .cleaned files mark them as incomplete.
-	p.addFiles(RemoveFiles, slices.Concat(s.incomplete, dir.cleaned), "the output of an interrupted compaction or split is incomplete")
+	p.addFiles(RemoveFiles, slices.Concat(s.incomplete, dir.cleaned),
+		"the output of an interrupted compaction or split is incomplete")
 	p.addFiles(RemoveFiles, replaced, "complete .swap files replace these segments")
 	p.add(SyncDir, 0, "an index that outlived its .log file would report that file as lost")
 	p.addFiles(FinishSwap, s.complete, "the output of an interrupted compaction or split is complete")

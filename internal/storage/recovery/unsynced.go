@@ -25,11 +25,14 @@ func (f *Findings) mayBeUnsynced(offset int64) bool {
 
 // isUnsyncedTail reports whether the offsets [first, end), which no batch follows, are a gap.
 func (f *Findings) isUnsyncedTail(first, end int64) bool {
-	return first < end && f.mayBeUnsynced(first) && f.lossFile.Latest().End <= first
+	// A loss that an earlier startup has stored concerns synced records, and must not become a gap.
+	afterKnownLosses := f.lossFile.Latest().End <= first
+	return first < end && f.mayBeUnsynced(first) && afterKnownLosses
 }
 
 // lose records that the offsets [first, end) are missing at the end of a segment.
 func (s *scanner) lose(first, end int64, cause error) {
+	// A known loss must not become a gap, which consumers would skip without an error.
 	if s.mayBeUnsynced(first) && !s.losses.overlap(first, end) {
 		s.gaps.add(first, end, cause)
 	} else {
@@ -40,7 +43,11 @@ func (s *scanner) lose(first, end int64, cause error) {
 // findUnwritten checks whether a corrupt range of a segment is a write that a power loss has interrupted.
 func (s *segmentScan) findUnwritten(d segment.Damage) error {
 	endsFile := d.Position+d.Size == s.size
-	removable := endsFile || d.First != d.End && !s.cannotSplit
+	// A range inside the file is removed by starting a new segment at the batch after it. That needs free space, and is
+	// done only if the range has held offsets.
+	canSplitAfter := d.First != d.End && !s.cannotSplit
+	removable := endsFile || canSplitAfter
+	// Offsets below the log start offset were deleted, so it does not matter whether they had been synced.
 	if !s.mayBeUnsynced(max(d.First, s.logStart)) || !removable {
 		return nil
 	}
@@ -54,19 +61,25 @@ func (s *segmentScan) findUnwritten(d segment.Damage) error {
 	return err
 }
 
-// findHiddenAborts finds the open transactions whose ABORT marker a transaction index has in the gap [first, end). Their
-// outcome must be recorded, or the producer's next marker could commit them. A leader syncs the ABORT markers of
+// findHiddenAborts finds the open transactions whose ABORT marker a transaction index has in the gap [first, end).
+// Their outcome must be recorded, or the producer's next marker could commit them. A leader syncs the ABORT markers of
 // transaction version 1, but followers and earlier releases do not.
 func (c *crashScan) findHiddenAborts(first, end int64) {
 	for _, t := range c.producers.OpenTxns() {
 		aborted := func(a segment.AbortedTxn) bool {
 			return a.ProducerID == t.ProducerID && first <= a.LastOffset && a.LastOffset < end
 		}
-		if slices.ContainsFunc(c.segments, func(s *segmentInfo) bool { return s.verified != nil && slices.ContainsFunc(s.verified.stored, aborted) }) {
-			var added bool
-			c.recorded, added = c.recorded.WithAbort(txnindex.Undecided{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, EndOffset: end})
-			c.hiddenAborts = c.hiddenAborts || added
+		indexesAbort := func(s *segmentInfo) bool {
+			return s.verified != nil && slices.ContainsFunc(s.verified.stored, aborted)
 		}
+		if !slices.ContainsFunc(c.segments, indexesAbort) {
+			continue
+		}
+		txn := txnindex.Undecided{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, EndOffset: end}
+		var added bool
+		c.recorded, added = c.recorded.WithAbort(txn)
+		// Only a new entry asks for another scan, because that scan finds the same abort again.
+		c.hiddenAborts = c.hiddenAborts || added
 	}
 }
 
@@ -74,16 +87,20 @@ func (c *crashScan) findHiddenAborts(first, end int64) {
 // created show how far the log had come.
 func (c *crashScan) excludeUnwritten(n int) error {
 	for _, seg := range c.segments[n:] {
-		unwritten, err := seg.LooksUnwritten(segment.Damage{Size: seg.Size(), First: seg.base}, segment.AssumeFlipped)
+		wholeFile := segment.Damage{Size: seg.Size(), First: seg.base}
+		unwritten, err := seg.LooksUnwritten(wholeFile, segment.AssumeFlipped)
 		switch {
 		case err != nil:
 			return err
 		case unwritten && c.reaches(seg.base, c.found, c.intact):
+			// The file has no data and is removed. Its base offset was reached, and must not be assigned again.
 			c.end.offsets[fromSegment] = max(c.end.offsets[fromSegment], seg.base)
 			c.unwritten = append(c.unwritten, seg.base)
 			seg.Abandon()
 		default:
-			c.foreign = append(c.foreign, foreignFile{seg, "it has no batch, and the log did not reach its base offset"})
+			// Its bytes may be corrupt records, or it is not from this log. It is renamed and not removed.
+			const why = "it has no batch, and the log did not reach its base offset"
+			c.foreign = append(c.foreign, foreignFile{seg, why})
 		}
 	}
 	c.segments = c.segments[:n]
@@ -93,7 +110,9 @@ func (c *crashScan) excludeUnwritten(n int) error {
 // unsyncedRanges returns the gaps that lie after the last batch of a segment. The last one may be beyond the log end.
 func (f *Findings) unsyncedRanges(x extent) (gaps losses) {
 	for i, s := range f.segments[:x.kept] {
-		if end := x.endOf(f.segments, i); x.gaps.overlap(s.base, end) && !x.losses.overlap(s.end, end) {
+		end := x.endOf(f.segments, i)
+		// Where a loss follows the same batch, no gap is listed, because a gap would let consumers skip offsets.
+		if x.gaps.overlap(s.base, end) && !x.losses.overlap(s.end, end) {
 			gaps = append(gaps, x.gaps.in(max(s.end, x.logStart), end)...)
 		}
 	}
@@ -112,6 +131,7 @@ func (a *applier) splitAtHoles(s *segmentInfo) error {
 		start := hole.Position + hole.Size
 		err := a.copyPart(s.base, start, end, hole.End)
 		if vfs.IsFull(err) {
+			// A full disk must not prevent startup. The next scan quarantines the remaining holes.
 			a.f.cannotSplit = true
 			return nil
 		}
@@ -131,6 +151,7 @@ func (a *applier) copyPart(from, start, end, base int64) error {
 	}
 	defer source.Close()
 	path := filepath.Join(a.Dir, logName(base))
+	// The copy gets its name only when it is durable. After a crash, recovery removes a .cleaned file.
 	part, err := a.FS.OpenFile(path+segment.CleanedSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return err
