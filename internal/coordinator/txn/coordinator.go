@@ -19,7 +19,8 @@ type Options struct {
 	Log        coordinator.Log // the partitions of __transaction_state
 	Partitions func() int32    // its partition count; 0 while the topic does not exist
 	Level      func() int16    // level of the feature transaction.version
-	// ReadsTags reports whether all brokers can read records with tagged fields (KIP-915), even at transaction.version 0.
+	// ReadsTags reports whether all brokers can read records with tagged fields (KIP-915), even at transaction.version
+	// 0.
 	ReadsTags func() bool
 
 	// NewProducerID returns a producer ID that has never been used.
@@ -37,9 +38,9 @@ type Options struct {
 	MaxTimeout     time.Duration // transaction.max.timeout.ms
 	Expiration     time.Duration // transactional.id.expiration.ms
 	OverdueDelay   time.Duration // delay before acting on a timeout or expiration that passed before the shard loaded
-	ConcurrentWait time.Duration // how long a request waits for pending writes and markers of its ID before ErrConcurrent
+	ConcurrentWait time.Duration // how long a request waits for writes and markers of its ID before ErrConcurrent
 	MaxBatch       func() int    // current max.message.bytes of the topic
-	Frozen         bool          // loaded transactions keep their state: no marker is written, and nothing times out or expires
+	Frozen         bool          // loaded transactions keep their state: no markers, timeouts or expiration
 	Logger         *slog.Logger
 }
 
@@ -59,7 +60,11 @@ type Times struct{ Committed, Aborted metrics.Histogram }
 func New(o Options) *Coordinator {
 	c := &Coordinator{o: o}
 	c.runtime = coordinator.New(coordinator.Options[*shard]{
-		Topic: topic.TransactionState, Log: o.Log, New: c.newShard, MaxBatch: o.MaxBatch, Logger: o.Logger,
+		Topic:    topic.TransactionState,
+		Log:      o.Log,
+		New:      c.newShard,
+		MaxBatch: o.MaxBatch,
+		Logger:   o.Logger,
 	})
 	return c
 }
@@ -77,9 +82,11 @@ func (c *Coordinator) Close() { c.runtime.Close() }
 // Init handles InitProducerId. expected is the producer that requests an epoch bump, or NoProducer for a new producer.
 // Init aborts an open transaction.
 func (c *Coordinator) Init(ctx context.Context, id string, expected Producer, timeoutMs int32) (Producer, error) {
-	if id != "" && (timeoutMs <= 0 || int64(timeoutMs) > c.o.MaxTimeout.Milliseconds()) {
+	validTimeout := timeoutMs > 0 && int64(timeoutMs) <= c.o.MaxTimeout.Milliseconds()
+	if id != "" && !validTimeout { // an empty ID fails with ErrInvalidID below, whatever its timeout is
 		return NoProducer, ErrInvalidTimeout
 	}
+	// If a transaction is open, the first round only aborts it. The second waits for the markers and assigns the epoch.
 	for range 2 {
 		x, err := c.changeWithNewID(ctx, id, func(newID int64) transition {
 			return func(x Transaction, _ int64) (Transaction, bool, error) {
@@ -110,17 +117,21 @@ type AddRequest struct {
 func (c *Coordinator) Add(ctx context.Context, r *AddRequest) []error {
 	x, err := c.change(ctx, r.ID, func(x Transaction, nowMs int64) (Transaction, bool, error) {
 		err := x.checkCanWrite(r.Producer)
-		if err == nil && r.VerifyOnly && slices.ContainsFunc(r.Partitions, func(p topic.Partition) bool { return !x.Has(p) }) {
+		isMissing := func(p topic.Partition) bool { return !x.Has(p) }
+		if err == nil && r.VerifyOnly && slices.ContainsFunc(r.Partitions, isMissing) {
 			err = ErrNotAdded
 		}
 		if err != nil || r.VerifyOnly {
 			return x, false, err
 		}
 		next := x.withPartitions(r.Partitions, r.Version, nowMs)
-		return next, x.State != Ongoing || len(next.Partitions) > len(x.Partitions), nil
+		// Adding a partition that the transaction already has needs no write.
+		changed := x.State != Ongoing || len(next.Partitions) > len(x.Partitions)
+		return next, changed, nil
 	})
 	errs := make([]error, len(r.Partitions))
 	for i, p := range r.Partitions {
+		// ErrNotAdded concerns only the partitions that the transaction lacks. Any other error concerns all of them.
 		if err != ErrNotAdded || !x.Has(p) {
 			errs[i] = err
 		}
@@ -143,17 +154,22 @@ func (c *Coordinator) End(ctx context.Context, r *EndRequest) (Producer, error) 
 	x, err := c.changeWithNewID(ctx, r.ID, func(newID int64) transition {
 		return func(x Transaction, nowMs int64) (Transaction, bool, error) {
 			next, err := x.ended(r, newID, nowMs)
-			return next, next.State != x.State || next.Producer != x.Producer || next.loss != x.loss, err
+			// A retry for a complete transaction needs no write, unless it gets a new producer ID or resets a loss.
+			changed := next.State != x.State || next.Producer != x.Producer || next.loss != x.loss
+			return next, changed, err
 		}
 	})
 	if err != nil {
 		return NoProducer, err
 	}
 	if outcome := (coordinator.Marker{Commit: r.Commit, TransactionVersion: r.Version}); outcome.NeedsSync() {
+		// Without a new epoch for the next transaction, its commit would include these records if a power loss took the
+		// abort.
 		if err := c.o.Sync(ctx, topic.PartitionFor(r.ID, c.o.Partitions())); err != nil {
 			return NoProducer, &AppendError{r.ID, err}
 		}
 	}
+	// The producer continues with the ID and epoch that apply once the markers are written.
 	return x.completed().Producer, nil
 }
 
@@ -173,9 +189,8 @@ func (c *Coordinator) Describe(ctx context.Context, id string) (Transaction, err
 func (c *Coordinator) List(ctx context.Context, wanted func(*Transaction) bool) ([]Transaction, error) {
 	var found []*Transaction // sorting and growing a slice of the large structs would take most of the time
 	for _, p := range c.runtime.Partitions() {
-		some, err := coordinator.Call(ctx, c.runtime, p, coordinator.Shared, func(s *shard, _ *coordinator.Step, reply func([]Transaction)) {
-			reply(s.list(wanted))
-		})
+		list := func(s *shard, _ *coordinator.Step, reply func([]Transaction)) { reply(s.list(wanted)) }
+		some, err := coordinator.Call(ctx, c.runtime, p, coordinator.Shared, list)
 		if err := c.runtime.ListingError(p, err); err != nil {
 			return nil, err
 		}
@@ -193,6 +208,7 @@ func (c *Coordinator) List(ctx context.Context, wanted func(*Transaction) bool) 
 
 func (s *shard) list(wanted func(*Transaction) bool) (list []Transaction) {
 	for _, e := range s.ids {
+		// A Dead entry is a new ID whose first write is not committed yet.
 		if e.State != Dead && wanted(&e.Transaction) {
 			list = append(list, e.Transaction)
 		}
@@ -202,7 +218,9 @@ func (s *shard) list(wanted func(*Transaction) bool) (list []Transaction) {
 
 // changeWithNewID is like change, for a transition that may need a new producer ID. It allocates the ID outside the
 // shard, so that the shard never waits for the controller.
-func (c *Coordinator) changeWithNewID(ctx context.Context, id string, with func(newID int64) transition) (Transaction, error) {
+func (c *Coordinator) changeWithNewID(
+	ctx context.Context, id string, with func(newID int64) transition,
+) (Transaction, error) {
 	x, err := c.change(ctx, id, with(-1))
 	if err != errNeedsID {
 		return x, err
@@ -223,6 +241,8 @@ func (c *Coordinator) change(ctx context.Context, id string, r transition) (Tran
 		if a.err != ErrConcurrent {
 			return a.Transaction, a.err
 		}
+		// The request waits here, because clients back off for much longer after CONCURRENT_TRANSACTIONS. One timer
+		// limits all rounds together.
 		if timeout == nil {
 			timeout = time.After(c.o.ConcurrentWait)
 		}
@@ -236,12 +256,13 @@ func (c *Coordinator) change(ctx context.Context, id string, r transition) (Tran
 	}
 }
 
+// call runs a step on the shard that has a transactional ID, and returns its reply.
 func (c *Coordinator) call(ctx context.Context, id string, run func(*shard, *coordinator.Step, func(result))) result {
 	count := c.o.Partitions()
 	switch {
-	case id == "" || len(id) > math.MaxInt16:
+	case id == "" || len(id) > math.MaxInt16: // the key of a record stores the length in 16 bits
 		return result{err: ErrInvalidID}
-	case count == 0:
+	case count == 0: // __transaction_state does not exist yet
 		return result{err: coordinator.ErrNotCoordinator}
 	}
 	a, err := coordinator.Call(ctx, c.runtime, topic.PartitionFor(id, count), coordinator.Shared, run)

@@ -16,7 +16,8 @@ import (
 // ByTopic groups consecutive partitions of the same topic, and yields each topic with its partition numbers.
 func ByTopic(partitions []topic.Partition) iter.Seq2[string, []int32] {
 	return func(yield func(string, []int32) bool) {
-		numbers, start := make([]int32, len(partitions)), 0
+		numbers := make([]int32, len(partitions))
+		start := 0
 		for i, p := range partitions {
 			numbers[i] = p.Partition
 			if i+1 < len(partitions) && partitions[i+1].Topic == p.Topic {
@@ -39,10 +40,11 @@ func AppendPartitions(list []topic.Partition, name string, numbers []int32) []to
 	return list
 }
 
-// impliedLastEpoch returns the lastEpoch of a record that has no extension.LastEpochTag. With transaction version 2, every commit
-// and abort bumps the epoch, so the last epoch is the current one minus 1.
+// impliedLastEpoch returns the lastEpoch of a record that has no extension.LastEpochTag. With transaction version 2,
+// every commit and abort bumps the epoch, so the last epoch is the current one minus 1.
 func (x Transaction) impliedLastEpoch() int16 {
-	if x.version < 2 || x.State == Empty || x.State == Ongoing || x.Producer.Epoch < 0 {
+	bumpedByEnd := x.version >= 2 && x.State != Empty && x.State != Ongoing
+	if !bumpedByEnd || x.Producer.Epoch < 0 {
 		return -1
 	}
 	return x.Producer.Epoch - 1
@@ -53,10 +55,18 @@ func (x Transaction) mayBeRetried() bool {
 	return x.State == Empty || x.State == PrepareAbort || x.State == CompleteAbort
 }
 
-// storesLastEpoch reports whether the record needs extension.LastEpochTag for the next coordinator to recognize a retried InitProducerId
-// (KAFKA-20357).
+// storesLastEpoch reports whether the record needs extension.LastEpochTag for the next coordinator to recognize a
+// retried InitProducerId (KAFKA-20357).
 func (x Transaction) storesLastEpoch() bool {
 	return x.mayBeRetried() && x.lastEpoch != x.impliedLastEpoch()
+}
+
+// needsTags reports whether the record of x has information that version 0 of the value cannot store.
+func (x Transaction) needsTags() bool {
+	// The previous producer ID identifies a retry only until the first bump of the new ID; see rotatedFrom.
+	justRotated := x.previousID >= 0 && x.Producer.Epoch == 0
+	rotates := x.nextID >= 0 || justRotated
+	return x.storesLastEpoch() || x.loss != noLoss || rotates
 }
 
 // record encodes x as a TransactionLogKey and a TransactionLogValue for the given level of transaction.version. Level 0
@@ -65,12 +75,20 @@ func (x Transaction) storesLastEpoch() bool {
 func (x Transaction) record(level int16, readsTags bool) coordinator.Record {
 	key := (&kmsg.TxnMetadataKey{TransactionalID: x.ID}).AppendTo(make([]byte, 0, 4+len(x.ID)))
 	if x.State == Dead {
-		return coordinator.Record{Key: key}
+		return coordinator.Record{Key: key} // a tombstone
 	}
 	v := kmsg.TxnMetadataValue{
-		Version: min(level, 1), ProducerID: x.Producer.ID, ProducerEpoch: x.Producer.Epoch, TimeoutMillis: x.TimeoutMs, State: x.State,
-		LastUpdateTimestamp: x.updatedMs, StartTimestamp: x.StartMs,
-		PreviousProducerID: x.previousID, NextProducerID: x.nextID, NextProducerEpoch: -1, ClientTransactionVersion: x.version,
+		Version:                  min(level, 1),
+		ProducerID:               x.Producer.ID,
+		ProducerEpoch:            x.Producer.Epoch,
+		TimeoutMillis:            x.TimeoutMs,
+		State:                    x.State,
+		LastUpdateTimestamp:      x.updatedMs,
+		StartTimestamp:           x.StartMs,
+		PreviousProducerID:       x.previousID,
+		NextProducerID:           x.nextID,
+		NextProducerEpoch:        -1,
+		ClientTransactionVersion: x.version,
 	}
 	if x.storesLastEpoch() {
 		v.UnknownTags.Set(extension.LastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(x.lastEpoch)))
@@ -78,7 +96,7 @@ func (x Transaction) record(level int16, readsTags bool) coordinator.Record {
 	if x.loss != noLoss {
 		v.UnknownTags.Set(extension.LossTag, []byte{byte(x.loss)})
 	}
-	if readsTags && (x.storesLastEpoch() || x.loss != noLoss || x.nextID >= 0 || x.previousID >= 0 && x.Producer.Epoch == 0) {
+	if readsTags && x.needsTags() {
 		v.Version = 1
 	}
 	if x.State != Empty {
@@ -90,6 +108,7 @@ func (x Transaction) record(level int16, readsTags bool) coordinator.Record {
 	return coordinator.Record{Key: key, Value: v.AppendTo(make([]byte, 0, 128+4*len(x.Partitions)))}
 }
 
+// parse is the inverse of Transaction.record. It returns a Dead transaction for a tombstone.
 func parse(r coordinator.Record) (Transaction, error) {
 	var key kmsg.TxnMetadataKey
 	if err := key.ReadFrom(r.Key); err != nil || key.Version != 0 {
@@ -103,11 +122,20 @@ func parse(r coordinator.Record) (Transaction, error) {
 	if err := v.ReadFrom(r.Value); err != nil {
 		return x, fmt.Errorf("invalid record value for transactional ID %q: %w", x.ID, err)
 	}
-	if v.Version < 0 || v.Version > 1 || v.State < Empty || v.State > Dead {
-		return x, fmt.Errorf("record of transactional ID %q has an unsupported version (%d) or state (%d)", x.ID, v.Version, v.State)
+	knownVersion := v.Version == 0 || v.Version == 1
+	knownState := v.State >= Empty && v.State <= Dead
+	if !knownVersion || !knownState {
+		return x, fmt.Errorf("record of transactional ID %q has an unsupported version (%d) or state (%d)",
+			x.ID, v.Version, v.State)
 	}
-	x.Producer, x.State, x.TimeoutMs, x.StartMs = Producer{v.ProducerID, v.ProducerEpoch}, v.State, v.TimeoutMillis, v.StartTimestamp
-	x.updatedMs, x.previousID, x.nextID, x.version = v.LastUpdateTimestamp, v.PreviousProducerID, v.NextProducerID, v.ClientTransactionVersion
+	x.Producer = Producer{v.ProducerID, v.ProducerEpoch}
+	x.State = v.State
+	x.TimeoutMs = v.TimeoutMillis
+	x.StartMs = v.StartTimestamp
+	x.updatedMs = v.LastUpdateTimestamp
+	x.previousID = v.PreviousProducerID
+	x.nextID = v.NextProducerID
+	x.version = v.ClientTransactionVersion
 	x.lastEpoch = x.impliedLastEpoch()
 	v.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag == extension.LastEpochTag && len(value) == 2 && x.mayBeRetried() {
@@ -117,11 +145,12 @@ func parse(r coordinator.Record) (Transaction, error) {
 			x.loss = loss(min(value[0], byte(certainLoss)))
 		}
 	})
+	// Only a transaction that still needs markers has partitions, whatever the record lists.
 	if x.State == Ongoing || x.isPrepared() {
 		for _, t := range v.Topics {
 			x.Partitions = AppendPartitions(x.Partitions, t.Topic, t.Partitions)
 		}
-		slices.SortFunc(x.Partitions, topic.Partition.Compare)
+		slices.SortFunc(x.Partitions, topic.Partition.Compare) // Has searches them, and Kafka writes them in any order
 	}
 	return x, nil
 }

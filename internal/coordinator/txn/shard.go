@@ -29,11 +29,11 @@ type entry struct {
 	Transaction
 	writing        bool
 	markersWritten bool          // the transaction is prepared, and all its markers have been written
-	began          time.Time     // when this shard began the transaction, on the monotonic clock; zero if it may be older
+	began          time.Time     // when this shard began the transaction (monotonic clock); zero if it may be older
 	mayResume      bool          // what began then may be the rest of a transaction whose start was lost
 	changed        chan struct{} // closed when the next write completes; nil if no request is waiting
-	// loadedCommit is the producer, with its bumped epoch, of the last complete commit of transaction version 2 that was
-	// replayed. Kafka can complete a commit without its markers while it shuts down.
+	// loadedCommit is the producer, with its bumped epoch, of the last complete commit of transaction version 2 that
+	// was replayed. Kafka can complete a commit without its markers while it shuts down.
 	loadedCommit Producer
 }
 
@@ -51,9 +51,16 @@ type transition func(x Transaction, nowMs int64) (next Transaction, write bool, 
 const writeRetryBackoff = time.Second
 
 func (c *Coordinator) newShard(partition int32) *shard {
-	return &shard{o: &c.o, times: &c.Times, partition: partition, tail: c.o.Tail(partition), ids: map[string]*entry{}}
+	return &shard{
+		o:         &c.o,
+		times:     &c.Times,
+		partition: partition,
+		tail:      c.o.Tail(partition),
+		ids:       map[string]*entry{},
+	}
 }
 
+// Replay applies a record while the shard loads. The last record of a transactional ID is its state.
 func (s *shard) Replay(r coordinator.Replayed) error {
 	x, err := parse(r.Record)
 	x.loss = s.tail.lossAfter(x, r.Offset)
@@ -68,6 +75,8 @@ func (s *shard) Replay(r coordinator.Replayed) error {
 	default:
 		s.ids[x.ID] = &entry{Transaction: x}
 	}
+	// Kafka may have stored this state without writing the markers. Later records of the ID must not hide that from an
+	// inquiry.
 	if x.State == CompleteCommit && x.version >= 2 {
 		s.ids[x.ID].loadedCommit = x.Producer
 	}
@@ -77,6 +86,7 @@ func (s *shard) Replay(r coordinator.Replayed) error {
 // EndTransaction does nothing, because __transaction_state has no transactional records.
 func (s *shard) EndTransaction(int64, bool) {}
 
+// Loaded resumes the prepared transactions, and starts the timers of all others.
 func (s *shard) Loaded(step *coordinator.Step) {
 	if s.o.Frozen {
 		return
@@ -88,21 +98,27 @@ func (s *shard) Loaded(step *coordinator.Step) {
 
 func (s *shard) Deadline() (time.Time, bool) { return s.timers.Next() }
 
+// Tick acts on the timers that are due: it completes a transaction, aborts one that has timed out, or expires an ID.
 func (s *shard) Tick(step *coordinator.Step) {
 	for id, ok := s.timers.PopDue(step.Now); ok; id, ok = s.timers.PopDue(step.Now) {
 		e := s.ids[id]
-		next := deadTransaction(id)
+		next := deadTransaction(id) // an ID without a transaction has expired
 		switch {
 		case e.isPrepared():
+			// Its markers are written, but the write that should have completed it has failed.
 			next = e.completed()
 		case e.State == Ongoing:
-			s.o.Logger.Info("aborting transaction because it timed out", "id", id, "producer", e.Producer.ID, "timeout_ms", e.TimeoutMs)
+			s.o.Logger.Info("aborting transaction because it timed out",
+				"id", id,
+				"producer", e.Producer.ID,
+				"timeout_ms", e.TimeoutMs)
 			next = e.fenced(s.o.Level())
 		}
 		s.write(step, e, next, func(result) {})
 	}
 }
 
+// Stop wakes the waiting requests, so that they learn at once that this broker no longer coordinates their IDs.
 func (s *shard) Stop(error) {
 	for _, e := range s.ids {
 		e.wake()
@@ -130,13 +146,15 @@ func (s *shard) find(id string) *entry {
 func (s *shard) apply(step *coordinator.Step, id string, r transition, reply func(result)) {
 	e := s.find(id)
 	next, write, err := r(e.Transaction, step.NowMs())
+	rejected := err != nil && err != errNeedsID
 	switch {
 	case e.writing || err == ErrConcurrent:
+		// With a write in flight, the transition has seen a state that is about to change, so even its error is void.
 		if e.changed == nil {
 			e.changed = make(chan struct{})
 		}
 		reply(result{err: ErrConcurrent, wait: e.changed})
-	case err != nil && err != errNeedsID && !s.o.Frozen:
+	case rejected && !s.o.Frozen: // a frozen shard does not make the write that would confirm the rejection
 		s.reject(step, result{Transaction: next, err: err}, reply)
 	case err != nil || !write:
 		reply(result{Transaction: next, err: err})
@@ -145,11 +163,12 @@ func (s *shard) apply(step *coordinator.Step, id string, r transition, reply fun
 	}
 }
 
-// reject replies with a rejection once a write has confirmed that this broker still leads the partition. A rejection ends
-// the producer or its transaction, and the state of a replaced coordinator may be stale (KAFKA-21181). The write is a
-// tombstone of the empty transactional ID, which no producer can have, so it changes no state.
+// reject replies with a rejection once a write has confirmed that this broker still leads the partition. A rejection
+// ends the producer or its transaction, and the state of a replaced coordinator may be stale (KAFKA-21181). The write
+// is a tombstone of the empty transactional ID, which no producer can have, so it changes no state.
 func (s *shard) reject(step *coordinator.Step, rejection result, reply func(result)) {
-	step.Write([]coordinator.Record{deadTransaction("").record(0, false)}, func(_ *coordinator.Step, _ int64, err error) {
+	tombstone := deadTransaction("").record(0, false)
+	step.Write([]coordinator.Record{tombstone}, func(_ *coordinator.Step, _ int64, err error) {
 		if err != nil {
 			rejection.err = &AppendError{rejection.ID, err}
 		}
@@ -157,19 +176,25 @@ func (s *shard) reject(step *coordinator.Step, rejection result, reply func(resu
 	})
 }
 
+// write proposes next as the state of e, and replies when the record is committed or has failed. e must have no write
+// in flight.
 func (s *shard) write(step *coordinator.Step, e *entry, next Transaction, reply func(result)) {
 	if invariant.Enabled() {
 		invariant.Assert(next.checkAfter(e.Transaction))
 	}
-	s.ids[e.ID], e.writing, next.updatedMs = e, true, step.NowMs()
-	s.timers.Cancel(e.ID)
-	step.Write([]coordinator.Record{next.record(s.o.Level(), s.o.ReadsTags())}, func(step *coordinator.Step, _ int64, err error) {
+	s.ids[e.ID] = e // a new ID is added now, so that further requests find its write in flight
+	e.writing = true
+	next.updatedMs = step.NowMs()
+	s.timers.Cancel(e.ID) // Tick would start a second write
+	record := next.record(s.o.Level(), s.o.ReadsTags())
+	step.Write([]coordinator.Record{record}, func(step *coordinator.Step, _ int64, err error) {
 		e.writing = false
 		if err == nil {
 			s.committed(step, e, next)
 		} else {
 			err = &AppendError{e.ID, err}
 		}
+		// Also after an error, because the timer of the old state was canceled above.
 		s.schedule(step, e, writeRetryBackoff)
 		e.wake()
 		reply(result{Transaction: next, err: err})
@@ -182,9 +207,11 @@ func (s *shard) committed(step *coordinator.Step, e *entry, next Transaction) {
 		s.syncSoon(step)
 	}
 	if next.State == Ongoing && e.State != Ongoing {
-		e.began, e.mayResume = step.Now, next.loss != noLoss
+		e.began = step.Now
+		e.mayResume = next.loss != noLoss
 	}
-	e.Transaction, e.markersWritten = next, false
+	e.Transaction = next
+	e.markersWritten = false
 }
 
 // schedule starts the next action that the state of e requires: writing markers, or setting the timer for the
@@ -193,14 +220,16 @@ func (s *shard) committed(step *coordinator.Step, e *entry, next Transaction) {
 func (s *shard) schedule(step *coordinator.Step, e *entry, overdueDelay time.Duration) {
 	var due time.Time
 	switch {
-	case e.State == Dead:
+	case e.State == Dead: // the ID has expired, or its first write has failed
 		delete(s.ids, e.ID)
 		return
 	case e.markersWritten:
+		// Only the write that completes the transaction has failed. It is overdue, and Tick repeats it.
 	case e.isPrepared():
 		s.writeMarkers(step, e)
 		return
-	case e.State == Ongoing && e.TimeoutMs == math.MaxInt32: // a two-phase commit (KIP-939) begun under Kafka never times out
+	case e.State == Ongoing && e.TimeoutMs == math.MaxInt32:
+		// A two-phase commit (KIP-939) that began under Kafka never times out.
 		return
 	case e.State == Ongoing:
 		due = time.UnixMilli(e.StartMs + int64(e.TimeoutMs))
@@ -219,15 +248,23 @@ func (s *shard) schedule(step *coordinator.Step, e *entry, overdueDelay time.Dur
 // The ID is allocated after the markers, so that an abort never waits for the controller. If none is available, the
 // next request gets one.
 func (s *shard) writeMarkers(step *coordinator.Step, e *entry) {
-	m := coordinator.Marker{ProducerID: e.Producer.ID, ProducerEpoch: e.Producer.Epoch, Commit: e.State == PrepareCommit, TransactionVersion: e.version}
-	partitions, next := e.Partitions, e.completed()
+	m := coordinator.Marker{
+		ProducerID:         e.Producer.ID,
+		ProducerEpoch:      e.Producer.Epoch,
+		Commit:             e.State == PrepareCommit,
+		TransactionVersion: e.version,
+	}
+	// The background task must not read e, which belongs to the shard.
+	partitions := e.Partitions
+	next := e.completed()
 	step.Go(func(ctx context.Context, epoch int32) {
 		m.CoordinatorEpoch = epoch
 		if m.NeedsSync() {
 			s.sync(ctx) // otherwise a power loss could let the producer commit what some partitions have aborted
 		}
 		s.o.WriteMarkers(ctx, m, partitions)
-		if ctx.Err() == nil && next.version >= 2 && next.Producer.isExhausted() {
+		needsNewID := next.version >= 2 && next.Producer.isExhausted()
+		if ctx.Err() == nil && needsNewID {
 			if newID, err := s.o.NewProducerID(ctx); err == nil {
 				next = next.rotated(newID)
 			}
@@ -236,7 +273,7 @@ func (s *shard) writeMarkers(step *coordinator.Step, e *entry) {
 		took := step.Now.Sub(time.UnixMilli(e.StartMs))
 		if m.Commit {
 			s.times.Committed.Observe(took)
-		} else if len(partitions) > 0 {
+		} else if len(partitions) > 0 { // an abort without partitions has ended no transaction
 			s.times.Aborted.Observe(took)
 		}
 		e.markersWritten = true

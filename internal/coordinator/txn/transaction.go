@@ -61,7 +61,10 @@ type Transaction struct {
 
 // checkAfter returns an error if the transition from old to x breaks an invariant.
 func (x Transaction) checkAfter(old Transaction) error {
-	if len(x.Partitions) > 0 && x.State != Ongoing && !x.isPrepared() || x.Producer.ID == old.Producer.ID && x.Producer.Epoch < old.Producer.Epoch {
+	isOpen := x.State == Ongoing || x.isPrepared()
+	keepsEndedPartitions := len(x.Partitions) > 0 && !isOpen
+	lowersEpoch := x.Producer.ID == old.Producer.ID && x.Producer.Epoch < old.Producer.Epoch
+	if keepsEndedPartitions || lowersEpoch {
 		return fmt.Errorf("a transaction changes from %+v to %+v", old, x)
 	}
 	return nil
@@ -83,7 +86,10 @@ func (x Transaction) hasPreviousID(p Producer) bool { return p.ID >= 0 && p.ID =
 
 // rotated replaces the producer ID with an unused one, whose epochs start at 0.
 func (x Transaction) rotated(newID int64) Transaction {
-	x.previousID, x.Producer, x.nextID, x.lastEpoch = x.Producer.ID, Producer{newID, 0}, -1, -1
+	x.previousID = x.Producer.ID
+	x.Producer = Producer{newID, 0}
+	x.nextID = -1
+	x.lastEpoch = -1
 	return x
 }
 
@@ -92,46 +98,64 @@ func (x Transaction) rotated(newID int64) Transaction {
 //
 // An open transaction is aborted first. The result is then PrepareAbort, and the caller must repeat the request.
 //
-// After a loss, partitions may know higher epochs than x does. The ID then gets a new producer ID, unless expected shows
-// that x is current.
+// After a loss, partitions may know higher epochs than x does. The ID then gets a new producer ID, unless expected
+// shows that x is current.
 func (x Transaction) initialized(expected Producer, timeoutMs int32, newID int64, level int16) (Transaction, error) {
 	if x.isBehind(expected) {
+		// Its epoch is from records that the coordinator has lost. It continues like a new producer, and is not fenced.
 		expected = NoProducer
 	}
-	retry := expected != NoProducer && x.State != Ongoing && (expected == Producer{x.Producer.ID, x.lastEpoch} || x.rotatedFrom(expected))
+	isNewProducer := expected == NoProducer
+	exists := x.State != Dead
+	// The request has already bumped the epoch or replaced the producer ID, but the producer has not got the response.
+	// That is impossible once a transaction is ongoing in the new epoch.
+	wasReplaced := expected == Producer{x.Producer.ID, x.lastEpoch} || x.rotatedFrom(expected)
+	retry := !isNewProducer && x.State != Ongoing && wasReplaced
+	mayTakeOver := isNewProducer || expected == x.Producer || retry
+	usedUp := x.Producer.Epoch >= maxProducerEpoch
+	// After a loss, partitions may know a higher epoch than the next one, and would fence the new producer.
+	nextEpochMayBeStale := isNewProducer && x.mayLackEpochs()
+	canBump := exists && !usedUp && !nextEpochMayBeStale
 	switch {
 	case x.isPrepared():
-		return x, ErrConcurrent
-	case x.State != Dead && expected != NoProducer && expected != x.Producer && !retry:
+		return x, ErrConcurrent // the markers of the previous transaction come first
+	case exists && !mayTakeOver:
+		// An ID that does not exist fences no producer, so that one whose ID has expired can continue.
 		return x, ErrFenced
 	case x.State == Ongoing:
 		return x.fenced(level), nil
 	case retry && !x.Producer.isExhausted():
-	case x.State != Dead && x.Producer.Epoch < maxProducerEpoch && (!x.mayLackEpochs() || expected != NoProducer):
+	// The retry gets the epoch that the first request has produced, unless that one is reserved for markers.
+	case canBump:
 		x.Producer.Epoch++
-		x.lastEpoch = expected.Epoch
+		x.lastEpoch = expected.Epoch // -1 for a new producer, so that the fenced one cannot pass as a retry
 	case newID < 0:
 		return x, errNeedsID
 	default:
-		usedUp := x.Producer.Epoch >= maxProducerEpoch
 		x = x.rotated(newID)
-		if expected == NoProducer && usedUp {
+		if isNewProducer && usedUp {
 			x.previousID = -1 // the previous producer is fenced, and its requests must not be mistaken for retries
 		}
 	}
-	x.State, x.TimeoutMs, x.StartMs, x.loss = Empty, timeoutMs, -1, noLoss
+	x.State = Empty
+	x.TimeoutMs = timeoutMs
+	x.StartMs = -1
+	x.loss = noLoss
 	return x, nil
 }
 
 // fenced aborts the transaction on the coordinator's initiative, and bumps the epoch to fence the producer. level is
 // the level of the feature transaction.version.
 func (x Transaction) fenced(level int16) Transaction {
-	x.State, x.version = PrepareAbort, level
+	x.State = PrepareAbort
+	x.version = level
 	return x.bumped()
 }
 
+// bumped raises the epoch by one, at most to the one that is reserved for markers.
 func (x Transaction) bumped() Transaction {
-	x.lastEpoch, x.Producer.Epoch = x.Producer.Epoch, min(x.Producer.Epoch, maxProducerEpoch)+1
+	x.lastEpoch = x.Producer.Epoch
+	x.Producer.Epoch = min(x.Producer.Epoch, maxProducerEpoch) + 1
 	return x
 }
 
@@ -148,12 +172,18 @@ func (x Transaction) checkCanWrite(p Producer) error {
 
 // checkProducer returns an error unless p is the current producer and no markers are pending.
 func (x Transaction) checkProducer(p Producer) error {
+	// A producer with the ID from before a rotation has owned the transactional ID, so it is fenced and not unknown.
+	hasKnownID := p.ID == x.Producer.ID || x.hasPreviousID(p)
 	switch {
 	case x.isPrepared() && p == x.completed().Producer:
+		// EndTxn has returned this producer, whose ID may be new. It becomes current once the markers are written.
 		return ErrConcurrent
-	case x.State == Dead || p.ID != x.Producer.ID && !x.hasPreviousID(p):
+	case x.State == Dead || !hasKnownID:
 		return ErrOtherProducer
-	case p != x.Producer || x.isBehind(p):
+	case p != x.Producer:
+		return ErrFenced
+	case x.isBehind(p):
+		// A leader has aborted records of this epoch, so the producer must not commit the rest of its transaction.
 		return ErrFenced
 	case x.isPrepared():
 		return ErrConcurrent
@@ -170,11 +200,13 @@ func (x Transaction) Has(p topic.Partition) bool {
 // withPartitions adds partitions to the transaction, and begins the transaction if it is not yet Ongoing.
 func (x Transaction) withPartitions(partitions []topic.Partition, version int16, nowMs int64) Transaction {
 	if x.State != Ongoing {
-		x.State, x.StartMs = Ongoing, nowMs
+		x.State = Ongoing
+		x.StartMs = nowMs
 	}
 	all := slices.Concat(x.Partitions, partitions)
 	slices.SortFunc(all, topic.Partition.Compare)
-	x.Partitions, x.version = slices.Compact(all), version
+	x.Partitions = slices.Compact(all)
+	x.version = version
 	return x
 }
 
@@ -184,33 +216,45 @@ func (x Transaction) ended(r *EndRequest, newID, nowMs int64) (Transaction, erro
 	if r.Commit {
 		prepared = PrepareCommit
 	}
-	behind := x.isBehind(r.Producer) && !r.Commit && r.Version >= 2 // the abort gives the producer a new producer ID
-	if behind {
-		x.Producer.Epoch, x.loss = r.Producer.Epoch, noLoss
+	// A producer whose epoch the coordinator has lost may abort. It must not commit, because the coordinator may not
+	// know all its partitions. The abort gives it a new producer ID, which only version 2 can return.
+	abortsLostEpoch := x.isBehind(r.Producer) && !r.Commit && r.Version >= 2
+	if abortsLostEpoch {
+		// The markers need an epoch above the one that the partitions know.
+		x.Producer.Epoch = r.Producer.Epoch
+		x.loss = noLoss
 	}
 	retry, err := x.isEndRetry(r)
-	x.loss = noLoss
+	x.loss = noLoss // only after isEndRetry, which fences a producer that is behind
+	epochHasEnded := retry && r.Version >= 2 || r.Producer.isExhausted()
 	switch {
 	case err != nil:
 		return x, err
 	case retry && x.State == prepared:
-		return x, ErrConcurrent
+		return x, ErrConcurrent // the same outcome, whose markers are still being written
 	case retry && x.State == completeState(prepared):
 		return x.withUsableEpoch(r.Version, newID)
-	case r.Commit && (retry && r.Version >= 2 || r.Producer.isExhausted()):
-		// The producer's epoch ended with an abort, normally after a timeout. Applications recover from being fenced, whereas
-		// an invalid state is fatal (KAFKA-20785).
+	case r.Commit && epochHasEnded:
+		// The producer's epoch ended with an abort, normally after a timeout. Applications recover from being fenced,
+		// whereas an invalid state is fatal (KAFKA-20785).
 		return x, ErrFenced
-	case retry, x.State != Ongoing && r.Commit:
+	case retry:
+		return x, ErrInvalidState // the last transaction had the other outcome, or there was none
+	case x.State != Ongoing && r.Commit:
+		// Accepting an empty commit would report success for a transaction whose state was lost.
 		return x, ErrInvalidState
-	case x.State != Ongoing: // an abort without partitions is valid, because the producer cannot know whether one was added
+	case x.State != Ongoing:
+		// An abort without partitions is valid, because the producer cannot know whether one was added.
 		x.StartMs = nowMs
 	}
-	x.State, x.version = prepared, r.Version
+	x.State = prepared
+	x.version = r.Version
 	if r.Version < 2 {
-		return x, nil
+		return x, nil // the producer keeps its epoch
 	}
-	if x.Producer.Epoch >= maxProducerEpoch || behind {
+	// The producer cannot continue in the bumped epoch if that is reserved for markers. The markers still need the old
+	// producer ID, so the new one takes effect when the transaction completes.
+	if x.Producer.Epoch >= maxProducerEpoch || abortsLostEpoch {
 		x.nextID = newID
 		if newID < 0 {
 			return x, errNeedsID
@@ -235,16 +279,24 @@ func (x Transaction) withUsableEpoch(version int16, newID int64) (Transaction, e
 // isEndRetry reports whether r can only refer to the transaction that was most recently committed or aborted. It
 // returns an error if r is not from the current producer.
 func (x Transaction) isEndRetry(r *EndRequest) (bool, error) {
-	p, decided := r.Producer, x.State != Ongoing && x.State != Empty
-	switch {
-	case x.State == Dead:
+	if x.State == Dead {
 		return false, ErrOtherProducer
-	case r.Version >= 2 && decided && (x.rotatedFrom(p) || p.Epoch >= 0 && p == Producer{x.Producer.ID, x.Producer.Epoch - 1}):
-		return true, nil
-	case r.Version >= 2, p != x.Producer:
-		return false, x.checkProducer(p)
 	}
-	return x.State != Ongoing, nil
+	p := r.Producer
+	if r.Version < 2 {
+		if p != x.Producer {
+			return false, x.checkProducer(p)
+		}
+		// The epoch stays the same, so only the state shows that the transaction has already ended.
+		return x.State != Ongoing, nil
+	}
+	// Ending a transaction bumps the epoch or replaces the producer ID, so a retry has the producer from before that.
+	decided := x.State != Ongoing && x.State != Empty
+	hasPreviousEpoch := p.Epoch >= 0 && p == Producer{x.Producer.ID, x.Producer.Epoch - 1}
+	if decided && (x.rotatedFrom(p) || hasPreviousEpoch) {
+		return true, nil
+	}
+	return false, x.checkProducer(p)
 }
 
 func completeState(prepared State) State {
@@ -260,7 +312,8 @@ func (x Transaction) completed() Transaction {
 	if !x.isPrepared() {
 		return x
 	}
-	x.State, x.Partitions = completeState(x.State), nil
+	x.State = completeState(x.State)
+	x.Partitions = nil
 	if x.nextID >= 0 {
 		return x.rotated(x.nextID)
 	}
