@@ -8,9 +8,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
-// An Ancestry lists the latest leader epochs of a metadata log, oldest first and without omissions. Raft assumes that an
-// epoch has one leader, but voters that were restored from a backup elect another in the same epoch. An Ancestry tells the
-// two logs apart, also after snapshots have replaced their batches. It is never modified in place.
+// An Ancestry lists the latest leader epochs of a metadata log, oldest first and without omissions. Raft assumes that
+// an epoch has one leader, but voters that were restored from a backup elect another in the same epoch. An Ancestry
+// tells the two logs apart, also after snapshots have replaced their batches. It is never modified in place.
 type Ancestry []EpochStart
 
 // An EpochStart is the beginning of a leader epoch.
@@ -41,17 +41,20 @@ func (l Ancestry) Excludes(p Point) bool {
 	i := l.after(p.Epoch)
 	switch {
 	case p.Offset == 0:
-		return false
+		return false // every log begins with the empty one
 	case i < len(l) && l[i].Offset < p.Offset:
-		return true
+		return true // a later epoch begins before p
 	case i == 0:
-		return false
+		return false // p is older than all listed epochs, so nothing is known about it
 	}
-	return l[i-1].Epoch != p.Epoch || p.Stamp != 0 && l[i-1].Stamp != p.Stamp
+	own := l[i-1]
+	lacksEpoch := own.Epoch != p.Epoch // the list has no omissions
+	hasOtherElection := p.Stamp != 0 && own.Stamp != p.Stamp
+	return lacksEpoch || hasOtherElection
 }
 
-// Divergence returns the point at which this log left the epoch in which another log ends, or nil if the other log is not
-// known to continue past that point.
+// Divergence returns the point at which this log left the epoch in which another log ends, or nil if the other log is
+// not known to continue past that point.
 func (l Ancestry) Divergence(end OffsetAndEpoch) *OffsetAndEpoch {
 	if i := l.after(end.Epoch); i < len(l) && l[i].Offset < end.Offset {
 		return &OffsetAndEpoch{l[i].Offset, end.Epoch}
@@ -97,7 +100,12 @@ func DecodeAncestry(b []byte) (l Ancestry) {
 		return nil
 	}
 	for entry := range slices.Chunk(b, epochStartSize) {
-		s := EpochStart{int32(binary.BigEndian.Uint32(entry)), int64(binary.BigEndian.Uint64(entry[4:])), binary.BigEndian.Uint32(entry[12:])}
+		s := EpochStart{
+			Epoch:  int32(binary.BigEndian.Uint32(entry)),
+			Offset: int64(binary.BigEndian.Uint64(entry[4:])),
+			Stamp:  binary.BigEndian.Uint32(entry[12:]),
+		}
+		// The methods search by epoch and by offset, so both must be in order.
 		if n := len(l); n > 0 && (s.Epoch <= l[n-1].Epoch || s.Offset < l[n-1].Offset) {
 			return nil
 		}

@@ -26,6 +26,7 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 		return err
 	}
 	for _, batch := range batches {
+		// A failed store accepts no write, because its last one may or may not have reached the disk.
 		err := l.fail.get()
 		if err == nil {
 			err = l.write(batch)
@@ -50,7 +51,7 @@ func (l *Log) batches(logs []*raft.Log) (batches []record.Batch, err error) {
 			return nil, err
 		}
 		batch, err := receivedBatch(log, at)
-		if err == nil && batch == nil {
+		if err == nil && batch == nil { // the entry is this node's own, as the leader
 			batch, err = l.encodeLocked(log, at.offset)
 		}
 		if err != nil {
@@ -67,8 +68,11 @@ func (l *Log) encodeLocked(log *raft.Log, offset int64) (batch record.Batch, err
 	now := l.now().UnixMilli()
 	switch log.Type {
 	case raft.LogCommand:
-		if batch = log.Data; uint64(batch.LeaderEpoch()) != log.Term {
-			err = fmt.Errorf("%w: proposed in epoch %d, appended in epoch %d", ErrEpochChanged, batch.LeaderEpoch(), log.Term)
+		batch = log.Data
+		// The records were decided on the metadata of their epoch, which another leader may have changed since.
+		if uint64(batch.LeaderEpoch()) != log.Term {
+			err = fmt.Errorf("%w: proposed in epoch %d, appended in epoch %d",
+				ErrEpochChanged, batch.LeaderEpoch(), log.Term)
 		}
 	case raft.LogBarrier:
 		batch, err = noOp(now)
@@ -78,7 +82,8 @@ func (l *Log) encodeLocked(log *raft.Log, offset int64) (batch record.Batch, err
 		var voters *metadata.VotersRecord
 		voters, err = recordOf(raft.DecodeConfiguration(log.Data), l.mu.kraft.newest().voters, l.mu.joining)
 		if err == nil {
-			batch, err = controlBatch(int32(log.Term), now, votersRecords(voters, l.mu.kraft.newest().level() == 0)...)
+			isFirstSet := l.mu.kraft.newest().level() == 0
+			batch, err = controlBatch(int32(log.Term), now, votersRecords(voters, isFirstSet)...)
 		}
 	default:
 		err = fmt.Errorf("the metadata log cannot store a raft entry of type %v", log.Type)
@@ -97,9 +102,9 @@ func (l *Log) leaderChangeLocked(log *raft.Log, offset int64) leaderChange {
 	c.voters = idsOf(l.mu.kraft.newest().configuration(l.static))
 	c.granting = l.ballot.granted(log.Term, l.nodeID)
 	switch {
-	case l.mu.onlyVoter != nil:
+	case l.mu.onlyVoter != nil: // a takeover has so far changed the voters only in memory
 		c.records = votersRecords(l.mu.onlyVoter, offset == 0)
-	case offset == l.initialOffset && l.initialVoters != nil:
+	case offset == l.initialOffset && l.initialVoters != nil: // the first batch of a new or restored cluster
 		c.records = votersRecords(l.initialVoters, true)
 	}
 	return c
@@ -109,7 +114,8 @@ func (l *Log) leaderChangeLocked(log *raft.Log, offset int64) leaderChange {
 // sets kraft.version to 1.
 func votersRecords(voters *metadata.VotersRecord, first bool) (records []controlRecord) {
 	if first {
-		records = append(records, controlRecord{record.ControlKRaftVersion, &metadata.KRaftVersionRecord{KRaftVersion: 1}})
+		version := &metadata.KRaftVersionRecord{KRaftVersion: 1}
+		records = append(records, controlRecord{record.ControlKRaftVersion, version})
 	}
 	return append(records, controlRecord{record.ControlKRaftVoters, voters})
 }
@@ -126,6 +132,7 @@ func (l *Log) write(batches []byte) error {
 	if err := s.file.Sync(); err != nil {
 		return err
 	}
+	// The entries are added only now, so that no reader sees a batch that a power loss could take.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for batch, err := range record.Batches(batches) {
@@ -138,7 +145,7 @@ func (l *Log) write(batches []byte) error {
 		l.addLocked(s, batch, s.size)
 		s.size += int64(batch.Size())
 	}
-	l.mu.replacedUpTo = 0
+	l.mu.replacedUpTo = 0 // raft knows the true log end again, and needs no placeholders
 	return nil
 }
 
@@ -161,7 +168,12 @@ func (l *Log) addLocked(s *logSegment, batch record.Batch, position int64) {
 		l.mu.epochs = append(l.mu.epochs, snapshotID{batch.BaseOffset(), batch.LeaderEpoch()})
 	}
 	l.mu.entries = append(l.mu.entries, entry{
-		segment: s, position: position, size: int32(batch.Size()), epoch: batch.LeaderEpoch(), nextOffset: batch.NextOffset(), control: batch.IsControl(),
+		segment:    s,
+		position:   position,
+		size:       int32(batch.Size()),
+		epoch:      batch.LeaderEpoch(),
+		nextOffset: batch.NextOffset(),
+		control:    batch.IsControl(),
 	})
 	l.mu.nextOffset = batch.NextOffset()
 	l.newBytes.Add(int64(batch.Size()))
@@ -175,6 +187,7 @@ func (l *Log) writable(end int64) (*logSegment, error) {
 		return last, nil
 	}
 	next, err := l.createSegment(end)
+	// A limit of the process, such as that on open files, is no reason to fail the log.
 	if vfs.FaultOf(err) == vfs.ProcessFault && last != nil {
 		l.logger.Warn("cannot roll the metadata log; appending to the full segment instead", "err", err)
 		return last, nil // the full segment is already open
@@ -204,6 +217,7 @@ func (l *Log) createSegment(end int64) (*logSegment, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Syncing a batch does not make the name of its file durable.
 	if err := l.fs.SyncDir(l.dir); err != nil {
 		return nil, errors.Join(err, file.Close(), l.fs.Remove(path))
 	}

@@ -20,9 +20,10 @@ func (b *ballot) add(term uint64, voter int32) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if term > b.mu.term {
-		b.mu.term, b.mu.voters = term, nil
+		b.mu.term = term
+		b.mu.voters = nil
 	}
-	if term == b.mu.term {
+	if term == b.mu.term { // a late response from an older election does not count
 		b.mu.voters = append(b.mu.voters, voter)
 	}
 }

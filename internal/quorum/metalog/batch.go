@@ -69,7 +69,8 @@ func controlBatch(epoch int32, timestamp int64, records ...controlRecord) ([]byt
 	b := record.NewBuilder(record.BuilderOptions{LeaderEpoch: new(epoch), Control: true})
 	for i, r := range records {
 		value := metadata.AppendControl(nil, r.value, 0)
-		if err := b.Append(record.Record{Offset: int64(i), Timestamp: timestamp, Key: record.ControlKey(r.kind), Value: value}); err != nil {
+		r := record.Record{Offset: int64(i), Timestamp: timestamp, Key: record.ControlKey(r.kind), Value: value}
+		if err := b.Append(r); err != nil {
 			return nil, err
 		}
 	}
@@ -145,9 +146,13 @@ func (c leaderChange) batch(epoch int32, timestamp int64) ([]byte, error) {
 		return voters
 	}
 	message := &metadata.LeaderChangeMessage{
-		LeaderID: c.leader, Voters: list(c.voters), GrantingVoters: list(c.granting), RaftIndex: int64(c.index),
+		LeaderID:       c.leader,
+		Voters:         list(c.voters),
+		GrantingVoters: list(c.granting),
+		RaftIndex:      int64(c.index),
 	}
-	return controlBatch(epoch, timestamp, append([]controlRecord{{record.ControlLeaderChange, message}}, c.records...)...)
+	records := append([]controlRecord{{record.ControlLeaderChange, message}}, c.records...)
+	return controlBatch(epoch, timestamp, records...)
 }
 
 // noOp returns a batch with one NoOpRecord, which represents a raft barrier. Every supported metadata.version has that

@@ -15,7 +15,8 @@ import (
 // FormattedRecords returns the records that kafka-storage format has written, or nil if there are none. It also adopts
 // the voters that were written with them.
 func (s *Store) FormattedRecords() ([]metadata.Record, error) {
-	for _, path := range []string{s.Snapshots.path(bootstrapID), filepath.Join(s.opts.Dir, checkpoint.BootstrapSnapshot)} {
+	paths := []string{s.Snapshots.path(bootstrapID), filepath.Join(s.opts.Dir, checkpoint.BootstrapSnapshot)}
+	for _, path := range paths {
 		c, _, err := readCheckpointFile(s.opts.FS, path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -38,6 +39,7 @@ func HasMetadata(fsys vfs.FS, dir string) bool {
 		return true
 	}
 	b, err := vfs.ReadFile(fsys, filepath.Join(path, bootstrapID.String()+checkpoint.SnapshotSuffix), CheckpointSizeMax)
+	// A file that cannot be read or parsed may name voters, so it counts too.
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
@@ -50,7 +52,8 @@ func HasMetadata(fsys vfs.FS, dir string) bool {
 func BootstrapCheckpoint(records []metadata.Record, voters []VoterInfo, now int64) ([]byte, error) {
 	c := checkpointData{timestamp: now}
 	if voters != nil {
-		c.kraftVersion, c.voters = &metadata.KRaftVersionRecord{KRaftVersion: 1}, votersRecord(voters)
+		c.kraftVersion = &metadata.KRaftVersionRecord{KRaftVersion: 1}
+		c.voters = votersRecord(voters)
 	}
 	var b bytes.Buffer
 	err := writeCheckpoint(&b, c, slices.Values(records), metadata.LevelCurrent, 0, now)

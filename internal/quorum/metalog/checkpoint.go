@@ -36,7 +36,9 @@ type snapshotPosition struct {
 }
 
 // writeCheckpoint writes a checkpoint in Kafka's format: header, data batches, footer. Offsets start at 0.
-func writeCheckpoint(w io.Writer, c checkpointData, records iter.Seq[metadata.Record], level int16, epoch int32, now int64) error {
+func writeCheckpoint(
+	w io.Writer, c checkpointData, records iter.Seq[metadata.Record], level int16, epoch int32, now int64,
+) error {
 	cw := &checkpointWriter{w: w}
 	cw.write(controlBatch(epoch, now, c.header()...))
 	b := record.NewBuilder(record.BuilderOptions{LeaderEpoch: new(epoch)})
@@ -58,8 +60,11 @@ func writeCheckpoint(w io.Writer, c checkpointData, records iter.Seq[metadata.Re
 // header returns the records of the first batch.
 func (c *checkpointData) header() []controlRecord {
 	header := []controlRecord{{record.ControlSnapshotHeader, &metadata.SnapshotHeaderRecord{
-		LastContainedLogTimestamp: c.timestamp, Ancestry: c.ancestry.Encode(),
-		RaftIndex: int64(c.position.index), EndOffset: c.position.endOffset, VotersIndex: int64(c.position.votersIndex),
+		LastContainedLogTimestamp: c.timestamp,
+		Ancestry:                  c.ancestry.Encode(),
+		RaftIndex:                 int64(c.position.index),
+		EndOffset:                 c.position.endOffset,
+		VotersIndex:               int64(c.position.votersIndex),
 	}}}
 	if c.kraftVersion != nil {
 		header = append(header, controlRecord{record.ControlKRaftVersion, c.kraftVersion})
@@ -81,7 +86,7 @@ func (c *checkpointWriter) write(b []byte, err error) {
 	if c.err == nil {
 		c.err = err
 	}
-	if c.err != nil || b == nil {
+	if c.err != nil || b == nil { // a builder without records returns nil
 		return
 	}
 	batch := record.Batch(b)
@@ -93,7 +98,8 @@ func (c *checkpointWriter) write(b []byte, err error) {
 // readCheckpoint parses a checkpoint. It rejects one without a footer, which was not written completely.
 func readCheckpoint(b []byte) (checkpointData, error) {
 	var c checkpointData
-	first, done := true, false
+	first := true
+	done := false
 	for batch, err := range record.Batches(b) {
 		if err == nil {
 			err = batch.Verify()
@@ -136,9 +142,14 @@ func (c *checkpointData) add(b record.Batch) (done bool, err error) {
 	for _, r := range records {
 		switch v := r.value.(type) {
 		case *metadata.SnapshotHeaderRecord:
-			c.epoch, c.timestamp = b.LeaderEpoch(), v.LastContainedLogTimestamp
+			c.epoch = b.LeaderEpoch()
+			c.timestamp = v.LastContainedLogTimestamp
 			c.ancestry = DecodeAncestry(v.Ancestry)
-			c.position = snapshotPosition{endOffset: v.EndOffset, index: uint64(max(v.RaftIndex, 0)), votersIndex: uint64(max(v.VotersIndex, 0))}
+			c.position = snapshotPosition{
+				endOffset:   v.EndOffset,
+				index:       uint64(max(v.RaftIndex, 0)),
+				votersIndex: uint64(max(v.VotersIndex, 0)),
+			}
 		case *metadata.KRaftVersionRecord:
 			c.kraftVersion = v
 		case *metadata.VotersRecord:

@@ -16,8 +16,8 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// CommittedFile holds the newest Point that this node has known to be committed, encoded like an entry of an Ancestry and
-// followed by a CRC-32. It is a lower limit, so a missing or torn file only weakens the checks.
+// CommittedFile holds the newest Point that this node has known to be committed, encoded like an entry of an Ancestry
+// and followed by a CRC-32. It is a lower limit, so a missing or torn file only weakens the checks.
 const CommittedFile = checkpoint.Committed
 
 // ErrDiverged matches the error of a node that has committed metadata which the quorum's leader lacks.
@@ -43,7 +43,8 @@ func (l *Log) Committed() Point {
 // Diverge fails the store with ErrDiverged, and returns that error.
 func (l *Log) Diverge(why string) error {
 	c := l.Committed()
-	err := fmt.Errorf("%s: %w: this node has committed metadata up to offset %d (epoch %d), but %s", l.dir, ErrDiverged, c.Offset, c.Epoch, why)
+	err := fmt.Errorf("%s: %w: this node has committed metadata up to offset %d (epoch %d), but %s",
+		l.dir, ErrDiverged, c.Offset, c.Epoch, why)
 	l.fail.set(err)
 	return err
 }
@@ -52,7 +53,10 @@ func (l *Log) Diverge(why string) error {
 func (l *Log) CheckLeader(leaders Ancestry) error {
 	own := l.Ancestry()
 	for _, s := range leaders {
-		if stamp := own.Point(OffsetAndEpoch{Epoch: s.Epoch}).Stamp; stamp != 0 && stamp != s.Stamp {
+		// An epoch has one leader, and therefore one first batch. Two different ones mean that the voters have lost the
+		// first election, for example to a restore, and raft would take the batches of both for the same.
+		stamp := own.Point(OffsetAndEpoch{Epoch: s.Epoch}).Stamp // 0 if this log does not have the epoch
+		if stamp != 0 && stamp != s.Stamp {
 			return l.Diverge(fmt.Sprintf("the voters have used epoch %d a second time", s.Epoch))
 		}
 	}
@@ -65,10 +69,14 @@ func (l *Log) CheckLeader(leaders Ancestry) error {
 // checkReplacement calls Diverge if a snapshot from the leader lacks committed batches of this log.
 func (l *Log) checkReplacement(s snapshot) error {
 	c := l.Committed()
-	if end := l.EndOfEpoch(math.MaxInt32, c.OffsetAndEpoch); s.id.epoch >= metadata.RecoveryEpoch(end.Epoch) {
+	end := l.EndOfEpoch(math.MaxInt32, c.OffsetAndEpoch)
+	followsRecovery := s.id.epoch >= metadata.RecoveryEpoch(end.Epoch)
+	if followsRecovery {
 		c = l.Ancestry().Point(end) // the quorum before the recovery may have committed every batch
 	}
-	if s.id.endOffset < c.Offset || s.id.epoch < c.Epoch || s.ancestry.Excludes(c) {
+	endsEarlier := s.id.endOffset < c.Offset || s.id.epoch < c.Epoch
+	// A snapshot that ends later can still be from another history, which only its ancestry shows.
+	if endsEarlier || s.ancestry.Excludes(c) {
 		return l.Diverge(fmt.Sprintf("the leader would replace it with the snapshot %v", s.id))
 	}
 	return nil
@@ -76,16 +84,21 @@ func (l *Log) checkReplacement(s snapshot) error {
 
 // loadCommitted determines how much of the loaded log is committed.
 func (s *Store) loadCommitted() {
-	l, committed := s.Log, s.Snapshots.Newest().End
-	stored, leader := s.readCommitted(), l.leadership()
+	l := s.Log
+	committed := s.Snapshots.Newest().End // a snapshot covers only committed batches
+	stored := s.readCommitted()
+	leader := l.leadership()
 	end := l.EndOfEpoch(stored.Epoch, committed)
+	// The only voter is its own majority. Before a takeover, however, other voters had to confirm its batches.
 	commitsAlone := !s.mode.Shared() && !s.opts.TakeOver
+	// gregor's leaders send only committed batches to a node without a vote.
 	observesGregor := s.mode == mode.Observer && leader.gregor && !slices.Contains(leader.voters, l.nodeID)
 	switch {
-	// gregor's leaders send only committed batches to a node without a vote.
-	case commitsAlone, observesGregor:
+	case commitsAlone || observesGregor:
 		committed = l.EndOfEpoch(math.MaxInt32, committed)
 	case committed.Before(stored.OffsetAndEpoch) && end.Epoch == stored.Epoch && !l.Ancestry().Excludes(stored):
+		// The file knows more than the snapshot, but it may have outlived its log. It therefore counts only if this log
+		// has the same epoch from the same election, and only up to the end of that epoch here.
 		committed = OffsetAndEpoch{min(end.Offset, stored.Offset), end.Epoch}
 	}
 	l.mu.committed = committed
@@ -103,7 +116,10 @@ func (s *Store) readCommitted() Point {
 
 // DecodeCommitted decodes the content of CommittedFile. It returns zero and false if that is torn or corrupt.
 func DecodeCommitted(b []byte) (Point, bool) {
-	if len(b) != epochStartSize+crc32.Size || crc32.ChecksumIEEE(b[:epochStartSize]) != binary.BigEndian.Uint32(b[epochStartSize:]) {
+	if len(b) != epochStartSize+crc32.Size {
+		return Point{}, false
+	}
+	if crc32.ChecksumIEEE(b[:epochStartSize]) != binary.BigEndian.Uint32(b[epochStartSize:]) {
 		return Point{}, false
 	}
 	e := DecodeAncestry(b[:epochStartSize])[0]

@@ -21,7 +21,9 @@ var metadataTopicID = uuid.Metadata
 // because the log itself is intact.
 func (s *Store) WriteCompanions(bootstrap []metadata.Record) {
 	s.maybeWriteTopicID()
-	if path := s.Snapshots.path(bootstrapID); s.isNew && !s.exists(path) && !s.exists(filepath.Join(s.opts.Dir, checkpoint.BootstrapSnapshot)) {
+	// kafka-storage format may have written the bootstrap records, to either of these two files.
+	path := s.Snapshots.path(bootstrapID)
+	if s.isNew && !s.exists(path) && !s.exists(filepath.Join(s.opts.Dir, checkpoint.BootstrapSnapshot)) {
 		s.warnUnwritten(path, s.writeBootstrap(path, bootstrap))
 	}
 	s.updateEpochs()
@@ -63,10 +65,13 @@ func (s *Store) writeEpochs(path string) error {
 	defer s.Log.lockFiles()() // a truncation rewrites the same file
 	entries, err := checkpoint.ReadEpochs(s.opts.FS, path)
 	if !checkpoint.HasAllEntries(err) {
-		entries = nil
+		entries = nil // the file is missing or corrupt, and is rebuilt from the log
 	}
 	for _, start := range s.Log.epochStarts() {
-		entries = slices.DeleteFunc(entries, func(e checkpoint.EpochEntry) bool { return e.Epoch >= start.epoch || e.StartOffset >= start.endOffset })
+		// Both epochs and offsets must increase, and the log takes precedence over the file.
+		entries = slices.DeleteFunc(entries, func(e checkpoint.EpochEntry) bool {
+			return e.Epoch >= start.epoch || e.StartOffset >= start.endOffset
+		})
 		entries = append(entries, checkpoint.EpochEntry{Epoch: start.epoch, StartOffset: start.endOffset})
 	}
 	start := s.Log.StartOffset()

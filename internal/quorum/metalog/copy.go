@@ -34,13 +34,19 @@ func (e *Extent) Includes(other *Extent) bool { return e.reaches(other.Committed
 // IncludesAll is like Includes, for all batches. A lost quorum may have committed them without telling the other node.
 func (e *Extent) IncludesAll(other *Extent) bool { return e.reaches(other.Ancestry.Point(other.End)) }
 
-// Supersedes reports whether this log can replace another without a loss, because it lacks at most the startups and failures of nodes.
+// Supersedes reports whether this log can replace another without a loss, because it lacks at most the startups and
+// failures of nodes.
 func (e *Extent) Supersedes(other *Extent) bool {
-	return e.IncludesAll(other) || other.Used != nil && e.reaches(*other.Used)
+	if e.IncludesAll(other) {
+		return true
+	}
+	return other.Used != nil && e.reaches(*other.Used)
 }
 
+// reaches reports whether this log has the batches up to c, as far as the ancestry shows.
 func (e *Extent) reaches(c Point) bool {
-	return c.Offset <= e.End.Offset && c.Epoch <= e.End.Epoch && !e.Ancestry.Excludes(c)
+	endsAtOrAfter := c.Offset <= e.End.Offset && c.Epoch <= e.End.Epoch
+	return endsAtOrAfter && !e.Ancestry.Excludes(c)
 }
 
 // A Copy is the content of one node's metadata log, for the recovery of a quorum.
@@ -74,8 +80,16 @@ func ReadCopy(o Options) (*Copy, error) {
 		return err
 	})
 	c := &Copy{
-		Extent: Extent{s.Log.EndOfEpoch(math.MaxInt32, s.Snapshots.Newest().End), s.Log.Committed(), s.Log.Ancestry(), new(s.Log.Ancestry().Point(used.end))},
-		Image:  img, Voters: voterInfos(s.Log.Voters()), Epoch: s.State.Epoch(), Inspection: s.inspection,
+		Extent: Extent{
+			End:       s.Log.EndOfEpoch(math.MaxInt32, s.Snapshots.Newest().End),
+			Committed: s.Log.Committed(),
+			Ancestry:  s.Log.Ancestry(),
+			Used:      new(s.Log.Ancestry().Point(used.end)),
+		},
+		Image:      img,
+		Voters:     voterInfos(s.Log.Voters()),
+		Epoch:      s.State.Epoch(),
+		Inspection: s.inspection,
 	}
 	return c, errors.Join(err, s.Close())
 }
@@ -95,18 +109,25 @@ func (c *Copy) Encode(now int64) ([]byte, error) { return c.encode(c.Image.Recor
 
 // Continue returns a snapshot that continues this log with other records and voters. end must be in a new epoch. The
 // offsets up to end are skipped.
-func (c *Copy) Continue(end OffsetAndEpoch, records iter.Seq[metadata.Record], voters []VoterInfo, now int64) ([]byte, error) {
+func (c *Copy) Continue(
+	end OffsetAndEpoch, records iter.Seq[metadata.Record], voters []VoterInfo, now int64,
+) ([]byte, error) {
 	next := *c
-	next.End, next.Voters = end, voters
-	next.Ancestry = c.Ancestry.with(EpochStart{end.Epoch, c.End.Offset, crc32.ChecksumIEEE(strconv.AppendInt(nil, now, 10))})
+	next.End = end
+	next.Voters = voters
+	// The new epoch has no first batch whose checksum could be its stamp. The time tells two recoveries apart instead.
+	stamp := crc32.ChecksumIEEE(strconv.AppendInt(nil, now, 10))
+	next.Ancestry = c.Ancestry.with(EpochStart{Epoch: end.Epoch, Offset: c.End.Offset, Stamp: stamp})
 	return next.encode(records, now)
 }
 
 func (c *Copy) encode(records iter.Seq[metadata.Record], now int64) ([]byte, error) {
 	// No raft index is above its offset, so this one is above those of all logs that the snapshot replaces.
-	data := checkpointData{timestamp: now, ancestry: c.Ancestry, position: snapshotPosition{endOffset: c.End.Offset, index: uint64(c.End.Offset)}}
+	position := snapshotPosition{endOffset: c.End.Offset, index: uint64(c.End.Offset)}
+	data := checkpointData{timestamp: now, ancestry: c.Ancestry, position: position}
 	if c.Voters != nil {
-		data.kraftVersion, data.voters = &metadata.KRaftVersionRecord{KRaftVersion: 1}, votersRecord(c.Voters)
+		data.kraftVersion = &metadata.KRaftVersionRecord{KRaftVersion: 1}
+		data.voters = votersRecord(c.Voters)
 	}
 	var b bytes.Buffer
 	err := writeCheckpoint(&b, data, records, c.Image.Feature(metadata.MetadataVersion), c.End.Epoch, now)
@@ -120,16 +141,21 @@ func DecodeCopy(b []byte, clusterID string) (*Copy, error) {
 		return nil, err
 	}
 	end := OffsetAndEpoch{data.position.endOffset, data.epoch}
+	// encode makes the raft index equal to the end offset. A snapshot that Kafka has written states neither.
 	if end.Offset <= 0 || data.position.index != uint64(end.Offset) {
 		return nil, errors.New("the snapshot does not state its end offset")
 	}
 	img, err := data.image(clusterID, end.snapshotID())
-	return &Copy{Extent: Extent{end, data.ancestry.Point(end), data.ancestry, nil}, Image: img, Voters: voterInfos(data.voters)}, err
+	return &Copy{
+		Extent: Extent{End: end, Committed: data.ancestry.Point(end), Ancestry: data.ancestry},
+		Image:  img,
+		Voters: voterInfos(data.voters),
+	}, err
 }
 
 // Replace makes the result of Continue replace a closed metadata log. Unless the snapshot
-// supersedes the log, the log is set aside. With a nil snapshot it is set aside too, so that the node fetches the leader's.
-// After an error or a crash, the caller must repeat the call before it opens the log.
+// supersedes the log, the log is set aside. With a nil snapshot it is set aside too, so that the node fetches the
+// leader's. After an error or a crash, the caller must repeat the call before it opens the log.
 func Replace(o Options, snapshot []byte) error {
 	old, readErr := ReadCopy(o)
 	if snapshot == nil {
@@ -140,8 +166,9 @@ func Replace(o Options, snapshot []byte) error {
 		return err
 	}
 	reason := discard.Redundant
+	// A log that cannot be read may have batches that the snapshot lacks.
 	superseded := readErr == nil && next.Supersedes(&old.Extent)
-	if !superseded || old.Inspection.Torn > 0 && len(old.Inspection.EndOffsets) > 0 {
+	if !superseded || old.Inspection.tailMayHaveBatches() {
 		reason = discard.Diverged
 	}
 	if reason.SetsAside() {
@@ -152,19 +179,30 @@ func Replace(o Options, snapshot []byte) error {
 	return writeReceived(o, next.End, snapshot)
 }
 
+// tailMayHaveBatches reports whether the invalid bytes at the end of the log may be corrupt batches and not a torn
+// write, because another file shows that the log was longer. No comparison of logs includes such batches.
+func (i *Inspection) tailMayHaveBatches() bool { return i.Torn > 0 && len(i.EndOffsets) > 0 }
+
 // setAside renames the directory of the metadata log, unless it has no metadata. c is nil if it cannot be read.
 func setAside(o Options, c *Copy) error {
 	dir := logDir(o.Dir)
+	// A log with only invalid bytes counts as empty, but those bytes may be corrupt batches.
 	if c != nil && c.Inspection.Empty && c.Inspection.Torn == 0 {
 		return nil
 	}
-	note := discard.Note{Topic: topic.ClusterMetadata, Reason: discard.Diverged, Time: o.Now(), Detail: "an operator continued the cluster without part of this metadata log"}
+	note := discard.Note{
+		Topic:  topic.ClusterMetadata,
+		Reason: discard.Diverged,
+		Time:   o.Now(),
+		Detail: "an operator continued the cluster without part of this metadata log",
+	}
 	if c != nil {
 		note.End = c.End.Offset
 	}
 	path, err := discard.Rename(o.FS, dir, note)
 	if err == nil {
-		o.Logger.Warn("set aside this node's metadata log, because the cluster continues without part of it", "dir", path)
+		o.Logger.Warn("set aside this node's metadata log, because the cluster continues without part of it",
+			"dir", path)
 	}
 	return err
 }
@@ -172,7 +210,8 @@ func setAside(o Options, c *Copy) error {
 // writeReceived stores a snapshot that the next Prepare installs. It removes quorum-state, if that names other
 // voters, and any other received snapshot.
 func writeReceived(o Options, end OffsetAndEpoch, snapshot []byte) error {
-	dir, name := logDir(o.Dir), end.String()+checkpoint.SnapshotSuffix+checkpoint.ReceivedSuffix
+	dir := logDir(o.Dir)
+	name := end.String() + checkpoint.SnapshotSuffix + checkpoint.ReceivedSuffix
 	if err := errors.Join(vfs.MkdirAll(o.FS, dir, 0o755), o.FS.SyncDir(o.Dir)); err != nil {
 		return err
 	}
@@ -182,6 +221,7 @@ func writeReceived(o Options, end OffsetAndEpoch, snapshot []byte) error {
 	list, err := o.FS.ReadDir(dir)
 	for _, e := range list {
 		namesOtherVoters := e.Name() == checkpoint.QuorumState && !votedAlone(o)
+		// Startup installs the first received snapshot that it finds.
 		otherSnapshot := e.Name() != name && strings.HasSuffix(e.Name(), checkpoint.ReceivedSuffix)
 		if namesOtherVoters || otherSnapshot {
 			err = errors.Join(err, o.FS.Remove(filepath.Join(dir, e.Name())))

@@ -25,7 +25,9 @@ func entryOf(index uint64, batch record.Batch) (raft.Log, error) {
 	}
 	log.Type = raft.LogNoop
 	if voters := votersAmong(records); voters != nil {
-		log.Type, log.Data, log.Extensions = raft.LogConfiguration, raft.EncodeConfiguration(configurationIn(voters)), batch
+		log.Type = raft.LogConfiguration
+		log.Data = raft.EncodeConfiguration(configurationIn(voters))
+		log.Extensions = batch
 	}
 	return log, nil
 }
@@ -61,7 +63,7 @@ func bytesOf(log *raft.Log) []byte {
 func receivedBatch(log *raft.Log, at logEnd) (record.Batch, error) {
 	b := bytesOf(log)
 	if len(b) == 0 {
-		return nil, nil
+		return nil, nil // raft has created the entry, so this node is the leader
 	}
 	batch, err := record.First(b)
 	switch {
@@ -75,14 +77,23 @@ func receivedBatch(log *raft.Log, at logEnd) (record.Batch, error) {
 	if err := checkBatch(batch, at); err != nil {
 		return nil, fmt.Errorf("entry %d from the leader of epoch %d: %w", log.Index, log.Term, err)
 	}
+	// Only the batch is stored. If it yields another entry than the one that raft has sent, raft would later read back
+	// an entry that differs from the leader's.
 	entry, err := entryOf(log.Index, batch)
-	if err == nil && (entry.Term != log.Term || entry.Type != log.Type || !bytes.Equal(entry.Data, log.Data)) {
-		err = fmt.Errorf("entry %d of type %v and term %d has a batch of type %v and epoch %d", log.Index, log.Type, log.Term, entry.Type, entry.Term)
+	if err != nil {
+		return batch, err
 	}
-	if index := anchorIn(batch); err == nil && (index < 0 || index > at.offset+1) {
-		err = fmt.Errorf("%w: entry %d from the leader states the index %d", errNumbering, log.Index, index)
+	sameEntry := entry.Term == log.Term && entry.Type == log.Type && bytes.Equal(entry.Data, log.Data)
+	if !sameEntry {
+		return batch, fmt.Errorf("entry %d of type %v and term %d has a batch of type %v and epoch %d",
+			log.Index, log.Type, log.Term, entry.Type, entry.Term)
 	}
-	return batch, err
+	// Every batch has at least one offset, so no index is above offset+1. A stored batch with an impossible index would
+	// make the next startup fail.
+	if index := anchorIn(batch); index < 0 || index > at.offset+1 {
+		return batch, fmt.Errorf("%w: entry %d from the leader states the index %d", errNumbering, log.Index, index)
+	}
+	return batch, nil
 }
 
 // anchorIn returns the raft index that a batch states for itself, or 0.
@@ -104,13 +115,15 @@ func checkBatch(batch record.Batch, at logEnd) error {
 	if err := batch.Verify(); err != nil {
 		return err
 	}
+	// The checksum covers neither the base offset nor the leader epoch, so they are compared with the log.
 	switch {
 	case batch.Magic() != 2:
 		return fmt.Errorf("batch has magic %d, want 2", batch.Magic())
 	case batch.BaseOffset() != at.offset:
 		return fmt.Errorf("batch has base offset %d, want %d", batch.BaseOffset(), at.offset)
 	case batch.LastOffsetDelta() < 0 || batch.Count() < 1:
-		return fmt.Errorf("batch has an invalid record count %d or last offset delta %d", batch.Count(), batch.LastOffsetDelta())
+		return fmt.Errorf("batch has an invalid record count %d or last offset delta %d",
+			batch.Count(), batch.LastOffsetDelta())
 	case batch.LeaderEpoch() < max(at.epoch, 0):
 		return fmt.Errorf("batch has leader epoch %d, want at least %d", batch.LeaderEpoch(), max(at.epoch, 0))
 	}

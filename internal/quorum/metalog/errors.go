@@ -9,7 +9,8 @@ import (
 // ErrCorrupt matches errors about corrupt files of the metadata log.
 var ErrCorrupt = errors.New("corrupt metadata log")
 
-// ErrEpochChanged is returned for a proposed batch that reaches the log in another epoch than the one it was proposed in.
+// ErrEpochChanged is returned for a proposed batch that reaches the log in another epoch than the one it was proposed
+// in.
 var ErrEpochChanged = errors.New("the leader epoch has changed")
 
 // A CorruptError describes where a file of the metadata log is corrupt.

@@ -11,8 +11,10 @@ import (
 // continuation returns the complete batches in b. It returns an error unless they continue a log with the given end and
 // none is newer than the leader's epoch.
 func continuation(b []byte, end OffsetAndEpoch, epoch int32) ([]byte, error) {
-	at, size := logEnd{end.Offset, end.Epoch}, 0
+	at := logEnd{end.Offset, end.Epoch}
+	size := 0
 	for batch, err := range record.Batches(b) {
+		// The size limit of a fetch may cut off the last batch, but never the first.
 		if errors.Is(err, record.ErrShort) && size > 0 {
 			break
 		}
@@ -20,21 +22,24 @@ func continuation(b []byte, end OffsetAndEpoch, epoch int32) ([]byte, error) {
 			err = checkBatch(batch, at)
 		}
 		if err == nil && batch.LeaderEpoch() > epoch {
-			err = fmt.Errorf("batch has leader epoch %d, which is above the leader's epoch %d", batch.LeaderEpoch(), epoch)
+			err = fmt.Errorf("batch has leader epoch %d, which is above the leader's epoch %d",
+				batch.LeaderEpoch(), epoch)
 		}
 		if err == nil && batch.IsControl() {
+			// write decodes it only after storing it, when an error would fail the store.
 			_, err = decodeControl(batch)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("invalid metadata batch at offset %d: %w", at.offset, err)
 		}
-		at, size = logEnd{batch.NextOffset(), batch.LeaderEpoch()}, size+batch.Size()
+		at = logEnd{batch.NextOffset(), batch.LeaderEpoch()}
+		size += batch.Size()
 	}
 	return b[:size], nil
 }
 
-// AppendFetched appends the batches of an observer's fetch response, ignoring a partial batch at the end. end is the end
-// of this log, and epoch is the leader's epoch. Invalid batches change nothing. A write error fails the store.
+// AppendFetched appends the batches of an observer's fetch response, ignoring a partial batch at the end. end is the
+// end of this log, and epoch is the leader's epoch. Invalid batches change nothing. A write error fails the store.
 func (l *Log) AppendFetched(b []byte, end OffsetAndEpoch, epoch int32) error {
 	batches, err := continuation(b, end, epoch)
 	if err != nil || len(batches) == 0 {
@@ -60,6 +65,7 @@ func (s *Snapshots) InstallFetched(end OffsetAndEpoch, b []byte) (*metadata.Imag
 	if err := s.log.checkReplacement(c.snapshot(end.snapshotID())); err != nil {
 		return nil, err
 	}
+	// The old log may have had uncommitted batches beyond the snapshot. Startup must not report them as lost.
 	if err := s.log.dropRecordedEnds(end.Offset); err != nil {
 		return nil, err
 	}

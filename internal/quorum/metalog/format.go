@@ -34,5 +34,6 @@ func Format(fsys vfs.FS, dir string, b Bootstrap, now int64) error {
 	if err := vfs.MkdirAll(fsys, logDir(dir), 0o755); err != nil {
 		return err
 	}
-	return vfs.WriteFileAtomic(privateFS{fsys}, filepath.Join(logDir(dir), bootstrapID.String()+checkpoint.SnapshotSuffix), data.Bytes())
+	path := filepath.Join(logDir(dir), bootstrapID.String()+checkpoint.SnapshotSuffix)
+	return vfs.WriteFileAtomic(privateFS{fsys}, path, data.Bytes())
 }

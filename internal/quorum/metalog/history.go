@@ -35,6 +35,13 @@ func (s kraftState) level() int16 {
 	return s.version.KRaftVersion
 }
 
+// takeVoters copies the voters, and the position of their entry, from another state.
+func (s *kraftState) takeVoters(from kraftState) {
+	s.voters = from.voters
+	s.votersIndex = from.votersIndex
+	s.votersOffset = from.votersOffset
+}
+
 // A kraftHistory is the sequence of quorum states, sorted by index. As in raft and KRaft, a change takes effect when it
 // is appended and is undone when it is truncated.
 type kraftHistory []kraftState
@@ -54,13 +61,18 @@ func (h kraftHistory) newest() kraftState { return h.at(math.MaxUint64) }
 
 // add applies the records of the control batch at the given index and offset.
 func (h *kraftHistory) add(index uint64, offset int64, records []controlRecord) {
-	s, changed := h.newest(), false
+	s := h.newest()
+	changed := false
 	for _, r := range records {
 		switch v := r.value.(type) {
 		case *metadata.KRaftVersionRecord:
-			s.version, changed = v, true
+			s.version = v
+			changed = true
 		case *metadata.VotersRecord:
-			s.voters, s.votersIndex, s.votersOffset, changed = v, index, offset, true
+			s.voters = v
+			s.votersIndex = index
+			s.votersOffset = offset
+			changed = true
 		}
 	}
 	if changed {
@@ -77,7 +89,7 @@ func (h *kraftHistory) startAt(s kraftState) {
 			later[i].version = s.version
 		}
 		if later[i].voters == nil {
-			later[i].voters, later[i].votersIndex, later[i].votersOffset = s.voters, s.votersIndex, s.votersOffset
+			later[i].takeVoters(s)
 		}
 	}
 	*h = append(kraftHistory{s}, later...)
@@ -92,7 +104,7 @@ func (h *kraftHistory) truncate(index uint64) {
 func (h kraftHistory) shift(delta uint64) {
 	for i := range h {
 		h[i].index += delta
-		if h[i].votersIndex > 0 {
+		if h[i].votersIndex > 0 { // 0 means unknown, and must stay so
 			h[i].votersIndex += delta
 		}
 	}

@@ -30,8 +30,8 @@ type Inspection struct {
 
 	// LedByKafka is set if the log is not empty and nothing shows that gregor led its last epoch.
 	LedByKafka bool
-	// FeatureRecords are the changes of features and of a migration from ZooKeeper that follow the snapshot. They may be
-	// uncommitted. They are read only if LedByKafka is set.
+	// FeatureRecords are the changes of features and of a migration from ZooKeeper that follow the snapshot. They may
+	// be uncommitted. They are read only if LedByKafka is set.
 	FeatureRecords []metadata.Record
 }
 
@@ -62,7 +62,8 @@ func Dir(fsys vfs.FS, dir string) (path string, found bool) {
 		return path, false
 	}
 	for _, e := range list {
-		if id, ok := parseCheckpoint(strings.TrimSuffix(e.Name(), checkpoint.ReceivedSuffix)); ok && id != bootstrapID {
+		id, ok := parseCheckpoint(strings.TrimSuffix(e.Name(), checkpoint.ReceivedSuffix))
+		if ok && id != bootstrapID {
 			return path, true
 		}
 		if _, ok := parseSegment(e.Name()); !ok {
@@ -78,12 +79,14 @@ func Dir(fsys vfs.FS, dir string) (path string, found bool) {
 // inspect builds the Inspection from the loaded log and the other files in its directory.
 func (s *Store) inspect() (Inspection, error) {
 	l := &s.Log.mu
-	e := Inspection{Dir: s.dir, Empty: len(l.entries) == 0 && l.fileEnd == 0 && s.Snapshots.current().id == bootstrapID, End: l.fileEnd}
+	empty := len(l.entries) == 0 && l.fileEnd == 0 && s.Snapshots.current().id == bootstrapID
+	e := Inspection{Dir: s.dir, Empty: empty, End: l.fileEnd}
 	if l.torn != nil {
 		e.Torn = l.torn.size - l.torn.segment.size
 	}
-	e.States, e.Dynamic = s.recordedStates(), s.Log.Voters() != nil
-	e.LedByKafka = !e.Empty && !l.anchored
+	e.States = s.recordedStates()
+	e.Dynamic = s.Log.Voters() != nil
+	e.LedByKafka = !e.Empty && !l.anchored // only gregor writes raft indexes
 	if e.LedByKafka {
 		e.FeatureRecords = s.Log.featureRecords()
 	}
@@ -107,7 +110,8 @@ func (s *Store) recordedEnds() (list []RecordedEnd, err error) {
 	for _, e := range entries {
 		path := filepath.Join(s.dir, e.Name())
 		if id, ok := parseCheckpoint(e.Name()); ok {
-			list = append(list, RecordedEnd{path, fmt.Sprintf("a snapshot that ends at offset %d", id.endOffset), id.endOffset})
+			detail := fmt.Sprintf("a snapshot that ends at offset %d", id.endOffset)
+			list = append(list, RecordedEnd{path, detail, id.endOffset})
 		}
 		if end, ok := checkpoint.ParseProducersName(e.Name()); ok {
 			list = append(list, RecordedEnd{path, fmt.Sprintf("written when the log ended at offset %d", end), end})
@@ -120,7 +124,8 @@ func (s *Store) recordedEnds() (list []RecordedEnd, err error) {
 	}
 	for _, e := range epochs {
 		if e.Epoch > s.Log.mu.fileEpoch { // for the other epochs the log itself is authoritative
-			list = append(list, RecordedEnd{path, fmt.Sprintf("leader epoch %d began at offset %d", e.Epoch, e.StartOffset), e.StartOffset})
+			detail := fmt.Sprintf("leader epoch %d began at offset %d", e.Epoch, e.StartOffset)
+			list = append(list, RecordedEnd{path, detail, e.StartOffset})
 		}
 	}
 	return list, err
@@ -132,15 +137,22 @@ func (s *Store) recordedStates() (list []RecordedState) {
 	l := &s.Log.mu
 	kraft := l.kraft.newest()
 	if kraft.voters != nil {
-		path, detail := s.Snapshots.path(s.Snapshots.current().id), "KRAFT_VOTERS"
-		if kraft.votersOffset >= 0 {
-			path, detail = s.dir, fmt.Sprintf("KRAFT_VOTERS at offset %d", kraft.votersOffset)
+		path := s.Snapshots.path(s.Snapshots.current().id)
+		detail := "KRAFT_VOTERS"
+		if kraft.votersOffset >= 0 { // the voters come from the log, and not from the snapshot
+			path = s.dir
+			detail = fmt.Sprintf("KRAFT_VOTERS at offset %d", kraft.votersOffset)
 		}
 		list = append(list, votersState(path, detail, kraft.voters))
 	}
 	led := l.leader.offset >= 0
 	if led {
-		list = append(list, RecordedState{s.dir, fmt.Sprintf("LeaderChange of epoch %d", l.leader.epoch), l.leader.voters, l.leader.id})
+		list = append(list, RecordedState{
+			Path:   s.dir,
+			Detail: fmt.Sprintf("LeaderChange of epoch %d", l.leader.epoch),
+			Voters: l.leader.voters,
+			Leader: l.leader.id,
+		})
 	}
 	if !led && kraft.voters == nil {
 		list = append(list, s.formattedStates()...)
@@ -168,7 +180,12 @@ func votersState(path, detail string, r *metadata.VotersRecord) RecordedState {
 
 // recordedState returns the voters and the leader that the file had at startup.
 func (s *QuorumState) recordedState() RecordedState {
-	return RecordedState{Path: s.path, Detail: fmt.Sprintf("epoch %d", s.found.LeaderEpoch), Leader: s.found.LeaderID, Voters: s.found.voters()}
+	return RecordedState{
+		Path:   s.path,
+		Detail: fmt.Sprintf("epoch %d", s.found.LeaderEpoch),
+		Voters: s.found.voters(),
+		Leader: s.found.LeaderID,
+	}
 }
 
 // LoggedTopics returns those of the given topics that the log creates or removes, and for each whether it removes it.
@@ -214,6 +231,8 @@ func (s *Store) AcceptLoss() error {
 		case isEnd:
 			err = s.opts.FS.Remove(p.Path)
 		case strings.HasSuffix(name, checkpoint.SnapshotSuffix) && p.End > s.Snapshots.current().id.endOffset:
+			// A snapshot that is newer than the loaded one could not be read. It is kept, because it may be the only
+			// copy of its metadata.
 			err = s.opts.FS.Rename(p.Path, p.Path+damagedSuffix)
 		}
 		if err != nil {
@@ -227,6 +246,7 @@ func (s *Store) AcceptLoss() error {
 // The result reports that the newest snapshot still names the old voters, so that a new one is needed before any can be
 // sent to another node. Call it before Prepare.
 func (s *Store) TakeOver(directory uuid.UUID) (staleSnapshot bool) {
+	// An empty log has its voters only in the bootstrap checkpoint.
 	if c, _, err := readCheckpointFile(s.opts.FS, s.Snapshots.path(bootstrapID)); err == nil && s.inspection.Empty {
 		s.Log.adoptBootstrap(c)
 	}
@@ -244,8 +264,8 @@ func (s *Store) TakeOver(directory uuid.UUID) (staleSnapshot bool) {
 }
 
 // featureRecords returns the records after the snapshot that change a feature level or the state of a migration from
-// ZooKeeper. It skips batches that cannot be decoded, which are reported when they are applied. Call it while the log is
-// opened.
+// ZooKeeper. It skips batches that cannot be decoded, which are reported when they are applied. Call it while the log
+// is opened.
 func (l *Log) featureRecords() (list []metadata.Record) {
 	for _, e := range l.mu.entries {
 		if e.control {

@@ -43,7 +43,10 @@ func (s *Store) chooseMode() mode.Mode {
 	if o.Mode != mode.Voter || !s.votesAlone() {
 		return o.Mode
 	}
-	if voter, _ := s.Log.Voter(o.NodeID); o.TakeOver || voter.HasDirectory(o.DirectoryID) || s.State.found.LeaderID == o.NodeID {
+	voter, _ := s.Log.Voter(o.NodeID)
+	wasLastLeader := s.State.found.LeaderID == o.NodeID
+	// A node with a replaced disk lacks the log of the voter, and must not elect itself unless the operator says so.
+	if o.TakeOver || voter.HasDirectory(o.DirectoryID) || wasLastLeader {
 		return mode.OnlyVoter
 	}
 	return mode.Voter
@@ -51,7 +54,10 @@ func (s *Store) chooseMode() mode.Mode {
 
 // votesAlone reports whether no other node id has a vote or is going to have one.
 func (s *Store) votesAlone() bool {
-	return s.opts.ignoresOtherVoters() || s.opts.Mode != mode.Observer && s.Log.IsOnlyVoter()
+	if s.opts.ignoresOtherVoters() {
+		return true
+	}
+	return s.opts.Mode != mode.Observer && s.Log.IsOnlyVoter()
 }
 
 // A loadedSnapshot is a snapshot that was read at startup.
@@ -65,7 +71,10 @@ type loadedSnapshot struct {
 // the log reaches back to the older one. A received snapshot is never skipped, because the log that it was replacing
 // may already be incomplete.
 func (s *Store) loadSnapshot() (loadedSnapshot, error) {
-	none := loadedSnapshot{snapshot: snapshot{kraft: kraftState{votersOffset: -1}}, image: metadata.NewImage(s.opts.ClusterID)}
+	none := loadedSnapshot{
+		snapshot: snapshot{kraft: kraftState{votersOffset: -1}},
+		image:    metadata.NewImage(s.opts.ClusterID),
+	}
 	received, err := s.Snapshots.received()
 	if err != nil {
 		return none, err
@@ -76,6 +85,7 @@ func (s *Store) loadSnapshot() (loadedSnapshot, error) {
 	ids, err := s.Snapshots.checkpoints()
 	for _, id := range ids {
 		loaded, err := s.loadCheckpoint(id, false)
+		// Any other error, such as one of the disk, does not show that the snapshot is unusable.
 		if !errors.Is(err, ErrCorrupt) && !errors.Is(err, metadata.ErrCorrupt) {
 			return loaded, err
 		}
@@ -96,20 +106,26 @@ func (s *Store) loadCheckpoint(id snapshotID, received bool) (loaded loadedSnaps
 	if loaded.image, err = c.image(s.opts.ClusterID, id); err != nil {
 		return loaded, err
 	}
+	statesPosition := c.position.index != 0 && c.position.endOffset == id.endOffset
 	switch {
 	case s.opts.Mode == mode.Observer:
-		c.position = snapshotPosition{}
-	case received && (c.position.index == 0 || c.position.endOffset != id.endOffset):
-		return loaded, corruptFile(path, errors.New("the header of the received snapshot lacks its raft index or does not match its name"))
+		c.position = snapshotPosition{} // the leader's indexes do not apply to an observer's log
+	case received && !statesPosition:
+		// It replaces the whole log, so no batch is left from which a voter could take its index.
+		err := errors.New("the header of the received snapshot lacks its raft index or does not match its name")
+		return loaded, corruptFile(path, err)
 	}
-	loaded.snapshot, loaded.timestamp = c.snapshot(id), c.timestamp
-	loaded.size, loaded.received = size, received
+	loaded.snapshot = c.snapshot(id)
+	loaded.timestamp = c.timestamp
+	loaded.size = size
+	loaded.received = received
 	return loaded, nil
 }
 
 // loadLog reads the log after the snapshot, and makes the snapshot the newest one.
 func (s *Store) loadLog(loaded loadedSnapshot) error {
 	if loaded.received {
+		// A crash has interrupted its installation, so the segments may be incomplete and are not read.
 		s.Log.replace(loaded.snapshot)
 		s.Snapshots.setNewest(loaded.snapshot)
 		return nil
@@ -137,25 +153,32 @@ func (s *Store) loadLog(loaded loadedSnapshot) error {
 // checkSnapshot locates the snapshot in the log. It returns a CorruptError if the snapshot holds the state of another
 // offset, or if batches between the snapshot and the log are missing.
 func (s *Store) checkSnapshot(loaded loadedSnapshot) (snapshot, error) {
-	id, start := loaded.id, s.Log.StartOffset()
+	id := loaded.id
+	start := s.Log.StartOffset()
 	snap, err := s.Log.anchor(loaded.snapshot)
 	switch {
 	case err != nil && id == bootstrapID:
-		return snap, corruptFile(s.dir, fmt.Errorf("the metadata log starts at offset %d, and no readable snapshot covers the earlier offsets; "+
-			"restore the missing or corrupt files", start))
+		return snap, corruptFile(s.dir, fmt.Errorf(
+			"the metadata log starts at offset %d, and no readable snapshot covers the earlier offsets; "+
+				"restore the missing or corrupt files", start))
 	case err != nil && start > id.endOffset:
-		return snap, corruptFile(s.Snapshots.path(id), fmt.Errorf("there is a gap between this snapshot, the newest readable one, and the metadata log, "+
-			"which starts at offset %d; restore the missing or corrupt files", start))
+		return snap, corruptFile(s.Snapshots.path(id), fmt.Errorf(
+			"there is a gap between this snapshot, the newest readable one, and the metadata log, "+
+				"which starts at offset %d; restore the missing or corrupt files", start))
 	case err == nil:
+		// No checksum covers the name of a snapshot. If the log still has the batch that ends there, its epoch and
+		// timestamp show whether the content belongs to that name.
 		before := s.Log.stampBefore(id.endOffset)
 		if before.epoch == noEpoch || before == (batchStamp{id.epoch, loaded.timestamp}) {
 			return snap, nil
 		}
-		err = fmt.Errorf("its last batch has timestamp %d, but the batch that ends at offset %d in the log has epoch %d and timestamp %d",
+		err = fmt.Errorf(
+			"its last batch has timestamp %d, but the batch that ends at offset %d in the log has epoch %d and timestamp %d",
 			loaded.timestamp, id.endOffset, before.epoch, before.timestamp)
 	}
-	return snap, corruptFile(s.Snapshots.path(id), fmt.Errorf("the snapshot does not match the offset and epoch in its name: %w; "+
-		"move it away to recover from an older snapshot and the log, which starts at offset %d", err, start))
+	return snap, corruptFile(s.Snapshots.path(id), fmt.Errorf(
+		"the snapshot does not match the offset and epoch in its name: %w; "+
+			"move it away to recover from an older snapshot and the log, which starts at offset %d", err, start))
 }
 
 // keepOnlyVoter keeps this node as the only voter if it was that before, and neither the configuration nor the log
@@ -173,9 +196,11 @@ func (s *Store) openState() (err error) {
 	o := &s.opts
 	epoch := max(s.Log.lastEpoch(), s.Snapshots.current().id.epoch)
 	s.State, err = openQuorumState(o.FS, s.dir, s.Log, epoch)
+	// With other voters, a forgotten vote could be given a second time in the same epoch.
 	if errors.Is(err, ErrCorrupt) && s.Log.leadership().offset >= 0 && s.votesAlone() {
 		o.Logger.Error("quorum-state is corrupt; rebuilding it from the metadata log", "err", err)
-		s.State, err = newQuorumState(o.FS, s.dir, s.Log, epoch), nil
+		s.State = newQuorumState(o.FS, s.dir, s.Log, epoch)
+		return nil
 	}
 	return err
 }

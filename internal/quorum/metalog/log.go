@@ -226,7 +226,10 @@ func (l *Log) GetLog(index uint64, log *raft.Log) (err error) {
 	}
 	*log, err = entryOf(index, data)
 	if log.Type == raft.LogConfiguration && l.mu.onlyVoter != nil {
-		log.Type, log.Data, log.Extensions = raft.LogNoop, data, nil
+		// After a takeover, raft must not learn the old voters from this entry, or it would wait for their votes.
+		log.Type = raft.LogNoop
+		log.Data = data
+		log.Extensions = nil
 	}
 	return err
 }
@@ -236,11 +239,13 @@ func (l *Log) GetLog(index uint64, log *raft.Log) (err error) {
 // placeholder of term 0 differs from every real entry, so raft deletes it and continues.
 func (l *Log) getReplacedLocked(index uint64, log *raft.Log) error {
 	last := l.mu.firstIndex - 1 // the last index in the snapshot
-	if l.mu.replacedUpTo == 0 || index < last || index > l.mu.replacedUpTo {
+	isReplaced := l.mu.replacedUpTo != 0 && last <= index && index <= l.mu.replacedUpTo
+	if !isReplaced {
 		return raft.ErrLogNotFound
 	}
 	*log = raft.Log{Index: index, Type: raft.LogNoop}
 	if index == last {
+		// The leader's next entry follows this one, so its term must match.
 		log.Term = uint64(l.mu.startEpoch)
 	}
 	return nil
@@ -257,7 +262,12 @@ func (l *Log) Replay(apply func(index uint64, batch record.Batch) error) error {
 		}
 		batch := record.Batch(e.data)
 		if err := apply(l.mu.firstIndex+uint64(i), batch); err != nil {
-			return &CorruptError{Path: filepath.Join(l.dir, segmentName(e.segment.base)), Position: e.position, Offset: batch.BaseOffset(), Err: err}
+			return &CorruptError{
+				Path:     filepath.Join(l.dir, segmentName(e.segment.base)),
+				Position: e.position,
+				Offset:   batch.BaseOffset(),
+				Err:      err,
+			}
 		}
 	}
 	return nil
@@ -293,7 +303,13 @@ func (l *Log) describeSnapshot(index uint64) (s snapshot, timestamp int64, err e
 	if _, err := e.segment.file.ReadAt(header, e.position); err != nil {
 		return s, 0, err
 	}
-	return snapshot{id: snapshotID{e.nextOffset, e.epoch}, index: index, kraft: l.mu.kraft.at(index), ancestry: l.mu.ancestry.before(e.nextOffset)}, header.MaxTimestamp(), nil
+	s = snapshot{
+		id:       snapshotID{e.nextOffset, e.epoch},
+		index:    index,
+		kraft:    l.mu.kraft.at(index), // not the newest state, which may be uncommitted
+		ancestry: l.mu.ancestry.before(e.nextOffset),
+	}
+	return s, header.MaxTimestamp(), nil
 }
 
 // Has reports whether the log has an entry with the given index and term.
@@ -315,7 +331,8 @@ func (l *Log) indexBeforeLocked(offset int64) (uint64, error) {
 	if offset == l.mu.firstBase {
 		return l.mu.firstIndex - 1, nil
 	}
-	i, ok := slices.BinarySearchFunc(l.mu.entries, offset, func(e entry, o int64) int { return cmp.Compare(e.nextOffset, o) })
+	compare := func(e entry, offset int64) int { return cmp.Compare(e.nextOffset, offset) }
+	i, ok := slices.BinarySearchFunc(l.mu.entries, offset, compare)
 	if !ok {
 		return 0, fmt.Errorf("no batch ends at offset %d", offset)
 	}
@@ -371,6 +388,8 @@ func (l *Log) close() error {
 	for _, s := range slices.Concat(l.mu.stale, l.mu.segments) {
 		errs = append(errs, s.file.Close())
 	}
-	l.mu.stale, l.mu.segments, l.mu.entries = nil, nil, nil
+	l.mu.stale = nil
+	l.mu.segments = nil
+	l.mu.entries = nil
 	return errors.Join(errs...)
 }

@@ -22,7 +22,8 @@ func segmentName(base int64) string { return segment.Name(base, segment.LogFile,
 // parseSegment returns the base offset in the name of a .log file. The name must have all 20 digits.
 func parseSegment(name string) (base int64, ok bool) {
 	base, kind, suffix, ok := segment.ParseName(name)
-	return base, ok && kind == segment.LogFile && suffix == "" && len(name) >= len(segmentName(0))
+	isLogFile := ok && kind == segment.LogFile && suffix == ""
+	return base, isLogFile && len(name) >= len(segmentName(0))
 }
 
 // A snapshotID names a snapshot, which holds the state before endOffset. That is the base offset of a batch or the log

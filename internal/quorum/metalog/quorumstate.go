@@ -36,6 +36,13 @@ func (d *quorumStateData) voters() (ids []int32) {
 	return ids
 }
 
+// enterEpoch moves to an epoch in which no leader is known and no vote was given.
+func (d *quorumStateData) enterEpoch(epoch int32) {
+	d.LeaderEpoch = epoch
+	d.LeaderID = NoNode
+	d.VotedID = NoNode
+}
+
 type voterID struct {
 	VoterID int32 `json:"voterId"`
 }
@@ -84,7 +91,13 @@ const (
 
 // newQuorumState returns the state for a missing file. epoch is the last epoch in the log.
 func newQuorumState(fsys vfs.FS, dir string, log *Log, epoch int32) *QuorumState {
-	s := &QuorumState{fs: fsys, path: filepath.Join(dir, checkpoint.QuorumState), nodeID: log.nodeID, log: log, fail: log.fail}
+	s := &QuorumState{
+		fs:     fsys,
+		path:   filepath.Join(dir, checkpoint.QuorumState),
+		nodeID: log.nodeID,
+		log:    log,
+		fail:   log.fail,
+	}
 	s.found = quorumStateData{LeaderID: NoNode, VotedID: NoNode}
 	s.setLocked(quorumStateData{LeaderID: NoNode, VotedID: NoNode, LeaderEpoch: epoch})
 	s.fillVersion0()
@@ -107,7 +120,8 @@ func openQuorumState(fsys vfs.FS, dir string, log *Log, epoch int32) (*QuorumSta
 	}
 	data := s.found
 	if data.LeaderEpoch < epoch {
-		data.LeaderEpoch, data.LeaderID, data.VotedID = epoch, NoNode, NoNode
+		// With the older epoch, this node could be elected in an epoch that its log already has.
+		data.enterEpoch(epoch)
 	}
 	s.setLocked(data)
 	s.fillVersion0()
@@ -119,7 +133,9 @@ func (s *QuorumState) fillVersion0() {
 	if s.data.DataVersion == 0 {
 		var empty string
 		var zero int64
-		s.data.ClusterID, s.data.AppliedOffset, s.data.CurrentVoters = &empty, &zero, nil
+		s.data.ClusterID = &empty
+		s.data.AppliedOffset = &zero
+		s.data.CurrentVoters = nil
 		for _, id := range idsOf(s.log.static) {
 			s.data.CurrentVoters = append(s.data.CurrentVoters, voterID{id})
 		}
@@ -127,7 +143,7 @@ func (s *QuorumState) fillVersion0() {
 }
 
 func parseQuorumState(b []byte) (d quorumStateData, err error) {
-	d.LeaderID, d.VotedID = NoNode, NoNode
+	d = quorumStateData{LeaderID: NoNode, VotedID: NoNode} // for fields that the file lacks
 	if err := json.Unmarshal(b, &d); err != nil {
 		return d, err
 	}
@@ -142,8 +158,13 @@ func parseQuorumState(b []byte) (d quorumStateData, err error) {
 
 // writeLocked replaces the file's content with data.
 func (s *QuorumState) writeLocked(data quorumStateData) error {
-	if s.log.KRaftVersion() > 0 && !s.log.IsOnlyVoter() || len(s.log.static.Servers) == 0 { // Kafka rejects a version 0 file without voters
-		data.DataVersion, data.ClusterID, data.AppliedOffset, data.CurrentVoters = 1, nil, nil, nil
+	sharesDynamicQuorum := s.log.KRaftVersion() > 0 && !s.log.IsOnlyVoter()
+	lacksStaticVoters := len(s.log.static.Servers) == 0 // Kafka rejects a version 0 file without voters
+	if sharesDynamicQuorum || lacksStaticVoters {
+		data.DataVersion = 1
+		data.ClusterID = nil
+		data.AppliedOffset = nil
+		data.CurrentVoters = nil
 	}
 	if data.DataVersion == 1 {
 		directory := uuidText(directoryIn(s.log.Voters(), data.VotedID).String())
@@ -164,10 +185,12 @@ func (s *QuorumState) writeLocked(data quorumStateData) error {
 	return nil
 }
 
-// Attach supplies the hooks of a voter that has connections to other voters. disconnect must close those connections for
-// good; see writeEpochLocked. An error from mayStand prevents this node's vote for itself. Call it before raft starts.
+// Attach supplies the hooks of a voter that has connections to other voters. disconnect must close those connections
+// for good; see writeEpochLocked. An error from mayStand prevents this node's vote for itself. Call it before raft
+// starts.
 func (s *QuorumState) Attach(disconnect func(), mayStand func() error) {
-	s.disconnect, s.mayStand = disconnect, mayStand
+	s.disconnect = disconnect
+	s.mayStand = mayStand
 }
 
 // RecordLeader stores the leader that an observer follows.
@@ -175,7 +198,8 @@ func (s *QuorumState) RecordLeader(id, epoch int32) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	data := s.data
-	data.LeaderEpoch, data.LeaderID, data.VotedID = epoch, id, NoNode
+	data.enterEpoch(epoch)
+	data.LeaderID = id
 	return s.writeLocked(data)
 }
 
@@ -186,9 +210,10 @@ func (s *QuorumState) RecordElectionWon(epoch int32) error {
 	defer s.mu.Unlock()
 	data := s.data
 	if data.LeaderEpoch != epoch || data.VotedID != s.nodeID {
-		return nil
+		return nil // a later epoch has begun, or the file already names the leader
 	}
-	data.LeaderID, data.VotedID = s.nodeID, NoNode
+	data.LeaderID = s.nodeID
+	data.VotedID = NoNode
 	return s.writeLocked(data)
 }
 
@@ -197,6 +222,7 @@ func (s *QuorumState) voteLocked() int32 {
 	if s.data.VotedID != NoNode {
 		return s.data.VotedID
 	}
+	// Kafka drops the vote once it knows the leader. This node may have voted, so it must not vote for another node.
 	return s.data.LeaderID
 }
 
@@ -220,18 +246,21 @@ func (s *QuorumState) Epoch() int32 { return s.newest.Load() }
 func (s *QuorumState) SetUint64(key []byte, value uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	current := uint64(s.data.LeaderEpoch)
+	isLaterEpoch := value > current && value < 1<<31 // an epoch has 31 bits, and a term 64
 	switch {
-	case string(key) == keyCurrentTerm && value == uint64(s.data.LeaderEpoch):
-		return nil
-	case string(key) == keyCurrentTerm && value > uint64(s.data.LeaderEpoch) && value < 1<<31:
+	case string(key) == keyCurrentTerm && value == current:
+		return nil // the vote of this epoch must stay
+	case string(key) == keyCurrentTerm && isLaterEpoch:
 		data := s.data
-		data.LeaderEpoch, data.LeaderID, data.VotedID = int32(value), NoNode, NoNode
+		data.enterEpoch(int32(value))
 		if !s.log.IsOnlyVoter() {
 			return s.writeEpochLocked(data)
 		}
+		// No other node hears of the epoch, and the vote that follows at once writes it.
 		s.setLocked(data)
 		return nil
-	case string(key) == keyLastVoteTerm && value == uint64(s.data.LeaderEpoch):
+	case string(key) == keyLastVoteTerm && value == current:
 		return nil // LastVoteCand follows
 	}
 	return fmt.Errorf("quorum-state: raft cannot set %s to %d in epoch %d", key, value, s.data.LeaderEpoch)
@@ -243,6 +272,7 @@ func (s *QuorumState) SetUint64(key []byte, value uint64) error {
 func (s *QuorumState) writeEpochLocked(data quorumStateData) error {
 	err := s.writeLocked(data)
 	if err == nil || s.disconnect == nil || s.fail.get() == nil {
+		// An error may be hidden only if this node can be disconnected, and if the failed store stops the broker.
 		return err
 	}
 	s.disconnect()
@@ -274,18 +304,22 @@ func (s *QuorumState) Set(key, value []byte) error {
 	if string(key) != keyLastVoteCand || err != nil {
 		return fmt.Errorf("quorum-state: raft cannot set %s to %q", key, value)
 	}
+	// raft cannot count its own vote unless this call succeeds, so an error keeps the node from standing.
 	if id == s.nodeID && s.mayStand != nil {
 		if err := s.mayStand(); err != nil {
 			return err
 		}
 	}
 	if id == s.voteLocked() {
-		return nil
+		return nil // a repeated vote, which must not erase a known leader
 	}
 	data := s.data
-	data.VotedID, data.LeaderID = id, NoNode
+	data.VotedID = id
+	data.LeaderID = NoNode
 	if id == s.nodeID && s.log.IsOnlyVoter() {
-		data.VotedID, data.LeaderID = NoNode, id
+		// The election is won, and storing that now saves RecordElectionWon a second write.
+		data.VotedID = NoNode
+		data.LeaderID = id
 	}
 	return s.writeLocked(data)
 }

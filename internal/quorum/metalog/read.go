@@ -18,7 +18,10 @@ func (id snapshotID) end() OffsetAndEpoch { return OffsetAndEpoch{id.endOffset, 
 
 // Before reports whether e is earlier than o, by epoch and then by offset.
 func (e OffsetAndEpoch) Before(o OffsetAndEpoch) bool {
-	return e.Epoch < o.Epoch || e.Epoch == o.Epoch && e.Offset < o.Offset
+	if e.Epoch != o.Epoch {
+		return e.Epoch < o.Epoch
+	}
+	return e.Offset < o.Offset
 }
 
 func (e *entry) end() OffsetAndEpoch { return OffsetAndEpoch{e.nextOffset, e.epoch} }
@@ -49,13 +52,15 @@ func (l *Log) fromLocked(offset int64) []entry {
 	if offset < l.mu.firstBase {
 		return nil
 	}
-	return l.mu.entries[sort.Search(len(l.mu.entries), func(i int) bool { return l.mu.entries[i].nextOffset > offset }):]
+	first := sort.Search(len(l.mu.entries), func(i int) bool { return l.mu.entries[i].nextOffset > offset })
+	return l.mu.entries[first:]
 }
 
 // HasPrefix reports whether another log with the given end is a prefix of this one.
 func (l *Log) HasPrefix(end OffsetAndEpoch) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// An epoch has one leader, so two logs with the same epoch at an offset are equal up to there.
 	from := l.fromLocked(end.Offset - 1)
 	return len(from) > 0 && from[0].epoch == end.Epoch
 }
@@ -65,9 +70,12 @@ func (l *Log) HasPrefix(end OffsetAndEpoch) bool {
 func (l *Log) Read(from, end int64, maxBytes int) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	entries, size := l.fromLocked(from), 0
+	entries := l.fromLocked(from)
+	size := 0
 	for _, e := range entries {
-		if e.nextOffset > end || e.segment != entries[0].segment || size > 0 && size+int(e.size) > maxBytes {
+		inOtherFile := e.segment != entries[0].segment // the result is one read of one file
+		exceedsLimit := size > 0 && size+int(e.size) > maxBytes
+		if e.nextOffset > end || inOtherFile || exceedsLimit {
 			break
 		}
 		size += int(e.size)

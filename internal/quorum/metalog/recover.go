@@ -47,7 +47,9 @@ func (l *Log) load(skip int64, stamps ...int64) error {
 			return err
 		}
 	}
-	l.mu.fileEnd, l.mu.fileEpoch = l.mu.nextOffset, noEpoch
+	// skipLocked moves the log end up to the snapshot, so the true end of the files is stored first.
+	l.mu.fileEnd = l.mu.nextOffset
+	l.mu.fileEpoch = noEpoch
 	if n := len(l.mu.entries); n > 0 {
 		l.mu.fileEpoch = l.mu.entries[n-1].epoch
 	}
@@ -61,7 +63,8 @@ func (l *Log) replace(s snapshot) {
 	defer l.mu.Unlock()
 	l.mu.replaced = true
 	l.beginLocked(s)
-	l.mu.fileEnd, l.mu.fileEpoch = s.id.endOffset, s.id.epoch
+	l.mu.fileEnd = s.id.endOffset
+	l.mu.fileEpoch = s.id.epoch
 }
 
 // repairFiles makes the files match what load has found. It truncates a torn tail and removes the segments that a
@@ -71,14 +74,21 @@ func (l *Log) repairFiles() error {
 	defer l.mu.Unlock()
 	if t := l.mu.torn; t != nil {
 		l.mu.torn = nil
-		l.logger.Warn("truncating an incomplete batch at the end of the metadata log", "file", t.why.Path, "position", t.segment.size, "bytes", t.size-t.segment.size, "err", t.why.Err)
+		l.logger.Warn("truncating an incomplete batch at the end of the metadata log",
+			"file", t.why.Path,
+			"position", t.segment.size,
+			"bytes", t.size-t.segment.size,
+			"err", t.why.Err)
 		if err := errors.Join(t.segment.file.Truncate(t.segment.size), t.segment.file.Sync()); err != nil {
 			return err
 		}
 	}
 	if l.mu.fileEnd < l.mu.nextOffset {
-		l.logger.Error("the metadata log ends before its newest snapshot; recreating the log at the end of the snapshot", "logEndOffset", l.mu.fileEnd, "snapshotEndOffset", l.mu.nextOffset)
-		l.mu.stale, l.mu.segments = append(l.mu.stale, l.mu.segments...), nil
+		// The snapshot covers all batches of these segments. Appending to them would leave a gap in the offsets.
+		l.logger.Error("the metadata log ends before its newest snapshot; recreating the log at the end of the snapshot",
+			"logEndOffset", l.mu.fileEnd,
+			"snapshotEndOffset", l.mu.nextOffset)
+		l.markSegmentsStaleLocked()
 	}
 	for len(l.mu.stale) > 0 {
 		s := l.mu.stale[0]
@@ -88,6 +98,12 @@ func (l *Log) repairFiles() error {
 		}
 	}
 	return l.finishReplacementLocked()
+}
+
+// markSegmentsStaleLocked takes all segments out of the log, so that repairFiles removes them.
+func (l *Log) markSegmentsStaleLocked() {
+	l.mu.stale = append(l.mu.stale, l.mu.segments...)
+	l.mu.segments = nil
 }
 
 // finishReplacementLocked completes a snapshot installation that a crash interrupted (see restart).
@@ -105,6 +121,7 @@ func (l *Log) finishReplacementLocked() error {
 			return err
 		}
 	}
+	// The empty segment shows a later startup that no batch after the snapshot is missing.
 	return l.addSegmentLocked()
 }
 
@@ -112,11 +129,16 @@ func (l *Log) finishReplacementLocked() error {
 // first batch gets the highest index that it can have, which is the one it has if every earlier record was a batch of
 // its own.
 func (l *Log) restartLocked() {
-	l.mu.entries, l.mu.epochs, l.mu.ancestry, l.mu.anchored = nil, nil, l.inherited, false
+	l.mu.entries = nil
+	l.mu.epochs = nil
+	l.mu.ancestry = l.inherited
+	l.mu.anchored = false
 	l.mu.firstIndex = uint64(l.mu.nextOffset) + 1
 	l.mu.firstBase = l.mu.nextOffset
 	for i := range l.mu.kraft {
-		l.mu.kraft[i].index, l.mu.kraft[i].votersIndex = 0, 0
+		// These states were set before the new first entry.
+		l.mu.kraft[i].index = 0
+		l.mu.kraft[i].votersIndex = 0
 	}
 }
 
@@ -135,6 +157,8 @@ func (l *Log) segmentBases() ([]int64, error) {
 	return bases, nil
 }
 
+// loadSegment opens a segment and adds its batches to the entries. skip is the end offset of the snapshot. The caller
+// holds l.mu.
 func (l *Log) loadSegment(base, skip int64, last bool) error {
 	path := filepath.Join(l.dir, segmentName(base))
 	file, err := l.fs.OpenFile(path, os.O_RDWR, 0)
@@ -142,15 +166,18 @@ func (l *Log) loadSegment(base, skip int64, last bool) error {
 		return err
 	}
 	s := &logSegment{base: base, file: file}
-	if base > l.mu.nextOffset && base <= skip { // a crash undid some of the segment removals after a snapshot
-		l.mu.stale, l.mu.segments = append(l.mu.stale, l.mu.segments...), nil
+	gapIsInSnapshot := base > l.mu.nextOffset && base <= skip
+	if gapIsInSnapshot {
+		// A crash has undone some of the segment removals after a snapshot. The earlier segments are not needed.
+		l.markSegmentsStaleLocked()
 		l.mu.nextOffset = base
 		l.newBytes.Store(0)
 		l.restartLocked()
 	}
-	l.mu.segments = append(l.mu.segments, s)
+	l.mu.segments = append(l.mu.segments, s) // before any error, so that close finds the file
 	if base != l.mu.nextOffset {
-		return &CorruptError{path, 0, l.mu.nextOffset, errors.New("the base offset does not match the end offset of the previous segment")}
+		err := errors.New("the base offset does not match the end offset of the previous segment")
+		return &CorruptError{Path: path, Position: 0, Offset: l.mu.nextOffset, Err: err}
 	}
 	size, err := file.Size()
 	if err != nil {
@@ -163,7 +190,8 @@ func (l *Log) loadSegment(base, skip int64, last bool) error {
 	if bad == nil {
 		return nil
 	}
-	corrupt := &CorruptError{path, s.size, l.mu.nextOffset, bad}
+	corrupt := &CorruptError{Path: path, Position: s.size, Offset: l.mu.nextOffset, Err: bad}
+	// A crash can tear only the last segment. A batch with an impossible index has a valid checksum, so it is not torn.
 	if !last || errors.Is(bad, errNumbering) {
 		return corrupt
 	}
@@ -183,6 +211,7 @@ func (l *Log) loadBatchLocked(s *logSegment, batch record.Batch, skip int64) err
 	}
 	l.addLocked(s, batch, s.size)
 	if batch.NextOffset() > skip {
+		// raft reads the batches after the snapshot again, and panics on a read error.
 		l.mu.entries[len(l.mu.entries)-1].data = bytes.Clone(batch)
 	}
 	if _, wanted := l.mu.stamps[batch.NextOffset()]; wanted {
@@ -216,7 +245,7 @@ func walk(file vfs.File, size int64, take func(record.Batch) error) (bad, err er
 			return nil, nil
 		case position+int64(have) >= size:
 			return fmt.Errorf("truncated batch: %d of %d bytes", size-position, need), nil
-		case need > len(buf):
+		case need > len(buf): // the next batch is larger than the buffer
 			buf = append(make([]byte, 0, need), buf[:have]...)[:need]
 		}
 	}
@@ -231,6 +260,7 @@ func walkBuffer(b []byte, take func(record.Batch) error) (used, need int, bad er
 			return used, record.LogOverhead, nil
 		}
 		length := binary.BigEndian.Uint32(rest[8:])
+		// No checksum covers the length, and a corrupt one must not make walk allocate gigabytes.
 		if length < record.HeaderSize-record.LogOverhead || length > BatchSizeMax {
 			return used, 0, fmt.Errorf("invalid batch length %d", length)
 		}
@@ -247,6 +277,7 @@ func walkBuffer(b []byte, take func(record.Batch) error) (used, need int, bad er
 
 // recordControlLocked updates the leader and the voters from a control batch, and the ancestry from any batch.
 func (l *Log) recordControlLocked(batch record.Batch) error {
+	// A log that starts later may start inside an epoch, whose first batch, and thus its stamp, is then unknown.
 	if len(l.mu.ancestry) > 0 || batch.BaseOffset() == 0 {
 		l.beginEpochLocked(batch)
 	}
@@ -261,13 +292,18 @@ func (l *Log) recordControlLocked(batch record.Batch) error {
 		switch v := r.value.(type) {
 		case *metadata.LeaderChangeMessage:
 			l.mu.anchored = v.RaftIndex != 0 // Kafka may have continued a log that has anchors
-			l.mu.leader = leadership{v.LeaderID, batch.LeaderEpoch(), batch.BaseOffset(), nil, v.RaftIndex != 0}
+			l.mu.leader = leadership{
+				id:     v.LeaderID,
+				epoch:  batch.LeaderEpoch(),
+				offset: batch.BaseOffset(),
+				gregor: v.RaftIndex != 0,
+			}
 			l.beginEpochLocked(batch)
 			for _, voter := range v.Voters {
 				l.mu.leader.voters = append(l.mu.leader.voters, voter.VoterID)
 			}
 		case *metadata.VotersRecord:
-			l.mu.onlyVoter = nil
+			l.mu.onlyVoter = nil // the log now has the voters of a takeover
 		}
 	}
 	l.mu.kraft.add(l.nextIndexLocked(), batch.BaseOffset(), records)
@@ -280,13 +316,17 @@ var errNumbering = errors.New("inconsistent raft indexes in the metadata log")
 // anchorLocked applies the raft index that the next entry states for itself. An index of 0 means that it states none.
 // The last anchor wins, so that restarted voters converge on one numbering. It is called only while the log is loaded.
 func (l *Log) anchorLocked(index, offset int64) error {
-	switch next := l.nextIndexLocked(); {
-	case l.mode == mode.Observer:
-		return nil
-	case index == 0 || uint64(index) == next:
+	if l.mode == mode.Observer {
+		return nil // an observer's indexes mean nothing to other nodes
+	}
+	next := l.nextIndexLocked()
+	if index == 0 || uint64(index) == next {
 		l.mu.anchored = l.mu.anchored || index != 0
 		return nil
-	case index < 0 || index > offset+1 || uint64(index) <= next-l.mu.firstIndex:
+	}
+	tooHigh := index > offset+1                                  // every earlier batch has at least one offset
+	tooLow := index < 0 || uint64(index) <= next-l.mu.firstIndex // the loaded entries need indexes from 1 on
+	if tooHigh || tooLow {
 		return fmt.Errorf("%w: entry %d at offset %d states the index %d", errNumbering, next, offset, index)
 	}
 	l.renumberLocked(l.mu.firstIndex + uint64(index) - l.nextIndexLocked())
@@ -311,21 +351,30 @@ func (l *Log) anchor(s snapshot) (snapshot, error) {
 	}
 	stated := s.index != 0
 	switch {
-	case !stated || s.index == index || l.mu.anchored:
+	case !stated || s.index == index:
 		s.index = index
-	case s.index < index-(l.mu.firstIndex-1):
-		return s, fmt.Errorf("%w: the entry that ends at offset %d has index %d, but the snapshot states %d", errNumbering, s.id.endOffset, index, s.index)
+	case l.mu.anchored: // an anchor in the log takes precedence over the snapshot's index
+		s.index = index
+	case s.index < index-(l.mu.firstIndex-1): // the entries before the snapshot's end would get indexes below 1
+		return s, fmt.Errorf("%w: the entry that ends at offset %d has index %d, but the snapshot states %d",
+			errNumbering, s.id.endOffset, index, s.index)
 	default:
 		l.renumberLocked(l.mu.firstIndex + s.index - index)
 	}
-	l.mu.snapshot, l.mu.anchored = s.index, l.mu.anchored || stated && l.mu.leader.offset < 0
+	l.mu.snapshot = s.index
+	// A LeaderChange without an index shows that Kafka has led last, whatever the snapshot states.
+	anchoredBySnapshot := stated && l.mu.leader.offset < 0
+	l.mu.anchored = l.mu.anchored || anchoredBySnapshot
 	before := l.mu.kraft.at(s.index)
-	s.kraft.index, s.kraft.votersIndex = s.index, min(s.kraft.votersIndex, s.index)
+	s.kraft.index = s.index
+	s.kraft.votersIndex = min(s.kraft.votersIndex, s.index)
 	if s.kraft.version == nil {
 		s.kraft.version = before.version
 	}
-	if s.kraft.voters == nil || before.votersOffset >= 0 && before.voters != nil {
-		s.kraft.voters, s.kraft.votersIndex, s.kraft.votersOffset = before.voters, before.votersIndex, before.votersOffset
+	// If the log still has the entry with the voters, it knows their offset, and their index in the current numbering.
+	logHasVoters := before.votersOffset >= 0 && before.voters != nil
+	if s.kraft.voters == nil || logHasVoters {
+		s.kraft.takeVoters(before)
 	}
 	l.mu.kraft.startAt(s.kraft)
 	return s, nil
@@ -341,7 +390,9 @@ func (l *Log) recordTornTail(s *logSegment, size int64, why *CorruptError) error
 		return err
 	}
 	if at, ok := findBatch(tail, l.mu.nextOffset); ok && l.mode != mode.Observer {
-		return &CorruptError{why.Path, why.Position, why.Offset, fmt.Errorf("%w; a valid batch follows at byte %d, so the file is corrupt and was not torn by a crash", why.Err, s.size+int64(at))}
+		err := fmt.Errorf("%w; a valid batch follows at byte %d, so the file is corrupt and was not torn by a crash",
+			why.Err, s.size+int64(at))
+		return &CorruptError{Path: why.Path, Position: why.Position, Offset: why.Offset, Err: err}
 	}
 	l.mu.torn = &tornTail{s, size, why}
 	return nil
@@ -376,7 +427,7 @@ func (l *Log) skipLocked(end int64) {
 	}
 	n := 0
 	for n < len(l.mu.entries) && l.mu.entries[n].nextOffset <= end {
-		l.newBytes.Add(-int64(l.mu.entries[n].size))
+		l.newBytes.Add(-int64(l.mu.entries[n].size)) // only later batches count toward the next snapshot
 		n++
 	}
 	if n == 0 {

@@ -28,7 +28,9 @@ type snapshotSink struct {
 }
 
 // Create implements raft.SnapshotStore.
-func (s *Snapshots) Create(_ raft.SnapshotVersion, index, term uint64, voters raft.Configuration, _ uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+func (s *Snapshots) Create(
+	_ raft.SnapshotVersion, index, term uint64, voters raft.Configuration, _ uint64, _ raft.Transport,
+) (raft.SnapshotSink, error) {
 	sink, err := s.create(index, term)
 	if err != nil {
 		return nil, err
@@ -38,7 +40,8 @@ func (s *Snapshots) Create(_ raft.SnapshotVersion, index, term uint64, voters ra
 }
 
 func (s *Snapshots) create(index, term uint64) (*snapshotSink, error) {
-	path := filepath.Join(s.dir, fmt.Sprintf("%v-raft%s%s", snapshotID{int64(index), int32(term)}, checkpoint.SnapshotSuffix, checkpoint.PartSuffix))
+	id := snapshotID{int64(index), int32(term)}
+	path := filepath.Join(s.dir, fmt.Sprintf("%v-raft%s%s", id, checkpoint.SnapshotSuffix, checkpoint.PartSuffix))
 	file, err := s.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o400)
 	if err != nil {
 		return nil, err
@@ -52,11 +55,14 @@ func (s *snapshotSink) describe() (c checkpointData, err error) {
 		return c, err
 	}
 	if uint64(s.snap.id.epoch) != s.term {
-		return c, fmt.Errorf("snapshot at index %d has term %d, but its last batch has epoch %d", s.index, s.term, s.snap.id.epoch)
+		return c, fmt.Errorf("snapshot at index %d has term %d, but its last batch has epoch %d",
+			s.index, s.term, s.snap.id.epoch)
 	}
 	c.epoch = s.snap.id.epoch // the last batch may be a barrier, which the image does not reflect
-	c.kraftVersion, c.voters, c.ancestry = s.snap.kraft.version, s.snap.kraft.voters, s.snap.ancestry
-	if s.store.log.mode != mode.Observer {
+	c.kraftVersion = s.snap.kraft.version
+	c.voters = s.snap.kraft.voters
+	c.ancestry = s.snap.ancestry
+	if s.store.log.mode != mode.Observer { // an observer's indexes mean nothing to other nodes
 		c.position = s.snap.position()
 	}
 	return c, nil
@@ -75,12 +81,15 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 // Close implements raft.SnapshotSink.
 func (s *snapshotSink) Close() error {
 	if s.file == nil {
-		return nil
+		return nil // raft also closes a sink that WriteSnapshot has closed
 	}
 	err := s.file.Sync()
-	if err == nil && s.snap.id == bootstrapID {
+	fromLeader := s.snap.id == bootstrapID // describe and InstallFetched set the id of all others
+	if err == nil && fromLeader {
 		err = s.receive()
 	}
+	// A snapshot from the leader may have replaced the log while this one was written. If the older one became the
+	// newest, there would be a gap between it and the log.
 	if newest := s.store.current().id; err == nil && s.snap.id.endOffset < newest.endOffset {
 		err = fmt.Errorf("snapshot %v is obsolete: snapshot %v was installed meanwhile", s.snap.id, newest)
 	}
@@ -113,17 +122,28 @@ func (s *snapshotSink) receive() error {
 		return fmt.Errorf("the snapshot from the leader is corrupt: %w", err)
 	}
 	snap := c.snapshot(snapshotID{c.position.endOffset, int32(s.term)})
-	snap.size, snap.received = s.snap.size, true
-	if int64(s.index) == snap.id.endOffset && snap.index > 0 { // the leader's index may be too low for this voter's numbering
+	snap.size = s.snap.size
+	snap.received = true
+	// The leader's index may be too low for this voter's numbering. The request then has the end offset as its index,
+	// which is above all indexes that this voter can have before that offset.
+	if int64(s.index) == snap.id.endOffset && snap.index > 0 {
 		snap.index = max(snap.index, s.index)
 		snap.kraft.index = snap.index
 	}
+	matchesRequest := snap.index == s.index && uint64(c.epoch) == s.term
+	indexIsPossible := int64(snap.index) <= snap.id.endOffset // every batch has at least one offset
+	voters := snap.kraft.configuration(s.store.log.static)
 	switch {
-	case snap.index != s.index || uint64(c.epoch) != s.term || int64(snap.index) > snap.id.endOffset:
-		return fmt.Errorf("the snapshot from the leader has index %d, term %d and end offset %d, but the request has index %d and term %d", snap.index, c.epoch, snap.id.endOffset, s.index, s.term)
-	case snap.kraft.voters != nil && !sameVoters(snap.kraft.configuration(s.store.log.static), s.voters):
-		return fmt.Errorf("the snapshot from the leader has the voters %v, but the request has %v", snap.kraft.configuration(s.store.log.static).Servers, s.voters.Servers)
+	case !matchesRequest || !indexIsPossible:
+		return fmt.Errorf(
+			"the snapshot from the leader has index %d, term %d and end offset %d, but the request has index %d and term %d",
+			snap.index, c.epoch, snap.id.endOffset, s.index, s.term)
+	case snap.kraft.voters != nil && !sameVoters(voters, s.voters):
+		// raft takes the voters from the request, but the next startup takes them from the file.
+		return fmt.Errorf("the snapshot from the leader has the voters %v, but the request has %v",
+			voters.Servers, s.voters.Servers)
 	case s.store.log.Has(s.index, s.term) || s.store.current().index >= s.index:
+		// Installing it would drop the later entries, which this node may have acknowledged.
 		return fmt.Errorf("the snapshot from the leader ends at index %d, which this node already has", s.index)
 	}
 	s.snap = snap
@@ -132,9 +152,18 @@ func (s *snapshotSink) receive() error {
 
 // snapshot returns the position and quorum state that a checkpoint's header states.
 func (c *checkpointData) snapshot(id snapshotID) snapshot {
-	return snapshot{id: id, index: c.position.index, ancestry: c.ancestry, kraft: kraftState{
-		index: c.position.index, version: c.kraftVersion, voters: c.voters, votersIndex: c.position.votersIndex, votersOffset: -1,
-	}}
+	return snapshot{
+		id:       id,
+		index:    c.position.index,
+		ancestry: c.ancestry,
+		kraft: kraftState{
+			index:        c.position.index,
+			version:      c.kraftVersion,
+			voters:       c.voters,
+			votersIndex:  c.position.votersIndex,
+			votersOffset: -1,
+		},
+	}
 }
 
 // Cancel implements raft.SnapshotSink.
@@ -159,6 +188,7 @@ func (s *Snapshots) install(snap snapshot, part string) error {
 		err = s.rename(received, s.path(snap.id))
 	}
 	if err != nil {
+		// The files may now be those of neither log, and only a startup can complete the installation.
 		s.fail.set(err)
 	}
 	return err
@@ -171,8 +201,8 @@ func (s *Snapshots) rename(from, to string) error {
 	return s.fs.SyncDir(s.dir)
 }
 
-// WriteSnapshot writes img to a sink from Snapshots.Create and closes the sink, or cancels it after an error. now is the
-// timestamp of the batches, in ms.
+// WriteSnapshot writes img to a sink from Snapshots.Create and closes the sink, or cancels it after an error. now is
+// the timestamp of the batches, in ms.
 func WriteSnapshot(sink raft.SnapshotSink, img *metadata.Image, now int64) error {
 	c, err := sink.(*snapshotSink).describe()
 	if err == nil {

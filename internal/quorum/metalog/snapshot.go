@@ -74,12 +74,14 @@ func (s *Snapshots) Newest() SnapshotInfo {
 func (s *Snapshots) Due() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// The threshold grows with the snapshot, so that large metadata is not rewritten after every few changes.
 	return s.log.bytesSinceSnapshot() > max(s.log.segmentBytes, s.mu.newest.size)
 }
 
 // OpenFile opens the file of the snapshot with the given end. The error matches fs.ErrNotExist if there is none.
 func (s *Snapshots) OpenFile(end OffsetAndEpoch) (vfs.File, error) {
 	if end.snapshotID() == bootstrapID {
+		// A file with that name may exist, but it is no snapshot of the log.
 		return nil, fmt.Errorf("snapshot %v: %w", end, fs.ErrNotExist)
 	}
 	return s.fs.OpenFile(s.path(end.snapshotID()), os.O_RDONLY, 0)
@@ -113,8 +115,13 @@ func (s *Snapshots) path(id snapshotID) string {
 // metaOf describes a snapshot to raft.
 func (s *Snapshots) metaOf(snap snapshot) *raft.SnapshotMeta {
 	return &raft.SnapshotMeta{
-		Version: raft.SnapshotVersionMax, ID: snap.id.String(), Index: snap.index, Term: uint64(snap.id.epoch), Size: snap.size,
-		Configuration: snap.kraft.configuration(s.log.static), ConfigurationIndex: max(1, snap.kraft.votersIndex),
+		Version:            raft.SnapshotVersionMax,
+		ID:                 snap.id.String(),
+		Index:              snap.index,
+		Term:               uint64(snap.id.epoch),
+		Size:               snap.size,
+		Configuration:      snap.kraft.configuration(s.log.static),
+		ConfigurationIndex: max(1, snap.kraft.votersIndex),
 	}
 }
 
@@ -167,16 +174,20 @@ func withPosition(file vfs.File, snap snapshot) (r io.Reader, size int64, err er
 		return io.NewSectionReader(file, 0, size), size, nil
 	}
 	c.position = snap.position()
-	c.kraftVersion, c.voters = snap.kraft.version, snap.kraft.voters
+	c.kraftVersion = snap.kraft.version
+	c.voters = snap.kraft.voters
 	header, err := controlBatch(old.LeaderEpoch(), old.MaxTimestamp(), c.header()...)
 	if err != nil {
 		return nil, 0, err
 	}
+	// The later batches are sent unchanged, so the new header must have as many offsets as the old one.
 	if record.Batch(header).NextOffset() != old.NextOffset() {
-		return nil, 0, errors.New("cannot send the snapshot: its header lacks the voter records that the metadata log has")
+		return nil, 0, errors.New(
+			"cannot send the snapshot: its header lacks the voter records that the metadata log has")
 	}
-	rest := size - int64(old.Size())
-	return io.MultiReader(bytes.NewReader(header), io.NewSectionReader(file, int64(old.Size()), rest)), int64(len(header)) + rest, nil
+	restSize := size - int64(old.Size())
+	rest := io.NewSectionReader(file, int64(old.Size()), restSize)
+	return io.MultiReader(bytes.NewReader(header), rest), int64(len(header)) + restSize, nil
 }
 
 // firstBatch reads the first batch of a file.
@@ -263,6 +274,7 @@ func (s *Snapshots) prune() error {
 		return err
 	}
 	for _, id := range append(ids, bootstrapID) {
+		// An older snapshot that the log continues stays, because startup falls back on it if the newest is corrupt.
 		if id == newest || id.endOffset >= start {
 			continue
 		}

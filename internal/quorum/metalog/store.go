@@ -54,8 +54,16 @@ func Open(o Options) (*Store, *metadata.Image, error) {
 		static = []int32{o.NodeID}
 	}
 	s.Log = &Log{
-		fs: o.FS, dir: s.dir, nodeID: o.NodeID, mode: o.Mode, static: configurationOf(static), files: make(chan struct{}, 1),
-		now: o.Now, logger: o.Logger, fail: s.fail, segmentBytes: o.SnapshotBytes,
+		fs:           o.FS,
+		dir:          s.dir,
+		nodeID:       o.NodeID,
+		mode:         o.Mode,
+		static:       configurationOf(static),
+		files:        make(chan struct{}, 1),
+		now:          o.Now,
+		logger:       o.Logger,
+		fail:         s.fail,
+		segmentBytes: o.SnapshotBytes,
 	}
 	s.Snapshots = &Snapshots{fs: o.FS, dir: s.dir, clusterID: o.ClusterID, log: s.Log, fail: s.fail}
 	img, err := s.load()

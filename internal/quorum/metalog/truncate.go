@@ -29,16 +29,25 @@ func (l *Log) DeleteRange(first, last uint64) error {
 // delete removes entries. The caller holds l.files, so that no other goroutine removes entries meanwhile.
 func (l *Log) delete(first, last uint64) error {
 	l.mu.Lock()
-	l.mu.replacedUpTo = 0
-	front, end, snapshot := l.mu.firstIndex, l.lastIndexLocked(), l.mu.snapshot
+	l.mu.replacedUpTo = 0 // raft is deleting the placeholders, if there are any; see getReplacedLocked
+	front := l.mu.firstIndex
+	end := l.lastIndexLocked()
+	snapshot := l.mu.snapshot
 	l.mu.Unlock()
-	first, last = max(first, front), min(last, end)
-	switch {
-	case end == 0 || first > last:
+	// raft may name entries that a snapshot has already replaced.
+	first = max(first, front)
+	last = min(last, end)
+	if end == 0 || first > last {
 		return nil
-	case first == front && (last < end || last <= snapshot):
+	}
+	// A range of all entries can be a prefix or a suffix. If the snapshot covers them, the log keeps its end offset.
+	// Otherwise they diverge from the leader's log, and their offsets are used again.
+	isPrefix := first == front && (last < end || last <= snapshot)
+	isSuffix := last == end
+	switch {
+	case isPrefix:
 		return l.deleteFront(int(last - first + 1))
-	case last == end:
+	case isSuffix:
 		return l.truncate(int(first - front))
 	}
 	return fmt.Errorf("cannot delete entries %d to %d from the middle of the log", first, last)
@@ -51,10 +60,14 @@ func (l *Log) deleteFront(n int) error {
 	l.mu.entries = slices.Clone(l.mu.entries[n:])
 	l.mu.firstIndex += uint64(n)
 	var unused []*logSegment
+	// A segment is unused if the next one starts at or before the first entry. The active one always stays, because its
+	// name and batches tell a startup where the log ends.
 	for len(l.mu.segments) > 1 && l.mu.segments[1].base <= l.mu.firstBase {
-		unused, l.mu.segments = append(unused, l.mu.segments[0]), l.mu.segments[1:]
+		unused = append(unused, l.mu.segments[0])
+		l.mu.segments = l.mu.segments[1:]
 	}
 	l.mu.Unlock()
+	// The removals are not synced. If a crash undoes some of them, loadSegment finds that the snapshot covers the gap.
 	return l.discard(unused, func() error { return nil })
 }
 
@@ -62,6 +75,7 @@ func (l *Log) deleteFront(n int) error {
 // removed after each removal.
 func (l *Log) discard(segments []*logSegment, removed func() error) (err error) {
 	for _, s := range segments {
+		// After an error, the others are only closed. Removing one of them could leave a gap in the log.
 		if err = errors.Join(err, s.file.Close()); err == nil {
 			err = errors.Join(l.removeSegment(s.base), removed())
 		}
@@ -71,8 +85,12 @@ func (l *Log) discard(segments []*logSegment, removed func() error) (err error) 
 
 // removeSegment removes the files of a segment, including the indexes that Kafka has written.
 func (l *Log) removeSegment(base int64) error {
-	for _, kind := range []segment.Kind{segment.LogFile, segment.IndexFile, segment.TimeIndexFile, segment.TxnIndexFile, checkpoint.ProducersSuffix} {
-		if err := l.fs.Remove(filepath.Join(l.dir, segment.Name(base, kind, ""))); err != nil && !errors.Is(err, os.ErrNotExist) {
+	kinds := []segment.Kind{
+		segment.LogFile, segment.IndexFile, segment.TimeIndexFile, segment.TxnIndexFile, checkpoint.ProducersSuffix,
+	}
+	for _, kind := range kinds {
+		err := l.fs.Remove(filepath.Join(l.dir, segment.Name(base, kind, "")))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
@@ -83,14 +101,17 @@ func (l *Log) removeSegment(base int64) error {
 // end offset.
 func (l *Log) truncate(n int) error {
 	l.mu.Lock()
-	e, end := l.mu.entries[n], l.mu.firstBase
+	e := l.mu.entries[n] // the first to be dropped
+	end := l.mu.firstBase
 	if n > 0 {
 		end = l.mu.entries[n-1].nextOffset
 	}
 	l.mu.Unlock()
 	if end < l.Committed().Offset {
+		// A leader has all committed batches, unless the voters have lost data. This log may then be the last copy.
 		return l.Diverge(fmt.Sprintf("the leader's log diverges from it at offset %d", end))
 	}
+	// This comes first, because after a crash these files would show a longer log, and startup would report a loss.
 	if err := l.dropRecordedEnds(end); err != nil {
 		return err
 	}
@@ -98,6 +119,7 @@ func (l *Log) truncate(n int) error {
 	if err := l.discard(l.dropTail(n, end), func() error { return l.fs.SyncDir(l.dir) }); err != nil {
 		return err
 	}
+	// The file is synced, so that a crash cannot bring the old batches back after new ones.
 	return errors.Join(e.segment.file.Truncate(e.position), e.segment.file.Sync())
 }
 
@@ -112,7 +134,8 @@ func (l *Log) dropTail(n int, end int64) []*logSegment {
 	for _, gone := range l.mu.entries[n:] {
 		l.newBytes.Add(-int64(gone.size))
 	}
-	l.mu.entries, l.mu.nextOffset = l.mu.entries[:n], end
+	l.mu.entries = l.mu.entries[:n]
+	l.mu.nextOffset = end
 	l.mu.ancestry = l.mu.ancestry.before(end)
 	l.mu.kraft.truncate(l.nextIndexLocked())
 	if l.mu.leader.offset >= end {
@@ -149,9 +172,10 @@ func (l *Log) dropRecordedEnds(end int64) error {
 	if err != nil { // a missing or corrupt file records no end offset
 		return nil
 	}
-	kept := slices.DeleteFunc(slices.Clone(epochs), func(e checkpoint.EpochEntry) bool { return e.StartOffset >= end })
+	startsAfterEnd := func(e checkpoint.EpochEntry) bool { return e.StartOffset >= end }
+	kept := slices.DeleteFunc(slices.Clone(epochs), startsAfterEnd)
 	if len(kept) < len(epochs) {
-		return checkpoint.WriteEpochs(l.fs, path, kept)
+		return checkpoint.WriteEpochs(l.fs, path, kept) // also syncs the directory
 	}
 	return l.fs.SyncDir(l.dir)
 }
@@ -161,11 +185,13 @@ func (l *Log) dropRecordedEnds(end int64) error {
 func (l *Log) restart(s snapshot) error {
 	defer l.lockFiles()()
 	l.mu.Lock()
+	// raft keeps its old idea of the log end; see getReplacedLocked.
 	l.mu.replacedUpTo = max(l.mu.replacedUpTo, l.lastIndexLocked())
 	replaced := l.detachLocked(0)
 	l.newBytes.Store(0)
 	l.beginLocked(s)
 	l.mu.Unlock()
+	// The removals are not synced one by one, because the .received name makes a startup remove all segments.
 	if err := l.discard(replaced, func() error { return nil }); err != nil {
 		return err
 	}
@@ -178,10 +204,13 @@ func (l *Log) beginLocked(s snapshot) {
 	l.mu.nextOffset = s.id.endOffset
 	l.restartLocked()
 	l.mu.startEpoch = s.id.epoch
-	if s.index > 0 {
-		l.mu.firstIndex, l.mu.anchored = s.index+1, true
+	if s.index > 0 { // an observer's snapshot states no index, and keeps the numbering of restartLocked
+		l.mu.firstIndex = s.index + 1
+		l.mu.anchored = true
 	}
 	l.mu.snapshot = s.index
-	l.mu.ancestry, l.mu.committed = s.ancestry, s.id.end()
-	l.mu.kraft, l.mu.leader = kraftHistory{s.kraft}, noLeader
+	l.mu.ancestry = s.ancestry
+	l.mu.committed = s.id.end()
+	l.mu.kraft = kraftHistory{s.kraft}
+	l.mu.leader = noLeader
 }

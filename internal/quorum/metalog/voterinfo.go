@@ -71,9 +71,9 @@ func (s VoterInfo) AddressOn(listener string) string {
 	return ""
 }
 
-// AddressFor returns where a node reaches this voter if it connects through the named listener. The name decides, because
-// the node speaks that listener's security protocol. Nodes may also call one listener by different names, so the first
-// endpoint stands in for a name that the voter lacks.
+// AddressFor returns where a node reaches this voter if it connects through the named listener. The name decides,
+// because the node speaks that listener's security protocol. Nodes may also call one listener by different names, so
+// the first endpoint stands in for a name that the voter lacks.
 func (s VoterInfo) AddressFor(listener string) string {
 	return cmp.Or(s.AddressOn(listener), s.Address())
 }
@@ -89,7 +89,10 @@ func (s VoterInfo) Equal(o VoterInfo) bool {
 
 func (s VoterInfo) record() metadata.VotersRecordVoter {
 	return metadata.VotersRecordVoter{
-		VoterID: s.NodeID, VoterDirectoryID: s.DirectoryID, Endpoints: s.Endpoints, KRaftVersionFeature: metadata.KRaftVersionFeature{MaxSupportedVersion: 1},
+		VoterID:             s.NodeID,
+		VoterDirectoryID:    s.DirectoryID,
+		Endpoints:           s.Endpoints,
+		KRaftVersionFeature: metadata.KRaftVersionFeature{MaxSupportedVersion: 1},
 	}
 }
 

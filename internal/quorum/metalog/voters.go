@@ -14,7 +14,8 @@ import (
 // network address comes from the VotersRecord or controller.quorum.voters.
 func configurationOf(ids []int32) (c raft.Configuration) {
 	for _, id := range ids {
-		c.Servers = append(c.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(AddressOf(id)), Address: AddressOf(id)})
+		address := AddressOf(id)
+		c.Servers = append(c.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(address), Address: address})
 	}
 	return c
 }
@@ -44,13 +45,16 @@ func idsIn(r *metadata.VotersRecord) []int32 {
 // sameVoters reports whether two configurations have the same voters.
 func sameVoters(a, b raft.Configuration) bool {
 	less := func(a, b raft.Server) int { return slices.Compare([]byte(a.ID), []byte(b.ID)) }
-	return slices.Equal(slices.SortedFunc(slices.Values(a.Servers), less), slices.SortedFunc(slices.Values(b.Servers), less))
+	sorted := func(c raft.Configuration) []raft.Server { return slices.SortedFunc(slices.Values(c.Servers), less) }
+	return slices.Equal(sorted(a), sorted(b))
 }
 
 // recordOf converts a raft configuration to a VotersRecord. The details of each voter come from joining, or else from
 // the previous record. It rejects raft's non-voting servers, because Kafka would treat every server in the record as a
 // voter.
-func recordOf(c raft.Configuration, before *metadata.VotersRecord, joining []metadata.VotersRecordVoter) (*metadata.VotersRecord, error) {
+func recordOf(
+	c raft.Configuration, before *metadata.VotersRecord, joining []metadata.VotersRecordVoter,
+) (*metadata.VotersRecord, error) {
 	known := slices.Clone(joining)
 	if before != nil {
 		known = append(known, before.Voters...)
@@ -59,9 +63,13 @@ func recordOf(c raft.Configuration, before *metadata.VotersRecord, joining []met
 	for _, server := range c.Servers {
 		id, err := ParseAddress(server.Address)
 		if err != nil || server.Suffrage != raft.Voter {
-			return nil, fmt.Errorf("raft server %s is a %v, which a VotersRecord cannot represent", server.ID, server.Suffrage)
+			return nil, fmt.Errorf("raft server %s is a %v, which a VotersRecord cannot represent",
+				server.ID, server.Suffrage)
 		}
-		voter := metadata.VotersRecordVoter{VoterID: id, KRaftVersionFeature: metadata.KRaftVersionFeature{MaxSupportedVersion: 1}}
+		voter := metadata.VotersRecordVoter{
+			VoterID:             id,
+			KRaftVersionFeature: metadata.KRaftVersionFeature{MaxSupportedVersion: 1},
+		}
 		if i := slices.IndexFunc(known, func(v metadata.VotersRecordVoter) bool { return v.VoterID == id }); i >= 0 {
 			voter = known[i]
 		}
@@ -84,11 +92,12 @@ func (l *Log) StageVoters(voters ...VoterInfo) {
 	l.mu.joining = votersRecord(voters).Voters
 }
 
-// SetInitialVoters makes the first batch of a new or restored log store the voters, if this node writes that batch. Voters that
-// kafka-storage format has written take precedence. Call it before raft starts.
+// SetInitialVoters makes the first batch of a new or restored log store the voters, if this node writes that batch.
+// Voters that kafka-storage format has written take precedence. Call it before raft starts.
 func (l *Log) SetInitialVoters(voters []VoterInfo) {
 	l.initialOffset = l.NextOffset()
-	if l.initialVoters = l.Voters(); l.initialVoters == nil && voters != nil {
+	l.initialVoters = l.Voters()
+	if l.initialVoters == nil && voters != nil {
 		l.initialVoters = votersRecord(voters)
 	}
 }
