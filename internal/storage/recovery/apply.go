@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -226,13 +227,39 @@ func (a *applier) renameAside(base int64) error {
 		s = a.r.Segments[last]
 		a.r.Segments = a.r.Segments[:last]
 	}
+	if invariant.Enabled() {
+		invariant.Assert(a.checkRenamed(s, base))
+	}
 	defer s.Abandon()
 	return s.ChangeSuffix("", AsideSuffix)
+}
+
+// checkRenamed checks that s is the segment that the plan names, and that it is no longer part of the log.
+func (a *applier) checkRenamed(s *segment.Segment, base int64) error {
+	if s.BaseOffset() != base || slices.Contains(a.r.Segments, s) {
+		return fmt.Errorf("%v: the plan renames segment %d, but segment %d would leave the log",
+			a.Partition, base, s.BaseOffset())
+	}
+	return nil
+}
+
+// checkTornTail checks that a tail which is truncated as never synced has no offset that is both below the recovery
+// point and still part of the log.
+func (a *applier) checkTornTail(s *segmentInfo) error {
+	v := s.verified
+	if v.unwrittenTail && max(v.end, a.f.logStart) < a.RecoveryPoint {
+		return fmt.Errorf("%v: segment %d would be truncated at offset %d, below the recovery point %d",
+			a.Partition, s.base, v.end, a.RecoveryPoint)
+	}
+	return nil
 }
 
 // commit truncates the torn tail of a verified segment and writes its indexes.
 func (a *applier) commit(s *segmentInfo) error {
 	v := s.verified
+	if invariant.Enabled() {
+		invariant.Assert(a.checkTornTail(s))
+	}
 	a.r.BytesTruncated += v.tornTail
 	if err := v.pending.Commit(); err != nil {
 		return fmt.Errorf("%v: recover: %w", a.Partition, err)

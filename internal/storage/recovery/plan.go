@@ -1,11 +1,13 @@
 package recovery
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A Plan says where a log starts and ends, and what must be done to its directory.
@@ -115,6 +117,9 @@ func NewPlan(f *Findings) *Plan {
 		p.Rescan = true
 	default:
 		p.planLoad(f)
+		if invariant.Enabled() {
+			invariant.Assert(errors.Join(p.checkOffsets(f), p.checkKeepsLogFiles(f), p.checkLossesAreStored(f)))
+		}
 	}
 	return p
 }
@@ -344,4 +349,52 @@ func (p *Plan) planCleanup(f *Findings, bases []int64) {
 		}
 	}
 	p.addFiles(RemoveFiles, f.original.deleted, "their deletion was due when the broker stopped")
+}
+
+// checkOffsets checks that no offset of a valid batch is used again, and that recovery after a crash does not raise the
+// recovery point of a log that has records.
+func (p *Plan) checkOffsets(f *Findings) error {
+	o := f.options
+	if p.End < f.end.found {
+		return fmt.Errorf("%v: the log would end at offset %d, but its batches end at %d",
+			o.Partition, p.End, f.end.found)
+	}
+	hasRecords := len(f.segments) > 0 && p.LogStart < p.End
+	if !o.Clean && hasRecords && p.RecoveryPoint > max(o.RecoveryPoint, 0) {
+		return fmt.Errorf("%v: the recovery point would rise from %d to %d after a crash",
+			o.Partition, o.RecoveryPoint, p.RecoveryPoint)
+	}
+	return nil
+}
+
+// checkKeepsLogFiles checks that the plan removes neither a segment of the log nor a file that is to be renamed to
+// .aside.
+func (p *Plan) checkKeepsLogFiles(f *Findings) error {
+	for _, a := range p.Actions {
+		if a.Kind != RemoveFiles {
+			continue
+		}
+		isRemoved := func(s *segmentInfo) bool { return slices.Contains(a.Files, logName(s.base)) }
+		isRemovedForeign := func(s foreignFile) bool { return isRemoved(s.segmentInfo) }
+		if slices.ContainsFunc(f.segments, isRemoved) || slices.ContainsFunc(f.foreign, isRemovedForeign) {
+			return fmt.Errorf("%v: removing %v would delete a .log file that must stay", f.options.Partition, a.Files)
+		}
+	}
+	return nil
+}
+
+// checkLossesAreStored checks that gregor-losses has each lost range by the time that it is quarantined. The next
+// startup would otherwise take the range for the result of compaction.
+func (p *Plan) checkLossesAreStored(f *Findings) error {
+	stored := f.lossFile.Table().Lost
+	for _, a := range p.Actions {
+		if a.Kind == WriteLosses {
+			stored = a.table.Lost
+		}
+		lost := checkpoint.Loss{First: a.loss.first, End: a.loss.end}
+		if a.Kind == QuarantineLoss && !slices.Contains(stored, lost) {
+			return fmt.Errorf("%v: the loss %v is not among the stored ones, %v", f.options.Partition, lost, stored)
+		}
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -128,6 +130,9 @@ func (f *Findings) unsyncedRanges(x extent) (gaps losses) {
 func (a *applier) splitAtHoles(s *segmentInfo) error {
 	end := s.verified.fileSize
 	for _, hole := range slices.Backward(s.verified.holes) {
+		if invariant.Enabled() {
+			invariant.Assert(a.checkNewBase(s, hole.End))
+		}
 		start := hole.Position + hole.Size
 		err := a.copyPart(s.base, start, end, hole.End)
 		if vfs.IsFull(err) {
@@ -139,6 +144,15 @@ func (a *applier) splitAtHoles(s *segmentInfo) error {
 			return err
 		}
 		end = start
+	}
+	return nil
+}
+
+// checkNewBase checks that a part of s starts between s and the next segment, so that its file replaces neither.
+func (a *applier) checkNewBase(s *segmentInfo, base int64) error {
+	if next := a.f.nextBase(s.base); base <= s.base || base >= next {
+		return fmt.Errorf("%v: a part of segment %d would start at offset %d, and the next segment starts at %d",
+			a.Partition, s.base, base, next)
 	}
 	return nil
 }
