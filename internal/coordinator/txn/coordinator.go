@@ -3,6 +3,7 @@ package txn
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"math"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -169,8 +171,24 @@ func (c *Coordinator) End(ctx context.Context, r *EndRequest) (Producer, error) 
 			return NoProducer, &AppendError{r.ID, err}
 		}
 	}
+	if invariant.Enabled() {
+		invariant.Assert(r.checkAcknowledged(x))
+	}
 	// The producer continues with the ID and epoch that apply once the markers are written.
 	return x.completed().Producer, nil
+}
+
+// checkAcknowledged checks that EndTxn succeeds only if the committed state x has the outcome that r asks for.
+func (r *EndRequest) checkAcknowledged(x Transaction) error {
+	want := CompleteAbort
+	if r.Commit {
+		want = CompleteCommit
+	}
+	if x.completed().State != want {
+		return fmt.Errorf("EndTxn of transactional ID %q succeeds in state %v, which does not lead to %v",
+			r.ID, x.State, want)
+	}
+	return nil
 }
 
 // Describe returns the committed state of a transactional ID.

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"time"
 
@@ -181,6 +182,7 @@ func (s *shard) reject(step *coordinator.Step, rejection result, reply func(resu
 func (s *shard) write(step *coordinator.Step, e *entry, next Transaction, reply func(result)) {
 	if invariant.Enabled() {
 		invariant.Assert(next.checkAfter(e.Transaction))
+		invariant.Assert(e.checkOutcome(next))
 	}
 	s.ids[e.ID] = e // a new ID is added now, so that further requests find its write in flight
 	e.writing = true
@@ -199,6 +201,25 @@ func (s *shard) write(step *coordinator.Step, e *entry, next Transaction, reply 
 		e.wake()
 		reply(result{Transaction: next, err: err})
 	})
+}
+
+// checkOutcome checks that every partition of a transaction gets the marker of a single outcome. An ongoing transaction
+// keeps its partitions until it is prepared. A prepared one can only complete, with the same outcome and after its
+// markers are written.
+func (e *entry) checkOutcome(next Transaction) error {
+	switch {
+	case e.isPrepared() && next.State != completeState(e.State):
+		return fmt.Errorf("transactional ID %q changes from %v to %v", e.ID, e.State, next.State)
+	case e.isPrepared() && !e.markersWritten:
+		return fmt.Errorf("transactional ID %q changes to %v before its markers are written", e.ID, next.State)
+	case e.State == Ongoing:
+		for _, p := range e.Partitions {
+			if !next.Has(p) {
+				return fmt.Errorf("transactional ID %q drops partition %v on its way to %v", e.ID, p, next.State)
+			}
+		}
+	}
+	return nil
 }
 
 // committed applies a change whose record is committed.
