@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -142,10 +143,23 @@ func (l *Log) write(batches []byte) error {
 		if err != nil {
 			return err
 		}
+		if invariant.Enabled() {
+			invariant.Assert(l.checkContinuesLocked(batch))
+		}
 		l.addLocked(s, batch, s.size)
 		s.size += int64(batch.Size())
 	}
 	l.mu.replacedUpTo = 0 // raft knows the true log end again, and needs no placeholders
+	return nil
+}
+
+// checkContinuesLocked checks that a batch which is about to count as stored leaves no gap in the offsets, and does not
+// lower the epoch.
+func (l *Log) checkContinuesLocked(batch record.Batch) error {
+	if batch.BaseOffset() != l.mu.nextOffset || batch.LeaderEpoch() < l.lastEpochLocked() {
+		return fmt.Errorf("%s: a batch at offset %d in epoch %d follows the log end at offset %d in epoch %d",
+			l.dir, batch.BaseOffset(), batch.LeaderEpoch(), l.mu.nextOffset, l.lastEpochLocked())
+	}
 	return nil
 }
 

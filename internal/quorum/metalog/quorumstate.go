@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -158,6 +159,9 @@ func parseQuorumState(b []byte) (d quorumStateData, err error) {
 
 // writeLocked replaces the file's content with data.
 func (s *QuorumState) writeLocked(data quorumStateData) error {
+	if invariant.Enabled() {
+		invariant.Assert(s.checkEpochLocked(data))
+	}
 	sharesDynamicQuorum := s.log.KRaftVersion() > 0 && !s.log.IsOnlyVoter()
 	lacksStaticVoters := len(s.log.static.Servers) == 0 // Kafka rejects a version 0 file without voters
 	if sharesDynamicQuorum || lacksStaticVoters {
@@ -182,6 +186,14 @@ func (s *QuorumState) writeLocked(data quorumStateData) error {
 		return err
 	}
 	s.setLocked(data)
+	return nil
+}
+
+// checkEpochLocked checks that data does not lower the epoch, which would let this node vote in an epoch a second time.
+func (s *QuorumState) checkEpochLocked(data quorumStateData) error {
+	if data.LeaderEpoch < s.data.LeaderEpoch {
+		return fmt.Errorf("%s: the epoch would fall from %d to %d", s.path, s.data.LeaderEpoch, data.LeaderEpoch)
+	}
 	return nil
 }
 

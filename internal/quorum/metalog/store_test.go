@@ -249,6 +249,7 @@ func TestLogStore(t *testing.T) {
 	commands := slices.Repeat([]raft.LogType{raft.LogCommand}, 9)
 	s.mustStore(t, own(t, 1, 1, commands...)...)
 	f("stored", 1, 9)
+	s.snapshotTaken(3) // only entries that a snapshot covers may be deleted from the front
 	mustDelete(0, 3)
 	f("prefix deleted", 4, 9)
 	mustDelete(8, 100)

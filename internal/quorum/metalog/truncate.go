@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // DeleteRange implements raft.LogStore. It removes either a prefix of the log, after a snapshot, or a suffix that
@@ -56,6 +57,9 @@ func (l *Log) delete(first, last uint64) error {
 // deleteFront drops the first n entries and removes the segments that hold no later entry.
 func (l *Log) deleteFront(n int) error {
 	l.mu.Lock()
+	if invariant.Enabled() {
+		invariant.Assert(l.checkCoveredLocked(n))
+	}
 	l.mu.firstBase = l.mu.entries[n-1].nextOffset
 	l.mu.entries = slices.Clone(l.mu.entries[n:])
 	l.mu.firstIndex += uint64(n)
@@ -69,6 +73,25 @@ func (l *Log) deleteFront(n int) error {
 	l.mu.Unlock()
 	// The removals are not synced. If a crash undoes some of them, loadSegment finds that the snapshot covers the gap.
 	return l.discard(unused, func() error { return nil })
+}
+
+// checkCoveredLocked checks that the newest snapshot covers the first n entries, so that dropping them loses nothing.
+func (l *Log) checkCoveredLocked(n int) error {
+	if last := l.mu.firstIndex + uint64(n) - 1; last > l.mu.snapshot {
+		return fmt.Errorf("%s: dropping the entries up to index %d, but the snapshot ends at index %d",
+			l.dir, last, l.mu.snapshot)
+	}
+	return nil
+}
+
+// checkKeepsCommittedLocked checks that a log which is going to end at end still reaches the committed offset. The
+// callers have compared the two before, but have released l.mu since.
+func (l *Log) checkKeepsCommittedLocked(end int64) error {
+	if end < l.mu.committed.Offset {
+		return fmt.Errorf("%s: the log would end at offset %d, below the committed offset %d",
+			l.dir, end, l.mu.committed.Offset)
+	}
+	return nil
 }
 
 // discard closes segments that are no longer part of the log, and removes them in order until an error occurs. It calls
@@ -128,6 +151,9 @@ func (l *Log) truncate(n int) error {
 func (l *Log) dropTail(n int, end int64) []*logSegment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if invariant.Enabled() {
+		invariant.Assert(l.checkKeepsCommittedLocked(end))
+	}
 	e := l.mu.entries[n]
 	later := l.detachLocked(slices.Index(l.mu.segments, e.segment) + 1)
 	e.segment.size = e.position
@@ -185,6 +211,9 @@ func (l *Log) dropRecordedEnds(end int64) error {
 func (l *Log) restart(s snapshot) error {
 	defer l.lockFiles()()
 	l.mu.Lock()
+	if invariant.Enabled() {
+		invariant.Assert(l.checkKeepsCommittedLocked(s.id.endOffset))
+	}
 	// raft keeps its old idea of the log end; see getReplacedLocked.
 	l.mu.replacedUpTo = max(l.mu.replacedUpTo, l.lastIndexLocked())
 	replaced := l.detachLocked(0)
