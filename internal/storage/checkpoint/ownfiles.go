@@ -76,7 +76,7 @@ type OwnFile struct {
 	Contents string
 }
 
-// OwnFiles lists gregor's own files for gregor check, gregor dump and docs/internals/storage.md.
+// OwnFiles lists gregor's own files for gregor check, gregor dump and internal/storage/checkpoint/ownfiles.md.
 var OwnFiles = []OwnFile{
 	{AddingReplicas, InLogDir, Cache, Text, "the compacted replicas that a reassignment is adding, each with the leader epoch in which its copy may continue after a restart"},
 	{AppliedMetadata, InLogDir, State, Text, "a CRC-32 and JSON: the metadata position, next producer ID and retention settings that the directory was last used with"},

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite the table of gregor's own files in the manual")
+var update = flag.Bool("update", false, "rewrite the table of gregor's own files in ownfiles.md")
 
 // notFiles are the names in the source that only look like those of gregor's own files.
 var notFiles = []string{"gregor-backup", "gregor-bench", "gregor-data", "gregor-liveness", "gregor-permission-probe", "gregor-reserved-id", "gregor-reset", "gregor-voter"}
@@ -44,7 +44,7 @@ func TestEveryOwnFileIsListed(t *testing.T) {
 }
 
 func TestReferenceIsCurrent(t *testing.T) {
-	const path, header = "../../../docs/internals/storage.md", "| name | location | role | in a backup | contents |\n|---|---|---|---|---|"
+	const path, header = "ownfiles.md", "| name | location | role | in a backup | contents |\n|---|---|---|---|---|"
 	page, err := os.ReadFile(path)
 	before, rest, found := strings.Cut(string(page), header)
 	if !found {

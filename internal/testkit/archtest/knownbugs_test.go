@@ -14,21 +14,21 @@ var (
 	bugTest    = regexp.MustCompile(`\bTest\w+(/[\w-]+)?`)
 )
 
-// Every test in the tables of docs/internals/regression-tests.md exists in the package that is named before it.
+// Every test in the tables of regression-tests.md exists in the package that is named before it.
 func TestKnownBugsHaveTheirTests(t *testing.T) {
 	checkNamedTests(t, "regression-tests.md", "## ", 75, func(columns []string) bool {
 		return len(columns) == 5 && columns[3] != " tests " && columns[1] != "---"
 	})
 }
 
-// The same holds for docs/internals/guarantees.md.
+// The same holds for guarantees.md.
 func TestGuaranteesHaveTheirTests(t *testing.T) {
 	checkNamedTests(t, "guarantees.md", "## ", 25, func(columns []string) bool {
 		return len(columns) == 4 && columns[1] != " guarantee " && columns[1] != "---"
 	})
 }
 
-// docs/internals/feature-pairs.md has a row for each pair of these features, in this order.
+// feature-pairs.md has a row for each pair of these features, in this order.
 var pairedFeatures = []string{
 	"compaction", "transactions", "share groups", "tiering", "mirroring", "backup", "undelete", "registry", "self-repair", "security", "mixed clusters",
 }
@@ -56,7 +56,7 @@ func TestFeaturePairsHaveTheirTests(t *testing.T) {
 // checkNamedTests checks the last column of those table rows of a page that follow firstHeading and that
 // isRow picks.
 func checkNamedTests(t *testing.T, page, firstHeading string, minRows int, isRow func(columns []string) bool) {
-	text, err := os.ReadFile("../../../docs/internals/" + page)
+	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,7 @@
 // At every tick, when all goroutines are blocked, the checker tests the invariants on all brokers (checker.go).
 //
 // A seed determines the faults but not the goroutine schedule, so a failure may need several runs to reproduce.
-// docs/decisions/0023 has the reasons, and docs/internals/test-exceptions.md lists where the simulated faults differ from real ones.
+// docs/decisions/0023 has the reasons, and internal/testkit/sim/test-exceptions.md lists where the simulated faults differ from real ones.
 //
 // The profile "races" has other phases, which time each crash or late request by the state of the cluster (races.go).
 package sim

@@ -23,7 +23,7 @@ import (
 	"github.com/gregor-kafka/gregor/schemaregistry"
 )
 
-// This file has the helpers of the tests that combine features. See docs/internals/feature-pairs.md.
+// This file has the helpers of the tests that combine features. See internal/testkit/archtest/feature-pairs.md.
 
 // Settings of the nodes.
 const (

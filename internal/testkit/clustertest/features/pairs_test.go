@@ -20,7 +20,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
 
-// The tests in this file use two features on the same topic. See docs/internals/feature-pairs.md.
+// The tests in this file use two features on the same topic. See internal/testkit/archtest/feature-pairs.md.
 
 func TestValidationInTransactions(t *testing.T) {
 	withFeatures(t, 1, harness.RegistryListener, func(s *harness.Site) {
