@@ -9,7 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/registrytest"
 )
 
-// A limit is a row of the table in docs/internals/schema-formats.md. Its body has n of what is limited.
+// A limit is a row of the table in docs/schema-formats.md. Its body has n of what is limited.
 type limit struct {
 	name string
 	most int

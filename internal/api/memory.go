@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 )
 
-// This file estimates the memory that a request needs and reserves it before it is allocated (docs/internals/resources.md).
+// This file estimates the memory that a request needs and reserves it before it is allocated (docs/limits.md).
 //
 // A request's own cost follows from its bytes and entries. It has a limit, because the client controls it. The cost of
 // describing existing state, such as partitions or offsets, only makes a request wait. TestMemoryPerRequest compares

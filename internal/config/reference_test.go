@@ -109,7 +109,7 @@ The column **Default** shows Kafka's defaults. gregor behaves differently if one
 - The timeouts of brokers and voters are shorter, for [fast failover](failover.md#settings).
 - Metadata snapshots are more frequent, and the kernel chooses the size of socket buffers.
 
-A [memory limit](internals/resources.md#memory-pools) also reduces the size of caches and buffers.
+A [memory limit](limits.md#memory-pools) also reduces the size of caches and buffers.
 `
 
 const ignoredIntro = `

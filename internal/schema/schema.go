@@ -16,7 +16,7 @@ const (
 	JSON     Type = "JSON"
 )
 
-// Limits of a schema. docs/internals/schema-formats.md lists them.
+// Limits of a schema. docs/schema-formats.md lists them.
 const (
 	TextMax       = 1_000_000 // bytes of one schema
 	TotalTextMax  = 8 << 20   // bytes of a schema with its direct and indirect references

@@ -1,2 +1,2 @@
-// Package budget divides the memory and the file descriptors of a node among its components (docs/internals/resources.md).
+// Package budget divides the memory and the file descriptors of a node among its components (docs/limits.md).
 package budget

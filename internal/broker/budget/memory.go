@@ -25,7 +25,7 @@ type Share struct {
 // ordinaryPool is the smallest pool whose last quarter holds a request or a response with a batch of 1 MB.
 const ordinaryPool = 5 * mebibyte
 
-// This table divides the memory of a broker (docs/internals/resources.md). The fractions add up to 1, but no load fills all pools at once.
+// This table divides the memory of a broker (docs/limits.md). The fractions add up to 1, but no load fills all pools at once.
 var (
 	requestsShare        = Share{8, ordinaryPool, 0, wire.DefaultBufferBytes}
 	responsesShare       = Share{8, ordinaryPool, 0, wire.DefaultResponseBytes}

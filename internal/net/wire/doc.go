@@ -39,5 +39,5 @@
 // and idle time. Two pools limit memory. One is for long frames, which are charged as their bytes arrive. The other is
 // for large responses, which are charged before they are built (Request.Reserve) and until they are sent. While a pool
 // is exhausted, slow clients that hold much of it are disconnected. A malformed frame or header closes only its own
-// connection. docs/internals/resources.md lists the values.
+// connection. docs/limits.md lists the values.
 package wire

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/schema"
 )
 
-// Limits of a file. docs/internals/schema-formats.md lists them.
+// Limits of a file. docs/schema-formats.md lists them.
 const (
 	nameMax           = 255 // bytes of an identifier
 	messageNestingMax = 31  // as in protoc
