@@ -1,5 +1,6 @@
-// Package storage is the folder of the storage engine, which keeps Kafka's files and knows nothing about requests or other
-// nodes. docs/internals/storage.md has its design. From top to bottom:
+// Package storage is the folder of the storage engine, which keeps Kafka's files and knows nothing about requests or
+// other nodes. docs/internals/storage.md has the fault model and the rules that span packages. The file formats are
+// those of Kafka 4.4, and all their integers are big-endian. From top to bottom:
 //
 //	logdir                 all logs of a broker: loading, retention, flushing, checkpoints and moves
 //	cleaner, compaction    which log to compact, and when; the compaction of one log

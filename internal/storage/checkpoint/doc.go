@@ -1,6 +1,8 @@
 // Package checkpoint reads and writes the small text files in a log directory and in its partition directories. The
 // corresponding Kafka classes are CheckpointFile, MetaProperties, CleanShutdownFileHandler and PartitionMetadataFile.
 //
+// ownfiles.md lists the files that gregor adds to Kafka's.
+//
 // # Offset checkpoints and leader epochs
 //
 //	0\n                            version, always 0
@@ -34,4 +36,6 @@
 //   - Files are not updated atomically with each other, so a reader of several files must clamp their values.
 //   - A missing checkpoint counts as empty, because Kafka creates an empty one when it opens it.
 //   - Writes to the same path must not run concurrently. The package has no other state.
+//   - A corrupt line of a checkpoint affects only its own entry. If a partition is listed twice, the lower offset
+//     applies.
 package checkpoint

@@ -21,15 +21,21 @@
 //
 // # Rules
 //
-//   - A log has at most one task at a time: a cleaning or the deletion of old segments. A caller that truncates,
-//     moves or deletes a log pauses it first, which aborts the task and waits for it.
+//   - A log has at most one task at a time: a cleaning or the deletion of old segments. Its cleaning is idle, in
+//     progress, being aborted, or paused by one or more callers. A caller that truncates, moves or deletes a log pauses
+//     it first, which aborts the task and waits for it.
 //   - A task holds no lock of the Manager, so callers can wait for it while they hold their own locks. A task ends
 //     before its error is handled.
 //   - An aborted task writes no checkpoint, because a truncation may follow and lower it.
 //   - A checkpoint outside its log is reset to the log start offset and written immediately.
-//   - A disk error takes the log directory offline. A cleaning is retried later if the disk was full or the log
-//     changed during the cleaning. Any other error marks the log as uncleanable until the next startup or the next
-//     successful forced cleaning.
+//   - A disk error takes the log directory offline. A cleaning is retried later if the disk was full or the log changed
+//     during the cleaning. Any other error marks the log as uncleanable until the next startup or the next successful
+//     forced cleaning (`gregor topics clean`).
 //   - This package, not logdir, deletes old segments of compacted logs: those below the log start offset and, with
 //     cleanup.policy=compact,delete, those that exceed the retention limits. It does so in a separate goroutine.
+//
+// # Concurrency
+//
+// A Manager runs log.cleaner.threads cleaners and the goroutine for retention, until shutdown or a reconfiguration. The
+// lock order is Manager.changing, Manager.choosing, and then one of `states`, `checkpoints` and `mu`.
 package cleaner

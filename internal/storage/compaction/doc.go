@@ -1,5 +1,5 @@
-// Package compaction compacts one log: it keeps only the last record of each key (Kafka's Cleaner and
-// SkimpyOffsetMap; see docs/internals/storage.md). Package cleaner decides which log to clean and when.
+// Package compaction compacts one log: it keeps only the last record of each key (Kafka's Cleaner and SkimpyOffsetMap;
+// KIP-58 and KIP-534). Package cleaner decides which log to clean and when.
 //
 // # Cleaning a log
 //
@@ -13,10 +13,11 @@
 //	| 0.log.cleaned         |  | 2.log.cleaned         |   3. swap in, one group at a time
 //	+-----------------------+  +-----------------------+      (commitlog.ReplaceSegments)
 //
-// If the offset map fills up, the round ends at that offset, even in the middle of a segment or batch. The rest of
-// the segment is copied, and the next round continues from there. Both phases read whole chunks, hash a few hundred
-// records, prefetch their slots and only then look them up. Cache misses dominate the cost, and this order lets
-// them overlap.
+// The offset map holds the last offset of each key in the dirty part. Records without a key and records of aborted
+// transactions are left out. If the map fills up, the round ends at that offset, even in the middle of a segment or
+// batch, and that offset becomes the next checkpoint. The rest of the segment is copied, and the next round continues
+// from there. Both phases read whole chunks, hash a few hundred records, prefetch their slots and only then look them
+// up. Cache misses dominate the cost, and this order lets them overlap.
 //
 // The first matching rule decides what happens to a batch, and then to each of its records:
 //
@@ -30,6 +31,8 @@
 //	superseded record                      dropped
 //	tombstone past its delete horizon      dropped
 //	any other record                       kept; a batch with a tombstone gets a delete horizon
+//
+// The first cleaning that reaches a tombstone sets its delete horizon to the current time plus delete.retention.ms.
 //
 // Batches that lose no record are copied unchanged, many per write. A batch that loses some records is rebuilt with
 // the same offsets, sequence, producer, codec and format. A batch that loses all records is dropped, but its header
@@ -52,4 +55,14 @@
 //   - The transaction index of the output lists the aborted transactions that consumers still need: those that had
 //     records when their marker was kept.
 //   - The output gets the modification time of the newest source segment.
+//   - The records of an undecided transaction are copied unchanged. They supersede no other record, and no later marker
+//     or tombstone is removed.
+//
+// # Performance
+//
+//   - The map starts with 32,768 slots and doubles, so a small key set stays in the CPU cache. Slots are ordered by
+//     digest, which makes growing a sequential copy.
+//   - The key hash needs six multiplications for 16 bytes, about a quarter of the cost of MD5.
+//   - When a batch loses records, only the leading fields of the remaining records are encoded again. If the base
+//     timestamp is unchanged, the records are copied as they are.
 package compaction

@@ -1,9 +1,3 @@
-// Package diskhealth detects disks that cannot accept writes although they have not failed: an operation hangs, or
-// fails for lack of space. It observes the operations of a vfs.FS, and writes a probe file to detect recovery.
-//
-// Only an operation that clients wait for makes a disk stalled. A long background operation makes it slow.
-//
-// The package takes no lock that a file operation holds, so the state of a hung disk can always be read.
 package diskhealth
 
 import (

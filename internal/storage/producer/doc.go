@@ -9,4 +9,39 @@
 // State collects what later batches show about them (UnresolvedTxn), and package txnindex decides their outcome.
 //
 // Nothing in this package takes a lock or reads a clock. The log calls it under its append lock and passes in the time.
+//
+// # State
+//
+// For each producer ID, the log stores the epoch, the last five batches (first and last sequence, and last offset), the
+// first offset of the open transaction, and the coordinator epoch.
+//
+//   - A batch that equals one of the five is a duplicate, and is acknowledged with its original offsets and, with
+//     LogAppendTime, its original time.
+//   - Sequences increase by one, and wrap from 2147483647 to 0. A new epoch starts at sequence 0 and discards the five
+//     batches.
+//   - The first transactional batch opens a transaction, and a marker ends it. A marker without an open transaction is
+//     written and has no effect.
+//   - A producer without an open transaction expires after producer.id.expiration.ms. DeleteRecords does not change the
+//     state.
+//   - A producer that is unknown, or known only from a marker, may continue with any sequence.
+//
+// # Snapshots
+//
+// A snapshot has an int16 version (1), a uint32 CRC-32C of the remaining bytes, and an int32 count. Each entry then
+// has: int64 producer ID, int16 epoch, int32 last sequence, int64 last offset, int32 offset delta, int64 timestamp,
+// int32 coordinator epoch, and int64 first offset of the open transaction or -1.
+//
+// The file name is the first offset that the snapshot does not cover. Snapshots are written at each roll and at
+// shutdown. Startup loads the newest valid one and replays the later batches, including those below the log start
+// offset. It deletes snapshots that match no segment, except for the newest. If no snapshot is left, startup replays
+// the whole log once, unless the log ends in message format v0 or v1. Kafka skips that replay after a clean shutdown,
+// and then forgets the open transactions.
+//
+// A snapshot has only the last of a producer's five batches. The first time that a batch is out of order after a
+// snapshot was loaded, the leader looks for the other four of all producers in the 16 MiB of the log before the
+// snapshot.
+//
+// Snapshots and indexes are synced when the recovery point passes them. After a crash, those from the segment with the
+// recovery point on may be incomplete. Recovery derives them from the batches, and `gregor check` reports them only as
+// notes.
 package producer

@@ -4,7 +4,7 @@
 //
 // # Files
 //
-// A file name is the base offset as 20 digits plus an extension. All integers are big-endian.
+// A file name is the base offset as at least 20 digits plus an extension. All integers are big-endian.
 //
 //	00000000000000004200.log        consecutive batches and nothing else
 //
@@ -23,22 +23,30 @@
 //	                                | 0  | prod id | first  | last   | lastStable |
 //	                                +----+---------+--------+--------+------------+
 //
+// An append writes all its bytes with one call, and updates the indexes afterwards. A read starts at the first batch
+// whose last offset is at or above the requested offset, because compaction leaves gaps. A caller can require at least
+// one whole batch, whatever its size limit.
+//
 // # Indexes
 //
 //   - An offset index entry holds the LAST offset of a batch and the position where that batch STARTS. A lookup finds
-//     the last entry at or below the target offset and scans forward from there.
+//     the last entry at or below the target offset, or else the start of the segment, and scans forward from there.
 //   - A batch gets an entry if more than index.interval.bytes were written since the last entry, so the first batch
 //     of a segment never has one.
-//   - A time index entry holds the largest timestamp so far and the last offset of the batch that has it. Timestamps
-//     in the index increase strictly. The last slot of the file is reserved for the entry that Seal adds.
+//   - A time index entry holds the largest timestamp so far and the last offset of the batch that has it. Timestamps in
+//     the index increase strictly, and offsets never decrease. Sealing or closing a segment adds its largest timestamp.
+//     The last slot of the file is reserved for the entry that Seal adds.
 //   - An offset fits the segment if it is at most 2^31-1 above the base offset.
 //   - Kafka preallocates 10 MiB for each index of its active segment and trims the files later. This package creates
 //     the index files shortly after the .log file and extends them as needed; Kafka reads both forms. Zeros after the
 //     last entry are left by a Kafka crash, and by Kafka 4.4 in its metadata log.
-//   - Only the last entries of an index are in memory. A lookup reads the pages that it needs (see indexView).
+//   - Only the last entries of an index are in memory. A lookup reads and checks only the pages that it needs (see
+//     indexView and docs/decisions/0045). Pages and the tails of sealed segments share one cache of limited size, and
+//     an active segment keeps up to 14 KiB.
 //   - The .log file is authoritative. An entry loaded from an index file is checked against its batch on every use.
 //     An index that is missing, corrupt or copied from another segment is rebuilt from the batch headers. A bad offset
 //     or time index therefore costs time, but never causes a wrong result or an error.
+//   - Package txnindex has the rules for the entries of the transaction index.
 //
 // # Corruption and crashes
 //
@@ -58,4 +66,14 @@
 // Descriptors belong to a FileCache, which closes those that were not used recently; a Slice keeps its descriptor open
 // until Release. Index pages, and the index tails of sealed segments, belong to an IndexCache in the same way. An idle
 // sealed segment therefore holds neither a descriptor nor index memory.
+//
+// The lock order is Segment.rebuilding, Segment.flushing, Segment.index, health.mu, files.path. The first is held while
+// an index rebuild reads the segment and syncs its new files.
+//
+// # Performance
+//
+//   - A small append is one `pwrite`. Each reader of the newest batch checks its header, because the CRC does not cover
+//     all of it.
+//   - The larger operations of the index types are generic functions instead of methods, which compiles faster
+//     (docs/internals/request-paths.md#performance).
 package segment

@@ -14,7 +14,8 @@
 //	settings-N the Settings of broker N
 //	schemas    the Schemas of the built-in registry, written by the leader of _schemas
 //
-// An object is gzip-compressed JSON, and is encrypted if the tier is. DIGEST is the start of the SHA-256 of its content.
+// An object is gzip-compressed JSON, and is encrypted if the tier is. DIGEST is the start of the SHA-256 of its
+// content.
 //
 // # Rules
 //
@@ -27,4 +28,8 @@
 //   - After a change of the active key, all copies are encrypted again under their names.
 //   - The newest three copies of a series are kept. A reader that cannot decode or decrypt a copy uses the previous
 //     one, and reports that. A failure of the store never has that effect.
+//   - The backup runs in the background. Offsets are written every gregor.tier.backup.interval.ms and at a clean
+//     shutdown.
+//   - Nothing is written while the metadata has gone back or the tier is frozen. A claim after a rollback copies the
+//     newer backup to gregor-state/set-aside/.
 package backup

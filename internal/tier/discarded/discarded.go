@@ -1,8 +1,3 @@
-// Package discarded stores which uploads in a tier belong to another history than that of its owner: one that a rollback
-// or a restore has given up, or that of a clone. Offsets and leader epochs do not show that, because both histories use them.
-//
-// A topic with such uploads has one object, named by its ID, with a line of CRC-32 followed by JSON. It is not encrypted,
-// because the segment IDs are also in the keys of the segments. It never causes a deletion.
 package discarded
 
 import (

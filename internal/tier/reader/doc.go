@@ -8,6 +8,9 @@
 // A remote segment is used only up to the last offset that it shares with the replica's leader epochs. If its object is
 // corrupt or missing, another segment that has the same offsets is used instead.
 //
-// A read reports corruption only after it has confirmed that the fault is in the stored object (confirm.go). Failed reads
-// are listed in Health, and are repeated in the background until they succeed (recheck.go).
+// A read reports corruption only after it has confirmed that the fault is in the stored object (confirm.go). Failed
+// reads are listed in Health, and are repeated in the background until they succeed (recheck.go).
+//
+// One goroutine repeats the failed reads, and each background read and each download has its own. The mutex of the list
+// of corruptions is taken before that of the cache.
 package reader

@@ -1,11 +1,3 @@
-// Package azure implements objectstore.Store on Azure Blob Storage, with Microsoft's azblob and azidentity.
-//
-// The SDK signs the requests, parses the responses and obtains tokens. Its retries and its buffered transfers are not used,
-// so that package httpstore gives an outage the same course as with S3, and no object is held in memory. A response that
-// is not Azure's, such as a gateway's error page, counts as an outage (response.go).
-//
-// The package reads Azure's environment variables from the process. It contacts the metadata address of a machine only if
-// the configuration or a variable selects the managed identity (credentials.go).
 package azure
 
 import (

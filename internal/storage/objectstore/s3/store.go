@@ -1,16 +1,3 @@
-// Package s3 implements objectstore.Store on S3 and compatible stores, with minio-go.
-//
-// minio-go signs the requests, parses the responses and obtains temporary credentials. Package httpstore adds retries and
-// what long transfers need. This package adds the following:
-//
-//   - A response that is not S3's, such as a gateway's error page, counts as an outage (response.go).
-//   - A failed request is signed again, with the region that the store names or with new credentials (retry.go).
-//   - Every upload carries Content-MD5, and no newer checksum header, which some stores reject (put.go).
-//
-// It also chooses AWS's host names (endpoint.go), and resolves the roles and processes of profiles (profile.go).
-//
-// The package reads AWS's environment variables from the process. It contacts the metadata address of a container or
-// an instance only if the configuration selects that source of credentials.
 package s3
 
 import (
