@@ -1,18 +1,5 @@
 //go:build linux
 
-// Command longrun runs three nodes and a standby for hours under the load of verifying Java, librdkafka, franz-go and Kafka
-// Streams clients. It starts them on the previous release, upgrades them one at a time, and then injects a fault every few
-// minutes. At the end it restores a backup, cuts the power of the three nodes, and lets the standby take over.
-// docs/internals/testing.md states the checks. The program needs root, because it mounts the nodes' disks.
-//
-// run.sh builds the releases, installs the clients, and passes its arguments on:
-//
-//	bench/longrun/run.sh
-//	bench/longrun/run.sh -trial -duration 6m -interval 45s -rate 0.2
-//	bench/longrun/run.sh -trial -duration 1m -interval 10s -faults lose    # must fail
-//
-// The exit status is 0 if all checks have passed, 1 if one has failed, and 2 if one could not be judged. All processes end
-// with the program, even if it is killed.
 package main
 
 import (

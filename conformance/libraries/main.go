@@ -1,17 +1,5 @@
 //go:build linux
 
-// Command libraries runs eight client libraries through the events of an ordinary cluster, and reports what they notice.
-//
-//	libraries -gregor BINARY -dir DIR -programs DIR [-brokers "gregor kafka"] [-events "EVENT..."] JAVA-COMMAND...
-//
-// conformance/libraries.sh runs it in the namespaces that package diskcluster needs.
-//
-// Each cell of the matrix is one broker and one event (events.go), and has a new cluster of three nodes in three racks. Each
-// library runs producers and consumers on topics of its own (clients.go). Once all of them work, the event happens. Then
-// every client must work again, and new consumers read from the beginning. At the end, what the clients were told is compared
-// with the logs (findings.go), and gregor's findings with Kafka's (verdict.go).
-//
-// DIR keeps the matrix, and the logs, reports, findings and log directories of each cell.
 package main
 
 import (

@@ -1,18 +1,5 @@
 //go:build linux
 
-// Command powerloss cuts the power of gregor and of Kafka under load, and reports what clients notice.
-//
-//	powerloss -gregor BINARY -dir DIR -cells "BROKER/CUT/MODE/FILESYSTEM..." JAVA-COMMAND...
-//
-// conformance/powerloss.sh runs it as root, as the first process of new mount, network and process namespaces.
-//
-// Each cell has a new cluster, whose nodes have their own ext4 or XFS image. Java and librdkafka clients run until
-// all of them work. The program then writes the files back at different times, shuts the file systems down without
-// their dirty pages, and restarts the nodes. Some clients keep running, some are restarted, and some are new. At the
-// end, the clients' events are compared with what the cluster serves. findings.go has the kinds of differences, and the
-// rules by which they fail a cell of gregor. Kafka's cells fail only if they cannot be run.
-//
-// DIR keeps the logs, the events, the findings and the log directories of each cell.
 package main
 
 import (

@@ -1,9 +1,3 @@
-// Command registry runs the checks of the conformance suite "registry". It prints a line "ok NAME" or "FAIL NAME" for each.
-// The exit status is 1 only if it could not run all checks.
-//
-//	registry -drivers DIR [-seed N] [-pairs N] avro
-//	registry -drivers DIR -gregor BINARY -broker ADDRESS -registry URL clients
-//	registry -drivers DIR -gregor BINARY -broker ADDRESS -registry URL [-seed N] [-files N] protobuf
 package main
 
 import (

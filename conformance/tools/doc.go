@@ -18,11 +18,16 @@
 // keeps only the names of the options.
 //
 // -replay runs only gregor's side and compares it with the recordings, so it needs no JVM. gregor's tools also run the
-// java steps. A recording that is missing, or that lists other steps than its case file, is an error. TestReplay
-// replays all files.
+// java steps. A recording that is missing, or that lists other steps than its case file, is an error. TestReplay builds
+// gregor and replays all files against brokers on loopback (`go -C conformance test ./tools`). It needs Linux, bash and
+// flock, but no network or root. The recordings are those of Kafka 4.4.0.
 //
-// Record a file again after changing its steps or masks, or a broker response that its tool prints. A recorded result
-// must not depend on the machine, the date or the load; see the modifiers varies, unrecorded and retry.
+// Record a file again after changing its steps or masks, or a broker response that its tool prints, and review the
+// diff. A recorded result must not depend on the machine, the date or the load; see the modifiers varies, unrecorded
+// and retry.
+//
+// The replay does not replace the `tools` suite. It reads each effect with gregor's tools, whereas the suite uses
+// Kafka's. It also does not compare the steps that are marked `unrecorded`, or the values that are marked `varies`.
 //
 // # Case files
 //

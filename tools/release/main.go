@@ -1,10 +1,3 @@
-// Command release builds gregor's release artifacts: archives, deb and rpm packages, the container image, an SBOM and
-// checksums. It needs only Go and git, and for the jars Maven and a JDK. It is a module of its own, so that programs
-// that import gregor do not inherit its dependencies. Run it with make release;
-// docs/install.md describes the results.
-//
-// The artifacts depend only on the source, the Go version and SOURCE_DATE_EPOCH. [exportSource] removes the influence of
-// the checkout, [newToolchain] that of the environment, and the writers set every time, owner and mode themselves.
 package main
 
 import (

@@ -1,8 +1,3 @@
-// Package planted checks that tests can fail: it runs them on a copy of the source with a deliberate bug. Only tests
-// use it.
-//
-// One build contains all faults of a call, and an environment variable turns one of them on. A fault counts as detected
-// if the tests fail with its symptom, and the same executable passes with the same arguments while no fault is on.
 package planted
 
 import (

@@ -1,9 +1,3 @@
-// Package image builds gregor's container image without a container engine. The result depends only on the Options,
-// the files in deploy/image and the pinned Debian packages.
-//
-// An archive is an OCI image layout in a tar file, which podman and Docker's containerd store read, with the
-// manifest.json that Docker's classic store needs. The classic store keeps one platform per tag, so a release has one
-// archive per architecture for "docker load", and one with all architectures for copying to a registry.
 package image
 
 import (

@@ -1,0 +1,55 @@
+//go:build linux
+
+// Command libraries runs eight client libraries through the events of an ordinary cluster, and reports what they
+// notice.
+//
+//	libraries -gregor BINARY -dir DIR -programs DIR [-brokers "gregor kafka"] [-events "EVENT..."] JAVA-COMMAND...
+//
+// conformance/libraries.sh runs it in the namespaces that package diskcluster needs:
+//
+//	conformance/run libraries           # the four events whose results do not depend on timing
+//	LONG=1 conformance/run libraries    # all events, on gregor and on Kafka
+//	EVENTS="restart kill" conformance/run libraries:kafka
+//
+// The libraries are the Java client, librdkafka, franz-go, sarama, kafka-go, KafkaJS, kafka-python and aiokafka, with
+// their default settings. Each has producers with and without idempotence and transactions, and consumers with and
+// without a rack, on topics with three replicas and with one.
+//
+// Each cell of the matrix is one broker and one event (events.go), and has a new cluster of three nodes in three racks.
+// Each library runs producers and consumers on topics of its own (clients.go). Once all of them work, the event
+// happens. Then every client must work again, and new consumers read from the beginning. At the end, what the clients
+// were told is compared with the logs (findings.go), and gregor's findings with Kafka's (verdict.go).
+//
+// DIR keeps the matrix, and the logs, reports, findings and log directories of each cell.
+//
+// # When a cell fails
+//
+// A cell fails if a library shows a kind of finding that it has never shown on Kafka in that event. Errors, resent
+// records and repeats hit whichever client has a request in flight, so for those any library counts.
+// conformance/libraries/kafka.txt records Kafka's findings, and a run with Kafka writes an extended list. In a repair,
+// an accepted hold, a restore and a promotion, no library may notice anything.
+//
+// # Results
+//
+// The table has the libraries that crashed, stalled, looped or got foreign records, on two cores. gregor ran once, and
+// Kafka one to three times. The crashes of kafka-go and sarama are errors that end a consumer.
+//
+//	event                           gregor                      Kafka 4.4
+//	-----                           ------                      ---------
+//	rolling restart                 kafka-go                    kafka-go, KafkaJS, aiokafka
+//	kill                            kafka-go, sarama, KafkaJS   kafka-go, sarama, KafkaJS, kafka-python, aiokafka
+//	pause of 4 or 15 seconds, slow  none                        none
+//	  disk
+//	power loss of all nodes         librdkafka, KafkaJS,        all eight
+//	                                  kafka-python, aiokafka
+//	full disk of a leader           kafka-go                    kafka-go, kafka-python, aiokafka
+//	full disk of a follower         none                        franz-go, sarama, KafkaJS, kafka-python
+//	recreated topic                 franz-go, sarama, kafka-go  franz-go, sarama, kafka-go, KafkaJS, aiokafka
+//	reassignment                    none                        kafka-go
+//	repair, accepted hold,          none                        no such event
+//	  undelete, restore, promotion
+//
+// Two cells fail in some runs. A pause of four seconds causes a failover (docs/failover.md) that Kafka does not have,
+// after which KafkaJS can get a record again. And a producer with acks=1 can lose a record when a leader with a full
+// disk hands over.
+package main
