@@ -2,7 +2,8 @@
 // passes metadata changes to them. (Kafka classes BrokerServer, ControllerServer and BrokerMetadataPublisher.)
 //
 // Code with state or rules of its own belongs in a subpackage, which takes what it needs as options. The methods of
-// Broker are startup steps, and small functions that combine the state of several components, such as health and standing.
+// Broker are startup steps, and small functions that combine the state of several components, such as health and
+// standing.
 //
 // # Startup
 //
@@ -31,11 +32,16 @@
 //
 // # Metadata changes
 //
-// The quorum passes each delta first to the authorizer and the quotas, and then to Broker.apply. That applies it in this
-// order: dynamic broker configs, topic configs, tiered storage, partitions (which notify the coordinators), deleted
-// topics to the group and share coordinators, and then the registry, mirrors and undelete.
-// A proposal on this node completes only after all of that, unless a disk
-// has stalled (see package applier).
+// The quorum passes each delta first to the authorizer and the quotas, and then to Broker.apply. That applies it in
+// this order: dynamic broker configs, topic configs, tiered storage, partitions (which notify the coordinators),
+// deleted topics to the group and share coordinators, and then the registry, mirrors and undelete. A proposal on this
+// node completes only after all of that, unless a disk has stalled (see package applier).
+//
+// # Goroutines
+//
+// The node's component.Stack owns most goroutines of this package and its subpackages. This package checks every 10
+// seconds for set-aside directories that an operator has removed. On a dedicated controller, it also checks the free
+// space and the quorum's leader.
 //
 // # Subpackages
 //

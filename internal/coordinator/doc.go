@@ -21,10 +21,10 @@
 //	                         │ nothing to write
 //	                         └──> replies
 //
-// A step reads the StateMachine, and directly changes only state that is not stored in the log, such as waiting requests
-// and timers. To change stored state, it calls Step.Write. The Done function of the write runs once the records are
-// committed, applies the change and replies. The state is therefore normally not ahead of the log, a failed append needs
-// no rollback, and no reply is sent before its records are committed.
+// A step reads the StateMachine, and directly changes only state that is not stored in the log, such as waiting
+// requests and timers. To change stored state, it calls Step.Write. The Done function of the write runs once the
+// records are committed, applies the change and replies. The state is therefore normally not ahead of the log, a failed
+// append needs no rollback, and no reply is sent before its records are committed.
 //
 // Steps that are queued while an append is in flight share the next batch. The records of one write are never split
 // across batches. Writes that need several batches are appended together, and committed with one round trip.
@@ -33,13 +33,27 @@
 //
 //   - A state machine is used by one goroutine at a time, so it needs no lock.
 //   - Done functions run in log order.
-//   - A step does not see the writes of earlier steps in the same batch. A state machine that needs to has three options.
-//     It can run the step exclusively (Event.Exclusive). It can allow only one write per key at a time, as package txn
-//     does. Or it can apply the change immediately and provide Write.Undo, as consumer groups do
+//   - A step does not see the writes of earlier steps in the same batch. A state machine that needs to has three
+//     options. It can run the step exclusively (Event.Exclusive). It can allow only one write per key at a time, as
+//     package txn does. Or it can apply the change immediately and provide Write.Undo, as consumer groups do
 //     (docs/decisions/0024).
 //   - A shard has a goroutine only while it has work. Deadlines use timers, so an idle shard costs only its memory.
 //   - The queue holds one event per waiting request, or per transaction in another broker's request. Each connection
 //     has one request in progress at a time, so the connection limit and package parallel limit the queue.
+//
+// # Concurrency
+//
+// Runtime.mu is taken before shard.mu. If a shard is idle, the request's own goroutine runs the step. A Runtime has
+// these goroutines:
+//
+//	goroutines                                                          lifetime
+//	----------                                                          --------
+//	one per shard that is loading or has queued work                    until the queue is empty
+//	background tasks: one per transaction that is writing markers,      until the task ends or its shard stops
+//	  plus one per leader; one per group whose patterns are being
+//	  matched; one per shard of transactions that is syncing
+//	one per shard that has skipped corrupt offsets                      until they are repaired or the shard stops
+//	up to 4 that have finished a background task and wait for the next  until shutdown
 //
 // # Subpackages
 //

@@ -31,6 +31,16 @@
 //   - A record that cannot be applied, such as a partition of an unknown topic, is an error and changes nothing. A log
 //     with such a record is corrupt.
 //
+// # Performance
+//
+//   - An image keeps the sorted topic names and the replica counts of each broker up to date, so a small change neither
+//     sorts all topics nor visits all partitions.
+//   - Each topic has a bit mask of the brokers of each partition, and counts the partitions that need an election. The
+//     controller therefore visits all topics, but reads few unaffected partitions.
+//   - An image counts the partitions of each leader and follower, so the failure detector scans no partitions.
+//   - The larger operations of the maps are generic functions instead of methods, which compiles faster
+//     (docs/internals/request-paths.md#performance).
+//
 // # Subpackages
 //
 //	mirrorstate, registrystate, undeletestate  what the metadata stores for these features

@@ -1,5 +1,5 @@
-// Package mirror keeps read-only copies of another cluster's topics, with equal offsets. docs/decisions/0058-mirroring.md explains
-// the design.
+// Package mirror keeps read-only copies of another cluster's topics, with equal offsets.
+// docs/decisions/0058-mirroring.md explains the design.
 //
 //	metadata/mirrorstate  what the metadata log stores, and the changes that the controller applies
 //	source                the client for the other cluster
@@ -20,6 +20,10 @@
 //	access    copies ACLs and quotas; likewise
 //	survey    reads the users and ACLs that are not copied; likewise
 //
-// The tasks act on the stored state alone, so each operation resumes after a crash or a leader change. A command may reach any
-// broker, which asks the others about their partitions.
+// The tasks act on the stored state alone, so each operation resumes after a crash or a leader change. A command may
+// reach any broker, which asks the others about their partitions.
+//
+// A Manager has one goroutine of its own once the cluster has had a mirror. A broker also has one fetcher for each
+// broker of the source from which it copies. A mirror's fetchers share its --memory on each broker, and count towards
+// the memory of the replica fetchers. One batch may exceed that.
 package mirror

@@ -16,9 +16,9 @@
 //	                          Forwarder            client requests, wrapped in an Envelope
 //	to a given controller     MetadataSource       the metadata log and its snapshots, voter changes
 //
-// Peers holds the connections for transactions and share groups, and ControllerChannel those to controllers; a Leader and
-// EndOffsets have their own. Each connection is a peer.Client. Concurrent verifications, markers and share state calls share
-// requests through a batcher.
+// Peers holds the connections for transactions and share groups, and ControllerChannel those to controllers; a Leader
+// and EndOffsets have their own. Each connection is a peer.Client. Concurrent verifications, markers and share state
+// calls share requests through a batcher.
 //
 // # Rules
 //
@@ -26,6 +26,12 @@
 //   - When the destination is this node, ClusterController, MarkerSender, ShareStates and RemoteLogMetadata make a
 //     direct call instead.
 //   - A method makes one attempt unless its comment says that it retries.
+//
+// # Concurrency
+//
+// A batcher has one goroutine for each request that several calls share, up to 8 per lane, until the response arrives.
+// Peers.mu, ControllerChannel.mu, ProducerIDAllocator.mu and batcher.mu are leaf locks, and are not held during a
+// request or a wait.
 //
 // # Subpackages
 //

@@ -16,6 +16,8 @@
 // On the socket, its file permissions decide which users may change the broker. The only change that the TCP listener
 // accepts is a forced compaction, which Access.MayAlterTopic authorizes.
 //
+// Each transport has one accept loop, and up to 64 connections.
+//
 // # Subpackages
 //
 //	lag      collects the consumer lag of the groups that a broker coordinates

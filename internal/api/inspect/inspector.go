@@ -1,7 +1,3 @@
-// Package inspect collects what a leader knows about one of its partitions, in the structs of package logview.
-//
-// It changes nothing, and takes the locks of other packages only to copy from memory. Its predictions come from the
-// forecasts of commitlog, cleaner and tier, which apply the real rules to future times.
 package inspect
 
 import (

@@ -1,9 +1,3 @@
-// Package spool keeps the records of a Produce request in a temporary file, if the request is too large for memory.
-//
-// Appending each record set as it arrives would need no file. But Kafka appends nothing of a request that turns out to be
-// malformed or incomplete, and a producer without idempotence would store its retry twice.
-//
-// What stays in memory is the outline: the same request, with a Stub in place of each record set and without tagged fields.
 package spool
 
 import (

@@ -1,4 +1,3 @@
-// Package registrynode connects a schema registry to its broker: its listener, its topic and the other brokers.
 package registrynode
 
 import (

@@ -1,3 +1,3 @@
-// Package rolelog logs how the roles of a broker's replicas change. The number of lines does not depend on the number
-// of partitions.
+// Package rolelog logs how the roles of a broker's replicas change, on a goroutine of its own. The number of lines does
+// not depend on the number of partitions.
 package rolelog

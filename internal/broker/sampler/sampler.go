@@ -1,4 +1,3 @@
-// Package sampler records a broker's traffic, consumer lag and free disk space for the console's charts.
 package sampler
 
 import (

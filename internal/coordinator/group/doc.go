@@ -1,5 +1,5 @@
-// Package group is the group coordinator. It manages classic, consumer, share and streams groups, and stores the offsets
-// that groups commit. It corresponds to Kafka's GroupMetadataManager, ClassicGroup and OffsetMetadataManager.
+// Package group is the group coordinator. It manages classic, consumer, share and streams groups, and stores the
+// offsets that groups commit. It corresponds to Kafka's GroupMetadataManager, ClassicGroup and OffsetMetadataManager.
 //
 // Each type of group implements the interface in membership.go. epochgroup.go has what the three newer types share.
 //
@@ -49,10 +49,16 @@
 //
 // # Membership
 //
-//   - The coordinator generates the ID of a dynamic member from the client ID, a dash and a UUID. From JoinGroup version 4
-//     on, the client must rejoin with that ID before it becomes a member.
-//   - A static member is identified by its instance ID. If it rejoins without a member ID, it gets a new one and keeps its
-//     assignment. The old member ID is fenced.
-//   - A session expires if no Heartbeat, JoinGroup, SyncGroup or OffsetCommit arrives within the session timeout. A member
-//     with a waiting request does not expire, except that a new member waits at most five minutes for its first generation.
+//   - The coordinator generates the ID of a dynamic member from the client ID, a dash and a UUID. From JoinGroup
+//     version 4 on, the client must rejoin with that ID before it becomes a member.
+//   - A static member is identified by its instance ID. If it rejoins without a member ID, it gets a new one and keeps
+//     its assignment. The old member ID is fenced.
+//   - A session expires if no Heartbeat, JoinGroup, SyncGroup or OffsetCommit arrives within the session timeout. A
+//     member with a waiting request does not expire, except that a new member waits at most five minutes for its first
+//     generation.
+//
+// # Performance
+//
+// A group coordinator indexes its groups by topic, so deleting a topic visits only the groups that have offsets of it.
+// Regular expressions are matched only against new topics, until ACLs change or their refresh interval ends.
 package group

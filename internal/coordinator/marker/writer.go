@@ -1,7 +1,3 @@
-// Package marker appends transaction markers to the partitions that this broker leads.
-//
-// A Writer has three callers: the WriteTxnMarkers handler, for coordinators on other brokers; rpc.MarkerSender, for the
-// coordinator on this broker; and the Resolver, for transactions that no coordinator will end.
 package marker
 
 import (

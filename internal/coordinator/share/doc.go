@@ -6,9 +6,13 @@
 // all acquisition locks, and stores changes with the share coordinator, one write at a time: acknowledgements that
 // arrive during a write share the next one.
 //
-// Fetches that find no records wait in a queue on each of their partitions. A change wakes only the first of them, which
-// wakes the next one if it leaves records behind.
+// Fetches that find no records wait in a queue on each of their partitions. A change wakes only the first of them,
+// which wakes the next one if it leaves records behind.
 //
-// The lock order is Session.mu, Manager.mu; and partition.fetching, partition.mu, partition.waiters. Only
-// partition.fetching is held while the log is read, and no lock is held during a call to the coordinator.
+// The lock order is Session.mu, Manager.mu, because sessions are counted while they change; and partition.fetching,
+// partition.mu, partition.waiters. Only partition.fetching is held while the log is read, and no lock is held during a
+// call to the coordinator.
+//
+// An append takes neither partition.fetching nor partition.mu. Each loaded share partition has one goroutine, and a
+// second while it writes dead letters. They end when the leader changes or the group's last session on the broker ends.
 package share

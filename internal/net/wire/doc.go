@@ -37,7 +37,46 @@
 //
 // The server limits the number of connections, connections per address, frame size, deferred responses per connection
 // and idle time. Two pools limit memory. One is for long frames, which are charged as their bytes arrive. The other is
-// for large responses, which are charged before they are built (Request.Reserve) and until they are sent. While a pool
-// is exhausted, slow clients that hold much of it are disconnected. A malformed frame or header closes only its own
-// connection. docs/limits.md lists the values.
+// for large responses, which are charged before they are built (Request.Reserve) and until they are sent. A malformed
+// frame or header closes only its own connection. docs/limits.md lists the values.
+//
+// # Requests that wait for memory
+//
+// The same rules apply to queued.max.request.bytes and gregor.queued.max.response.bytes:
+//
+//   - Small requests and responses do not count and never wait. Heartbeats and most fetches are among them.
+//   - A request is charged for the buffer that holds the bytes received so far, not for its announced size. A response
+//     is charged an estimate while it is built, and then its length until the client has read it. Records that are sent
+//     directly from their files are not charged.
+//   - Fetch requests of followers do not wait for the response budget, because other requests wait for replication.
+//   - The smallest waiting request is served first. The last quarter of a budget is reserved for sizes up to about 1
+//     MiB, and the last eighth for sizes up to 256 KiB.
+//   - The request that has waited longest may exceed the budget. Every request is therefore served eventually, even one
+//     that is larger than the budget.
+//   - While requests wait, slow clients may together hold a quarter of the budget. Beyond that, the broker disconnects
+//     those that hold the most. A client counts as slow after 5 s of sending a request or 2 s of reading a response,
+//     plus 1 s for each 16 MiB. The time that a large fetch waits for records counts too.
+//
+// # Concurrency
+//
+// A Server has these goroutines:
+//
+//	goroutines                                                                lifetime
+//	----------                                                                --------
+//	one accept loop per listener, including controller listeners; one that    until shutdown
+//	  closes idle connections
+//	one per connection, and a second while responses are deferred             until the connection closes; Raft
+//	                                                                            takes over the connections of other
+//	                                                                            voters
+//	one per connection that is held by its address's rate limit, up to 1,024  one quota window
+//
+// pool.mu is taken before holderList.mu, when memory is granted to a waiting request. Server.mu is taken before
+// pendingAuth.mu, when an unauthenticated connection is closed to make room for a new one.
+//
+// # Performance
+//
+//   - The pools take their mutex only while memory is short.
+//   - On Linux, reads and writes of up to 64 KiB on plaintext client connections are raw system calls. They neither
+//     wake Go's system monitor nor hand the processor to another thread.
+//   - Reading ahead of crypto/tls gains almost nothing.
 package wire

@@ -39,8 +39,8 @@
 //   - A batch is written and synced before raft counts it as stored.
 //   - On a voter, at most one batch is unsynced at any time, so a torn tail is part of one batch. A valid batch after
 //     an invalid one is corruption, and Open fails. An observer truncates both and fetches them again.
-//   - Indexes are local to a voter. Open numbers the log from its last anchor. Without an anchor, a first batch at offset
-//     o gets the index o+1, the highest possible.
+//   - Indexes are local to a voter. Open numbers the log from its last anchor. Without an anchor, a first batch at
+//     offset o gets the index o+1, the highest possible.
 //   - A follower stores a batch from the leader only if it continues the log exactly, including its base offset.
 //   - Open writes nothing, so it reports a corrupt batch or snapshot before any file has changed. Prepare does the
 //     repairs, after package ownership has checked the Inspection.
@@ -53,4 +53,9 @@
 // A snapshot is due when the log has grown since the last one by more than Options.SnapshotBytes and by more than the
 // size of that snapshot. The segments that it covers are then removed. Startup therefore reads at most about twice the
 // size of the metadata.
+//
+// # Locks
+//
+// Log.files is taken before Log.mu. So is Snapshots.mu, because a new snapshot and the log's record of it change
+// together. So is QuorumState.mu, because quorum-state is written with the current voters.
 package metalog

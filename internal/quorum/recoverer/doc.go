@@ -10,4 +10,8 @@
 //  4. It sends the snapshot as an Order. A node stores the Order, restarts, and applies it before it opens its log.
 //
 // The coordinator keeps no state. After an interruption, the next survey finds the snapshot as the newest log.
+//
+// During a recovery request, an Agent has one goroutine for each node that it surveys or sends an order, and one that
+// restarts this node afterwards. On a node that `gregor cluster health` cannot query, another goroutine reports the
+// node's problems.
 package recoverer

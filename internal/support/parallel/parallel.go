@@ -1,7 +1,3 @@
-// Package parallel processes the items of one request concurrently, with a limited number of goroutines.
-//
-// It is meant for items that each wait for an fsync or a commit: the waits overlap, and the file system can combine many
-// syncs into one journal commit.
 package parallel
 
 import (

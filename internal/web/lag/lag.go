@@ -1,6 +1,3 @@
-// Package lag collects the consumer lag of the groups that a broker coordinates. It reads their committed offsets, and
-// then the end offsets of their partitions from the local replicas and from other leaders. The metrics and the
-// console's history both use it.
 package lag
 
 import (
