@@ -47,7 +47,7 @@ faults: ## faults in log directories (COUNT=10000 SEED=1 ATONCE=2 FIXTURE=kraft 
 	go test ./internal/testkit/faultdir -run='^TestFaults$$' -count=1 -v -timeout=24h -faults.count=$(or $(COUNT),1000) -faults.seed=$(or $(SEED),1) \
 		-faults.atonce=$(or $(ATONCE),1) -faults.fixture='$(or $(FIXTURE),$(SUBJECT))' -faults.files='$(FILES)' -faults.one='$(FAULT)'
 
-sim: ## whole clusters through faults (PROFILE=ordinary COUNT=10000 SEED=1 OUT=nightly-sim); docs/internals/testing.md lists the profiles
+sim: ## whole clusters through faults (PROFILE=ordinary COUNT=10000 SEED=1 OUT=nightly-sim); internal/testkit/sim/doc.go lists the profiles
 ifneq ($(filter timers timers-cluster,$(PROFILE)),)
 	go test ./internal/testkit/sim/longrun -run='^TestSeeds$$' -count=1 -v -timeout=0 -seeds=$(or $(COUNT),1) -first=$(or $(SEED),1) \
 		$(if $(filter timers,$(PROFILE)),-nodes=1 -duration=$(or $(DURATION),171h),-nodes=3 -duration=$(or $(DURATION),26h))

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Eight client libraries in the events of an ordinary cluster; sourced by run. libraries/main.go describes the matrix.
+# Eight client libraries in the events of an ordinary cluster; sourced by run. libraries/doc.go describes the matrix.
 # PARTS can name gregor and kafka, and EVENTS some of the events. All events, and Kafka, run only with LONG=1 or if they are named.
 
 LIBRARIES=$WORK/libraries

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Power losses of gregor and of a real Kafka on ext4 and XFS; sourced by run. powerloss/main.go describes a cell of the matrix.
+# Power losses of gregor and of a real Kafka on ext4 and XFS; sourced by run. powerloss/doc.go describes a cell of the matrix.
 # PARTS narrows the matrix, LONG=1 runs all of it, and SEED changes the coordinators and the times of the writeback.
 
 POWERLOSS=$WORK/powerloss

@@ -53,7 +53,7 @@ var scenarios = []scenario{
 }
 
 // unreadable lists, for a scenario and a reader, the writers whose records that library cannot read. A check fails if it can.
-// These pairs fail with Confluent's registry too; see internal/testkit/sim/test-exceptions.md.
+// These pairs fail with Confluent's registry too; see conformance/registry/doc.go.
 var unreadable = map[[2]string][]string{
 	{"protobuf-nested-after-map", "go"}:         {"gregor"},
 	{"protobuf-nested-after-map", "javascript"}: {"python", "go"},

@@ -17,7 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/protogen"
 )
 
-// agree reports whether a writer and a reader can give a message the same indexes. internal/testkit/sim/test-exceptions.md
+// agree reports whether a writer and a reader can give a message the same indexes. conformance/registry/doc.go
 // explains the cases in which they cannot.
 func agree(writer, reader string, m protoreflect.MessageDescriptor) bool {
 	var expected protogen.Counting

@@ -43,8 +43,7 @@
 //
 // # Concurrency
 //
-// Runtime.mu is taken before shard.mu. If a shard is idle, the request's own goroutine runs the step. A Runtime has
-// these goroutines:
+// Runtime.mu is taken before shard.mu. A Runtime has these goroutines:
 //
 //	goroutines                                                          lifetime
 //	----------                                                          --------

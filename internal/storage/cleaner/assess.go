@@ -51,7 +51,7 @@ type assessment struct {
 // noCheckpoint stands for the checkpoint of a log that was never cleaned.
 const noCheckpoint = -1
 
-// assess decides whether a log is due for cleaning (docs/internals/storage.md). checkpoint is the offset at which its
+// assess decides whether a log is due for cleaning (internal/storage/cleaner/doc.go). checkpoint is the offset at which its
 // last cleaning ended.
 func assess(s *logLayout, checkpoint int64, c *commitlog.Config, now time.Time) (assessment, error) {
 	a := assessment{firstDirty: checkpoint}

@@ -8,7 +8,7 @@ import (
 )
 
 // buildMap records which record survives for each dirty key. It starts at the first dirty offset, stops when the map is
-// full, and sets r.latest to the last offset covered (docs/internals/storage.md).
+// full, and sets r.latest to the last offset covered (internal/storage/compaction/doc.go).
 func (r *run) buildMap() error {
 	r.latest = r.plan.FirstDirty - 1
 	full, err := r.mapRange(r.plan.FirstDirty, r.plan.FirstUncleanable, r.mapWindow)

@@ -186,7 +186,7 @@ func (r *run) rewriteChunk(chunk []byte) error {
 	return r.out.endRun()
 }
 
-// classifyBatch chooses the retention of a batch from its header (docs/internals/storage.md).
+// classifyBatch chooses the retention of a batch from its header (internal/storage/compaction/doc.go).
 func (r *run) classifyBatch(b *windowBatch) {
 	r.result.BatchesRead++
 	b.keepEmpty = b.NextOffset() == r.plan.FirstUncleanable ||

@@ -1,10 +1,10 @@
 // Package discard holds the rule for destroying records and metadata: data that may have been committed is destroyed
-// only because a user or a retention rule asked, or because another copy is known to have it. Any other data that has to
-// leave a log is set aside.
+// only because a user or a retention rule asked, or because another copy is known to have it. Any other data that has
+// to leave a log is set aside.
 //
-// Each function that destroys data is listed with its Reason in internal/testkit/archtest/destruction.md, and a test in package
-// archtest fails for one that is not. Where the reason is decided at run time, it is an argument, and Reason.SetsAside
-// selects between destroying the data and keeping it.
+// Each function that destroys data is listed with its Reason in internal/testkit/archtest/destruction.md, and a test in
+// package archtest fails for one that is not. Where the reason is decided at run time, it is an argument, and
+// Reason.SetsAside selects between destroying the data and keeping it.
 //
 // # Data that is set aside
 //

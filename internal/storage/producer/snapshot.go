@@ -17,7 +17,7 @@ import (
 )
 
 // A producer snapshot is the file OFFSET.snapshot, where OFFSET is the first offset that it does not cover
-// (docs/internals/storage.md). Integers are big-endian.
+// (internal/storage/producer/doc.go). Integers are big-endian.
 //
 //	0         2        6       10
 //	+---------+--------+-------+--------------------

@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 )
 
-// Sizes in Kafka's index files (docs/internals/storage.md).
+// Sizes in Kafka's index files (internal/storage/segment/doc.go).
 const (
 	offsetEntrySize    = 8
 	timeEntrySize      = 12

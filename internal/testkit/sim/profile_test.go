@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// profiles are the kinds of seeds that "make sim PROFILE=NAME" runs. docs/internals/testing.md describes them.
+// profiles are the kinds of seeds that "make sim PROFILE=NAME" runs. doc.go describes them.
 var profiles = map[string]Options{
 	"ordinary":        {},
 	"features":        {Features: true},
@@ -39,12 +39,12 @@ func init() {
 }
 
 func TestProfilesAreDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/internals/testing.md")
+	comment, err := os.ReadFile("doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name := range profiles {
-		if !regexp.MustCompile("(?m)^\\| `" + name + "` \\|").Match(manual) {
+		if !regexp.MustCompile(`(?m)^//\t` + name + `  +\w`).Match(comment) {
 			t.Errorf("the table of profiles has no row for %s", name)
 		}
 	}
