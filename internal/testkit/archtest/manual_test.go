@@ -11,6 +11,7 @@ import (
 var (
 	delimiterRow = regexp.MustCompile(`^(\| *:?-+:? *)+\|$`)
 	hexWord      = regexp.MustCompile(`\b[0-9a-f]{7,40}\b`)
+	indentedLine = regexp.MustCompile(`(?m)^\t.*`) // a code block of a Go comment
 	upgradeLink  = regexp.MustCompile(`upgrading\.md#[\w-]+\)`)
 )
 
@@ -114,7 +115,11 @@ func TestCommitHashes(t *testing.T) {
 // The documentation describes the present, so only the changelog and the upgrade notes cite commits. Code blocks are not
 // checked, because their examples contain other hexadecimal IDs.
 func TestPagesCiteNoCommits(t *testing.T) {
-	for name, page := range repositoryFiles(t, ".md") {
+	pages := repositoryFiles(t, ".md")
+	for name, comment := range packageComments(t) {
+		pages[name] = indentedLine.ReplaceAllString(comment, "")
+	}
+	for name, page := range pages {
 		if name == "CHANGELOG.md" || name == "docs/upgrading.md" {
 			continue
 		}

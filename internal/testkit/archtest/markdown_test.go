@@ -14,12 +14,15 @@ import (
 var (
 	fencedBlock  = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
 	codeSpan     = regexp.MustCompile("`([^`]+)`")
-	markdownLink = regexp.MustCompile(`(?:^|[^\\])\[[^\[\]]*\]\(([^)\s]+)\)`)
+	markdownLink = regexp.MustCompile(`(?:^|[^\\])\[[^\[\]]*\]\(([^)\s]+)(?: "([^"]+)")?\)`)
 	heading      = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	notInAnchor  = regexp.MustCompile(`[^\pL\pN_ -]`)
 
+	commentMarker = regexp.MustCompile(`(?m)^// ?`)
+	namePattern   = regexp.MustCompile(`\.[A-Z]{4,}\.`) // not code, but the form of a name, such as tier.GENERATION.HISTORY
+
 	// A decision may be cited by its number alone, as in docs/decisions/0007.
-	citedPage      = regexp.MustCompile(`(?:^|[^\w/]|\./)(docs/(?:decisions/\d{4}|[\w/-]+\.md))(#[\w-]+)?`)
+	citedPage      = regexp.MustCompile(`(?:^|[^\w/]|\./)(docs/decisions/\d{4}(?:[\w-]+\.md)?|(?:docs|internal)/[\w/-]+\.md|(?:internal|bench|conformance|tools)/[\w/]+/doc\.go)(#[\w-]+)?`)
 	citedHeading   = regexp.MustCompile(`"([A-Z][^"\\\n]*)\\?" in (docs/[\w/-]+\.md)`)
 	repositoryPath = regexp.MustCompile(`^(internal|cmd|bench|conformance|examples|docs|\.ci)/[\w./-]+$`)
 	qualifiedName  = regexp.MustCompile(`^([a-z]+)((?:\.[A-Z]\w*)(?:\.\w+)*)$`)
@@ -48,6 +51,19 @@ func repositoryFiles(t *testing.T, extension string) map[string]string {
 	return files
 }
 
+// packageComments returns the text of each doc.go up to its package clause, without the comment markers.
+func packageComments(t *testing.T) map[string]string {
+	t.Helper()
+	comments := map[string]string{}
+	for name, source := range repositoryFiles(t, ".go") {
+		if path.Base(name) == "doc.go" {
+			comment, _, _ := strings.Cut(source, "\npackage ")
+			comments[name] = commentMarker.ReplaceAllString(comment, "")
+		}
+	}
+	return comments
+}
+
 func existsInRepository(pattern string) bool {
 	found, _ := filepath.Glob(filepath.Join("../../..", pattern))
 	return len(found) > 0
@@ -69,9 +85,10 @@ func TestAnchors(t *testing.T) {
 	}
 }
 
-// Every relative link in a Markdown file leads to an existing file and heading.
+// Every relative link in a Markdown file leads to an existing file and heading. A doc.go has no anchors, so a link
+// names one of its headings as its title.
 func TestMarkdownLinks(t *testing.T) {
-	pages := repositoryFiles(t, ".md")
+	pages, comments := repositoryFiles(t, ".md"), packageComments(t)
 	for name, page := range pages {
 		prose := codeSpan.ReplaceAllString(fencedBlock.ReplaceAllString(page, ""), "")
 		for _, m := range markdownLink.FindAllStringSubmatch(prose, -1) {
@@ -87,6 +104,8 @@ func TestMarkdownLinks(t *testing.T) {
 				t.Errorf("%s links to %s, which does not exist", name, target)
 			} else if anchor != "" && !slices.Contains(anchors(pages[target]), anchor) {
 				t.Errorf("%s links to %s, which has no heading #%s", name, target, anchor)
+			} else if m[2] != "" && path.Base(target) == "doc.go" && !strings.Contains(comments[target], "\n# "+m[2]+"\n") {
+				t.Errorf("%s links to %s, which has no heading %q", name, target, m[2])
 			}
 		}
 	}
@@ -101,7 +120,8 @@ func TestCitedPagesExist(t *testing.T) {
 	pages, sources := repositoryFiles(t, ".md"), repositoryFiles(t, ".go")
 	sources["a release"] = string(released)
 	for name, source := range sources {
-		if !strings.Contains(source, "docs/") { // much faster than the patterns, which both contain it
+		// This is much faster than the patterns, and each of their matches contains one of these strings.
+		if !strings.Contains(source, "docs/") && !strings.Contains(source, ".md") && !strings.Contains(source, "/doc.go") {
 			continue
 		}
 		for _, m := range citedPage.FindAllStringSubmatch(source, -1) {
@@ -117,8 +137,29 @@ func TestCitedPagesExist(t *testing.T) {
 	}
 }
 
-// Every repository path and every name such as commitlog.Log.Read that a page puts in backquotes exists. For a name, it is
-// enough that each of its parts is a word in the source of a package with that name.
+// codeWords returns, by file, the code spans of each page and all words of each doc.go, which does not quote names.
+func codeWords(t *testing.T) map[string][]string {
+	t.Helper()
+	words := map[string][]string{}
+	for name, page := range repositoryFiles(t, ".md") {
+		for _, span := range codeSpan.FindAllStringSubmatch(fencedBlock.ReplaceAllString(page, ""), -1) {
+			words[name] = append(words[name], span[1])
+		}
+	}
+	for name, comment := range packageComments(t) {
+		for word := range strings.FieldsSeq(comment) {
+			word = strings.TrimRight(strings.TrimLeft(word, "([`"), ")]`.,;:")
+			// TestCitedPagesExist checks the cited pages, and accepts the number of a decision.
+			if !citedPage.MatchString(word) && !namePattern.MatchString(word) {
+				words[name] = append(words[name], word)
+			}
+		}
+	}
+	return words
+}
+
+// Every repository path and every name such as commitlog.Log.Read exists that a page puts in backquotes, or that a doc.go has.
+// For a name, it is enough that each of its parts is a word in the source of a package with that name.
 func TestPagesNameExistingCode(t *testing.T) {
 	sources := map[string][]string{} // by the last element of the package path
 	for name, source := range repositoryFiles(t, ".go") {
@@ -127,19 +168,19 @@ func TestPagesNameExistingCode(t *testing.T) {
 			sources[pkg] = append(sources[pkg], source)
 		}
 	}
-	for name, page := range repositoryFiles(t, ".md") {
-		for _, span := range codeSpan.FindAllStringSubmatch(fencedBlock.ReplaceAllString(page, ""), -1) {
-			if repositoryPath.MatchString(span[1]) && !existsInRepository(span[1]) {
-				t.Errorf("%s names %s, which does not exist", name, span[1])
+	for name, spans := range codeWords(t) {
+		for _, span := range spans {
+			if repositoryPath.MatchString(span) && !existsInRepository(span) {
+				t.Errorf("%s names %s, which does not exist", name, span)
 			}
-			m := qualifiedName.FindStringSubmatch(span[1])
+			m := qualifiedName.FindStringSubmatch(span)
 			if m == nil || sources[m[1]] == nil {
 				continue
 			}
 			for part := range strings.SplitSeq(m[2][1:], ".") {
 				word := regexp.MustCompile(part + `\b`)
 				if !slices.ContainsFunc(sources[m[1]], word.MatchString) {
-					t.Errorf("%s names %s, but package %s has no %s", name, span[1], m[1], part)
+					t.Errorf("%s names %s, but package %s has no %s", name, span, m[1], part)
 				}
 			}
 		}
