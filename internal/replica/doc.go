@@ -66,8 +66,9 @@
 // the directory's name encodes the reason, so the reason is known even on a full disk.
 //
 // A broker compares the directory with the partition batch by batch once all replicas are in sync, or at once if space
-// is short. In a compacted topic, a missing batch is redundant if it was never committed, or if each key has a later
-// record or a tombstone. The directory stays if more than 500,000 keys need that check, or if a tombstone has expired.
+// is short. The partition may lack a batch of a former replica that has expired, was compacted or was never committed.
+// That needs a batch, at or after the missing one, that is equal or has been followed only by clean elections
+// (compare.go).
 //
 // After a quorum recovery, the replicas of a topic that is not tiered compare their log start offsets. If retention
 // does not explain a difference, a follower with the lower start sets its log aside, and one with the higher start

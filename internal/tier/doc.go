@@ -4,7 +4,7 @@
 // retention. Every decision is derived again from the log and from the catalog, so a crash loses no work:
 //
 //   - An upload has a COPY_SEGMENT_STARTED record before its first object. If it never finishes, the leader deletes its
-//     objects after ten minutes.
+//     objects after a grace period, which is ten minutes by default.
 //   - A segment is deleted only after the log start offset has passed it on all in-sync and eligible replicas. It has a
 //     DELETE_SEGMENT_STARTED record before its first object is removed, and any later leader completes the deletion.
 //     Any broker finishes the deletion of a topic.
