@@ -149,8 +149,10 @@ func (c *campaign) begin() (others []raft.ServerAddress) {
 	if c.request, err = q.preVoteAfter(c.last.Epoch); err != nil {
 		return nil
 	}
-	// A campaign does not pass through mayStand, so it must itself hold back a node with an empty or replaced disk.
-	if q.log.NextOffset() == 0 || q.checkOwnDirectory() != nil {
+	// A campaign does not pass through mayStand, so it must itself stop a node whose disk is empty, replaced or
+	// outdated. Such nodes can be a majority among themselves.
+	lostDisk := q.log.NextOffset() == 0 || q.checkOwnDirectory() != nil
+	if lostDisk || q.heldBack() != nil {
 		return nil
 	}
 	voters := q.raft.GetConfiguration().Configuration().Servers
@@ -211,7 +213,8 @@ func (c *campaign) stand() {
 	wanted := time.Since(c.yielded) >= c.patience() && c.isCurrent()
 	// A node that is closing or cannot write its log could not lead.
 	mayStand := wanted && !q.closed.Load() && q.unwritable() == nil
-	if !mayStand || !c.forgetLeader() {
+	// This node may have seen a controller with newer metadata since the campaign began.
+	if !mayStand || q.heldBack() != nil || !c.forgetLeader() {
 		return
 	}
 	c.stood.Store(new(time.Now()))
