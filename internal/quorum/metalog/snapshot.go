@@ -190,17 +190,21 @@ func withPosition(file vfs.File, snap snapshot) (r io.Reader, size int64, err er
 	return io.MultiReader(bytes.NewReader(header), rest), int64(len(header)) + restSize, nil
 }
 
-// firstBatch reads the first batch of a file.
+// firstBatch reads the first batch of a file. It verifies the batch, because a rewritten header gets a new checksum,
+// and the receiver could then not detect the corruption.
 func firstBatch(file vfs.File, size int64) (first record.Batch, err error) {
 	stop := errors.New("stop after the first batch")
 	bad, err := walk(file, size, func(b record.Batch) error {
 		first = bytes.Clone(b)
-		return errors.Join(b.Verify(), stop)
+		return cmp.Or(b.Verify(), stop)
 	})
-	if err == nil && !errors.Is(bad, stop) {
-		err = bad
+	if err != nil {
+		return nil, err
 	}
-	return first, err
+	if !errors.Is(bad, stop) {
+		return nil, corruptFile(file.Name(), cmp.Or(bad, errors.New("the file is empty")))
+	}
+	return first, nil
 }
 
 // checkpoints lists the snapshots in the directory, newest first. The bootstrap checkpoint is not included.
