@@ -89,8 +89,12 @@ func (s *scanner) findEmptyBeyondEnd() error {
 		if slices.Max(s.end.offsets[:]) >= s.segments[n-1].base {
 			break // the usual case, in which no file is read: a source shows that the log has reached the segment
 		}
-		if ok, err := s.segments[n-1].HasBatch(); ok || err != nil {
+		hasBatch, err := s.segments[n-1].HasBatch()
+		if err != nil {
 			return err
+		}
+		if hasBatch {
+			break
 		}
 		before := s.segments[n-2]
 		end, err := before.NextOffset()
