@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
@@ -109,9 +110,7 @@ func NewPlan(f *Findings) *Plan {
 			"segment has offsets that do not fit its indexes and is split (KAFKA-6264)", "")
 		p.Rescan = true
 	case f.holed != nil:
-		p.addLogged(Warning, onSegment(SplitAtHoles, f.holed.base),
-			"segment has batches after a torn write and is split", "")
-		p.Rescan = true
+		p.planSplitAtHoles(f)
 	case f.hiddenAborts:
 		p.add(WriteRecorded, 0, "a transaction index lists aborts whose markers are in a gap")
 		p.Rescan = true
@@ -123,6 +122,23 @@ func NewPlan(f *Findings) *Plan {
 	}
 	return p
 }
+
+// planSplitAtHoles splits the segment that has holes. A file that is not part of the log, but has the name of a new
+// segment, is renamed first, because the split would overwrite it.
+func (p *Plan) planSplitAtHoles(f *Findings) {
+	for _, s := range f.foreign {
+		takesName := func(hole segment.Damage) bool { return hole.End == s.base }
+		if slices.ContainsFunc(f.holed.verified.holes, takesName) {
+			p.addLogged(Error, onSegment(RenameAside, s.base), reasonAside, s.why)
+			p.add(SyncDir, 0, "the file must have its new name before a segment takes the old one")
+		}
+	}
+	p.addLogged(Warning, onSegment(SplitAtHoles, f.holed.base),
+		"segment has batches after a torn write and is split", "")
+	p.Rescan = true
+}
+
+const reasonAside = "file is not part of the log and is renamed to .aside"
 
 // planLoad plans the recovery of a directory that the scan has read to the log end.
 func (p *Plan) planLoad(f *Findings) {
@@ -227,12 +243,11 @@ func (p *Plan) planSegments(f *Findings, x extent) {
 			p.add(SealSegment, s.base, "it is not the active segment")
 		}
 	}
-	const aside = "file is not part of the log and is renamed to .aside"
 	for _, s := range f.foreign {
-		p.addLogged(Error, onSegment(RenameAside, s.base), aside, s.why)
+		p.addLogged(Error, onSegment(RenameAside, s.base), reasonAside, s.why)
 	}
 	for _, s := range f.segments[x.kept:] {
-		p.addLogged(Error, onSegment(RenameAside, s.base), aside,
+		p.addLogged(Error, onSegment(RenameAside, s.base), reasonAside,
 			"it has only corrupt bytes, and the log ends at its base offset")
 	}
 	if len(f.foreign) > 0 || x.kept < len(f.segments) {

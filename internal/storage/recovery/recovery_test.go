@@ -180,3 +180,29 @@ func TestRenameAsideIsDurable(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A misnamed copy has the name that a part of a split segment needs. Its bytes must survive.
+func TestSplitKeepsMisnamedCopy(t *testing.T) {
+	f := func(batches string, partBase int64, wantErr string) {
+		t.Helper()
+		l := newTestLog(t, 2)
+		l.write(logName(4), batchesOf(t, strings.Fields(batches)))
+		misnamed := l.read(logName(0))
+		name := logName(partBase)
+		l.write(name, misnamed)
+		_, err := Run(&l.Options)
+		if wantErr != "" {
+			if err == nil || !strings.Contains(err.Error(), wantErr) || !bytes.Equal(l.read(name), misnamed) {
+				t.Fatalf("%s: got %v, want %q and an unchanged copy", batches, err, wantErr)
+			}
+			must(t, l.mem.Rename(testDir+"/"+name, testDir+"/"+name+AsideSuffix))
+			_, err = Run(&l.Options)
+		}
+		must(t, err)
+		if !bytes.Equal(l.read(name+AsideSuffix), misnamed) || !bytes.HasPrefix(l.read(name), batchAt(t, partBase)) {
+			t.Errorf("%s: the copy or the part of the segment is lost", batches)
+		}
+	}
+	f("4 2147483651 2147483652 2147483653", 2147483652, "move that file out of the directory")
+	f("4:zeros 5", 5, "")
+}

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -15,6 +16,13 @@ func (a *applier) split(s *segment.Segment) error {
 	sp := splitter{Options: a.Options, base: s.BaseOffset(), last: s.BaseOffset() - 1}
 	if err := sp.copy(s); err != nil {
 		return err
+	}
+	// The base offsets of the parts are known only now, so the plan could not rename a file that has one of them.
+	for _, p := range sp.parts {
+		if slices.ContainsFunc(a.f.foreign, func(f foreignFile) bool { return f.base == p.BaseOffset() }) {
+			return fmt.Errorf("%v: splitting segment %d would overwrite %s, which is a copy of another segment; "+
+				"move that file out of the directory", a.Partition, s.BaseOffset(), a.f.logPath(p.BaseOffset()))
+		}
 	}
 	if lost := s.Size() - sp.copied; lost > 0 {
 		a.Logger.Warn("split dropped the data after the first invalid batch",
