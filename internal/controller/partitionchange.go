@@ -197,7 +197,6 @@ func (c *partitionChange) keepLastISR(after *metadata.Partition) {
 		// Its log is gone with the directory. The empty ISR lets the comparison choose among the other logs.
 		after.ISR = nil
 	case crashed:
-	case last == c.lost:
 		after.RecoveryState = metadata.Recovering
 	case last == c.before.Leader: // it has led since the election that may have set RECOVERING
 		after.RecoveryState = metadata.Recovered
@@ -427,8 +426,8 @@ func (c *partitionChange) difference(after *metadata.Partition) *metadata.Partit
 	changed := false
 	set := func(field *[]int32, before, after []int32) {
 		if !slices.Equal(before, after) {
-			*field = append([]int32{}, after...)
-			changed = true // nil would mean no change
+			*field = append([]int32{}, after...) // nil would mean no change
+			changed = true
 		}
 	}
 	before := c.before
