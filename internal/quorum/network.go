@@ -92,7 +92,8 @@ func (t *networkTransport) AppendEntries(
 	}
 	if isHeartbeat(args) { // raft limits their backoff, and they say nothing about the log
 		err := send(args, resp)
-		if !errors.Is(err, errSuspended) { // no request was sent, so the voter is not at fault
+		// A suspended node sends no request, so that error is not recorded against the voter.
+		if !errors.Is(err, errSuspended) {
 			t.contacts.record(t.q.opts.Logger, target, args.Term, err)
 		}
 		return err

@@ -159,9 +159,6 @@ func parseQuorumState(b []byte) (d quorumStateData, err error) {
 
 // writeLocked replaces the file's content with data.
 func (s *QuorumState) writeLocked(data quorumStateData) error {
-	if invariant.Enabled() {
-		invariant.Assert(s.checkEpochLocked(data))
-	}
 	sharesDynamicQuorum := s.log.KRaftVersion() > 0 && !s.log.IsOnlyVoter()
 	lacksStaticVoters := len(s.log.static.Servers) == 0 // Kafka rejects a version 0 file without voters
 	if sharesDynamicQuorum || lacksStaticVoters {
@@ -189,7 +186,8 @@ func (s *QuorumState) writeLocked(data quorumStateData) error {
 	return nil
 }
 
-// checkEpochLocked checks that data does not lower the epoch, which would let this node vote in an epoch a second time.
+// checkEpochLocked checks that a voter does not lower its epoch, which would let it vote in an epoch a second time. An
+// observer may lower its epoch, when it follows voters that were restored.
 func (s *QuorumState) checkEpochLocked(data quorumStateData) error {
 	if data.LeaderEpoch < s.data.LeaderEpoch {
 		return fmt.Errorf("%s: the epoch would fall from %d to %d", s.path, s.data.LeaderEpoch, data.LeaderEpoch)
@@ -282,6 +280,9 @@ func (s *QuorumState) SetUint64(key []byte, value uint64) error {
 // is disconnected from the other voters, so that it sends nothing that depends on the epoch. The store has failed by
 // then, which stops the broker.
 func (s *QuorumState) writeEpochLocked(data quorumStateData) error {
+	if invariant.Enabled() {
+		invariant.Assert(s.checkEpochLocked(data))
+	}
 	err := s.writeLocked(data)
 	if err == nil || s.disconnect == nil || s.fail.get() == nil {
 		// An error may be hidden only if this node can be disconnected, and if the failed store stops the broker.
