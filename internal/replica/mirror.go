@@ -224,7 +224,19 @@ func (m *Manager) applyMirrors(d *metadata.Delta) {
 	}
 }
 
+// setMirror stores the topic's mirror state. Before it makes the topic writable, it waits for the calls of asIdleMirror
+// that are running, because they rely on a read-only topic.
 func (t *Topic) setMirror(s *mirrorstate.Topic) {
+	becomesWritable := t.mirror.Load().ReadOnly() && !s.ReadOnly()
+	if becomesWritable {
+		for p := range t.Partitions {
+			// Only leaders have such calls, so the disk of a follower need not delay the metadata.
+			if p.State().Leading {
+				p.follows.Lock()
+				defer p.follows.Unlock()
+			}
+		}
+	}
 	// The epoch is kept when the mirror is deleted, because a replica's log may not have passed the promotion yet. See
 	// forgetCopiedProducers.
 	if s != nil {

@@ -20,7 +20,8 @@ import (
 // of a drill.
 
 // asIdleMirror calls f if this broker leads the partition in the given epoch, clients cannot write to it, and it is not
-// being fetched. That does not change until f returns.
+// being fetched. Until f returns, the leader epoch stays, the topic stays mirrored and read-only, and no fetcher
+// changes the log.
 func (p *Partition) asIdleMirror(epoch int32, f func(*commitlog.Log, *PartitionState) error) error {
 	p.follows.Lock()
 	defer p.follows.Unlock()

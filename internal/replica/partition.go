@@ -61,7 +61,8 @@ type Partition struct {
 	superseded bool // the result of mayBeSuperseded; see Withheld
 
 	// follows is held during each follower step, such as a truncation, and during state changes. So a fetcher never
-	// truncates a log that has become the leader's. It is locked before all other mutexes.
+	// truncates a log that has become the leader's. It is locked before all other mutexes. Only setMirror holds that
+	// of several partitions.
 	follows sync.Mutex
 	// fetcher replicates the partition in the leader epoch followedIn. It is nil unless the partition is following, or
 	// is being copied from the source of a mirror.
