@@ -65,8 +65,12 @@ func (f *fetcher) skipsUploaded(w *followedPartition) bool {
 // beginTieredStart finds out where the follower must continue, and starts to load the state for that offset.
 func (f *fetcher) beginTieredStart(w *followedPartition) error {
 	t := f.m.o.Follow.Tier
-	if log, err := w.p.Log(); err != nil || t == nil || !log.Tiered() {
-		return errors.Join(err, errNoTier)
+	log, err := w.p.Log()
+	if err != nil {
+		return err
+	}
+	if t == nil || !log.Tiered() {
+		return errNoTier
 	}
 	id := w.p.ID()
 	first, err := f.firstToFetch(w)

@@ -247,3 +247,20 @@ func TestSlowStoreDelaysOnlyItsPartition(t *testing.T) {
 		f.wantJoined(t, stateLoadTimeout+2*time.Second, 0, 2)
 	})
 }
+
+func TestTieredStartReportsItsCause(t *testing.T) {
+	b := newTestManager(t, nil)
+	defer b.Close()
+	b.create("t", 1, testNode, []int32{testNode}, []int32{testNode})
+	f := &fetcher{m: b.Manager}
+	w := &followedPartition{p: b.partition("t")}
+	wantError(t, f.beginTieredStart(w), errNoTier)
+
+	log := w.p.log.Swap(nil)
+	defer w.p.log.Store(log)
+	err := f.beginTieredStart(w)
+	wantError(t, err, ErrOffline)
+	if errors.Is(err, errNoTier) {
+		t.Errorf("the error of an offline log blames the tier settings: %v", err)
+	}
+}
