@@ -173,7 +173,7 @@ func (p *Partition) AwaitOffsets(ctx context.Context) {
 	if l == nil || !m.o.FastFailover {
 		return
 	}
-	if log := p.log.Load(); log != nil && log.Offsets().HighWatermark >= l.epochStart {
+	if log := p.log.Load(); log != nil && log.Offsets().HighWatermark >= l.epochStart.Load() {
 		return // the usual case, which needs no clock
 	}
 	if left := offsetsWait - time.Duration(m.nowMs()-l.sinceMs)*time.Millisecond; left > 0 {

@@ -2,13 +2,15 @@ package replica
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
 // A leadership is what a leader knows about its followers in one leader epoch. Their fetches update it.
 type leadership struct {
-	epochStart int64 // the log end offset when the epoch began
+	// epochStart is the log end offset when the epoch began. Only lowerEpochStart changes it afterwards.
+	epochStart atomic.Int64
 	sinceMs    int64 // when the epoch began
 
 	// followers has one entry for each assigned replica except the leader, whether or not it is in the ISR. The entries
@@ -221,17 +223,17 @@ func (s *PartitionState) lead(next *PartitionState, local int32, v *View) *leade
 	led := s != nil && s.Leading && next.LeaderEpoch-s.LeaderEpoch <= 1
 	newEpoch := s == nil || next.LeaderEpoch > s.LeaderEpoch
 	l := &leadership{
-		epochStart: v.End,
-		sinceMs:    v.NowMs,
-		followers:  make([]ReplicaState, 0, len(next.Replicas())-1),
+		sinceMs:   v.NowMs,
+		followers: make([]ReplicaState, 0, len(next.Replicas())-1),
 	}
 	switch {
 	case newEpoch: // it starts now, at the log end
+		l.epochStart.Store(v.End)
 	case s.leadership != nil: // the epoch continues
-		l.epochStart = s.leadership.epochStart
+		l.epochStart.Store(s.leadership.epochStart.Load())
 		l.sinceMs = s.leadership.sinceMs
 	default: // the partition had no followers, so a new one must reach the high watermark
-		l.epochStart = v.HW
+		l.epochStart.Store(v.HW)
 	}
 	for _, id := range next.Replicas() {
 		if id == local {

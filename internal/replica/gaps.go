@@ -43,6 +43,7 @@ func (p *Partition) cutLeaderAtHole(s *PartitionState) error {
 	case !found:
 		return nil
 	case p.topic.mirror.Load().ReadOnly(): // it fetches the offsets again
+		defer s.lowerEpochStart(log)
 	case len(s.assigned.Replicas) == 1:
 		return nil // no other replica can diverge, so the records after the hole are still served
 	default:
@@ -55,6 +56,15 @@ func (p *Partition) cutLeaderAtHole(s *PartitionState) error {
 		Reason: discard.Unsynced,
 		Detail: holeReason,
 	})
+}
+
+// lowerEpochStart makes the leader epoch of a mirror begin at the end of its truncated log. While the source is
+// unreachable, neither the high watermark nor a follower could reach the earlier end, so the latest offset would stay
+// unavailable and the ISR could not grow. The caller must hold Partition.follows.
+func (s *PartitionState) lowerEpochStart(log *commitlog.Log) {
+	if l := s.leadership; l != nil {
+		l.epochStart.Store(min(l.epochStart.Load(), log.Offsets().End))
+	}
 }
 
 const holeReason = "a power loss has taken unsynced records before these"

@@ -70,7 +70,7 @@ func (s *PartitionState) ExpandISR(id int32, v *View) *PartitionState {
 func (s *PartitionState) lacksCommitted(r *ReplicaState, v *View) bool {
 	// A new leader's high watermark can trail that of the previous leader, so any record from before this epoch may be
 	// committed.
-	return r.LogEnd < v.HW || r.LogEnd < s.leadership.epochStart
+	return r.LogEnd < v.HW || r.LogEnd < s.leadership.epochStart.Load()
 }
 
 // ShrinkISR returns a state in which the removal of lagging followers from the ISR is pending, or nil if none lags.

@@ -49,7 +49,7 @@ func TouchForLookups(partitions []*Partition) {
 			sum += log.Offsets().HighWatermark
 		}
 		if l := p.State().leadership; l != nil {
-			sum += l.epochStart
+			sum += l.epochStart.Load()
 		}
 	}
 	runtime.KeepAlive(sum)

@@ -303,6 +303,43 @@ func TestLeaderWithOtherCopiesTruncatesAtAHole(t *testing.T) {
 	f(false, metadata.NoLeader, 3, 3, testNode+1)
 }
 
+// A power loss has taken offset 1 of a copy that ends at 3, and the source is unreachable.
+func TestMirrorLeaderServesAfterTruncatingAtAHole(t *testing.T) {
+	const follower = testNode + 1
+	replicas := []int32{testNode, follower}
+	fsys := vfs.NewMem()
+	openTestManager(t, fsys, nil).create("t", 1, metadata.NoLeader, replicas, replicas)
+	fsys = fsys.Kill()
+	for base, text := range map[int64]string{0: "1a", 2: "_ _ 1c"} {
+		_, data := servedFrom(t, text)
+		wantError(t, vfs.WriteFileAtomic(fsys, "data/t-0/"+segment.Name(base, segment.LogFile, ""), data), nil)
+	}
+	b := openTestManager(t, fsys, nil)
+	defer b.Close()
+	b.apply(
+		&metadata.TopicRecord{Name: "t", TopicID: topicID(1)},
+		mirrorstate.Record(mirrorstate.TopicKey(topicID(1)), mirrorstate.Topic{Mirror: "m", State: mirroring.Mirroring}),
+		&metadata.PartitionRecord{
+			TopicID:     topicID(1),
+			Leader:      testNode,
+			Replicas:    replicas,
+			ISR:         []int32{testNode},
+			LeaderEpoch: sourceEpoch + metadata.EpochMargin,
+		})
+	p := b.partition("t")
+
+	q := Lookup{Timestamp: commitlog.Latest, Isolation: commitlog.ReadUncommitted, LeaderEpoch: NoEpoch}
+	latest, err := p.Lookup(q)
+	if err != nil || latest.Offset != 1 {
+		t.Errorf("got the latest offset %d and the error %v, want 1", latest.Offset, err)
+	}
+	log := p.log.Load()
+	v := p.fullView(log, log.Offsets())
+	if p.State().lacksCommitted(&ReplicaState{ID: follower, LogEnd: v.End}, &v) {
+		t.Error("a follower with all of the leader's records cannot join the ISR")
+	}
+}
+
 func TestMirrorRecovery(t *testing.T) {
 	f := func(name, copied, source, facts, wantKept, want string) {
 		withMirroredLog(t, name, copied, source, facts, func(m *mirroredLog) {

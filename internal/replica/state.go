@@ -273,7 +273,7 @@ func (s *PartitionState) mayBeElected(id int32) bool {
 // CheckOffsets returns ErrOffsetNotAvailable while a new leader's high watermark is below the start of its epoch. Until
 // then it could report a lower latest offset than the previous leader did (KIP-207).
 func (s *PartitionState) CheckOffsets(v *View) error {
-	if s.leadership != nil && v.HW < s.leadership.epochStart {
+	if s.leadership != nil && v.HW < s.leadership.epochStart.Load() {
 		return ErrOffsetNotAvailable
 	}
 	return nil

@@ -131,8 +131,9 @@ func TestSameLeaderEpoch(t *testing.T) {
 	c.nowMs += 1000
 	c.change(func(p *metadata.Partition) { p.Replicas = []int32{1, 2, 3} })
 	n.learn()
-	if got := *n.state.follower(2); got != before || n.state.leadership.epochStart != 0 || n.state.follower(3) == nil {
-		t.Errorf("got %+v, epoch from %d, want %+v from 0", got, n.state.leadership.epochStart, before)
+	epochStart := n.state.leadership.epochStart.Load()
+	if got := *n.state.follower(2); got != before || epochStart != 0 || n.state.follower(3) == nil {
+		t.Errorf("got %+v, epoch from %d, want %+v from 0", got, epochStart, before)
 	}
 }
 
