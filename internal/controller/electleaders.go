@@ -87,7 +87,7 @@ func electLeaders(
 		return nil, nil, err
 	}
 	changes := newPartitionChanges(img, rules, nil)
-	done := map[topic.Partition]bool{}
+	done := map[topic.Partition]*metadata.PartitionChangeRecord{}
 	for _, at := range partitions {
 		r, err := changes.electLeader(at, kind, done[at], best)
 		if r != nil {
@@ -95,7 +95,7 @@ func electLeaders(
 			if len(records) > recordsMax {
 				return nil, nil, tooMany()
 			}
-			done[at] = true
+			done[at] = r
 		}
 		elected = append(elected, ElectedLeader{at, err})
 	}
@@ -133,9 +133,10 @@ func (kind ElectionType) isSatisfiedBy(p *metadata.Partition) bool {
 	return false
 }
 
-// electLeader elects the leader of one partition. done means that the same request has already elected it.
+// electLeader elects the leader of one partition. earlier is the record with which the same request has already elected
+// it, or nil.
 func (s *partitionChanges) electLeader(
-	at topic.Partition, kind ElectionType, done bool, best bestLogFunc,
+	at topic.Partition, kind ElectionType, earlier *metadata.PartitionChangeRecord, best bestLogFunc,
 ) (*metadata.PartitionChangeRecord, error) {
 	t, p := s.img.Topic(at.Topic), s.img.Partition(at)
 	switch {
@@ -143,10 +144,11 @@ func (s *partitionChanges) electLeader(
 		return nil, reject(UnknownTopicOrPartition, "No such topic as %s", escaped(at.Topic))
 	case p == nil:
 		return nil, reject(UnknownTopicOrPartition, "No such partition as %s", at)
-	case done || kind.isSatisfiedBy(p):
-		// With done, a second record would be decided on the partition from before the first election.
-		return nil, reject(ElectionNotNeeded,
-			"Leader election not needed for topic partition. %s already has broker %d as its leader.", at, p.Leader)
+	case earlier != nil:
+		// A second record would be decided on the partition from before the first election.
+		return nil, electionNotNeeded(at, earlier.Leader)
+	case kind.isSatisfiedBy(p):
+		return nil, electionNotNeeded(at, p.Leader)
 	}
 	c := s.of(t, p)
 	c.election = electPreferred
@@ -170,6 +172,11 @@ func (s *partitionChanges) electLeader(
 	}
 	return nil, reject(EligibleLeadersNotAvailable,
 		"Eligible topic partition leaders are not available. All replicas of %s are fenced or offline.", at)
+}
+
+func electionNotNeeded(at topic.Partition, leader int32) error {
+	return reject(ElectionNotNeeded,
+		"Leader election not needed for topic partition. %s already has broker %d as its leader.", at, leader)
 }
 
 // electionsMax limits the automatic elections in one batch, as Kafka does.

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -72,6 +73,32 @@ func TestElectLeaders(t *testing.T) {
 	f.wantPartition("a", "leader 2/4 isr [2] replicas [1 2]+[]-[]")
 	f.beat(2, func(h *Heartbeat) { h.WantFence = true })
 	f.wantElected("all replicas are fenced", f.elect(ElectUnclean, "a"), EligibleLeadersNotAvailable)
+}
+
+func TestRepeatedElectionNamesTheNewLeader(t *testing.T) {
+	f := newFleet(t)
+	f.startBrokers(1, 2)
+	f.assigned("a", 1, 2)
+	electTwice := func(kind ElectionType, want string) {
+		t.Helper()
+		rules := testRules()
+		twice := []topic.Partition{{Topic: "a"}, {Topic: "a"}}
+		records, elected, err := electLeaders(f.img, kind, twice, &rules, noBestLog)
+		if err := f.apply(records, err); err != nil || elected[0].Err != nil {
+			t.Fatal(err, elected)
+		}
+		if got := elected[1].Err; KindOf(got) != ElectionNotNeeded || !strings.Contains(got.Error(), want) {
+			t.Errorf("got %v, want %s with %q", got, ElectionNotNeeded, want)
+		}
+	}
+	f.beat(1, func(h *Heartbeat) { h.WantFence = true })
+	f.beat(1, serving)
+	f.alter("a", 0, []int32{1, 2}, unmodified)
+	electTwice(ElectPreferred, "already has broker 1 as")
+
+	f.alter("a", 0, []int32{1}, unmodified)
+	f.beat(1, func(h *Heartbeat) { h.WantFence = true })
+	electTwice(ElectUnclean, "already has broker 2 as")
 }
 
 // Preferred replicas that are in sync and active become leaders again.
