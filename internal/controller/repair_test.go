@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -86,4 +87,32 @@ func TestRepairKeepsReportOfNewBroker(t *testing.T) {
 	if r.reports[1] == nil {
 		t.Error("the step has dropped the report")
 	}
+}
+
+// A move from broker 1 to broker 4 has copied the partition, and waits for the brokers 2 and 3.
+func TestEndOfMoveDropsTheLeastUsefulReplica(t *testing.T) {
+	f := func(name string, elr, fenced []int32, want ...int32) {
+		t.Helper()
+		cluster := newFleet(t)
+		cluster.startBrokers(1, 2, 3, 4)
+		for _, id := range fenced {
+			cluster.beat(id, func(h *Heartbeat) { h.WantFence = true })
+		}
+		m := repairMove{Before: []int32{1, 2, 3}, From: 1, To: 4}
+		p := &metadata.Partition{
+			Replicas:    []int32{4, 2, 3, 1},
+			Directories: make([]uuid.UUID, 4),
+			Leader:      1,
+			ISR:         []int32{1, 4},
+			ELR:         elr,
+		}
+		if got := m.replicasAtEnd(cluster.img, p); !slices.Equal(got, want) {
+			t.Errorf("%s: got the replicas %v, want %v", name, got, want)
+		}
+	}
+	f("one is offline", nil, []int32{3}, 4, 2, 1)
+	f("both are offline, and one is eligible", []int32{2}, []int32{2, 3}, 4, 2, 1)
+	f("both are online, and one is eligible", []int32{2}, nil, 4, 2, 1)
+	f("only the eligible one is offline", []int32{2}, []int32{2}, 4, 3, 1)
+	f("both are offline and eligible", []int32{2, 3}, []int32{2, 3}, 4, 3, 1)
 }

@@ -145,9 +145,12 @@ func (e *repairEdit) end(
 	return why, true
 }
 
-// replicasAtEnd returns the replicas with which a running move can end without removing one that has all committed
-// records. Normally they lack the new replica. If that one is in sync, the move is waiting for another replica that is
-// not, and they lack that one instead. The result is nil if neither is possible yet.
+// replicasAtEnd returns the replicas with which a running move can end without removing one that is in sync. Normally
+// they lack the new replica, unless that has all committed records. If it is in sync, the move is waiting for another
+// replica that is not, and they lack that one instead. The result is nil if neither is possible yet.
+//
+// The lagging replica may be in the ELR. The new replica then takes its place as a copy of all committed records.
+// Waiting instead could keep the partition from being repaired, because no other move starts until this one ends.
 func (m *repairMove) replicasAtEnd(img *metadata.Image, p *metadata.Partition) []int32 {
 	switch lagging := exclude(p.Replicas, p.ISR); {
 	case !slices.Contains(completeReplicas(p), m.To):
@@ -155,7 +158,11 @@ func (m *repairMove) replicasAtEnd(img *metadata.Image, p *metadata.Partition) [
 	case slices.Contains(p.ISR, m.To) && len(lagging) > 0 && p.Leader != metadata.NoLeader:
 		// Drop an offline replica if there is one, because an online one may be about to catch up.
 		absent := slices.DeleteFunc(slices.Clone(lagging), func(id int32) bool { return img.Online(p, id) })
-		return exclude(p.Replicas, append(absent, lagging...)[:1])
+		if len(absent) > 0 {
+			lagging = absent
+		}
+		// Among those, prefer one outside the ELR, because a member of the ELR could still be elected without a loss.
+		return exclude(p.Replicas, append(exclude(lagging, p.ELR), lagging...)[:1])
 	}
 	return nil
 }
