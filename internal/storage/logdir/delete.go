@@ -295,13 +295,17 @@ func (m *Manager) Repair(p topic.Partition, base int64, source commitlog.RepairS
 }
 
 // discard renames a log to -delete and schedules its removal. The caller removes the log from the registry, before or
-// immediately after.
-func (m *Manager) discard(e entry) error {
+// immediately after. It must do so whenever renamed is true, even if the sync of the rename has failed.
+func (m *Manager) discard(e entry) (renamed bool, err error) {
 	path := e.dir.file(retiredName(m.cfg.Random, e.log.Partition(), checkpoint.DeleteDirSuffix))
 	if err := e.log.RenameDir(path); err != nil {
 		m.failSoon(e.dir, err)
-		return err
+		return false, err
 	}
 	m.removeLater(e.dir, e.log.Partition(), path, e.log.Delete)
-	return m.cfg.FS.SyncDir(e.dir.path)
+	if err := m.cfg.FS.SyncDir(e.dir.path); err != nil {
+		m.failSoon(e.dir, err)
+		return true, err
+	}
+	return true, nil
 }

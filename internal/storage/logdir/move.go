@@ -36,7 +36,8 @@ func (v *mover) cancel(p topic.Partition) error {
 		return nil
 	}
 	v.logger.Info("canceled move between log directories", "partition", p, "to", e.dir.path)
-	return v.host.discard(e)
+	_, err := v.host.discard(e)
+	return err
 }
 
 // begin creates an empty future log in target and registers it.
@@ -86,9 +87,11 @@ func (v *mover) promote(p topic.Partition, verified *commitlog.Log) (*commitlog.
 		invariant.Assert(v.checkReplaceable(live, future))
 	}
 	// The copy is durable under the plain name by now, so startup finds a complete log after a crash at any later step.
-	if err := v.host.discard(live); err != nil {
+	if renamed, err := v.host.discard(live); !renamed {
 		return nil, err
 	}
+	// The move completes even if the rename is not synced, because records appended to the old log would be removed
+	// with it. If a power loss undoes the rename, startup finds two directories without a mark, and fails.
 	v.registry.promote(p)
 	v.forgetVerification(future.log)
 	v.cleaner.Resume(p) // putFuture has paused it

@@ -3,9 +3,11 @@ package logdir
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"math/rand/v2"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -382,4 +384,46 @@ func TestMoveTargetFails(t *testing.T) {
 		t.Errorf("ends at %d in %s, want 9 in /b", got, dirOf(m, orders0))
 	}
 	mustClose(t, m)
+}
+
+// The old log must not stay the live log after its rename to -delete, even if the sync of that rename fails. Its later
+// records would be removed with it.
+func TestMoveCompletesIfSourceCannotBeSynced(t *testing.T) {
+	for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.EIO} {
+		m, fsys := withCopy(t)
+		fsys.SetHook(func(op vfs.Op) error {
+			if op.Kind == vfs.OpSyncDir && op.Name == "/a" {
+				return &fs.PathError{Op: "open", Path: "/a", Err: errno}
+			}
+			return nil
+		})
+		m.mover.round(t.Context(), orders0)
+		fsys.SetHook(nil)
+		offline := m.dirs[0].failure() != nil
+		if offline != (errno == syscall.EIO) {
+			t.Errorf("%v: source directory offline: %t", errno, offline)
+		}
+		l := m.Log(orders0)
+		if l.Dir() != "/b/orders-0" {
+			t.Errorf("%v: the live log is %s", errno, l.Dir())
+		}
+		mustAppend(t, l, 5)
+		must(t, l.Flush())
+
+		// If a power loss undoes the rename, startup must not prefer the old log.
+		undone, err := Open(testConfig(fsys.CrashClone(nil), "/a", "/b"))
+		if err == nil {
+			err = undone.Load(t.Context(), LoadOptions{})
+			_ = undone.Close(t.Context())
+		}
+		if !errors.Is(err, ErrDuplicate) {
+			t.Errorf("%v: startup with both logs: got %v, want %v", errno, err, ErrDuplicate)
+		}
+
+		must(t, fsys.SyncDir("/a"))
+		again := openMoves(t, fsys.CrashClone(nil))
+		if got, want := again.Log(orders0).Offsets().End, l.Offsets().End; got != want {
+			t.Errorf("%v: after a crash the log ends at %d, want %d", errno, got, want)
+		}
+	}
 }

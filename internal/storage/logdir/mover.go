@@ -64,7 +64,7 @@ type moverHost interface {
 	// openCopy creates or opens the future log of a live log.
 	openCopy(d *dir, name string, live *commitlog.Log) (*commitlog.Log, error)
 	// discard renames a log to -delete and schedules its removal.
-	discard(e entry) error
+	discard(e entry) (renamed bool, err error)
 	// renameAside sets the directory of a closed log aside.
 	renameAside(d *dir, p topic.Partition, path string, reason discard.Reason, detail string) error
 	// checkpointCopy stores what a copy needs to become the live log.
