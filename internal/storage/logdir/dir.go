@@ -78,11 +78,12 @@ type dir struct {
 	// is write-locked to close the directory or take it offline. See enter.
 	changing sync.RWMutex
 
-	// writing is held while checkpoint files are written. It guards written, refreshed and truncations.
+	// writing is held while checkpoint files are written. It guards written, refreshed, truncations and truncating.
 	writing     sync.Mutex
 	written     offsets                           // the contents of the checkpoint files; nil where they are unknown
 	refreshed   [checkpointKinds]commitlog.Cursor // the changes that written is known to include
 	truncations truncations
+	truncating  map[*commitlog.Log]int64 // see limitCheckpoints
 
 	// nextDrop is when the removal of deleted partitions may next rewrite the checkpoints. mu guards it.
 	nextDrop time.Time

@@ -66,6 +66,16 @@ func (k checkpointKind) offsetOf(l *commitlog.Log) int64 {
 	}
 }
 
+// entryOfLocked returns the checkpoint entry for a log of the directory. The caller must hold d.writing.
+func (d *dir) entryOfLocked(k checkpointKind, l *commitlog.Log) int64 {
+	offset := k.offsetOf(l)
+	limit, truncating := d.truncating[l]
+	if truncating && k != logStarts { // a lower log start offset would bring deleted records back
+		return min(offset, limit)
+	}
+	return offset
+}
+
 // current returns the entries that a checkpoint should have now. Log start offsets are listed only if they differ from
 // the base offset of the first segment, and current stores them in gregor-log-starts first.
 func (m *Manager) current(d *dir, k checkpointKind) (map[topic.Partition]int64, error) {
@@ -78,7 +88,7 @@ func (m *Manager) current(d *dir, k checkpointKind) (map[topic.Partition]int64, 
 	entries := make(map[topic.Partition]int64, len(carried)+len(logs))
 	maps.Copy(entries, carried)
 	for _, e := range logs {
-		entries[e.log.Partition()] = k.offsetOf(e.log)
+		entries[e.log.Partition()] = d.entryOfLocked(k, e.log)
 	}
 	return entries, nil
 }
@@ -154,7 +164,7 @@ func (m *Manager) isCurrentLocked(d *dir, k checkpointKind) bool {
 	logs := m.registry.entriesOf(d)
 	return len(logs) == len(written) && !slices.ContainsFunc(logs, func(e entry) bool {
 		offset, ok := written[e.log.Partition()]
-		return !ok || offset != k.offsetOf(e.log)
+		return !ok || offset != d.entryOfLocked(k, e.log)
 	})
 }
 
@@ -212,7 +222,7 @@ func (m *Manager) refreshCheckpoint(d *dir, k checkpointKind) error {
 	for _, l := range changed {
 		if m.registry.holds(d, l) { // changed has the logs of all directories
 			old, listed := entries[l.Partition()]
-			offset := k.offsetOf(l)
+			offset := d.entryOfLocked(k, l)
 			entries[l.Partition()] = offset
 			if !listed || offset != old {
 				stale = true

@@ -68,6 +68,8 @@ func (m *Manager) truncate(
 	if err != nil {
 		return err
 	}
+	release := e.limitCheckpoints(stays)
+	defer release()
 	e.log.PrepareTruncation(stays)
 	// If this fails, the records stay. Recovery would otherwise report them as lost, because the checkpoints cover
 	// them.
@@ -100,6 +102,25 @@ func (m *Manager) truncate(
 		invariant.Assert(e.checkCheckpointsWithinLog())
 	}
 	return nil
+}
+
+// limitCheckpoints keeps the checkpointed recovery point and high watermark of a log at or below limit until release is
+// called. Until the records are removed, a flush can raise the log's recovery point again, and a checkpoint would
+// otherwise store it.
+func (e entry) limitCheckpoints(limit int64) (release func()) {
+	d := e.dir
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	if d.truncating == nil {
+		d.truncating = make(map[*commitlog.Log]int64)
+	}
+	d.truncating[e.log] = limit
+	return func() {
+		d.writing.Lock()
+		defer d.writing.Unlock()
+		delete(d.truncating, e.log)
+		e.log.MarkChanged() // the periodic checkpoints visit only the logs that have changed
+	}
 }
 
 // checkCheckpointsWithinLog checks that no checkpoint entry of a log, as the next startup would read it, is above the
@@ -167,7 +188,7 @@ func (m *Manager) lowerKafkaCheckpoints(e entry) error {
 	lowest := int64(math.MaxInt64)
 	var tooHigh []checkpointKind
 	for _, k := range allCheckpoints {
-		offset := k.offsetOf(e.log)
+		offset := d.entryOfLocked(k, e.log)
 		if d.written[k] == nil { // the file's contents are unknown
 			if err := m.writeCheckpointLocked(d, k); err != nil {
 				return err

@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -92,6 +94,46 @@ func TestCrashInTruncation(t *testing.T) {
 				wantNoLoss(t, name+", then an append", fsys.CrashClone(rng))
 			}
 		}
+	}
+}
+
+// The periodic tasks may flush a log and write the checkpoints just before its records are removed. That must not raise
+// the checkpoints that were lowered for the truncation.
+func TestCheckpointDuringTruncation(t *testing.T) {
+	stays := func(entry) (int64, error) { return 10, nil }
+	for _, rewrites := range []int{0, rewritesMax} {
+		m, fsys := withLogs(t, 1)
+		m.dirs[0].truncations.rewrites = rewrites
+		var crashed *vfs.Mem
+		must(t, m.truncate(orders0, 10, stays, func(l *commitlog.Log) error {
+			must(t, l.FlushInBackground())
+			m.checkpointAll(recoveryPoints)
+			err := l.TruncateTo(10)
+			crashed = fsys.CrashClone(nil)
+			return err
+		}))
+		if got := checkpointText(t, crashed, "/a", recoveryPoints); got != "1, orders 0 10" {
+			t.Errorf("%d rewrites: recovery points after a truncation to 10: %s", rewrites, got)
+		}
+		wantNoLoss(t, fmt.Sprintf("%d rewrites", rewrites), crashed)
+	}
+}
+
+// The checkpoints follow the log again after a truncation that has failed.
+func TestCheckpointAfterFailedTruncation(t *testing.T) {
+	m, fsys := withLogs(t, 1)
+	stays := func(entry) (int64, error) { return 10, nil }
+	err := m.truncate(orders0, 10, stays, func(l *commitlog.Log) error {
+		must(t, l.FlushInBackground())
+		m.checkpointAll(recoveryPoints)
+		return errDisk
+	})
+	if !errors.Is(err, errDisk) {
+		t.Fatalf("got %v, want %v", err, errDisk)
+	}
+	m.checkpointAll(recoveryPoints)
+	if got := checkpointText(t, fsys, "/a", recoveryPoints); got != "1, orders 0 20" {
+		t.Errorf("recovery points of a log that ends at 20: %s", got)
 	}
 }
 
