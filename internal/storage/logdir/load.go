@@ -615,11 +615,15 @@ func (l *listing) hasLive(p topic.Partition) bool {
 func (l *listing) hasRetired(p topic.Partition) bool {
 	for _, suffix := range []string{checkpoint.DeleteDirSuffix, checkpoint.StrayDirSuffix} {
 		prefix := retiredPrefix(p, suffix)
-		i, _ := slices.BinarySearch(l.retired, prefix)
-		hasPrefix := i < len(l.retired) && strings.HasPrefix(l.retired[i], prefix)
-		// The prefix is not enough, because a topic name may contain dots: "a-0." also begins "a-0.b-1.ID-delete".
-		if hasPrefix && isRetiredNameOf(l.retired[i], p) {
-			return true
+		first, _ := slices.BinarySearch(l.retired, prefix)
+		for _, name := range l.retired[first:] {
+			if !strings.HasPrefix(name, prefix) {
+				break
+			}
+			// The prefix is not enough, because a topic name may contain dots: "a-0." also begins "a-0.b-1.ID-delete".
+			if isRetiredNameOf(name, p) {
+				return true
+			}
 		}
 	}
 	return false

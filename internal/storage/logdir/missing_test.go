@@ -113,6 +113,11 @@ func TestEntriesAreNotInherited(t *testing.T) {
 		f("renamed, crash before the checkpoints"+suffix, fsys, LoadOptions{}, nothing)
 	}
 
+	fsys = stopped()
+	must(t, fsys.Rename("/a/orders-0", "/a/orders-0"+id+checkpoint.DeleteDirSuffix))
+	mustMkdir(t, fsys, "/a/orders-0.0-1"+id+checkpoint.DeleteDirSuffix) // of the topic orders-0.0, and sorted first
+	f("renamed, and another deleted topic has the same prefix", fsys, LoadOptions{}, nothing)
+
 	f("deleted, crash before the checkpoints of high watermarks", func() *vfs.Mem {
 		fsys := stopped()
 		m := mustLoad(t, testConfig(fsys, "/a", "/b"))
