@@ -25,20 +25,29 @@ func (l *Log) verifyEpochs(o *Offsets) error {
 	if ok, err := l.epochs.Verify(epochRange(o)); ok || err != nil {
 		return err
 	}
-	return l.rebuildEpochs(o, nil)
+	return l.rebuildEpochs(nil)
 }
 
 func epochRange(o *Offsets) epoch.Range {
 	return epoch.Range{Segments: o.segments, LogStart: o.LocalStart(), End: o.End}
 }
 
-// rebuildEpochs derives the leader epoch cache from all batches. repaired is passed to epoch.Cache.Scan.
-func (l *Log) rebuildEpochs(o *Offsets, repaired []int32) error {
-	entries, err := l.epochs.Scan(epochRange(o), repaired)
-	if err == nil {
-		l.replaceEpochs(o, entries)
+// rebuildEpochs derives the leader epoch cache from all batches, and starts again if the log is truncated meanwhile.
+// repaired is passed to epoch.Cache.Scan.
+func (l *Log) rebuildEpochs(repaired []int32) error {
+	for {
+		l.mu.Lock()
+		o := l.offsets.Load()
+		truncations := l.mu.truncations
+		l.mu.Unlock()
+		entries, err := l.epochs.Scan(epochRange(o), repaired)
+		if err != nil {
+			return err
+		}
+		if l.replaceEpochs(o, truncations, entries) {
+			return nil
+		}
 	}
-	return err
 }
 
 // lacksEpochOf reports whether the leader epoch cache disagrees with a batch that a repair puts back. The epochs of
@@ -50,17 +59,18 @@ func (l *Log) lacksEpochOf(b record.Batch) bool {
 	return hasEpoch && b.LeaderEpoch() != known
 }
 
-// replaceEpochs installs the entries that a scan of o found, unless the log was truncated during the scan.
-func (l *Log) replaceEpochs(o *Offsets, entries []checkpoint.EpochEntry) {
+// replaceEpochs installs the entries that a scan of o found. It returns false instead if the log was truncated during
+// the scan, because the entries may then describe batches that others have replaced.
+func (l *Log) replaceEpochs(o *Offsets, truncations uint32, entries []checkpoint.EpochEntry) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if truncations != l.mu.truncations {
+		return false
+	}
 	now := l.offsets.Load()
 	old := l.epochs.Entries()
 	if o.hasRemoteOnly() { // no batch shows the epochs of remote records
 		entries = withEarlierEpochs(old, entries, o.LocalStart())
-	}
-	if now.End < o.End { // the entries may describe batches that were truncated
-		return
 	}
 	if l.epochs.Rebuild(entries, now.LogStart, o.End) {
 		l.MarkChanged()
@@ -69,6 +79,7 @@ func (l *Log) replaceEpochs(o *Offsets, entries []checkpoint.EpochEntry) {
 			"old", old,
 			"new", l.epochs.Entries())
 	}
+	return true
 }
 
 // LatestEpoch returns the last leader epoch the log has seen, or -1.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -73,6 +74,42 @@ func TestEpochsAreVerifiedOnFirstUse(t *testing.T) {
 			f(fmt.Sprintf("bit %d of batch %d", bit, at), func(mem *vfs.Mem) { flipEpoch(t, mem, at, bit) })
 		}
 	}
+}
+
+// A rebuild must not install the epochs of truncated batches, even if the log has grown past its old end by then.
+func TestTruncationDuringEpochRebuild(t *testing.T) {
+	fetch := func(l *Log, epoch int32, batches int) {
+		for range batches {
+			b := record.Batch(spec{}.build(t))
+			b.SetBaseOffset(l.Offsets().End)
+			b.SetLeaderEpoch(epoch)
+			must(t, second(l.AppendAsFollower(b, epoch)))
+		}
+	}
+	mem := vfs.NewMem()
+	o := testOptions(mem)
+	l := openLog(t, o)
+	fetch(l, 0, 2)
+	fetch(l, 3, 2)
+	must(t, l.Roll())
+	fetch(l, 3, 2)
+	must(t, l.Close())
+	must(t, mem.Remove(dir+checkpoint.LeaderEpochs))
+	var later inBackground // never runs, so that the lookup below does the rebuild
+	o.Background = later.add
+	o.DeleteLater = func(time.Duration, func()) {}
+	o.Clean, o.RecoveryPoint = true, 6
+	l = openLog(t, o)
+	mem.SetHook(func(op vfs.Op) error {
+		scansLastSegment := op.Kind == vfs.OpRead && op.Name == dir+logName(4)
+		if scansLastSegment {
+			mem.SetHook(nil)
+			must(t, l.TruncateTo(2))
+			fetch(l, 5, 6)
+		}
+		return nil
+	})
+	wantEpochs(t, l.verifiedEpochs(), 0, 0, 5, 2)
 }
 
 // flipEpoch flips a bit in the leader epoch of the i-th of eight batches, which are in segments of 1, 2, 2, 2 and 1

@@ -117,7 +117,8 @@ type Log struct {
 		recreated       bool // see Recreated
 		// truncations increases whenever syncs and views that started earlier become invalid.
 		//
-		// Invariant: a sync, a compaction or a repair takes effect only if truncations is the same as when it began.
+		// Invariant: a sync, a compaction, a repair or a rebuild of the leader epochs takes effect only if truncations
+		// is the same as when it began.
 		truncations uint32
 		producers   *producer.State
 		snapshots   producer.Snapshots

@@ -99,7 +99,7 @@ func (l *Log) repair(base int64, m segmentRepair, beforeSwap []func() error) err
 		l.placeholders.expect(l.Offsets().End) // the repaired batches may include some
 		err = l.finishRepair(base, &m, replay)
 		if err == nil && len(m.epochs) > 0 {
-			err = l.rebuildEpochs(l.offsets.Load(), m.epochs)
+			err = l.rebuildEpochs(m.epochs)
 			l.SyncEpochs()
 		}
 		return err
