@@ -3,7 +3,9 @@ package commitlog
 import (
 	"errors"
 	"io"
+	"math"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -123,6 +125,56 @@ func TestFailedFollowerAppendLeavesNoEpoch(t *testing.T) {
 	again := openLog(t, o)
 	if again.Offsets().End != 1 || len(again.Quarantine()) > 0 {
 		t.Errorf("after a crash: got the end %d and the corrupt ranges %v, want 1 and none", again.Offsets().End, again.Quarantine())
+	}
+}
+
+// A follower rolls to a base offset above its log end for a batch after a very large gap. If the disk then rejects that
+// batch, a retry succeeds. An append below the new segment fails the log, which is reopened with all its records.
+func TestFailedAppendAfterRollAboveEnd(t *testing.T) {
+	const base = math.MaxInt32 + 100
+	far := record.Batch(spec{}.build(t))
+	far.SetBaseOffset(base)
+	far.SetLeaderEpoch(0)
+	rolled := func() (*Log, Options) {
+		mem := vfs.NewMem()
+		o := testOptions(mem)
+		o.Config.Compact = true
+		var later inBackground
+		o.Background = later.add
+		l := openLog(t, o)
+		mustAppend(t, l, spec{tag: "a"}.build(t))
+		mem.SetHook(func(op vfs.Op) error {
+			if op.Kind == vfs.OpWrite && op.Name == dir+logName(base) {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		if _, err := l.AppendAsFollower(far, 0); !vfs.IsFull(err) {
+			t.Fatalf("append to a full disk: got %v", err)
+		}
+		mem.SetHook(nil)
+		later.run()
+		if point, end := l.RecoveryPoint(), l.Offsets().End; point != 1 || end != 1 {
+			t.Errorf("got the recovery point %d and the log end %d, want 1 and 1", point, end)
+		}
+		return l, o
+	}
+
+	l, _ := rolled()
+	must(t, second(l.AppendAsFollower(far, 0)))
+	must(t, l.Flush())
+
+	l, o := rolled()
+	_, err := l.AppendAsLeader(spec{tag: "b"}.build(t), 1, AppendOptions{})
+	if l.Failed() == nil || strings.Contains(err.Error(), "BUG") {
+		t.Fatalf("append below the active segment: got %v, log failure: %v", err, l.Failed())
+	}
+	o.RecoveryPoint = l.RecoveryPoint()
+	again := openLog(t, o)
+	must(t, second(again.AppendAsLeader(spec{tag: "b"}.build(t), 1, AppendOptions{})))
+	got, _ := readAll(t, again, 0, ReadLogEnd)
+	if want := []string{"0:a0", "2147483747:b0"}; !slices.Equal(got, want) || len(again.Quarantine()) > 0 {
+		t.Errorf("reopened: read %v with the corrupt ranges %v, want %v and none", got, again.Quarantine(), want)
 	}
 }
 

@@ -323,7 +323,9 @@ func (l *Log) syncAllInTurn() error {
 // syncSealed syncs everything below the active segment.
 func (l *Log) syncSealed() error {
 	l.mu.Lock()
-	j := l.captureLocked(l.offsets.Load().active().BaseOffset())
+	// A follower may have rolled to a base offset above the log end, for a batch that it then failed to append.
+	end := min(l.offsets.Load().ActiveBase(), l.offsets.dataEnd())
+	j := l.captureLocked(end)
 	l.mu.Unlock()
 	return j.do()
 }

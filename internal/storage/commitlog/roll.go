@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -54,6 +55,12 @@ func (q rollInput) waitedMs() int64 {
 // maybeRollLocked rolls the log if that is necessary before s is appended.
 func (l *Log) maybeRollLocked(s *stampedSet, c *Config) error {
 	active := l.offsets.Load().active()
+	// A follower may have rolled to a base offset above the log end, for a batch that it then failed to append. No
+	// segment can take the offsets in between. The reopened log ends at that base offset, as it would after a restart.
+	if s.first < active.BaseOffset() {
+		return l.fail("append", fmt.Errorf("offset %d is below the empty segment %d that a failed append has left",
+			s.first, active.BaseOffset()))
+	}
 	first, err := active.FirstTimestamp()
 	switch vfs.FaultOf(err) {
 	case vfs.NoFault:
