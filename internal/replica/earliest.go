@@ -117,7 +117,7 @@ func (p *Partition) readAsConsumer(log *commitlog.Log, q reader.Query, try tryRe
 		case q.Offset < earliest && waiting != nil:
 			err = waiting
 		case q.Offset < earliest:
-			// The oldest segments are missing for good. This error makes the consumer reset its offset.
+			// The leader no longer waits for the oldest segments. This error makes the consumer reset its offset.
 			err = commitlog.ErrOffsetOutOfRange
 		case p.expectsRepair(log, q.Offset) && p.RequestRepair():
 			err = ErrRepairPending

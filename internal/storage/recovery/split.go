@@ -76,7 +76,7 @@ func (sp *splitter) copy(s *segment.Segment) error {
 		return err
 	}
 	for at, err := range s.Batches(0, s.Size()) {
-		// Offsets must increase, and no checksum covers them.
+		// Offsets must increase, and no checksum covers the base offset.
 		invalid := err == nil && (at.Batch.Verify() != nil || at.Batch.LastOffset() <= sp.last)
 		if errors.Is(err, record.ErrCorrupt) || invalid {
 			break
