@@ -64,3 +64,23 @@ func TestOutdatedLogReportsAreIgnored(t *testing.T) {
 	f(1, 5, 0, bestlog.Silent)
 	f(1, 7, 2, bestlog.Silent)
 }
+
+// Without ELR, the last member of the ISR stays there after a crash, but may have lost committed records.
+func TestCrashedLastISRMemberWaitsForComparison(t *testing.T) {
+	f := func(crashed int32, want bool) {
+		t.Helper()
+		img, top := offlineImage(t, true, true, true)
+		p := *top.Partitions[0]
+		p.ISR, p.LastKnownELR = []int32{1}, nil
+		changes := &partitionChanges{img: img, rules: func(string) TopicRules { return TopicRules{} }}
+		c := changes.of(top, &p).without(crashed)
+		c.lost = crashed
+		after := p
+		c.keepLastISR(&after)
+		if got := hasUnverifiedISR(&after); got != want {
+			t.Errorf("after a crash of broker %d: got %+v, want an unverified ISR: %t", crashed, after, want)
+		}
+	}
+	f(1, true)
+	f(2, false)
+}
