@@ -51,7 +51,7 @@ func TestReleasedAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, release := range []string{"e4819d6", "83f9575", "0bcc617a", "2044bd9f"} {
+	for _, release := range []string{"e4819d6", "83f9575", "0bcc617a", "2044bd9f", "fae5f485"} {
 		then := apiByName(t, "testdata/api-"+release+".txt")
 		for _, name := range changedSince[release] {
 			if then[name] == now[name] || !strings.Contains(string(upgrading), "`"+name) {
