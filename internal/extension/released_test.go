@@ -13,18 +13,21 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/logview"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/security/visibility"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -56,12 +59,21 @@ func TestReleasedNumbers(t *testing.T) {
 	if want := "10000 10000 10001 10010 10011 10000 10001 10100 10000 26482 26483 26484"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+	got = fmt.Sprint(extension.KeepsCopyTag, extension.HiddenTag, extension.TopicIDTag, extension.ParkedOffsetType)
+	if want := "10310 11100 11101 10902"; got != want {
+		t.Errorf("of fae5f485: got %s, want %s", got, want)
+	}
 }
 
 func TestReleasedJSON(t *testing.T) {
 	for name, v := range map[string]any{
 		"history.json": new(timeseries.Report), "log-query.json": new(logview.Query), "log-view.json": new(logview.Response),
 		"repair-status.json": new(selfrepair.Status), "repair-causes.json": new([]selfrepair.Cause),
+
+		// Release fae5f485 wrote these.
+		"hidden.json": new(visibility.Hidden), "mirror-overrides.json": new(mirrorstate.Overrides),
+		"mirror-group-configs.json": new(mirrorstate.GroupConfigs), "mirror-group-use.json": new(mirrorstate.GroupUse),
+		"mirror-saved-offsets.json": new(mirrorstate.SavedOffsets),
 	} {
 		decodeErr := json.Unmarshal(released(t, name), v)
 		again, err := json.Marshal(v)
@@ -135,11 +147,17 @@ func TestReleasedFeatures(t *testing.T) {
 	}
 }
 
-// Release 2044bd9f wrote the lines of the file. Each has a call's direction and tag, or a config's broker and key, and then the value.
 func TestReleasedCallsAndTables(t *testing.T) {
+	t.Run("2044bd9f", func(t *testing.T) { checkCallsAndTables(t, "calls-and-tables.txt", false) })
+	t.Run("fae5f485", func(t *testing.T) { checkCallsAndTables(t, "calls-and-tables-fae5f485.txt", true) })
+}
+
+// checkCallsAndTables reads a file that a release wrote. Each line has a call's direction and tag, or a config's broker and key, and
+// then the value.
+func checkCallsAndTables(t *testing.T, file string, since05 bool) {
 	values := map[string][]byte{}
 	var records []metadata.Record
-	for line := range strings.Lines(string(released(t, "calls-and-tables.txt"))) {
+	for line := range strings.Lines(string(released(t, file))) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if owner, key, _ := strings.Cut(name, "/"); owner != "request" && owner != "response" {
 			records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, ResourceName: owner, Name: key, Value: &value})
@@ -170,6 +188,10 @@ func TestReleasedCallsAndTables(t *testing.T) {
 	call(extension.MirrorChangeTag, new(mirrorstate.Change), new(mirrorstate.Result))
 	call(extension.UndeleteTag, new(undeletion.Request), new(undeletion.Response))
 	call(extension.UndeleteChangeTag, new(undeletestate.Change), new(undeletestate.Result))
+	if since05 {
+		call(extension.HoldsTag, new(hold.Request), new(hold.Response))
+		call(extension.InquiryTag, new(txn.Inquiry), new([]txn.Status))
+	}
 
 	img, _, err := metadata.NewImage("c").Apply(records, 0, 1)
 	if err != nil {
