@@ -14,7 +14,8 @@ func ReleasedTierTime() time.Time { return time.Date(2026, time.December, 28, 6,
 type ReleasedSet struct {
 	Commit string
 	// Format is 1 for a release with one node, 2 for one with clusters, transactions and users, 3 for one with tiers,
-	// share groups, streams groups and profiles, and 4 for one with schemas, mirrors, backups and undelete.
+	// share groups, streams groups and profiles, and 4 for one with schemas, mirrors, backups and undelete. 5 stands for
+	// the extension of data format 4 by holds, gaps and the delays of mirrors.
 	Format int
 	Nodes  int
 
@@ -60,5 +61,10 @@ func ReleasedSets() []ReleasedSet {
 		{Commit: "83f9575", Format: 2, Nodes: 1, RolledBack: true},
 		{Commit: "0bcc617a", Format: 3, Nodes: 1, RolledBack: true},
 		{Commit: "2044bd9f", Format: 4, Nodes: 1, RolledBack: true},
+		{Commit: "fae5f485", Format: 5, Nodes: 1, Encrypted: true},
+		{Commit: "fae5f485", Format: 5, Nodes: 1, Killed: true},
+		{Commit: "fae5f485", Format: 5, Nodes: 3, Encrypted: true},
+		{Commit: "fae5f485", Format: 5, Nodes: 3, Killed: true, DynamicVoters: true},
+		{Commit: "fae5f485", Format: 5, Nodes: 1, RolledBack: true},
 	}
 }

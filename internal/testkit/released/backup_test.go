@@ -93,6 +93,10 @@ func (f *fixture) wantRestored(r *archive.Repository, served []string) {
 	want := withPrefix(served, "cluster ", "topic ", "record ", "read_committed ", "acl ", "quota ", "schema ", "registry ")
 	// A restore aborts the open transaction, and the first backup has the records that became corrupt.
 	want = without(want, withPrefix(want, "read_committed "+ledgerTopic+"-0", "read_committed "+CorruptTopic+"-"))
+	if f.set.Format >= 5 { // that includes the record whose loss was accepted
+		want = without(want, withPrefix(want, "read_committed "+AcceptedTopic+"-0"))
+		want = append(want, "read_committed "+AcceptedTopic+"-0 [0 1 2] corrupt=[]")
+	}
 	want = append(want, restoredCommits(served, "commit ")...)
 	f.wantIncluded("after the restore", f.start().Observe(), want)
 }

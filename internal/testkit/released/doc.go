@@ -20,7 +20,8 @@
 //	backups             a complete backup and an incremental, partial one
 //	backups.json        what "gregor backup list --json" printed
 //
-// A rolled back set has no profiles, mirrors or backups.
+// From format 5 on, a set also has open holds, an accepted loss (AcceptedTopic), the gaps of a power loss (GapTopic), and a
+// mirror that waits for its delay. A rolled back set has only the holds of its rollback, and no profiles, mirrors or backups.
 //
 // # Adding a release
 //

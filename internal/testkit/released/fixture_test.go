@@ -24,6 +24,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
 	"github.com/gregor-kafka/gregor/internal/testkit/machine"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 	"github.com/gregor-kafka/gregor/schemaregistry"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -43,9 +44,10 @@ func filledSets(format int) []golden.ReleasedSet {
 	return slices.DeleteFunc(golden.ReleasedSets(), func(s golden.ReleasedSet) bool { return s.RolledBack || s.Format < format })
 }
 
-// runSet runs a subtest in virtual time.
+// runSet runs a subtest in virtual time. From format 5 on, the short size leaves out the killed node and the clean cluster.
 func runSet(t *testing.T, name string, set golden.ReleasedSet, test func(*fixture)) {
 	t.Run(name, func(t *testing.T) {
+		testsize.SkipInShortUnless(t, set.Format < 5 || set.Killed == (set.Nodes > 1))
 		bubble.Test(t, func(t *testing.T) {
 			f := &fixture{Cluster: cluster.New(t, launch), set: set, files: vfs.NewMem(), settings: map[int]map[string]string{}}
 			golden.Unpack(t, f.files, "/", set.Name())

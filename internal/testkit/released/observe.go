@@ -36,6 +36,9 @@ func (c *Client) Observe() []string {
 		c.observeMirrors(&f)
 		c.observeKept(&f)
 	}
+	if c.set.Format >= 5 {
+		c.observeHolds(&f)
+	}
 	slices.Sort(f)
 	return f
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 			f.unpackNodes()
 			f.checkDirs()
 			c := f.start()
-			f.wantFacts("after the upgrade", without(c.Observe(), newlyCopied()), f.served)
+			f.wantServed(c.Observe())
 			f.wantLossReported()
 
 			c.resume()
@@ -32,7 +33,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 			}
 			resumed := c.Observe()
 			f.wantIncluded("after new writes", resumed, withPrefix(f.served, "record ", "corrupt ", "topic ", "config ", "commit ", "acl ", "user ", "quota ",
-				"schema ", "registry ", "mirror ", "set-aside "))
+				"schema ", "registry ", "mirror ", "set-aside ", "hold "))
 			f.stop(c)
 			f.checkDirs()
 			f.wantSkippedPartitionKept()
@@ -45,6 +46,26 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 			f.wantLossReported()
 		})
 	}
+}
+
+// 0.5 reported the latest offset of a log that ends with a gap after that gap. It is now before the gap, because some
+// consumers never get past an empty batch; see "Placeholders" in docs/internals/storage.md.
+const (
+	endAfterGap  = "offsets " + GapTopic + "-2 start=0 stable=5 end=5"
+	endBeforeGap = "offsets " + GapTopic + "-2 start=0 stable=3 end=3"
+)
+
+// wantServed requires what the release has served, except for the differences that later releases have made on purpose.
+func (f *fixture) wantServed(got []string) {
+	f.Helper()
+	if f.set.Format == 4 {
+		got = without(got, newlyCopied())
+	}
+	want := slices.Clone(f.served)
+	if i := slices.Index(want, endAfterGap); i >= 0 {
+		want[i] = endBeforeGap
+	}
+	f.wantFacts("after the upgrade", got, want)
 }
 
 // newlyCopied returns the configs that mirrors add to their topics after the upgrade, because 0.4 left out empty values.

@@ -48,6 +48,9 @@ func (c *Client) appendEverywhere() {
 		}
 		for _, p := range t.Partitions {
 			end := c.listOffset(*t.Topic, p.Partition, latest, uncommitted)
+			if *t.Topic == GapTopic && end == GapStart {
+				end = tailGapEnd // the lost offsets are not assigned again; see endBeforeGap
+			}
 			r := &kgo.Record{Topic: *t.Topic, Partition: p.Partition, Key: []byte("appended"), Value: []byte(validValue)}
 			c.produce(c.kafka, r)
 			if r.Offset != end {

@@ -80,6 +80,9 @@ func (c *Client) Write() {
 	if c.set.Format >= 4 {
 		c.writeSchemas()
 	}
+	if c.set.Format >= 5 {
+		c.writeAfterPowerLoss()
+	}
 }
 
 // WriteAfterRestart stores the remaining data. It is in a later leader epoch, and after the last clean shutdown.
@@ -180,12 +183,17 @@ func (c *Client) writeCompacted(topic string) {
 	})
 }
 
-func (c *Client) writeCorruptible() {
-	t := kmsg.CreateTopicsRequestTopic{Topic: CorruptTopic, NumPartitions: -1, ReplicationFactor: -1}
-	for partition := range int32(3) {
+// createOnFirstNode creates a topic with small segments, whose only replicas are on node 1.
+func (c *Client) createOnFirstNode(name string, partitions int32) {
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	for partition := range partitions {
 		t.ReplicaAssignment = append(t.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: partition, Replicas: []int32{1}})
 	}
 	c.create(t, smallSegments, "min.insync.replicas=1")
+}
+
+func (c *Client) writeCorruptible() {
+	c.createOnFirstNode(CorruptTopic, 3)
 	plain := c.open(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	defer plain.Close()
 	c.produceEach(plain, CorruptTopic, 0, 16)

@@ -4,9 +4,11 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/released"
@@ -40,6 +42,26 @@ func (g *generator) corrupt() {
 	skipped, segment := g.path("node1/a/"+released.SkippedPartition), g.find("codecs-0/*.log")[0]
 	g.must(os.Mkdir(skipped, 0o755))
 	g.must(os.WriteFile(filepath.Join(skipped, filepath.Base(segment)), g.readFile(segment), 0o644))
+	if g.set.Format >= 5 {
+		g.corruptBatch(g.find(released.AcceptedTopic + "-0/*.log")[0], 1)
+	}
+}
+
+// losePower kills the nodes, and removes unsynced batches from the first segment of each partition of released.GapTopic.
+func (g *generator) losePower() {
+	time.Sleep(12 * time.Second) // the checkpoint of the high watermarks, written every 5 s, shows where the logs ended
+	g.end(os.Kill)
+	for partition := range 3 {
+		path := g.find(fmt.Sprintf("%s-%d/*.log", released.GapTopic, partition))[0]
+		size := 0
+		for batch, err := range record.Batches(g.readFile(path)) {
+			g.must(err)
+			if batch.BaseOffset() < released.GapStart {
+				size += len(batch)
+			}
+		}
+		g.must(os.Truncate(path, int64(size)))
+	}
 }
 
 // corruptBatch overwrites the last bytes of the batch that starts at an offset.

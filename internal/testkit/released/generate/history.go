@@ -18,6 +18,10 @@ func (g *generator) fill() *released.Client {
 		g.shutDown()
 		rollBackSource = g.snapshot(g.path(fmt.Sprint("node", released.SourceNode)))
 	}
+	if g.set.Format >= 5 {
+		g.start().WriteUnsynced()
+		g.losePower()
+	}
 	c := g.start()
 	c.Write()
 	if g.set.Format >= 4 {
@@ -33,6 +37,12 @@ func (g *generator) fill() *released.Client {
 	if g.set.Format >= 4 {
 		c.ChangeMirrors(g.administer)
 		c.WriteDeleted(g.administer)
+	}
+	if g.set.Format >= 5 {
+		c.AcceptLoss(g.administer)
+		c.WriteDelayed(g.administer)
+	}
+	if g.set.Format >= 4 {
 		g.backUp(1) // the corruption makes it partial
 	}
 	return c

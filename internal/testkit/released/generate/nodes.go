@@ -54,6 +54,9 @@ group.streams.max.session.timeout.ms=1800000
 gregor.undelete.grace.ms=3600000
 gregor.registry.anonymous=true
 `
+	// The recovery points stay behind the records that the power loss takes.
+	format5Settings = `log.flush.offset.checkpoint.interval.ms=3600000
+`
 	sourceSettings = format1Settings + format4Settings + `transaction.state.log.num.partitions=1
 metadata.max.idle.interval.ms=0
 `
@@ -72,7 +75,7 @@ func (g *generator) address(node, portOffset int) string {
 
 // configure writes the properties of all nodes, and the tier's keys.
 func (g *generator) configure() {
-	shared := strings.Join([]string{format1Settings, format2Settings, format3Settings, format4Settings}[:g.set.Format], "")
+	shared := strings.Join([]string{format1Settings, format2Settings, format3Settings, format4Settings, format5Settings}[:g.set.Format], "")
 	if g.set.Format >= 4 {
 		// The tier stores its absolute path, so this one is the same on every machine.
 		shared = strings.Replace(shared, "file://./", "file:///proc/self/cwd/", 1)
