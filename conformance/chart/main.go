@@ -105,6 +105,7 @@ func allChecks(o options, current, older *kubernetes) []check {
 		return checks
 	}
 	return slices.Insert(checks, 0,
+		check{"the chart and image of release 0.5 are upgraded in place", current.in("from-0-5", func(c *cluster) { upgradeFrom(c, "0.5") })},
 		check{"the chart and image of release 0.4 are upgraded in place", current.in("from-0-4", func(c *cluster) { upgradeFrom(c, "0.4") })},
 		check{"the chart and image of release 0.3 are upgraded in place", current.in("from-0-3", func(c *cluster) { upgradeFrom(c, "0.3") })},
 		check{"a deleted pod whose node is slow still waits for a failed pod", current.in("slow-node", slowNodeWaits)},

@@ -47,7 +47,7 @@ losses_roll() { # BINARY CHECK
 }
 
 upgrade_with_losses() {
-  check "a cluster with a tier is configured" trio_new upgrade-losses dynamic
+  check "a cluster with a tier is configured" trio_new "upgrade-${PREVIOUS_RELEASE:?}-losses" dynamic
   trio_step "the previous release is available" build_previous
   trio_step "it has corrupt records and a frozen tier" losses_begin
   trio_step "both outlast an upgrade" losses_roll "$GREGOR" losses_open

@@ -1,13 +1,14 @@
 # shellcheck shell=bash
 # build_previous sets PREVIOUS to the binary of the previous release, which it builds from git unless PREVIOUS is set.
 
-PREVIOUS_RELEASE=${PREVIOUS_RELEASE:-0.4}
+PREVIOUS_RELEASE=${PREVIOUS_RELEASE:-0.5}
 
 # previous_commit prints the commit of PREVIOUS_RELEASE, which is a release without a tag or any revision of git.
 previous_commit() {
   case $PREVIOUS_RELEASE in
     0.3) echo 0bcc617a ;;
     0.4) echo 2044bd9f ;;
+    0.5) echo fae5f485 ;;
     *) echo "$PREVIOUS_RELEASE" ;;
   esac
 }
