@@ -118,6 +118,7 @@ func TestAvroSchemasThatJavaRejects(t *testing.T) {
 		}
 		wantJSON(t, decodeAvro(t, `{"type":"record","name":"1.R","aliases":7,"fields":[`+fields+`]}`, data), want)
 	}
+	wantJSON(t, decodeAvro(t, `{"type":"fixed","name":"F","size":"1"}`, []byte("a")), `"YQ=="`)
 }
 
 func TestAvroDefinitionsAcrossFiles(t *testing.T) {
@@ -129,6 +130,15 @@ func TestAvroDefinitionsAcrossFiles(t *testing.T) {
 		"two.avsc", fmt.Sprintf(inner, "differs only in its doc", "A"),
 		"null-namespace.avsc", `[{"type":"fixed","name":"S","size":1},{"type":"enum","name":"E","symbols":["B"]}]`))
 	wantJSON(t, decodeAs(t, c, "avro:a.R", zigzag([]byte("a"), 0)), `{"s":"YQ==","e":"A"}`)
+}
+
+// Y is ambiguous for the first file, but the file that supplies X has its own.
+func TestAvroPrefersDefinitionsOfTheUsingFile(t *testing.T) {
+	c := openFiles(t, writeFiles(t,
+		"a.avsc", `{"type":"record","name":"R","fields":[{"name":"x","type":"X"},{"name":"y","type":"Y"}]}`,
+		"b.avsc", `[{"type":"enum","name":"Y","symbols":["B"]},{"type":"record","name":"X","fields":[{"name":"y","type":"Y"}]}]`,
+		"c.avsc", `{"type":"enum","name":"Y","symbols":["C"]}`))
+	wantJSON(t, decodeAs(t, c, "avro:R", zigzag(0, 0)), `{"x":{"y":"B"},"y":"B"}`)
 }
 
 // allocated returns the bytes that f allocates.

@@ -81,7 +81,8 @@ type linker struct {
 	root   *Text
 	others []*Text
 
-	users   map[*node]*Text // the text that has first used each type before its definition
+	current *Text           // the text that is being parsed
+	users   map[*node]*Text // the text that has last used each type
 	checked []*Text         // the text of each of the parser's checks
 	types   map[*node]*Type
 }
@@ -91,9 +92,12 @@ func (l *linker) declare(name fullName) *node {
 	p := l.parser
 	if p.named[name] == nil && l.defines(name) {
 		p.named[name] = &node{kind: undefined, fullName: name}
-		p.forward = append(p.forward, p.named[name])
 	}
-	return p.named[name]
+	n := p.named[name]
+	if n != nil {
+		l.users[n] = l.current
+	}
+	return n
 }
 
 func (l *linker) defines(name fullName) bool {
@@ -108,12 +112,13 @@ func (l *linker) defines(name fullName) bool {
 // parse parses a part of a text.
 func (l *linker) parse(t *Text, part *jsontree.Value) (*node, error) {
 	p := l.parser
+	l.current = t
 	n, err := p.parse(part, "")
 	if err != nil {
 		return nil, t.invalid(err)
 	}
-	for _, used := range p.forward {
-		l.users[used] = t
+	for _, unknown := range p.forward {
+		l.users[unknown] = t
 	}
 	p.forward = nil
 	for len(l.checked) < len(p.checks) {

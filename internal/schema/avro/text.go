@@ -77,7 +77,9 @@ func (t *Text) reduceObject(v *jsontree.Value, space string) *jsontree.Value {
 		t.defines[name] = reduced
 		keep("name", jsontree.NewString(name.name))
 		keep("namespace", jsontree.NewString(name.space))
-		keep("size", v.Get("size"))
+		if size, ok := parseInteger(v.Get("size")); ok { // also in quotes
+			keep("size", jsontree.NewInt(size))
+		}
 		keep("symbols", v.Get("symbols"))
 		keep("fields", t.reduceFields(v.Get("fields"), name.space))
 	default:
