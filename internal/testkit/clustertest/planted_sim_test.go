@@ -18,6 +18,7 @@ var ordinaryPlants = []planted.Fault{
 	}},
 	{Name: "epoch not bumped", Seed: 1, Symptom: `has two leaders`, Changes: [][3]string{
 		{"../../metadata/epochs.go", "p.LeaderEpoch++", ""},
+		{"../../controller/partitionchange.go", "invariant.Assert(checkLeaderEpoch(c.before, after))", ""}, // it would fail before the simulator's check
 	}},
 	{Name: "acknowledgement before the ISR", Seed: 1, Symptom: `is in the ISR, but lacks`, Changes: [][3]string{
 		{"../../replica/state.go", "case v.HW < offset:", "case v.HW < offset-1:"},

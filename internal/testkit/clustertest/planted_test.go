@@ -41,7 +41,8 @@ func clusterGroups() (groups []planted.Group) {
 	}
 	find("disks", health, "TestFullDiskGivesUp", "no replica is withdrawn",
 		change("controller/withdrawal.go", "return id != broker && ", "return false && "))
-	find("disks", health, "TestFullDiskGivesUp", "the last in-sync replica is withdrawn",
+	// The first test misses it if the broker's heartbeat reaches the controller before its request to withdraw.
+	find("disks", health, "TestFullDiskGivesUp|TestStalledLeaderAtMinISR", "the last in-sync replica is withdrawn",
 		change("controller/withdrawal.go", "return id != broker && ", "return id == broker || "))
 	find("disks", health, "TestOfflineFollower", "the high watermark waits for an offline follower",
 		change("replica/followers.go", "b.Serves(dir)", "(b.Serves(dir) || true)"),
