@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -35,6 +36,10 @@ type PartitionReading struct {
 	Times       map[int64]ListedOffset // by requested timestamp
 	Epochs      map[int32]EpochEnd     // OffsetForLeaderEpoch
 	Sequenced   record.Batch           // the last batch of an idempotent producer, or nil
+
+	// readEnds has the latest offset that consumers get, by isolation level. Unlike End and LastStable, it is before a gap at
+	// the end of the log.
+	readEnds [2]int64
 }
 
 // A FetchError is a problem with the response to a Fetch at an offset.
@@ -136,10 +141,22 @@ func (r *reader) metadata() error {
 	return nil
 }
 
-// list sends one ListOffsets query for each partition that has not failed.
-func (r *reader) list(isolation int8, timestamp func(topic.Partition) (int64, bool), take func(topic.Partition, *PartitionReading, ListedOffset)) error {
+// asConsumer returns a ListOffsets request without partitions.
+func asConsumer(isolation int8) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID, req.IsolationLevel = -1, isolation
+	return req
+}
+
+// asCopy is asConsumer for a mirror or a backup, whose latest offset is that of the next record.
+func asCopy(isolation int8) *kmsg.ListOffsetsRequest {
+	req := asConsumer(isolation)
+	req.UnknownTags.Set(extension.KeepsCopyTag, nil)
+	return req
+}
+
+// list sends req with one query for each partition that has not failed.
+func (r *reader) list(req *kmsg.ListOffsetsRequest, timestamp func(topic.Partition) (int64, bool), take func(topic.Partition, *PartitionReading, ListedOffset)) error {
 	for _, id := range r.order {
 		at, ok := timestamp(id)
 		if !ok || r.result.Partitions[id].Err != "" {
@@ -178,14 +195,16 @@ func (r *reader) list(isolation int8, timestamp func(topic.Partition) (int64, bo
 }
 
 func (r *reader) bounds() error {
-	f := func(isolation int8, at int64, take func(*PartitionReading, int64)) error {
-		return r.list(isolation, func(topic.Partition) (int64, bool) { return at, true },
+	f := func(req *kmsg.ListOffsetsRequest, at int64, take func(*PartitionReading, int64)) error {
+		return r.list(req, func(topic.Partition) (int64, bool) { return at, true },
 			func(_ topic.Partition, got *PartitionReading, a ListedOffset) { take(got, a.Offset) })
 	}
 	return cmp.Or(
-		f(0, earliest, func(p *PartitionReading, offset int64) { p.Start = offset }),
-		f(0, latest, func(p *PartitionReading, offset int64) { p.End = offset }),
-		f(readCommitted, latest, func(p *PartitionReading, offset int64) { p.LastStable = offset }),
+		f(asConsumer(0), earliest, func(p *PartitionReading, offset int64) { p.Start = offset }),
+		f(asCopy(0), latest, func(p *PartitionReading, offset int64) { p.End = offset }),
+		f(asCopy(readCommitted), latest, func(p *PartitionReading, offset int64) { p.LastStable = offset }),
+		f(asConsumer(0), latest, func(p *PartitionReading, offset int64) { p.readEnds[0] = offset }),
+		f(asConsumer(readCommitted), latest, func(p *PartitionReading, offset int64) { p.readEnds[readCommitted] = offset }),
 	)
 }
 
@@ -207,11 +226,8 @@ const errorsMax = 2000
 func (r *reader) fetchAll(isolation int8, size int32) error {
 	var open []*cursor
 	for _, id := range r.order {
-		if got := r.result.Partitions[id]; got.Err == "" && got.Start < got.End {
-			open = append(open, &cursor{id: id, got: got, at: got.Start, end: got.End, size: size, sizeMin: size})
-			if isolation == readCommitted {
-				open[len(open)-1].end = got.LastStable
-			}
+		if got := r.result.Partitions[id]; got.Err == "" && got.Start < got.readEnds[0] {
+			open = append(open, &cursor{id: id, got: got, at: got.Start, end: got.readEnds[isolation], size: size, sizeMin: size})
 		}
 	}
 	for len(open) > 0 {
@@ -395,7 +411,7 @@ func (r *reader) times(baseline *Reading) error {
 			}
 			return 0, false
 		}
-		err := r.list(0, at, func(id topic.Partition, got *PartitionReading, a ListedOffset) {
+		err := r.list(asConsumer(0), at, func(id topic.Partition, got *PartitionReading, a ListedOffset) {
 			if got.Times == nil {
 				got.Times = map[int64]ListedOffset{}
 			}
