@@ -63,6 +63,8 @@ func expectedAlerts(c *cluster, down []*node) []string {
 		return len(c.where(func(n *node) bool { return role(n) && !slices.Contains(down, n) }))
 	}
 	switch {
+	case len(c.nodes) == 1:
+		return []string{"GregorClusterDown", "GregorNodeDown"}
 	case len(down) == len(c.nodes):
 		return lostClusterAlerts
 	case up(isVoter) <= len(c.where(isVoter))/2:

@@ -1122,6 +1122,7 @@ tests:
         eval_time: 170m
         exp_samples:
           - {labels: '{alertname="GregorClusterDown", namespace="prod"}', value: 1}
+          - {labels: '{alertname="GregorNodeDown", namespace="prod"}', value: 1}
   # The remaining tests list all alerts that ever fire, with the durations of the rules.
   - name: a dead node
     interval: 1m

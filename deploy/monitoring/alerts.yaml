@@ -18,11 +18,18 @@ groups:
         expr: |
           present_over_time(gregor_info[7d])
           unless on (namespace, cluster_id) (ALERTS{alertname="GregorClusterDown"} or ALERTS{alertname="GregorQuorumLost", alertstate="firing"})
+      # The node of a cluster that has no other. It raises GregorNodeDown beside GregorClusterDown, because either can be
+      # the alert that someone expects for it.
+      - record: gregor:only_node
+        expr: |
+          present_over_time(gregor_info[7d])
+          and on (namespace, cluster_id)
+          count by (namespace, cluster_id) (group by (namespace, cluster_id, node_id) (present_over_time(gregor_info[7d]))) == 1
       # A replaced pod has a new address, but keeps its name.
       - alert: GregorNodeDown
         expr: |
-          (up == 0 and on (job, instance) gregor:node_of_working_cluster)
-          or (up{pod!=""} == 0 and on (job, namespace, pod) gregor:node_of_working_cluster)
+          (up == 0 and on (job, instance) (gregor:node_of_working_cluster or gregor:only_node))
+          or (up{pod!=""} == 0 and on (job, namespace, pod) (gregor:node_of_working_cluster or gregor:only_node))
         for: 2m
         labels: {severity: warning}
         annotations:
