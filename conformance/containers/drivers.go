@@ -46,13 +46,17 @@ func (s *suite) driverCases(dir string) []testCase {
 		{"node", "sasl-ssl", kraftTag, client{TLS: true, SASL: "SCRAM-SHA-512", User: "app", Password: "app-secret"}},
 	} {
 		cases = append(cases, testCase{"the real module for " + d.language + ": " + d.mode, func(ctx context.Context) error {
-			return s.testDriver(ctx, filepath.Join(dir, d.language), slices.Concat(commands[d.language], []string{d.mode, d.image}), d.client)
+			// Without a wait strategy from the test, the module for Node 12.2.0 waits only for its own "Waiting for script".
+			// It then returns before any image has started a broker, and relies on the client's retries.
+			returnsEarly := d.language == "node" && d.mode != "ports"
+			command := slices.Concat(commands[d.language], []string{d.mode, d.image})
+			return s.testDriver(ctx, filepath.Join(dir, d.language), command, d.client, returnsEarly)
 		}})
 	}
 	return cases
 }
 
-func (s *suite) testDriver(ctx context.Context, dir string, command []string, c client) error {
+func (s *suite) testDriver(ctx context.Context, dir string, command []string, c client, returnsEarly bool) error {
 	home, err := os.MkdirTemp(s.dir, "home")
 	if err != nil {
 		return err
@@ -82,7 +86,13 @@ func (s *suite) testDriver(ctx context.Context, dir string, command []string, c 
 	err = errors.New("the driver printed no address")
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
 		if address, ok := strings.CutPrefix(lines.Text(), "bootstrap "); ok {
-			err = connection{c, strings.TrimPrefix(address, "PLAINTEXT://"), e.network.Dial, s.secrets}.verify(ctx, "test", 0)
+			err = nil
+			if returnsEarly {
+				err = e.waitHealthy(ctx)
+			}
+			if err == nil {
+				err = connection{c, strings.TrimPrefix(address, "PLAINTEXT://"), e.network.Dial, s.secrets}.verify(ctx, "test", 0)
+			}
 			stdin.Close()
 		}
 	}

@@ -90,6 +90,14 @@ func (e *engine) transcript() string {
 	return e.notes.String() + e.container.Output()
 }
 
+// waitHealthy waits for the image's health check. The container must have been started.
+func (e *engine) waitHealthy(ctx context.Context) error {
+	e.mu.Lock()
+	c := e.container
+	e.mu.Unlock()
+	return c.WaitHealthy(ctx)
+}
+
 func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	route := regexp.MustCompile(`^/v[\d.]+|/`+containerID[:12]+`\w*`).ReplaceAllString(r.URL.Path, "")
 	w.Header().Set("Api-Version", "1.47")
