@@ -317,7 +317,7 @@ func TestTransactionsAfterPowerLoss(t *testing.T) {
 		{name: "commit marker of offsets lost", steps: "1 commit a 2 g| commit cut", want: "a1", wantUnnoticed: "a…"},
 		{name: "commit marker of offsets lost, producer continues", steps: "a 1 g| commit cut 2 commit", want: "a2"},
 		{name: "later transactions lost", steps: "a t| commit b commit c A cut abort init d commit", want: "d"},
-		{name: "abort is durable", steps: "a A 1 t| g| x| abort cut b commit", want: "b"},
+		{name: "abort is durable", steps: "a A 1 t| g| x| abort cut b commit", want: "b", version: 1},
 		{name: "abort after a timeout is durable", steps: "a A t| u| x| timeout cut !commit init b commit", want: "b"},
 
 		{name: "start lost, producer restarts", steps: "a commit x| b A 1 cut init c commit", want: "ac"},
@@ -337,6 +337,11 @@ func TestTransactionsAfterPowerLoss(t *testing.T) {
 		{name: "epochs lost, commit is rejected", steps: "a commit x| b commit c cut !commit", want: "ab", version: 2},
 		{name: "a timeout reaches the lost epoch", steps: "a x| commit b cut timeout !C !commit abort d commit", want: "ad", version: 2},
 		{name: "all logs lose something", steps: "a A 1 commit x| b B 2 commit c C 3 t| g| commit d D u| cut init e E 4 commit", want: "abeABCE4"},
+
+		// Version 2 does not sync an abort, because the producer's higher epoch reveals its loss.
+		{name: "abort lost, producer aborts again", steps: "a commit b A 1 t| g| x| abort cut !c abort d commit", want: "ad", version: 2},
+		{name: "abort lost, commit is rejected", steps: "a commit b A 1 t| u| g| x| abort cut !commit timeout", want: "a", version: 2},
+		{name: "abort lost, producer restarts", steps: "a commit b A 1 t| u| g| x| abort cut init c commit", want: "ac", version: 2},
 	} {
 		variants := []variant{{1, 1, false}, {1, 2, true}, {3, 1, true}, {1, 2, false}, {1, 1, true}, {3, 2, false}, {3, 1, false}, {3, 2, true}}
 		variants = slices.DeleteFunc(variants, func(v variant) bool {
