@@ -249,10 +249,12 @@ func (m *mirrorRun) recordHistory(s *site, p topic.Partition) {
 // source may have compacted or deleted them between two scans.
 func (h *histories) explain(copied *logView) (err error) {
 	known := &logView{entries: slices.DeleteFunc(slices.Clone(copied.entries), func(e entry) bool { return !h.entries[e] })}
-	if len(known.entries) == 0 {
+	// A marker without a timestamp identifies no history, because two promotions can write it at the same offset.
+	dated := slices.DeleteFunc(slices.Clone(known.entries), func(e entry) bool { return e.isMarker() && e.time < 0 })
+	if len(dated) == 0 {
 		return nil
 	}
-	last := known.entries[len(known.entries)-1]
+	last := dated[len(dated)-1]
 	for _, v := range slices.Backward(h.logs) {
 		if !v.has(last) {
 			continue

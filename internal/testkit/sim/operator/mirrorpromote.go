@@ -225,8 +225,10 @@ func (m *mirrorRun) checkReport(p topic.Partition, s mirroring.Partition) error 
 			return fmt.Errorf("the promotion has not aborted and reported %v in %v; it reports %v", e, p, s.Transactions)
 		}
 	}
-	if p != tablePartition && m.name == firstMirror && len(v.entries) > 0 {
-		gaps := v.end - v.entries[0].offset - int64(len(v.entries))
+	// The promotion's own markers do not count, because a consumer passes over some of them.
+	copied := slices.DeleteFunc(slices.Clone(v.entries), func(e entry) bool { return e.offset >= *s.PromotedAt })
+	if p != tablePartition && m.name == firstMirror && len(copied) > 0 {
+		gaps := *s.PromotedAt - copied[0].offset - int64(len(copied))
 		if gaps > 0 && (s.Missed == nil || s.Missed.Records < gaps) {
 			return fmt.Errorf("%v lacks %d offsets, but the report says %s", p, gaps, marshal(s.Missed))
 		}
