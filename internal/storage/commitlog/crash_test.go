@@ -53,6 +53,7 @@ func TestCrashAgain(t *testing.T) {
 	newCrashWorld(t, 17991595058460493162).run() // a clean shutdown precedes the storing of an accepted hole
 	newCrashWorld(t, 2775666510024846574).run()  // a new hole ends where a truncated one did
 	newCrashWorld(t, 67019309245828210).run()    // producers that an interrupted truncation has dropped return after another crash
+	newCrashWorld(t, 2722).run()                 // a leader accepts a hole that precedes an earlier one
 }
 
 const crashesPerRun = 20
@@ -92,6 +93,10 @@ type crashWorld struct {
 	pending record.Batch   // an append under way at the crash
 	floor   int64          // a running truncation may have reached this offset, or -1
 	target  int64          // a running truncation may have restarted the log here, or -1
+
+	// forgotten is the highest end of a gap that the log has forgotten. Its offsets were used, so a leader epoch or a snapshot
+	// may show them again after the next crash.
+	forgotten int64
 
 	flushed  int64 // everything below was acknowledged as flushed
 	logStart int64
@@ -315,13 +320,12 @@ func (w *crashWorld) flushTo(offset int64) {
 // truncate truncates to a random offset, possibly inside a batch, and starts a new epoch.
 func (w *crashWorld) truncate() {
 	start := w.log.Offsets().LogStart
-	w.cut(start+w.rng.Int64N(w.end-start+1), w.log.TruncateTo)
+	w.cut(start+w.rng.Int64N(w.end-start+1), false, w.log.TruncateTo)
 }
 
-func (w *crashWorld) restart() { w.cut(w.end+w.rng.Int64N(20), w.log.TruncateFullyAndStartAt) }
+func (w *crashWorld) restart() { w.cut(w.end+w.rng.Int64N(20), true, w.log.TruncateFullyAndStartAt) }
 
-func (w *crashWorld) cut(offset int64, truncate func(int64) error) {
-	fully := offset >= w.end
+func (w *crashWorld) cut(offset int64, fully bool, truncate func(int64) error) {
 	w.trace("truncate to %d", offset)
 	w.floor, w.target = offset, offset
 	if fully {
@@ -476,8 +480,12 @@ func (w *crashWorld) settleGaps() {
 	if _, hole := l.FirstHole(); !hole && w.rng.IntN(2) == 0 {
 		w.trace("forget the gap up to %d", end)
 		must(w.t, l.ForgetGaps())
+		w.forgotten = max(w.forgotten, end)
 		w.highWatermark = min(w.highWatermark, l.Offsets().End)
 		return
+	}
+	if g := l.gaps.Load(); g.tail.End <= l.Offsets().End && len(g.holes) > 0 && g.holes[len(g.holes)-1].End == end {
+		end++ // readers pass a hole only by receiving a later batch
 	}
 	w.trace("continue at %d", end)
 	w.epoch++
@@ -506,7 +514,7 @@ func (w *crashWorld) checkEnd(o *Offsets) {
 	if w.pending != nil {
 		most = max(most, w.pending.NextOffset())
 	}
-	if end := max(o.End, w.log.LastGapEnd()); end < least && w.floor < 0 || end > most {
+	if end := max(o.End, w.log.LastGapEnd()); end < least && w.floor < 0 || o.End > most || end > max(most, w.forgotten) {
 		w.t.Errorf("the log continues at %d, want %d to %d", end, least, most)
 	}
 }

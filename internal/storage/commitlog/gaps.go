@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -229,7 +230,9 @@ func (l *Log) acceptGapsLocked(leaderEpoch int32, c *Config) error {
 		invariant.Assert(l.offsets.Load().checkGapsPassed(holes, g.tail))
 	}
 	g = g.settled()
-	g.skipped = append(g.skipped, holes...)
+	// A new hole can precede an earlier one, and gregor-losses is unreadable unless its ranges ascend.
+	g.skipped = slices.Concat(g.skipped, holes)
+	slices.SortFunc(g.skipped, func(a, b checkpoint.Loss) int { return cmp.Compare(a.First, b.First) })
 	for _, r := range lost {
 		g.accepted = append(g.accepted, Gap{r.First, r.End, l.now()})
 		l.logger.Warn("records that no available replica had on disk are lost; the log continues after their offsets",
