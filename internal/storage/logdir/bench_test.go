@@ -165,6 +165,7 @@ func reportPerPartition(b *testing.B, used time.Duration, partitions int) {
 
 func heapBytes() int64 {
 	runtime.GC()
+	runtime.GC() // the first one only ages the read buffers in sync.Pools, whose number depends on the schedule
 	var s runtime.MemStats
 	runtime.ReadMemStats(&s)
 	return int64(s.HeapAlloc)
