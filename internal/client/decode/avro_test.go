@@ -141,6 +141,15 @@ func TestAvroPrefersDefinitionsOfTheUsingFile(t *testing.T) {
 	wantJSON(t, decodeAs(t, c, "avro:R", zigzag(0, 0)), `{"x":{"y":"B"},"y":"B"}`)
 }
 
+// The registry would reject this schema as too deep.
+func TestDeepAvroSchema(t *testing.T) {
+	schema := `"int"`
+	for i := range 450 {
+		schema = fmt.Sprintf(`{"type":"record","name":"R%d","fields":[{"name":"a","type":["null",%s]}]}`, i, schema)
+	}
+	wantJSON(t, decodeAvro(t, schema, zigzag(1, 0)), `{"a":{"a":null}}`)
+}
+
 // allocated returns the bytes that f allocates.
 func allocated(f func()) uint64 {
 	var before, after runtime.MemStats

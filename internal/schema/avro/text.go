@@ -6,7 +6,6 @@ import (
 	"math"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 )
 
@@ -25,7 +24,7 @@ func ParseText(origin, json string) (*Text, error) {
 	if strings.TrimSpace(json) == "" {
 		return nil, fmt.Errorf("%s: the Avro schema is empty", origin)
 	}
-	tree, err := jsontree.ParseWithComments(json, schema.NewBudget(nil, schema.CompileStepsMax))
+	tree, err := jsontree.ParseDeep(json)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", origin, err)
 	}

@@ -1,6 +1,7 @@
 package jsontree
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -40,7 +41,18 @@ func ParseWithComments(text string, budget *schema.Budget) (*Value, error) {
 	return (&parser{text: text, budget: budget, comments: true}).document()
 }
 
+// deepNestingMax allows 1,000 levels of Avro types, of which each takes up to four levels of JSON.
+const deepNestingMax = 4000
+
+// ParseDeep is like ParseWithComments, but allows deeper nesting than the registry does. It is for the schemas of existing
+// records, which may come from files and other registries.
+func ParseDeep(text string) (*Value, error) {
+	return (&parser{text: text, comments: true, nestingMax: deepNestingMax}).document()
+}
+
 type parser struct {
+	nestingMax int // 0 for schema.NestingMax
+
 	text     string
 	at       int
 	comments bool
@@ -122,9 +134,10 @@ func (p *parser) skipComment() bool {
 
 func (p *parser) value(depth int) (*Value, error) {
 	p.values++
+	nestingMax := cmp.Or(p.nestingMax, schema.NestingMax)
 	switch {
-	case depth > schema.NestingMax:
-		return nil, fmt.Errorf("%w: more than %d levels of nesting", schema.ErrLimit, schema.NestingMax)
+	case depth > nestingMax:
+		return nil, fmt.Errorf("%w: more than %d levels of nesting", schema.ErrLimit, nestingMax)
 	case p.values > valuesMax:
 		return nil, fmt.Errorf("%w: more than %d values", schema.ErrLimit, valuesMax)
 	case p.budget != nil && !(p.budget.Spend(1) && p.budget.Take(ValueSize)):
