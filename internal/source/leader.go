@@ -15,8 +15,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-const consumerID = rpc.ConsumerID
-
 // fetchWaitMax limits a fetch's MaxWait, so that one timeout fits all requests of a connection.
 const fetchWaitMax = 5 * time.Second
 
@@ -226,7 +224,7 @@ const consumerEpochsVersion = 3
 func (l *leader) EpochEnd(ctx context.Context, topic string, index, epoch, requested int32) (replica.EpochEnd, error) {
 	unknown := replica.EpochEnd{Epoch: -1, End: -1}
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	req.ReplicaID = consumerID
+	req.ReplicaID = rpc.ConsumerID
 	q := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	q.Partition, q.CurrentLeaderEpoch, q.LeaderEpoch = index, l.cluster.view.Load().currentEpoch(epoch), requested
 	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{q}}}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -74,7 +75,7 @@ func perBroker[R any](work map[int32][]topic.Partition, f func(int32, []topic.Pa
 // newListOffsetsRequest returns a request whose latest offset agrees with the fetches of a mirror or a backup.
 func newListOffsetsRequest() *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = consumerID
+	req.ReplicaID = rpc.ConsumerID
 	req.UnknownTags.Set(extension.KeepsCopyTag, nil)
 	return req
 }

@@ -78,7 +78,8 @@ func (c *change) decode(value []byte) error {
 	}
 	r := &reader{bytereader.New(value)}
 	frame, kind, version := r.Uvarint(), r.Uvarint(), r.Uvarint()
-	if !r.Failed() && (frame != frameVersion || kind > kindPartitionDeletion || version != 0) {
+	isKnown := frame == frameVersion && kind <= kindPartitionDeletion && version == 0
+	if !isKnown && !r.Failed() { // a truncated record is reported as that below
 		return fmt.Errorf("unknown record: frame version %d, type %d, version %d", frame, kind, version)
 	}
 	name := c.Topic
