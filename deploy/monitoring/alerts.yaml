@@ -9,7 +9,8 @@
 #
 # One trouble raises one alert. A rule for an effect ends with "unless ... ALERTS", and is silent while the alert for its cause
 # is active. If you delete that alert, the effect alerts again. Only offline partitions and rejected writes are reported beside
-# their cause, because clients notice them. The label "code" names the problem that an alert stands for.
+# their cause, because clients notice them. A dead only node raises both GregorNodeDown and GregorClusterDown.
+# The label "code" names the problem that an alert stands for.
 groups:
   - name: gregor-availability
     rules:
