@@ -98,33 +98,41 @@ func TestRestoreResumesAfterPowerLoss(t *testing.T) {
 }
 
 func TestResumedRestoreDownloadsOnlyTheRest(t *testing.T) {
-	store, o := replicatedFixture(t, 4, archive.ObjectSize*5/8) // each batch is an object
+	const batchSize = archive.ObjectSize * 5 / 8 // each batch is an object
+	store, o := replicatedFixture(t, 4, batchSize)
 	disk := o.FS.(*vfs.Mem)
+	hasThreeBatches := func(m *vfs.Mem) bool {
+		return min(len(stored(t, m, "/data/1/orders-0")), len(stored(t, m, "/data/2/orders-0"))) > 3*batchSize
+	}
 	var downloads atomic.Int64
-	var crashed *vfs.Mem
+	var crashed, crashedAfterSync *vfs.Mem
 	store.SetHook(func(r storetest.Request) (f storetest.Fault) {
 		if strings.HasSuffix(r.Key, ".log") && downloads.Add(1) == 4 && crashed == nil {
 			crashed = disk.CrashClone(nil)
+			for crashedAfterSync = crashed; !hasThreeBatches(crashedAfterSync); crashedAfterSync = disk.CrashClone(nil) {
+				time.Sleep(time.Millisecond)
+			}
 		}
 		return f
 	})
 	_, err := Run(t.Context(), o)
 	must(t, err)
-	f := func(o Options, least, most int64) {
+	f := func(o Options, from *vfs.Mem, least, most int64) {
 		t.Helper()
 		downloads.Store(0)
-		o.FS = crashed.CrashClone(nil)
+		o.FS = from.CrashClone(nil)
 		_, err := Run(t.Context(), o)
 		must(t, err)
 		if got := downloads.Load(); got < least || got > most || !bytes.Equal(stored(t, o.FS, "/data/2/orders-0"), stored(t, disk, "/data/2/orders-0")) {
 			t.Errorf("got %d downloads, want %d to %d and the same log", got, least, most)
 		}
 	}
-	f(o, 1, 2)
+	f(o, crashed, 1, 2)          // the sync of the third batch races with the crash
+	f(o, crashedAfterSync, 1, 1) // the log ends with the third batch, which follows a hole
 	o.Brokers = []int32{2, 3}
-	f(o, 4, 4)
+	f(o, crashed, 4, 4)
 	o.Brokers, o.Time = nil, o.Now().Add(time.Millisecond)
-	f(o, 4, 4)
+	f(o, crashed, 4, 4)
 }
 
 func TestSharesAgree(t *testing.T) {

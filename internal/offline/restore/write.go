@@ -197,7 +197,10 @@ func (p *plan) logConfig(name string) commitlog.Config {
 	settings.Tiered = t.tiered()
 	if t.partitions[0].archived != nil {
 		own := logdir.LogConfig(config.Default().Topic(t.configs))
-		settings.SegmentBytes, settings.SegmentMs, settings.Compact = own.SegmentBytes, own.SegmentMs, own.Compact
+		settings.SegmentBytes, settings.SegmentMs = own.SegmentBytes, own.SegmentMs
+		// An archived log can have holes in its offsets, whatever its policy is now. Unless a log is compacted, loading it takes a
+		// last batch after a hole for corrupt, and a resumed restore would download the whole partition again.
+		settings.Compact = true
 	}
 	return settings
 }
