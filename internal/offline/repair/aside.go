@@ -18,12 +18,7 @@ const temporarySuffix = ".tmp"
 func positionStem(path string, position int64) string { return fmt.Sprintf("%s.%d", path, position) }
 
 // asideName returns the nth name for an .aside file, counted from 1.
-func asideName(stem string, n int) string {
-	if n == 1 {
-		return stem + recovery.AsideSuffix
-	}
-	return fmt.Sprintf("%s.%d%s", stem, n, recovery.AsideSuffix)
-}
+func asideName(stem string, n int) string { return stem + recovery.NthAsideSuffix(n) }
 
 func (g *guard) freeAsideName(stem string) string {
 	n := 1

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"math"
 	"path/filepath"
@@ -231,7 +232,17 @@ func (a *applier) renameAside(base int64) error {
 		invariant.Assert(a.checkRenamed(s, base))
 	}
 	defer s.Abandon()
-	return s.ChangeSuffix("", AsideSuffix)
+	// A file that an earlier startup has renamed may be the only copy of its bytes.
+	path := filepath.Join(a.Dir, segment.Name(base, segment.LogFile, ""))
+	for n := 1; ; n++ {
+		_, err := a.FS.Stat(path + NthAsideSuffix(n))
+		if errors.Is(err, fs.ErrNotExist) {
+			return s.ChangeSuffix("", NthAsideSuffix(n))
+		}
+		if err != nil {
+			return err
+		}
+	}
 }
 
 // checkRenamed checks that s is the segment that the plan names, and that it is no longer part of the log.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -21,6 +22,14 @@ const (
 	// metadataSnapshotSuffix ends in segment.DeletedSuffix, but belongs to a KRaft snapshot and not to a segment.
 	metadataSnapshotSuffix = checkpoint.SnapshotSuffix + segment.DeletedSuffix
 )
+
+// NthAsideSuffix returns the suffix for the nth file of one name that is renamed to .aside, counted from 1.
+func NthAsideSuffix(n int) string {
+	if n == 1 {
+		return AsideSuffix
+	}
+	return "." + strconv.Itoa(n) + AsideSuffix
+}
 
 // A listing is the content of a partition directory, by kind of file.
 type listing struct {

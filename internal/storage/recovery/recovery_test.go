@@ -181,6 +181,22 @@ func TestRenameAsideIsDurable(t *testing.T) {
 	}
 }
 
+func TestRenameAsideKeepsEarlierFiles(t *testing.T) {
+	l := newTestLog(t, 2)
+	l.Clean, l.RecoveryPoint = true, 6
+	contents := map[string][]byte{".aside": l.read(logName(0)), ".2.aside": l.read(logName(2)), ".3.aside": l.read(logName(4))}
+	for n := range len(contents) {
+		l.write(logName(50), contents[NthAsideSuffix(n+1)])
+		_, err := Run(&l.Options)
+		must(t, err)
+	}
+	for suffix, want := range contents {
+		if !bytes.Equal(l.read(logName(50)+suffix), want) {
+			t.Errorf("the file with the suffix %s has other bytes than the one that was renamed", suffix)
+		}
+	}
+}
+
 // A misnamed copy has the name that a part of a split segment needs. Its bytes must survive.
 func TestSplitKeepsMisnamedCopy(t *testing.T) {
 	f := func(batches string, partBase int64, wantErr string) {
