@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/client/testcluster"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -79,13 +80,14 @@ func setup(env *testscript.Env) error {
 			env.T().FailNow()
 		}
 	})
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	free, release, err := testcluster.ReserveAddresses(1) // the broker of another script could take a closed port
 	if err != nil {
 		return err
 	}
-	env.Setenv("FREE", ln.Addr().String())
+	env.Defer(release)
+	env.Setenv("FREE", free[0])
 	env.Setenv("GREGOR_BROKER", b.Addr())
-	return ln.Close()
+	return nil
 }
 
 // capture PATTERN NAME... sets variables to the capture groups of a pattern in the last standard output.

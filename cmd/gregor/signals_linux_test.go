@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/client/testcluster"
 )
 
 // A serverProcess is a child process that runs a node, with its files in a directory of its own.
@@ -131,16 +133,20 @@ func TestServerStop(t *testing.T) {
 func TestSocketWhileWaitingForVoters(t *testing.T) {
 	t.Parallel()
 	var addresses []any
-	for range 3 { // the other voters accept connections and never respond
+	for range 2 { // the other voters accept connections and never respond
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		if addresses = append(addresses, l.Addr()); len(addresses) == 3 {
-			l.Close()
-		}
+		addresses = append(addresses, l.Addr())
 	}
+	own, release, err := testcluster.ReserveAddresses(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer release()
+	addresses = append(addresses, own[0])
 	const node = "node.id=3\nprocess.roles=broker,controller\ncontroller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://127.0.0.1:0,CONTROLLER://%[3]v\n"
 	for _, quorum := range []string{"controller.quorum.voters=1@%[1]v,2@%[2]v,3@%[3]v", "controller.quorum.bootstrap.servers=%[1]v,%[2]v,%[3]v"} {
 		p := startServer(t, fmt.Sprintf(node+quorum, addresses...), "exec gregor serve server.properties")
