@@ -76,6 +76,7 @@ func (h *txnHistory) kill(checkpointed bool) {
 	if checkpointed {
 		h.o.RecoveryPoint = h.l.RecoveryPoint()
 	}
+	h.l.background.Wait() // a real kill would also end the goroutine that writes partition.metadata
 	h.l.Abandon()
 	h.open()
 }
