@@ -67,6 +67,10 @@ func (f *Bootstrap) beginWait(message string, args ...any) *bootstrapWait {
 	return &bootstrapWait{logger: f.Logger.With(args...), message: message, began: time.Now()}
 }
 
+// unresolvedHint names the way out of a wait that would never end: a node is not ready without the other voters, and
+// some platforms publish only the names of nodes that pass their health check.
+const unresolvedHint = "if names resolve only after a health check has passed, as on Docker Swarm, add --live to that check"
+
 // next waits until the next round, and returns an error if ctx ends. unreachable says why controllers did not respond.
 // It logs after the first round and then at intervals. Until absenceMax has passed, the lines are not warnings if the
 // other controllers only seem to be starting.
@@ -83,7 +87,11 @@ func (w *bootstrapWait) next(ctx context.Context, unreachable []error) error {
 			level = slog.LevelInfo
 		}
 		w.logged = time.Now()
-		w.logger.Log(ctx, level, w.message, "unreachable", unreachable)
+		args := []any{"unreachable", unreachable}
+		if errors.As(w.cause, new(*net.DNSError)) {
+			args = append(args, "hint", unresolvedHint)
+		}
+		w.logger.Log(ctx, level, w.message, args...)
 	}
 	if err := backoff.Sleep(ctx, bootstrapInterval); err != nil {
 		return errors.Join(err, w.cause)

@@ -176,6 +176,9 @@ func TestBootstrapReportsUnresolvedNames(t *testing.T) {
 			if text := log.String(); strings.Count(text, "\n") != 2 || strings.Count(text, "no such host") != 2 {
 				t.Errorf("want two warnings with the cause:\n%s", text)
 			}
+			if text := log.String(); !strings.Contains(text, "add --live") {
+				t.Errorf("want the health check that passes during the wait:\n%s", text)
+			}
 		})
 	}
 }
