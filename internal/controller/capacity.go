@@ -69,7 +69,7 @@ func (c *capacity) admit(name string, records []metadata.Record) error {
 		// heap is 0 for a broker that has announced no limit.
 		if heap > 0 && needed > heap/stateDivisor && !exempt {
 			return reject(PolicyViolation,
-				"cannot create the partitions of topic %s: broker %d would have %d replicas, which need a heap limit of %s, but it has %s; raise its memory limit, add brokers or delete topics",
+				"cannot create the partitions of topic %s: broker %d would have %d replicas, which need a heap limit of %s, but it has %s; raise its memory limit, delete topics, or add brokers and run gregor cluster rebalance",
 				name, broker, c.img.ReplicaCounts(broker).Replicas+replicas,
 				human.Bytes(needed*stateDivisor), human.Bytes(heap))
 		}

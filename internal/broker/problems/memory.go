@@ -32,5 +32,5 @@ func Memory(img *metadata.Image, broker int32, connections int, heap int64) []pr
 		users += " and " + human.Count(connections, "connection")
 	}
 	cause := fmt.Sprintf("%s need a heap limit of %s, but this node has %s", users, human.Bytes(warningDivisor*state), human.Bytes(heap))
-	return []problem.Problem{problem.MemoryShort.New(cause, "raise its memory limit, add brokers or delete topics")}
+	return []problem.Problem{problem.MemoryShort.New(cause, "raise its memory limit, delete topics, or add brokers and run gregor cluster rebalance")}
 }

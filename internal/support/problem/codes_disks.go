@@ -126,6 +126,7 @@ var (
 	//
 	// By itself: It ends if clients disconnect. New partitions are rejected when the partitions alone would take a third.
 	//
-	// What to do: Raise the broker's [memory limit](operations.md#sizing-a-broker), add brokers, or delete topics.
+	// What to do: Raise the broker's [memory limit](operations.md#sizing-a-broker), delete topics, or add brokers and
+	// run `gregor cluster rebalance`.
 	MemoryShort = define("memory-short", Memory, Warning)
 )
