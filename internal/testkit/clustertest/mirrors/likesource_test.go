@@ -260,6 +260,18 @@ func TestPromotionKeepsProtection(t *testing.T) {
 	})
 }
 
+func TestPromotionDoesNotRequireEveryReplica(t *testing.T) {
+	harness.WithSites(t, 2, 2, func(source, target *harness.Site) {
+		setDefault(source, "min.insync.replicas", new("2"))
+		source.Create("t", 1)
+		target.MirrorFrom(source, nil)
+		awaitReady(target)
+		warnings := target.Mirror(mirroring.Failover).Promotion.Warnings
+		target.WantOne(warnings, "min.insync.replicas=2 is replaced by this cluster's 1")
+		target.Want("min.insync.replicas", target.TopicConfig("t", "min.insync.replicas"), "1")
+	})
+}
+
 func TestKeptDrillFollowsTheDefaults(t *testing.T) {
 	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
 		source.Create("t", 1, "flush.messages=1")
