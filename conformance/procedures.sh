@@ -7,9 +7,10 @@
 . ./ledger/cluster.sh
 
 # The procedures that run no command of their own.
-WITHOUT_COMMAND="move_address replace_first_disk secure_listeners"
+WITHOUT_COMMAND="move_address replace_first_disk secure_listeners self_repair corrupt_data"
 choose_parts add_broker remove_broker replication_factor add_controller remove_controller grow move_address add_disk retire_first_disk \
-  rolling_restart replace_first_disk only_replica_lost lost_quorum undelete restore_topic secure_listeners || return
+  rolling_restart replace_first_disk only_replica_lost lost_quorum undelete restore_topic secure_listeners self_repair upgrade_features \
+  offline_partitions corrupt_data restored_metadata || return
 
 operator() { timeout 60 "$GREGOR" "$@" -b "$(trio_brokers)"; }
 active_controller() { operator cluster describe | awk '/^ +[0-9]+ .* controller / { print $1 }' | grep .; }
@@ -190,6 +191,46 @@ procedure_restore_topic() {
     repeated 'already' backup restore "$TRIO/backups" --topics bulk --suffix .restored && await 60 has_records bulk.restored
 }
 
+is_moving() { operator cluster moves | grep bulk; }
+procedure_self_repair() {
+  start_broker && fill 3 && operator configs set cluster gregor.self.repair.{enable=true,absence.ms=10000,bytes.per.second=2000000} &&
+    note_controller && trio_kill 4 && await 60 is_moving && fail_now 3 || return 1
+  await 120 operator cluster unregister 4 # fails while the broker has replicas
+}
+
+procedure_upgrade_features() {
+  operator features downgrade transaction.version=1 && interrupted 3 0.02 features upgrade --release-version latest &&
+    repeated "$NEVER" features upgrade --release-version latest && operator features list | grep -E '^transaction.version +2 '
+}
+
+reports() { operator cluster health --json | grep -F "\"$1\""; } # PROBLEM
+
+# Broker 4 is lost as the last in-sync replica of the partitions that it shares with broker 3, which has all of their records.
+procedure_offline_partitions() {
+  start_broker && fill 2 && trio_healthy && trio_stop 3 && trio_kill 4 && trio_start "$GREGOR" 3 && trio_serves 3 &&
+    await 60 reports partitions-offline && interrupted 3 0.02 cluster elect-leaders --unclean --all &&
+    repeated "$NEVER" cluster elect-leaders --unclean --all && remove_broker_4 && await 60 has_records bulk
+}
+
+procedure_corrupt_data() {
+  local segment
+  fill 3 && trio_stop 3 || return 1
+  for segment in "$TRIO"/state/3/bulk-*/*.log; do printf corrupt | dd of="$segment" bs=1 seek=1000 conv=notrunc status=none || return 1; done
+  ! "$GREGOR" check "$TRIO/state/3" && while_starting 3 && await 90 "$GREGOR" check "$TRIO/state/3" && await 60 has_records bulk
+}
+
+# The metadata of all voters goes back to before a topic was created, so the operator has to give that topic up.
+procedure_restored_metadata() {
+  local id
+  trio_stop 1 2 3 || return 1
+  for id in 1 2 3; do cp -a "$TRIO/state/$id/__cluster_metadata-0" "$TRIO/snapshot-$id" || return 1; done
+  trio_start "$GREGOR" 1 2 3 && trio_healthy && operator topics create late -p 1 -r 3 && echo record | operator produce late &&
+    trio_stop 1 2 3 || return 1
+  for id in 1 2 3; do rm -r "$TRIO/state/$id/__cluster_metadata-0" && mv "$TRIO/snapshot-$id" "$TRIO/state/$id/__cluster_metadata-0" || return 1; done
+  trio_start "$GREGOR" 1 2 3 && await 60 reports metadata-went-back && interrupted 3 0.1 cluster recover --execute &&
+    repeated 'the quorum works' cluster recover --execute && await 60 eval 'operator holds accept --all --execute; operator cluster health'
+}
+
 begin_procedure() { # PROCEDURE
   if [ "$1" != grow ]; then
     trio_start "$GREGOR" 1 2 3 && trio_healthy && trio_topics
@@ -202,7 +243,7 @@ begin_procedure() { # PROCEDURE
 nothing_is_left() {
   local id
   for id in 1 2 3; do ! operator configs get "broker:$id" | grep -E '(throttled.rate|io.max.bytes.per.second) +[0-9]{1,9} ' || return 1; done
-  ! operator topics describe bulk | grep throttled
+  ! operator topics describe bulk | grep throttled && operator cluster moves | grep 'no move is running'
 }
 
 survives() { # PROCEDURE
