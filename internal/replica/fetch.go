@@ -352,7 +352,7 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 		r.Err = err
 		return
 	}
-	if req.Follower != nil && p.throttlesFollower(req.Follower.ID) && p.topic.manager.leaderQuota.Debt() > 0 {
+	if req.Follower != nil && p.withholdsFrom(req.Follower.ID, log) {
 		// The follower gets the watermarks but no records, not even the first batch that may exceed the limit.
 		maxBytes = 0
 		first = segment.CutFirst

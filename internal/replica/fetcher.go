@@ -107,6 +107,9 @@ type followedPartition struct {
 	diskFull bool
 	fullAt   int64
 
+	// mayJoinUntilMs is until when the leader may hold back its high watermark for this throttled replica.
+	mayJoinUntilMs int64
+
 	load *stateLoad // in phaseLoading
 	// otherStart exchanges the leader's local start and its tiered end as the place to start, because the remote
 	// segment before the usual one is unusable.
@@ -391,6 +394,9 @@ func (f *fetcher) do(s *step) {
 		if len(a.Records) > 0 {
 			_, w.diskFull = errors.AsType[*commitlog.DiskFullError](err)
 			w.fullAt = w.Offset
+		}
+		if w.Offset >= a.HighWatermark && f.throttles(w) {
+			w.mayJoinUntilMs = f.m.nowMs() + f.m.o.LagTimeMaxMs
 		}
 		f.recordResult(w, err)
 	case stepSync:

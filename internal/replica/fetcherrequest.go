@@ -155,7 +155,7 @@ func (f *fetcher) collect(nowMs int64, debt time.Duration) {
 			continue // takeChanges has already updated the session
 		case w.pace.busy: // the end of its step puts it on the agenda again
 		case w.phase == phaseFailed: // only new metadata resumes it
-		case debt > 0 && f.throttles(w):
+		case debt > 0 && f.waitsForQuota(w, nowMs):
 			f.agenda.postpone(w, nowMs+debt.Milliseconds())
 		case w.isReady(nowMs):
 			f.requested = append(f.requested, w.toRequest())

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 )
 
 // throttleRecheck limits how long a throttled fetch waits before it is checked again. The rate, the topic's list of
@@ -23,6 +25,27 @@ func (m *Manager) SetThrottles(leader, follower int64) {
 // throttlesFollower reports whether the leader quota applies to a follower's fetches of the partition.
 func (p *Partition) throttlesFollower(id int32) bool {
 	return p.throttles(id, "leader.replication.throttled.replicas", &p.topic.leaderThrottled)
+}
+
+// withholdsFrom reports whether the leader quota keeps the partition's records from a follower now. A follower that is
+// about to join the ISR is exempt: the high watermark waits for it, so acks=all producers would wait for the quota too.
+func (p *Partition) withholdsFrom(id int32, log *commitlog.Log) bool {
+	if !p.throttlesFollower(id) || p.topic.manager.leaderQuota.Debt() <= 0 {
+		return false
+	}
+	v := p.fullView(log, log.Offsets())
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	s := p.State()
+	r := s.follower(id)
+	return r == nil || !s.isAboutToJoin(r, &v)
+}
+
+// waitsForQuota reports whether a partition leaves the fetches while the fetcher's quota is exceeded. It is the
+// follower's side of withholdsFrom. The follower cannot see whether it is about to join the ISR, but that begins with a
+// response that brings it up to the high watermark, and lasts for at most replica.lag.time.max.ms.
+func (f *fetcher) waitsForQuota(w *followedPartition, nowMs int64) bool {
+	return f.throttles(w) && nowMs >= w.mayJoinUntilMs
 }
 
 // throttlesOwnFetch reports whether the follower quota applies to this broker's fetches of the partition.

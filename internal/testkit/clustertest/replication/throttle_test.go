@@ -104,3 +104,48 @@ func TestEmptyDiskIsFilledUnderThrottle(t *testing.T) {
 		c.Want("replicas in sync a minute later", len(c.FirstPartition(1, "t").ISR), 3)
 	})
 }
+
+// The high watermark waits for a follower that has caught up, before it is in the ISR. The copy of the large topic
+// uses up the quota, so a throttle on that follower would stall the producer of the small topic.
+func TestThrottleDoesNotDelayProducers(t *testing.T) {
+	t.Parallel()
+	f := func(t *testing.T, side string) {
+		bubble.Test(t, func(t *testing.T) {
+			c := harness.Start(t, 3, "replica.fetch.max.bytes=100000")
+			c.Link(3, 1).SetDelay(func() time.Duration { return 150 * time.Millisecond }) // records arrive between fetches
+			c.CreateTopic("large", 1, 2)
+			c.CreateTopic("t", 1, 2)
+			client := c.FastClient(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
+			produce := func(topic string, size int) time.Duration {
+				began := time.Now()
+				c.Must(client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: make([]byte, size)}).FirstErr())
+				return time.Since(began)
+			}
+			for range 10 {
+				produce("large", 90_000)
+			}
+			produce("t", 10)
+			key := side + ".replication.throttled."
+			rate := []kadm.AlterConfig{{Name: key + "rate", Value: new("10000")}}
+			_, err := kadm.NewClient(client).AlterBrokerConfigs(t.Context(), rate, 1, 3)
+			c.Must(err)
+			c.SetConfig(kmsg.ConfigResourceTypeTopic, "large", key+"replicas", "*")
+			c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", key+"replicas", "*")
+			time.Sleep(time.Second)
+			c.Must(errors.Join(c.Reassign(1, "large", []int32{1, 2, 3}), c.Reassign(1, "t", []int32{1, 2, 3})))
+
+			var slowest time.Duration
+			for end := time.Now().Add(40 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+				slowest = max(slowest, produce("t", 10))
+			}
+			if slowest > 2*time.Second {
+				t.Errorf("with a throttle on the %s, a write took %v", side, slowest)
+			}
+			c.Want("in-sync replicas of the small topic", len(c.FirstPartition(1, "t").ISR), 3)
+			c.Want("in-sync replicas of the large topic", len(c.FirstPartition(1, "large").ISR), 2)
+		})
+	}
+	for _, side := range []string{"leader", "follower"} {
+		t.Run(side, func(t *testing.T) { f(t, side) })
+	}
+}
