@@ -80,12 +80,21 @@ func (s *partitionChanges) reassigned(a Reassignment, mayResize bool) (*partitio
 	c := s.of(t, p)
 	// A replica that an earlier request added is still an adding replica: completion waits for it, and a cancel removes
 	// it.
-	c.removing = exclude(p.Replicas, a.Replicas)
+	c.removing = exclude(exclude(p.Replicas, a.Replicas), unfinishedCopies(p))
 	c.adding = exclude(a.Replicas, originalReplicas(p))
 	slices.Sort(c.removing) // sorted, as in Kafka
 	slices.Sort(c.adding)
 	c.replicas = slices.Concat(a.Replicas, c.removing)
 	return c, nil
+}
+
+// unfinishedCopies returns the adding replicas that a new target drops at once if it does not name them. As removing
+// replicas they would count as original ones, so a cancel would keep them and raise the replication factor.
+func unfinishedCopies(p *metadata.Partition) []int32 {
+	if p.Leader == metadata.NoLeader {
+		return nil // any replica may have the best log
+	}
+	return exclude(p.AddingReplicas, slices.Concat(p.ISR, p.ELR, p.LastKnownELR))
 }
 
 // checkTarget returns an error if a partition cannot be moved to the target replicas.

@@ -112,10 +112,24 @@ func TestReassignmentChanges(t *testing.T) {
 		t.Errorf("cancel without a reassignment: got %v", err)
 	}
 	f.reassign("t", []int32{3, 2}, true)
-	f.reassign("t", []int32{4, 1}, true)
-	f.wantPartition("t", "leader 1/1 isr [1 2] replicas [4 1 2 3]+[4]-[2 3]")
+	f.reassign("t", []int32{3, 4}, true)
+	f.alter("t", 0, []int32{1, 2, 3}, unmodified)
+	f.reassign("t", []int32{4, 1}, true) // 3 is in sync, so it stays until the move is complete
+	f.wantPartition("t", "leader 1/1 isr [1 2 3] replicas [4 1 2 3]+[4]-[2 3]")
 	f.reassign("t", []int32{1, 2, 3, 4}, true) // all of them stay
-	f.wantPartition("t", "leader 1/1 isr [1 2] replicas [1 2 3 4]+[4]-[]")
+	f.wantPartition("t", "leader 1/1 isr [1 2 3] replicas [1 2 3 4]+[4]-[]")
+}
+
+// A new target drops a copy that is not in sync yet, so that a cancel still restores the original replicas.
+func TestReassignmentDropsUnfinishedCopy(t *testing.T) {
+	f := newFleet(t)
+	f.startBrokers(1, 2, 3, 4, 5)
+	f.assigned("t", 1, 2, 3)
+	f.reassign("t", []int32{5, 1, 4}, false)
+	f.reassign("t", []int32{5, 1, 2}, false)
+	f.wantPartition("t", "leader 1/1 isr [1 2 3] replicas [5 1 2 3]+[5]-[3]")
+	f.reassign("t", nil, false)
+	f.wantPartition("t", "leader 1/2 isr [1 2 3] replicas [1 2 3]+[]-[]")
 }
 
 // A client whose request timed out sends it again. That writes no record, and a cancel restores the original replicas.
