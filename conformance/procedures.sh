@@ -212,9 +212,10 @@ procedure_offline_partitions() {
     repeated "$NEVER" cluster elect-leaders --unclean --all && remove_broker_4 && await 60 has_records bulk
 }
 
+# The node is killed, because it would not read its logs after a clean shutdown. Before that, it has time to sync them.
 procedure_corrupt_data() {
   local segment
-  fill 3 && trio_stop 3 || return 1
+  fill 3 && sleep 3 && trio_kill 3 || return 1
   for segment in "$TRIO"/state/3/bulk-*/*.log; do printf corrupt | dd of="$segment" bs=1 seek=1000 conv=notrunc status=none || return 1; done
   ! "$GREGOR" check "$TRIO/state/3" && while_starting 3 && await 90 "$GREGOR" check "$TRIO/state/3" && await 60 has_records bulk
 }
