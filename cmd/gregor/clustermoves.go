@@ -22,7 +22,8 @@ func addMoveCommands(f *adminFamily) {
 removed, also from brokers that are offline. Partitions that have completed their move stay where they are.
 The controller refuses to cancel a move if only its new replicas are in sync.
 
-Cancelling a move off a drained broker also ends its drain.`,
+Cancelling a move off a drained broker also ends its drain. Moves between log directories continue; "gregor
+log-dirs move" cancels those.`,
 		Args:    selections(0, &selected),
 		Example: "  gregor cluster cancel\n  gregor cluster cancel orders:0,1 --dry-run",
 	}, plannedChange[*admin.Cancellation]{
