@@ -30,6 +30,19 @@ func EndStruct(b []byte, tagged ...[]byte) []byte {
 	return b
 }
 
+// AppendString appends a compact string. kbin omits a string of more than 32,767 bytes, which would corrupt the record.
+func AppendString(b []byte, s string) []byte {
+	return append(kbin.AppendUvarint(b, uint32(len(s))+1), s...)
+}
+
+// AppendNullableString appends a compact string, or null if s is nil.
+func AppendNullableString(b []byte, s *string) []byte {
+	if s == nil {
+		return append(b, 0)
+	}
+	return AppendString(b, *s)
+}
+
 // AppendArray appends a compact array.
 func AppendArray[T any](b []byte, list []T, element func([]byte, T) []byte) []byte {
 	b = kbin.AppendCompactArrayLen(b, len(list))

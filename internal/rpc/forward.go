@@ -36,6 +36,6 @@ func (f Forwarder) Forward(ctx context.Context, r *wire.Request) (body []byte, e
 // appendPrincipal appends the caller's principal in the format of Kafka's DefaultPrincipalData, version 0.
 func appendPrincipal(b []byte, c *security.Caller) []byte {
 	kind, name := c.Principal.Split()
-	b = kbin.AppendCompactString(kbin.AppendCompactString(append(b, 0, 0), kind), name)
+	b = wire.AppendString(wire.AppendString(append(b, 0, 0), kind, true), name, true)
 	return append(kbin.AppendBool(b, c.ByToken), 0)
 }

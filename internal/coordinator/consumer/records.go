@@ -43,19 +43,19 @@ func epochValue(epoch int32, with int64) []byte {
 }
 
 func (m *Metadata) value() []byte {
-	b := kbin.AppendCompactNullableString(coordinator.NewValue(), m.InstanceID)
-	b = kbin.AppendCompactNullableString(b, m.Rack)
-	b = kbin.AppendCompactString(b, m.ClientID)
-	b = kbin.AppendCompactString(b, m.ClientHost)
-	b = coordinator.AppendArray(b, m.Topics, kbin.AppendCompactString)
-	b = kbin.AppendCompactString(b, m.Pattern)
+	b := coordinator.AppendNullableString(coordinator.NewValue(), m.InstanceID)
+	b = coordinator.AppendNullableString(b, m.Rack)
+	b = coordinator.AppendString(b, m.ClientID)
+	b = coordinator.AppendString(b, m.ClientHost)
+	b = coordinator.AppendArray(b, m.Topics, coordinator.AppendString)
+	b = coordinator.AppendString(b, m.Pattern)
 	b = appendMs(b, m.RebalanceTimeout)
-	b = kbin.AppendCompactNullableString(b, m.Assignor)
+	b = coordinator.AppendNullableString(b, m.Assignor)
 	if m.Classic == nil {
 		return coordinator.EndStruct(b, []byte{0}) // an explicit null, because null is not the field's default
 	}
 	classic := coordinator.AppendArray(appendMs([]byte{1}, m.Classic.SessionTimeout), m.Classic.Protocols, func(b []byte, p Protocol) []byte {
-		return coordinator.EndStruct(kbin.AppendCompactBytes(kbin.AppendCompactString(b, p.Name), p.Metadata), nil)
+		return coordinator.EndStruct(kbin.AppendCompactBytes(coordinator.AppendString(b, p.Name), p.Metadata), nil)
 	})
 	return coordinator.EndStruct(b, coordinator.EndStruct(classic, nil))
 }
@@ -89,7 +89,7 @@ func (r *Resolved) value() []byte {
 	if r == nil {
 		return nil
 	}
-	b := coordinator.AppendArray(coordinator.NewValue(), r.Topics, kbin.AppendCompactString)
+	b := coordinator.AppendArray(coordinator.NewValue(), r.Topics, coordinator.AppendString)
 	return coordinator.EndStruct(kbin.AppendInt64(kbin.AppendInt64(b, r.Offset), r.TimeMs), nil)
 }
 

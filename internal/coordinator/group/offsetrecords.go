@@ -3,11 +3,15 @@ package group
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
+	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
 // A coordinator decodes millions of offset commit records during a failover. The decoders of kmsg take several times as long
 // as those in this file, and allocate.
+
+// topicIDTag is the tag of the topic ID in the value of an offset commit record.
+const topicIDTag = 0
 
 // decodeOffsetKey decodes the key of an offset commit record. The names point into key.
 func decodeOffsetKey(key []byte) (group, topic []byte, partition int32, err error) {
@@ -21,7 +25,6 @@ func decodeOffsetKey(key []byte) (group, topic []byte, partition int32, err erro
 
 // decode sets o from the value of an offset commit record.
 func (o *offset) decode(value []byte) error {
-	const topicIDTag = 0
 	*o = offset{leaderEpoch: noEpoch, expiresMs: noExpiry}
 	if err := checkVersion(value, offsetVersionMax); err != nil {
 		return err
@@ -55,4 +58,32 @@ func (o *offset) decode(value []byte) error {
 		}
 	}
 	return b.Complete()
+}
+
+// appendTo appends the value of an offset commit record. offset.metadata.max.bytes can allow more than 32,767 bytes of metadata,
+// for which kmsg returns nil, and a record without a value would delete the offset.
+func (o *offset) appendTo(b []byte) []byte {
+	if o.expiresMs != noExpiry { // only requests with 16-bit string lengths set an expiry time
+		b = kbin.AppendInt16(b, offsetVersionExpiry)
+		b = kbin.AppendInt64(b, o.offset)
+		b = kbin.AppendString(b, o.metadata)
+		b = kbin.AppendInt64(b, o.committedMs)
+		return kbin.AppendInt64(b, o.expiresMs)
+	}
+	b = kbin.AppendInt16(b, offsetVersion)
+	b = kbin.AppendInt64(b, o.offset)
+	b = kbin.AppendInt32(b, o.leaderEpoch)
+	b = coordinator.AppendString(b, o.metadata)
+	b = kbin.AppendInt64(b, o.committedMs)
+	tagCount := len(b)
+	b = append(b, 0)
+	if !o.topicID.IsZero() {
+		b[tagCount]++
+		b = append(append(b, topicIDTag, byte(len(o.topicID))), o.topicID[:]...)
+	}
+	if o.mark != unmarked {
+		b[tagCount]++
+		b = append(kbin.AppendUvarint(b, extension.MirrorOffsetTag), 1, byte(o.mark))
+	}
+	return b
 }

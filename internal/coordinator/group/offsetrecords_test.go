@@ -1,9 +1,13 @@
 package group
 
 import (
+	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
 func parseOffset(value []byte) (*offset, error) {
@@ -35,5 +39,32 @@ func TestOffsetDecodersMatchKmsg(t *testing.T) {
 				t.Errorf("value %x: got %+v, %v; want %+v, %v", value[:n], got, err, want, wantErr)
 			}
 		}
+	}
+}
+
+func TestOffsetEncoderMatchesKmsg(t *testing.T) {
+	f := func(o offset, want kmsg.OffsetCommitValue) {
+		t.Helper()
+		o.offset, o.leaderEpoch, o.metadata, o.committedMs = 1, 2, "m", 3
+		want.Offset, want.LeaderEpoch, want.Metadata, want.CommitTimestamp = 1, 2, "m", 3
+		if got := o.appendTo(nil); !bytes.Equal(got, want.AppendTo(nil)) {
+			t.Errorf("%+v: got %x, want %x", o, got, want.AppendTo(nil))
+		}
+	}
+	id := [16]byte{15: 5}
+	var marked kmsg.Tags
+	marked.Set(extension.MirrorOffsetTag, []byte{1})
+	f(offset{expiresMs: noExpiry}, kmsg.OffsetCommitValue{Version: 4})
+	f(offset{expiresMs: noExpiry, topicID: id}, kmsg.OffsetCommitValue{Version: 4, TopicID: id})
+	f(offset{expiresMs: noExpiry, mark: 1}, kmsg.OffsetCommitValue{Version: 4, UnknownTags: marked})
+	f(offset{expiresMs: noExpiry, topicID: id, mark: 1}, kmsg.OffsetCommitValue{Version: 4, TopicID: id, UnknownTags: marked})
+	f(offset{expiresMs: 4, topicID: id, mark: 1}, kmsg.OffsetCommitValue{Version: 1, ExpireTimestamp: 4})
+}
+
+func TestOffsetWithLongMetadataIsStored(t *testing.T) {
+	want := offset{offset: 1, metadata: strings.Repeat("m", 1<<15), expiresMs: noExpiry}
+	got, err := parseOffset(offsetRecord("group", "topic", 0, &want).Value)
+	if err != nil || *got != want {
+		t.Errorf("got offset %d with %d bytes of metadata, error %v", got.offset, len(got.metadata), err)
 	}
 }

@@ -59,21 +59,6 @@ func offsetRecord(group, topic string, partition int32, o *offset) coordinator.R
 	return coordinator.Record{Key: offsetKey(group, topic, partition), Value: o.appendTo(make([]byte, 0, offsetValueOverhead+len(o.metadata)))}
 }
 
-// appendTo appends the value of an offset commit record.
-func (o *offset) appendTo(b []byte) []byte {
-	v := kmsg.OffsetCommitValue{
-		Version: offsetVersion, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
-		CommitTimestamp: o.committedMs, TopicID: o.topicID,
-	}
-	if o.mark != unmarked {
-		v.UnknownTags.Set(extension.MirrorOffsetTag, []byte{byte(o.mark)})
-	}
-	if o.expiresMs != noExpiry {
-		v.Version, v.ExpireTimestamp = offsetVersionExpiry, o.expiresMs
-	}
-	return v.AppendTo(b)
-}
-
 func offsetTombstone(group, topic string, partition int32) coordinator.Record {
 	return coordinator.Record{Key: offsetKey(group, topic, partition)}
 }

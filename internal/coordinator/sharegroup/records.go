@@ -46,9 +46,9 @@ func (m *Member) value(k keyType) []byte {
 	b := coordinator.NewValue()
 	switch k {
 	case keyMember:
-		b = kbin.AppendCompactNullableString(b, m.Rack)
-		b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.ClientID), m.ClientHost)
-		b = coordinator.AppendArray(b, m.Topics, kbin.AppendCompactString)
+		b = coordinator.AppendNullableString(b, m.Rack)
+		b = coordinator.AppendString(coordinator.AppendString(b, m.ClientID), m.ClientHost)
+		b = coordinator.AppendArray(b, m.Topics, coordinator.AppendString)
 	case keyTarget:
 		b = consumer.AppendAssignment(b, m.Target, false)
 	case keyCurrent:
@@ -64,7 +64,7 @@ func topicsValue(topics []Topic) []byte {
 	list := func(include func(Topic) bool, partitions func(Topic) []int32) {
 		included := slices.DeleteFunc(slices.Clone(topics), func(t Topic) bool { return !include(t) })
 		b = coordinator.AppendArray(b, included, func(b []byte, t Topic) []byte {
-			b = kbin.AppendCompactString(kbin.AppendUuid(b, t.ID), t.Name)
+			b = coordinator.AppendString(kbin.AppendUuid(b, t.ID), t.Name)
 			if partitions != nil {
 				b = coordinator.AppendArray(b, partitions(t), kbin.AppendInt32)
 			}

@@ -31,7 +31,7 @@ func IsKeyType(k int16) bool {
 func (k keyType) of(names ...string) []byte { return coordinator.AppendKey(nil, int16(k), names...) }
 
 func appendKeyValue(b []byte, kv KeyValue) []byte {
-	return coordinator.EndStruct(kbin.AppendCompactString(kbin.AppendCompactString(b, kv.Key), kv.Value))
+	return coordinator.EndStruct(coordinator.AppendString(coordinator.AppendString(b, kv.Key), kv.Value))
 }
 
 func (r *epochRecord) value() []byte {
@@ -62,14 +62,14 @@ func (m *Member) value(k keyType) []byte {
 		b := append(kbin.AppendInt32(kbin.AppendInt32(coordinator.NewValue(), m.Epoch), m.PreviousEpoch), byte(m.State))
 		return coordinator.EndStruct(appendTasks(appendTasks(b, m.Assigned, true), m.Revoking, true))
 	}
-	b := kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(coordinator.NewValue(), m.InstanceID), m.Rack)
-	b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.ClientID), m.ClientHost)
+	b := coordinator.AppendNullableString(coordinator.AppendNullableString(coordinator.NewValue(), m.InstanceID), m.Rack)
+	b = coordinator.AppendString(coordinator.AppendString(b, m.ClientID), m.ClientHost)
 	b = kbin.AppendInt32(kbin.AppendInt32(b, int32(m.RebalanceTimeout.Milliseconds())), m.TopologyEpoch)
-	b = kbin.AppendCompactString(b, m.ProcessID)
+	b = coordinator.AppendString(b, m.ProcessID)
 	if m.Endpoint == nil {
 		b = kbin.AppendInt8(b, -1)
 	} else {
-		b = coordinator.EndStruct(kbin.AppendUint16(kbin.AppendCompactString(append(b, 1), m.Endpoint.Host), m.Endpoint.Port))
+		b = coordinator.EndStruct(kbin.AppendUint16(coordinator.AppendString(append(b, 1), m.Endpoint.Host), m.Endpoint.Port))
 	}
 	return coordinator.EndStruct(coordinator.AppendArray(b, m.Tags, appendKeyValue))
 }
@@ -86,7 +86,7 @@ func appendTasks(b []byte, tasks Tasks, withEpochs bool) []byte {
 			if withEpochs && role == Active {
 				epochs = coordinator.AppendArray(nil, part, func(b []byte, t AssignedTask) []byte { return kbin.AppendInt32(b, t.Epoch) })
 			}
-			return coordinator.EndStruct(coordinator.AppendArray(kbin.AppendCompactString(b, part[0].Subtopology), part.Partitions(), kbin.AppendInt32), epochs)
+			return coordinator.EndStruct(coordinator.AppendArray(coordinator.AppendString(b, part[0].Subtopology), part.Partitions(), kbin.AppendInt32), epochs)
 		})
 	}
 	return b
@@ -97,11 +97,11 @@ func (t *Topology) value() []byte {
 }
 
 func appendSubtopology(b []byte, s Subtopology) []byte {
-	b = kbin.AppendCompactString(b, s.ID)
-	b = coordinator.AppendArray(b, s.Sources, kbin.AppendCompactString)
-	b = coordinator.AppendArray(b, s.SourcePatterns, kbin.AppendCompactString)
+	b = coordinator.AppendString(b, s.ID)
+	b = coordinator.AppendArray(b, s.Sources, coordinator.AppendString)
+	b = coordinator.AppendArray(b, s.SourcePatterns, coordinator.AppendString)
 	b = coordinator.AppendArray(b, s.Changelogs, appendInternalTopic)
-	b = coordinator.AppendArray(b, s.RepartitionSinks, kbin.AppendCompactString)
+	b = coordinator.AppendArray(b, s.RepartitionSinks, coordinator.AppendString)
 	b = coordinator.AppendArray(b, s.RepartitionSources, appendInternalTopic)
 	return coordinator.EndStruct(coordinator.AppendArray(b, s.Copartitioned, func(b []byte, g CopartitionGroup) []byte {
 		for _, indexes := range [][]int16{g.Sources, g.SourcePatterns, g.RepartitionSources} {
@@ -112,7 +112,7 @@ func appendSubtopology(b []byte, s Subtopology) []byte {
 }
 
 func appendInternalTopic(b []byte, t InternalTopic) []byte {
-	b = kbin.AppendInt16(kbin.AppendInt32(kbin.AppendCompactString(b, t.Name), t.Partitions), t.ReplicationFactor)
+	b = kbin.AppendInt16(kbin.AppendInt32(coordinator.AppendString(b, t.Name), t.Partitions), t.ReplicationFactor)
 	return coordinator.EndStruct(coordinator.AppendArray(b, t.Configs, appendKeyValue))
 }
 
