@@ -1,5 +1,5 @@
 # Builds the same image as "make release"; see docs/container.md.
-FROM --platform=$BUILDPLATFORM docker.io/library/golang:1.26 AS build
+FROM --platform=$BUILDPLATFORM docker.io/library/golang:1.27 AS build
 ARG TARGETARCH
 WORKDIR /src
 COPY . .

@@ -24,10 +24,8 @@
 // # Virtual time
 //
 // A [Cluster] that is created inside [testing/synctest.Test] runs on virtual time, so session timeouts, elections and
-// retention take no real time. Create the clients inside the same bubble. There are two limitations:
+// retention take no real time. Create the clients inside the same bubble.
 //
-//   - Run tests that use franz-go with go test -tags synctests. Without that tag, a group consumer can wait for a mutex
-//     when its broker fails. Virtual time then stops, and the test hangs.
-//   - The race detector of Go 1.26 can crash with "ThreadSanitizer: CHECK failed" in any bubble that runs on several
-//     processors (Go issue 78156). Run such tests with go test -race -cpu 1.
+// Run tests that use franz-go with go test -tags synctests. Without that tag, a group consumer can wait for a mutex
+// when its broker fails. Virtual time then stops, and the test hangs.
 package gregortest

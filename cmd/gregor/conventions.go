@@ -220,3 +220,12 @@ func addFlagAliases(cmd *cobra.Command, flag string, aliases ...string) {
 		return earlier(flags, name)
 	})
 }
+
+// showSwitchesPlainly makes the help show --json instead of --json[=true|false]. pflag adds that for values with the method IsBoolFlag.
+func showSwitchesPlainly(flags *pflag.FlagSet) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Value.Type() == "bool" {
+			f.Value = struct{ pflag.Value }{f.Value}
+		}
+	})
+}

@@ -163,6 +163,7 @@ func addExitCodesToHelp(root *cobra.Command) {
 			cmd.Run, cmd.RunE = nil, nil
 			defer func() { cmd.Run, cmd.RunE = run, runE }()
 		}
+		showSwitchesPlainly(cmd.Flags())
 		return usage(cmd)
 	})
 }

@@ -116,6 +116,7 @@ func TestLauncherExplainsMistakes(t *testing.T) {
 		`{"action":"create","topics":"t"}`:                                "a list of names",
 		`{"action":"create","topics":["a b"]}`:                            "a b",
 		`{"action":"create","topics":{"t":{"partition":2}}}`:              `topic "t": unknown field "partition"`,
+		`{"action":"create","topics":{"t":{"configs":["a"]}}}`:            `topic "t": configs cannot be`,
 		`{"action":"create","settings":["a"]}`:                            "settings cannot be",
 		`{"action":"create","settings":{"a":null}}`:                       `the value of "a"`,
 		`{"action":"create","settings":{"log.dirs":"/data"}}`:             "log.dirs cannot be set",

@@ -169,7 +169,7 @@ func referencePage(t *testing.T) string {
 	}
 	b.WriteString("\n## Troubleshooting\n" + fenced("text", troubleshooting))
 	b.WriteString("\n## Common flags\n\nEach command below lists which of these flags it takes.\n")
-	b.WriteString(flagTable(t, commonFlags().FlagUsages()))
+	b.WriteString(flagTable(t, commonFlags()))
 	fmt.Fprintf(&b, "\nUnless a command says otherwise, its exit code is %s\n", defaultExitCodes)
 	forms := jsonForms()
 	for _, cmd := range allCommands(root) {
@@ -199,7 +199,7 @@ func writeCommand(t *testing.T, b *strings.Builder, cmd *cobra.Command, jsonForm
 			own.AddFlag(f)
 		}
 	})
-	b.WriteString(flagTable(t, own.FlagUsages()))
+	b.WriteString(flagTable(t, own))
 	if shared != nil {
 		fmt.Fprintf(b, "\nCommon flags: %s\n", strings.Join(shared, ", "))
 	}
@@ -245,8 +245,9 @@ func defaultAsCode(text string) string {
 }
 
 // flagTable converts the flag section of a help text to a table.
-func flagTable(t *testing.T, usages string) (table string) {
-	for line := range strings.Lines(continuation.ReplaceAllString(usages, " ")) {
+func flagTable(t *testing.T, flags *pflag.FlagSet) (table string) {
+	showSwitchesPlainly(flags)
+	for line := range strings.Lines(continuation.ReplaceAllString(flags.FlagUsages(), " ")) {
 		m := flagLine.FindStringSubmatch(strings.TrimSuffix(line, "\n"))
 		if m == nil {
 			t.Fatalf("cannot parse the flag help %q", line)
@@ -257,6 +258,14 @@ func flagTable(t *testing.T, usages string) (table string) {
 		return ""
 	}
 	return "\n| Flag | Description |\n|---|---|\n" + table
+}
+
+func TestHelpShowsSwitchesPlainly(t *testing.T) {
+	for _, cmd := range allCommands(rootCommand()) {
+		if usage := cmd.UsageString(); strings.Contains(usage, "[=true") {
+			t.Errorf("%s shows the values of a switch:\n%s", cmd.CommandPath(), usage)
+		}
+	}
 }
 
 func TestFlagHelpStatesOneDefault(t *testing.T) {

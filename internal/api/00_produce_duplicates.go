@@ -53,5 +53,5 @@ func dedupeProduce(body []byte, version int16) ([]byte, error) {
 		}
 		req.Topics = append(req.Topics, deduped)
 	}
-	return req.AppendTo(make([]byte, 0, len(body))), nil
+	return wire.AppendMessage(make([]byte, 0, len(body)), req)
 }

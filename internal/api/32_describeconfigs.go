@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strconv"
 
@@ -82,9 +83,9 @@ func (s *Server) checkOwnID(name string) error {
 
 func describedConfig(e config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
 	c := kmsg.NewDescribeConfigsResponseResourceConfig()
-	c.Name, c.Value = e.Name, e.Value
+	c.Name, c.Value = e.Name, sendable(e.Value)
 	c.Source, c.IsDefault = kmsg.ConfigSource(e.Source), e.Source == config.SourceDefault
-	c.ReadOnly, c.IsSensitive = e.ReadOnly, e.Sensitive
+	c.ReadOnly, c.IsSensitive = e.ReadOnly, e.Sensitive || c.Value != e.Value // a client must not take a hidden value for none
 	c.ConfigType = kmsg.ConfigType(e.Type)
 	if req.IncludeDocumentation && e.Doc != "" {
 		c.Documentation = &e.Doc
@@ -94,8 +95,17 @@ func describedConfig(e config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.Desc
 	}
 	for _, from := range e.Synonyms {
 		synonym := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-		synonym.Name, synonym.Value, synonym.Source = from.Name, from.Value, kmsg.ConfigSource(from.Source)
+		synonym.Name, synonym.Value, synonym.Source = from.Name, sendable(from.Value), kmsg.ConfigSource(from.Source)
 		c.ConfigSynonyms = append(c.ConfigSynonyms, synonym)
 	}
 	return c
+}
+
+// sendable hides a value that is too long for a response, so that the other configs can still be read. Earlier releases could store
+// such a list of throttled replicas.
+func sendable(value *string) *string {
+	if value != nil && len(*value) > math.MaxInt16 {
+		return nil
+	}
+	return value
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
@@ -22,8 +23,10 @@ func (s *Server) forwardConfigChanges(ctx context.Context, r *Request) ([]byte, 
 		return s.forwardAndAwait(ctx, r)
 	}
 	rest, resp := *r, local.rest.ResponseKind()
-	rest.Body = local.rest.AppendTo(nil)
 	var err error
+	if rest.Body, err = wire.AppendMessage(nil, local.rest); err != nil {
+		return nil, err
+	}
 	if local.remaining > 0 { // log levels can be changed even while there is no controller
 		var body []byte
 		if body, err = s.forwardAndAwait(ctx, &rest); err == nil {
@@ -33,8 +36,11 @@ func (s *Server) forwardConfigChanges(ctx context.Context, r *Request) ([]byte, 
 	if err == nil && local.cordon != nil && accepted(resp, s.ownResource()) {
 		s.awaitCordon(ctx, *local.cordon)
 	}
+	if err != nil {
+		return nil, err
+	}
 	s.apis[r.Key].check.appendResults(resp, local.results)
-	return resp.AppendTo(nil), err
+	return wire.AppendMessage(nil, resp)
 }
 
 // accepted reports whether an AlterConfigs or IncrementalAlterConfigs response lists a resource without an error.

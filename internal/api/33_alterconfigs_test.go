@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/testkit/overlong"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -173,12 +174,22 @@ func TestConfigValueFitsInString(t *testing.T) {
 	for i := 10000; len(longest) < math.MaxInt16; i++ {
 		longest += "," + strconv.Itoa(i) + ":1"
 	}
-	createTopic(t, n.API, newTestTopic("t", 1, key, longest+"0"), kerr.InvalidConfig.Code)
+	create := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{newTestTopic("t", 1, key, overlong.Placeholder)}}
+	if got := roundTrip[kmsg.CreateTopicsResponse](t, n.API, 7, overlong.Request(create, longest+"0")).Topics[0]; got.ErrorCode != kerr.InvalidConfig.Code {
+		t.Errorf("a value of %d bytes: got error %d, want INVALID_CONFIG", len(longest)+1, got.ErrorCode)
+	}
 	createTopic(t, n.API, newTestTopic("t", 1, key, longest), 0)
 	alter(t, n.API, kind, "t", kerr.InvalidConfig.Code, key, "2", "0:2")
 	n.Commit(&metadata.ConfigRecord{ResourceType: kind, ResourceName: "t", Name: key, Value: new(longest + ",0:2,0:3")}) // by an earlier release
 	alter(t, n.API, kind, "t", 0, "segment.ms", "0", "5000")
 	alter(t, n.API, kind, "t", 0, key, "3", "0:3")
+	describe := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true, Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", ConfigNames: []string{key, "segment.ms"}},
+	}}
+	got := roundTrip[kmsg.DescribeConfigsResponse](t, n.API, 4, describe).Resources[0].Configs
+	if len(got) != 2 || got[0].Value != nil || !got[0].IsSensitive || textOf(got[1].Value) != "5000" {
+		t.Errorf("got %+v, want a hidden list and segment.ms", got)
+	}
 }
 
 func TestListOperationOnOtherBrokerConfig(t *testing.T) {

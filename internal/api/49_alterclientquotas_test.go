@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
+	"github.com/gregor-kafka/gregor/internal/testkit/overlong"
 	"github.com/gregor-kafka/gregor/internal/testkit/race"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -40,6 +41,18 @@ func quotaRequest(entity string, ops ...quotaOp) *kmsg.AlterClientQuotasRequest 
 }
 
 func setOp(k quota.Kind, value float64) quotaOp { return quotaOp{Key: k.String(), Value: value} }
+
+// The response would have to repeat the name, so the connection is closed, as in Kafka.
+func TestQuotaForOverlongName(t *testing.T) {
+	leader, follower, _ := twoNodes(t)
+	req := overlong.Request(quotaRequest("user="+overlong.Placeholder, setOp(quota.Produce, 5)), strings.Repeat("x", 1<<15))
+	r := &Request{Caller: security.Caller{Principal: security.Anonymous}, Key: req.Key(), Version: 1, Listener: testListener, Body: req.AppendTo(nil)}
+	w, before := &wire.Response{Buf: []byte("earlier")}, leader.Quorum.Tail().NextOffset
+	err := follower.Handle(t.Context(), r, w)
+	if written := leader.Quorum.Tail().NextOffset - before; err == nil || written != 0 || string(w.Buf) != "earlier" {
+		t.Errorf("got %v, %d records and the responses %q; want an error and no change", err, written, w.Buf)
+	}
+}
 
 func TestAlterClientQuotas(t *testing.T) {
 	leader, follower, to := twoNodes(t)
@@ -62,7 +75,6 @@ func TestAlterClientQuotas(t *testing.T) {
 	f(quotaRequest("group=g", good), 0, "Unhandled client quota entity type: group")
 	f(quotaRequest("user=", good), 0, "Empty user not supported")
 	f(quotaRequest("user=a user=b", good), 0, "duplicate entity entry user")
-	f(quotaRequest("user="+strings.Repeat("x", 1<<15), good), 0, "want at most 32767")
 	f(quotaRequest("user ip", good), 0, "IP entity should not be combined")
 	f(quotaRequest("ip=nowhere"), 0, "nowhere is not a valid IP or resolvable host.")
 	f(quotaRequest("ip", good), 0, "Invalid configuration key producer_byte_rate")

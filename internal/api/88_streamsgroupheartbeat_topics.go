@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/streams"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
@@ -87,7 +88,10 @@ func (s *Server) createOnController(ctx context.Context, r *Request, req *kmsg.C
 		r.Account = s.Quotas.Begin(nil, r.Caller.Principal, r.ClientID, r.Received)
 		return s.createTopics(ctx, r, req)
 	}
-	r.Body = req.AppendTo(nil)
+	var err error
+	if r.Body, err = wire.AppendMessage(nil, req); err != nil {
+		return nil, err
+	}
 	body, err := s.Active.Forward(ctx, r)
 	if err != nil {
 		return nil, err

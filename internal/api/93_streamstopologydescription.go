@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 )
 
@@ -19,11 +20,18 @@ func (s *Server) streamsTopologyDescriptionUpdate(ctx context.Context, _ *Reques
 		err = checkNodeTypes(&req.TopologyDescription)
 	}
 	if err == nil {
-		// The encoded form needs a fraction of the memory of the structs.
-		stored := kmsg.StreamsGroupTopologyDescriptionUpdateRequest{TopologyDescription: req.TopologyDescription}
-		err = s.Groups.SetTopologyDescription(ctx, req.Group, req.MemberID, req.TopologyEpoch, bytes.Clone(stored.AppendTo(nil)))
+		err = s.storeTopologyDescription(ctx, req)
 	}
 	return &kmsg.StreamsGroupTopologyDescriptionUpdateResponse{ErrorCode: errcode.OfGroup(err), ErrorMessage: errcode.Message(err)}, nil
+}
+
+// storeTopologyDescription stores the encoded form, which needs a fraction of the memory of the structs.
+func (s *Server) storeTopologyDescription(ctx context.Context, req *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) error {
+	encoded, err := wire.AppendMessage(nil, &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{TopologyDescription: req.TopologyDescription})
+	if err != nil {
+		return errcode.New(kerr.InvalidRequest, err.Error())
+	}
+	return s.Groups.SetTopologyDescription(ctx, req.Group, req.MemberID, req.TopologyEpoch, bytes.Clone(encoded))
 }
 
 // checkNodeTypes rejects the node types that would make a client fail to parse the group's description.

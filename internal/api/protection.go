@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -69,7 +70,10 @@ func (s *Server) forwardProtected(ctx context.Context, a *api, r *Request) ([]by
 		return s.sendToController(ctx, a, r)
 	}
 	rest, resp := *r, req.ResponseKind()
-	rest.Body = req.AppendTo(nil)
+	var err error
+	if rest.Body, err = wire.AppendMessage(nil, req); err != nil {
+		return nil, err
+	}
 	body, err := s.sendToController(ctx, a, &rest)
 	if err == nil {
 		err = resp.ReadFrom(body)
@@ -78,7 +82,7 @@ func (s *Server) forwardProtected(ctx context.Context, a *api, r *Request) ([]by
 		return nil, err
 	}
 	complete(resp)
-	return resp.AppendTo(nil), nil
+	return wire.AppendMessage(nil, resp)
 }
 
 func (s *Server) allowedOnTopicOrCluster(r *Request, op acl.Operation, name string) bool {

@@ -348,8 +348,8 @@ func (a *api) rejectTooLarge(r *Request, w *wire.Response, err error) error {
 	resp := a.tooLarge(r, limit)
 	a.codes.count(structOf(resp), a.stats)
 	resp.SetVersion(r.Version)
-	w.Buf = resp.AppendTo(w.Buf)
-	return nil
+	w.Buf, err = wire.AppendMessage(w.Buf, resp)
+	return err
 }
 
 // serveDecoded serves a request on this node with a handler that works on kmsg's structs. It decodes the request, reserves
@@ -389,8 +389,8 @@ func (s *Server) serveDecoded(ctx context.Context, a *api, r *Request, w *wire.R
 	if err := s.reserveEncoded(r, w, a.size.of(structOf(resp))); err != nil {
 		return err
 	}
-	w.Buf = resp.AppendTo(w.Buf)
-	return nil
+	w.Buf, err = wire.AppendMessage(w.Buf, resp)
+	return err
 }
 
 // callPermitted calls the handler with the part of a request that this broker's mode, the protection of internal topics and

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
@@ -48,7 +49,11 @@ func (s *Server) throttleForwarded(r *Request, body []byte) []byte {
 		return body
 	}
 	s.throttle(r, resp)
-	return resp.AppendTo(nil)
+	throttled, err := wire.AppendMessage(nil, resp)
+	if err != nil { // the controller runs an earlier release, which encodes such a string
+		return body
+	}
+	return throttled
 }
 
 // isExempt reports whether a request is an authorized inter-broker request. Those are never throttled.

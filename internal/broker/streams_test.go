@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/testkit/overlong"
 )
 
 type subtopology = kmsg.StreamsGroupHeartbeatRequestTopologySubtopology
@@ -219,7 +220,6 @@ func TestInvalidStreamsRequestsChangeNothing(t *testing.T) {
 		for _, edit := range []func(*kmsg.StreamsGroupHeartbeatRequest){
 			func(r *kmsg.StreamsGroupHeartbeatRequest) { r.Group = "" },
 			func(r *kmsg.StreamsGroupHeartbeatRequest) { r.WarmupTasks = nil },
-			func(r *kmsg.StreamsGroupHeartbeatRequest) { r.ProcessID = new(strings.Repeat("p", 1<<15)) },
 			func(r *kmsg.StreamsGroupHeartbeatRequest) {
 				r.Topology.Subtopologies[0].SourceTopicRegex = []string{".*"}
 			},
@@ -234,6 +234,9 @@ func TestInvalidStreamsRequestsChangeNothing(t *testing.T) {
 			edit(req)
 			l.wantStreams("error 42", req)
 		}
+		join := streamsJoin("a")
+		join.ProcessID = new(overlong.Placeholder)
+		l.wantText("42", call[*kmsg.StreamsGroupHeartbeatResponse](l.wire(), 1, overlong.Request(join, strings.Repeat("p", 1<<15))).ErrorCode)
 		l.wantGroups("0 offsets")
 		l.wantText("UNSUPPORTED_VERSION", l.pushDescription("a", 3))
 		if n := l.quorum.Image().NumTopics(); n != 2 {
@@ -255,6 +258,9 @@ func TestTopologyDescription(t *testing.T) {
 		l.wantText("true false", fmt.Sprint(requested(streamsJoin("a")), requested(streamsJoin("b"))))
 		l.wantText("UNKNOWN_MEMBER_ID", l.pushDescription("c", 3))
 		l.wantText("INVALID_REQUEST", l.pushDescription("a", 4))
+		update := &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: "g", MemberID: "a"}
+		update.TopologyDescription.Subtopologies = []kmsg.TopologyDescriptionSubtopology{{SubtopologyID: overlong.Placeholder}}
+		l.wantText("42", call[*kmsg.StreamsGroupTopologyDescriptionUpdateResponse](l.wire(), 0, overlong.Request(update, strings.Repeat("s", 1<<15))).ErrorCode)
 		l.Must(l.pushDescription("a", 3))
 		time.Sleep(40 * time.Second)
 		d := l.describeStreams()

@@ -11,6 +11,7 @@
 //	loopdisk                  a real file system that can lose its power
 //	testsize, collector       the short and the long size of tests; a garbage collector that runs rarely
 //	bubble, race, cputime     virtual time; race detector support; CPU time for benchmarks
+//	overlong                  requests with a string that is too long for Kafka
 //	logtest, metatest         fixtures for logs and for the metadata log
 //	offlinetest, tooltest     fixtures for the offline commands; runs Kafka's tools in the test's process
 //	registrytest, protogen    helpers for the schema registry; a seeded generator of .proto files

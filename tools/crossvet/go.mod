@@ -1,10 +1,10 @@
 module github.com/gregor-kafka/gregor/tools/crossvet
 
-go 1.26.0
+go 1.27.0
 
-require golang.org/x/tools v0.49.0
+require golang.org/x/tools v0.54.0
 
 require (
-	golang.org/x/mod v0.39.0 // indirect
-	golang.org/x/sync v0.22.0 // indirect
+	golang.org/x/mod v0.44.0 // indirect
+	golang.org/x/sync v0.25.0 // indirect
 )

@@ -89,12 +89,26 @@ func decodeObject(text []byte, into any) ([]string, error) {
 	if json.Unmarshal(text, &fields) != nil {
 		return nil, fmt.Errorf("want a JSON object, not %.60q", text)
 	}
-	err := json.Unmarshal(text, into)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		name, _, _ := strings.Cut(wrong.Field, ".")
-		err = fmt.Errorf("%s cannot be %.60s", name, fields[name])
+	names := slices.Sorted(maps.Keys(fields))
+	for _, name := range names {
+		if err := decodeField(name, fields[name], into); err != nil {
+			return names, err
+		}
 	}
-	return slices.Sorted(maps.Keys(fields)), err
+	return names, nil
+}
+
+// decodeField decodes one field by itself, because package json does not name the field in an error of an UnmarshalJSON method.
+func decodeField(name string, value json.RawMessage, into any) error {
+	object, err := json.Marshal(map[string]json.RawMessage{name: value})
+	if err != nil {
+		return err
+	}
+	err = json.Unmarshal(object, into)
+	if _, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fmt.Errorf("%s cannot be %.60s", name, value)
+	}
+	return err
 }
 
 func checkFields(given, allowed []string) error {

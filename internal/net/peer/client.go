@@ -215,6 +215,9 @@ func (c *Client) roundTrip(ctx context.Context, req kmsg.Request) (kmsg.Response
 func (c *Client) exchange(req kmsg.Request) (kmsg.Response, error) {
 	c.correlation++
 	frame := c.formatter.AppendRequest(c.buf[:0], req, c.correlation)
+	if frame == nil {
+		return nil, errors.New("the request has a string of more than 32767 bytes")
+	}
 	if _, err := c.counted.Write(frame); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,24 @@
 package wire
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"errors"
+)
+
+// ErrStringTooLong is the error for a message that Kafka's protocol cannot carry.
+var ErrStringTooLong = errors.New("a string is longer than 32767 bytes")
+
+// AppendMessage appends a message that may contain a client's strings. kmsg decodes strings of any length, but its encoder
+// returns nil for one that is too long. AppendMessage then returns b, which may hold earlier responses, and ErrStringTooLong.
+func AppendMessage(b []byte, m Message) ([]byte, error) {
+	if b == nil {
+		b = []byte{} // a message without fields would also return nil
+	}
+	if longer := m.AppendTo(b); longer != nil {
+		return longer, nil
+	}
+	return b, ErrStringTooLong
+}
 
 // AppendArrayLen appends the length of an array.
 func AppendArrayLen(b []byte, n int, flexible bool) []byte {

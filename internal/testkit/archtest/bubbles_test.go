@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Only package bubble starts bubbles, because any other one can occasionally crash the race detector.
+// Only package bubble starts bubbles, because any other one could run without the assertions of package invariant.
 func TestBubblesAreGuarded(t *testing.T) {
 	starts := regexp.MustCompile(`\b(synctest\.Test|rapid\.SyncTest)\(`)
 	guards := 0

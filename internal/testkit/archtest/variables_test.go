@@ -40,7 +40,6 @@ var shared = map[string]string{
 	"internal/tier/backup.compressors":       bufferPool,
 	"vfs.direntBuffers":                      bufferPool,
 	"internal/support/invariant.enabled":     "for tests; it only switches assertions on",
-	"internal/testkit/bubble.running":        "for tests; GOMAXPROCS is process-wide",
 	"internal/testkit/collector.ballast":     "for tests; the garbage collector is process-wide",
 	"internal/testkit/golden.archives":       "for tests; the unpacked archives never change",
 	"internal/web.families":                  "filled during package initialization, for the test that writes docs/metrics.md",
