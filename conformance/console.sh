@@ -14,7 +14,7 @@ start_console() {
 }
 
 browser_tools() {
-  need chromium && go -C ../tools/browsertest build -o "$WORK/browsertest" . && npm install --silent --prefix "$WORK/axe" axe-core@4.14.1
+  need chromium && go -C ../tools/browsertest build -o "$WORK/browsertest" . && npm install --silent --prefix "$WORK/axe" axe-core@4.14.2
 }
 
 # start_shop starts three nodes with data and traffic, and sets LINK to the console of the first.

@@ -16,12 +16,11 @@ install_driver() ( # LANGUAGE
   case $1 in
     java) mvn -q -B dependency:copy-dependencies -DoutputDirectory=lib && javac -cp 'lib/*' Driver.java ;;
     go)
-      { [ -f go.mod ] || go mod init driver; } && go get github.com/testcontainers/testcontainers-go/modules/kafka@v0.40.0 &&
+      { [ -f go.mod ] || go mod init driver; } && go get github.com/testcontainers/testcontainers-go/modules/kafka@v0.45.0 &&
         go build -mod=mod -buildvcs=false -o driver .
       ;;
-    python) python3 -m venv venv && venv/bin/pip install -q testcontainers==4.15.0 packaging ;; # it imports packaging without requiring it
+    python) python3 -m venv venv && venv/bin/pip install -q testcontainers==4.16.0 packaging ;; # it imports packaging without requiring it
     node)
-      [ "$(node -p 'parseInt(process.versions.node)')" -ge 22 ] || from_conda_forge 'nodejs>=22' || exit 1
       # The versions must match: with testcontainers 12.2.2, the Kafka module 12.2.0 does not wait for the broker.
       ln -sf "$(command -v node)" node && npm install --prefix . --ignore-scripts @testcontainers/kafka@12.2.0 testcontainers@12.2.0
       ;;

@@ -16,7 +16,6 @@ build_npm_package() {
 
 prepare_node_user() {
   local name
-  node -e 'process.exit(process.features.require_module ? 0 : 1)' || from_conda_forge nodejs=22 || return 1 # for Vitest
   mkdir "$NPM_HOME"/{bin,tmp,empty} && cp -r ../examples/node "$NPM_HOME/project" || return 1
   for name in node npm npx sh cat sleep; do ln -s "$(command -v "$name")" "$NPM_HOME/bin" || return 1; done
 }
@@ -32,13 +31,13 @@ node_example_passes() {
 
 install_node_tests() {
   cp -r ../packages/node/tests "$NPM_HOME/project" &&
-    as_node_user npm install --save-dev --ignore-scripts jest@30.5.2 typescript@7.1.2 @types/node@20
+    as_node_user npm install --save-dev --ignore-scripts jest@30.5.2 typescript@7.1.2 @types/node@26
 }
 
 typescript_uses_package() {
   local kind
   cp "$NPM_HOME"/project/tests/types/module.{mts,cts} &&
-    as_node_user node_modules/.bin/tsc --strict --target es2022 --module nodenext --types node tests/types/module.{mts,cts} || return 1
+    as_node_user node_modules/.bin/tsc --strict --target esnext --module nodenext --types node tests/types/module.{mts,cts} || return 1
   for kind in mjs cjs; do as_node_user node "tests/types/module.$kind" | grep 'the cluster is closed' || return 1; done
 }
 

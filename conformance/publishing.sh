@@ -24,8 +24,8 @@ without_go() { in_project "$1" PATH="$PUBLISHING/bin" "${@:2}"; }
 install_publishing_tools() {
   local name
   mkdir "$PUBLISHING/bin" && python3 -m venv "$PUBLISHING/tools" &&
-    "$PUBLISHING/tools/bin/pip" install -q uv==0.14.0 twine==6.2.0 pypiserver==2.4.0 &&
-    npm install --silent --ignore-scripts --prefix "$PUBLISHING/tools" verdaccio@6.2.1 pnpm@10.28.0 || return 1
+    "$PUBLISHING/tools/bin/pip" install -q uv==0.14.1 twine==7.0.0 pypiserver==2.4.3 &&
+    npm install --silent --ignore-scripts --prefix "$PUBLISHING/tools" verdaccio@6.10.4 pnpm@12.31.0 || return 1
   for name in bash cat dirname expr git java ls mvn node npm npx sed sh tr uname which; do
     ln -s "$(type -P "$name")" "$PUBLISHING/bin" || return 1
   done
@@ -35,7 +35,7 @@ install_publishing_tools() {
 
 new_python_project() {
   mkdir -p "$PUBLISHING/$1" &&
-    printf '[project]\nname = "app"\nversion = "0"\nrequires-python = ">=3.9"\n' >"$PUBLISHING/$1/pyproject.toml"
+    printf '[project]\nname = "app"\nversion = "0"\nrequires-python = ">=3.15"\n' >"$PUBLISHING/$1/pyproject.toml"
 }
 
 new_node_project() { mkdir -p "$PUBLISHING/$1" && echo "${2:-{\}}" >"$PUBLISHING/$1/package.json"; }
@@ -62,7 +62,7 @@ uv_installs_from_git() {
 node_project_works() { without_go "$1" node -e "$NODE_CLUSTER" "$2" && without_go "$1" node_modules/.bin/gregor version; }
 
 npm_installs_from_git() {
-  new_node_project npm-git && fails_with "Install Go 1.26" without_go npm-git npm install --save-dev "gregor@$PUBLISHING_URL" &&
+  new_node_project npm-git && fails_with "Install Go 1.27" without_go npm-git npm install --save-dev "gregor@$PUBLISHING_URL" &&
     in_project npm-git npm install --save-dev "gregor@$PUBLISHING_URL" && node_project_works npm-git gregor &&
     in_project npm-git npm ci && node_project_works npm-git gregor
 }

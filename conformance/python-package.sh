@@ -20,7 +20,7 @@ install_python_example() {
   { "$WHEEL_PYTHON" -c 'import ensurepip' || install_package python3-venv; } && "$WHEEL_PYTHON" -m venv "$WHEEL_VENV" &&
     cp -r ../examples/python "$WHEEL_HOME/example" && cp -r ../packages/python/tests "$WHEEL_HOME/tests" &&
     as_python_user venv/bin/python -m pip install -q --no-index "$WHEEL" &&
-    as_python_user venv/bin/python -m pip install -q --no-compile -r example/requirements.txt pytest-xdist==3.8.0 uv==0.14.0 &&
+    as_python_user venv/bin/python -m pip install -q --no-compile -r example/requirements.txt pytest-xdist==3.9.0 uv==0.14.1 &&
     cmp "$GREGOR" "$WHEEL_VENV/bin/gregor" && as_python_user venv/bin/gregor version
 }
 

@@ -23,16 +23,20 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false # a release must not contain anything that another run has compiled
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - name: Build
         # The runner's apt lists only Ubuntu's mirrors, so the mirror is that of Debian's image. The optional repository
         # variable DEBIAN_SNAPSHOT names an archive for pinned versions that have left the mirror.
         env:
           SNAPSHOT: ${{ vars.DEBIAN_SNAPSHOT }}
         run: |
-          mirror=$(docker run --rm golang:1.26-bookworm awk '$1 == "URIs:" {print $2; exit}' /etc/apt/sources.list.d/debian.sources)
+          mirror=$(docker run --rm golang:1.27-bookworm awk '$1 == "URIs:" {print $2; exit}' /etc/apt/sources.list.d/debian.sources)
           go -C tools/release run . -version "$GITHUB_REF_NAME" -debian-mirror "$mirror" ${SNAPSHOT:+-debian-mirror "$SNAPSHOT"}
       - name: Check the version of the binary
         run: |
@@ -118,7 +122,7 @@ jobs:
           path: dist
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
           registry-url: https://registry.npmjs.org
       - name: Publish the platforms, and then the package that depends on them
         env:

@@ -3,6 +3,8 @@ import java.net.*;
 import java.nio.file.*;
 import java.util.*;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
+import java.util.logging.*;
 import org.apache.kafka.common.utils.internals.Exit;
 
 /**
@@ -11,7 +13,7 @@ import org.apache.kafka.common.utils.internals.Exit;
  * standard streams, and 6 gets the exit status. JAR, the tools' own, is loaded anew for each, as they count in static fields.
  *
  * If a line has only the folder, the class and the arguments are in its file 5, each ended by a zero byte. The line "stop", tab, folder
- * does what SIGTERM does to a process. The property tools.trap.exit also catches System.exit, on JDKs that have a security manager.
+ * does what SIGTERM does to a process. The property tools.trap.exit also catches System.exit.
  */
 public class Tools {
     record Run(InputStream in, PrintStream out, PrintStream err, PrintStream status, Queue<Runnable> hooks, AtomicBoolean ended) {
@@ -65,16 +67,20 @@ public class Tools {
         throw new Error("exit");
     }
 
-    @SuppressWarnings("removal")
+    // The logging framework would forget the handler of a logger that nothing refers to.
+    static final Logger EXITS = Logger.getLogger("java.lang.Runtime");
+
+    /** Runtime.exit logs its status before it ends the JVM. It ignores exceptions of the logger, so the handler never returns. */
     static void trapExit() {
-        try {
-            System.setSecurityManager(new SecurityManager() {
-                public void checkPermission(java.security.Permission permission) {}
-                public void checkPermission(java.security.Permission permission, Object context) {}
-                public void checkExit(int code) { exit(code); }
-            });
-        } catch (UnsupportedOperationException e) { // System.exit ends the JVM then, and the caller starts another
-        }
+        EXITS.setLevel(Level.FINE);
+        EXITS.addHandler(new Handler() {
+            public void publish(LogRecord call) {
+                RUN.get().exit(Integer.parseInt(call.getMessage().replaceAll("[^-0-9]", "")));
+                while (true) LockSupport.park();
+            }
+            public void flush() {}
+            public void close() {}
+        });
     }
 
     static void run(ClassLoader loader, String main, Object args) {

@@ -77,7 +77,7 @@ client() { # NAME produce|consume
     kcat.produce) secure_kcat -P -t "$TOPIC" ;;
     kcat.consume) secure_kcat -X auto.offset.reset=earliest -q -c 1000 -G "$TOPIC" "$TOPIC" ;;
     confluent-kafka.* | kafka-python.*) PYTHONPATH=$WORK/python timeout 150 "$PYTHON" security/client.py "$@" <(librdkafka_properties) ;;
-    kafkajs.*) NODE_PATH=$WORK/node/node_modules timeout 150 node security/client.js "$2" ;;
+    kafkajs.*) NODE_PATH=$WORK/node/node_modules timeout 150 node --disable-warning=TimeoutNegativeWarning security/client.js "$2" ;; # KafkaJS causes it with any broker
     *) timeout 150 "$WORK/login" "$@" ;;
   esac
 }

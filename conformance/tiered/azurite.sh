@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2153
 # Azurite, Microsoft's emulator of Azure Blob Storage, for store.sh.
 
-AZURITE_VERSION=3.35.0
+AZURITE_VERSION=3.38.0
 AZURITE_ACCOUNT=devstoreaccount1
 
 # The secret is the published key of Azurite's account. Azurite saves its list of blobs only every few seconds and at shutdown.

@@ -26,12 +26,12 @@ func findJavaTools(ctx context.Context) error {
 		javac = filepath.Join(home, "bin", javac)
 	}
 	// Finding the command is not enough, because macOS has one without a JDK.
-	_, err := outputOf(exec.CommandContext(ctx, javac, "--release", "11", "-version"))
+	_, err := outputOf(exec.CommandContext(ctx, javac, "--release", "25", "-version"))
 	if err == nil {
 		_, err = exec.LookPath("mvn")
 	}
 	if err != nil {
-		return fmt.Errorf("the jars need Maven and a JDK 11 or later: %w", err)
+		return fmt.Errorf("the jars need Maven and a JDK 25 or later: %w", err)
 	}
 	return nil
 }

@@ -15,9 +15,9 @@ const result = spawnSync("go", ["build", "-trimpath", "-ldflags=-s", "-o", compi
 if (result.error) {
   console.error(
     `gregor is compiled when it is installed from a git URL, but the go command cannot be run (${result.error.message}). ` +
-      "Install Go 1.26 or later from https://go.dev/dl/.",
+      "Install Go 1.27 or later from https://go.dev/dl/.",
   );
 } else if (result.status !== 0) {
-  console.error("gregor did not compile; it needs Go 1.26 or later, and access to a Go module proxy.");
+  console.error("gregor did not compile; it needs Go 1.27 or later, and access to a Go module proxy.");
 }
 process.exitCode = result.status ?? 1;

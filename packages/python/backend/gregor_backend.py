@@ -69,7 +69,7 @@ def _compile(executable: str) -> bytes:
     if go is None:
         sys.exit(
             "gregor is compiled when it is installed from its source, but there is no go command on the PATH. "
-            "Install Go 1.26 or later from https://go.dev/dl/, or install a wheel of gregor-kafka."
+            "Install Go 1.27 or later from https://go.dev/dl/, or install a wheel of gregor-kafka."
         )
     flags = ["-ldflags=-s"]
     stamp = ROOT / "VERSION"  # only in an sdist, which has no git history
@@ -82,7 +82,7 @@ def _compile(executable: str) -> bytes:
         binary = Path(directory, executable)
         command = [go, "build", "-trimpath", *flags, "-o", str(binary), "./cmd/gregor"]
         if subprocess.run(command, cwd=ROOT, env=environment, check=False).returncode != 0:
-            sys.exit("gregor did not compile; it needs Go 1.26 or later, and access to a Go module proxy.")
+            sys.exit("gregor did not compile; it needs Go 1.27 or later, and access to a Go module proxy.")
         return binary.read_bytes()
 
 

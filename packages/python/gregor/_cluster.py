@@ -1,16 +1,11 @@
 """Clusters and their nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, TypedDict
+from typing import Any, Self, TypedDict
 
 from ._error import GregorError
 from ._launcher import Launcher
 from ._log import Log, observers
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 
 class Topic(TypedDict, total=False):

@@ -1,7 +1,5 @@
 """The client of gregor launch, which owns the nodes, their ports and their files."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

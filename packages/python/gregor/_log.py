@@ -1,7 +1,5 @@
 """The log of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

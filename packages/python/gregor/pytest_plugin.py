@@ -1,19 +1,15 @@
 """The gregor fixture and marker, and the brokers' log in the report of a failed test."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
+from pluggy import Result
 
 from ._cluster import Cluster
 from ._error import GregorError
 from ._log import Log, observers
-
-if TYPE_CHECKING:
-    from pluggy import Result
 
 _LINES_MAX = 200
 
@@ -70,7 +66,7 @@ def pytest_fixture_setup(request: pytest.FixtureRequest) -> Iterator[None]:
 
 # tryfirst makes this the outermost wrapper, which sees the outcome after xfail has changed it.
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Result[pytest.TestReport], None]:
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Result[pytest.TestReport]]:
     report = (yield).get_result()
     if not report.failed:
         return

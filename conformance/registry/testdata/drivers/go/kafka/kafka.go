@@ -9,4 +9,10 @@ type Header struct {
 }
 
 // LibraryVersion returns the version that the registry client sends in an HTTP header.
-func LibraryVersion() (int, string) { return 0, "2.14.1" }
+func LibraryVersion() (int, string) { return 0, "2.16.1" }
+
+// A ConfigMap holds the properties of a client.
+type ConfigMap map[string]any
+
+// SetKey sets a property.
+func (m ConfigMap) SetKey(key string, value any) { m[key] = value }

@@ -22,19 +22,15 @@ final class Json {
 
     /** Formats maps, lists, integers and booleans as such, and any other value as a string. */
     static String format(Object value) {
-        if (value instanceof Map) {
-            return ((Map<?, ?>) value).entrySet().stream()
+        return switch (value) {
+            case Map<?, ?> map -> map.entrySet().stream()
                     .map(entry -> format(entry.getKey()) + ":" + format(entry.getValue())).collect(joining(",", "{", "}"));
-        }
-        if (value instanceof List) {
-            return ((List<?>) value).stream().map(Json::format).collect(joining(",", "[", "]"));
-        }
-        if (value instanceof Integer || value instanceof Boolean) {
-            return value.toString();
-        }
-        return value.toString().chars()
-                .mapToObj(c -> c < ' ' || c == '"' || c == '\\' ? String.format("\\u%04x", c) : String.valueOf((char) c))
-                .collect(joining("", "\"", "\""));
+            case List<?> list -> list.stream().map(Json::format).collect(joining(",", "[", "]"));
+            case Integer _, Boolean _ -> value.toString();
+            default -> value.toString().chars()
+                    .mapToObj(c -> c < ' ' || c == '"' || c == '\\' ? String.format("\\u%04x", c) : String.valueOf((char) c))
+                    .collect(joining("", "\"", "\""));
+        };
     }
 
     /** Parses an object, or throws IllegalArgumentException. Numbers, booleans and null are returned as their text. */

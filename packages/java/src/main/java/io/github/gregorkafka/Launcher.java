@@ -5,7 +5,6 @@ import static java.util.concurrent.TimeUnit.SECONDS;
 
 import java.io.BufferedReader;
 import java.io.IOException;
-import java.io.InputStreamReader;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -24,17 +23,13 @@ final class Launcher {
     private final String binary;
     private final Process process;
     private final BufferedReader output;
-    private final ExecutorService io = Executors.newSingleThreadExecutor(task -> {
-        Thread thread = new Thread(task, "gregor-launcher");
-        thread.setDaemon(true);
-        return thread;
-    });
+    private final ExecutorService io = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("gregor-launcher").daemon().factory());
     private String failure; // why the process is unusable; only the I/O thread accesses it
 
     Launcher(String binary) {
         this.binary = binary;
         process = Binary.launch(binary);
-        output = new BufferedReader(new InputStreamReader(process.getInputStream(), UTF_8));
+        output = process.inputReader(UTF_8);
     }
 
     /** Returns the response to a request, or throws its error. */
