@@ -38,7 +38,7 @@ new_python_project() {
     printf '[project]\nname = "app"\nversion = "0"\nrequires-python = ">=3.15"\n' >"$PUBLISHING/$1/pyproject.toml"
 }
 
-new_node_project() { mkdir -p "$PUBLISHING/$1" && echo "${2:-{\}}" >"$PUBLISHING/$1/package.json"; }
+new_node_project() { mkdir -p "$PUBLISHING/$1" && echo "{}" >"$PUBLISHING/$1/package.json"; }
 
 # fails_with TEXT COMMAND... requires that the command fails, and prints the text.
 fails_with() {
@@ -68,7 +68,9 @@ npm_installs_from_git() {
 }
 
 pnpm_installs_from_git() {
-  new_node_project pnpm-git '{"pnpm": {"onlyBuiltDependencies": ["gregor-kafka"]}}' &&
+  local key
+  key=gregor-kafka@$PUBLISHING_URL#$(git rev-parse HEAD)
+  new_node_project pnpm-git && printf 'allowBuilds:\n  "%s": true\n' "$key" >"$PUBLISHING/pnpm-git/pnpm-workspace.yaml" &&
     in_project pnpm-git "$PUBLISHING/bin/pnpm" add --store-dir "$PUBLISHING/pnpm-store" --save-dev "gregor@$PUBLISHING_URL" &&
     node_project_works pnpm-git gregor
 }

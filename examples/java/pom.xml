@@ -34,6 +34,12 @@
       <version>2.0.20</version>
       <scope>test</scope>
     </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version> <!-- otherwise Maven selects 1.7, which does not find this provider -->
+      <scope>test</scope>
+    </dependency>
     <!-- Only for SchemaTest: Avro and Confluent's registry client, which is not on Maven Central by itself. -->
     <dependency>
       <groupId>org.apache.flink</groupId>

@@ -14,5 +14,10 @@
       <artifactId>slf4j-simple</artifactId>
       <version>2.0.20</version>
     </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version> <!-- otherwise Maven selects 1.7, which does not find this provider -->
+    </dependency>
   </dependencies>
 </project>
