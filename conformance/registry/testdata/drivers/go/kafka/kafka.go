@@ -16,3 +16,9 @@ type ConfigMap map[string]any
 
 // SetKey sets a property.
 func (m ConfigMap) SetKey(key string, value any) { m[key] = value }
+
+// Serializer and Deserializer are the results of builders for Confluent's client, which the driver does not use.
+type (
+	Serializer   any
+	Deserializer any
+)
