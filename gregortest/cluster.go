@@ -17,8 +17,6 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-const noBackgroundSyncs = "log.flush.interval.ms=9223372036854775807"
-
 // A Cluster is a Kafka cluster in memory. Each node has its own in-memory disk and its own host on a private network,
 // so a test can kill nodes, lose unflushed data and cut links without touching the real machine. In a testing/synctest
 // bubble, the cluster runs on virtual time.
@@ -36,8 +34,8 @@ type Cluster struct {
 // a broker and a controller. With several nodes, partitions can be replicated, and leaders and the controller fail over
 // as in production. The options apply to every node, on top of the defaults of [NewBroker].
 //
-// The nodes do not sync their logs in the background, so that what [Node.Crash] loses does not depend on timing.
-// Set("log.flush.interval.ms=1000") makes them sync as other brokers do.
+// The nodes do not sync their records, so that what [Node.Crash] loses does not depend on timing.
+// Set("log.flush.interval.messages=1") makes them sync each record, as other brokers do.
 //
 // Set("gregor.tier=file:///tier") turns on tiered storage, in an in-memory folder that all nodes share.
 func NewCluster(tb testing.TB, n int, options ...Option) *Cluster {
@@ -46,7 +44,7 @@ func NewCluster(tb testing.TB, n int, options ...Option) *Cluster {
 		tb.Fatalf("gregortest.NewCluster: %d brokers: want at least one", n)
 	}
 	tier := vfs.NewMem()
-	options = slices.Concat([]Option{func(o *gregor.Options) { o.TierFS = tier }, Set(noBackgroundSyncs)}, options)
+	options = slices.Concat([]Option{func(o *gregor.Options) { o.TierFS = tier }}, options)
 	c := &Cluster{options: options}
 	c.clients = c.network.AddHost("clients")
 	for range n {

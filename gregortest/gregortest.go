@@ -41,6 +41,7 @@ func Seed(seed uint64) Option {
 // the test's log.
 //
 // So that consumer groups start without a delay, group.initial.rebalance.delay.ms is 0 unless an option sets it.
+// Records are not synced, unless an option sets log.flush.interval.messages or log.flush.interval.ms.
 func NewBroker(tb testing.TB, options ...Option) *gregor.Broker {
 	tb.Helper()
 	o := defaults(tb)
@@ -63,7 +64,7 @@ func NewBroker(tb testing.TB, options ...Option) *gregor.Broker {
 // defaults returns the options that all test brokers start from.
 func defaults(tb testing.TB) gregor.Options {
 	return gregor.Options{
-		Set:    []string{"group.initial.rebalance.delay.ms=0"},
+		Set:    []string{"group.initial.rebalance.delay.ms=0", "log.flush.interval.ms=9223372036854775807"},
 		Logger: slog.New(slog.NewTextHandler(tb.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/launch"
 )
 
@@ -133,6 +134,7 @@ func addTestDefaults(o *gregor.Options, launched bool) {
 		}
 	}
 	byDefault("group.initial.rebalance.delay.ms", "0")
+	byDefault("log.flush.interval.ms", config.NoFlushLimit) // nothing is synced, so nothing must wait for that
 	if launched || written["controller.quorum.voters"] == "" && written["controller.quorum.bootstrap.servers"] == "" {
 		byDefault("offsets.topic.num.partitions", "1")
 		byDefault("transaction.state.log.num.partitions", "1")

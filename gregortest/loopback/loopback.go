@@ -169,7 +169,7 @@ func (c *Cluster) options(node int) gregor.Options {
 	id := c.layout.IDs[node]
 	o := gregor.Options{
 		DataDir: filepath.Join(c.dir, fmt.Sprint(id)),
-		Set:     []string{"group.initial.rebalance.delay.ms=0"},
+		Set:     []string{"group.initial.rebalance.delay.ms=0", "log.flush.interval.ms=9223372036854775807"},
 		Logger:  slog.New(slog.NewTextHandler(c.tb.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", id),
 	}
 	for key, value := range c.layout.Settings(node) {

@@ -154,7 +154,7 @@ func (b *Broker) lookup(name string) (value string, source Source, ok bool) {
 		return value, SourceStaticBroker, true
 	}
 	if k, found := Lookup(ScopeBroker, name); found && k.HasDefault {
-		return k.Default, SourceDefault, true
+		return b.defaultOf(k), SourceDefault, true
 	}
 	return "", SourceDefault, false
 }

@@ -101,7 +101,7 @@ func (b *Broker) synonymsOf(name string) []Synonym {
 	add(b.static, SourceStaticBroker)
 	for _, n := range names {
 		if k, ok := Lookup(ScopeBroker, n); ok && k.HasDefault && k.Name == n {
-			list = append(list, Synonym{n, shown(name, k.Default), SourceDefault})
+			list = append(list, Synonym{n, shown(name, b.defaultOf(k)), SourceDefault})
 		}
 	}
 	i := slices.IndexFunc(list, func(s Synonym) bool { return s.Name == name })

@@ -16,6 +16,8 @@
 //	segment.jitter.ms  log.roll.jitter.ms, .hours
 //	flush.ms           log.flush.interval.ms, log.flush.scheduler.interval.ms
 //
+// The default of flush.messages applies only while flush.ms is not set at any level; see flush.go.
+//
 // # Tables
 //
 // keys.tsv has one key per line, with these tab-separated columns:

@@ -45,6 +45,9 @@ func MayHaveDrawback(key string) bool {
 
 // DrawbackOf returns what a topic with the given effective configs would lose if a key had the value next.
 func DrawbackOf(effective map[string]string, key, next string) Drawback {
+	if key == flushMsKey && effective[flushMessagesKey] == SyncEachRecord {
+		return NoDrawback // no record waits for the interval, and setting one would replace the durable default
+	}
 	if k, guards := guardingKeys[key]; guards && !k.isAsGood(next, effective[key]) {
 		return k.drawback
 	}

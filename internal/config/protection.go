@@ -37,8 +37,9 @@ var (
 	noSizeLimit    = requirement{key: "retention.bytes", safe: "-1", accepts: noLowerLimit, harm: deletesState, stored: true}
 	lastRecordWins = requirement{key: "gregor.compaction.strategy", safe: "offset", harm: deletesState}
 	cleanElections = requirement{key: "unclean.leader.election.enable", safe: "false", harm: "can lose committed records", stored: true, defaultOnly: true}
-	// syncedAppends is not stored, because its harmful value is Kafka's own default.
-	syncedAppends = requirement{key: "flush.messages", safe: "1", harm: "can lose committed records in a power loss", defaultOnly: true}
+	// syncedAppends applies despite a flush key of the broker. It is not stored, because its harmful value is Kafka's
+	// own default.
+	syncedAppends = requirement{key: "flush.messages", safe: SyncEachRecord, harm: "can lose committed records in a power loss", defaultOnly: true}
 
 	// commonNeeds apply to all internal topics. The safe values are Kafka's defaults.
 	commonNeeds = []requirement{

@@ -26,7 +26,7 @@ func (e *UnknownKeyError) Error() string {
 type Topic struct {
 	broker    *Broker
 	overrides map[string]string // canonical
-	enforced  map[string]string // replaces the harmful values of an internal topic
+	enforced  map[string]string // replaces the harmful values of an internal topic, and defaults that depend on overrides
 }
 
 // Topic resolves the configuration of a topic that is not internal; see TopicNamed. It ignores invalid overrides, which
@@ -45,6 +45,7 @@ func (b *Broker) Topic(overrides map[string]string) Topic {
 			t.overrides[name] = canon
 		}
 	}
+	t.replaceDurableDefault()
 	return t
 }
 
@@ -168,11 +169,6 @@ func (t Topic) IsSet(name string) bool {
 
 // Bool, Int, Long, Double, String and List return the value of a topic key. A key without a value yields false, 0, ""
 // or nil.
-
-// HasFlushInterval reports whether flush.ms is set, for the topic or through a broker key from which topics inherit it.
-func (t Topic) HasFlushInterval() bool {
-	return t.IsSet("flush.ms") || slices.ContainsFunc(synonyms("log.flush.interval.ms"), t.broker.IsSet)
-}
 
 func (t Topic) Bool(name string) bool { return read(ScopeTopic, t.Get, name, parseBool, TypeBoolean) }
 

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,7 +14,8 @@ import (
 )
 
 const (
-	minISRKey = "min.insync.replicas"
+	minISRKey        = "min.insync.replicas"
+	flushMessagesKey = "flush.messages"
 
 	// expiryMargin is how long restored records must survive retention for a restore to need no consent.
 	expiryMargin = time.Hour
@@ -41,7 +43,7 @@ func (t *Topic) RestoredConfigs(replicas int) (configs map[string]string, warnin
 			if key == "remote.storage.enable" && value == "true" {
 				warnings = append(warnings, fmt.Sprintf("topic %s is restored to the brokers' disks; set remote.storage.enable=true to use tiered storage again, but not with another cluster's tier", t.Name))
 			}
-		case !t.matters(key) && (!known || isDefault(key, value)):
+		case !t.matters(key) && (!known || t.hasDefault(key)):
 		case config.ValidateTopic(map[string]string{key: value}) == nil:
 			configs[key] = value
 		default:
@@ -78,7 +80,10 @@ func (t *Topic) Inherited(restored map[string]string) map[string]string {
 		own, isSet := restored[key]
 		unchanged := own == value
 		if !isSet {
-			unchanged = isDefault(key, value)
+			unchanged = t.hasDefault(key)
+		}
+		if key == flushMessagesKey && (value == config.SyncEachRecord || value == config.NoFlushLimit) {
+			continue // as a value for the cluster, either would act like a flush key that someone has set
 		}
 		if unchanged && !slices.Contains(t.Overrides, key) {
 			inherited[key] = value
@@ -87,7 +92,15 @@ func (t *Topic) Inherited(restored map[string]string) map[string]string {
 	return inherited
 }
 
-func isDefault(key, value string) bool {
+// hasDefault reports whether a key had a value that needs no setting.
+func (t *Topic) hasDefault(key string) bool {
+	value := t.Configs[key]
+	if key == flushMessagesKey {
+		// The default of Kafka and of earlier releases must not switch the restored topic's syncs off. gregor's own is
+		// needed as a setting if flush.ms would replace it.
+		hasInterval := cmp.Or(t.Configs["flush.ms"], config.NoFlushLimit) != config.NoFlushLimit
+		return value == config.NoFlushLimit || value == config.SyncEachRecord && !hasInterval
+	}
 	builtIn, known := config.Default().Topic(nil).Get(key)
 	return known && value == builtIn
 }

@@ -87,7 +87,21 @@ func PromotedConfigs(img *metadata.Image, t *metadata.Topic, defaults Defaults) 
 			delete(p.configs, key)
 		}
 	}
+	p.keepDurable()
 	return p.configs, p.notes
+}
+
+// keepDurable sets flush.messages=1 if the source's topic has that besides flush.ms. Here it may be only the default,
+// which flush.ms would replace.
+func (p *promotedConfigs) keepDurable() {
+	const key = "flush.messages"
+	h := p.state.Handover
+	wasDurable := h.Inherited[key] == config.SyncEachRecord || h.Deferred[key] == config.SyncEachRecord
+	_, hasInterval := p.configs["flush.ms"]
+	_, isSet := p.configs[key]
+	if wasDurable && hasInterval && !isSet {
+		p.configs[key] = config.SyncEachRecord
+	}
 }
 
 // A promotedConfigs is one call of PromotedConfigs.

@@ -19,6 +19,8 @@ type Config struct {
 	FlushMessages int64 // flush.messages: unflushed records that force a flush
 	FlushMs       int64 // flush.ms, or FlushSoon: for the task that flushes by time
 
+	DurableByDefault bool // FlushMessages is 1 only because no flush key is set
+
 	RetentionBytes    int64 // retention.bytes: negative is no limit
 	RetentionMs       int64 // retention.ms: negative is no limit
 	FileDeleteDelayMs int64 // file.delete.delay.ms

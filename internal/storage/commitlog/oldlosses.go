@@ -76,8 +76,11 @@ func (l *Log) wasTail(r checkpoint.Loss) bool {
 	began := r.First == 0 || inKnownEpoch
 	startsAtEnd := func(e checkpoint.EpochEntry) bool { return e.StartOffset == r.End }
 	ended := r.End == l.Offsets().End || slices.ContainsFunc(epochs, startsAtEnd)
-	// With flush.messages=1 every acknowledged record was synced, so its loss must stay quarantined.
-	return began && ended && !l.config.Load().durable()
+	// With flush.messages=1 every acknowledged record was synced, so its loss must stay quarantined. Those releases had
+	// that value only if someone set it.
+	c := l.config.Load()
+	wasDurable := c.durable() && !c.DurableByDefault
+	return began && ended && !wasDurable
 }
 
 // tornTails finds the tails that have left torn bytes. A segment that cannot be read is left to its readers.

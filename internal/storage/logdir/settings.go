@@ -77,6 +77,7 @@ func LogConfig(t config.Topic) commitlog.Config {
 		IndexIntervalBytes:          t.Int("index.interval.bytes"),
 		FlushMessages:               t.Long("flush.messages"),
 		FlushMs:                     flushMs(t),
+		DurableByDefault:            t.DurableByDefault(),
 		RetentionBytes:              t.Long("retention.bytes"),
 		RetentionMs:                 t.Long("retention.ms"),
 		FileDeleteDelayMs:           t.Long("file.delete.delay.ms"),
