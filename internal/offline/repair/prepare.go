@@ -13,6 +13,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // shouldRecreate reports whether a missing partition directory is created. A tiered partition, and a replicated one without
@@ -62,7 +64,7 @@ func (j *job) prepare() error {
 	if j.knownLosses, err = checkpoint.ReadLosses(j.fs, j.file(checkpoint.Losses)); readFailure(err) != nil {
 		return err
 	}
-	if err := j.fs.Remove(j.file(checkpoint.TxnSummaries)); readFailure(err) != nil {
+	if err := j.forgetTxnSummaries(); err != nil {
 		return err
 	}
 	bases, err := listFiles(j.fs, j.Path, files.LogFile)
@@ -72,43 +74,27 @@ func (j *job) prepare() error {
 	case len(bases) == 0:
 		return j.createFirstSegment()
 	}
-	if err := j.recordMissingCompacted(bases); err != nil {
-		return err
-	}
 	if err := j.correctMisplacedFiles(bases); err != nil { // first, so that such a file stays unchanged
 		return err
 	}
 	return j.correctEpochs(bases)
 }
 
-// recordMissingCompacted records the loss of a compacted segment that has left all of its indexes. After a crash, recovery
-// takes them for the remains of a compaction, which would have left other files too.
-func (j *job) recordMissingCompacted(bases []int64) error {
-	if !j.config.Compact || j.dir.clean {
-		return nil
+// forgetTxnSummaries makes the log verify its transaction indexes again. The list of sealed segments in the same file
+// stays, because recovery finds missing segments by it.
+func (j *job) forgetTxnSummaries() error {
+	path := j.file(checkpoint.TxnSummaries)
+	file, err := txnindex.ReadSummaryFile(j.fs, j.Path)
+	if errors.Is(err, checkpoint.ErrCorrupt) {
+		return j.fs.Remove(path)
 	}
-	indexes, err := listFiles(j.fs, j.Path, files.OffsetIndexFile)
-	leftovers, leftoversErr := listFiles(j.fs, j.Path, files.Leftover)
-	if err := errors.Join(err, leftoversErr); err != nil || len(leftovers) > 0 {
-		return err
+	if err != nil {
+		return readFailure(err)
 	}
-	hasTimeIndex := func(base int64) bool { return exists(j.fs, segmentPath(j.Path, base, segment.TimeIndexFile)) }
-	start := j.dir.offset(checkpoint.LogStartOffsets, j.Partition)
-	for _, base := range indexes {
-		i, found := slices.BinarySearch(bases, base)
-		if found || i == len(bases) || start >= bases[i] || !hasTimeIndex(base) && slices.ContainsFunc(bases, hasTimeIndex) {
-			continue
-		}
-		j.out.step(Recover, segmentPath(j.Path, base, segment.LogFile), "segment file is missing")
-		err := j.recordLoss(base, bases[i])
-		if err == nil && i == 0 {
-			err = j.createEmptySegment(base)
-		}
-		if err != nil {
-			return err
-		}
+	for i := range file.Segments {
+		file.Segments[i].Summary = nil
 	}
-	return nil
+	return vfs.WriteFileAtomic(j.fs, path, file.Encode())
 }
 
 // recordLoss adds offsets to gregor-losses. Recovery ignores those that a segment has.

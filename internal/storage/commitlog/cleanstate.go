@@ -279,9 +279,6 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 	l.topicID.Store(&id)
 	l.start(&r)
 	l.txns.Recall(l.txnViewLocked(), s.txns)
-	if s.txns == nil { // an earlier release has written the state
-		l.recallTxnSummaries()
-	}
 	l.mu.loadedFiles = &loadedFiles{
 		dirModified: s.dirModified,
 		files:       s.files,

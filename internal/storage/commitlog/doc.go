@@ -25,7 +25,7 @@
 //	partition.metadata        the topic ID
 //	gregor-losses             offsets whose records are lost, if any (see recovery.LossFile)
 //	gregor-transactions       transactions whose marker is lost, if any (see txnindex.Recorded)
-//	gregor-txn-summaries      what was verified about sealed segments, if any (see txnindex.SummaryFile)
+//	gregor-txn-summaries      the sealed segments, and what was verified about them (see txnindex.SummaryFile)
 //	*.deleted                 files that are removed after file.delete.delay.ms
 //	*.aside                   files that are not part of the log, or corrupt bytes that a repair has left
 //	*.cleaned, *.swap         the output of a running compaction, repair or split
@@ -69,6 +69,8 @@
 //   - Segments leave the log one at a time, each durably renamed to .deleted before the next: oldest first for
 //     retention, newest first for truncation. A crash therefore leaves no gap, and a gap above the recovery point is
 //     lost data. Retention first makes the name of the new first segment durable, so that it shows the used offsets.
+//   - gregor-txn-summaries never lists a segment that a truncation or a merge has removed, so recovery can take a listed
+//     segment without a file for a loss.
 //   - ReplaceSegments swaps segments through .cleaned and .swap files. After a crash the swap is either completed or
 //     undone, and running reads of the old segments can finish.
 //   - Corruption affects only the batches that it hits. The range between the valid batches around it is quarantined

@@ -137,8 +137,8 @@ func (l *Log) unlockOrHandOver() {
 }
 
 // flushSealed syncs the sealed segments and moves the recovery point past them, so that a crash leaves only the active
-// segment to recover. If another call is in progress, that one does the work, so that a log with a slow sync occupies
-// only one of the workers that all logs share.
+// segment to recover. It then lists them in gregor-txn-summaries. If another call is in progress, that one does the
+// work, so that a log with a slow sync occupies only one of the workers that all logs share.
 func (l *Log) flushSealed() (err error) {
 	if l.flush.rolls.Add(1) > 1 {
 		return nil
@@ -147,6 +147,7 @@ func (l *Log) flushSealed() (err error) {
 	for pending := int32(1); pending > 0; pending = l.flush.rolls.Add(-pending) {
 		err = l.syncOnce(l.syncSealed)
 	}
+	l.listSealed()
 	return err
 }
 

@@ -97,7 +97,7 @@ func (l *Log) load(o *Options) error {
 	if !o.Clean {
 		l.recoveredEnd = r.End
 	}
-	l.recallTxnSummaries()
+	l.recallTxnSummaries(r.Sealed)
 	// After a crash of the process the records may be only in the page cache, and consumers must not see them unsynced.
 	if _, due := l.FlushDue(r.End); due {
 		if err := l.syncRecovered(r); err != nil {
@@ -106,6 +106,9 @@ func (l *Log) load(o *Options) error {
 		}
 	}
 	l.removeLater(r.Retired)
+	if len(r.Segments) > 1 { // Kafka does not list its segments, and a crash may have interrupted the listing
+		l.listSealedLater()
+	}
 	if len(l.epochs.Entries()) == 0 && r.LogStart < r.End {
 		l.runLater(func() { l.verifiedEpochs() }) // rebuilds them before the first request needs them
 	}
@@ -138,6 +141,7 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 		FS:            l.fs,
 		Dir:           o.Dir,
 		Partition:     l.partition,
+		TopicID:       l.TopicID(),
 		Segment:       l.segmentConfig(&o.Config),
 		Compact:       o.Config.Compact,
 		RecoveryPoint: o.RecoveryPoint,

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -185,8 +186,8 @@ func TestMissingSegmentIsALoss(t *testing.T) {
 		}
 	}
 	o = threeSegments(t, vfs.NewMem())
-	o.RecoveryPoint, o.Config.Compact = 1, true // in a compacted log, the cleaner may have removed it
-	must(t, removeFiles(o.FS, dir, []string{logName(2), indexName(2), timeName(2)}))
+	o.RecoveryPoint, o.Config.Compact = 1, true // without a list of the segments, the cleaner may have removed it
+	must(t, removeFiles(o.FS, dir, []string{logName(2), indexName(2), timeName(2), checkpoint.TxnSummaries}))
 	if q := openLog(t, o).Quarantine(); len(q) > 0 {
 		t.Errorf("compacted: got %v", q)
 	}
@@ -225,7 +226,8 @@ func TestStrayIndexIsNoLoss(t *testing.T) {
 	f("no .log file", false, 1, remove(logName(2)))
 	f("no .log file, compacted", true, 1, remove(logName(2)))
 	f("no .log file and no .index", false, 1, remove(logName(2), indexName(2)))
-	f("no .log file and no .index, compacted", true, 0, remove(logName(2), indexName(2)))
+	f("no .log file and no .index, compacted", true, 1, remove(logName(2), indexName(2)))
+	f("the same without a list of the segments", true, 0, remove(logName(2), indexName(2), checkpoint.TxnSummaries))
 }
 
 // Recovery restores the producer state, and leaves snapshots at each base offset and at the log end.

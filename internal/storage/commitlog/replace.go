@@ -70,6 +70,9 @@ func (l *Log) replace(v *CleanerView, cleaned, old []*segment.Segment) error {
 		return err
 	}
 	dir := l.Dir()
+	if err := l.unlistReplaced(dir, old); err != nil {
+		return err
+	}
 	if err := l.stage(dir, cleaned); err != nil {
 		return err
 	}

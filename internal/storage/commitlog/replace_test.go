@@ -27,6 +27,7 @@ func segmentedLog(t *testing.T, fsys vfs.FS) *Log {
 	}
 	mustAppend(t, l, spec{tag: "c", producer: &record.Producer{ID: 7, BaseSequence: int32(l.Offsets().End)}}.build(t))
 	must(t, l.Flush())
+	l.background.Wait()
 	return l
 }
 
@@ -134,6 +135,7 @@ func TestReplaceSegmentsChanged(t *testing.T) {
 		old := v.Segments[:2]
 		c := copyTo(t, l, old, onlyB)
 		change(l)
+		l.background.Wait()
 		before := namesIn(t, fsys, l)
 		if err := l.ReplaceSegments(v, []*segment.Segment{c}, segmentsOf(old)); !errors.Is(err, ErrSegmentsChanged) {
 			t.Errorf("%s: got %v, want ErrSegmentsChanged", name, err)

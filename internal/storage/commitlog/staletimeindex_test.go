@@ -35,6 +35,7 @@ func logWithStaleTimeIndex(t *testing.T, tiered bool) (*vfs.Mem, *Log) {
 	must(t, f.Close())
 	o.Clean, o.RecoveryPoint = true, 20
 	l = openLog(t, o)
+	l.background.Wait()
 	l.SetHighWatermark(20)
 	must(t, l.prepare())
 	l.LoadTimestamps(func() bool { return false })

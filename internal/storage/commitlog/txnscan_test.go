@@ -63,6 +63,7 @@ func TestAppendCompletesWhileReadIsScanning(t *testing.T) {
 				o := transactions(t, mem)
 				harm(mem)
 				l := openLog(t, o)
+				l.background.Wait()
 				inTransactions(t, l)(9, "aborted") // 13; verifies the entries of the active segment
 				aborted, blocked := readDuringScan(t, mem, l, 0, skip, func() { mustMark(t, l, marker(9, 0, true, 0)) })
 				got, _ := committedReader(t, l)

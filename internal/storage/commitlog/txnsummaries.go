@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -14,15 +16,22 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// This file reads and writes gregor-txn-summaries (txnindex.SummaryFile). The file is never synced, because its
-// checksum detects a torn write and its loss only causes work.
-
-const summaryFileSizeMax = 256 << 20
+// This file writes gregor-txn-summaries (txnindex.SummaryFile). Recovery takes a listed segment without a file for a
+// loss. So the file is durably removed before a truncation or a merge takes a segment away, and is written again in
+// the background after each change of the sealed segments. Retention needs neither, because recovery does not use the
+// list for the oldest segments.
 
 // A summaryFile orders the writes and removals of gregor-txn-summaries. Lock order: Log.mu, then this lock.
 type summaryFile struct {
 	sync.Mutex
-	stored summaryState // zero if the content of the file is unknown
+	stored   summaryState // zero if the content of the file is unknown
+	unsynced bool         // the file was written after its last sync
+
+	// syncedEnd is the end of the segments that an earlier process has listed. They are on disk, although the recovery
+	// point starts from its checkpoint, which lags.
+	syncedEnd int64
+
+	calls atomic.Int32 // of listSealed, whose work is not done
 }
 
 // A summaryState changes whenever the file must be written again.
@@ -42,56 +51,123 @@ func (l *Log) VerifyTxnIndexes(pace func(bytes int) error) error {
 	})
 }
 
-// StoreTxnSummaries brings gregor-txn-summaries up to date. It does no I/O if the log has no sealed segment or if
-// nothing has changed since the last call. An error does not fail the log.
+// StoreTxnSummaries brings gregor-txn-summaries up to date, and has it synced in the background. It does no I/O if the
+// log has no sealed segment or if nothing has changed since the last call. An error does not fail the log.
 func (l *Log) StoreTxnSummaries() error {
-	o := l.offsets.Load()
-	// Only synced segments are summarized, because a power loss can still change the others.
-	sealed := o.floor(l.RecoveryPoint())
-	if sealed <= 0 {
-		return nil
-	}
-	state := summaryState{l.txns.Version(), o.segments[sealed].BaseOffset()}
-	l.summaries.Lock()
-	current := l.summaries.stored == state
-	l.summaries.Unlock()
-	if current {
+	if _, due := l.summariesDue(); !due {
 		return nil
 	}
 	l.MarkChanged() // until a call finds the file up to date
-	dir := l.Dir()
-	file, err := l.sealedSummaries(state.end)
-	if err != nil {
-		return err
-	}
-	path := filepath.Join(dir, checkpoint.TxnSummaries)
-	data := file.Encode()
-	old, err := vfs.ReadFile(l.fs, path, summaryFileSizeMax)
-	needsNoFile := errors.Is(err, fs.ErrNotExist) && len(file.Segments) == 0
-	current = bytes.Equal(old, data) || needsNoFile
-
-	if !l.files.TryLock() { // excludes a truncation and a rename of the directory
+	if !l.files.TryLock() {
 		// One task serves all logs, and a compaction may be waiting for a slow sync. The next call tries again.
 		return nil
 	}
 	defer l.files.Unlock()
-	l.summaries.Lock()
-	defer l.summaries.Unlock()
-	// Before the lock was taken, the log may have been closed, or a change may have made the summaries or the path
-	// wrong.
-	if l.Failed() != nil || l.txns.Version() != state.version {
-		return nil // the next call tries again
+	written, err := l.writeSummaries()
+	if written {
+		l.listSealedLater()
 	}
-	if !current {
-		if err := writeSummaryFile(l.fs, path, data); err != nil {
-			return err
-		}
-	}
-	l.summaries.stored = state
-	return nil
+	return err
 }
 
-// sealedSummaries returns the summaries of the sealed segments below an offset.
+// listSealedLater runs listSealed in the background.
+func (l *Log) listSealedLater() { l.runLater(l.listSealed) }
+
+// listSealed brings gregor-txn-summaries up to date and syncs it. If another call is in progress, that one does the
+// work, so that a log with a slow disk does not occupy the workers that all logs share.
+func (l *Log) listSealed() {
+	calls := &l.summaries.calls
+	if calls.Add(1) > 1 {
+		return
+	}
+	for pending := int32(1); pending > 0; pending = calls.Add(-pending) {
+		l.listSealedOnce()
+	}
+}
+
+// listSealedOnce returns no error, because StoreTxnSummaries repeats and reports a failed write, and a failed sync
+// fails the log.
+func (l *Log) listSealedOnce() {
+	if _, due := l.summariesDue(); due {
+		l.MarkChanged()
+		// Virtual time stops while a goroutine waits for a mutex; see lockInBackground.
+		for !l.files.TryLock() {
+			time.Sleep(5 * time.Millisecond)
+		}
+		_, _ = l.writeSummaries()
+		l.files.Unlock()
+	}
+	l.summaries.Lock()
+	unsynced := l.summaries.unsynced
+	l.summaries.unsynced = false
+	l.summaries.Unlock()
+	if unsynced {
+		_ = l.syncOnce(l.syncSummaries) // in place of a sync of the log, which excludes a rename of the directory
+	}
+}
+
+// syncSummaries makes gregor-txn-summaries and its name durable. A full disk does not fail the log for that file.
+func (l *Log) syncSummaries() error {
+	dir := l.Dir()
+	f, err := l.fs.OpenFile(filepath.Join(dir, checkpoint.TxnSummaries), os.O_RDWR, 0)
+	if err == nil {
+		err = errors.Join(f.Sync(), f.Close())
+	}
+	if err == nil {
+		err = l.fs.SyncDir(dir)
+	}
+	if errors.Is(err, fs.ErrNotExist) || vfs.IsFull(err) {
+		return nil
+	}
+	return err
+}
+
+// summariesDue returns the state that the file should have, and reports whether it may have another one.
+func (l *Log) summariesDue() (state summaryState, due bool) {
+	o := l.offsets.Load()
+	l.summaries.Lock()
+	defer l.summaries.Unlock()
+	// Only synced segments are listed, because a power loss can still change the others.
+	sealed := o.floor(max(l.RecoveryPoint(), l.summaries.syncedEnd))
+	if sealed <= 0 {
+		return state, false
+	}
+	state = summaryState{l.txns.Version(), o.segments[sealed].BaseOffset()}
+	return state, l.summaries.stored != state
+}
+
+// writeSummaries writes the file if its content has changed. The caller must hold Log.files, which excludes a
+// truncation, a merge and a rename of the directory.
+func (l *Log) writeSummaries() (written bool, err error) {
+	state, due := l.summariesDue()
+	if !due || l.Failed() != nil {
+		return false, nil
+	}
+	file, err := l.sealedSummaries(state.end)
+	if err != nil {
+		return false, err
+	}
+	path := filepath.Join(l.Dir(), checkpoint.TxnSummaries)
+	data := file.Encode()
+	old, _ := vfs.ReadFile(l.fs, path, txnindex.SummaryFileSizeMax) // an unreadable file is replaced
+
+	l.summaries.Lock()
+	defer l.summaries.Unlock()
+	// Before this lock was taken, the log may have been closed, or a repair may have made the summaries wrong.
+	if l.Failed() != nil || l.txns.Version() != state.version {
+		return false, nil // StoreTxnSummaries tries again
+	}
+	if written = !bytes.Equal(old, data); written {
+		if err := writeSummaryFile(l.fs, path, data); err != nil {
+			return false, err
+		}
+		l.summaries.unsynced = true
+	}
+	l.summaries.stored = state
+	return written, nil
+}
+
+// sealedSummaries lists all sealed segments below an offset, with the summaries that they have.
 func (l *Log) sealedSummaries(end int64) (*txnindex.SummaryFile, error) {
 	l.mu.Lock()
 	v := l.txnViewLocked()
@@ -99,12 +175,10 @@ func (l *Log) sealedSummaries(end int64) (*txnindex.SummaryFile, error) {
 	l.mu.Unlock()
 	file := &txnindex.SummaryFile{TopicID: l.TopicID(), Partition: l.partition.Partition}
 	for i := range segment.Floor(v.Segments, end) {
-		if summaries[i] == nil {
-			continue
-		}
 		modified, err := v.Segments[i].ModTime()
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // retention has deleted it
+			// Another program has removed the file. The entry must stay, so that the next startup reports the loss.
+			modified, err = v.Segments[i].Created(), nil
 		}
 		if err != nil {
 			return nil, err
@@ -126,21 +200,27 @@ func segmentID(segments []*segment.Segment, i int, modified int64) txnindex.Segm
 	}
 }
 
+// writeSummaryFile overwrites the file in place. It does not empty the file first, because a crash in between would
+// leave no list.
 func writeSummaryFile(fsys vfs.FS, path string, data []byte) error {
-	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(data, 0)
+	if _, err = f.WriteAt(data, 0); err == nil {
+		err = f.Truncate(int64(len(data)))
+	}
 	return errors.Join(err, f.Close())
 }
 
-// removeTxnSummariesLocked removes the file when a truncation or a repair makes summaries wrong, because modification
-// times may be too coarse to show that. The caller must sync the directory.
+// removeTxnSummariesLocked removes the file before a truncation, a merge or a repair makes it wrong, because sizes and
+// modification times need not show that. The caller must sync the directory.
 func (l *Log) removeTxnSummariesLocked() error {
 	l.summaries.Lock()
 	defer l.summaries.Unlock()
 	l.summaries.stored = summaryState{}
+	l.summaries.syncedEnd = 0
+	l.listSealedLater()
 	err := l.fs.Remove(filepath.Join(l.dirLocked(), checkpoint.TxnSummaries))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -148,37 +228,44 @@ func (l *Log) removeTxnSummariesLocked() error {
 	return err
 }
 
-// recallTxnSummaries restores the summaries of the sealed segments that are unchanged. Only Open may call it.
-func (l *Log) recallTxnSummaries() {
-	v := l.txnViewLocked()
-	if len(v.Segments) == 1 { // only sealed segments have stored summaries
-		return
+// unlistReplaced prepares gregor-txn-summaries for the replacement of old. The caller must hold Log.files until that
+// has ended.
+func (l *Log) unlistReplaced(dir string, old []*segment.Segment) error {
+	if len(old) == 1 { // no base offset goes away, so the list stays true
+		l.summaries.Lock()
+		defer l.summaries.Unlock()
+		l.summaries.stored = summaryState{}
+		l.listSealedLater()
+		return nil
 	}
-	path := filepath.Join(l.dirLocked(), checkpoint.TxnSummaries)
-	data, err := vfs.ReadFile(l.fs, path, summaryFileSizeMax)
-	var file *txnindex.SummaryFile
+	l.mu.Lock()
+	err := l.removeTxnSummariesLocked()
+	l.mu.Unlock()
 	if err == nil {
-		file, err = txnindex.DecodeSummaryFile(data)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		l.logger.Info("ignoring unusable transaction summaries; the transaction indexes will be verified again",
-			"partition", l.partition,
-			"file", path,
-			"err", err)
+		err = l.fs.SyncDir(dir)
 	}
 	if err != nil {
+		return l.stepError("remove "+checkpoint.TxnSummaries, err)
+	}
+	return nil
+}
+
+// recallTxnSummaries restores the summaries of the sealed segments that are unchanged, and how far they were
+// synced. Only Open may call it.
+func (l *Log) recallTxnSummaries(sealed []txnindex.SealedSummary) {
+	if len(sealed) == 0 {
 		return
 	}
-	isOfOtherLog := file.TopicID != l.TopicID() || file.Partition != l.partition.Partition
-	if isOfOtherLog {
-		return
-	}
+	v := l.txnViewLocked()
 	summaries := make([]*txnindex.Summary, len(v.Segments))
-	for _, s := range file.Segments {
+	for _, s := range sealed {
 		i := segment.Floor(v.Segments[:len(v.Segments)-1], s.ID.Base)
 		// Kafka or an operator may have changed the segment. Created is the time that its file had when it was opened.
 		if i >= 0 && s.ID == segmentID(v.Segments, i, v.Segments[i].Created().UnixNano()) {
 			summaries[i] = s.Summary
+		}
+		if i >= 0 && s.ID == segmentID(v.Segments, i, s.ID.Modified) { // a copy may have lost the time
+			l.summaries.syncedEnd = s.ID.End
 		}
 	}
 	l.txns.Recall(v, summaries)

@@ -35,7 +35,8 @@ func (m *Manager) verifyTxnIndexes(ctx context.Context, logs []*commitlog.Log) {
 	}
 }
 
-// storeTxnSummaries stores what is known about the transactions of sealed segments, so that it survives a crash.
+// storeTxnSummaries stores what is known about the transactions of sealed segments, so that it survives a crash. It
+// also lists the segments of a log that could not do that itself, for example on a full disk.
 func (m *Manager) storeTxnSummaries(ctx context.Context, logs []*commitlog.Log) {
 	warned := false
 	for _, l := range logs {
@@ -48,7 +49,7 @@ func (m *Manager) storeTxnSummaries(ctx context.Context, logs []*commitlog.Log) 
 		}
 		reportedElsewhere := vfs.IsFull(err) || l.Failed() != nil
 		if !reportedElsewhere {
-			m.logger.Warn("cannot store transaction summaries; after a crash the transaction indexes will be verified again",
+			m.logger.Warn("cannot store the list of sealed segments; a startup after a crash may not notice a missing one",
 				"partition", l.Partition(),
 				"err", err)
 			warned = true

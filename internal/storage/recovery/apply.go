@@ -40,6 +40,7 @@ func Apply(f *Findings, p *Plan) (*Result, error) {
 		Producers:     f.producers,
 		Txns:          txnindex.New(f.recorded),
 		Losses:        f.lossFile,
+		Sealed:        f.sealed,
 		Snapshots:     producer.Snapshots{FS: o.FS, Dir: o.Dir, Offsets: f.snapshots.trusted},
 	}}
 	err := a.run(p)

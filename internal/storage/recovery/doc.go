@@ -61,8 +61,9 @@
 //     is smaller than at the last clean shutdown. Startup checks only the segments that it recovers. The others are
 //     checked when their index is opened or the gap is read. Such index files are left unchanged, so that every startup
 //     detects the loss again.
-//   - A .log file counts as missing if the log had it at the last clean shutdown, or if its index files exist and
-//     nothing shows that it was being deleted. An empty segment takes its place.
+//   - A .log file counts as missing if the log had it at the last clean shutdown, if gregor-txn-summaries lists it and
+//     the segment before it is unchanged (sealedlist.go), or if its index files exist and nothing shows that it was
+//     being deleted.
 //   - Two kinds of .log file get the suffix .aside, and are never read or deleted. One has no index and a first batch
 //     below the offset in its name, so it is a copy of another segment. The other is beyond the log end, has no batch,
 //     and is unknown to all sources.

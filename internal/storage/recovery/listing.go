@@ -134,6 +134,9 @@ func (l *listing) halfDeleted() int64 {
 	return first
 }
 
+// hasLeftovers reports whether any segment was being deleted or replaced.
+func (l *listing) hasLeftovers() bool { return len(l.deleted)+len(l.cleaned)+len(l.swaps) > 0 }
+
 // inTransition reports whether the segment at base was being deleted or replaced, which explains missing files.
 func (l *listing) inTransition(base int64) bool {
 	leftovers := slices.Concat(l.deleted, l.cleaned, l.swaps)

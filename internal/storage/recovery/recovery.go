@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -17,6 +18,7 @@ type Options struct {
 	FS        vfs.FS
 	Dir       string // created if it is missing
 	Partition topic.Partition
+	TopicID   uuid.UUID // from partition.metadata, or zero
 	Segment   segment.Config
 	Compact   bool // cleanup.policy includes compact
 	Durable   bool // flush.messages is 1, so no record after an unsynced byte was acknowledged or consumed
@@ -64,6 +66,7 @@ type Result struct {
 	Snapshots producer.Snapshots
 	Txns      *txnindex.Index
 	Losses    *LossFile
+	Sealed    []txnindex.SealedSummary // from gregor-txn-summaries; the segments may have changed since
 
 	BytesTruncated int64 // size of the torn tail
 	Created        bool  // the directory was missing; its name is not durable yet

@@ -51,6 +51,8 @@ type Findings struct {
 	lossFile     *LossFile
 	recorded     txnindex.Recorded
 	corruptFiles []corruptFile // of the three above
+
+	sealed []txnindex.SealedSummary // from gregor-txn-summaries
 }
 
 // A segmentInfo is what Scan found out about a segment. NewPlan uses only the plain fields.
@@ -169,7 +171,9 @@ func (s *scanner) run() error {
 	if !s.hints.badLogStart {
 		s.logStart = o.LogStart
 	}
-	steps := []func() error{s.readSmallFiles, s.openSegments, s.findMissing, s.findShortened, s.findSuperseded}
+	steps := []func() error{
+		s.readSmallFiles, s.readSealedList, s.openSegments, s.findMissing, s.findShortened, s.findSuperseded,
+	}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
@@ -290,8 +294,8 @@ func (s *scanner) enableQuarantine(n int) {
 func (s *scanner) inputs(found int64, intact bool) endOffsetInputs {
 	in := s.end
 	in.found = found
-	// The indexes of a later segment suggest that the log was longer, even if its last file ends with a whole batch.
-	followsBatches := func(f missingFile) bool { return f.indexed && f.base >= found }
+	// A trace of a later segment suggests that the log was longer, even if its last file ends with a whole batch.
+	followsBatches := func(f missingFile) bool { return (f.indexed || f.end > 0) && f.base >= found }
 	in.intact = intact && !slices.ContainsFunc(s.missing, followsBatches)
 	if latest, ok := s.epochs.Latest(); ok {
 		in.offsets[fromEpoch] = latest.StartOffset

@@ -16,8 +16,9 @@ import (
 // A missingFile is a .log file that existed once.
 type missingFile struct {
 	base    int64
-	certain bool // it existed at the clean shutdown, or another file has taken its name
-	indexed bool // both of its indexes exist; a single one could be a stray file
+	end     int64 // the next base offset according to the list of sealed segments, or 0
+	certain bool  // a list has it, or another file has taken its name
+	indexed bool  // both of its indexes exist; a single one could be a stray file
 }
 
 // findMissing finds the missing .log files and adds their offsets to the losses.
@@ -50,16 +51,20 @@ func (s *scanner) findMissing() error {
 		if leftByRoll {
 			s.end.offsets[fromSegment] = max(s.end.offsets[fromSegment], f.base)
 		}
+		s.end.offsets[fromSegment] = max(s.end.offsets[fromSegment], f.end)
 	}
 	return nil
 }
 
-// listMissing lists the segments that have indexes, or existed at the clean shutdown, but have no .log file. A crash
-// during compaction also leaves such indexes, but never for the last segment, which is not compacted.
+// listMissing lists the segments that have no .log file, although they have indexes, existed at the clean shutdown, or
+// are in the list of sealed segments.
 func (s *scanner) listMissing() {
 	o := s.options
+	dir := s.original
+	// A crash during compaction leaves indexes without a .log file too, but only together with the files of that
+	// compaction, and never for the last segment.
 	lastBase := int64(-1) // indexes up to this base offset do not show a missing segment
-	mayHaveCrashedInCompaction := !o.Clean && o.Compact
+	mayHaveCrashedInCompaction := !o.Clean && o.Compact && dir.hasLeftovers()
 	if n := len(s.segments); n > 0 && mayHaveCrashedInCompaction {
 		lastBase = s.segments[n-1].base
 	}
@@ -74,19 +79,28 @@ func (s *scanner) listMissing() {
 			bases = append(bases, base)
 		}
 	}
+	listedEnds := map[int64]int64{}
+	for _, id := range s.vanishedSegments() {
+		bases = append(bases, id.Base)
+		listedEnds[id.Base] = id.End
+	}
 	slices.Sort(bases)
 	for _, base := range slices.Compact(bases) {
-		_, certain := o.SizesAtShutdown[base]
-		dir := s.original
+		_, atShutdown := o.SizesAtShutdown[base]
+		end, listed := listedEnds[base]
 		// Leftover files normally explain why a .log file is gone. But the .deleted files of a segment that existed at
 		// the shutdown are those that compaction had replaced, and explain nothing.
-		existed := certain || o.Clean && dir.wasReplaced(base)
+		existed := atShutdown || (o.Clean || listed) && dir.wasReplaced(base)
 		leftoversAreUnrelated := existed && len(dir.swaps) == 0
 		if dir.inTransition(base) && !leftoversAreUnrelated {
 			continue
 		}
-		indexed := dir.has(base, segment.IndexFile) && dir.has(base, segment.TimeIndexFile)
-		s.missing = append(s.missing, missingFile{base: base, certain: certain, indexed: indexed})
+		s.missing = append(s.missing, missingFile{
+			base:    base,
+			end:     end,
+			certain: atShutdown || listed,
+			indexed: dir.has(base, segment.IndexFile) && dir.has(base, segment.TimeIndexFile),
+		})
 	}
 }
 

@@ -3,13 +3,18 @@ package txnindex
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
+	"path/filepath"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 	"github.com/gregor-kafka/gregor/internal/support/bytereader"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// A SummaryFile is the content of gregor-txn-summaries, which keeps the summaries of sealed segments across a crash.
+// A SummaryFile is the content of gregor-txn-summaries. It lists the sealed segments that are on disk, in ascending
+// order, and keeps their summaries across a crash.
 //
 //	"GTS1" | CRC-32C of all that follows | topic ID | partition, varint |
 //	for each segment: the fields of SegmentID, varints; summary
@@ -22,7 +27,7 @@ type SummaryFile struct {
 // A SealedSummary is the summary of a sealed segment.
 type SealedSummary struct {
 	ID      SegmentID
-	Summary *Summary
+	Summary *Summary // nil if the transaction index is not verified
 }
 
 // A SegmentID identifies the content of a sealed .log file. It changes when Kafka or a release that does not know the
@@ -36,6 +41,9 @@ type SegmentID struct {
 const (
 	summaryMagic  = "GTS1"
 	summaryHeader = len(summaryMagic) + 4
+
+	// SummaryFileSizeMax limits the size of a gregor-txn-summaries that is read.
+	SummaryFileSizeMax = 256 << 20
 )
 
 var errBadSummaryFile = errors.New("wrong checksum or format")
@@ -67,6 +75,21 @@ func DecodeSummaryFile(b []byte) (*SummaryFile, error) {
 	}
 	if d.Failed() {
 		return nil, errBadSummaryFile
+	}
+	return f, nil
+}
+
+// ReadSummaryFile reads gregor-txn-summaries in a partition directory. The error for a file that cannot be decoded is
+// checkpoint.ErrCorrupt.
+func ReadSummaryFile(fsys vfs.FS, dir string) (*SummaryFile, error) {
+	path := filepath.Join(dir, checkpoint.TxnSummaries)
+	data, err := vfs.ReadFile(fsys, path, SummaryFileSizeMax)
+	if err != nil && !errors.Is(err, vfs.ErrTooLong) {
+		return nil, err
+	}
+	f, err := DecodeSummaryFile(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w: %w", path, checkpoint.ErrCorrupt, err)
 	}
 	return f, nil
 }
