@@ -95,7 +95,11 @@ func TestCheckRules(t *testing.T) {
 		x.Offsets(checkpoint.CleanerOffsets, 0)
 		x.Put("../"+checkpoint.CleanerOffsets, []byte("0\n0\n"))
 	}, "00000000000000000040.log", "offsets 20-39 are missing")
-	f("log missing", func(x *fixture) { x.Remove(offlinetest.Log0) }, offlinetest.Index0, ".log file is missing", offlinetest.Times0, offlinetest.Log20)
+	f("log missing", func(x *fixture) { x.Remove(offlinetest.Log0) }, offlinetest.Log20, "offsets 0-19 are missing")
+	f("empty log missing", func(x *fixture) {
+		x.Put(segment.Name(40, segment.IndexFile, ""), nil)
+		x.Put(segment.Name(40, segment.TimeIndexFile, ""), nil)
+	}, log40, "the segment file is missing")
 	f("segments overlap", func(x *fixture) {
 		x.Segment(10, 30, 0)
 	}, "00000000000000000010.log", "begins below 20", offlinetest.Log20, offlinetest.Log0)
@@ -113,10 +117,15 @@ func TestCheckRules(t *testing.T) {
 	f("topic id", file("partition.metadata", func([]byte) []byte { return []byte("version: 0") }), "partition.metadata", "topic")
 	f("no topic id", func(x *fixture) { x.Remove("partition.metadata") }, "partition.metadata", "stray")
 	f("recovery point", func(x *fixture) { x.Offsets(checkpoint.RecoveryPoints, 41) }, "../recovery-point-offset-checkpoint", "is 41", offlinetest.Log20)
-	f("flushed records gone", func(x *fixture) {
+	f("recovery point after a crash", func(x *fixture) {
 		x.Offsets(checkpoint.RecoveryPoints, 41)
 		x.Remove("../.kafka_cleanshutdown")
-	}, "../recovery-point-offset-checkpoint", "flushed records are lost")
+	}, "../recovery-point-offset-checkpoint", "is 41")
+	f("flushed records gone", func(x *fixture) {
+		x.Offsets(checkpoint.RecoveryPoints, 41)
+		x.Offsets(checkpoint.HighWatermarks, 41)
+		x.Remove("../.kafka_cleanshutdown")
+	}, offlinetest.Log20, "offsets 40-40 are missing")
 	f("high watermark", func(x *fixture) { x.Offsets(checkpoint.HighWatermarks, 41) }, "../replication-offset-checkpoint", "is 41")
 	f("log start", func(x *fixture) { x.Offsets(checkpoint.LogStartOffsets, 41) }, "../log-start-offset-checkpoint", "is 41")
 	f("checkpoint", func(x *fixture) { x.Put("../replication-offset-checkpoint", []byte("0\n1\norders zero 3\n")) }, "../replication-offset-checkpoint", "")

@@ -67,7 +67,8 @@ func TestCheckLogDirectory(t *testing.T) {
 		x.Change(offlinetest.Log20, func(b []byte) []byte { b[len(b)-85+5] = 1; return b })
 		x.Put("00000000000000000020.index", nil)
 		x.Remove("../.kafka_cleanshutdown")
-	}, "damage: /data/orders-0/00000000000000000020.timeindex (offset 39): corrupt index entry for offset 39: no batch has that offset")
+	}, "damage: /data/orders-0/00000000000000000020.log: byte 765 (offset 38): batch has corrupt offsets: it starts at 65574",
+		"damage: /data/orders-0/00000000000000000020.timeindex (offset 39): corrupt index entry for offset 39: no batch has that offset")
 	f("a log doubled", func(x *fixture) { x.Change(offlinetest.Log20, func(b []byte) []byte { return append(b, b...) }) }, slices.Repeat([]string{"00000000000000000020.log: byte"}, 10)...)
 	f("ZooKeeper", meta("version=0\nbroker.id=1\n"), "note: /data/meta.properties: written by a broker in ZooKeeper mode")
 	f("recovery points empty", func(x *fixture) { x.Put("../recovery-point-offset-checkpoint", nil) },
@@ -88,7 +89,7 @@ func TestCheckLogDirectory(t *testing.T) {
 		for _, kind := range []segment.Kind{segment.LogFile, segment.IndexFile, segment.TimeIndexFile} {
 			x.Remove(segment.Name(0, kind, ""))
 		}
-	}, "damage: /data/orders-0/00000000000000000020.log (offset 0): the log starts at offset 20, but its leader epochs start at 0")
+	}, "damage: /data/orders-0/00000000000000000020.log (offset 0): offsets 0-19 are missing")
 	f("index files of a new segment", func(x *fixture) {
 		x.Segment(40, 44, 3)
 		x.Remove("00000000000000000040.index")
@@ -107,11 +108,9 @@ func TestCheckLogDirectory(t *testing.T) {
 		}
 	}
 	const torn = "/data/orders-0/00000000000000000020.log: byte 765 (offset 38): batch of 85 bytes is truncated"
-	const missing = "damage: /data/replication-offset-checkpoint (offset 38): the high watermark of orders-0 is 40, but its log ends at 38; " +
-		"the committed records at offsets 38-39 are missing"
-	f("torn below the high watermark", tornWithRecoveryPoint(20), "note: "+torn, missing)
-	f("torn below the recovery point", tornWithRecoveryPoint(40), "damage: "+torn,
-		"note: /data/recovery-point-offset-checkpoint", missing)
+	const missing = "damage: /data/orders-0/00000000000000000020.log (offset 38): offsets 38-39 are missing"
+	f("torn below the high watermark", tornWithRecoveryPoint(20), missing, "note: "+torn)
+	f("torn below the recovery point", tornWithRecoveryPoint(40), missing, "damage: "+torn)
 	f("a segment that no broker created, past the end", func(x *fixture) {
 		x.Put("00000000000000000050.log", nil)
 		x.Put("../cleaner-offset-checkpoint", []byte("0\n0\n"))

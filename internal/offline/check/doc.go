@@ -8,8 +8,9 @@
 //
 //   - Batches: framing, checksums and records. After a corrupt batch the check resumes at the next valid one, so
 //     one fault does not hide later ones.
-//   - Offsets: they increase, fit their segment, and have no gaps unless the log is compacted. Segments do not
-//     overlap.
+//   - Offsets: they increase and fit their segment. Segments do not overlap.
+//   - Missing offsets: the broker's own recovery finds them, on an overlay that keeps its changes away from the disk
+//     (missing.go). Losses that gregor has already recorded are reported once, as known data loss.
 //   - Indexes: each entry points at the right batch, and each aborted transaction is indexed.
 //   - Leader epochs: each batch has the epoch that leader-epoch-checkpoint assigns to its offset.
 //   - Producer snapshots: they match a replay of the preceding batches, allowing for producers that have expired
@@ -17,7 +18,6 @@
 //   - KRaft snapshots, checkpoints, meta.properties and partition.metadata: each is well-formed and agrees with the
 //     log's offsets and with the topics in the metadata log.
 //   - The log directories of one broker agree with each other.
-//   - Losses that gregor has already recorded are reported once, as known data loss.
 //   - Tiered partitions: __remote_log_metadata lists remote segments for the offsets below the first local segment.
 //
 // Bucket runs the checks of a segment on the objects in tiered storage; it implements `gregor tier check`.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -28,7 +29,7 @@ type logDir struct {
 	kraft     bool
 	offsets   map[string]map[topic.Partition]int64 // by checkpoint file name
 	empty     []string                             // names of zero-length checkpoint files
-	sizes     map[topic.Partition]map[int64]int64  // .log file sizes, if gregor last shut down cleanly
+	startup   *startup.Dir
 	topics    topics
 }
 
@@ -79,6 +80,9 @@ func (c *checkRun) readLogDir(ctx context.Context, dir string, d *dirCheck) (*lo
 	if err := s.correctOffsets(c, found); err != nil {
 		return nil, err
 	}
+	if s.startup, err = startup.Read(c.o.FS, dir); err != nil {
+		return nil, err
+	}
 	s.isDir = s.isDir || len(s.offsets) > 0
 	if s.isDir {
 		s.report(d, found)
@@ -86,7 +90,7 @@ func (c *checkRun) readLogDir(ctx context.Context, dir string, d *dirCheck) (*lo
 	return s, nil
 }
 
-// readCleanState reads gregor-clean-state. The file only speeds up startup, so its corruption is just a note.
+// readCleanState reads gregor-clean-state. A broker can start without it, so its corruption is just a note.
 func (s *logDir) readCleanState(c *checkRun, path string, found *collector) error {
 	data, err := files.Read(c.o.FS, path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 { // it is empty from a startup until a clean shutdown
@@ -97,10 +101,6 @@ func (s *logDir) readCleanState(c *checkRun, path string, found *collector) erro
 	}
 	if !files.ValidCleanState(data) {
 		found.note(path, -1, -1, "corrupt; gregor ignores the file, so the next startup is slower but no data is lost")
-		return nil
-	}
-	if marker, err := c.o.FS.Stat(filepath.Join(s.dir, checkpoint.CleanShutdown)); err == nil {
-		s.sizes = files.LogSizes(data, marker.ModTime())
 	}
 	return nil
 }
@@ -159,7 +159,13 @@ func (s *logDir) fillContext(partitions []*partition) {
 			recoveryPoint: get(checkpoint.RecoveryPoints, name), highWatermark: get(checkpoint.HighWatermarks, name),
 			logStart: get(checkpoint.LogStartOffsets, name), cleaned: get(checkpoint.CleanerOffsets, name),
 			hasLogDir: s.isDir, clean: s.clean, listed: s.lists(name), kraft: s.kraft, topicID: s.topics.ids[name.Topic], compacted: s.topics.compact[name.Topic],
-			sizes: s.sizes[name], tiered: s.topics.isTiered(name.Topic, get(checkpoint.LogStartOffsets, name)),
+			tiered: s.topics.isTiered(name.Topic, get(checkpoint.LogStartOffsets, name)), startup: p.startup,
+		}
+		if s.isDir || s.clean {
+			p.startup = s.startup
+		}
+		if image := s.topics.image; image != nil {
+			p.configs, p.assignment = image.TopicConfigs(name.Topic), image.Partition(name)
 		}
 		switch {
 		case name.Topic == topic.ClusterMetadata:

@@ -9,14 +9,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// knownLosses holds the losses that gregor has recorded for a partition: offsets whose records are lost, and
-// transactions whose marker is lost.
+// knownLosses holds the transactions of a partition whose marker gregor has recorded as lost.
 type knownLosses struct {
-	listed  []checkpoint.Loss // gregor-losses
-	left    []checkpoint.Loss // the synced offsets among them for which no batch was found
-	gaps    []checkpoint.Loss // the same for the offsets that recovery has taken for unsynced
-	skipped []checkpoint.Loss // the same for the gaps after which a leader has continued
-	txns    []checkpoint.LostTransaction
+	txns []checkpoint.LostTransaction
 
 	remoteEnd int64 // the offset after a remote segment, or 0 for a local log
 }
@@ -31,8 +26,9 @@ func (p *partition) loadLosses() error {
 	}{
 		{checkpoint.Losses, func(path string) error {
 			t, err := checkpoint.ReadLossTable(p.fs, path)
-			k.listed, k.left = t.All(), t.Lost
-			k.gaps, k.skipped = t.Unsynced, t.Skipped
+			if len(t.Lost) > 0 {
+				p.txns.lost, p.producers.lost = true, true
+			}
 			return err
 		}},
 		{checkpoint.TransactionsFile, func(path string) (err error) {
@@ -48,21 +44,7 @@ func (p *partition) loadLosses() error {
 			return err
 		}
 	}
-	if len(k.left) > 0 {
-		p.txns.lost, p.producers.lost = true, true
-	}
 	return nil
-}
-
-// batch removes the offsets of a valid batch from the losses.
-func (k *knownLosses) batch(in batchInfo) {
-	if len(k.listed) == 0 {
-		return
-	}
-	found := checkpoint.Loss{First: in.first, End: in.last + 1}
-	k.left = checkpoint.Without(k.left, found)
-	k.gaps = checkpoint.Without(k.gaps, found)
-	k.skipped = checkpoint.Without(k.skipped, found)
 }
 
 // marker removes a transaction from the lost ones because its marker exists.
@@ -81,38 +63,13 @@ func (k *knownLosses) isRecordedAbort(a segment.AbortedTxn) bool {
 	})
 }
 
-// unexplained returns the parts of a gap that are not recorded as lost.
-func (k *knownLosses) unexplained(g gap) (parts []gap) {
-	left := []checkpoint.Loss{{First: g.from, End: g.to}}
-	for _, l := range k.listed {
-		left = checkpoint.Without(left, l)
-	}
-	for _, l := range left {
-		part := g
-		part.from, part.to = l.First, l.End
-		parts = append(parts, part)
-	}
-	return parts
-}
-
-// reportLosses reports the recorded losses that are at or above the log start offset.
-func (p *partition) reportLosses() {
+// reportLostMarkers reports the recorded transactions whose marker is lost, unless they have been deleted.
+func (p *partition) reportLostMarkers() {
 	start := p.logStart
 	if len(p.logs) > 0 {
 		start = max(start, p.logs[0])
 	}
-	path := filepath.Join(p.dir, checkpoint.Losses)
-	for _, l := range slices.Concat(p.losses.left, p.losses.gaps) {
-		if first := max(l.First, start); first < l.End {
-			p.damage(path, -1, first, "known data loss: the records at offsets %d-%d are lost", first, l.End-1)
-		}
-	}
-	for _, l := range p.losses.skipped {
-		if first := max(l.First, start); first < l.End {
-			p.note(path, -1, first, "the records at offsets %d-%d were lost in a crash, and the log has continued after them", first, l.End-1)
-		}
-	}
-	path = filepath.Join(p.dir, checkpoint.TransactionsFile)
+	path := filepath.Join(p.dir, checkpoint.TransactionsFile)
 	for _, t := range p.losses.txns {
 		switch {
 		case t.EndOffset <= start:

@@ -51,7 +51,8 @@ func TestCheckKnownLosses(t *testing.T) {
 		x.Lost(checkpoint.Loss{First: 20, End: 40})
 		x.Put("../"+checkpoint.LogStartOffsets, []byte("0\n1\norders 0 30\n"))
 		x.Put(checkpoint.LeaderEpochs, []byte("0\n1\n3 30\n"))
-	}, losses+" (offset 30): known data loss: the records at offsets 30-39 are lost")
+	}, "note: /data/orders-0/00000000000000000040.log: byte 0 (offset 20): offsets 20-29 are missing before this batch, but",
+		losses+" (offset 30): known data loss: the records at offsets 30-39 are lost")
 	f("brought back", func(x *fixture) { x.Lost(checkpoint.Loss{First: 20, End: 40}) })
 	f("losses overlap", func(x *fixture) { x.Put(checkpoint.Losses, []byte("0\n2\n0 5\n4 9\n")) }, losses+": line 4")
 	f("losses are cut", func(x *fixture) { x.Put(checkpoint.Losses, []byte("0\n1\n0 5")) }, losses+": line 3: the line is cut off")

@@ -2,9 +2,8 @@ package check
 
 import (
 	"fmt"
-	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 )
 
 // gapsMax limits the number of offset gaps that are remembered. They are reported only if the log turns out not to be
@@ -36,10 +35,7 @@ type gap struct {
 	path     string
 	position int64
 	from, to int64
-	segment  bool
 }
-
-func (w *offsetWalk) lastBatch() (path string, position int64) { return w.prev.path, w.prev.position }
 
 // segment checks the base offset of the next segment.
 func (w *offsetWalk) segment(s *segmentCheck) {
@@ -55,7 +51,7 @@ func (w *offsetWalk) segment(s *segmentCheck) {
 		}
 	case s.base > w.expected:
 		s.afterGap = true
-		w.skip(s, gap{s.path, 0, w.expected, s.base, true})
+		w.skip(s, gap{s.path, 0, w.expected, s.base})
 		w.expected = s.base
 		w.lost = false
 	}
@@ -92,7 +88,7 @@ func (w *offsetWalk) batch(s *segmentCheck, position int64, in batchInfo) (belon
 		w.overlap(s, now, length)
 	default:
 		if in.first > w.expected {
-			w.skip(s, gap{s.path, position, w.expected, in.first, false})
+			w.skip(s, gap{s.path, position, w.expected, in.first})
 		}
 		w.expected = in.last + 1
 	}
@@ -123,49 +119,22 @@ func (w *offsetWalk) overlap(s *segmentCheck, now batchLocation, length int64) {
 	}
 }
 
-// reportGaps reports the offset gaps of a log that is not compacted.
-func (p *partition) reportGaps() {
+// noteGaps mentions the offsets between two batches of a log that is not compacted, unless the survey has them.
+func (p *partition) noteGaps(s *recovery.Survey) {
 	if p.compacted {
 		return
 	}
-	for _, g := range p.offsets.gaps {
-		p.reportGap(g)
-	}
-}
-
-// reportGap reports the parts of a gap that are not recorded as lost.
-func (p *partition) reportGap(hole gap) {
-	for _, g := range p.losses.unexplained(hole) {
-		if g.to <= p.logStart {
-			p.note(g.path, g.position, g.from, "offsets %d-%d are missing before this batch, but they are below the log start offset", g.from, g.to-1)
-			continue
-		}
-		if g.segment && p.inLogDir() && !p.inactive {
-			p.damage(g.path, g.position, g.from, "offsets %d-%d are missing before this segment; a segment file may have been deleted or truncated", g.from, g.to-1)
-			continue
-		}
-		if p.contradictsLastBatch(g) {
-			p.damage(g.path, g.position, g.from, "batch has corrupt offsets: it starts at %d, but the previous batch and the checkpoints put it at %d", g.to, g.from)
-			continue
-		}
-		p.note(g.path, g.position, g.from, "offsets %d-%d are missing before this batch; compaction or a truncation may have removed them",
-			g.from, g.to-1)
-	}
-}
-
-// contradictsLastBatch reports whether a gap precedes the last batch, and a checkpoint has the log end without that gap.
-func (p *partition) contradictsLastBatch(g gap) bool {
 	last := p.offsets.prev
-	if g.path != last.path || g.position != last.position {
-		return false
+	for _, g := range p.offsets.gaps {
+		if s.WrongOffset && g.path == last.path && g.position == last.position {
+			continue // reportMissing has reported the batch
+		}
+		for _, l := range s.Without(g.from, g.to) {
+			why := "; compaction or a truncation may have removed them"
+			if l.End <= p.logStart {
+				why = ", but they are below the log start offset"
+			}
+			p.note(g.path, g.position, l.First, "offsets %d-%d are missing before this batch%s", l.First, l.End-1, why)
+		}
 	}
-	endWithoutGap := p.offsets.expected - (g.to - g.from)
-	checkpoints := []int64{p.recoveryPoint, p.highWatermark}
-	return slices.Contains(checkpoints, endWithoutGap) && !slices.Contains(checkpoints, p.offsets.expected)
-}
-
-// inLogDir reports whether the partition's parent has a cleaner checkpoint, which shows whether the log was compacted.
-func (p *partition) inLogDir() bool {
-	_, err := p.fs.Stat(p.dir + "/../" + checkpoint.CleanerOffsets)
-	return err == nil
 }

@@ -10,8 +10,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -65,7 +68,9 @@ type dirContext struct {
 	tiered    bool      // records below the first segment may be in tiered storage
 	inactive  bool      // a -delete, -stray or -future directory
 
-	sizes map[int64]int64 // .log file sizes at gregor's last clean shutdown, by base offset
+	startup    *startup.Dir        // from which a broker would load the log
+	configs    map[string]string   // of the topic; nil if unknown
+	assignment *metadata.Partition // nil if unknown
 
 	leaderEpoch           int32 // from the metadata log
 	coordinatorPartitions int32 // partition count if it is a coordinator's topic, otherwise 0
@@ -73,7 +78,11 @@ type dirContext struct {
 }
 
 func unknownDir() dirContext {
-	return dirContext{recoveryPoint: unknown, highWatermark: unknown, logStart: unknown, cleaned: unknown, leaderEpoch: unknown, nodeID: unknown}
+	return dirContext{
+		recoveryPoint: unknown, highWatermark: unknown, logStart: unknown, cleaned: unknown,
+		leaderEpoch: unknown, nodeID: unknown,
+		startup: &startup.Dir{Clean: true}, // nothing shows a crash that would explain missing records
+	}
 }
 
 func newPartition(fsys vfs.FS, dir string, c *collector) *partition {
@@ -151,13 +160,18 @@ func (p *partition) check(ctx context.Context) error {
 	if p.padded > 0 {
 		p.note(p.dir, -1, -1, "%d index files end in zeros: they keep their preallocated size after an unclean shutdown, and always in the metadata log of Kafka 4", p.padded)
 	}
-	p.orphans()
-	p.reportGaps()
-	p.reportLosses()
+	survey, err := p.survey(ctx)
+	if err != nil {
+		return err
+	}
+	p.reportMissing(survey)
+	p.noteOrphans(survey)
+	p.noteGaps(survey)
+	p.reportLostMarkers()
 	epochsErr := p.checkEpochs()
 	p.producers.finish(p)
 	p.checkStart()
-	p.checkEnds()
+	p.checkEnds(max(p.end(), survey.End))
 	if err := errors.Join(epochsErr, p.checkSnapshots(ctx)); err != nil {
 		return err
 	}
@@ -170,20 +184,13 @@ func (p *partition) appeared(path string) bool {
 	return err == nil
 }
 
-// orphans reports index files without a .log file.
-func (p *partition) orphans() {
+// noteOrphans mentions the index files without a .log file that are no sign of a missing segment.
+func (p *partition) noteOrphans(s *recovery.Survey) {
 	for name, kind := range p.kinds {
-		switch kind {
-		case files.OffsetIndexFile, files.TimeIndexFile, files.TxnIndexFile:
-			_, base := files.Classify(name)
-			_, deleted := p.kinds[segment.Name(base, segment.LogFile, segment.DeletedSuffix)]
-			switch {
-			case slices.Contains(p.logs, base):
-			case deleted:
-				p.note(filepath.Join(p.dir, name), -1, base, "index of a segment whose deletion was interrupted; the next startup removes it")
-			default:
-				p.damage(filepath.Join(p.dir, name), -1, base, "index without a segment: its .log file is missing")
-			}
+		_, base := files.Classify(name)
+		isIndex := kind == files.OffsetIndexFile || kind == files.TimeIndexFile || kind == files.TxnIndexFile
+		if isIndex && !slices.Contains(p.logs, base) && !slices.Contains(s.MissingFiles, base) {
+			p.note(filepath.Join(p.dir, name), -1, base, "index of no segment of the log; the next startup removes it")
 		}
 	}
 }
@@ -196,63 +203,53 @@ func (p *partition) end() int64 {
 	return p.offsets.expected
 }
 
-// checkStart checks that the first leader epoch does not begin below the log start offset. The broker advances both
-// together, so they must agree after a clean shutdown. reportEarly covers the opposite case. A tiered log keeps
-// the epochs of its remote records; see checkTiered.
+// checkStart checks that the first leader epoch does not begin below the checkpointed log start offset. The broker
+// advances both together, so they must agree after a clean shutdown. reportEarly covers the opposite case. A tiered log
+// keeps the epochs of its remote records; see checkTiered.
 func (p *partition) checkStart() {
 	if !p.clean || p.tiered || len(p.epochs.entries) == 0 || len(p.logs) == 0 {
 		return
 	}
-	start := max(p.logStart, p.logs[0])
-	if first := p.epochs.entries[0]; first.StartOffset < start && start <= p.end() {
-		p.damage(p.path(p.logs[0], segment.LogFile), -1, first.StartOffset, "the log starts at offset %d, but its leader epochs start at %d; the records in between are missing, or %s is corrupt",
-			start, first.StartOffset, checkpoint.LeaderEpochs)
+	if first := p.epochs.entries[0].StartOffset; first < p.logStart && p.logStart <= p.end() {
+		p.damage(p.path(p.logs[0], segment.LogFile), -1, first,
+			"the log starts at offset %d, but its leader epochs start at %d; %s or %s is corrupt",
+			p.logStart, first, checkpoint.LogStartOffsets, checkpoint.LeaderEpochs)
 	}
 }
 
-// checkEnds compares the log end offset with the checkpoints of the log directory.
-func (p *partition) checkEnds() {
+// checkEnds reports the checkpoints of the log directory that disagree with the log end offset. end includes the
+// offsets that are missing at the end of the log.
+func (p *partition) checkEnds(end int64) {
 	if p.offsets.inconsistent { // already reported
 		return
 	}
-	end := p.end()
-	parent := filepath.Dir(p.dir)
-	file := func(name string) string { return filepath.Join(parent, name) }
-	severity := Damage
-	if p.torn { // a consequence of the invalid tail, which was already reported
-		severity = Note
-	}
-	if p.clean && p.recoveryPoint != unknown && p.recoveryPoint != end {
-		p.add(Finding{file(checkpoint.RecoveryPoints), -1, end, severity, "the recovery point of " + p.name.String() +
-			" after a clean shutdown is " + itoa(p.recoveryPoint) + ", but its log ends at " + itoa(end)})
-		if log, position := p.offsets.lastBatch(); log != "" {
-			p.add(Finding{log, position, end, severity, "the log ends at " + itoa(end) +
-				", but the recovery point of the clean shutdown is " + itoa(p.recoveryPoint)})
+	file := func(name string) string { return filepath.Join(filepath.Dir(p.dir), name) }
+	for _, c := range []struct {
+		name, what string
+		offset     int64
+	}{
+		{checkpoint.RecoveryPoints, "recovery point", p.recoveryPoint},
+		{checkpoint.HighWatermarks, "high watermark", p.highWatermark},
+		{checkpoint.LogStartOffsets, "log start offset", p.logStart},
+	} {
+		mustBeListed := p.listed && end > 0 && c.name != checkpoint.LogStartOffsets
+		mustEqualEnd := p.clean && c.name == checkpoint.RecoveryPoints
+		switch {
+		case c.offset == unknown && mustBeListed:
+			p.note(file(c.name), -1, end, "%v is missing from the checkpoint, although its log ends at %d", p.name, end)
+		case c.offset == unknown:
+		case c.offset > end || mustEqualEnd && c.offset < end:
+			p.damage(file(c.name), -1, end, "the %s of %v is %d, but its log ends at %d", c.what, p.name, c.offset, end)
+			// No checksum covers the base offset of the last batch, so that may be the wrong value.
+			if last := p.offsets.prev; mustEqualEnd && last.path != "" {
+				p.damage(last.path, last.position, end,
+					"the log ends at %d, but the recovery point of the clean shutdown is %d", end, c.offset)
+			}
 		}
-	} else if p.listed && p.recoveryPoint == unknown && end > 0 {
-		p.note(file(checkpoint.RecoveryPoints), -1, end, "%v is missing from the checkpoint, although its log ends at %d", p.name, end)
-	} else if p.recoveryPoint > end {
-		p.add(Finding{file(checkpoint.RecoveryPoints), -1, end, severity, "the recovery point of " + p.name.String() + " is " +
-			itoa(p.recoveryPoint) + ", but its log ends at " + itoa(end) + "; flushed records are lost"})
-	}
-	if p.listed && p.highWatermark == unknown && end > 0 {
-		p.note(file(checkpoint.HighWatermarks), -1, end, "%v is missing from the checkpoint, although its log ends at %d", p.name, end)
-	}
-	if p.highWatermark > end {
-		found := Finding{file(checkpoint.HighWatermarks), -1, end, severity, "the high watermark of " + p.name.String() + " is " +
-			itoa(p.highWatermark) + ", but its log ends at " + itoa(end)}
-		if !p.clean { // the recovery point may be old, so nothing else need have reported these offsets
-			found.Severity = Damage
-			found.Message += "; the committed records at offsets " + itoa(end) + "-" + itoa(p.highWatermark-1) + " are missing"
-		}
-		p.add(found)
-	}
-	if p.logStart > end {
-		p.add(Finding{file(checkpoint.LogStartOffsets), -1, end, severity, "the log start offset of " + p.name.String() + " is " +
-			itoa(p.logStart) + ", but its log ends at " + itoa(end)})
 	}
 	if p.cleaned > end {
-		p.note(file(checkpoint.CleanerOffsets), -1, end, "the first dirty offset of %v is %d, but its log ends at %d; the cleaner resets it", p.name, p.cleaned, end)
+		p.note(file(checkpoint.CleanerOffsets), -1, end,
+			"the first dirty offset of %v is %d, but its log ends at %d; the cleaner resets it", p.name, p.cleaned, end)
 	}
 }
 

@@ -132,7 +132,7 @@ func (p *partition) checkRemote(ctx context.Context, view *files.Remote, seg *re
 	case w.expected > seg.End+1:
 		p.damage(view.Log, w.prev.position, w.prev.first, "batch ends at offset %d, but the segment's metadata says that it ends at %d", w.prev.last, seg.End)
 	case w.expected <= seg.End:
-		w.gap(gap{view.Log, seg.Size, w.expected, seg.End + 1, false})
+		w.gap(gap{view.Log, seg.Size, w.expected, seg.End + 1})
 	}
 	if gaps := p.offsets.gaps; len(gaps) > 0 && !p.holed {
 		p.note(view.Log, gaps[0].position, gaps[0].from, "offsets %d-%d have no batch; compaction may have removed them before the topic was tiered", gaps[0].from, gaps[0].to-1)

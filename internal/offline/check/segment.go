@@ -63,9 +63,6 @@ func (p *partition) walkSegment(ctx context.Context, base int64, active bool) (e
 		scan.CheckRecords()
 	}
 	s := &segmentCheck{partition: p, scan: scan, path: path, base: base, size: scan.Size(), active: active}
-	if had := p.sizes[base]; s.size < had {
-		p.damage(path, s.size, -1, "truncated: the file has %d bytes, but had %d at gregor's last clean shutdown", s.size, had)
-	}
 	p.loadIndexes(s)
 	p.offsets.segment(s)
 	for {
@@ -182,7 +179,6 @@ func (s *segmentCheck) good(sp files.Span) {
 		s.holes = append(s.holes, hole{sp.Position, sp.End})
 		return
 	}
-	s.losses.batch(in)
 	s.checkOffsetEntries(sp.Position, b, in)
 	s.checkTimeEntries(b, in)
 	s.epochs.batch(s, sp.Position, b)

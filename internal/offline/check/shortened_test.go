@@ -27,7 +27,7 @@ func TestShortened(t *testing.T) {
 		}
 	}
 	const dir = "/data/orders-0"
-	const shorter, damaged = "byte 0: truncated: the file has 0 bytes, but had ", "gregor-clean-state: corrupt"
+	const shorter, damaged = "0.log has 0 bytes but had ", "gregor-clean-state: corrupt"
 	f := func(name string, change func(mem *vfs.Mem, state []byte), want string) {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -17,15 +18,15 @@ func (d *logDir) writeCheckpoints(g *guard, out *Report) error {
 	if err := d.writeOwnLogStarts(g, out); err != nil {
 		return err
 	}
-	truncated := exists(g, d.file(checkpoint.Truncations))
-	for _, name := range checkpointNames {
-		path := d.file(name)
+	truncated := exists(g, d.File(checkpoint.Truncations))
+	for _, name := range startup.Checkpoints {
+		path := d.File(name)
 		entries, stale := d.entriesFor(name)
 		reason := "it does not match the logs"
 		if i := slices.IndexFunc(d.findings.corruptFiles(), func(f check.Finding) bool { return f.File == path }); i >= 0 {
 			stale, reason = true, d.findings.corruptFiles()[i].Message
 		}
-		if name == checkpoint.HighWatermarks && !stale && !exists(g, path) && exists(g, d.file(checkpoint.RecoveryPoints)) {
+		if name == checkpoint.HighWatermarks && !stale && !exists(g, path) && exists(g, d.File(checkpoint.RecoveryPoints)) {
 			stale, reason = true, "it is missing, and brokers write it together with the recovery points"
 		}
 		if !stale && !(truncated && name != checkpoint.CleanerOffsets) {
@@ -45,14 +46,14 @@ func (d *logDir) writeCheckpoints(g *guard, out *Report) error {
 }
 
 func (d *logDir) remove(g *guard, name string) error {
-	return errors.Join(readFailure(g.Remove(d.file(name))), g.SyncDir(d.path))
+	return errors.Join(readFailure(g.Remove(d.File(name))), g.SyncDir(d.Path))
 }
 
 // entriesFor returns the correct entries of a checkpoint, and whether the file is wrong without them. The entries of a
 // partition without a directory stay, because nothing else shows how long its log was.
-func (d *logDir) entriesFor(name string) (entries offsetTable, stale bool) {
-	entries = offsetTable{}
-	maps.Copy(entries, d.effective[name])
+func (d *logDir) entriesFor(name string) (entries startup.Offsets, stale bool) {
+	entries = startup.Offsets{}
+	maps.Copy(entries, d.Effective[name])
 	maps.DeleteFunc(entries, func(_ topic.Partition, offset int64) bool { return offset < 0 })
 	for _, other := range d.node {
 		for _, p := range other.partitions {
@@ -65,7 +66,7 @@ func (d *logDir) entriesFor(name string) (entries offsetTable, stale bool) {
 		if !p.result.loaded {
 			continue
 		}
-		stored, isStored := d.stored[name][p.Partition]
+		stored, isStored := d.Stored[name][p.Partition]
 		offset, listed := p.entryFor(name, entries)
 		if listed {
 			entries[p.Partition] = offset
@@ -83,17 +84,17 @@ func (d *logDir) entriesFor(name string) (entries offsetTable, stale bool) {
 }
 
 // entryFor returns the partition's entry in a checkpoint, given the entries before the repair.
-func (p *partition) entryFor(name string, old offsetTable) (offset int64, listed bool) {
+func (p *partition) entryFor(name string, old startup.Offsets) (offset int64, listed bool) {
 	r := &p.result
 	offset, listed = old[p.Partition]
 	switch {
 	case name == checkpoint.LogStartOffsets:
 		return r.start.Offset, r.startListed
-	case name == checkpoint.RecoveryPoints && (p.dir.clean || len(r.Steps) > 0):
+	case name == checkpoint.RecoveryPoints && (p.dir.Clean || len(r.Steps) > 0):
 		return r.end, true
 	case name == checkpoint.RecoveryPoints && offset > r.end:
 		return r.recoveryPoint, true
-	case name == checkpoint.HighWatermarks && p.isOnlyReplica() && (!listed && p.dir.clean || len(r.Steps) > 0):
+	case name == checkpoint.HighWatermarks && p.isOnlyReplica() && (!listed && p.dir.Clean || len(r.Steps) > 0):
 		return r.end, true
 	case name == checkpoint.CleanerOffsets && offset > r.end:
 		return r.start.Offset, true
@@ -103,7 +104,7 @@ func (p *partition) entryFor(name string, old offsetTable) (offset int64, listed
 
 // writeOwnLogStarts rewrites gregor-log-starts if it is corrupt, or has an offset above the start of a log.
 func (d *logDir) writeOwnLogStarts(g *guard, out *Report) error {
-	path := d.file(checkpoint.LogStarts)
+	path := d.File(checkpoint.LogStarts)
 	table, err := checkpoint.ReadLogStarts(g, path)
 	if readFailure(err) != nil || !exists(g, path) {
 		return err
@@ -133,18 +134,18 @@ func (d *logDir) reviseShutdown(g *guard, out *Report) error {
 	if slices.ContainsFunc(d.partitions, func(p *partition) bool { return p.result.failed }) {
 		return nil // the next run needs the file sizes
 	}
-	if len(d.sizes) > 0 && slices.ContainsFunc(d.partitions, func(p *partition) bool { return p.changedSinceShutdown(g) }) {
-		out.step(Rebuild, d.file(checkpoint.CleanState), "it describes the files before the repair; the next shutdown writes it again")
+	if len(d.Sizes) > 0 && slices.ContainsFunc(d.partitions, func(p *partition) bool { return p.changedSinceShutdown(g) }) {
+		out.step(Rebuild, d.File(checkpoint.CleanState), "it describes the files before the repair; the next shutdown writes it again")
 		if err := d.remove(g, checkpoint.CleanState); err != nil {
 			return err
 		}
 	}
 	lostReplicated := slices.ContainsFunc(d.partitions, func(p *partition) bool { return len(p.result.Lost) > 0 && !p.isOnlyReplica() })
-	if !lostReplicated || d.brokerEpoch == checkpoint.UnknownBrokerEpoch {
+	if !lostReplicated || d.BrokerEpoch == checkpoint.UnknownBrokerEpoch {
 		return nil
 	}
 	// The controller trusts a broker with the epoch of its last registration to have all its records (KIP-966).
-	path := d.file(checkpoint.CleanShutdown)
+	path := d.File(checkpoint.CleanShutdown)
 	out.step(Correct, path, "without the broker epoch, the controller prefers other replicas to those that have lost records")
 	return checkpoint.WriteCleanShutdown(g, path, checkpoint.UnknownBrokerEpoch)
 }
@@ -153,7 +154,7 @@ func (p *partition) changedSinceShutdown(g *guard) bool {
 	if len(p.result.Steps) > 0 {
 		return true
 	}
-	for base, size := range p.dir.sizes[p.Partition] {
+	for base, size := range p.dir.Sizes[p.Partition] {
 		info, err := g.Stat(segmentPath(p.Path, base, segment.LogFile))
 		if p.result.loaded && (err != nil || info.Size() != size) {
 			return true
@@ -165,14 +166,14 @@ func (p *partition) changedSinceShutdown(g *guard) bool {
 // warnAboutAbsent names the partitions that had records at a clean shutdown but have no directory, if the metadata cannot
 // tell whether they belong here.
 func (d *logDir) warnAboutAbsent(out *Report) {
-	if !d.clean || d.knowsNode() {
+	if !d.Clean || d.knowsNode() {
 		return
 	}
-	points := d.stored[checkpoint.RecoveryPoints]
+	points := d.Stored[checkpoint.RecoveryPoints]
 	for _, p := range slices.SortedFunc(maps.Keys(points), topic.Partition.Compare) {
 		if points[p] > 0 && !slices.ContainsFunc(d.node, func(other *logDir) bool { return other.listed[p] }) {
 			out.warn("%s: the checkpoints list this partition up to offset %d, but it has no directory; if it belongs here, create the empty directory and repeat the command",
-				d.file(p.String()), points[p])
+				d.File(p.String()), points[p])
 		}
 	}
 }

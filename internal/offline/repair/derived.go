@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -21,8 +22,8 @@ func isDerived(path string) bool {
 
 // compareStarts warns if a clean shutdown has left two different log start offsets. The checkpoint wins, as in a broker.
 func (j *job) compareStarts() {
-	suspect := j.dir.findings.isCorrupt(j.dir.file(checkpoint.LogStartOffsets)) || len(j.findings.corruptFiles()) > 0
-	if !suspect || !j.dir.clean || j.config.Tiered || len(j.epochs) == 0 || j.findings.isCorrupt(j.file(checkpoint.LeaderEpochs)) {
+	suspect := j.dir.findings.isCorrupt(j.dir.File(checkpoint.LogStartOffsets)) || len(j.findings.corruptFiles()) > 0
+	if !suspect || !j.dir.Clean || j.config.Tiered || len(j.epochs) == 0 || j.findings.isCorrupt(j.file(checkpoint.LeaderEpochs)) {
 		return
 	}
 	now, was, start := j.log.Epochs(), j.epochs[0].StartOffset, j.log.Offsets().LogStart
@@ -46,7 +47,7 @@ func (j *job) planDerived() error {
 	j.reportDerived()
 	// Kafka does not replay a log after a clean shutdown, so it would forget the producers and their open transactions.
 	path := j.file(producer.SnapshotName(j.log.Offsets().End))
-	if j.dir.clean && len(j.out.Steps) == 0 && j.log.NumProducers() > 0 && !exists(j.fs, path) {
+	if j.dir.Clean && len(j.out.Steps) == 0 && j.log.NumProducers() > 0 && !exists(j.fs, path) {
 		j.out.step(Rebuild, path, "the producer snapshot of the last shutdown is missing")
 	}
 	return nil
@@ -142,7 +143,7 @@ func (j *job) discardDerived() (snapshots []int64, _ error) {
 // rebuildIndexes builds a segment's offset and time index on an overlay, and then replaces each file atomically.
 func (j *job) rebuildIndexes(base int64) error {
 	offsets, times := segmentPath(j.Path, base, segment.IndexFile), segmentPath(j.Path, base, segment.TimeIndexFile)
-	view, caches := newOverlay(j.fs), segment.NewCaches()
+	view, caches := startup.NewOverlay(j.fs), segment.NewCaches()
 	defer view.Close()
 	if err := errors.Join(view.Hide(offsets), view.Hide(times)); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -39,7 +40,7 @@ func DirSources(fsys vfs.FS, path string) (sources []Source, _ error) {
 			return nil, err
 		}
 		open := func(_ context.Context, p topic.Partition) (*Copy, error) {
-			return d.openCopy(fsys, p, d.file(p.String()))
+			return d.openCopy(fsys, p, d.File(p.String()))
 		}
 		byID := sync.OnceValue(func() map[uuid.UUID][]holding { return d.holdings(fsys) })
 		sources = append(sources, Source{
@@ -60,9 +61,9 @@ func partitionSource(fsys vfs.FS, path string) (Source, error) {
 	if err != nil {
 		return Source{}, err
 	}
-	s := Source{Name: path, ClusterID: d.meta.ClusterID, dir: d.path, metadata: d.lazyMetadata(fsys)}
+	s := Source{Name: path, ClusterID: d.meta.ClusterID, dir: d.Path, metadata: d.lazyMetadata(fsys)}
 	if inactive != "" { // the checkpoints and the metadata describe another log
-		d, s.dir, s.metadata = &logDir{path: d.path}, "", func() *metadata.Image { return nil }
+		d, s.dir, s.metadata = &logDir{Dir: &startup.Dir{Path: d.Path}}, "", func() *metadata.Image { return nil }
 	}
 	s.withID = func(id uuid.UUID) []holding {
 		if topicIDIn(fsys, path) != id {
@@ -82,9 +83,9 @@ func partitionSource(fsys vfs.FS, path string) (Source, error) {
 // holdings lists the directories of partitions by topic ID, including those that no broker serves.
 func (d *logDir) holdings(fsys vfs.FS) map[uuid.UUID][]holding {
 	byID := map[uuid.UUID][]holding{}
-	entries, _ := fsys.ReadDir(d.path) // locate has read it
+	entries, _ := fsys.ReadDir(d.Path) // locate has read it
 	for _, e := range files.Sorted(entries) {
-		path := d.file(e.Name())
+		path := d.File(e.Name())
 		if p, inactive, ok := files.ParseDir(path); ok && files.IsDir(fsys, path, e) {
 			id := topicIDIn(fsys, path)
 			byID[id] = append(byID[id], holding{Partition: p, where: path, inactive: inactive != ""})
@@ -106,13 +107,13 @@ func topicIDIn(fsys vfs.FS, dir string) uuid.UUID {
 // missing or corrupt.
 func (d *logDir) lazyMetadata(fsys vfs.FS) func() *metadata.Image {
 	return sync.OnceValue(func() *metadata.Image {
-		if !exists(fsys, d.file(metadataPartition.String())) {
+		if !exists(fsys, d.File(metadataPartition.String())) {
 			return nil
 		}
-		view := newOverlay(fsys)
+		view := startup.NewOverlay(fsys)
 		defer view.Close()
 		c, err := metalog.ReadCopy(metalog.Options{
-			FS: view, Dir: d.path, NodeID: d.meta.NodeID, ClusterID: d.meta.ClusterID, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
+			FS: view, Dir: d.Path, NodeID: d.meta.NodeID, ClusterID: d.meta.ClusterID, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 		})
 		if err != nil {
 			return nil
@@ -129,8 +130,8 @@ func (d *logDir) openCopy(fsys vfs.FS, p topic.Partition, path string) (*Copy, e
 	}
 	config := commitlog.DefaultConfig()
 	config.Compact = true // the log that is being repaired knows whether a gap is a loss
-	view := newOverlay(fsys)
-	o := d.logOptions(p, config)
+	view := startup.NewOverlay(fsys)
+	o := d.LogOptions(p, config)
 	o.FS, o.Dir = view, path
 	l, err := openLog(o)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // partition's only replica is extended.
 func (j *job) extend() error {
 	end := j.log.Offsets().End
-	endIsKnown := j.dir.clean && j.dir.offset(checkpoint.RecoveryPoints, j.Partition) == end
+	endIsKnown := j.dir.Clean && j.dir.Offset(checkpoint.RecoveryPoints, j.Partition) == end
 	if endIsKnown && !j.missing || !j.isOnlyReplica() && !j.missing {
 		return nil
 	}

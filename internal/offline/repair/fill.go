@@ -255,7 +255,7 @@ func (j *job) checkCompaction(s *segment.Segment, plan *rangePlan) {
 	case sizeKnown && size > plan.Size && (!copyCompacted || size > horizonGrowth*plan.Size):
 		j.out.warn("%s: %s is not used for %s, because it has records that compaction has removed from this log", j.Path, name, offsets(plan.First, plan.End))
 		plan.pieces = []piece{{first: plan.pieces[0].first, end: plan.End}}
-	case copyCompacted || j.dir.offset(checkpoint.CleanerOffsets, j.Partition) > plan.First:
+	case copyCompacted || j.dir.Offset(checkpoint.CleanerOffsets, j.Partition) > plan.First:
 		j.out.warn("%s: %s may have compacted %s at another time than this log; a key reappears if its tombstone has expired in only one of them",
 			j.Path, name, offsets(plan.First, plan.End))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
@@ -97,7 +98,7 @@ func (h history) write(t *testing.T, fsys vfs.FS, dir string) {
 			must(l.AppendAsFollower(b, b.LeaderEpoch()))
 		}
 	})
-	ends := offsetTable{orders: l.Offsets().End}
+	ends := startup.Offsets{orders: l.Offsets().End}
 	mustDo(t, errors.Join(l.close(),
 		checkpoint.WriteMetaProperties(fsys, filepath.Join(dir, checkpoint.MetaPropertyFile), checkpoint.MetaProperties{ClusterID: "cluster", NodeID: 1}, time.Now()),
 		checkpoint.WriteOffsets(fsys, filepath.Join(dir, checkpoint.RecoveryPoints), ends),

@@ -114,7 +114,7 @@ func (j *job) misfit(b record.Batch, h *hole) string {
 	if stored, last := j.storedEpoch(b.LastOffset()); stored >= 0 {
 		lowest = stored
 		mayLackRestore := j.precedesRestore(stored) && !j.precedesRestore(epoch) && j.epochMayBeGuessed(b.LastOffset())
-		if (!last || j.dir.clean) && !mayLackRestore { // after a crash, the file may lack the newest epochs
+		if (!last || j.dir.Clean) && !mayLackRestore { // after a crash, the file may lack the newest epochs
 			highest = stored
 		}
 	}

@@ -5,8 +5,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
@@ -42,7 +40,7 @@ func (r *Repair) findPartitions(report *check.Report) error {
 		byParent[filepath.Dir(f.File)] = append(byParent[filepath.Dir(f.File)], f)
 	}
 	for _, d := range r.dirs {
-		d.image, d.findings = report.Images[d.path], byParent[d.path]
+		d.image, d.findings = report.Images[d.Path], byParent[d.Path]
 		d.node = slices.DeleteFunc(slices.Clone(r.dirs), func(other *logDir) bool {
 			return other != d && (d.meta.NodeID == checkpoint.NoNode || other.meta.NodeID != d.meta.NodeID || other.meta.ClusterID != d.meta.ClusterID)
 		})
@@ -56,7 +54,7 @@ func (r *Repair) findPartitions(report *check.Report) error {
 	for _, d := range r.dirs {
 		d.addMissing(r.o.FS)
 		metadataIsCorrupt := slices.ContainsFunc(d.node, func(other *logDir) bool {
-			return len(byParent[other.file(metadataPartition.String())].corruptFiles()) > 0
+			return len(byParent[other.File(metadataPartition.String())].corruptFiles()) > 0
 		})
 		for _, p := range d.partitions {
 			p.findings = byParent[p.Path]
@@ -67,17 +65,17 @@ func (r *Repair) findPartitions(report *check.Report) error {
 }
 
 func (d *logDir) list(fsys vfs.FS) error {
-	entries, err := fsys.ReadDir(d.path)
+	entries, err := fsys.ReadDir(d.Path)
 	if err != nil {
 		return err
 	}
-	skipped, err := checkpoint.ReadOffsets(fsys, d.file(checkpoint.LeftAlone))
+	skipped, err := checkpoint.ReadOffsets(fsys, d.File(checkpoint.LeftAlone))
 	if readFailure(err) != nil {
 		return err
 	}
 	d.listed = map[topic.Partition]bool{}
 	for _, e := range files.Sorted(entries) {
-		path := d.file(e.Name())
+		path := d.File(e.Name())
 		name, inactive, ok := files.ParseDir(path)
 		if !ok || inactive != "" || name.Topic == topic.ClusterMetadata || name.String() != e.Name() || !files.IsDir(fsys, path, e) {
 			continue
@@ -96,7 +94,7 @@ func (d *logDir) list(fsys vfs.FS) error {
 
 // knowsNode reports whether the metadata can be asked about this directory's broker.
 func (d *logDir) knowsNode() bool {
-	return d.image != nil && d.meta.Version > 0 && d.meta.NodeID != checkpoint.NoNode && !d.findings.isCorrupt(d.file(checkpoint.MetaPropertyFile))
+	return d.image != nil && d.meta.Version > 0 && d.meta.NodeID != checkpoint.NoNode && !d.findings.isCorrupt(d.File(checkpoint.MetaPropertyFile))
 }
 
 // identify finds the partitions whose partition.metadata must be written. It applies the rules of a broker's startup.
@@ -107,7 +105,7 @@ func (d *logDir) identify() {
 	}
 	var found []logdir.FoundDir
 	for _, other := range d.node {
-		listed := logdir.FoundDir{Path: other.path}
+		listed := logdir.FoundDir{Path: other.Path}
 		for _, p := range other.partitions {
 			listed.Partitions = append(listed.Partitions, p.FoundPartition)
 		}
@@ -163,7 +161,7 @@ func (d *logDir) addMissing(fsys vfs.FS) {
 			id, assigned := assignment.Directory(d.meta.NodeID)
 			unspecified := id.IsZero() || id == uuid.Unassigned
 			if assigned && (!unspecified && id == d.meta.DirectoryID || unspecified && d.isCheckpointed(p)) {
-				found := logdir.FoundPartition{Partition: p, Path: d.file(p.String()), TopicID: t.ID}
+				found := logdir.FoundPartition{Partition: p, Path: d.File(p.String()), TopicID: t.ID}
 				d.partitions = append(d.partitions, &partition{FoundPartition: found, dir: d, missing: true, idReason: "the directory is missing"})
 			}
 		}
@@ -175,13 +173,13 @@ func (d *logDir) addMissing(fsys vfs.FS) {
 func (d *logDir) presentPartitions(fsys vfs.FS) (present map[topic.Partition]bool, known bool) {
 	present = map[topic.Partition]bool{}
 	for _, other := range d.node {
-		entries, err := fsys.ReadDir(other.path)
+		entries, err := fsys.ReadDir(other.Path)
 		if err != nil {
 			return nil, false
 		}
 		for _, e := range entries {
 			name, inactive, _ := files.ParseDir(e.Name())
-			if inactive == "" || !d.isOtherTopic(name.Topic, topicIDIn(fsys, other.file(e.Name()))) {
+			if inactive == "" || !d.isOtherTopic(name.Topic, topicIDIn(fsys, other.File(e.Name()))) {
 				present[name] = true
 			}
 		}
@@ -212,32 +210,17 @@ func (d *logDir) hasWholeNode() bool {
 	})
 }
 
-// configure derives the settings that affect recovery. The broker's defaults are unknown, so the checkpoints count too:
-// only a compacted log has a cleaner offset, and only a tiered one has a log start offset of 0.
+// configure finds the partition's assignment and settings.
 func (p *partition) configure(metadataIsCorrupt bool) {
 	d, name := p.dir, p.Partition
 	var configs map[string]string
 	if d.image != nil && d.image.Topic(name.Topic) != nil && d.image.Topic(name.Topic).ID == p.TopicID {
 		configs, p.assignment = d.image.TopicConfigs(name.Topic), d.image.Partition(name)
 	}
-	isTrue := func(key string) bool { return strings.EqualFold(strings.TrimSpace(configs[key]), "true") }
-	_, wasCleaned := d.stored[checkpoint.CleanerOffsets][name]
-	start, hasStart := d.effective[checkpoint.LogStartOffsets][name]
-
-	c := commitlog.DefaultConfig()
-	c.Compact = wasCleaned || strings.Contains(configs["cleanup.policy"], "compact") || name.Topic == topic.ConsumerOffsets || name.Topic == topic.TransactionState
+	p.config = d.Config(name, configs, p.assignment)
 	if metadataIsCorrupt && p.assignment == nil && len(p.findings.corruptFiles()) == 0 {
-		c.Compact = true // the policy is unknown, and a gap alone must not be recorded as a loss
+		p.config.Compact = true // the policy is unknown, and a gap alone must not be recorded as a loss
 	}
-	c.Tiered = isTrue("remote.storage.enable") || p.assignment == nil && hasStart && start == 0
-	c.DeleteOnDisable = isTrue("remote.log.delete.on.disable")
-	if strings.TrimSpace(configs["flush.messages"]) == "1" {
-		c.FlushMessages = 1
-	}
-	if interval, err := strconv.Atoi(strings.TrimSpace(configs["index.interval.bytes"])); err == nil && interval > 0 {
-		c.IndexIntervalBytes = interval
-	}
-	p.config = c
 }
 
 // isOnlyReplica reports whether the partition is known to have no other replica.

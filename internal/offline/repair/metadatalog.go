@@ -22,7 +22,7 @@ var metadataPartition = topic.Partition{Topic: topic.ClusterMetadata}
 const metadataRangeMax = 64 << 20
 
 func (r *Repair) repairMetadataLog(g *guard, d *logDir, out *Report) error {
-	dir := d.file(metadataPartition.String())
+	dir := d.File(metadataPartition.String())
 	corrupt := findings(slices.DeleteFunc(slices.Clone(r.findings), func(f check.Finding) bool { return filepath.Dir(f.File) != dir })).corruptFiles()
 	intact := true
 	for _, f := range corrupt {

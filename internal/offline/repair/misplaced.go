@@ -140,7 +140,7 @@ func (j *job) isForeign(c *Copy, base, end int64) (bool, error) {
 	}
 	entries, _ := files.DecodeOffsets(data, base)
 	size, indexMatches := int64(0), false
-	for f, err := range c.walk(max(base, j.dir.offset(checkpoint.LogStartOffsets, j.Partition)), end, j.config.Compact) {
+	for f, err := range c.walk(max(base, j.dir.Offset(checkpoint.LogStartOffsets, j.Partition)), end, j.config.Compact) {
 		if err != nil || f.Lost || logmatch.SameContent(f.Batch, first) {
 			return false, err
 		}
@@ -157,7 +157,7 @@ func (j *job) isForeign(c *Copy, base, end int64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if had, known := j.dir.sizes[j.Partition][base]; known && had != info.Size() && (had == size || j.dir.offset(checkpoint.LogStartOffsets, j.Partition) > base) {
+	if had, known := j.dir.Sizes[j.Partition][base]; known && had != info.Size() && (had == size || j.dir.Offset(checkpoint.LogStartOffsets, j.Partition) > base) {
 		return true, nil
 	}
 	return j.timeIndexMatches(c, base)

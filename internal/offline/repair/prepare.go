@@ -38,12 +38,12 @@ func (j *job) shouldRecreate() bool {
 
 // prepare corrects the files that would mislead recovery.
 func (j *job) prepare() error {
-	if j.missing && !j.dir.clean {
+	if j.missing && !j.dir.Clean {
 		j.out.warn("%s: after a crash, the log may have been longer than the checkpoints and sources show", j.Path)
 	}
 	if j.missing {
 		err := j.fs.Mkdir(j.Path, 0o755)
-		if err := errors.Join(err, j.fs.SyncDir(j.dir.path)); err != nil {
+		if err := errors.Join(err, j.fs.SyncDir(j.dir.Path)); err != nil {
 			return err
 		}
 	}
@@ -132,7 +132,7 @@ func (j *job) createFirstSegment() error {
 	if err != nil || len(indexes) > 0 || len(j.epochs) > 0 || j.config.Tiered {
 		return err // recovery knows where this log starts
 	}
-	start, end := j.dir.offset(checkpoint.LogStartOffsets, j.Partition), j.dir.recordedEnd(j.Partition)
+	start, end := j.dir.Offset(checkpoint.LogStartOffsets, j.Partition), j.dir.recordedEnd(j.Partition)
 	if copies := j.sameBranchCopies(); start == 0 && len(copies) > 0 {
 		start = slices.MinFunc(copies, func(a, b *Copy) int { return cmp.Compare(a.Start, b.Start) }).Start
 	}
@@ -184,7 +184,7 @@ func (j *job) correctEpochs(bases []int64) error {
 		return err
 	}
 	for _, s := range suspects {
-		ahead := j.dir.clean && j.assignment != nil && s.epoch > j.assignment.LeaderEpoch && s.want <= j.assignment.LeaderEpoch
+		ahead := j.dir.Clean && j.assignment != nil && s.epoch > j.assignment.LeaderEpoch && s.want <= j.assignment.LeaderEpoch
 		wrong := !s.fits(s.epoch) || ahead
 		for _, c := range j.copies() {
 			b, err := c.batchAt(s.offset)

@@ -21,8 +21,8 @@ func (r *Repair) plannedFiles(plan *Report) func(check.Finding) bool {
 	for _, d := range r.dirs {
 		for _, p := range d.partitions {
 			// A checkpoint that contradicts a log causes a finding about that log too.
-			_, pointIsWrong := d.stored[checkpoint.RecoveryPoints][p.Partition]
-			pointIsWrong = pointIsWrong && p.result.loaded && d.clean && d.stored[checkpoint.RecoveryPoints][p.Partition] != p.result.end
+			_, pointIsWrong := d.Stored[checkpoint.RecoveryPoints][p.Partition]
+			pointIsWrong = pointIsWrong && p.result.loaded && d.Clean && d.Stored[checkpoint.RecoveryPoints][p.Partition] != p.result.end
 			rewritten[p.Path] = len(p.result.Steps) > 0 || pointIsWrong
 		}
 	}
@@ -48,15 +48,15 @@ func (r *Repair) addUnresolved(out *Report, list findings) {
 		out.Unresolved = append(out.Unresolved, Problem{f.File, f.Message, r.remedy(f.File)})
 	}
 	for _, d := range r.dirs {
-		entries, _ := r.o.FS.ReadDir(d.path) // the check has just read it
+		entries, _ := r.o.FS.ReadDir(d.Path) // the check has just read it
 		for _, e := range entries {
 			_, _, isPartition := files.ParseDir(e.Name())
 			if e.IsDir() && !isPartition && e.Name() != checkpoint.RemoteIndexCache {
-				out.warn("%s: Kafka does not start until this directory is moved out of the log directory", d.file(e.Name()))
+				out.warn("%s: Kafka does not start until this directory is moved out of the log directory", d.File(e.Name()))
 			}
 		}
 		if d.meta.Version == 0 && d.meta.NodeID != checkpoint.NoNode && len(out.Steps) > 0 {
-			out.warn("%s: the directory belongs to a broker in ZooKeeper mode, so the topic settings are unknown; start that broker on it, or see docs/migration.md", d.path)
+			out.warn("%s: the directory belongs to a broker in ZooKeeper mode, so the topic settings are unknown; start that broker on it, or see docs/migration.md", d.Path)
 		}
 	}
 }
@@ -66,7 +66,7 @@ func (r *Repair) remedy(path string) string {
 	kind, _ := files.Classify(path)
 	parent := filepath.Base(filepath.Dir(path))
 	_, _, isPartition := files.ParseDir(path)
-	inLogDir := slices.ContainsFunc(r.dirs, func(d *logDir) bool { return d.path == filepath.Dir(path) })
+	inLogDir := slices.ContainsFunc(r.dirs, func(d *logDir) bool { return d.Path == filepath.Dir(path) })
 	switch {
 	case kind == files.QuorumState:
 		return "gregor rebuilds this file at startup. Start gregor once before you start Kafka."

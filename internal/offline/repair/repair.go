@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/storage/overlay"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -103,20 +103,13 @@ func (r *Repair) open(ctx context.Context, paths []string) error {
 func (r *Repair) check(ctx context.Context) (*check.Report, error) {
 	var paths []string
 	for _, d := range r.dirs {
-		paths = append(paths, d.path)
+		paths = append(paths, d.Path)
 	}
 	report, err := check.Dirs(ctx, paths, check.Options{FS: r.o.FS, Workers: runtime.GOMAXPROCS(0), Progress: r.o.Progress})
 	if vfs.FaultOf(err) == vfs.DiskFault && ctx.Err() == nil && !errors.Is(err, os.ErrPermission) {
 		return nil, fmt.Errorf("%w; copy the disk to a healthy one with a tool that skips unreadable sectors, and repair the copy", err)
 	}
 	return report, err
-}
-
-// overlayMemory limits the memory for the files that a rehearsal writes. More goes to a temporary file.
-const overlayMemory = 64 << 20
-
-func newOverlay(base vfs.FS) *overlay.FS {
-	return overlay.New(overlay.Options{Base: base, MemoryMax: overlayMemory, TempFS: vfs.OS, TempDir: os.TempDir()})
 }
 
 // rehearse runs the repair without changing a file.
@@ -138,8 +131,8 @@ func (r *Repair) rehearse(ctx context.Context) (*Report, error) {
 		}
 		total.Partitions += len(d.partitions)
 		total.BytesNeeded += kept + largest
-		if _, free, err := r.o.FS.Space(d.path); err == nil && free < kept+largest {
-			total.warn("%s: the repair needs about %s of free space, but only %s is free", d.path, human.Bytes(kept+largest), human.Bytes(free))
+		if _, free, err := r.o.FS.Space(d.Path); err == nil && free < kept+largest {
+			total.warn("%s: the repair needs about %s of free space, but only %s is free", d.Path, human.Bytes(kept+largest), human.Bytes(free))
 		}
 	}
 	planned := r.plannedFiles(total)
@@ -148,7 +141,7 @@ func (r *Repair) rehearse(ctx context.Context) (*Report, error) {
 }
 
 func (r *Repair) onOverlay(ctx context.Context, work func(*guard) error) error {
-	fsys := newOverlay(r.o.FS)
+	fsys := startup.NewOverlay(r.o.FS)
 	return errors.Join(work(&guard{FS: fsys, ctx: ctx, dryRun: true}), fsys.Close())
 }
 
@@ -161,9 +154,9 @@ func (r *Repair) Execute(ctx context.Context) (*Report, error) {
 	total := newReport()
 	total.Executed, total.Partitions, total.BytesNeeded = true, r.Plan.Partitions, r.Plan.BytesNeeded
 	for _, d := range r.dirs {
-		err := r.executeDir(&guard{FS: asOwnerOf(r.o.FS, d.path), ctx: ctx}, d, total)
+		err := r.executeDir(&guard{FS: asOwnerOf(r.o.FS, d.Path), ctx: ctx}, d, total)
 		if vfs.IsFull(err) {
-			return total, fmt.Errorf("%w; free about %s in %s, and repeat the command", err, human.Bytes(max(total.BytesNeeded, 1<<20)), d.path)
+			return total, fmt.Errorf("%w; free about %s in %s, and repeat the command", err, human.Bytes(max(total.BytesNeeded, 1<<20)), d.Path)
 		}
 		if err != nil {
 			return total, fmt.Errorf("%w; the repair is incomplete, so repeat the command before you start a broker", err)

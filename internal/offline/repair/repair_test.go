@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
@@ -68,7 +69,7 @@ func zeroing(offset int64) func(*testing.T, *vfs.Mem) []byte {
 		mustDo(t, errors.Join(
 			vfs.WriteFileAtomic(m, logPath(13), data),
 			m.Remove("data/"+checkpoint.CleanShutdown),
-			checkpoint.WriteOffsets(m, "data/"+checkpoint.RecoveryPoints, offsetTable{orders: 13})))
+			checkpoint.WriteOffsets(m, "data/"+checkpoint.RecoveryPoints, startup.Offsets{orders: 13})))
 		return nil
 	}
 }

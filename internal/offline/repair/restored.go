@@ -31,7 +31,7 @@ func (j *job) currentEpoch() int32 {
 }
 
 func (j *job) hasRestoreNote() bool {
-	return slices.ContainsFunc(j.dir.node, func(d *logDir) bool { return exists(j.fs, d.file(checkpoint.Restore)) })
+	return slices.ContainsFunc(j.dir.node, func(d *logDir) bool { return exists(j.fs, d.File(checkpoint.Restore)) })
 }
 
 // precedesRestore reports whether a leader epoch is from before the partition's last restore. It does not depend on the

@@ -64,9 +64,9 @@ func (r *Repair) usableSources() (usable []Source, _ error) {
 		for _, d := range r.dirs {
 			if s.ClusterID != "" && d.meta.ClusterID != "" && s.ClusterID != d.meta.ClusterID {
 				return nil, fmt.Errorf("%s belongs to cluster %s, but %s belongs to cluster %s; use a replica or a backup of the same cluster",
-					s.Name, s.ClusterID, d.path, d.meta.ClusterID)
+					s.Name, s.ClusterID, d.Path, d.meta.ClusterID)
 			}
-			isOwn = isOwn || s.dir != "" && sameDir(r.o.FS, s.dir, d.path)
+			isOwn = isOwn || s.dir != "" && sameDir(r.o.FS, s.dir, d.Path)
 		}
 		if isOwn {
 			own = s.Name

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -247,7 +248,7 @@ func TestSourceWithAnotherName(t *testing.T) {
 func TestPartitionUnderItsFormerNameIsNotMissing(t *testing.T) {
 	m := standard.inMemory(t)
 	writeMetadata(t, m, "data", "id", "new", 1, []int32{1}, "orders")
-	mustDo(t, checkpoint.WriteOffsets(m, "data/"+checkpoint.HighWatermarks, offsetTable{orders: 15, {Topic: "new"}: 0}))
+	mustDo(t, checkpoint.WriteOffsets(m, "data/"+checkpoint.HighWatermarks, startup.Offsets{orders: 15, {Topic: "new"}: 0}))
 	report := must(execute(m, Options{Sources: history("a").asBackup(t, "orders", 0)}))
 	if exists(m, "data/new-0") {
 		t.Errorf("the partition was created again: %+v", report)

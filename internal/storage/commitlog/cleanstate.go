@@ -288,8 +288,8 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 	return true, nil
 }
 
-// segmentSizes returns the size of each .log file by base offset.
-func (s *CleanState) segmentSizes() map[int64]int64 {
+// SegmentSizes returns the size of each .log file by base offset.
+func (s *CleanState) SegmentSizes() map[int64]int64 {
 	sizes := map[int64]int64{}
 	for _, f := range s.files {
 		if f.kind == logFile {

@@ -165,7 +165,7 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 		EpochsShowStart: l.disk.EpochsShowStart.Load() && !o.Config.DeleteOnDisable,
 	}
 	if r.Clean && o.CleanState != nil {
-		r.SizesAtShutdown = o.CleanState.segmentSizes()
+		r.SizesAtShutdown = o.CleanState.SegmentSizes()
 	}
 	return r
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -89,6 +90,20 @@ func (m *Manager) readCleanState(d *dir) cleanStates {
 	// A release that writes no trailer has recorded unsynced tails as corruption.
 	d.tornTails = !bytes.HasSuffix(data, []byte(cleanStateTrailer))
 	return states
+}
+
+// SizesAtShutdown returns the size of each .log file, by partition and base offset, from the contents of
+// gregor-clean-state. It returns nil if they are corrupt, or were written for a marker with another modification time.
+func SizesAtShutdown(data []byte, marker time.Time) map[topic.Partition]map[int64]int64 {
+	states, err := decodeCleanStates(data, marker.UnixNano())
+	if err != nil {
+		return nil
+	}
+	sizes := make(map[topic.Partition]map[int64]int64, len(states))
+	for p, s := range states {
+		sizes[p] = s.SegmentSizes()
+	}
+	return sizes
 }
 
 // removeCleanState removes the file, which must happen before the marker is removed. The states that were read from it

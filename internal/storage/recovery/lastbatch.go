@@ -20,6 +20,7 @@ const minBitFlipGap = 1 << 16
 // checkLastBatch asks for another pass if the base offset or the leader epoch of the log's last batch is corrupt.
 func (s *segmentScan) checkLastBatch(b record.Batch, afterCorruption bool) error {
 	corrupt, err := s.hasWrongOffset(b, afterCorruption)
+	s.hints.wrongOffset = corrupt
 	if !corrupt && err == nil {
 		corrupt, err = s.hasWrongEpoch(epochAt(b), s.previous)
 	}

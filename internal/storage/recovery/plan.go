@@ -138,7 +138,10 @@ func (p *Plan) planSplitAtHoles(f *Findings) {
 	p.Rescan = true
 }
 
-const reasonAside = "file is not part of the log and is renamed to .aside"
+const (
+	reasonAside   = "file is not part of the log and is renamed to .aside"
+	reasonMissing = "segment file is missing"
+)
 
 // planLoad plans the recovery of a directory that the scan has read to the log end.
 func (p *Plan) planLoad(f *Findings) {
@@ -210,7 +213,7 @@ func (p *Plan) planReports(f *Findings, x extent) {
 		// A power loss can take a new .log file and leave its indexes. That is part of a gap, and no error.
 		neverSynced := m.base >= x.end && f.mayBeUnsynced(m.base)
 		if !neverSynced {
-			p.addLogged(Error, onSegment(Report, m.base), "segment file is missing", "")
+			p.addLogged(Error, onSegment(Report, m.base), reasonMissing, "")
 		}
 	}
 	for _, r := range x.rejected {

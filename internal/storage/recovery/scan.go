@@ -42,6 +42,7 @@ type Findings struct {
 	end         endOffsetInputs
 	logStart    int64 // from the checkpoint, or 0 if an earlier pass found that to be above the log end
 	corruptTail bool  // the last segment ends with corrupt bytes that may have been records
+	wrongOffset bool  // the last batch counts as such bytes because of its base offset
 	firstEpoch  int64 // start offset of the first leader epoch, or -1
 	recoverFrom int64 // base offset of the first segment that had to be verified, or -1 after a clean shutdown
 
@@ -94,6 +95,7 @@ type scanner struct {
 type hints struct {
 	flippedBase int64          // the base offset of the last batch if its header is corrupt, or math.MaxInt64
 	flippedEnd  int64          // where the time index says that this batch really ends, or 0
+	wrongOffset bool           // the corrupt field is its base offset, and not its leader epoch
 	badLogStart bool           // the checkpoint's log start offset is above the log end
 	neverBegun  map[int64]bool // offsets at which a snapshot has an open transaction that the log does not have
 }
@@ -198,6 +200,7 @@ func (s *scanner) run() error {
 		return nil
 	}
 	s.snapshots.trusted = s.trusted.Offsets
+	s.wrongOffset = s.hints.wrongOffset
 	return s.findSegmentEnds(x)
 }
 

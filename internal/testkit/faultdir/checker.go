@@ -24,6 +24,7 @@ const (
 	StartupFailed Rule = "startup failed"     // startup failed, although the fault affects at most a partition
 	Unnamed       Rule = "file not named"     // the startup error does not name the faulty file
 	Unseen        Rule = "missed by check"    // a client notices the fault, but "gregor check" does not report it
+	Unreported    Rule = "missed by broker"   // a client notices that segments have vanished, but the broker logs nothing
 	OtherResponse Rule = "different response" // from ListOffsets, OffsetForLeaderEpoch or OffsetFetch
 	Unavailable   Rule = "unavailable"        // a partition cannot be read or written
 	Changed       Rule = "changed by restart" // clients read something else after a restart

@@ -12,11 +12,14 @@ import (
 
 // kindsOf returns the faults that a kind of file can have. A kind that is listed twice is twice as likely.
 func kindsOf(k FileKind) []Kind {
+	kinds := []Kind{Flip, Flip, Truncated, Truncated, Zero, Missing, Empty, Doubled, Copied, Swapped, Swapped, Older}
 	switch k {
 	case PartitionDir, MetadataDir:
 		return []Kind{Missing}
+	case LogFile:
+		return append(kinds, Vanished, Vanished, Vanished)
 	}
-	return []Kind{Flip, Flip, Truncated, Truncated, Zero, Missing, Empty, Doubled, Copied, Swapped, Swapped, Older}
+	return kinds
 }
 
 // weight returns the relative frequency with which a kind of file is chosen.
@@ -105,6 +108,11 @@ func (c *chooser) fill(rng *rand.Rand, k FileKind, f *Fault) bool {
 	case Swapped:
 		f.Other = c.sibling(rng, k, f.Path)
 		return f.Other != "" && string(c.tree.Files[f.Other].Data) != string(data)
+	case Vanished:
+		// Kafka keeps no list of its segments, so in its directories this fault looks like compaction or retention.
+		_, listed := c.tree.Files[path.Join(path.Dir(f.Path), string(TxnSummaries))]
+		f.Size = 1 + rng.Int64N(3)
+		return listed && size > 0
 	case Older:
 		f.Quiet = false
 		old, ok := c.older(f.Path)

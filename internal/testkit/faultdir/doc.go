@@ -6,8 +6,8 @@
 //
 // A Tree is a snapshot of log directories, and a Fault changes one of its files. The file can have a bit flipped, be
 // truncated, partly zeroed, deleted, emptied, appended to itself, copied to another name, swapped with another file of
-// its kind, or replaced with an earlier version. A Sweep chooses faults from a seed. Fault.String and ParseFault
-// convert a fault to and from text, so that a run can be repeated.
+// its kind, or replaced with an earlier version. Whole segments can also vanish with all their files. A Sweep chooses
+// faults from a seed. Fault.String and ParseFault convert a fault to and from text, so that a run can be repeated.
 //
 // # Rules
 //
@@ -22,6 +22,7 @@
 //   - a failed startup, unless the fault is in the node's identity or metadata files and the error names the file
 //   - a different response to ListOffsets, OffsetForLeaderEpoch or OffsetFetch
 //   - any difference that a client notices but "gregor check" does not report
+//   - vanished segments that the broker does not report
 //   - a different reading after a restart, following either a clean shutdown or a kill
 //
 // With several simultaneous faults, only wrong or aborted records, hangs and broker failures count.

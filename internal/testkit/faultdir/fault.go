@@ -3,7 +3,9 @@ package faultdir
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,10 +21,11 @@ const (
 	Zero      Kind = "zero"      // Size bytes from At on are zeroed
 	Missing   Kind = "missing"   // the file, or a whole directory, is deleted
 	Empty     Kind = "empty"
-	Doubled   Kind = "doubled" // the content is appended to itself
-	Copied    Kind = "copied"  // the file is copied to the name Other
-	Swapped   Kind = "swapped" // Path and Other are exchanged, as if renamed
-	Older     Kind = "older"   // the file is replaced with an earlier version
+	Doubled   Kind = "doubled"  // the content is appended to itself
+	Copied    Kind = "copied"   // the file is copied to the name Other
+	Swapped   Kind = "swapped"  // Path and Other are exchanged, as if renamed
+	Older     Kind = "older"    // the file is replaced with an earlier version
+	Vanished  Kind = "vanished" // all files of Size adjacent segments are deleted; Path is the first .log file
 )
 
 // A Fault is one change to a Tree.
@@ -45,6 +48,8 @@ func (f Fault) String() string {
 		s += fmt.Sprintf(" %d %d", f.At, f.Size)
 	case Truncated:
 		s += fmt.Sprintf(" %d", f.At)
+	case Vanished:
+		s += fmt.Sprintf(" %d", f.Size)
 	case Copied, Swapped:
 		s += " " + f.Other
 	}
@@ -65,7 +70,9 @@ func ParseFault(s string) (f Fault, err error) {
 	}
 	f.Kind, f.Path = Kind(words[0]), words[1]
 	words = words[2:]
-	want := map[Kind]int{Flip: 2, Zero: 2, Truncated: 1, Copied: 1, Swapped: 1, Missing: 0, Empty: 0, Doubled: 0, Older: 0}
+	want := map[Kind]int{
+		Flip: 2, Zero: 2, Truncated: 1, Copied: 1, Swapped: 1, Vanished: 1, Missing: 0, Empty: 0, Doubled: 0, Older: 0,
+	}
 	if n, ok := want[f.Kind]; !ok || n != len(words) {
 		return f, fmt.Errorf("cannot parse fault %q", s)
 	}
@@ -73,6 +80,9 @@ func ParseFault(s string) (f Fault, err error) {
 	case Copied, Swapped:
 		f.Other = words[0]
 		return f, nil
+	case Vanished:
+		f.Size, err = strconv.ParseInt(words[0], 10, 64)
+		return f, err
 	case Flip, Zero:
 		f.Size, err = strconv.ParseInt(words[1], 10, 64)
 	}
@@ -110,6 +120,11 @@ func (f Fault) Apply(t *Tree, older func(name string) ([]byte, bool)) (*Tree, er
 		put(data)
 	case Missing:
 		next.Remove(f.Path)
+	case Vanished:
+		for _, log := range f.vanishedLogs(t) {
+			stem := strings.TrimSuffix(log, string(LogFile)) + "."
+			maps.DeleteFunc(next.Files, func(name string, _ File) bool { return strings.HasPrefix(name, stem) })
+		}
 	case Empty:
 		put(nil)
 	case Doubled:
@@ -135,10 +150,16 @@ func (f Fault) Apply(t *Tree, older func(name string) ([]byte, bool)) (*Tree, er
 	return next, nil
 }
 
+// vanishedLogs returns the .log files that a fault of the kind Vanished deletes.
+func (f Fault) vanishedLogs(t *Tree) []string {
+	logs := slices.DeleteFunc(t.logsIn(path.Dir(f.Path)), func(name string) bool { return name < f.Path })
+	return logs[:min(len(logs), int(max(f.Size, 0)))]
+}
+
 // leaveTrace updates the modification time of the directories whose entries have changed.
 func (f Fault) leaveTrace(t, next *Tree) {
 	switch f.Kind {
-	case Missing, Copied, Swapped:
+	case Missing, Vanished, Copied, Swapped:
 	default:
 		return
 	}

@@ -43,7 +43,7 @@ func TestFaultApply(t *testing.T) {
 		if diff := cmp.Diff(someTree(), before); diff != "" {
 			t.Errorf("%s changed the tree itself: %s", text, diff)
 		}
-		if after.Dirs["d/a-0"].Equal(before.Dirs["d/a-0"]) != (fault.Quiet || fault.Kind != Missing && fault.Kind != Copied && fault.Kind != Swapped) {
+		if after.Dirs["d/a-0"].Equal(before.Dirs["d/a-0"]) != (fault.Quiet || fault.Kind != Missing && fault.Kind != Vanished && fault.Kind != Copied && fault.Kind != Swapped) {
 			t.Errorf("%s: the directory is of %v", text, after.Dirs["d/a-0"])
 		}
 	}
@@ -52,6 +52,8 @@ func TestFaultApply(t *testing.T) {
 	f("zero "+log+" 2 3", log, "01\x00\x00\x0056789")
 	f("missing "+log, log, "")
 	f("missing "+log+" quietly", log, "")
+	f("vanished "+log+" 1", "d/a-0/00000000000000000007.log", "abc")
+	f("vanished "+log+" 2", "d/a-0/00000000000000000007.log", "")
 	f("empty "+log, log, "")
 	f("doubled "+log, log, "01234567890123456789")
 	f("copied "+log+" d/a-0/00000000000000000003.log", "d/a-0/00000000000000000003.log", "0123456789")

@@ -188,11 +188,23 @@ func (s *Fixture) Run(faults ...Fault) (*Result, error) {
 	if len(r.Noticed) > 0 && !r.Reported && !r.Scope.Silent {
 		c.violate(Unseen, "%s", r.Noticed[0])
 	}
+	if r.Fault.Kind == Vanished && len(r.Noticed) > 0 && !r.Scope.Silent && !r.brokerReportsLoss() {
+		c.violate(Unreported, "%s", r.Noticed[0])
+	}
 	r.Violations = c.list
 	if s.Corrupt || len(faults) > 1 {
 		r.Violations = slices.DeleteFunc(r.Violations, func(o Violation) bool { return !o.Rule.always() })
 	}
 	return r, err
+}
+
+// brokerReportsLoss reports whether the broker has logged that the partition with the fault has lost records.
+func (r *Result) brokerReportsLoss() bool {
+	p, _ := partitionOf(r.Fault.Path)
+	return slices.ContainsFunc(r.Warnings, func(line string) bool {
+		namesLoss := strings.Contains(line, "lost") || strings.Contains(line, "missing")
+		return namesLoss && strings.Contains(line, "partition="+p.String())
+	})
 }
 
 // merge adds the scope of another fault.

@@ -3,6 +3,7 @@ package faultdir
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -52,6 +53,8 @@ func scopeOf(f Fault, before, after *Tree) *Scope {
 		s.lose(p, offsetRange{0, 1 << 62})
 		s.Unclean = sized(path.Join(f.Path, string(LeaderEpochs)), after) // a broker that has lost records must not register as clean
 	case f.Kind == Missing && s.Kind == MetadataDir:
+	case f.Kind == Vanished:
+		s.vanished(f, before, after)
 	case s.Kind == MetaProperties:
 		s.Silent = otherCluster(before.Files[f.Path].Data, after.Files[f.Path].Data)
 		for dir := range before.Dirs { // one directory of several may go offline
@@ -132,6 +135,17 @@ func (s *Scope) file(name string, kind Kind, before, after *Tree) {
 	if good := spansOf(old, 0); len(good) == 0 || good[len(good)-1].to < int64(len(old)) {
 		s.lose(p, offsetRange{max(offsetIn(name), 0), 1 << 62}) // it was already corrupt
 	}
+}
+
+// vanished adds the scope of deleted segments. Only the last segment of a log can go without a trace, if its broker has
+// crashed and no checkpoint has any of its offsets yet.
+func (s *Scope) vanished(f Fault, before, after *Tree) {
+	for _, name := range f.vanishedLogs(before) {
+		s.file(name, Missing, before, after)
+	}
+	p, _ := partitionOf(f.Path)
+	wasLast := nextBase(before, f.Path) == math.MaxInt64
+	s.Silent = wasLast && s.MinEnd[p] <= offsetIn(f.Path)
 }
 
 // contradicted reports whether a batch's leader epoch disagrees with leader-epoch-checkpoint.

@@ -124,3 +124,8 @@ func (t *Tree) Remove(name string) {
 
 // Names returns the paths of all files, sorted.
 func (t *Tree) Names() []string { return slices.Sorted(maps.Keys(t.Files)) }
+
+// logsIn returns the paths of the .log files in a partition directory, in ascending order.
+func (t *Tree) logsIn(dir string) []string {
+	return slices.DeleteFunc(t.Names(), func(name string) bool { return path.Dir(name) != dir || kindOf(name) != LogFile })
+}
