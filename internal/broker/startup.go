@@ -209,6 +209,12 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 			mp := img.Partition(p)
 			return mp != nil && len(mp.Replicas) > 1
 		},
+		LeaderEpoch: func(p topic.Partition) int32 {
+			if mp := img.Partition(p); mp != nil {
+				return mp.LeaderEpoch
+			}
+			return -1
+		},
 		TopicID: func(name string) uuid.UUID {
 			if t := img.Topic(name); t != nil {
 				return t.ID

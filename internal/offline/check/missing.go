@@ -27,7 +27,7 @@ func (p *partition) survey(ctx context.Context) (_ *recovery.Survey, err error) 
 	config := p.startup.Config(p.name, p.configs, p.assignment)
 	config.Compact = config.Compact || p.compacted // the batches and the history of the topic can show that too
 	config.Tiered = config.Tiered || p.tiered
-	o := p.startup.LogOptions(p.name, config)
+	o := p.startup.LogOptions(p.name, config, p.assignment)
 	o.FS = view
 	o.Dir = p.dir
 	o.Recovery = &commitlog.RecoveryMeter{}

@@ -131,7 +131,7 @@ func (d *logDir) openCopy(fsys vfs.FS, p topic.Partition, path string) (*Copy, e
 	config := commitlog.DefaultConfig()
 	config.Compact = true // the log that is being repaired knows whether a gap is a loss
 	view := startup.NewOverlay(fsys)
-	o := d.LogOptions(p, config)
+	o := d.LogOptions(p, config, nil)
 	o.FS, o.Dir = view, path
 	l, err := openLog(o)
 	if err != nil {

@@ -104,7 +104,7 @@ func (j *job) run() error {
 
 // load runs the broker's recovery, and quarantines the corrupt ranges.
 func (j *job) load() (err error) {
-	o := j.dir.LogOptions(j.Partition, j.config)
+	o := j.dir.LogOptions(j.Partition, j.config, j.assignment)
 	o.FS, o.TopicID, o.TopicIDRead, o.OnRecovery = j.fs, j.TopicID, true, j.recordAction
 	if j.dir.StartsLost && j.dir.Clean && !o.LogStartKnown && len(j.epochs) > 0 {
 		if o.LogStartOffset, err = j.startFromEpochs(); err != nil {
@@ -259,7 +259,7 @@ func (j *job) reopen(between func() error) error {
 	if err != nil {
 		return err
 	}
-	o := j.dir.LogOptions(j.Partition, j.config)
+	o := j.dir.LogOptions(j.Partition, j.config, j.assignment)
 	l, err := openLog(commitlog.Options{
 		FS: j.fs, Dir: j.Path, Partition: j.Partition, TopicID: j.TopicID, TopicIDRead: true, Config: j.config, Clean: true,
 		RecoveryPoint: at.End, HighWatermark: at.End, LogStartOffset: at.LogStart, LogStartKnown: true,

@@ -22,9 +22,9 @@ func NewOverlay(base vfs.FS) *overlay.FS {
 	return overlay.New(overlay.Options{Base: base, MemoryMax: overlayMemory, TempFS: vfs.OS, TempDir: os.TempDir()})
 }
 
-// LogOptions returns the options with which a broker would load a partition, except for the file system. The log has
-// its own descriptor cache.
-func (d *Dir) LogOptions(p topic.Partition, config commitlog.Config) commitlog.Options {
+// LogOptions returns the options with which a broker would load a partition, except for the file system. assignment is
+// nil if it is unknown. The log has its own descriptor cache.
+func (d *Dir) LogOptions(p topic.Partition, config commitlog.Config, assignment *metadata.Partition) commitlog.Options {
 	start, hasStart := d.Effective[checkpoint.LogStartOffsets][p]
 	o := commitlog.Options{
 		Dir:             d.File(p.String()),
@@ -37,6 +37,10 @@ func (d *Dir) LogOptions(p topic.Partition, config commitlog.Config) commitlog.O
 		LogStartOffset:  max(start, 0),
 		LogStartKnown:   hasStart && start >= 0,
 		Disk:            &commitlog.Disk{Caches: segment.NewCaches()},
+	}
+	// Replicated stays false, because no other replica could return a batch that is given up here.
+	if assignment != nil {
+		o.NextEpoch = assignment.LeaderEpoch + 1
 	}
 	o.Disk.EpochsShowStart.Store(d.epochsShowStart)
 	return o

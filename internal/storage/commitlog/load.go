@@ -160,6 +160,7 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 		LogStartKnown:     o.LogStartKnown,
 		SizesAtShutdown:   o.SizesAtShutdown,
 		Replicated:        o.Replicated,
+		NextEpoch:         o.NextEpoch,
 		OnAction:          o.OnRecovery,
 		// If tiering was switched off while the broker was down, the epochs still cover the remote records.
 		EpochsShowStart: l.disk.EpochsShowStart.Load() && !o.Config.DeleteOnDisable,

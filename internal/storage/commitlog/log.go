@@ -79,6 +79,8 @@ type Options struct {
 
 	// Replicated is true if another broker has a replica of the partition.
 	Replicated bool
+	// NextEpoch is the first leader epoch that the cluster metadata has not given to the partition, or 0 if unknown.
+	NextEpoch int32
 }
 
 // A Log is one partition's log. All methods are safe for concurrent use.

@@ -163,6 +163,8 @@ type LoadOptions struct {
 	InSyncElsewhere func(topic.Partition) bool
 	// Replicated, if not nil, reports whether a partition has more than one replica.
 	Replicated func(topic.Partition) bool
+	// LeaderEpoch, if not nil, returns the latest leader epoch of a partition, or -1.
+	LeaderEpoch func(topic.Partition) int32
 	// TopicID, if not nil, returns the topic ID for a kept partition whose directory has none. Load writes the ID to
 	// the directory.
 	TopicID func(topicName string) uuid.UUID

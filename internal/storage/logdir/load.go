@@ -429,6 +429,9 @@ func (l *loader) options(d *dir, p topic.Partition, id uuid.UUID) commitlog.Opti
 	o := l.m.logOptions(d, p, id, l.o.LogConfig(p.Topic))
 	d.setCheckpointOffsets(&o, p)
 	o.Replicated = l.o.Replicated != nil && l.o.Replicated(p)
+	if l.o.LeaderEpoch != nil {
+		o.NextEpoch = l.o.LeaderEpoch(p) + 1
+	}
 	o.Clean = d.isClean(p)
 	if o.Clean {
 		o.CleanState = d.cleanState(p)

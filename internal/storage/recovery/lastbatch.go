@@ -3,7 +3,6 @@ package recovery
 import (
 	"math/bits"
 	"slices"
-	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -48,6 +47,9 @@ func (s *segmentScan) hasWrongOffset(b record.Batch, afterCorruption bool) (bool
 	if !movesLogEnd || s.isCheckpointed(b.NextOffset()) {
 		return false, nil
 	}
+	if s.mayFollowTruncation(b) {
+		return false, nil // the checkpoints may still have the offset of that truncation, which lies in the gap
+	}
 	endWithoutGap := b.NextOffset() - gap
 	// A checkpoint has the end that the batch would have without the gap. That shows nothing after a corrupt range,
 	// where one of the corrupt batches may have ended at the same offset.
@@ -77,6 +79,16 @@ func (s *segmentScan) hasWrongOffset(b record.Batch, afterCorruption bool) (bool
 	gapsAreUnexpected := !s.options.Compact && !s.hasGaps && s.previous.known()
 	gapIsUnexplained := gapsAreUnexpected && highestSource <= endWithoutGap
 	return indexed || gapIsUnexplained, err
+}
+
+// mayFollowTruncation reports whether a truncation can have left the gap before a batch. A log is truncated only for a
+// new leader epoch, so the batch must be the first of its epoch, and that epoch must not have started before the gap.
+func (s *segmentScan) mayFollowTruncation(b record.Batch) bool {
+	last := epochAt(b)
+	firstOfGap := batchEpoch{base: s.found, end: s.found + 1}
+	continuesPrevious := s.previous.known() && s.previous.epoch == last.epoch
+	startedBeforeGap := s.storedEpoch(firstOfGap) >= last.epoch
+	return last.known() && len(s.storedEpochs) > 0 && !continuesPrevious && !startedBeforeGap
 }
 
 // isCheckpointed reports whether a checkpoint or the newest snapshot shows that a batch ends at an offset. The log
@@ -129,28 +141,16 @@ func (s *scanner) hasWrongEpoch(last, previous batchEpoch) (wrong bool, err erro
 	switch {
 	case previous.known() && previous.epoch != s.storedEpoch(previous):
 		return false, nil // two batches contradict the file
-	case previous.known() && last.epoch < previous.epoch:
-		return true, nil // epochs never decrease
+	case last.epoch < 0 || previous.known() && last.epoch < previous.epoch:
+		return true, nil // epochs are not negative, and never decrease
 	case last.end > s.options.RecoveryPoint:
 		return false, nil // the file gets a new epoch only before the recovery point passes its first batch
-	case previous.known() && previous.epoch == stored:
-		return true, nil
 	}
-	// The batch is the only one of its epoch, so nothing else confirms the entry, which has no checksum either. If one
-	// changed digit explains the difference, the only copy of the batch is trusted. A replicated batch can be repaired
-	// instead.
-	return s.options.Replicated || !differInOneDigit(stored, last.epoch), nil
-}
-
-func differInOneDigit(a, b int32) bool {
-	x, y := strconv.Itoa(int(a)), strconv.Itoa(int(b))
-	differences := 0
-	for i := range min(len(x), len(y)) {
-		if x[i] != y[i] {
-			differences++
-		}
-	}
-	return len(x) == len(y) && differences == 1
+	// Neither the batch nor the file has a checksum, so either may be wrong. A replicated batch is fetched again, which
+	// is right in both cases. The only copy is served, unless the metadata shows that its epoch has never existed.
+	o := s.options
+	neverExisted := o.NextEpoch > 0 && last.epoch >= o.NextEpoch && stored < o.NextEpoch
+	return o.Replicated || neverExisted, nil
 }
 
 // lastWithBytes returns the position of the last segment that is not empty, or 0.

@@ -27,6 +27,9 @@ type Options struct {
 	// Replicated is true if another broker has a replica, from which a quarantined batch can be repaired.
 	Replicated bool
 
+	// NextEpoch is the first leader epoch that the cluster metadata has not given to the partition, or 0 if unknown.
+	NextEpoch int32
+
 	// SyncsInBackground is true if the recovery point can reach the end of a segment while that is still active. A roll
 	// then does not wait for the indexes, so they are on disk only once the recovery point is past the next segment's
 	// base offset.

@@ -22,6 +22,7 @@ import (
 // TestScripts recovers the directories that the files in testdata describe. A case has this form:
 //
 //	clean|crash [point=N] [hw=N] [start=N] [compact] [durable] [tiered] [sizes] [epochs-show-start] [background]
+//	            [replicated] [next-epoch=N]
 //	log BATCH... | BATCH...    the healthy log, with | between its segments; by default 0 1 | 2 3 | 4 5
 //	write FILE BATCH...        a FILE such as 4.log has no leading zeros
 //	remove PATTERN...
@@ -66,6 +67,10 @@ func scriptedLog(t *testing.T, d *datadriven.TestData) *testLog {
 	l.Clean, l.Compact, l.Durable, l.Tiered = d.Cmd == "clean", d.HasArg("compact"), d.HasArg("durable"), d.HasArg("tiered")
 	l.EpochsShowStart = d.HasArg("epochs-show-start")
 	l.SyncsInBackground = d.HasArg("background")
+	l.Replicated = d.HasArg("replicated")
+	if next := 0; d.MaybeScanArgs(t, "next-epoch", &next) {
+		l.NextEpoch = int32(next)
+	}
 	d.MaybeScanArgs(t, "point", &l.RecoveryPoint)
 	d.MaybeScanArgs(t, "hw", &l.HighWatermark)
 	l.LogStartKnown = d.MaybeScanArgs(t, "start", &l.LogStart)
