@@ -113,6 +113,16 @@ func (v *View) loadDir(ctx context.Context, d *Dir, caches segment.Caches, confi
 	return logs, logs.Load(ctx, logdir.LoadOptions{
 		LogConfig: func(name string) commitlog.Config { return configs[name] },
 		Belongs:   func(topic.Partition) bool { return false }, // a missing directory is not recreated
+		Replicated: func(p topic.Partition) bool {
+			t := v.topics[p.Topic]
+			return t != nil && len(t.replicas[p.Partition]) > 1
+		},
+		LeaderEpoch: func(p topic.Partition) int32 {
+			if assignment := v.stored.Partition(p); assignment != nil {
+				return assignment.LeaderEpoch
+			}
+			return -1
+		},
 	})
 }
 

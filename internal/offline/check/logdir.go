@@ -100,7 +100,7 @@ func (s *logDir) readCleanState(c *checkRun, path string, found *collector) erro
 		return err
 	}
 	if !files.ValidCleanState(data) {
-		found.note(path, -1, -1, "corrupt; gregor ignores the file, so the next startup is slower but no data is lost")
+		found.note(path, -1, -1, "corrupt; gregor ignores the file, which loses no data, and the next startup is slower")
 	}
 	return nil
 }

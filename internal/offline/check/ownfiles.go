@@ -38,7 +38,7 @@ var ownFileChecks = map[string]func(ownFile){
 	checkpoint.StoppedReplicas: ownFile.checkStopped,
 	checkpoint.TierUsed:        ownFile.checkTierUsed,
 
-	checkpoint.TxnSummaries: ownFile.checkTxnSummaries, // a cache
+	checkpoint.TxnSummaries: ownFile.checkTxnSummaries, // a safeguard
 
 	// These are checked together with the logs and checkpoints that they describe.
 	checkpoint.CopyMarker: nil, checkpoint.LeftAlone: nil, checkpoint.LogStarts: nil, checkpoint.Losses: nil,

@@ -55,6 +55,7 @@ type Role string
 const (
 	State     Role = "state"     // nothing else has its contents
 	Cache     Role = "cache"     // its loss only causes work
+	Safeguard Role = "safeguard" // its loss loses no data, but a segment that is missing too can then go unnoticed
 	Temporary Role = "temporary" // it has a meaning only to the process that created it
 )
 
@@ -80,7 +81,7 @@ type OwnFile struct {
 var OwnFiles = []OwnFile{
 	{AddingReplicas, InLogDir, Cache, Text, "the compacted replicas that a reassignment is adding, each with the leader epoch in which its copy may continue after a restart"},
 	{AppliedMetadata, InLogDir, State, Text, "a CRC-32 and JSON: the metadata position, next producer ID and retention settings that the directory was last used with"},
-	{CleanState, InLogDir, Cache, Binary, "the state of each log at the last clean shutdown; used only if file sizes and modification times still match; empty while the broker runs"},
+	{CleanState, InLogDir, Safeguard, Binary, "the segments and the state of each log at the last clean shutdown; the state is used only if file sizes and modification times still match; empty while the broker runs, which shows after a crash that the leader epochs record where each log starts"},
 	{CleanerCopy, InLogDir, Cache, Text, "a copy of cleaner-offset-checkpoint; the lower entry applies, so a corrupt file only causes repeated work"},
 	{ConsoleSignIns, InLogDir, Cache, Binary, "hashes of the cookies that stay signed in to the console; only with --dev, in the first directory, with mode 0600"},
 	{DiskProbe, InLogDir, Temporary, Binary, "test data; exists briefly while the disk is full or stalled"},
@@ -107,7 +108,7 @@ var OwnFiles = []OwnFile{
 	{CopyMarker, InPartition, State, Text, "empty; marks the copy during the final swap of a move between log directories"},
 	{Losses, InPartition, State, Text, "the offsets whose records are missing"},
 	{TransactionsFile, InPartition, State, Text, "the outcomes of transactions whose marker is lost"},
-	{TxnSummaries, InPartition, Cache, Binary, "the checksums of the verified transaction indexes of sealed segments, and their open transactions; used only for segments whose size and modification time still match"},
+	{TxnSummaries, InPartition, Safeguard, Binary, "the offsets, size and modification time of each sealed segment; also the checksums of its verified transaction index and its open transactions, which are used only if the segment still matches"},
 
 	{SetAsideNote, InSetAside, State, Text, "JSON: what the directory holds, and why it was set aside"},
 	{DeletedNoteFile, InDeleted, State, Text, "JSON and a CRC-32C: the offsets of a deleted topic's log, which is kept for an undelete"},

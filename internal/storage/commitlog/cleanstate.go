@@ -18,8 +18,8 @@ import (
 
 // A CleanState is a summary of a log at a clean shutdown, which saves Open from opening a dozen files. Open uses it
 // only if the directory and the summarized files still have the same sizes and modification times, so a change by Kafka
-// or by an operator is detected. Of the producer snapshots, only the newest is checked. The state is an optimization
-// and is never required.
+// or by an operator is detected. Of the producer snapshots, only the newest is checked. A log can be opened without
+// the state. If the files have changed, recovery still takes from it which segments the log had.
 type CleanState struct {
 	topicID     uuid.UUID
 	end         int64
