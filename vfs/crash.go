@@ -130,6 +130,7 @@ func (m *Mem) CrashClone(rng *rand.Rand) *Mem {
 	}
 	clone := NewMem()
 	clone.root = c.clone(m.root)
+	clone.crashes = m.crashes + 1
 	return clone
 }
 

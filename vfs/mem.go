@@ -9,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -33,6 +34,8 @@ type memDisk struct {
 	mu      sync.RWMutex
 	root    *memNode
 	changes []dirChange // of all directories since their last SyncDir, oldest first
+
+	crashes int // how many calls of CrashClone have led to this disk
 }
 
 // A memNode is a file or a directory. Its name is stored in its parent's entries.
@@ -412,6 +415,9 @@ type memLock struct {
 	n    *memNode
 	name string
 }
+
+// CacheID identifies the unsynced data of the disk, which Kill keeps and CrashClone does not.
+func (l *memLock) CacheID() string { return strconv.Itoa(l.m.crashes) }
 
 func (l *memLock) Close() error {
 	l.m.mu.Lock()

@@ -90,6 +90,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	}
 	if b.isReadOnly() || b.process.SkipSyncs { // nothing that it writes is kept
 		lc.FlushInterval = 0
+		lc.Temporary = true
 	}
 	if order := b.recovery.Order(); order != nil {
 		lc.ClusterID = order.ClusterID
@@ -253,12 +254,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.collect()
 	b.startSampler()
 	rolelog.Start(b.quorum, b.NodeID(), b.logger, &b.started)
-	if b.mode.Clustered() {
-		reports.Start(reports.Options{
-			Logs: b.logs, Replicas: b.replicas, Disks: b.disks, Settings: b.settings, Quorum: b.quorum, Image: b.image, Lifecycle: b.lifecycle,
-			Controller: b.controller, Repairer: b.repairer, Active: b.member.Active, Logger: b.logger,
-		}, &b.started)
-	}
+	b.startReports()
 	b.setState(web.Running) // before the first client can be served
 	b.gate.Open(b.api)
 	b.reportServing(c)
@@ -300,4 +296,18 @@ func (b *Broker) runAsController(context.Context, *config.Broker) error {
 	b.setState(web.Running)
 	b.announce(b.settings.Now(), b.controllerProblems)
 	return nil
+}
+
+func (b *Broker) startReports() {
+	o := reports.Options{
+		Logs: b.logs, Replicas: b.replicas, Disks: b.disks, Settings: b.settings, Quorum: b.quorum, Image: b.image,
+		Lifecycle: b.lifecycle, Controller: b.controller, Repairer: b.repairer, Logger: b.logger,
+	}
+	if b.mode.Clustered() {
+		o.Active = b.member.Active
+		reports.Start(o, &b.started)
+	}
+	if !b.isReadOnly() {
+		reports.StartOffsets(o, &b.started)
+	}
 }

@@ -76,10 +76,6 @@ func (e *bestLogElections) consider(t *metadata.Topic, n int32) {
 
 // addComparison adds to the record of an election what the replicas need to know about the comparison of their logs.
 func addComparison(r *metadata.PartitionChangeRecord, before *metadata.Partition, d *bestlog.Decision) {
-	// Without this, a winner with a shorter log would assign offsets again that consumers may have read.
-	if d.Used > before.UsedOffsets {
-		r.UsedOffsets = d.Used
-	}
 	otherLeader := r.Leader != d.Best // the comparison describes only the log of its winner
 	logUnusable := d.Log.End == 0     // it is empty or unknown, or may lack records below its end
 	noFollowers := len(before.Replicas) == 1
@@ -118,8 +114,8 @@ func (c *Controller) logElections(e *bestLogElections) {
 	}
 }
 
-// ReportLogs stores a broker's reports, and runs the elections that were waiting only for them. It ignores stale
-// reports.
+// ReportLogs stores a broker's reports, and runs the elections that were waiting only for them. From the reports
+// of leaders it stores how far their partitions have come. It ignores stale reports.
 func (c *Controller) ReportLogs(ctx context.Context, broker int32, brokerEpoch int64, reports []bestlog.Report) error {
 	e, err := decide(ctx, c, false,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, *bestLogElections, error) {
@@ -128,6 +124,15 @@ func (c *Controller) ReportLogs(ctx context.Context, broker int32, brokerEpoch i
 				return nil, nil, err
 			}
 			e := c.newBestLogElections(img, g)
+			var reached []metadata.Record
+			for i := range reports {
+				if r := reachedOffset(img, broker, &reports[i]); r != nil {
+					reached = append(reached, r)
+				}
+			}
+			if len(reached) > 0 { // a request has reports either of leaders or of partitions without one
+				return reached, e, nil
+			}
 			// surveyAt has returned a temporary survey. The error makes the broker send its reports again.
 			if e.survey != c.survey {
 				return nil, nil, reject(NotController, "this node is not the active controller of a multi-node cluster")

@@ -181,5 +181,6 @@ func (c *partitionChange) giveUpLostDisk() {
 	if len(c.replicas) == 1 && hasOnlyOtherDisks {
 		c.moved, c.movedOn = &b.LogDirs[0], b.ID
 		c.recovery = metadata.Recovering
+		c.givesUpLogs = true
 	}
 }

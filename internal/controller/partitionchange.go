@@ -73,6 +73,7 @@ func (s *partitionChanges) of(t *metadata.Topic, p *metadata.Partition) *partiti
 	rules := s.rules(t.Name)
 	return &partitionChange{
 		set:       s,
+		topic:     t,
 		before:    p,
 		rules:     rules,
 		election:  rules.defaultElection(),
@@ -95,6 +96,7 @@ func (s *partitionChanges) of(t *metadata.Topic, p *metadata.Partition) *partiti
 // this was so before the change. See checkRoles.
 type partitionChange struct {
 	set    *partitionChanges
+	topic  *metadata.Topic
 	before *metadata.Partition
 	rules  TopicRules
 
@@ -107,6 +109,8 @@ type partitionChange struct {
 	lost      int32 // a broker that restarted after an unclean shutdown (KIP-966), or NoLeader
 	recovery  int8
 	lastKnown []int32 // see lastKnownLeader
+
+	givesUpLogs bool // the change gives up every log that has all committed records
 
 	replicas, adding, removing []int32
 	moved                      *uuid.UUID // the new directory of the replica on broker movedOn, or nil
@@ -452,6 +456,9 @@ func (c *partitionChange) difference(after *metadata.Partition) *metadata.Partit
 	}
 	if after.Leader != before.Leader && c.compared != nil {
 		addComparison(r, before, c.compared)
+	}
+	if used := c.usedOffsets(after); used > before.UsedOffsets {
+		r.UsedOffsets = used
 	}
 	if !changed {
 		return nil

@@ -189,6 +189,7 @@ func (s *partitionChanges) cancelled(
 		c.isr = c.replicas[:1]
 		c.lastKnown = c.replicas[:1]
 		c.recovery = metadata.Recovering
+		c.givesUpLogs = true
 	}
 	return c, nil
 }

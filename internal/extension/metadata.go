@@ -15,7 +15,7 @@ const UsedOffsetsTag = 26490
 var _ = declare(Entry{
 	Kind: StoredTag, In: "PartitionRecord, PartitionChangeRecord", Number: UsedOffsetsTag,
 	Codec:   "int64",
-	Purpose: "the offset at which the winner of a best-log election continues, so that it reuses no offset",
+	Purpose: "the offset below which no leader appends, so that a partition reuses no offset after a loss",
 })
 
 var _ = declare(Entry{

@@ -85,8 +85,8 @@ type Partition struct {
 	// leader epoch, between which all elections were clean.
 	CleanRanges []int32
 
-	// UsedOffsets is an offset below which no leader may append records. An election sets it if the winner's log ends below
-	// offsets that another replica has seen. It is 0 otherwise, and never decreases.
+	// UsedOffsets is an offset below which no leader may append records. An election raises it if the winner may lack
+	// committed records, and a leader after each topic.OffsetStep offsets. It never decreases.
 	UsedOffsets int64
 
 	// ElectedLogs describes the undamaged logs that have won the latest best-log elections, oldest first. Each began to lead in

@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/support/parallel"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // LeaderlessLogs describes this broker's replicas of the partitions that have no leader. It may read from disk, because
@@ -41,6 +42,23 @@ func (m *Manager) LeaderlessLogs() []bestlog.Report {
 	return reports
 }
 
+// AdvancedLogs reports the high watermarks of the led partitions that are topic.OffsetStep beyond
+// metadata.Partition.UsedOffsets.
+func (m *Manager) AdvancedLogs() (reports []bestlog.Report) {
+	m.Partitions(func(p *Partition) {
+		log, s, err := p.leading(NoEpoch)
+		if err != nil || p.topic.mirror.Load().ReadOnly() {
+			return // the log of a mirror can go back, after a drill
+		}
+		if reached := log.Offsets().HighWatermark; reached-s.assigned.UsedOffsets >= topic.OffsetStep {
+			r := bestlog.Report{TopicID: p.TopicID(), Partition: p.index, LeaderEpoch: s.LeaderEpoch}
+			r.HighWatermark = reached
+			reports = append(reports, r)
+		}
+	})
+	return reports
+}
+
 // PositionOf describes a log for the comparison with other replicas. It may read from disk.
 func PositionOf(log *commitlog.Log) bestlog.Position {
 	// The records after a hole do not count, so that the winner has every record that any replica has before its first
@@ -54,7 +72,7 @@ func PositionOf(log *commitlog.Log) bestlog.Position {
 	// again.
 	position.HighWatermark = max(position.HighWatermark, log.LastGapEnd())
 	position.Damaged = position.Damaged || log.Recreated()
-	position.Durable = log.Config().FlushMessages == 1
+	position.Durable = !log.NeedsRole()
 	return position
 }
 

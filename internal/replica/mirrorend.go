@@ -208,7 +208,7 @@ func (p *Partition) EndCopiedProducers(
 		}
 		end = log.Offsets().End
 		// The source can no longer supply the offsets that a power loss has taken, and they must not be assigned again.
-		if err == nil && log.HasPendingGaps() {
+		if err == nil && log.NeedsRole() {
 			err = log.ContinueAt(end, s.LeaderEpoch)
 			p.publishMirrored(log, s, 0, 0)
 		}

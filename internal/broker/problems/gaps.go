@@ -17,33 +17,51 @@ const (
 	gapsNamedMax  = 20
 )
 
-// Gaps reports the offsets whose records were lost before they were synced, and after which this broker has continued as
-// the leader.
+// Gaps reports the offsets whose records were lost or may have been, and after which this broker has continued as the
+// leader.
 func Gaps(replicas *replica.Manager, now time.Time) []problem.Problem {
-	var ranges, partitions, ofGroups []string
+	var lost, reserved, partitions, ofGroups []string
 	replicas.Partitions(func(p *replica.Partition) {
 		for _, g := range p.AcceptedGaps() {
 			if now.Sub(g.Accepted) > gapNoticeTime {
 				continue
 			}
 			name := fmt.Sprintf("offsets %d-%d of %v", g.First, g.End-1, p.ID())
-			ranges, partitions = append(ranges, name), append(partitions, p.ID().String())
+			if g.Reserved {
+				reserved = append(reserved, name)
+			} else {
+				lost = append(lost, name)
+			}
+			partitions = append(partitions, p.ID().String())
 			if topic.StoresGroups(p.ID().Topic) {
 				ofGroups = append(ofGroups, name)
 			}
 		}
 	})
-	if len(ranges) == 0 {
+	var causes []string
+	if len(lost) > 0 {
+		causes = append(causes, "records that no available replica had on disk are lost, and consumers skip them: "+someOf(lost))
+	}
+	if len(reserved) > 0 {
+		causes = append(causes, "the last records of some logs may be lost without a trace, so these offsets stay unused: "+someOf(reserved))
+	}
+	if len(causes) == 0 {
 		return nil
 	}
-	slices.Sort(ranges)
 	slices.Sort(partitions)
 	slices.Sort(ofGroups)
-	cause := "records that no available replica had on disk are lost, and consumers skip them: " + strings.Join(ranges[:min(len(ranges), gapsNamedMax)], ", ")
-	if more := len(ranges) - gapsNamedMax; more > 0 {
-		cause += fmt.Sprintf(", and %d more ranges that the broker's log names", more)
-	}
-	found := problem.UnsyncedLost.New(cause, `no action is needed; this follows a power loss or an unclean election; see "Power loss" in docs/recovery.md`).Affecting(slices.Compact(partitions))
+	const remedy = `no action is needed; this follows a power loss or an unclean election; see "Power loss" in docs/recovery.md`
+	found := problem.UnsyncedLost.New(strings.Join(causes, "; "), remedy).Affecting(slices.Compact(partitions))
 	found.GroupLosses = ofGroups
 	return []problem.Problem{found}
+}
+
+// someOf lists the first of the ranges.
+func someOf(ranges []string) string {
+	slices.Sort(ranges)
+	list := strings.Join(ranges[:min(len(ranges), gapsNamedMax)], ", ")
+	if more := len(ranges) - gapsNamedMax; more > 0 {
+		list += fmt.Sprintf(", and %d more ranges that the broker's log names", more)
+	}
+	return list
 }

@@ -91,7 +91,7 @@ func (r *logReporter) pass(ctx context.Context) error {
 	}
 	due := slices.DeleteFunc(r.opts.Replicas.LeaderlessLogs(), func(l bestlog.Report) bool { return r.sent[replicaID{l.TopicID, l.Partition}] == l })
 	for batch := range slices.Chunk(due, bestlog.PartitionsMax) {
-		switch err := r.send(ctx, batch); {
+		switch err := r.opts.sendLogs(ctx, r.brokerEpoch, batch); {
 		case errors.Is(err, rpc.ErrNoBestLogElections):
 			r.unsupported = true
 			return nil
@@ -105,11 +105,11 @@ func (r *logReporter) pass(ctx context.Context) error {
 	return nil
 }
 
-func (r *logReporter) send(ctx context.Context, batch []bestlog.Report) error {
+func (o *Options) sendLogs(ctx context.Context, brokerEpoch int64, batch []bestlog.Report) error {
 	ctx, cancel := context.WithTimeout(ctx, logReportTimeout)
 	defer cancel()
-	if r.opts.Quorum.Leads() {
-		return r.opts.Controller.ReportLogs(ctx, r.opts.Logs.NodeID(), r.brokerEpoch, batch)
+	if o.Quorum.Leads() {
+		return o.Controller.ReportLogs(ctx, o.Logs.NodeID(), brokerEpoch, batch)
 	}
-	return rpc.SendLogReports(ctx, r.opts.Active, r.opts.Logs.NodeID(), r.brokerEpoch, batch)
+	return rpc.SendLogReports(ctx, o.Active, o.Logs.NodeID(), brokerEpoch, batch)
 }

@@ -156,3 +156,13 @@ func (c *comparison) intact(r Replica) bool {
 func (c *comparison) durablyComplete(r Replica) bool {
 	return r.Log.Durable && (r.WasComplete || r.LastLeader) && c.intact(r) && r.Log.End >= c.committed
 }
+
+// knowsEnd reports whether the leader best will continue after all committed offsets without a precaution of the
+// controller.
+func (c *comparison) knowsEnd(best Replica) bool {
+	hadAll := func(r Replica) bool { return r.Complete || r.WasComplete || r.LastLeader }
+	if hadAll(best) {
+		return true // if a crash has taken records from it, it has reserved their offsets itself
+	}
+	return c.logs.has(func(r Replica) bool { return hadAll(r) && r.Log.Durable && byRecency(r.Log, best.Log) <= 0 })
+}

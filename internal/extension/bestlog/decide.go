@@ -23,8 +23,10 @@ type Decision struct {
 	Wait    time.Duration // how long to wait for them, from the time when the last replica began to report
 
 	// Used is the offset at which Best must continue, because a reported log shows that the lower ones were assigned. It is 0
-	// if the log of Best reaches it.
+	// if the log of Best reaches it, unless EndUnknown is true.
 	Used int64
+	// EndUnknown is true if a log that cannot be compared may have had committed records beyond those of all others.
+	EndUnknown bool
 
 	// Log is the log of Best. It is zero if that log is unknown, or may lack records below its end that nobody wanted deleted.
 	Log Position
@@ -62,8 +64,9 @@ func Decide(list Replicas, unclean bool) Decision {
 	default:
 		return d
 	}
-	if c.committed > best.Log.End {
-		d.Used = c.committed
+	d.EndUnknown = !c.knowsEnd(best)
+	if c.committed > best.Log.End || d.EndUnknown {
+		d.Used = max(c.committed, best.Log.End)
 	}
 	if !best.Log.Damaged && !best.PreferLowStart {
 		d.Log = best.Log

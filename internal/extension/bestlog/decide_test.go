@@ -89,11 +89,27 @@ func TestWinnerContinuesAboveAllHighWatermarks(t *testing.T) {
 			t.Errorf("%s: got %+v, want %d to continue at %d", replicas, d, best, used)
 		}
 	}
-	f("0@30 hw=30; 0@10 hw=10", 1, 0)
+	f("0@30 hw=30 was; 0@10 hw=10", 1, 0)
+	f("0@30 hw=20; 0@10 hw=10", 1, 30)
 	f("0@10 damaged hw=20; 0@10 hw=10", 2, 20)
 	f("-1@0 hw=30; 0@10 hw=10", 2, 30)
 	f("0@30 hw=25 fenced; 0@10 hw=10", 2, 25)
 	f("0@30 hw=25 fenced; silent", 2, 25)
+}
+
+func TestEndIsUnknownWithoutCompleteLog(t *testing.T) {
+	f := func(replicas string, want bool) {
+		t.Helper()
+		if d := Decide(parse(replicas), true); d.EndUnknown != want {
+			t.Errorf("%s: got %+v, want EndUnknown %t", replicas, d, want)
+		}
+	}
+	f("0@9 last; down", false)
+	f("0@9; 0@9 durable was", false)
+	f("0@9; 0@5 was", true) // a power loss may have taken more from the second than the first ever had
+	f("0@5; 0@9 durable was fenced", true)
+	f("0@9 durable; down complete", true)
+	f("-1@0; -1@0", true)
 }
 
 func TestWaiting(t *testing.T) {

@@ -20,7 +20,7 @@ type Position struct {
 	CorruptEnd   int64 // the offset after the last of them
 
 	Damaged bool // the log has corrupt or lost offsets anywhere, or its directory was missing at startup
-	Durable bool // flush.messages is 1
+	Durable bool // no crash has taken committed records from the log, because they were synced or stayed in the page cache
 }
 
 // SetStart adds the log start offset. The layout of a Report is fixed, so the offset uses CorruptStart, which no earlier

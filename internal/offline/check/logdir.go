@@ -93,11 +93,14 @@ func (c *checkRun) readLogDir(ctx context.Context, dir string, d *dirCheck) (*lo
 // readCleanState reads gregor-clean-state. A broker can start without it, so its corruption is just a note.
 func (s *logDir) readCleanState(c *checkRun, path string, found *collector) error {
 	data, err := files.Read(c.o.FS, path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 { // it is empty from a startup until a clean shutdown
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
+	}
+	if _, isStartMarker := checkpoint.ParseStartMarker(data); isStartMarker {
+		return nil
 	}
 	if !files.ValidCleanState(data) {
 		found.note(path, -1, -1, "corrupt; gregor ignores the file, which loses no data, and the next startup is slower")

@@ -33,7 +33,7 @@ type Dir struct {
 	Effective  map[string]Offsets // the same after the corrections that gregor applies at startup
 	StartsLost bool               // the log start offsets are missing or corrupt, and gregor has no copy
 
-	epochsShowStart bool // see recovery.Options
+	marker checkpoint.StartMarker // how the logs were written
 }
 
 // Read reads a log directory. Files that are missing or corrupt are no error.
@@ -63,8 +63,9 @@ func (d *Dir) Offset(name string, p topic.Partition) int64 { return max(d.Effect
 
 func (d *Dir) readCleanState(fsys vfs.FS) error {
 	data, err := files.Read(fsys, d.File(checkpoint.CleanState))
-	isStartMarker := err == nil && len(data) == 0
-	d.epochsShowStart = d.Clean || isStartMarker
+	if err == nil {
+		d.marker, _ = checkpoint.ParseStartMarker(data)
+	}
 	if err != nil || !d.Clean {
 		return ReadFailure(err)
 	}

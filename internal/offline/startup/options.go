@@ -31,6 +31,7 @@ func (d *Dir) LogOptions(p topic.Partition, config commitlog.Config, assignment 
 		Partition:       p,
 		Config:          config,
 		Clean:           d.Clean,
+		Durable:         d.marker.Durable(p.Topic),
 		SizesAtShutdown: d.Sizes[p],
 		RecoveryPoint:   d.Offset(checkpoint.RecoveryPoints, p),
 		HighWatermark:   d.Offset(checkpoint.HighWatermarks, p),
@@ -42,7 +43,7 @@ func (d *Dir) LogOptions(p topic.Partition, config commitlog.Config, assignment 
 	if assignment != nil {
 		o.NextEpoch = assignment.LeaderEpoch + 1
 	}
-	o.Disk.EpochsShowStart.Store(d.epochsShowStart)
+	o.Disk.EpochsShowStart.Store(d.Clean || d.marker.EpochsShowStart)
 	return o
 }
 
@@ -61,7 +62,7 @@ func (d *Dir) Config(p topic.Partition, configs map[string]string, assignment *m
 	c.Tiered = looksTiered || value("remote.storage.enable") == "true"
 	c.DeleteOnDisable = value("remote.log.delete.on.disable") == "true"
 	if value("flush.messages") == "1" {
-		c.FlushMessages = 1
+		c.FlushMessages = 1 // only for the losses that releases before 0.5 have recorded
 	}
 	if interval, err := strconv.Atoi(value("index.interval.bytes")); err == nil && interval > 0 {
 		c.IndexIntervalBytes = interval

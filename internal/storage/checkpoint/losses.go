@@ -20,6 +20,9 @@ type LossTable struct {
 	Unsynced []Loss // a power loss has taken the records before they were synced
 	Skipped  []Loss // likewise, and the replica has continued after them as the leader
 
+	// Reserved has offsets beyond the log end that may have been assigned to records which have left no trace.
+	Reserved []Loss
+
 	// Unclassified is true for a file of version 0, which lists all ranges as Lost.
 	Unclassified bool
 }
@@ -29,6 +32,7 @@ const (
 	lossesVersion = "1"
 	unsyncedWord  = "unsynced"
 	skippedWord   = "skipped"
+	reservedWord  = "reserved"
 )
 
 // ReadLossTable reads a Losses file. A missing file has no entries.
@@ -63,6 +67,8 @@ func (t *LossTable) add(fields [][]byte) error {
 		list = &t.Unsynced
 	case len(fields) == 3 && string(fields[2]) == skippedWord:
 		list = &t.Skipped
+	case len(fields) == 3 && string(fields[2]) == reservedWord:
+		list = &t.Reserved
 	case len(fields) != 2:
 		return fmt.Errorf("%d fields, want 2", len(fields))
 	}
@@ -88,8 +94,11 @@ func endOf(list []Loss) int64 {
 	return list[len(list)-1].End
 }
 
-// All returns the ranges of all lists.
+// All returns the ranges that are known to have had records.
 func (t LossTable) All() []Loss { return slices.Concat(t.Lost, t.Unsynced, t.Skipped) }
+
+// Len returns the number of entries.
+func (t LossTable) Len() int { return len(t.Lost) + len(t.Unsynced) + len(t.Skipped) + len(t.Reserved) }
 
 // Equal reports whether two tables have the same content.
 func (t LossTable) Equal(o LossTable) bool { return bytes.Equal(t.encode(), o.encode()) }
@@ -100,7 +109,7 @@ func (t LossTable) Write(fsys vfs.FS, path string) error {
 }
 
 func (t LossTable) encode() []byte {
-	b := appendTableHeader(nil, len(t.All()))
+	b := appendTableHeader(nil, t.Len())
 	if !t.Unclassified {
 		copy(b, lossesVersion)
 	}
@@ -112,6 +121,9 @@ func (t LossTable) encode() []byte {
 	}
 	for _, l := range t.Skipped {
 		b = fmt.Appendf(b, "%d %d %s\n", l.First, l.End, skippedWord)
+	}
+	for _, l := range t.Reserved {
+		b = fmt.Appendf(b, "%d %d %s\n", l.First, l.End, reservedWord)
 	}
 	return b
 }

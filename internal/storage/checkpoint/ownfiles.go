@@ -81,7 +81,7 @@ type OwnFile struct {
 var OwnFiles = []OwnFile{
 	{AddingReplicas, InLogDir, Cache, Text, "the compacted replicas that a reassignment is adding, each with the leader epoch in which its copy may continue after a restart"},
 	{AppliedMetadata, InLogDir, State, Text, "a CRC-32 and JSON: the metadata position, next producer ID and retention settings that the directory was last used with"},
-	{CleanState, InLogDir, Safeguard, Binary, "the segments and the state of each log at the last clean shutdown; the state is used only if file sizes and modification times still match; empty while the broker runs, which shows after a crash that the leader epochs record where each log starts"},
+	{CleanState, InLogDir, Safeguard, Binary, "the segments and the state of each log at the last clean shutdown; the state is used only if file sizes and modification times still match; while the broker runs, the topics that are not durable, and whether the leader epochs show where the logs start"},
 	{CleanerCopy, InLogDir, Cache, Text, "a copy of cleaner-offset-checkpoint; the lower entry applies, so a corrupt file only causes repeated work"},
 	{ConsoleSignIns, InLogDir, Cache, Binary, "hashes of the cookies that stay signed in to the console; only with --dev, in the first directory, with mode 0600"},
 	{DiskProbe, InLogDir, Temporary, Binary, "test data; exists briefly while the disk is full or stalled"},

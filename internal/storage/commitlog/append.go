@@ -83,7 +83,7 @@ func (l *Log) SchemaRules() record.SchemaRules { return l.config.Load().Schemas 
 // leaves the log unchanged, unless it is a *StorageError. An error that does not match ErrStorage means that the set is
 // invalid. The log does not keep a reference to set.
 func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (AppendInfo, error) {
-	if err := l.prepare(); err != nil {
+	if err := l.prepareAppend(); err != nil {
 		return AppendInfo{}, err
 	}
 	taken, err := l.takeSpace(leaderUse(l.partition.Topic, o.Origin), len(set))
@@ -298,7 +298,7 @@ func (l *Log) AppendMirrored(set []byte, maxEpoch int32) (AppendInfo, error) {
 }
 
 func (l *Log) appendUnchanged(set []byte, maxEpoch int32, use diskspace.Use, mirrored bool) (AppendInfo, error) {
-	if err := l.prepare(); err != nil {
+	if err := l.prepareAppend(); err != nil {
 		return AppendInfo{}, err
 	}
 	taken, err := l.takeSpace(use, len(set))

@@ -128,9 +128,6 @@ const (
 	FlushNever = math.MaxInt64 // the kernel decides when records are written
 )
 
-// syncsInBackground reports whether the recovery point follows the log end without anyone waiting for it.
-func (c *Config) syncsInBackground() bool { return c.FlushMs != FlushNever && !c.durable() }
-
 // maxSegmentMs returns the age at which a segment rolls. In a compacted log max.compaction.lag.ms can lower it, because
 // the active segment is never cleaned.
 func (c *Config) maxSegmentMs() int64 {

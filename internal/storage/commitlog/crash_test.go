@@ -145,6 +145,7 @@ func (w *crashWorld) options() Options {
 	o := testOptions(w.fs)
 	o.Config = w.config
 	o.RecoveryPoint, o.LogStartOffset, o.HighWatermark, o.Clean = w.recoveryPoint, w.logStartPoint, w.highWatermark, w.clean
+	o.Durable = w.config.durable()
 	o.Background = w.later.add
 	o.DeleteLater = func(_ time.Duration, remove func()) { w.later.add(remove) }
 	o.Now = func() time.Time { return w.now }

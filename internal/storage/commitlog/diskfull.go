@@ -31,6 +31,10 @@ type Disk struct {
 	EpochsShowStart atomic.Bool
 	OnStaleEpochs   func() error
 
+	// OnUnsynced, if not nil, is called before a durable log begins to commit records that are not synced. It must store
+	// that, and then call AllowUnsynced.
+	OnUnsynced func(*Log) error
+
 	// Space, if not nil, admits the appends.
 	Space Space
 

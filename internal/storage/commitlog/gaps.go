@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // Records that a power loss takes before they are synced leave gaps, which readers pass. A gap is pending from recovery
@@ -28,6 +29,7 @@ import (
 type gaps struct {
 	holes    []checkpoint.Loss // pending, and between two segments
 	tail     checkpoint.Loss   // pending, and after the last segment; the zero value if there is none
+	reserved checkpoint.Loss   // pending, and after the tail; see reserved.go
 	accepted []Gap             // since Open
 
 	// skipped are the accepted holes. They stay in gregor-losses, because an unexplained gap between two segments is a
@@ -40,14 +42,20 @@ type gaps struct {
 type Gap struct {
 	First, End int64
 	Accepted   time.Time
+
+	// Reserved means that the log has skipped the offsets as a precaution. Only the first few can have had records.
+	Reserved bool
 }
 
 // newGaps returns the gaps of a log that ends at end, or nil.
 func newGaps(t checkpoint.LossTable, end int64) *gaps {
-	if len(t.Unsynced)+len(t.Skipped) == 0 {
+	if len(t.Unsynced)+len(t.Skipped)+len(t.Reserved) == 0 {
 		return nil
 	}
 	g := &gaps{holes: t.Unsynced, skipped: t.Skipped}
+	if len(t.Reserved) > 0 {
+		g.reserved = t.Reserved[len(t.Reserved)-1]
+	}
 	// gregor-losses lists holes and the tail alike. The tail is the entry that reaches beyond the log end.
 	if last := len(g.holes) - 1; last >= 0 && g.holes[last].End > end {
 		g.holes, g.tail = g.holes[:last], g.holes[last]
@@ -70,7 +78,10 @@ func (g *gaps) pending() []checkpoint.Loss {
 	return append(slices.Clip(g.holes), g.tail)
 }
 
-// HasPendingGaps reports whether ContinueAt or ForgetGaps is due. It takes no lock.
+// NeedsRole reports whether ContinueAt or ForgetGaps is due. It takes no lock.
+func (l *Log) NeedsRole() bool { return l.HasPendingGaps() || l.gaps.Load().reservedEnd() > 0 }
+
+// HasPendingGaps reports whether records are known to be lost, and the replica has no role yet. It takes no lock.
 func (l *Log) HasPendingGaps() bool {
 	g := l.gaps.Load()
 	return g != nil && (len(g.holes) > 0 || g.tail.End > 0)
@@ -111,13 +122,15 @@ func (l *Log) dropSkippedLocked(end int64) {
 	}
 }
 
-// LastGapEnd returns the end of the last gap, pending or accepted since Open, or 0.
+// LastGapEnd returns the end of the last gap that is known to have had records, pending or accepted since Open, or 0.
 func (l *Log) LastGapEnd() (end int64) {
 	for _, g := range l.gaps.Load().pending() {
 		end = g.End
 	}
 	for _, g := range l.AcceptedGaps() {
-		end = max(end, g.End)
+		if !g.Reserved {
+			end = max(end, g.End)
+		}
 	}
 	return end
 }
@@ -132,7 +145,7 @@ func (l *Log) AcceptedGaps() []Gap {
 
 // ForgetGaps drops the pending gaps of a log that has no hole and gets the later records from another replica.
 func (l *Log) ForgetGaps() error {
-	if !l.HasPendingGaps() {
+	if !l.NeedsRole() {
 		return nil
 	}
 	l.mu.Lock()
@@ -167,19 +180,23 @@ func (l *Log) ExtendGapsToEnd() {
 	l.gaps.Store(&g)
 }
 
-// ContinueAt prepares the log of a new leader. It accepts the pending gaps, and extends the log past them and at least
-// to offset, so that no offset is assigned twice. The extension is a placeholder, which followers copy like any other
-// batch. It has the new leader epoch, by which a client or replica that has read the lost records notices the loss. If
-// ContinueAt fails, each AppendAsLeader repeats it first.
+// ContinueAt prepares the log of a new leader. It accepts the pending gaps, and extends the log past them, past its
+// reserved offsets and at least to offset, so that no offset is assigned twice. The extension is a placeholder, which
+// followers copy like any other batch. It has the new leader epoch, by which a client or replica that has read the lost
+// records notices the loss. If ContinueAt fails, each AppendAsLeader repeats it first.
 func (l *Log) ContinueAt(offset int64, leaderEpoch int32) error {
-	if !l.HasPendingGaps() && offset <= l.offsets.Load().End {
+	if !l.NeedsRole() && offset <= l.offsets.Load().End {
 		return nil
 	}
 	l.mu.Lock()
+	if reserved := l.gaps.Load().reservedEnd(); reserved > l.offsets.Load().End {
+		// The lost records may also have followed an earlier leader's skip to offset.
+		offset = max(reserved, offset+topic.OffsetMargin)
+	}
 	// This precedes everything that can fail, so that the next append finds a pending gap and cannot reuse its offsets.
 	l.raiseTailLocked(offset)
 	l.mu.Unlock()
-	if err := l.prepare(); err != nil {
+	if err := l.prepareAppend(); err != nil {
 		return err
 	}
 	taken, err := l.takeSpace(diskspace.Completion, record.HeaderSize)
@@ -216,12 +233,16 @@ func (l *Log) acceptGapsLocked(leaderEpoch int32, c *Config) error {
 	}
 	// A truncation or retention may have removed holes from the log since it was opened.
 	holes := slices.DeleteFunc(slices.Clone(g.holes), func(h checkpoint.Loss) bool { return !o.hasHole(h) })
+	end := max(g.tail.End, o.End)
+	// Each reservation adds one margin to the highest offset that was known.
+	known := o.End + (end-o.End)%topic.OffsetMargin
+	reserved := Gap{First: known, End: end, Accepted: l.now(), Reserved: true}
 	lost := holes
-	end := g.tail.End
-	if end > o.End {
-		lost = append(slices.Clip(holes), checkpoint.Loss{First: o.End, End: end})
-	} else if len(holes) > 0 && holes[len(holes)-1].End == o.End {
-		end = o.End + 1 // readers pass a gap only by receiving a later batch
+	if known > o.End {
+		lost = append(slices.Clip(holes), checkpoint.Loss{First: o.End, End: known})
+	}
+	if end == o.End && len(holes) > 0 && holes[len(holes)-1].End == o.End {
+		end++ // readers pass a gap only by receiving a later batch
 	}
 	if err := l.fillLocked(end, leaderEpoch, c); err != nil {
 		return err
@@ -234,11 +255,18 @@ func (l *Log) acceptGapsLocked(leaderEpoch int32, c *Config) error {
 	g.skipped = slices.Concat(g.skipped, holes)
 	slices.SortFunc(g.skipped, func(a, b checkpoint.Loss) int { return cmp.Compare(a.First, b.First) })
 	for _, r := range lost {
-		g.accepted = append(g.accepted, Gap{r.First, r.End, l.now()})
+		g.accepted = append(g.accepted, Gap{First: r.First, End: r.End, Accepted: l.now()})
 		l.logger.Warn("records that no available replica had on disk are lost; the log continues after their offsets",
 			"partition", l.partition,
 			"first", r.First,
 			"last", r.End-1)
+	}
+	if reserved.First < reserved.End {
+		g.accepted = append(g.accepted, reserved)
+		l.logger.Warn("the last records may be lost without a trace; the log continues after all offsets that they can have had",
+			"partition", l.partition,
+			"first", reserved.First,
+			"next", reserved.End)
 	}
 	l.gaps.Store(g)
 	l.runLater(l.storeAccepted)

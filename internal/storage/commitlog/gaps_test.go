@@ -124,7 +124,7 @@ func TestUnsyncedRecordsLeaveGaps(t *testing.T) {
 	f("hole and bit flip", "rrrrr-r!r", func(*Options) { fill(5, 0, 0); overwrite(t, mem, logName(5), 2*size+66, []byte{0x7f}) }, 5, 6)
 	f("synced tail", "rrrrrr!!!", func(o *Options) { o.RecoveryPoint = 7; cut(5, 1, 0) })
 	f("synced hole", "r!rrrrrrr", func(*Options) { fill(0, 1, 0) })
-	f("durable log", "rrrrrr!!!", func(o *Options) { o.Config.FlushMessages = 1; cut(5, 1, 0) })
+	f("durable log", "rrrrrr!!!", func(o *Options) { o.Durable = true; cut(5, 1, 0) })
 }
 
 func syncedCopy(t *testing.T, mem *vfs.Mem) *vfs.Mem {

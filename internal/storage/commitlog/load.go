@@ -40,6 +40,10 @@ func Open(o Options) (*Log, error) {
 		o.TornTails, o.CleanState, o.SizesAtShutdown = false, nil, nil
 		return Open(o)
 	}
+	if err := l.maybeReserveOffsets(&o); err != nil {
+		l.Abandon()
+		return nil, err
+	}
 	l.maybeRecordStart()
 	if l.metadataPending.Load() {
 		l.runLater(func() { _ = l.prepare() }) // if this fails or comes late, the first append does it
@@ -94,6 +98,7 @@ func (l *Log) load(o *Options) error {
 		l.mu.recreated = r.End > 0 // the checkpoints know offsets that the missing directory had
 	}
 	l.start(r)
+	l.commitsUnsynced.Store(!o.Clean && !o.Durable)
 	if !o.Clean {
 		l.recoveredEnd = r.End
 	}
@@ -148,20 +153,19 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 		HighWatermark: o.HighWatermark,
 		LogStart:      o.LogStartOffset,
 		// A log that is being deleted is never read, so it needs no recovery.
-		Clean:             o.Clean || strings.HasSuffix(o.Dir, checkpoint.DeleteDirSuffix),
-		Now:               now,
-		Cutoff:            l.expiryCutoff(now),
-		Meter:             o.Recovery,
-		Logger:            l.logger,
-		OnCorruption:      l.logCorruption,
-		Durable:           o.Config.durable(),
-		SyncsInBackground: o.Config.syncsInBackground(),
-		Tiered:            o.Config.Tiered,
-		LogStartKnown:     o.LogStartKnown,
-		SizesAtShutdown:   o.SizesAtShutdown,
-		Replicated:        o.Replicated,
-		NextEpoch:         o.NextEpoch,
-		OnAction:          o.OnRecovery,
+		Clean:           o.Clean || strings.HasSuffix(o.Dir, checkpoint.DeleteDirSuffix),
+		Now:             now,
+		Cutoff:          l.expiryCutoff(now),
+		Meter:           o.Recovery,
+		Logger:          l.logger,
+		OnCorruption:    l.logCorruption,
+		Durable:         o.Durable,
+		Tiered:          o.Config.Tiered,
+		LogStartKnown:   o.LogStartKnown,
+		SizesAtShutdown: o.SizesAtShutdown,
+		Replicated:      o.Replicated,
+		OnAction:        o.OnRecovery,
+		NextEpoch:       o.NextEpoch,
 		// If tiering was switched off while the broker was down, the epochs still cover the remote records.
 		EpochsShowStart: l.disk.EpochsShowStart.Load() && !o.Config.DeleteOnDisable,
 	}

@@ -44,6 +44,10 @@ type Options struct {
 	// Clean is true if the last shutdown was clean, so the files are trusted. Otherwise everything from the recovery
 	// point on is verified.
 	Clean bool
+	// Durable is true if every record was synced before it was committed. It describes the past, unlike Config.
+	Durable bool
+	// Crash says how the broker that has last written the log has ended.
+	Crash Crash
 	// CleanState, if not nil, is the summary that the log gave when it was closed.
 	CleanState *CleanState
 	// SizesAtShutdown has the size of each .log file at a clean shutdown, for a caller that has no CleanState.
@@ -102,6 +106,8 @@ type Log struct {
 	newDir atomic.Bool
 	// metadataPending is set until partition.metadata is on disk. No record is appended before that.
 	metadataPending atomic.Bool
+	// commitsUnsynced is set while the log may have committed records that are not synced; see durability.go.
+	commitsUnsynced atomic.Bool
 	recovered       bool // see Recovered; set by Open
 
 	// files is held while files are removed or renamed, as in retention, truncation and compaction. Lock order: files,
@@ -109,8 +115,8 @@ type Log struct {
 	files sync.Mutex
 
 	// mu is the append lock. It guards every change of the log: append, roll, truncation, retention and the high
-	// watermark. It is held across writes. It is held across a sync only for a truncation, for a roll when everything
-	// before it is on disk or flush.messages is 1, and to write gregor-losses, gregor-transactions or a rebuilt
+	// watermark. It is held across writes. It is held across a sync only for a truncation, for a roll if
+	// flush.messages is 1, and to write gregor-losses, gregor-transactions or a rebuilt
 	// transaction index. Readers never scan a segment while they hold it.
 	mu struct {
 		sync.Mutex

@@ -93,6 +93,9 @@ func (l *Log) storeLossesLocked(list []checkpoint.Loss) (err error) {
 	t := checkpoint.LossTable{Lost: list}
 	if g, o := l.gaps.Load(), l.offsets.Load(); g != nil {
 		t.Unsynced = g.pending()
+		if g.reserved.End > 0 {
+			t.Reserved = []checkpoint.Loss{g.reserved}
+		}
 		// Holes that retention or a truncation has removed need no entry any more.
 		t.Skipped = slices.DeleteFunc(slices.Clone(g.skipped), func(h checkpoint.Loss) bool { return !o.hasHole(h) })
 	}

@@ -77,7 +77,9 @@ func TestBatchThatIsNotThereIsWrittenAgain(t *testing.T) {
 		mem := vfs.NewMem()
 		o := threeSegments(t, mem)
 		o.HighWatermark, o.Clean, o.RecoveryPoint, o.Config.Compact = 6, clean, 4, true
-		o.Config.FlushMs = FlushNever // so that a recovery point at a base offset covers the segments before it
+		if !clean {
+			o.RecoveryPoint++ // so that recovery reads only the last segment
+		}
 		for _, name := range []string{logName(base), indexName(base), segment.Name(base, segment.TimeIndexFile, "")} {
 			must(t, vfs.WriteFileAtomic(mem, dir+name, nil))
 		}

@@ -135,13 +135,7 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	if err := old.active().Seal(); err != nil && !dispensable(err) {
 		return l.stepError("seal segment", err)
 	}
-	if l.offsets.recoveryPoint.Load() >= base && !c.syncsInBackground() {
-		// The checkpoint may already be at base, and then recovery would not verify the sealed segment. With background
-		// syncs it does, so that no producer waits here; see recovery.Options.SyncsInBackground.
-		if err := old.active().Flush(); err != nil {
-			return l.fail("flush sealed segment", err)
-		}
-	} else if c.durable() {
+	if c.durable() && l.offsets.recoveryPoint.Load() < base {
 		// A power loss must tear only the last segment, because recovery quarantines what the others lack.
 		switch err := old.active().WriteBack(); {
 		case vfs.FaultOf(err) == vfs.ProcessFault: // out of descriptors

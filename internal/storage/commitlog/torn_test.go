@@ -18,6 +18,7 @@ import (
 func durableOptions(fs vfs.FS) Options {
 	o := testOptions(fs)
 	o.Config.FlushMessages, o.Background = 1, func(func()) {}
+	o.Durable = true
 	return o
 }
 
@@ -112,7 +113,7 @@ func TestTornBatchBeforeValidBatch(t *testing.T) {
 	f("at the high watermark", text, truncated, func(o *Options, b []byte, _ int) { o.HighWatermark = 1; clear(b) })
 	f("below the high watermark", text, quarantined, func(o *Options, b []byte, _ int) { o.HighWatermark = 2; clear(b) })
 	f("below the recovery point", text, quarantined, func(o *Options, b []byte, _ int) { o.RecoveryPoint = 2; clear(b) })
-	f("flush.messages=2", text, "3 ", func(o *Options, b []byte, _ int) { o.Config.FlushMessages = 2; clear(b) })
+	f("not written durably", text, "3 ", func(o *Options, b []byte, _ int) { o.Durable = false; clear(b) })
 	f("overwritten bytes", text, quarantined, func(_ *Options, b []byte, _ int) { copy(b[100:], "other bytes") })
 	f("overwritten byte among zeros", zeros, quarantined, func(_ *Options, b []byte, _ int) { b[100] = 'x' })
 	small := spec{size: 8}
@@ -136,7 +137,7 @@ func TestTornBatchThatLacksOneBit(t *testing.T) {
 		}
 		mem := vfs.NewMem()
 		o := testOptions(mem)
-		o.HighWatermark, o.Config.FlushMessages = 1, flushMessages
+		o.HighWatermark, o.Durable = 1, flushMessages == 1
 		must(t, vfs.MkdirAll(mem, o.Dir, 0o755))
 		must(t, putFile(mem, dir+logName(0), bytes.Join([][]byte{first, torn, make([]byte, 512), replicated(t, spec{}, 9, 0)}, nil)))
 		l, err := Open(o)

@@ -42,7 +42,7 @@ type cleanStates map[topic.Partition]*commitlog.CleanState
 // is merely logged.
 func (m *Manager) writeCleanState(d *dir, states cleanStates) {
 	if len(states) == 0 {
-		m.removeCleanState(d) // the start marker
+		_ = m.cfg.FS.Remove(d.file(checkpoint.CleanState)) // the start marker means nothing after a clean shutdown
 		return
 	}
 	marker, err := m.cfg.FS.Stat(d.cleanShutdown())
@@ -67,12 +67,16 @@ func writeHint(fsys vfs.FS, path string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// readCleanState reads the file. It returns nil if the file is missing, corrupt or was written for another marker.
+// readCleanState reads the file. It returns nil if the file is missing, corrupt or was written for another marker, or
+// if it is the start marker, which it keeps for Load.
 func (m *Manager) readCleanState(d *dir) cleanStates {
 	path := d.file(checkpoint.CleanState)
 	data, err := vfs.ReadFile(m.cfg.FS, path, cleanStateSizeMax)
-	isStartMarker := err == nil && len(data) == 0
-	if errors.Is(err, fs.ErrNotExist) || isStartMarker {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if found, isStartMarker := checkpoint.ParseStartMarker(data); err == nil && isStartMarker {
+		d.marker.found = found
 		return nil
 	}
 	marker, statErr := m.cfg.FS.Stat(d.cleanShutdown())
@@ -104,19 +108,6 @@ func SizesAtShutdown(data []byte, marker time.Time) map[topic.Partition]map[int6
 		sizes[p] = s.SegmentSizes()
 	}
 	return sizes
-}
-
-// removeCleanState removes the file, which must happen before the marker is removed. The states that were read from it
-// may be used only if it returns true.
-func (m *Manager) removeCleanState(d *dir) bool {
-	err := m.cfg.FS.Remove(d.file(checkpoint.CleanState))
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		return true
-	}
-	m.logger.Warn("ignoring clean state file because it cannot be removed; startup will be slower",
-		"file", d.file(checkpoint.CleanState),
-		"err", err)
-	return false
 }
 
 func encodeCleanStates(states cleanStates, markerTime int64) []byte {

@@ -150,8 +150,9 @@ func TestCleanStateServesOnce(t *testing.T) {
 	mustAppend(t, mustCreate(t, m, orders0), 5)
 	mustClose(t, m)
 	mustLoad(t, c)
-	if info, err := fsys.Stat("/a/" + checkpoint.CleanState); err != nil || info.Size() > 0 {
-		t.Errorf("got %v, %v, want an empty file", info, err)
+	data, err := vfs.ReadFile(fsys, "/a/"+checkpoint.CleanState, 1<<20)
+	if _, isStartMarker := checkpoint.ParseStartMarker(data); err != nil || !isStartMarker {
+		t.Errorf("got %q, %v, want a start marker", data, err)
 	}
 	m = mustLoad(t, testConfig(fsys.CrashClone(nil), "/a"))
 	if got := m.Log(orders0).Offsets().End; got != 5 {

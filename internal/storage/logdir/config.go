@@ -42,6 +42,9 @@ type Config struct {
 	// CheckpointAfterFlush makes the flusher store the recovery points, in addition to RecoveryPointInterval.
 	CheckpointAfterFlush bool
 
+	// Temporary means that nothing that is written is kept, so no offset has to stay unused after a crash.
+	Temporary bool
+
 	DiskReserve         int64         // gregor.disk.reserve.bytes; 0 disables the reserve
 	ScrubInterval       time.Duration // gregor.scrub.interval.ms
 	ScrubBytesPerSecond int64         // gregor.scrub.bytes.per.second

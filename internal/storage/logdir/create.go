@@ -60,7 +60,7 @@ func (m *Manager) Create(
 		if err != nil {
 			return nil, cmp.Or(failed, err) // the last attempt tells why no directory is left
 		}
-		l, err := m.createIn(d, p, topicID, c)
+		l, err := m.createIn(d, p, topicID, c, isNew)
 		if err == nil || errors.Is(err, ErrClosed) {
 			return l, err
 		}
@@ -90,7 +90,13 @@ func (m *Manager) mayCreate(p topic.Partition, isNew bool) error {
 	return nil
 }
 
-func (m *Manager) createIn(d *dir, p topic.Partition, topicID uuid.UUID, c commitlog.Config) (*commitlog.Log, error) {
+func (m *Manager) createIn(
+	d *dir,
+	p topic.Partition,
+	topicID uuid.UUID,
+	c commitlog.Config,
+	isNew bool,
+) (*commitlog.Log, error) {
 	defer m.registry.unreserve(p)
 	if err := m.checkCase(p); err != nil {
 		return nil, err
@@ -116,6 +122,9 @@ func (m *Manager) createIn(d *dir, p topic.Partition, topicID uuid.UUID, c commi
 		// The log replaces a missing directory. It continues at the checkpointed end, so that no offset is assigned
 		// twice.
 		was.setCheckpointOffsets(&o, p)
+		m.describeLastRun(was, &o)
+	} else if !isNew && slices.Contains(d.marker.found.Unsynced, p.Topic) {
+		m.describeLastRun(d, &o) // a power loss may have taken the directory before any checkpoint listed it
 	}
 	l, err := m.openLog(o)
 	if err != nil {

@@ -88,6 +88,8 @@ type dir struct {
 	// nextDrop is when the removal of deleted partitions may next rewrite the checkpoints. mu guards it.
 	nextDrop time.Time
 
+	marker startMarker
+
 	starts startsFile
 	// startsStale is set by Load if the files of log start offsets disagree.
 	startsStale bool

@@ -71,6 +71,12 @@ func (f *flusher) run(ctx context.Context) {
 
 // round syncs the logs that are due, and returns how long the disk must rest afterwards.
 func (f *flusher) round(ctx context.Context, now time.Time) (rest time.Duration) {
+	changed, _ := f.m.registry.changes.Since(&f.cursor)
+	for _, l := range changed {
+		f.waiting[l] = true
+	}
+	// A durable log syncs itself, and so raises its recovery point without being due.
+	busy := slices.ContainsFunc(changed, func(l *commitlog.Log) bool { return l.Config().FlushMessages == 1 && f.owns(l) })
 	overdue, byDefault := f.due(now)
 	f.flush(ctx, overdue)
 
@@ -79,7 +85,7 @@ func (f *flusher) round(ctx context.Context, now time.Time) (rest time.Duration)
 	rest = time.Since(began)
 
 	if ctx.Err() == nil {
-		f.maybeCheckpoint(len(overdue)+len(byDefault) > 0)
+		f.maybeCheckpoint(busy || len(overdue)+len(byDefault) > 0)
 	}
 	return rest
 }
@@ -93,10 +99,6 @@ type unsyncedLog struct {
 // due returns the logs whose flush.ms would have elapsed by the next round, and this round's share of those without
 // flush.ms.
 func (f *flusher) due(now time.Time) (overdue, byDefault []unsyncedLog) {
-	changed, _ := f.m.registry.changes.Since(&f.cursor)
-	for _, l := range changed {
-		f.waiting[l] = true
-	}
 	for l := range f.waiting {
 		since, unsynced := l.UnsyncedSince()
 		flushMs := l.Config().FlushMs

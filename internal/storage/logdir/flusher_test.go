@@ -27,6 +27,7 @@ type flushedDir struct {
 }
 
 func startFlushedDir(t *testing.T, logs int, topicConfig map[string]string, settings ...string) *flushedDir {
+	settings = append([]string{"log.flush.interval.messages=" + config.NoFlushLimit}, settings...)
 	b, _, err := config.Parse(nil, "", append(settings, "log.dirs=/a", "node.id=1"))
 	if err != nil {
 		t.Fatal(err)
@@ -91,6 +92,19 @@ func TestRecordsAreSyncedAfterOneSecond(t *testing.T) {
 			t.Errorf("after a power loss, the log ends at %d, want 3", end)
 		}
 		d.wait(time.Second)
+		if got := checkpointText(t, d.fsys, "/a", recoveryPoints); got != "1, orders 0 3" {
+			t.Errorf("recovery points: got %q", got)
+		}
+	})
+}
+
+// A stale recovery point would make the recovery after a crash read a minute of records.
+func TestRecoveryPointOfDurableLogIsStoredSoon(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		d := startFlushedDir(t, 1, map[string]string{"flush.messages": "1"})
+		mustAppend(t, d.logs[0], 3)
+		must(t, d.logs[0].Flush())
+		d.wait(2 * time.Second)
 		if got := checkpointText(t, d.fsys, "/a", recoveryPoints); got != "1, orders 0 3" {
 			t.Errorf("recovery points: got %q", got)
 		}

@@ -86,7 +86,9 @@ func (m *Manager) Load(ctx context.Context, o LoadOptions) error {
 		return *err
 	}
 	for _, d := range m.dirs.online() {
-		m.writeStartMarker(d)
+		if err := m.beginMarker(d); err != nil {
+			m.failSoon(d, err) // the marker that stays is still true
+		}
 	}
 	m.logRecovery(m.Progress())
 	return m.dirs.checkUsable(m.cfg.MetadataDir)
@@ -433,6 +435,7 @@ func (l *loader) options(d *dir, p topic.Partition, id uuid.UUID) commitlog.Opti
 		o.NextEpoch = l.o.LeaderEpoch(p) + 1
 	}
 	o.Clean = d.isClean(p)
+	l.m.describeLastRun(d, &o)
 	if o.Clean {
 		o.CleanState = d.cleanState(p)
 		o.TornTails = d.tornTails
@@ -486,6 +489,7 @@ func (m *Manager) logOptions(d *dir, p topic.Partition, id uuid.UUID, c commitlo
 		TopicID:              id,
 		Config:               c,
 		Clean:                true,
+		Durable:              d.marker.stored.Load().Durable(p.Topic),
 		ProducerIDExpiration: time.Duration(m.live.producerIDExpiration.Load()),
 		Now:                  m.cfg.Now,
 		Logger:               m.logger,

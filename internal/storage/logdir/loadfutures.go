@@ -36,6 +36,7 @@ func (l *loader) loadFuture(d *dir, at FoundPartition) error {
 	o := m.logOptions(d, p, live.log.TopicID(), live.log.Config())
 	o.Dir = at.Path
 	o.Clean = d.startedClean
+	o.Durable = d.marker.found.Durable(p.Topic)
 	d.setCheckpointOffsets(&o, p)
 	log, err := m.openLog(o)
 	switch {

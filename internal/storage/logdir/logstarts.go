@@ -24,8 +24,6 @@ type startsFile struct {
 	appended int                                     // entries appended since the last rewrite
 
 	syncQueued atomic.Bool
-
-	staleEpochs atomic.Bool // a log has raised its start without writing its leader epochs; see removeStartMarker
 }
 
 // The file is rewritten after appendedMin appends, or after one append per entry if it has more entries than that.

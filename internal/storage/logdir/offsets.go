@@ -196,6 +196,9 @@ func (m *Manager) checkpointAll(k checkpointKind) {
 // checkpointDir writes one kind of checkpoint. A disk error takes the directory offline.
 func (m *Manager) checkpointDir(d *dir, k checkpointKind) {
 	err := errors.Join(m.foldTruncations(d), m.refreshCheckpoint(d, k), m.writeSkippedIfDue(d))
+	if err == nil && k == recoveryPoints {
+		err = m.refreshMarker(d)
+	}
 	if err != nil {
 		m.failSoon(d, err)
 	}

@@ -99,7 +99,8 @@ func (m *Manager) addDirs() error {
 		d.disk.Caches = m.cfg.Caches
 		d.disk.RollSeed = random.Uint64(m.cfg.Random)
 		d.disk.OnLogStart = func(l *commitlog.Log) error { return m.logStartRaised(d, l) }
-		d.disk.OnStaleEpochs = func() error { return m.removeStartMarker(d) }
+		d.disk.OnStaleEpochs = func() error { return m.noteStaleEpochs(d) }
+		d.disk.OnUnsynced = func(l *commitlog.Log) error { return m.allowUnsynced(d, l) }
 	}
 	return nil
 }
@@ -113,6 +114,8 @@ func newDir(path string, holdsLogs bool) *dir {
 	d.mu.missing = make(map[topic.Partition]bool)
 	d.mu.gone = make(map[topic.Partition]int)
 	d.starts.token = make(chan struct{}, 1)
+	d.marker.token = make(chan struct{}, 1)
+	d.marker.stored.Store(new(checkpoint.StartMarker))
 	return d
 }
 
@@ -131,6 +134,7 @@ func (m *Manager) lockDir(d *dir) error {
 	}
 	// Only a lock on the host's file system has a descriptor.
 	_, d.onHost = d.lock.(interface{ Fd() (uintptr, bool) })
+	d.marker.cache = cacheOf(d.lock)
 	if d.holdsLogs && ignoresCase(m.cfg.FS, d) {
 		m.ignoresCase.Store(true)
 	}

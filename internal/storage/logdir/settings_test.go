@@ -13,7 +13,9 @@ import (
 
 func TestLogConfigDefaults(t *testing.T) {
 	got := LogConfig(config.Default().Topic(nil))
-	if d := cmp.Diff(commitlog.DefaultConfig(), got); d != "" {
+	want := commitlog.DefaultConfig()
+	want.FlushMessages, want.DurableByDefault = 1, true
+	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("(-commitlog +config)\n%s", d)
 	}
 }

@@ -79,10 +79,10 @@
 // another name than the missing file. It is removed once that file has been restored, and the log start offset stays
 // where it was.
 //
-// Earlier releases write the epochs only with the next flush. After a crash, the check therefore needs an empty
-// gregor-clean-state, which a running broker keeps as a marker and which earlier releases remove at startup. If a
-// broker cannot write the epochs, for example on a full disk, it removes the marker until its next startup and deletes
-// the segments.
+// Earlier releases write the epochs only with the next flush. After a crash, the check therefore needs
+// checkpoint.StartMarker, which a running broker keeps and which earlier releases remove at startup. If a
+// broker cannot write the epochs, for example on a full disk, it withdraws that promise until its next startup and
+// deletes the segments.
 //
 // If neither gregor-clean-state nor leftover indexes show that the segments existed, their loss is mistaken for
 // retention in the following cases. If the replica then leads, its followers adopt its log start offset, as they do
@@ -99,7 +99,8 @@
 // # The list of losses
 //
 // gregor-losses has the version 1, the number of entries, and one line `first end` per range, followed by `unsynced`
-// for a gap, or by `skipped` for a hole that a leader has kept. Version 0 did not distinguish gaps. A range in such a
+// for a gap, by `skipped` for a hole that a leader has kept, or by `reserved` for offsets beyond the log end that may
+// have been used. Version 0 did not distinguish gaps. A range in such a
 // file becomes a gap if a leader epoch or the log ends with it, and undecided transactions there are aborted. The same
 // applies to torn bytes at the end of a segment, at the first startup after a clean shutdown of an earlier release.
 //

@@ -75,6 +75,7 @@ func (f *LossFile) Table() checkpoint.LossTable {
 	t.Lost = slices.Clone(t.Lost)
 	t.Unsynced = slices.Clone(t.Unsynced)
 	t.Skipped = slices.Clone(t.Skipped)
+	t.Reserved = slices.Clone(t.Reserved)
 	return t
 }
 
@@ -88,7 +89,7 @@ func (f *LossFile) Latest() checkpoint.Loss {
 
 // matches reports whether the file already has exactly the given content. Without ranges it must not exist.
 func (f *LossFile) matches(t checkpoint.LossTable) bool {
-	empty := len(t.All()) == 0
+	empty := t.Len() == 0
 	if f == nil {
 		return empty
 	}
@@ -104,7 +105,7 @@ func (f *LossFile) Replace(fsys vfs.FS, dir string, t checkpoint.LossTable) (*Lo
 	if f.matches(t) {
 		return f, nil
 	}
-	if len(t.All()) > 0 {
+	if t.Len() > 0 {
 		if err := t.Write(fsys, filepath.Join(dir, checkpoint.Losses)); err != nil {
 			return f, err
 		}

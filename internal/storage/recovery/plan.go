@@ -261,7 +261,7 @@ func (p *Plan) planSegments(f *Findings, x extent) {
 // planLossFile stores the missing offsets. It precedes the actions that remove the evidence for them.
 func (p *Plan) planLossFile(f *Findings, x extent, lost losses) {
 	old := f.lossFile.Table()
-	t := checkpoint.LossTable{Lost: lost.entries(), Unclassified: old.Unclassified}
+	t := checkpoint.LossTable{Lost: lost.entries(), Reserved: old.Reserved, Unclassified: old.Unclassified}
 	for _, gap := range f.unsyncedRanges(x).entries() {
 		// The start of a gap rises with the log start offset, so an old entry may begin earlier.
 		same := func(l checkpoint.Loss) bool { return l.First <= gap.First && l.End == gap.End }

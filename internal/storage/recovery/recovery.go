@@ -21,7 +21,7 @@ type Options struct {
 	TopicID   uuid.UUID // from partition.metadata, or zero
 	Segment   segment.Config
 	Compact   bool // cleanup.policy includes compact
-	Durable   bool // flush.messages is 1, so no record after an unsynced byte was acknowledged or consumed
+	Durable   bool // it was written with flush.messages=1, so no record after an unsynced byte was committed
 	Tiered    bool // the offsets between the log start and the first segment are in remote storage, and not lost
 
 	// Replicated is true if another broker has a replica, from which a quarantined batch can be repaired.
@@ -29,11 +29,6 @@ type Options struct {
 
 	// NextEpoch is the first leader epoch that the cluster metadata has not given to the partition, or 0 if unknown.
 	NextEpoch int32
-
-	// SyncsInBackground is true if the recovery point can reach the end of a segment while that is still active. A roll
-	// then does not wait for the indexes, so they are on disk only once the recovery point is past the next segment's
-	// base offset.
-	SyncsInBackground bool
 
 	// RecoveryPoint, HighWatermark and LogStart come from the checkpoints of the log directory. 0 means no entry.
 	RecoveryPoint, HighWatermark, LogStart int64

@@ -84,11 +84,12 @@ func (l *testLog) read(name string) []byte {
 func (l *testLog) remove(names ...string) { must(l.T, removeFiles(l.mem, testDir, names)) }
 
 // Scan changes no file, NewPlan does not touch the file system, and the plan has the expected steps. The log has the
-// offsets [0,6), and the recovery point is 4.
+// offsets [0,6), and the recovery point is 5.
 func TestPlans(t *testing.T) {
 	f := func(name string, harm func(l *testLog), end int64, want string) {
 		t.Run(name, func(t *testing.T) {
 			l := newTestLog(t, 2)
+			l.RecoveryPoint = 5
 			harm(l)
 			planning := false
 			l.mem.SetHook(func(op vfs.Op) error {
@@ -137,10 +138,10 @@ func TestPlans(t *testing.T) {
 	f("impossible high watermark", func(l *testLog) { clean(l); l.HighWatermark = 99 }, 6, "report 99")
 	hole := func(l *testLog) { l.write(logName(4), append(make([]byte, len(batchAt(t, 4))), batchAt(t, 5)...)) }
 	f("corrupt batch", func(l *testLog) { hole(l); l.RecoveryPoint = 5 }, 6, "write indexes 4, keep snapshot 4, keep snapshot 6, resolve segment 4")
-	f("unsynced hole", hole, 0, "split at holes 4")
+	f("unsynced hole", func(l *testLog) { l.RecoveryPoint = 4; hole(l) }, 0, "split at holes 4")
 	f("unsynced tail", func(l *testLog) { tear(l); l.HighWatermark = 6 }, 5,
 		"write gregor-losses 0, truncate tail 4, sync segment 4, remove files 6, keep snapshot 4, write snapshot 5, sync directory 0")
-	f("missing directory", func(l *testLog) { must(t, vfs.RemoveAll(l.mem, testDir)) }, 0, "create directory 4")
+	f("missing directory", func(l *testLog) { must(t, vfs.RemoveAll(l.mem, testDir)) }, 0, "create directory 5")
 	f("interrupted swap", func(l *testLog) { l.write(logName(0)+segment.SwapSuffix, batchAt(t, 3)) }, 0,
 		"remove files 0, sync directory 0, finish swap 0, sync directory 0")
 	f("offsets that do not fit", func(l *testLog) { l.write(logName(4), append(batchAt(t, 4), batchAt(t, 1<<32+77)...)) }, 0, "split segment 4")
@@ -150,7 +151,7 @@ func TestPlans(t *testing.T) {
 func TestHealthyLogIsReadOnce(t *testing.T) {
 	const n = 1000
 	l := newTestLog(t, n)
-	l.RecoveryPoint = n
+	l.RecoveryPoint = n + 1
 	size, read := int64(len(l.read(logName(0)))), map[string]int64{}
 	l.mem.SetHook(func(op vfs.Op) error {
 		if op.Kind == vfs.OpRead {

@@ -68,13 +68,9 @@ func (s *scanner) scanAfterCrash() (x extent, err error) {
 
 // firstUnverified returns the position of the first segment whose files a crash may have left incomplete.
 func (s *scanner) firstUnverified() int {
-	offset := s.options.RecoveryPoint
-	if s.options.SyncsInBackground {
-		// The recovery point can reach the end of a segment before its indexes are on disk. If it equals a base offset,
-		// the segment before that is therefore verified too.
-		offset--
-	}
-	offset = min(offset, s.recoveryPoint())
+	// The recovery point can reach the end of a segment before its indexes are on disk, because a roll does not wait
+	// for them. If it equals a base offset, the segment before that is therefore verified too.
+	offset := min(s.options.RecoveryPoint-1, s.recoveryPoint())
 	return max(0, segment.Floor(handles(s.segments), offset))
 }
 

@@ -66,7 +66,6 @@ func scriptedLog(t *testing.T, d *datadriven.TestData) *testLog {
 	l := newLogOf(t, files)
 	l.Clean, l.Compact, l.Durable, l.Tiered = d.Cmd == "clean", d.HasArg("compact"), d.HasArg("durable"), d.HasArg("tiered")
 	l.EpochsShowStart = d.HasArg("epochs-show-start")
-	l.SyncsInBackground = d.HasArg("background")
 	l.Replicated = d.HasArg("replicated")
 	if next := 0; d.MaybeScanArgs(t, "next-epoch", &next) {
 		l.NextEpoch = int32(next)

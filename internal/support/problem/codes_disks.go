@@ -88,12 +88,13 @@ var (
 	// that retention had deleted.
 	OldestMissing = define("oldest-missing", CorruptData, Notice)
 
-	// A power loss has left a gap, which consumers skip.
+	// A power loss or an unclean election has left a gap, which consumers skip. If no replica knows how many records
+	// are lost, the gap has [a billion offsets](data-safety.md#offsets-after-a-loss).
 	//
 	// By itself: The notice ends after a day, or when the broker stops.
 	//
-	// What to do: Nothing is needed. [Durable mode](operations.md#durable-mode) prevents
-	// [such losses](recovery.md#power-loss).
+	// What to do: Nothing is needed. A [power loss](recovery.md#power-loss) takes no records unless a
+	// [flush key](operations.md#background-syncs) is set.
 	UnsyncedLost = define("unsynced-lost", CorruptData, Notice)
 
 	// Records are set aside that may be committed and that the cluster lacks.

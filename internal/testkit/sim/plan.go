@@ -20,7 +20,7 @@ type plan struct {
 	focused  bool // see Options.Focused
 	status   bool // see Options.Status
 	grows    bool // the cluster begins as a single node
-	flush    bool // flush.messages=1, so that all nodes may lose power at once
+	flush    bool // no flush key is set, so that all nodes may lose power at once
 	lazy     bool // no background syncs, so that a power loss takes many seconds of records
 	degrades bool // one node's disk is degraded until the clients are served without it
 	absence  bool // one node is down for a long time
@@ -89,10 +89,10 @@ func (p plan) settings(id int32) []string {
 	if p.status {
 		list = append(list, fmt.Sprint("gregor.http.listener=n", id, metricsPort))
 	}
-	if p.flush {
-		list = append(list, "log.flush.interval.messages=1")
+	if !p.flush && !p.lazy {
+		list = append(list, fmt.Sprint("log.flush.interval.messages=", int64(math.MaxInt64)))
 	}
-	if p.lazy {
+	if !p.flush && p.lazy {
 		list = append(list, fmt.Sprint("log.flush.interval.ms=", int64(math.MaxInt64)))
 	}
 	if p.session != 0 {

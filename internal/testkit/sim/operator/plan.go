@@ -134,8 +134,8 @@ func (p plan) settings(id int32, host string) []string {
 	if p.undeletes {
 		list = append(list, "gregor.undelete.grace.ms=18000000")
 	}
-	if p.durable {
-		list = append(list, "log.flush.interval.messages=1")
+	if !p.durable {
+		list = append(list, "log.flush.interval.messages=9223372036854775807")
 	}
 	if p.snapshots {
 		list = append(list, "metadata.log.max.record.bytes.between.snapshots=3000")
