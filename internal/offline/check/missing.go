@@ -67,7 +67,8 @@ func (p *partition) reportMissing(s *recovery.Survey) {
 				"offsets %d-%d are missing: their records were in the invalid bytes at the end of the log", l.First, l.End-1)
 		}
 	}
-	if last := p.offsets.prev; s.WrongOffset {
+	if s.WrongOffset {
+		last := p.offsets.prev
 		p.damage(last.path, last.position, last.expected,
 			"batch has corrupt offsets: it starts at %d, but the previous batch and the checkpoints put it at %d",
 			last.first, last.expected)

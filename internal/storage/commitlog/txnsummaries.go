@@ -233,8 +233,8 @@ func (l *Log) removeTxnSummariesLocked() error {
 func (l *Log) unlistReplaced(dir string, old []*segment.Segment) error {
 	if len(old) == 1 { // no base offset goes away, so the list stays true
 		l.summaries.Lock()
-		defer l.summaries.Unlock()
 		l.summaries.stored = summaryState{}
+		l.summaries.Unlock()
 		l.listSealedLater()
 		return nil
 	}
