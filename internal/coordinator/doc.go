@@ -29,6 +29,24 @@
 // Steps that are queued while an append is in flight share the next batch. The records of one write are never split
 // across batches. Writes that need several batches are appended together, and committed with one round trip.
 //
+// # Early steps
+//
+// A commit takes a sync on each in-sync replica. Heartbeats and reads do not wait for that: they run as early steps
+// (Event.Early) on the caller's goroutine, while the shard's goroutine waits. An early step requests no write, and
+// replies only from committed state. Otherwise it postpones itself, and runs again in its turn.
+//
+//	request                                      waits only
+//	-------                                      ----------
+//	Heartbeat of a classic group                 if it is rejected while a change of the group is in flight
+//	other heartbeats                             if it changes its group, or a change of the group is in flight
+//	OffsetFetch                                  if it is rejected, or a marker for the group's offsets is being written
+//	descriptions and lists of groups             if a change of such a group is in flight; offsets do not count
+//	DescribeTransactions, ListTransactions       never
+//	verification of a transaction's partitions   if it is rejected, or a write of the transactional ID is in flight
+//	ReadShareGroupStateSummary                   if a deletion is in flight
+//
+// The group coordinator also runs no early step while it deletes or moves the offsets of a deleted topic.
+//
 // # Rules
 //
 //   - A state machine is used by one goroutine at a time, so it needs no lock.
@@ -43,7 +61,7 @@
 //
 // # Concurrency
 //
-// Runtime.mu is taken before shard.mu. A Runtime has these goroutines:
+// Runtime.mu and shard.away are taken before shard.mu. A Runtime has these goroutines:
 //
 //	goroutines                                                          lifetime
 //	----------                                                          --------

@@ -173,6 +173,13 @@ type Event[M StateMachine] struct {
 	// Exclusive keeps the event from sharing a batch. The event sees the effects of all earlier writes, and its own
 	// writes complete before the next event runs.
 	Exclusive bool
+	// Early lets the event run before its turn if the shard is waiting for a commit, even if it is exclusive. It then
+	// overtakes queued events, and must not request a write. If it needs one, or if its reply would depend on a change
+	// that is not committed, it must call Step.Postpone.
+	Early bool
+	// Barrier keeps early events from running until this event and its writes are complete. It is for exclusive events
+	// whose effect clients expect without having waited for it, such as the deletion of a topic's offsets.
+	Barrier bool
 	// QueueWhileLoading queues the event if the shard is still loading. Other events are rejected with ErrLoading, so
 	// that their clients retry instead of waiting for an unknown time.
 	QueueWhileLoading bool
@@ -249,13 +256,14 @@ func (r *Runtime[M]) submitAfterLoad(ctx context.Context, partition int32, e Eve
 	}
 }
 
-// A Mode says whether a step may share a batch with other steps. See Event.Exclusive.
+// A Mode says how a step is ordered with other steps. See Event.Exclusive and Event.Early.
 type Mode int
 
-// The modes of a step. The zero value is Shared.
+// The modes of a step. The zero value is Shared. Early can be combined with the others.
 const (
-	Shared Mode = iota
-	Exclusive
+	Shared    Mode = 0
+	Exclusive Mode = 1
+	Early     Mode = 2
 )
 
 // Call runs a step on the shard of a partition and waits for its reply. The step, or one of its callbacks, must call
@@ -279,7 +287,8 @@ func Call[M StateMachine, R any](ctx context.Context, r *Runtime[M], partition i
 	err := r.submitAfterLoad(ctx, partition, Event[M]{
 		Run:       func(m M, step *Step) { run(m, step, func(v R) { send(result{value: v}) }) },
 		Fail:      func(err error) { send(result{err: err}) },
-		Exclusive: mode == Exclusive,
+		Exclusive: mode&Exclusive != 0,
+		Early:     mode&Early != 0,
 	})
 	if err != nil {
 		return *new(R), err

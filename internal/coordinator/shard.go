@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,8 +28,14 @@ type shard[M StateMachine] struct {
 	ctx       context.Context // for background tasks; canceled when the shard stops
 	cancel    context.CancelFunc
 
-	// machine is accessed only by the goroutine that set mu.running.
+	// machine is accessed only by the goroutine that set mu.running, or under away while that is active.
 	machine M
+	// away is active while the goroutine that runs the shard appends or waits for a commit. Its mutex is held during
+	// an early step, and is taken before mu.
+	away struct {
+		sync.Mutex
+		active bool
+	}
 	// uncertain is the error of an append whose outcome is unknown. Once it is set, the shard appends nothing more. It
 	// is accessed by the same goroutine as machine.
 	uncertain error
@@ -46,12 +53,13 @@ type shard[M StateMachine] struct {
 	// is true whenever the queue is not empty, so no event is left without a goroutine.
 	mu struct {
 		sync.Mutex
-		phase   phase
-		stopErr error // why the shard stopped; set in phaseStopped
-		running bool  // a goroutine is running the shard; stays set once the shard has stopped
-		queue   []Event[M]
-		timer   *time.Timer // fires at the state machine's deadline
-		timerAt time.Time   // when timer fires; may be earlier than the current deadline
+		phase    phase
+		stopErr  error // why the shard stopped; set in phaseStopped
+		running  bool  // a goroutine is running the shard; stays set once the shard has stopped
+		queue    []Event[M]
+		barriers int         // the submitted events with Barrier that are not complete
+		timer    *time.Timer // fires at the state machine's deadline
+		timerAt  time.Time   // when timer fires; may be earlier than the current deadline
 	}
 }
 
@@ -62,6 +70,14 @@ func (s *shard[M]) currentPhase() phase {
 }
 
 func (s *shard[M]) submit(e Event[M]) error {
+	if e.Early {
+		// The lock is held until the event is queued, so that a wait that begins meanwhile finds it there.
+		s.away.Lock()
+		defer s.away.Unlock()
+		if s.offer(&e) {
+			return nil
+		}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -71,6 +87,9 @@ func (s *shard[M]) submit(e Event[M]) error {
 		return ErrLoading
 	}
 	s.mu.queue = append(s.mu.queue, e)
+	if e.Barrier {
+		s.mu.barriers++
+	}
 	if s.mu.phase == phaseActive {
 		s.startLocked()
 	}
@@ -152,7 +171,7 @@ func (s *shard[M]) run() {
 			return
 		}
 		if s.isDue() {
-			s.process(Event[M]{Run: func(m M, step *Step) { m.Tick(step) }, Exclusive: true})
+			events = slices.Insert(events, 0, Event[M]{Run: func(m M, step *Step) { m.Tick(step) }, Exclusive: true})
 		}
 		s.processOrReload(events...)
 	}
@@ -206,7 +225,15 @@ func failAll[M StateMachine](events []Event[M], err error) {
 // process runs events and commits their writes. Consecutive shared events are written together.
 func (s *shard[M]) process(events ...Event[M]) {
 	var writes []Write
-	for _, e := range events {
+	for i := range events {
+		if events[i].Exclusive {
+			s.commit(writes, events[i:])
+			writes = nil
+		}
+		e, later := events[i], events[i+1:]
+		if e.Run == nil { // it has run early
+			continue
+		}
 		if !e.Exclusive {
 			if step := s.runStep(e, true); !step.RetryExclusive {
 				if writes == nil {
@@ -216,12 +243,15 @@ func (s *shard[M]) process(events ...Event[M]) {
 				}
 				continue
 			}
+			s.commit(writes, later)
+			writes = nil
 		}
-		s.commit(writes)
-		writes = nil
-		s.commit(s.runStep(e, false).Writes)
+		s.commit(s.runStep(e, false).Writes, later)
+		if e.Barrier {
+			s.endBarrier()
+		}
 	}
-	s.commit(writes)
+	s.commit(writes, nil)
 }
 
 func (s *shard[M]) runStep(e Event[M], shared bool) *Step {
@@ -252,21 +282,30 @@ type pendingBatch struct {
 	err    error
 }
 
+// await waits until the batch is committed, and sets err if that fails.
+func (b *pendingBatch) await() {
+	if b.err != nil || b.Wait == nil {
+		return
+	}
+	if err := b.Wait(); err != nil {
+		b.err = errors.Join(ErrUncertain, err)
+	}
+}
+
 // commit appends writes in as few batches as possible, and calls the Done function of each. It appends all batches before
-// it waits for the first, because each transactional write and each marker needs a batch of its own.
-func (s *shard[M]) commit(writes []Write) {
+// it waits for the first, because each transactional write and each marker needs a batch of its own. later has the
+// events that follow, which may run early meanwhile.
+func (s *shard[M]) commit(writes []Write, later []Event[M]) {
 	pending := make([]pendingBatch, 0, 1) // for the leading writes
 	for len(writes) > 0 {
-		if len(pending) == 0 {
-			pending = s.appendAll(pending, writes)
-		}
+		s.whileAway(later, func() {
+			if len(pending) == 0 { // an append can wait for the disk too, for example if it rolls the log
+				pending = s.appendAll(pending, writes)
+			}
+			pending[0].await()
+		})
 		b := pending[0]
 		pending = pending[1:]
-		if b.err == nil && b.Wait != nil {
-			if err := b.Wait(); err != nil {
-				b.err = errors.Join(ErrUncertain, err)
-			}
-		}
 		if errors.Is(b.err, ErrUncertain) {
 			s.uncertain = b.err
 		}

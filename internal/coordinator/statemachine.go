@@ -47,6 +47,9 @@ type Step struct {
 
 	Shared         bool // the step shares a batch with other steps
 	RetryExclusive bool // set by RequireExclusive: the runtime must run the step again, exclusively
+
+	Early     bool // the step runs before its turn, while the shard waits for a commit; see Event.Early
+	Postponed bool // set by Postpone: the runtime must run the step again, in its turn
 }
 
 // RequireExclusive reports whether the step is running exclusively (see Event.Exclusive). If it is not, the caller must

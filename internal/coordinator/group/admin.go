@@ -42,7 +42,7 @@ type ConsumerDescription struct {
 	Members            []*consumer.Member
 }
 
-// DescribeConsumer describes a consumer group. It must run exclusively, so that it sees only committed state.
+// DescribeConsumer describes a consumer group. No change of the group may be in flight; see readGroup.
 func (s *Shard) DescribeConsumer(id string) ConsumerDescription {
 	g := s.groups[id]
 	c := g.consumer()

@@ -142,6 +142,9 @@ func (c *consumerGroup) sync(s *Shard, step *coordinator.Step, g *group, r *Sync
 }
 
 func (c *consumerGroup) heartbeat(s *Shard, step *coordinator.Step, g *group, id string, instanceID *string, generation int32) error {
+	if step.Postpone(g.isAheadOfLog()) {
+		return nil
+	}
 	m, err := c.findClassicMember(id, instanceID, generation)
 	if err != nil {
 		return err
@@ -153,7 +156,7 @@ func (c *consumerGroup) heartbeat(s *Shard, step *coordinator.Step, g *group, id
 	if len(change.Records) > 0 {
 		s.writeChange(step, change, s.warnOnError(g, "failed to write the target assignment of a consumer group"))
 	}
-	if c.CanProgress(c.Member(m.ID)) {
+	if !step.Postponed && c.CanProgress(c.Member(m.ID)) {
 		return s.requestRejoin(step, g, m)
 	}
 	return nil

@@ -59,6 +59,7 @@ type shared struct {
 	topicCreated   atomic.Int64                 // offset of the latest metadata that created a topic
 	recentTopics   atomic.Pointer[recentTopics] // nil before the first metadata
 	resolvers      chan struct{}                // semaphore: one token per group whose patterns are being resolved
+	markers        pendingMarkers
 	rebalanceTimes metrics.Histogram
 }
 
@@ -141,6 +142,7 @@ func (c *Coordinator) runOnAllShards(run func(*Shard, *coordinator.Step)) {
 			Run:               run,
 			Fail:              func(error) {},
 			Exclusive:         true,
+			Barrier:           true,
 			QueueWhileLoading: true,
 		})
 	}
@@ -219,8 +221,13 @@ func (c *Coordinator) Sync(ctx context.Context, r *SyncRequest) *SyncResponse {
 // Heartbeat handles a classic Heartbeat request. It reports success while the group is loading, so that members stay in
 // the group during a coordinator failover.
 func (c *Coordinator) Heartbeat(ctx context.Context, group, memberID string, instanceID *string, generation int32) error {
-	rejection, err := callNamedGroup(ctx, c, group, coordinator.Shared, func(s *Shard, step *coordinator.Step, reply func(error)) {
-		reply(s.Heartbeat(step, group, memberID, instanceID, generation))
+	rejection, err := callNamedGroup(ctx, c, group, heartbeatMode, func(s *Shard, step *coordinator.Step, reply func(error)) {
+		err := s.Heartbeat(step, group, memberID, instanceID, generation)
+		// A member can be unknown or fenced because of a change that is not committed.
+		rejected := err != nil && err != ErrRebalanceInProgress
+		if !step.Postpone(rejected && s.groups[group].isAheadOfLog()) {
+			reply(err)
+		}
 	})
 	switch err {
 	case nil:
@@ -264,17 +271,22 @@ func (c *Coordinator) Commit(ctx context.Context, r *CommitRequest) ([]error, er
 // WriteMarker ends a transaction in a partition of __consumer_offsets. If the log rejects the marker, the error is not
 // wrapped in an AppendError.
 func (c *Coordinator) WriteMarker(ctx context.Context, partition int32, m coordinator.Marker) error {
+	c.o.markers.add(m.ProducerID, 1)
+	defer c.o.markers.add(m.ProducerID, -1)
 	rejection, err := call(ctx, c, partition, coordinator.Shared, func(s *Shard, step *coordinator.Step, reply func(error)) { s.WriteMarker(step, m, reply) })
 	return errors.Join(err, rejection)
 }
 
-// Fetch handles OffsetFetch for one group. It runs exclusively, because the new owner of a partition must see the last
-// commit of the previous owner.
+// Fetch handles OffsetFetch for one group. The new owner of a partition must see the last commit of the previous owner.
+// It does even if the fetch runs early, because it learns of its assignment from a write that follows that commit.
 func (c *Coordinator) Fetch(ctx context.Context, r *FetchRequest) (Fetched, error) {
 	var fetched Fetched
-	rejection, err := callGroup(ctx, c, r.Group, coordinator.Exclusive, func(s *Shard, _ *coordinator.Step, reply func(error)) {
-		fetched = s.Fetch(r)
-		reply(s.checkFetch(r))
+	rejection, err := callGroup(ctx, c, r.Group, readMode, func(s *Shard, step *coordinator.Step, reply func(error)) {
+		rejection := s.checkFetch(r)
+		if !step.Postpone(rejection != nil || s.awaitsMarker(s.groups[r.Group])) {
+			fetched = s.Fetch(r)
+			reply(rejection)
+		}
 	})
 	if err := cmp.Or(err, rejection); err != nil {
 		return Fetched{}, err
@@ -284,9 +296,7 @@ func (c *Coordinator) Fetch(ctx context.Context, r *FetchRequest) (Fetched, erro
 
 // DescribeConsumer handles ConsumerGroupDescribe for one group.
 func (c *Coordinator) DescribeConsumer(ctx context.Context, group string) ConsumerDescription {
-	d, err := callNamedGroup(ctx, c, group, coordinator.Exclusive, func(s *Shard, _ *coordinator.Step, reply func(ConsumerDescription)) {
-		reply(s.DescribeConsumer(group))
-	})
+	d, err := readNamedGroup(ctx, c, group, func(s *Shard) ConsumerDescription { return s.DescribeConsumer(group) })
 	d.Err = cmp.Or(err, d.Err)
 	return d
 }
@@ -295,8 +305,10 @@ func (c *Coordinator) DescribeConsumer(ctx context.Context, group string) Consum
 func (c *Coordinator) List(ctx context.Context) ([]Listing, error) {
 	var list []Listing
 	for _, p := range c.runtime.Partitions() {
-		part, err := call(ctx, c, p, coordinator.Exclusive, func(s *Shard, _ *coordinator.Step, reply func([]Listing)) {
-			reply(s.List())
+		part, err := call(ctx, c, p, readMode, func(s *Shard, step *coordinator.Step, reply func([]Listing)) {
+			if !step.Postpone(s.isAheadOfLog()) {
+				reply(s.List())
+			}
 		})
 		if err := c.runtime.ListingError(p, err); err != nil {
 			return list, err
@@ -308,9 +320,7 @@ func (c *Coordinator) List(ctx context.Context) ([]Listing, error) {
 
 // Describe handles DescribeGroups for one group.
 func (c *Coordinator) Describe(ctx context.Context, group string) Description {
-	d, err := callGroup(ctx, c, group, coordinator.Shared, func(s *Shard, _ *coordinator.Step, reply func(Description)) {
-		reply(s.Describe(group))
-	})
+	d, err := readGroup(ctx, c, group, func(s *Shard, _ *coordinator.Step) Description { return s.Describe(group) })
 	if err != nil {
 		return Description{Err: err, Group: group}
 	}

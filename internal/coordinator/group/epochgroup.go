@@ -81,10 +81,13 @@ func (s *Shard) undo(c appliedChange) {
 }
 
 // write writes the records of a change to m, in one batch. It calls done once this change and all earlier ones are
-// committed or undone.
+// committed or undone. In an early step, it undoes a change that has records, and postpones the step without calling done.
 func (s *Shard) write(step *coordinator.Step, m epochMembership, c appliedChange, done writeCallback) {
+	needsCommit := len(c.records) > 0 || m.base().inFlight > 0
 	switch {
-	case len(c.records) == 0 && m.base().inFlight == 0:
+	case step.Postpone(needsCommit):
+		s.undo(c)
+	case !needsCommit:
 		done(step, nil)
 	case !coordinator.Fits(c.records, s.o.Codec, s.o.MaxBatch()): // checked here, so that the failure does not roll back other writes
 		s.undo(c)

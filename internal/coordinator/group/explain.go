@@ -79,7 +79,7 @@ func (s *Shard) recordRebalanceEnd(step *coordinator.Step, g *group) {
 
 // Explain returns the rebalance status and history of a group of any type.
 func (c *Coordinator) Explain(ctx context.Context, group string) (*Explanation, error) {
-	e, err := callGroup(ctx, c, group, coordinator.Exclusive, func(s *Shard, step *coordinator.Step, reply func(*Explanation)) { reply(s.explain(step, group)) })
+	e, err := readGroup(ctx, c, group, func(s *Shard, step *coordinator.Step) *Explanation { return s.explain(step, group) })
 	if err == nil && e == nil {
 		err = ErrGroupIDNotFound
 	}

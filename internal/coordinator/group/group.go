@@ -36,6 +36,8 @@ type group struct {
 	id string
 	membership
 	classic // Empty unless this is a classic group, or its conversion to another type is not committed yet
+	// classicWrites counts the writes in flight whose changes the classic state already has.
+	classicWrites int
 
 	offsets   offsets
 	pending   int  // number of this group's offsets in Shard.transactions

@@ -53,8 +53,10 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, r *HeartbeatRequest
 	if r.Pattern != nil {
 		r.badPattern = consumer.CheckPattern(*r.Pattern)
 	}
-	resp, err := callGroup(ctx, c, r.Group, coordinator.Shared, func(s *Shard, step *coordinator.Step, reply func(HeartbeatResponse)) {
-		s.ConsumerHeartbeat(step, r, reply)
+	resp, err := callGroup(ctx, c, r.Group, heartbeatMode, func(s *Shard, step *coordinator.Step, reply func(HeartbeatResponse)) {
+		if !s.postponeHeartbeat(step, r.Group, r.Epoch) {
+			s.ConsumerHeartbeat(step, r, reply)
+		}
 	})
 	resp.Err = cmp.Or(err, resp.Err)
 	return resp

@@ -132,7 +132,7 @@ func (s *Shard) openGroup(step *coordinator.Step, g *group, id string) *group {
 	}
 	g = s.groupFor(id)
 	g.enter(Empty, step.NowMs())
-	step.Write([]coordinator.Record{g.record(nil)}, func(_ *coordinator.Step, _ int64, err error) {
+	writeClassic(step, g, nil, func(_ *coordinator.Step, err error) {
 		if err != nil {
 			s.abandon(g, g.appendError(err))
 		}

@@ -88,7 +88,7 @@ func (s *Shard) completeJoin(step *coordinator.Step, g *group) {
 // expire again after the next load.
 func (s *Shard) writeEmpty(step *coordinator.Step, g *group) {
 	s.log.Info("group has no members left", "group", g.id, "generation", g.generation)
-	step.Write([]coordinator.Record{g.record(nil)}, func(_ *coordinator.Step, _ int64, err error) {
+	writeClassic(step, g, nil, func(_ *coordinator.Step, err error) {
 		if err != nil {
 			s.log.Warn("failed to write the state of an empty group", "group", g.id, "err", err)
 		}

@@ -166,12 +166,11 @@ type ShareDescription struct {
 
 // DescribeShare handles ShareGroupDescribe for one group.
 func (c *Coordinator) DescribeShare(ctx context.Context, id string) ShareDescription {
-	d, err := callNamedGroup(ctx, c, id, coordinator.Exclusive, func(s *Shard, _ *coordinator.Step, reply func(ShareDescription)) {
+	d, err := readNamedGroup(ctx, c, id, func(s *Shard) ShareDescription {
 		if sg := membershipOf[*shareGroup](s.groups[id]); sg != nil {
-			reply(ShareDescription{nil, sg.currentState().String(), sg.Epoch, sg.TargetEpoch, sharegroup.Assignor, sg.Members()})
-		} else {
-			reply(ShareDescription{Err: errWrongType(s.groups[id], typeShare)})
+			return ShareDescription{nil, sg.currentState().String(), sg.Epoch, sg.TargetEpoch, sharegroup.Assignor, sg.Members()}
 		}
+		return ShareDescription{Err: errWrongType(s.groups[id], typeShare)}
 	})
 	d.Err = cmp.Or(err, d.Err)
 	return d

@@ -64,8 +64,10 @@ func (c *Coordinator) ShareHeartbeat(ctx context.Context, r *ShareHeartbeatReque
 		return HeartbeatResponse{Err: fmt.Errorf("%w: %s", ErrInvalidRequest, why)}
 	}
 	run := func(mayWait bool) shareReply {
-		resp, err := callGroup(ctx, c, r.Group, coordinator.Shared, func(s *Shard, step *coordinator.Step, reply func(shareReply)) {
-			s.shareHeartbeat(step, r, mayWait, reply)
+		resp, err := callGroup(ctx, c, r.Group, heartbeatMode, func(s *Shard, step *coordinator.Step, reply func(shareReply)) {
+			if !s.postponeHeartbeat(step, r.Group, r.Epoch) {
+				s.shareHeartbeat(step, r, mayWait, reply)
+			}
 		})
 		resp.Err = cmp.Or(err, resp.Err)
 		return resp

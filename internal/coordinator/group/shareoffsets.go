@@ -18,8 +18,8 @@ import (
 // SharePartitions returns the initialized partitions of a share group, sorted by topic name. As in Kafka, a group that
 // does not exist or has another type has none.
 func (c *Coordinator) SharePartitions(ctx context.Context, id string) ([]TopicPartitions, error) {
-	return callGroup(ctx, c, id, coordinator.Exclusive, func(s *Shard, _ *coordinator.Step, reply func([]TopicPartitions)) {
-		reply(s.groups[id].sharePartitions(s.o.Metadata()))
+	return readGroup(ctx, c, id, func(s *Shard, _ *coordinator.Step) []TopicPartitions {
+		return s.groups[id].sharePartitions(s.o.Metadata())
 	})
 }
 

@@ -120,6 +120,9 @@ func (s *Shard) maybeInitialize(step *coordinator.Step, change shareChange) writ
 	if len(list) == 0 {
 		return nil
 	}
+	if step.Postpone(true) { // the write of the change undoes it
+		return nil
+	}
 	epoch, starts := sg.Epoch, map[uuid.UUID]int64{}
 	for _, p := range list {
 		starts[p.Topic.ID] = sg.StartOffset(p.Topic.ID)

@@ -19,7 +19,7 @@ func (s *Shard) replaceStatic(step *coordinator.Step, g *group, m *member, id st
 		s.rebalanceOrCompleteJoin(step, g, rebalanceReason(id, "rejoined as a static member", r.Reason))
 		return
 	}
-	step.Write([]coordinator.Record{g.record(g.assignments())}, func(step *coordinator.Step, _ int64, err error) {
+	writeClassic(step, g, g.assignments(), func(step *coordinator.Step, err error) {
 		switch {
 		case g.byID[id] != m: // the member was replaced again or removed
 			reply(joinFailure(id, ErrUnknownMemberID))

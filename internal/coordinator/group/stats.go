@@ -167,7 +167,7 @@ func (g *group) unreadTopics() func(topic string) bool {
 func (c *Coordinator) RebalanceTimes() *metrics.Histogram { return &c.o.rebalanceTimes }
 
 // Stats queries all shards concurrently. It omits the groups of a shard that has not replied when ctx is done, for
-// example because the shard is waiting for the disk.
+// example because the change of a group is waiting for the disk.
 func (c *Coordinator) Stats(ctx context.Context) (sum Stats) {
 	partitions := c.runtime.Partitions()
 	results := make(chan Stats, len(partitions))
@@ -175,8 +175,13 @@ func (c *Coordinator) Stats(ctx context.Context) (sum Stats) {
 	var budget detailBudget
 	for _, p := range partitions {
 		err := c.runtime.Submit(p, coordinator.Event[*Shard]{
-			Run:  func(s *Shard, _ *coordinator.Step) { results <- s.stats(&budget) },
-			Fail: func(error) { results <- Stats{} },
+			Run: func(s *Shard, step *coordinator.Step) {
+				if !step.Postpone(s.isAheadOfLog()) {
+					results <- s.stats(&budget)
+				}
+			},
+			Fail:  func(error) { results <- Stats{} },
+			Early: true,
 		})
 		switch err {
 		case nil:

@@ -25,13 +25,12 @@ type StreamsDescription struct {
 
 // DescribeStreams handles StreamsGroupDescribe for one group.
 func (c *Coordinator) DescribeStreams(ctx context.Context, id string) StreamsDescription {
-	d, err := callNamedGroup(ctx, c, id, coordinator.Exclusive, func(s *Shard, _ *coordinator.Step, reply func(StreamsDescription)) {
+	d, err := readNamedGroup(ctx, c, id, func(s *Shard) StreamsDescription {
 		sg := membershipOf[*streamsGroup](s.groups[id])
 		if sg == nil {
-			reply(StreamsDescription{Err: errWrongType(s.groups[id], typeStreams)})
-			return
+			return StreamsDescription{Err: errWrongType(s.groups[id], typeStreams)}
 		}
-		reply(StreamsDescription{nil, sg.currentState().String(), sg.Epoch, sg.TargetEpoch, sg.Topology, sg.Ready(), sg.Members(), sg.description.encoded})
+		return StreamsDescription{nil, sg.currentState().String(), sg.Epoch, sg.TargetEpoch, sg.Topology, sg.Ready(), sg.Members(), sg.description.encoded}
 	})
 	d.Err = cmp.Or(err, d.Err)
 	return d

@@ -37,8 +37,10 @@ func (c *Coordinator) StreamsHeartbeat(ctx context.Context, r *StreamsRequest) S
 	if err := r.validate(); err != nil {
 		return StreamsResponse{Err: err}
 	}
-	resp, err := callGroup(ctx, c, r.Group, coordinator.Shared, func(s *Shard, step *coordinator.Step, reply func(StreamsResponse)) {
-		s.StreamsHeartbeat(step, r, reply)
+	resp, err := callGroup(ctx, c, r.Group, heartbeatMode, func(s *Shard, step *coordinator.Step, reply func(StreamsResponse)) {
+		if !s.postponeHeartbeat(step, r.Group, r.Epoch) {
+			s.StreamsHeartbeat(step, r, reply)
+		}
 	})
 	resp.Err = cmp.Or(err, resp.Err)
 	return resp

@@ -94,8 +94,9 @@ func (c *Coordinator) Do(ctx context.Context, r Request) (State, error) {
 		defer c.observeWrites(time.Now(), 1)
 	}
 	r.State.Batches = slices.Clone(r.State.Batches) // the step still runs if ctx ends first
-	result, err := coordinator.Call(ctx, c.runtime, partition, coordinator.Shared, func(s *shard, step *coordinator.Step, reply func(Result)) {
-		s.serve(step, &r, reply)
+	mode := modeOf(r.Op == Summarize)
+	result, err := coordinator.Call(ctx, c.runtime, partition, mode, func(s *shard, step *coordinator.Step, reply func(Result)) {
+		s.serveOrSummarize(step, mode, &r, reply)
 	})
 	if err != nil {
 		return State{}, err
@@ -144,7 +145,8 @@ func (c *Coordinator) DoAll(ctx context.Context, requests []Request) []Result {
 
 // doInShard runs the requests with the given indexes in one step.
 func (c *Coordinator) doInShard(ctx context.Context, partition int32, requests []Request, indexes []int) ([]Result, error) {
-	return coordinator.Call(ctx, c.runtime, partition, coordinator.Shared, func(s *shard, step *coordinator.Step, reply func([]Result)) {
+	mode := modeOf(!slices.ContainsFunc(indexes, func(i int) bool { return requests[i].Op != Summarize }))
+	return coordinator.Call(ctx, c.runtime, partition, mode, func(s *shard, step *coordinator.Step, reply func([]Result)) {
 		list := make([]Result, 0, len(indexes))
 		collect := func(r Result) { // writes complete in order
 			if list = append(list, r); len(list) == len(indexes) {
@@ -152,7 +154,7 @@ func (c *Coordinator) doInShard(ctx context.Context, partition int32, requests [
 			}
 		}
 		for _, i := range indexes {
-			s.serve(step, &requests[i], collect)
+			s.serveOrSummarize(step, mode, &requests[i], collect)
 		}
 	})
 }
@@ -189,8 +191,9 @@ func (c *Coordinator) Stats(ctx context.Context) (list []ShardStats) {
 	replies, waiting := make(chan *ShardStats, len(partitions)), 0
 	for _, p := range partitions {
 		if c.runtime.Submit(p, coordinator.Event[*shard]{
-			Run:  func(s *shard, _ *coordinator.Step) { replies <- &ShardStats{p, len(s.entries), s.pruned} },
-			Fail: func(error) { replies <- nil },
+			Run:   func(s *shard, _ *coordinator.Step) { replies <- &ShardStats{p, len(s.entries), s.pruned} },
+			Fail:  func(error) { replies <- nil },
+			Early: true,
 		}) == nil {
 			waiting++
 		}

@@ -14,7 +14,8 @@
 // # Rules
 //
 //   - A step changes the state at once and provides an Undo, so that concurrent writes to one share partition share a batch.
-//   - Every reply, including that of a read or a rejection, waits until the writes before it are committed.
+//   - Every reply, including that of a read or a rejection, waits until the writes before it are committed. A summary
+//     instead describes the state without the writes that are in flight.
 //   - Writes with the same epochs commute and are idempotent, so callers may retry and merge them.
 //   - A shard has a timer only while it has records to prune or share partitions to snapshot or delete.
 package sharestate

@@ -23,6 +23,7 @@ type shard struct {
 
 	lastOffset int64 // of the last committed record; -1 if there is none
 	replayed   int   // records that were loaded
+	deletions  int   // tombstones in flight
 	pruned     int64 // records before this offset have been deleted
 
 	coldAt, pruneAt, dropAt time.Time // when each periodic task is due; zero if it has nothing to do
@@ -35,6 +36,8 @@ type entry struct {
 	// no snapshot of the entry, it is the offset of the first update.
 	snapshotOffset int64  // of the latest committed snapshot
 	updateKey      []byte // encoded on first use
+
+	uncommitted *uncommitted // nil unless a write is in flight
 }
 
 // revocable is the part of an entry that changes before the write is committed. A copy of it undoes later changes,
@@ -183,10 +186,9 @@ func (s *shard) decide(step *coordinator.Step, r *Request, e *entry) (result Sta
 		change.LeaderEpoch = e.LeaderEpoch // as in Kafka, only a read stores a leader epoch
 		w, err = s.update(step, r.Key, e, change)
 	case Summarize:
-		result = (State{StartOffset: -1, DeliveryCompleteCount: -1})
+		result = noSummary
 		if e != nil {
-			result = e.State
-			result.Batches, result.LogEpoch = nil, LogEpoch{}
+			result = e.summary()
 		}
 	case Delete:
 		if e != nil {
@@ -216,15 +218,17 @@ func (s *shard) update(step *coordinator.Step, k Key, e *entry, change State) (c
 	}
 	before := e.revocable
 	e.addUpdate(&v)
-	return coordinator.Write{Records: records, Undo: func() { e.revocable = before }}, nil
+	return e.track(before.summary(), coordinator.Write{Records: records, Undo: func() { e.revocable = before }}), nil
 }
 
 // snapshot replaces the state of a share partition with v, and returns the write. e is nil for a new share partition.
 func (s *shard) snapshot(k Key, e *entry, v value) (coordinator.Write, error) {
 	isNew := e == nil
+	summary := noSummary
 	if isNew {
 		e = &entry{}
 	} else {
+		summary = e.summary()
 		v.snapshotEpoch = e.snapshotEpoch + 1
 	}
 	records, err := s.fitting(encodeKey(typeSnapshot, k), encodeValue(typeSnapshot, &v))
@@ -234,7 +238,7 @@ func (s *shard) snapshot(k Key, e *entry, v value) (coordinator.Write, error) {
 	before := e.revocable
 	e.setSnapshot(v)
 	s.entries[k] = e
-	return coordinator.Write{
+	return e.track(summary, coordinator.Write{
 		Records: records,
 		Undo: func() {
 			e.revocable = before
@@ -246,16 +250,23 @@ func (s *shard) snapshot(k Key, e *entry, v value) (coordinator.Write, error) {
 			e.snapshotOffset = offset
 			schedule(&s.pruneAt, step.Now, s.c.o.PruneInterval)
 		},
-	}, nil
+	}), nil
 }
 
 // tombstone removes a share partition, and returns the write.
 func (s *shard) tombstone(k Key, e *entry) coordinator.Write {
 	delete(s.entries, k)
+	s.deletions++
 	return coordinator.Write{
 		Records: []coordinator.Record{{Key: encodeKey(typeSnapshot, k)}},
-		Undo:    func() { s.entries[k] = e },
-		Done:    func(step *coordinator.Step, _ int64, _ error) { schedule(&s.pruneAt, step.Now, s.c.o.PruneInterval) },
+		Undo: func() {
+			s.entries[k] = e
+			s.deletions--
+		},
+		Done: func(step *coordinator.Step, _ int64, _ error) {
+			s.deletions--
+			schedule(&s.pruneAt, step.Now, s.c.o.PruneInterval)
+		},
 	}
 }
 

@@ -208,7 +208,7 @@ func (c *Coordinator) List(ctx context.Context, wanted func(*Transaction) bool) 
 	var found []*Transaction // sorting and growing a slice of the large structs would take most of the time
 	for _, p := range c.runtime.Partitions() {
 		list := func(s *shard, _ *coordinator.Step, reply func([]Transaction)) { reply(s.list(wanted)) }
-		some, err := coordinator.Call(ctx, c.runtime, p, coordinator.Shared, list)
+		some, err := coordinator.Call(ctx, c.runtime, p, coordinator.Early, list)
 		if err := c.runtime.ListingError(p, err); err != nil {
 			return nil, err
 		}
@@ -274,7 +274,7 @@ func (c *Coordinator) change(ctx context.Context, id string, r transition) (Tran
 	}
 }
 
-// call runs a step on the shard that has a transactional ID, and returns its reply.
+// call runs a step on the shard that has a transactional ID, and returns its reply. The step may run early.
 func (c *Coordinator) call(ctx context.Context, id string, run func(*shard, *coordinator.Step, func(result))) result {
 	count := c.o.Partitions()
 	switch {
@@ -283,7 +283,7 @@ func (c *Coordinator) call(ctx context.Context, id string, run func(*shard, *coo
 	case count == 0: // __transaction_state does not exist yet
 		return result{err: coordinator.ErrNotCoordinator}
 	}
-	a, err := coordinator.Call(ctx, c.runtime, topic.PartitionFor(id, count), coordinator.Shared, run)
+	a, err := coordinator.Call(ctx, c.runtime, topic.PartitionFor(id, count), coordinator.Early, run)
 	if err != nil && err == ctx.Err() {
 		err = coordinator.ErrClosed
 	}

@@ -149,6 +149,7 @@ func (s *shard) apply(step *coordinator.Step, id string, r transition, reply fun
 	next, write, err := r(e.Transaction, step.NowMs())
 	rejected := err != nil && err != errNeedsID
 	switch {
+	case step.Postpone(e.writing || write || err != nil): // only a request that succeeds without a write runs early
 	case e.writing || err == ErrConcurrent:
 		// With a write in flight, the transition has seen a state that is about to change, so even its error is void.
 		if e.changed == nil {
