@@ -608,6 +608,29 @@ tests:
               summary: "/data on node 1 does not respond."
               runbook: docs/problems.md#disk-stalled
       - {alertname: GregorDiskStalled, eval_time: 59m, exp_alerts: []}
+  - name: GregorDiskSlow
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_log_directory_slow{job="j", instance="a", logdirectory="/data"}'
+        values: 0x9 1x1 0x7 1x19 0x20
+      - series: 'gregor_log_directory_stalled{job="j", instance="a", logdirectory="/data"}'
+        values: 0x29 1x9 0x20
+      - series: 'gregor_log_directory_slow{job="j", instance="kafka", logdirectory="/data"}'
+        values: 1x60
+    alert_rule_test:
+      - {alertname: GregorDiskSlow, eval_time: 11m, exp_alerts: []}
+      - {alertname: GregorDiskSlow, eval_time: 22m, exp_alerts: []}
+      - alertname: GregorDiskSlow
+        eval_time: 23m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", logdirectory: /data, code: disk-slow}
+            exp_annotations:
+              summary: "/data on node 1 is slow."
+              runbook: docs/problems.md#disk-slow
+      - {alertname: GregorDiskSlow, eval_time: 35m, exp_alerts: []} # GregorDiskStalled replaces it
+      - {alertname: GregorDiskSlow, eval_time: 59m, exp_alerts: []}
   - name: GregorLogDirectoryOffline
     interval: 1m
     input_series:

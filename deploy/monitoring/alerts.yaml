@@ -235,7 +235,7 @@ groups:
           unless on (namespace, cluster_id) (
             (
               gregor:node_absent
-              or ALERTS{alertname=~"Gregor(BrokerFenced|UnderMinISR|DiskFull|DiskStalled|LogDirectoryOffline|OfflineReplicas|HealthError)"}
+              or ALERTS{alertname=~"Gregor(BrokerFenced|UnderMinISR|DiskFull|DiskSlow|DiskStalled|LogDirectoryOffline|OfflineReplicas|HealthError)"}
             )
             # A follower that lags although it is ready is another trouble.
             unless on (namespace, cluster_id) (
@@ -316,6 +316,15 @@ groups:
         annotations:
           summary: "{{ $labels.logdirectory }} on node {{ $labels.node_id }} does not respond."
           runbook: docs/problems.md#disk-stalled
+      - alert: GregorDiskSlow
+        expr: |
+          (gregor_log_directory_slow == 1 unless gregor_log_directory_stalled == 1)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 3m
+        labels: {severity: warning, code: disk-slow}
+        annotations:
+          summary: "{{ $labels.logdirectory }} on node {{ $labels.node_id }} is slow."
+          runbook: docs/problems.md#disk-slow
       - alert: GregorLogDirectoryOffline
         expr: |
           (kafka_log_logmanager_logdirectoryoffline == 1)

@@ -44,6 +44,7 @@ func clusterCalls() []clusterCall {
 		{tag: extension.DiagnosticsTag, needs: perRequest, serve: (*Server).serveDiagnostics, onController: true},
 		{tag: extension.ReadableSubjectsTag, needs: perRequest, serve: (*Server).serveReadableSubjects},
 		{tag: extension.GroupViewTag, needs: acl.ClusterAction, serve: (*Server).serveGroupView},
+		{tag: extension.SyncTimesTag, needs: acl.ClusterAction, serve: (*Server).serveSyncTimes},
 		{tag: extension.TimeSeriesTag, needs: acl.Describe, serve: (*Server).serveTimeSeries},
 		{tag: extension.ExplainTopicTag, needs: perRequest, serve: (*Server).explainTopic},
 		{tag: extension.ExplainGroupTag, needs: perRequest, serve: (*Server).explainGroup},

@@ -49,6 +49,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/telemetry"
 )
 
@@ -115,6 +116,8 @@ type Deps struct {
 	Isolated func() bool              // reports whether this broker hears from neither the controller nor its followers; may be nil
 
 	TimeSeries func() timeseries.Report // returns the recent past of this broker; may be nil
+
+	SyncTimes func() map[uuid.UUID]time.Duration // returns those of the log directories; may be nil
 
 	// Health returns this node's state and the reasons why it is not ready; it may be nil. With inSync, a replica that is
 	// not in its ISR is such a reason.

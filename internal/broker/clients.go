@@ -86,6 +86,7 @@ func (b *Broker) newAPI() *api.Server {
 		Holds:      b.serveHolds,
 		Health:     b.describeHealth,
 		TimeSeries: b.sampler.Report,
+		SyncTimes:  b.syncTimes,
 		Diagnose:   b.diagnostics.Get,
 		Isolated:   b.isolation.Isolated,
 		Stalled:    b.disks.Stalled,

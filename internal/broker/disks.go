@@ -53,6 +53,9 @@ func (b *Broker) metadataStalled() bool {
 	return ok && b.mode.Clustered() && stall.Waited > b.timings.MetadataStall
 }
 
+// syncTimes implements api.Deps.SyncTimes.
+func (b *Broker) syncTimes() map[uuid.UUID]time.Duration { return b.disks.SyncTimes(b.logs.Statuses()) }
+
 // spoolDirs returns the log directories that can take new records. There are none before the broker serves its clients.
 func (b *Broker) spoolDirs() (paths []string) {
 	if b.server.Load() == nil || b.isReadOnly() {

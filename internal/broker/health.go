@@ -59,7 +59,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 		h.Add(p)
 	}
 	h.Add(b.pending()...)
-	h.Add(b.disks.SlowProblems()...)
+	h.Add(b.disks.SlowProblems(b.logs.Statuses())...)
 	h.Add(b.rollback.Problems()...)
 	h.Add(b.recovery.Notices()...)
 	h.Add(b.stored.Problems()...)

@@ -33,7 +33,7 @@ func (b *Broker) followMetadata(_ context.Context, c *config.Broker) error {
 	b.logs.Start(context.Background())
 	disks.StartWithdrawals(disks.WithdrawalOptions{
 		Watch: b.disks, Logs: b.logs, Replicas: b.replicas, Quorum: b.quorum, Settings: b.settings, Controller: b.controller,
-		Lifecycle: b.lifecycle, Logger: b.logger,
+		Peers: b.peers, Lifecycle: b.lifecycle, Logger: b.logger,
 	}, &b.started)
 	b.startCleaner()
 	b.started.Background("deleted topics", b.deleted.Run)

@@ -69,7 +69,7 @@ func (fs *fetchers) wantedLocked(p *Partition) (key fetcherKey, epoch int32, ok 
 		return key, 0, false
 	case fs.isLeaving(s):
 		return key, 0, false // it cannot rejoin the ISR, so its fetches would only load the new leader
-	case s.withdrawn(self):
+	case p.idlesWithdrawn(s):
 		// The replica cannot write, but a Kafka leader would add it to the ISR of an idle partition again.
 		return key, 0, false
 	}

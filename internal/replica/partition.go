@@ -26,6 +26,8 @@ type Partition struct {
 	// leadsFrom is the first leader epoch in which this broker may lead. It never decreases, and changes without a
 	// lock. See Manager.Resign.
 	leadsFrom atomic.Int32
+	// fetchesWithdrawn is set by Manager.FetchWhileWithdrawn.
+	fetchesWithdrawn atomic.Bool
 	// flushWanted is set after an append that no follower has to confirm, until the next sync starts.
 	flushWanted atomic.Bool
 	// flushing is the sync of the leader's log that is running, or nil.

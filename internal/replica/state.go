@@ -238,7 +238,7 @@ func (s *PartitionState) LowWatermark(v *View) int64 {
 	}
 	for _, r := range s.leadership.followers {
 		b := v.Brokers.Broker(r.ID)
-		// A withdrawn replica does not fetch, so waiting for its log start offset would make DeleteRecords time out.
+		// A withdrawn replica may not fetch, so waiting for its log start offset would make DeleteRecords time out.
 		online := b != nil && !b.Fenced && !s.withdrawn(r.ID)
 		// An offline replica that may be elected would serve the deleted records again.
 		if online || s.mayBeElected(r.ID) {

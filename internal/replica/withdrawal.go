@@ -50,11 +50,24 @@ func (m *Manager) Offline() map[topic.Partition]error {
 	return nil
 }
 
-// withdrawn reports whether a broker's replica is out of the ISR because it cannot write. It does not fetch, since a
-// Kafka leader would add it to the ISR of an idle partition again.
+// withdrawn reports whether a broker's replica is out of the ISR because of its disk.
 func (s *PartitionState) withdrawn(broker int32) bool {
 	dir, _ := s.assigned.Directory(broker)
 	return dir == uuid.Lost && !slices.Contains(s.ISR, broker)
+}
+
+// FetchWhileWithdrawn sets whether this broker's replica of a partition fetches while it is withdrawn. By default it does
+// not, because a Kafka leader would add it to the ISR of an idle partition again. The call does not wait for the disk.
+func (m *Manager) FetchWhileWithdrawn(id topic.Partition, fetch bool) {
+	p, err := m.Partition(id)
+	if err == nil && p.fetchesWithdrawn.Swap(fetch) != fetch {
+		m.fetchers.follow(p)
+	}
+}
+
+// idlesWithdrawn reports whether this broker's replica is withdrawn in the state s, and does not fetch.
+func (p *Partition) idlesWithdrawn(s *PartitionState) bool {
+	return s.withdrawn(p.topic.manager.o.NodeID) && !p.fetchesWithdrawn.Load()
 }
 
 // Resign ends this broker's leadership of a partition in all leader epochs up to the given one, without waiting for

@@ -12,7 +12,7 @@ import (
 // withdrawnStartInterval is how often withdrawn replicas request the log start offsets of their leaders.
 const withdrawnStartInterval = 15 * time.Second
 
-// adoptLogStarts applies the leaders' log start offsets to the withdrawn replicas. They do not fetch, so DeleteRecords
+// adoptLogStarts applies the leaders' log start offsets to the withdrawn replicas that do not fetch. DeleteRecords
 // would otherwise never free the space that they need to rejoin.
 func (m *Manager) adoptLogStarts(ctx context.Context) {
 	if m.Image().ReplicaCounts(m.o.NodeID).Lost == 0 { // no replica is withdrawn
@@ -54,10 +54,10 @@ func (m *Manager) adoptLogStartsOf(ctx context.Context, broker int32, partitions
 	}
 }
 
-// mayAdoptStart reports whether a replica is withdrawn, and has records that are known to be from its leader's history.
+// mayAdoptStart reports whether a withdrawn replica does not fetch, and has records that are known to be from its leader's history.
 // Any other log has to be compared by a fetcher first.
 func (p *Partition) mayAdoptStart(log *commitlog.Log, s *PartitionState) bool {
-	if !s.hasLeaderToFollow() || !s.withdrawn(p.topic.manager.o.NodeID) {
+	if !s.hasLeaderToFollow() || !p.idlesWithdrawn(s) {
 		return false
 	}
 	last := log.LastRecordEpoch()

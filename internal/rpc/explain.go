@@ -74,22 +74,26 @@ func (e *GroupExplainer) Views(ctx context.Context, id string) []BrokerView {
 var errNoView = errors.New("it runs Apache Kafka or an earlier release of gregor")
 
 // ExplainGroup returns another broker's view of a group.
-func (p *Peers) ExplainGroup(ctx context.Context, broker int32, id string) (view GroupView, _ error) {
+func (p *Peers) ExplainGroup(ctx context.Context, broker int32, id string) (GroupView, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(extension.GroupViewTag, []byte(id))
+	tags, err := p.clusterCall(ctx, broker, req)
+	if err != nil {
+		return GroupView{}, err
+	}
+	value, found := extension.Find(tags, extension.GroupViewTag)
+	if !found {
+		return GroupView{}, errNoView
+	}
+	return DecodeGroupView(value)
+}
+
+// clusterCall sends a DescribeCluster request to another broker, and returns the tagged fields of the response.
+func (p *Peers) clusterCall(ctx context.Context, broker int32, req *kmsg.DescribeClusterRequest) (*kmsg.Tags, error) {
 	r, err := p.Request(ctx, broker, req, 1)
 	if err != nil {
-		return view, err
+		return nil, err
 	}
 	resp := r.(*kmsg.DescribeClusterResponse)
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return view, err
-	}
-	err = errNoView
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == extension.GroupViewTag {
-			view, err = DecodeGroupView(value)
-		}
-	})
-	return view, err
+	return &resp.UnknownTags, kerr.ErrorForCode(resp.ErrorCode)
 }

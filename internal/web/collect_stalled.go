@@ -11,7 +11,8 @@ var dirStalled = gauge("gregor_log_directory_stalled",
 	"1 if clients have waited for a file operation longer than gregor.disk.stall.timeout.ms and the disk has not completed a probe since.", "logdirectory")
 
 var dirSlow = gauge("gregor_log_directory_slow",
-	"1 while a background file operation exceeds gregor.disk.stall.timeout.ms on a disk that has not stalled.", "logdirectory")
+	"1 while the syncs of a disk stay slow, its replicas are withdrawn for that reason, or a background file operation "+
+		"exceeds gregor.disk.stall.timeout.ms.", "logdirectory")
 
 // StalledDirs collects for each directory whether its disk has stalled.
 func StalledDirs(stalled func() map[string]bool) Collector { return dirFlags(dirStalled, stalled) }

@@ -33,8 +33,9 @@ type Watch struct {
 	timeout time.Duration // gregor.disk.stall.timeout.ms
 	logger  *slog.Logger
 
-	current atomic.Pointer[diskCondition]
-	changed chan struct{} // capacity 1
+	current  atomic.Pointer[diskCondition]
+	outpaced atomic.Pointer[outpacedDirs]
+	changed  chan struct{} // capacity 1; signals a change of either
 
 	// These belong to check: the last result of Node.BusyAfter, and for how long it has been the same.
 	busyAfter *metadata.Image
@@ -110,6 +111,7 @@ func NewWatch(fsys vfs.FS, c *config.Broker, env hostenv.Env, logger *slog.Logge
 	w := &Watch{timeout: c.Milliseconds("gregor.disk.stall.timeout.ms"), logger: logger, changed: make(chan struct{}, 1)}
 	w.monitor = diskhealth.New(fsys, append(slices.Clone(c.LogDirs()), c.MetadataLogDir()), w.timeout)
 	w.current.Store(&diskCondition{onStall: make(chan struct{})})
+	w.outpaced.Store(new(outpacedDirs))
 	r := diskqueue.Resources{Heap: env.Memory()}
 	if env.FS == nil { // otherwise the broker must not depend on the host
 		r.CPUs, r.Threads = runtime.GOMAXPROCS(0), memlimit.Threads()
@@ -136,7 +138,7 @@ type Node struct {
 
 // Run checks the directories until ctx ends.
 func (w *Watch) Run(ctx context.Context, n Node) {
-	w.monitor.Awaited = n.awaited
+	w.monitor.SetAwaited(n.awaited)
 	defer w.monitor.Wait()
 	for periodic.Wait(ctx, diskhealth.Interval) {
 		idle := w.monitor.Idle() // first, so that the check sees the results of all operations
@@ -200,8 +202,8 @@ func (w *Watch) check(dirs []logdir.Status, metadataStalled bool, busyAfter *met
 			continue
 		}
 		s := w.monitor.Check(d.Path)
-		if s.Slow != "" {
-			next.slow = append(next.slow, slowDisk{d.Path, s.Slow})
+		if s.Slow != "" || s.SlowSyncs {
+			next.slow = append(next.slow, slowDisk{dir: d.Path, id: d.ID, file: s.Slow, syncs: s.SlowSyncs})
 		}
 		if s.Stalled || s.NoSpace || d.Full {
 			next.problems = append(next.problems, diskProblem{d.Path, d.ID, s.Stalled})
@@ -229,11 +231,7 @@ func (w *Watch) check(dirs []logdir.Status, metadataStalled bool, busyAfter *met
 	w.current.Store(new(next))
 	component.Signal(w.changed)
 	w.logChanges(before.problems, next.problems)
-	for _, s := range next.slow {
-		if !slices.Contains(before.slow, s) {
-			w.logger.Warn("a background file operation is slow; check the device and its load", "dir", s.dir, "file", s.file, "waited", w.timeout)
-		}
-	}
+	w.logSlow(before.slow, next.slow)
 }
 
 // applyOverdue advances time by one check, and reports whether the same metadata change has run for applyTimeout.

@@ -32,8 +32,8 @@ const withdrawalRetry = time.Second
 // standaloneInterval is the time between two passes on a node that has no other broker to give its roles to.
 const standaloneInterval = time.Second
 
-// withdrawals removes the replicas that cannot write from leadership and from the ISR. It restores them when they can
-// write again or when their partition needs them (see controller.MayWithdraw). It compares the metadata with
+// withdrawals removes the replicas that cannot write or are outpaced from leadership and from the ISR. It restores them
+// when that ends or when their partition needs them (see controller.MayWithdraw). It compares the metadata with
 // the state of the disks, so it also corrects the effects of a crash or a lost request. It never waits for a disk.
 type withdrawals struct {
 	opts WithdrawalOptions
@@ -48,6 +48,7 @@ type withdrawals struct {
 	// The inputs of the last complete pass.
 	image     *metadata.Image
 	condition *diskCondition
+	outpaced  *outpacedDirs
 	offline   int
 	failing   bool // the last request failed, which was logged
 }
@@ -78,6 +79,7 @@ type WithdrawalOptions struct {
 	Quorum     *quorum.Quorum
 	Settings   *settings.Settings
 	Controller DirectoryController
+	Peers      Peers
 	Lifecycle  *lifecycle.Manager // nil on a standalone node
 	Logger     *slog.Logger
 }
@@ -85,6 +87,11 @@ type WithdrawalOptions struct {
 // StartWithdrawals withdraws and restores this broker's replicas until shutdown.
 func StartWithdrawals(o WithdrawalOptions, started *component.Stack) {
 	started.Background("replica withdrawal", (&withdrawals{opts: o}).run)
+	// gregor.disk.stall.timeout.ms=0 means that no delay of a disk causes a handover.
+	if o.Lifecycle != nil && o.Watch.timeout > 0 {
+		c := &comparer{watch: o.Watch, logs: o.Logs, image: o.Quorum.Image, peers: o.Peers, logger: o.Logger}
+		started.Background("comparison of slow disks", c.run)
+	}
 }
 
 func (w *withdrawals) run(ctx context.Context) {
@@ -113,14 +120,16 @@ func (w *withdrawals) pass(ctx context.Context) {
 	if !w.retryAt.IsZero() && time.Now().After(w.retryAt) {
 		w.forgetRejected()
 	}
-	unchanged := img == w.image && condition == w.condition && len(offline)+w.offline == 0
+	outpaced := w.opts.Watch.outpaced.Load()
+	disksChanged := condition != w.condition || outpaced != w.outpaced
+	unchanged := img == w.image && !disksChanged && len(offline)+w.offline == 0
 	if self == nil || unchanged {
 		return
 	}
-	if condition != w.condition {
+	if disksChanged {
 		w.forgetRejected()
 	}
-	w.image = nil
+	w.image, w.outpaced = nil, outpaced
 	for batch := range slices.Chunk(w.due(img, self, condition, offline), assignmentsMax) {
 		if err := w.send(ctx, self, batch); err != nil {
 			if ctx.Err() == nil && !w.failing {
@@ -142,7 +151,7 @@ func (w *withdrawals) forgetRejected() {
 // due returns the replicas whose directory in the metadata has to change, leaders first.
 func (w *withdrawals) due(img *metadata.Image, self *metadata.Broker, condition *diskCondition, offline map[topic.Partition]error) []reassignedReplica {
 	var leaders, followers []reassignedReplica
-	healthy := !condition.unwritable && len(condition.problems)+len(offline)+len(w.sent) == 0
+	healthy := !condition.unwritable && len(condition.problems)+len(w.outpaced.pairs)+len(offline)+len(w.sent) == 0
 	disksWork := !condition.unwritable && len(condition.problems) == 0
 	if w.resigned == nil || len(w.resigned) > 0 && disksWork {
 		w.resigned = map[replicaID]bool{}
@@ -168,12 +177,18 @@ func (w *withdrawals) due(img *metadata.Image, self *metadata.Broker, condition 
 				failed: offline[name] != nil, blocked: condition.blocks(actual), leads: p.Leader == self.ID, resigned: w.resigned[id],
 				frozen: condition.frozen != nil, missedRole: condition.missedRole(self.ID, id, p),
 			}
+			// A reassignment would not complete while the replica that it adds is withdrawn.
+			state.outpaced = w.outpaced.byISR(actual, p, minISR(t.Name)) && syncsBeforeCommit(w.opts.Logs, name) &&
+				!slices.Contains(p.AddingReplicas, self.ID)
 			needed, unfit := state.replacements(minISR(t.Name))
 			withdraw := unfit && controller.MayWithdraw(img, p, self.ID, needed)
 			dir, change := wantedDirectory(self, p, actual, last.dir, withdraw)
 			r := reassignedReplica{controller.DirectoryAssignment{TopicID: t.ID, Partition: int32(n), Directory: dir}, t.Name, p}
-			if withdraw && !state.failed {
-				r.Cause = condition.cause()
+			if withdraw {
+				r.Cause = state.cause(condition)
+				// A leader that has reported its sync times runs gregor, which keeps a withdrawn replica out of the ISR.
+				leaderReports := state.leads || w.outpaced.byReplica(actual, p, p.Leader)
+				w.opts.Replicas.FetchWhileWithdrawn(name, state.onlyOutpaced() && leaderReports)
 			}
 			switch {
 			case !change:
@@ -198,6 +213,23 @@ type replicaCondition struct {
 	resigned   bool // see withdrawals.resigned
 	frozen     bool // see diskCondition.frozen
 	missedRole bool // see diskCondition.missedRole
+	outpaced   bool // see outpacedDirs.byISR
+}
+
+// onlyOutpaced reports whether nothing but the speed of its disk is wrong with the replica.
+func (r replicaCondition) onlyOutpaced() bool {
+	return r.outpaced && !r.failed && !r.blocked && !r.frozen
+}
+
+// cause returns the reason that the controller gets for the withdrawal of the replica.
+func (r replicaCondition) cause(disks *diskCondition) controller.WithdrawalCause {
+	switch {
+	case r.failed:
+		return controller.ReplicaOffline
+	case r.onlyOutpaced(): // as for a stalled disk, the controller checks min.insync.replicas
+		return controller.DiskUnwritable
+	}
+	return disks.cause()
 }
 
 // replacements reports whether the replica should give up its role, and how many other in-sync replicas that requires.
@@ -206,7 +238,7 @@ func (r replicaCondition) replacements(minISR int) (needed int, unfit bool) {
 	switch {
 	case r.failed, r.leads && r.missedRole, r.leads && r.blocked && !r.resigned:
 		return 1, true
-	case r.blocked, r.missedRole:
+	case r.blocked, r.missedRole, r.outpaced:
 		return minISR, true
 	case r.leads && r.frozen:
 		// The leader learns of no ISR changes by the controller, but it could not follow a successor either.
@@ -259,7 +291,7 @@ func (w *withdrawals) send(ctx context.Context, self *metadata.Broker, batch []r
 		}
 	}
 	if withdrawn > 0 {
-		w.opts.Logger.Warn("replicas that cannot write have given up leadership and left the ISR, unless min.insync.replicas requires them in it", "replicas", withdrawn)
+		w.opts.Logger.Warn("replicas that cannot write, or only slowly, have given up leadership and left the ISR, unless min.insync.replicas requires them in it", "replicas", withdrawn)
 	}
 	if restored > 0 {
 		w.opts.Logger.Info("replicas are online again", "replicas", restored)

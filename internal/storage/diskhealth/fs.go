@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -26,7 +27,7 @@ func (w watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, 
 	if op.end(err) != nil || d == nil {
 		return f, err
 	}
-	return &watchedFile{f, d, d.opened.Add(1), segment}, nil
+	return &watchedFile{f, w.m, d, d.opened.Add(1), segment}, nil
 }
 
 // isServedSegment reports whether a file is a segment that clients write to, unlike the output of compaction or of a move.
@@ -62,6 +63,7 @@ func (w watchedFS) Space(name string) (total, free int64, err error) {
 
 type watchedFile struct {
 	vfs.File
+	m       *Monitor
 	disk    *disk
 	stripe  uint32
 	segment bool // see isServedSegment
@@ -83,5 +85,19 @@ func (f *watchedFile) Truncate(size int64) error {
 
 func (f *watchedFile) Sync() error {
 	op := f.disk.beginBackground(f.Name())
+	if f.showsSpeed() {
+		return op.end(f.disk.syncs.time(f.File.Sync))
+	}
 	return op.end(f.File.Sync())
+}
+
+// showsSpeed reports whether a sync of the file that begins now counts for SyncTimes. A sync in the background does not,
+// because it may have any amount of data to write. The metadata log is not on the path of producers.
+func (f *watchedFile) showsSpeed() bool {
+	name := f.Name()
+	if strings.HasSuffix(name, ProbeFile) {
+		return true
+	}
+	_, waiting := (*f.m.awaited.Load())(name)
+	return waiting && !strings.Contains(name, topic.ClusterMetadata)
 }

@@ -16,7 +16,7 @@ import (
 // Interval is how often Monitor.Check must be called, unless the Monitor is idle.
 const Interval = 250 * time.Millisecond
 
-// ProbeFile is written to an unhealthy directory, synced and removed, to find out whether the disk has recovered.
+// ProbeFile is written to a directory, synced and removed, to find out whether the disk has recovered or how fast it is.
 const ProbeFile = "gregor-disk-probe"
 
 const (
@@ -30,13 +30,13 @@ type State struct {
 	Stalled bool   // clients have waited for an operation for the timeout
 	NoSpace bool   // an operation failed with ENOSPC or EDQUOT
 	Slow    string // unless Stalled, the path of a background operation that has exceeded the timeout
+	// SlowSyncs means that most syncs have been slow for a while, and that the disk has not stalled.
+	SlowSyncs bool
 }
 
 // A Monitor watches the disks of some directories.
 type Monitor struct {
-	// Awaited may be replaced before the first Check. By default, clients wait for every operation.
-	Awaited Awaited
-
+	awaited atomic.Pointer[Awaited]
 	fs      vfs.FS
 	timeout time.Duration
 	disks   dirmap.Map[*disk]
@@ -58,6 +58,7 @@ type disk struct {
 	inFlight   [stripes]stripe
 	opened     atomic.Uint32 // counts files, to spread them over the stripes
 	background backgroundCalls
+	syncs      syncTimer
 
 	symptoms    atomic.Int64 // counts overdue operations and those that found no space
 	noSpace     atomic.Bool
@@ -90,7 +91,8 @@ func (d *disk) running(generation uint32) (n int32) {
 
 // New returns a Monitor for directories of fsys. A timeout of 0 disables the detection of stalls.
 func New(fsys vfs.FS, dirs []string, timeout time.Duration) *Monitor {
-	m := &Monitor{fs: fsys, timeout: timeout, used: make(chan struct{}, 1), Awaited: func(string) (int64, bool) { return 0, true }}
+	m := &Monitor{fs: fsys, timeout: timeout, used: make(chan struct{}, 1)}
+	m.SetAwaited(func(string) (int64, bool) { return 0, true })
 	m.disks = dirmap.New(dirs, func(path string) *disk {
 		d := &disk{path: path, used: m.used}
 		m.all = append(m.all, d)
@@ -98,6 +100,12 @@ func New(fsys vfs.FS, dirs []string, timeout time.Duration) *Monitor {
 	})
 	return m
 }
+
+// SetAwaited sets how the Monitor learns whether clients wait. Until it is called, they wait for every operation.
+func (m *Monitor) SetAwaited(f Awaited) { m.awaited.Store(&f) }
+
+// watched returns the disk of a watched directory.
+func (m *Monitor) watched(dir string) *disk { return m.diskOf(filepath.Clean(dir)) }
 
 // diskOf returns the innermost watched directory that contains a path, or nil.
 func (m *Monitor) diskOf(path string) *disk {
@@ -109,8 +117,9 @@ func (m *Monitor) diskOf(path string) *disk {
 // each directory once per Interval. It measures time by counting calls, so that a suspended process does not mistake
 // the lost time for a stalled disk.
 func (m *Monitor) Check(dir string) State {
-	d := m.diskOf(filepath.Clean(dir))
-	slow, blocking := d.background.check(m.timeout, m.Awaited)
+	d := m.watched(dir)
+	slowSyncs, needsSample := d.syncs.check(d.probing.Load())
+	slow, blocking := d.background.check(m.timeout, *m.awaited.Load())
 	if d.overdue(m.timeout) || blocking {
 		d.stalled = true
 		d.symptoms.Add(1)
@@ -120,13 +129,16 @@ func (m *Monitor) Check(dir string) State {
 	if d.probedOK.Load() == symptoms {
 		d.stalled, d.sinceProbe = false, 0
 		d.noSpace.Store(false)
-		return State{Slow: slow}
+		if needsSample {
+			m.startProbe(d, func() { _ = m.probe(d, probeBytesMin) }) // the next check repeats one that fails
+		}
+		return State{Slow: slow, SlowSyncs: slowSyncs}
 	}
-	if d.sinceProbe += Interval; d.sinceProbe >= probeInterval && d.probing.CompareAndSwap(false, true) {
+	if d.sinceProbe += Interval; d.sinceProbe >= probeInterval && !d.probing.Load() {
 		d.sinceProbe = 0
-		m.probes.Go(func() {
-			defer d.probing.Store(false)
-			if m.probe(d) == nil {
+		m.startProbe(d, func() {
+			defer d.begin().end(nil) // a probe that exceeds the timeout is a symptom
+			if m.probe(d, min(max(d.failedBytes.Load(), probeBytesMin), probeBytesMax)) == nil {
 				d.probedOK.Store(symptoms)
 			}
 		})
@@ -134,7 +146,16 @@ func (m *Monitor) Check(dir string) State {
 	if d.stalled {
 		return State{Stalled: true, NoSpace: d.noSpace.Load()}
 	}
-	return State{NoSpace: true, Slow: slow}
+	return State{NoSpace: true, Slow: slow, SlowSyncs: slowSyncs}
+}
+
+// startProbe runs probe in the background. The caller must be Check, and no probe may be running on the disk.
+func (m *Monitor) startProbe(d *disk, probe func()) {
+	d.probing.Store(true)
+	m.probes.Go(func() {
+		defer d.probing.Store(false)
+		probe()
+	})
 }
 
 // Idle reports whether no operation is running in the directories and none has left a symptom. Check then need not be
@@ -145,7 +166,8 @@ func (m *Monitor) Idle() bool {
 	default:
 	}
 	return !slices.ContainsFunc(m.all, func(d *disk) bool {
-		return d.running(0)+d.running(1) > 0 || d.background.running() || d.probedOK.Load() != d.symptoms.Load()
+		busy := d.running(0)+d.running(1) > 0 || d.background.running()
+		return busy || d.probedOK.Load() != d.symptoms.Load() || !d.syncs.idle()
 	})
 }
 
@@ -174,11 +196,9 @@ func (d *disk) overdue(timeout time.Duration) bool {
 
 func exceeds(waited, timeout time.Duration) bool { return timeout > 0 && waited >= timeout }
 
-// probe writes and syncs a file. A probe that exceeds the timeout is a symptom.
-func (m *Monitor) probe(d *disk) error {
-	defer d.begin().end(nil)
+// probe writes and syncs a file of the given size.
+func (m *Monitor) probe(d *disk, size int64) error {
 	fsys, path := m.FS(), filepath.Join(d.path, ProbeFile)
-	size := min(max(d.failedBytes.Load(), probeBytesMin), probeBytesMax)
 	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return err
@@ -212,7 +232,7 @@ func (d *disk) beginIn(stripe uint32) operation {
 	return operation{disk: d, inFlight: inFlight}
 }
 
-// beginBackground starts an operation for which Monitor.Awaited decides whether clients wait.
+// beginBackground starts an operation for which the Awaited function decides whether clients wait.
 func (d *disk) beginBackground(path string) operation {
 	if d == nil {
 		return operation{}

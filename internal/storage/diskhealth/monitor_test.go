@@ -73,7 +73,7 @@ func TestStall(t *testing.T) {
 		wantStates(t, during(t, m, 10*timeout), State{Stalled: true}) // each probe returns, but too late
 
 		delay.Store(0)
-		wantStates(t, during(t, m, 3*timeout), State{Stalled: true}, State{})
+		wantStates(t, during(t, m, 6*timeout), State{Stalled: true}, State{SlowSyncs: true}, State{})
 		m.Wait()
 	})
 }
@@ -130,10 +130,10 @@ func TestBackgroundOperation(t *testing.T) {
 		})
 		var progress, step int64
 		waiting := false
-		m.Awaited = func(string) (int64, bool) {
+		m.SetAwaited(func(string) (int64, bool) {
 			progress += step
 			return progress, waiting
-		}
+		})
 		slow, stalled := State{Slow: "/ab"}, State{Stalled: true}
 
 		go m.FS().SyncDir("/ab")

@@ -26,11 +26,14 @@ var (
 	// `gregor.disk.stall.timeout.ms`.
 	DiskStalled = define("disk-stalled", Disk, Error)
 
-	// A background operation takes long, but no client waits for it.
+	// Most syncs in a log directory have taken 100 ms or more for 15 seconds, which delays writes. Or a background
+	// operation takes long, although no client waits for it.
 	//
-	// By itself: It ends with the operation, or becomes `disk-stalled` after 5 minutes.
+	// By itself: Replicas on much faster disks [take over](operations.md#slow-disks) until the disk is fast again. A
+	// background operation that does not end becomes `disk-stalled` after 5 minutes.
 	//
-	// What to do: Check the device and its load. `gregor_disk_operations_waiting` shows an overload.
+	// What to do: Check the device, its load, and the IOPS limit or burst credits of a cloud volume.
+	// `gregor_disk_operations_waiting` shows an overload.
 	DiskSlow = define("disk-slow", Disk, Notice)
 
 	// The log of a replica is missing or has failed.

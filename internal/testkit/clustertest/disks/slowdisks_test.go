@@ -18,7 +18,8 @@ import (
 func TestSlowBackgroundSyncStopsNoWrites(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := harness.Start(t, 3, harness.WithHTTP, harness.ShortStallTimeout, "min.insync.replicas=2", "log.roll.ms=500")
+		c := harness.Start(t, 3, harness.WithHTTP, harness.ShortStallTimeout, "min.insync.replicas=2", "log.roll.ms=500",
+			"log.flush.interval.ms=1000")
 		c.CreateTopic("t", 1, 2, 3)
 		c.Produce("t", "first")
 		for id := 1; id <= 3; id++ {
