@@ -32,6 +32,7 @@ type serveFlags struct {
 	readOnly            readOnlyFlags
 	level, format, join string
 	jaasFile, registry  string
+	clusterFile         string
 	dev                 bool
 	nodes               int
 	nodeID              int32
@@ -122,6 +123,8 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	f.BoolVar(&s.dev, "dev", false, "for development: also serve a schema registry and a web console that allows changes, and start consumer groups without delay")
 	f.Int32Var(&s.nodeID, "node-id", 0, "`ID` of this node; sets node.id")
 	f.StringVar(&o.ClusterID, "cluster-id", "", "`ID` of a new cluster; startup is rejected if the data directory or a controller has another (default: a random ID)")
+	f.StringVar(&s.clusterFile, "cluster-file", "", "for a service: `file` on another disk than the data, in which the node stores its cluster ID and mount point; while it exists, the node forms no new cluster")
+	bindEnvironment(cmd, "cluster-file", launch.ClusterFileVariable)
 	f.IntVar(&s.nodes, "cluster", 0, "run a test cluster of `N` nodes in this process; each node uses two ports")
 	f.StringVar(&s.join, "join", "", "join a cluster as a broker, given a comma-separated list of controllers as `host:port`; sets controller.quorum.bootstrap.servers")
 	f.StringArrayVar(&o.AddSCRAM, "add-scram", nil, "SCRAM `credential` to create if the cluster has no user for its mechanism, as SCRAM-SHA-256=[name=alice,password=secret]; @FILE reads one per line and keeps passwords out of the process list")
@@ -144,6 +147,9 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	s.env.register(cmd)
 	s.readOnly.register(cmd)
 	cmd.MarkFlagsMutuallyExclusive("dev", "read-only")
+	for _, other := range []string{"cluster", "ephemeral", "read-only"} {
+		cmd.MarkFlagsMutuallyExclusive("cluster-file", other)
+	}
 	bindEnvironment(cmd, "log-level", launch.LogLevelVariable)
 	bindEnvironment(cmd, "log-format", launch.LogFormatVariable)
 	setExitPolicy(cmd, oneIfFailed, "0 after a clean shutdown, 1 if the startup or the node failed, 2 for misuse.")
@@ -223,6 +229,9 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 		return alreadyLogged(launch.Wait(ctx, b, o))
 	}
 	if !cmd.Flags().Changed("cluster") {
+		if s.clusterFile != "" && !s.process.temporary() {
+			o.Process.ClusterFile = launch.NewClusterFile(s.clusterFile)
+		}
 		launch.Prepare(ctx, o)
 		b, err := launch.Start(ctx, o)
 		if (s.env.read || process.supervisor != nil) && ctx.Err() != nil && errors.Is(err, context.Canceled) {
@@ -291,7 +300,7 @@ func (s *serveFlags) options(cmd *cobra.Command, args []string) (o gregor.Option
 	if o.Logger, err = launch.NewLogger(cmd.ErrOrStderr(), s.env.logLevel(cmd, s.level), s.format); err != nil {
 		return o, err
 	}
-	for _, name := range []string{"config", "join", "jaas-file", "cluster-id", "tier", "apply", "registry"} { // usually an unset shell variable
+	for _, name := range []string{"config", "join", "jaas-file", "cluster-id", "cluster-file", "tier", "apply", "registry"} { // usually an unset shell variable
 		if f := cmd.Flag(name); f.Changed && f.Value.String() == "" {
 			return o, fmt.Errorf("--%s is empty: give a value, or leave the flag out", name)
 		}

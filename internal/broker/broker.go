@@ -190,7 +190,7 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	steps := []func(context.Context, *config.Broker) error{
 		b.setUpSecurity, b.divideResources, b.observeDisks, b.countDiskSpace, b.checkDirs, b.bind, b.serveWeb, b.serveSocketEarly,
 		b.prepareRecovery, b.makeClientGate, b.becomeMember,
-		b.openLogDirs, b.serveSocket, b.completeRecovery, b.watchDisks, b.admit, b.startQuorum,
+		b.openLogDirs, b.storeCluster, b.serveSocket, b.completeRecovery, b.watchDisks, b.admit, b.startQuorum,
 	}
 	if o.Config.IsBroker() {
 		steps = append(steps,

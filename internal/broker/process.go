@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
@@ -57,8 +58,19 @@ type Process struct {
 	// LimitShutdown makes Close limit the shutdown by the number of the broker's replicas, to at most StopTimeoutMax.
 	LimitShutdown bool
 
+	// ClusterFile is set for gregor serve --cluster-file.
+	ClusterFile ClusterFile
+
 	// ReadOnly is set for gregor serve --read-only.
 	ReadOnly *ReadOnly
+}
+
+// A ClusterFile stores, outside the log directories, that a service has run.
+type ClusterFile interface {
+	// Check returns what the previous startup has stored, or nil. It fails if the directory's disk is not mounted.
+	Check(metadataDir string) (*ownership.Former, error)
+	// Store is called when the directory has its meta.properties, and before the node serves.
+	Store(metadataDir, clusterID string) error
 }
 
 // A Contact says how a client in a broker's process reaches the cluster.

@@ -48,8 +48,13 @@ func (b *Broker) divideResources(_ context.Context, c *config.Broker) (err error
 }
 
 // checkDirs runs the checks that must precede the creation of any log directory.
-func (b *Broker) checkDirs(_ context.Context, c *config.Broker) error {
+func (b *Broker) checkDirs(_ context.Context, c *config.Broker) (err error) {
 	b.dirs = &dircheck.Checker{FS: b.fs, Logger: b.logger}
+	if file := b.process.ClusterFile; file != nil {
+		if b.dirs.Former, err = file.Check(c.MetadataLogDir()); err != nil {
+			return err
+		}
+	}
 	if err := b.dirs.RejectNested(c); err != nil {
 		return err
 	}
@@ -96,10 +101,11 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 		lc.ClusterID = order.ClusterID
 	}
 	lc.NewClusterID = func() (string, error) {
+		noNewCluster := b.dirs.Former.NoData(c.MetadataLogDir())
 		if !b.mode.Clustered() {
-			return b.newClusterID(), nil
+			return b.newClusterID(), noNewCluster
 		}
-		return b.member.FindClusterID(ctx, c)
+		return b.member.FindClusterID(ctx, c, noNewCluster)
 	}
 	lc.Check = func(found logdir.Inspection) error {
 		if err := b.presetID.check(&found); err != nil {
@@ -122,6 +128,19 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	b.started.OnStopLogs("log directories", b.logs.Close)
 	b.started.OnStop("metadata changes", b.applier.Wait)
 	b.started.OnStop("metadata log", func(ctx context.Context) error { return b.quorum.Shutdown(ctx) }) // a takeover replaces b.quorum
+	return nil
+}
+
+// storeCluster updates the cluster file of a service. A node whose file cannot be written still starts, because its
+// log directories have passed their checks.
+func (b *Broker) storeCluster(_ context.Context, c *config.Broker) error {
+	if b.process.ClusterFile == nil {
+		return nil
+	}
+	if err := b.process.ClusterFile.Store(c.MetadataLogDir(), b.logs.ClusterID()); err != nil {
+		b.logger.Error("cannot write the cluster file, so a later startup may not notice a disk that is not mounted; "+
+			"let this user write to the file's directory, and restart the node", "err", err)
+	}
 	return nil
 }
 

@@ -16,3 +16,6 @@ func inheritedFile(int, string) (*os.File, error) {
 
 // writable returns nil, because this platform has no systemd whose sandbox it could explain.
 func writable(string) error { return nil }
+
+// deviceOf finds no device, so every directory seems to be on the root file system.
+func deviceOf(string) (id uint64, exists bool) { return 0, false }

@@ -49,3 +49,10 @@ func inheritedFile(fd int, name string) (*os.File, error) {
 
 // writable returns why this process cannot write to dir, or nil.
 func writable(dir string) error { return unix.Access(dir, unix.W_OK) }
+
+// deviceOf returns the ID of the file system that has path.
+func deviceOf(path string) (id uint64, exists bool) {
+	var status unix.Stat_t
+	err := unix.Stat(path, &status)
+	return uint64(status.Dev), err == nil
+}

@@ -32,6 +32,9 @@ type Inputs struct {
 	// Trimmed is set if the metadata log no longer starts at offset 0, so that Removed may lack deleted topics.
 	Trimmed bool
 
+	// Former is nil unless the node runs as a service that has run before.
+	Former *Former
+
 	Logs     logdir.Inspection
 	Metadata metalog.Inspection
 	Image    *metadata.Image // the result of applying the metadata log
@@ -119,6 +122,7 @@ func Check(e Inputs, may Permissions) Result {
 		v.Warnings = append(v.Warnings, "the local copy of the metadata log, "+e.Metadata.Dir+", is missing or incomplete; fetching it again from the controllers")
 	}
 	reject(may.AcceptLoss || v.Refetches, &v.AcceptLoss, losses)
+	v.Errors = append(v.Errors, formerErrors(&e)...)
 	v.Errors = append(v.Errors, featureErrors(&e)...)
 	v.checkZooKeeper(&e, may)
 	v.checkTiered(&e, may.LocalOnly)

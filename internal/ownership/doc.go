@@ -12,6 +12,7 @@
 //	leader-epoch-checkpoint              how long the metadata log once was
 //	partition.metadata                   the topic id of each partition
 //	offset checkpoints                   whether the directory has held partitions
+//	a service's cluster file             that the node has run before, and in which cluster
 //
 // # Rules
 //
@@ -20,6 +21,8 @@
 //   - On a node that shares the metadata, the partitions are checked once it has caught up with the quorum.
 //   - Metadata counts as lost only on grounds that no crash can produce. A torn tail after every recorded end offset is
 //     a normal result of a crash.
+//   - A service that has run before forms no new cluster, and starts in no other one. With new directories it can only
+//     join its former cluster.
 //   - A node that shares the metadata fetches a missing log again, even if its other disks have partitions.
 //   - If this node has the only copy of the metadata, a partition is renamed to -stray only for a reason that the
 //     metadata gives: its topic was deleted, its replica was moved away, or its id belongs to another topic. A

@@ -50,7 +50,7 @@ func missingLogErrors(e *Inputs) []error {
 		c := e.Checkpointed[0]
 		return []error{fmt.Errorf("%w: the metadata log %s is missing or empty, but %s has an entry for %v, so a metadata log once existed. %s", ErrRejected, e.Metadata.Dir, c.Path, c.Partition, remedy)}
 	}
-	return nil
+	return formerLogErrors(e)
 }
 
 // versions reports whether any meta.properties belongs to a KRaft node, and otherwise whether any belongs to a

@@ -26,6 +26,9 @@ type Bootstrap struct {
 
 	Restored bool // see metalog.IsRestored
 
+	// NoNewCluster is the error of Agree if a new cluster would form. If it is nil, this node may take part in that.
+	NoNewCluster error
+
 	RequestTimeout time.Duration
 	Logger         *slog.Logger
 }
@@ -43,6 +46,8 @@ func (f *Bootstrap) Agree(ctx context.Context) (string, error) {
 		switch {
 		case err != nil || id != "":
 			return id, err
+		case fresh > len(f.Voters)/2 && f.NoNewCluster != nil:
+			return "", f.NoNewCluster
 		case fresh > len(f.Voters)/2 && (f.Preset || f.hasLowestID()):
 			// Without a preset, only one voter generates the ID, because two would generate different ones.
 			return f.NewID(), nil

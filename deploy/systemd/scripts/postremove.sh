@@ -8,6 +8,10 @@ remove | purge | 0) ;;
 *) exit 0 ;;
 esac
 
+# The cluster file goes with the configuration, which only the removal of a deb keeps.
+if [ "$1" != remove ]; then
+  rm -rf "$root/etc/gregor/state"
+fi
 if [ -z "$root" ] && [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
 fi

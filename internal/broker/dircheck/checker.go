@@ -23,6 +23,7 @@ import (
 type Checker struct {
 	FS     vfs.FS
 	Logger *slog.Logger
+	Former *ownership.Former // nil unless the node runs as a service that has run before
 
 	Result ownership.Result // of the last check
 
@@ -109,6 +110,7 @@ func ConfigInputs(c *config.Broker) ownership.Inputs {
 func (k *Checker) inputs(c *config.Broker, found logdir.Inspection, q *quorum.Quorum) (ownership.Inputs, error) {
 	e := ConfigInputs(c)
 	e.Held, k.held = k.held, nil
+	e.Former = k.Former
 	e.Mode, e.Logs, e.Metadata, e.Image = q.Mode(), found, q.Inspection(), q.Image()
 	for _, d := range found.Dirs {
 		if path, ok := metalog.Dir(k.FS, d.Path); ok && path != e.Metadata.Dir {

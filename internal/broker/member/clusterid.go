@@ -16,15 +16,17 @@ import (
 )
 
 // FindClusterID returns the cluster ID for a node whose log directories are new. It is that of the existing cluster, or a
-// new ID.
-func (m *Member) FindClusterID(ctx context.Context, c *config.Broker) (string, error) {
+// new ID. If noNewCluster is not nil, it is returned instead of a new ID.
+func (m *Member) FindClusterID(ctx context.Context, c *config.Broker, noNewCluster error) (string, error) {
 	if !slices.ContainsFunc(m.voters, func(v quorum.Voter) bool { return v.ID == m.node }) {
 		ctx, cancel := context.WithTimeout(ctx, c.Milliseconds("initial.broker.registration.timeout.ms"))
 		defer cancel()
 		return m.fetchClusterID(ctx, m.opts.Logger)
 	}
 	m.cluster.Store(new(string))
-	id, err := m.bootstrapper().Agree(ctx)
+	bootstrap := m.bootstrapper()
+	bootstrap.NoNewCluster = noNewCluster
+	id, err := bootstrap.Agree(ctx)
 	if err == nil {
 		m.cluster.Store(&id)
 	}
