@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/offlinetest"
 )
@@ -25,4 +26,21 @@ func TestCheckSetAsideTail(t *testing.T) {
 	tail[record.HeaderSize+2] ^= 1
 	x.Put(dir+log40, tail)
 	x.wantFinding(dir+log40, "corrupt")
+}
+
+// A power loss after a move between log directories leaves the old directory with files that were never synced.
+func TestCheckSourceOfMoveAfterPowerLoss(t *testing.T) {
+	const dir = "../orders-0.cfee3120ce5c461781502005ee7f3698-delete/"
+	const snapshot = dir + "00000000000000000040.snapshot"
+	x := newFixture(t)
+	x.Put(dir+log40, offlinetest.Batch(40, 3, record.BuilderOptions{}))
+	x.Put(dir+"partition.metadata", x.Get("partition.metadata"))
+	x.Put(snapshot, nil)
+	if r := mustCheck(t, offlinetest.ReadOnly{FS: x.Mem}, "/data"); r.Damaged() > 0 {
+		t.Errorf("got %v, want only notes", r.Findings)
+	}
+	x.Put(dir+checkpoint.DeletedNoteFile, nil)
+	if r := mustCheck(t, offlinetest.ReadOnly{FS: x.Mem}, "/data"); r.Damaged() == 0 {
+		t.Errorf("got %v, want damage in a directory that an undelete may need", r.Findings)
+	}
 }

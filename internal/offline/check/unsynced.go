@@ -1,19 +1,37 @@
 package check
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/offline/files"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 )
 
 // damage reports corruption, or adds a note if the file is one that a crash may leave in any state.
 func (p *partition) damage(file string, position, offset int64, format string, args ...any) {
-	if !p.isUnsynced(file) {
+	switch {
+	case p.isUnsynced(file):
+		p.note(file, position, offset, "%s (the file was not synced, and recovery replaces it)", fmt.Sprintf(format, args...))
+	case p.awaitsRemoval():
+		p.note(file, position, offset, "%s (the broker removes this directory)", fmt.Sprintf(format, args...))
+	default:
 		p.collector.damage(file, position, offset, format, args...)
-		return
 	}
-	p.note(file, position, offset, "%s (the file was not synced, and recovery replaces it)", fmt.Sprintf(format, args...))
+}
+
+// awaitsRemoval reports whether the directory is a -delete directory that no undelete can need, such as the source of a
+// completed move. The broker does not sync it, so a power loss leaves its files in any state.
+func (p *partition) awaitsRemoval() bool {
+	if !strings.HasSuffix(p.dir, checkpoint.DeleteDirSuffix) {
+		return false
+	}
+	_, err := p.fs.Stat(filepath.Join(p.dir, checkpoint.DeletedNoteFile))
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // crashed reports whether the broker has crashed or is still running.
