@@ -256,12 +256,3 @@ func happened(check string, seen bool, tooShort string) result {
 	}
 	return result{status: failed, check: check, detail: "not observed"}
 }
-
-// exercised is the result for the records that power losses have taken. If there are none, for example because another
-// program has called sync, the run has tested only crashes.
-func exercised(check string, count int64, needsLongRun bool) result {
-	if count == 0 {
-		return result{notJudged, check, "none", needsLongRun}
-	}
-	return result{status: passed, check: check, detail: fmt.Sprint(count)}
-}

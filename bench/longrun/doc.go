@@ -34,14 +34,13 @@
 //     pause of one node, of all nodes or of the standby, a crash of the active controller, an emptied disk, a bit flip
 //     in a sealed segment, or a reassignment. One topic is deleted before each fault, and undeleted after it. The
 //     standby and one of the three nodes never restart in this phase, because restarts hide leaks.
-//  3. Before and after that phase, the three nodes lose their power together in durable mode
-//     (docs/operations.md#durable-mode), and the standby loses its power with default settings. Nothing may be lost.
+//  3. Before and after that phase, the three nodes lose their power together, and so does the standby. No flush key is
+//     set, so nothing may be lost.
 //  4. The last backup is restored, and the Streams applications move to the standby with `mirror promote`.
-//  5. The three nodes lose their power with default settings, and their clients are killed. The standby takes the other
-//     topics over with `mirror failover`. The nodes and their clients then start again.
+//  5. The three nodes lose their power, and their clients are killed. The standby takes the other topics over with
+//     `mirror failover`. The nodes and their clients then start again.
 //
-// No command repairs anything. In step 5 the failover comes first, because a standby needs an operator
-// (docs/mirroring.md#failed-partitions) if its source returns without records that were already copied.
+// No command repairs anything.
 //
 // # Checks
 //
@@ -56,10 +55,8 @@
 //     passes the audit. After the failover it serves every committed record in its files.
 //   - health: `gregor cluster health` passes on both clusters after each fault, and with --probe at the end.
 //     `gregor check` passes on all directories.
-//   - last power loss: The run reads the three disks before the nodes start. A record may be absent only if no disk has
-//     it, or none has its COMMIT marker. Records and group offsets from before the last complete writeback must remain,
-//     and no aborted record may appear. A group that had read lost records may repeat earlier ones. Only librdkafka's
-//     group may skip new records, at most as many as the lost offsets that it had read.
+//   - last power loss: The run reads the three disks before the nodes start. One of them must have each record that was
+//     acknowledged or read. Group offsets must remain, and no aborted record may appear.
 //   - stalls: A producer stalls if it gets no acknowledgement for a partition for more than 5 s. A fault explains a
 //     stall that begins at most 5 s before it, and ends at most 30 s after the node was started or resumed, or the
 //     reassignment completed. The report has the host's scheduling delay for each stall, but that excuses none.
@@ -68,8 +65,8 @@
 //     files, so the lower and the upper quartile of the descriptors are compared instead. The tier and the backups
 //     count too. For the two nodes that restart, the last median of memory, threads or descriptors is compared with the
 //     largest earlier sample.
-//   - coverage: Each fault was injected, power losses took unsynced records, a full-size segment was uploaded, and
-//     retention or compaction has shortened each topic under load.
+//   - coverage: Each fault was injected, a full-size segment was uploaded, and retention or compaction has shortened
+//     each topic under load.
 //
 // Resources are "not judged" if the fault phase is shorter than an hour. Disk use also needs six full-size segments.
 package main

@@ -47,7 +47,7 @@ type stream struct {
 	acked    int64              // one more than the highest number that was acknowledged, or committed in a transaction
 	count    int64              // acknowledged records
 	lastAck  time.Time          // zero from a restart of the producer until its first acknowledgement
-	unsynced span               // the numbers that no replica had on disk after a power loss of all nodes
+	inFlight span               // the unacknowledged numbers that no replica had on disk after a power loss of all nodes
 	cursors  map[string]*cursor // by consumer group
 	shared   int64              // the share group has received all lower numbers
 	backlog  map[int64]bool     // the higher numbers that the share group has received
@@ -64,7 +64,6 @@ type cursor struct {
 	assigned    bool  // the partition was assigned again, so the consumer may repeat records
 	replay      int64 // while the consumer repeats records, one more than the offset of the last one; otherwise 0
 	committed   int64 // the group is known to have committed this offset
-	reassigned  span  // the numbers that the group may skip, because it had read lost records at their offsets
 }
 
 type outcome string
@@ -115,7 +114,6 @@ type ledger struct {
 	violated   int
 	failedTxns int
 	repeated   int64 // records that a group received again after an assignment
-	forfeited  int64 // acknowledged records in the unsynced spans of the streams without transactions
 }
 
 func newLedger(stallLimit time.Duration) *ledger {
@@ -222,27 +220,24 @@ func (l *ledger) resume(s *stream) int64 {
 	return s.sent
 }
 
-// forfeit accepts what a power loss of all nodes may cost without durable mode. kept has the end of the longest copy of
-// each partition on the disks. No client may be running.
-func (l *ledger) forfeit(kept logEnds) {
+// interrupt accepts the loss of the records that were in flight when the nodes and their clients lost their power. kept has
+// the end of the longest copy of each partition on the disks. No client may be running.
+func (l *ledger) interrupt(kept logEnds) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for p, end := range kept {
 		s := l.streams[p]
-		s.unsynced = span{end.seq, s.sent}
-		if s.txns == nil {
-			l.forfeited += max(0, s.acked-end.seq)
+		s.inFlight = span{max(end.seq, s.acked), s.sent}
+		if s.txns == nil { // the marker of a committed transaction may be written after the restart
+			if s.acked > end.seq {
+				l.violate("no disk has the acknowledged records %d to %d of %v", end.seq, s.acked-1, p)
+			}
 			s.acked = s.sent
 		}
 		for group, c := range s.cursors {
-			if c.offset <= end.offset {
-				continue
+			if c.seq > end.seq {
+				l.violate("%s has read the records %d to %d of %v, which no disk has", group, end.seq, c.seq-1, p)
 			}
-			if group == "librdkafka" { // the other libraries detect the truncation
-				c.reassigned = span{s.sent, s.sent + c.offset - end.offset}
-			}
-			// A group whose offset is past the log end starts again at the earliest record.
-			c.seq, c.offset, c.committed = end.seq, end.offset, 0
 		}
 	}
 }
@@ -300,7 +295,7 @@ func (l *ledger) advance(reader string, s *stream, c *cursor, r record, removed 
 		return
 	}
 	for seq := max(c.seq, removed); seq < r.seq; seq++ {
-		if s.unsynced.has(seq) || c.reassigned.has(seq) {
+		if s.inFlight.has(seq) {
 			continue
 		}
 		if s.txns == nil || !s.txns.agree(seq/transactionSize, aborted) {
@@ -390,7 +385,7 @@ func (l *ledger) share(r record) {
 		l.violate("%s: record %d of %v was not delivered", shareGroup, s.shared, r.partition)
 		s.backlog[s.shared] = true
 	}
-	for ; s.backlog[s.shared] || s.unsynced.has(s.shared); s.shared++ {
+	for ; s.backlog[s.shared] || s.inFlight.has(s.shared); s.shared++ {
 		delete(s.backlog, s.shared)
 	}
 }

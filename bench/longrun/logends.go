@@ -71,7 +71,7 @@ func readEnd(segments []string) (end logEnd, _ error) {
 	return end, nil
 }
 
-// storedEnds returns what a cluster's files have after the last power loss. That must include all that was written back.
+// storedEnds returns what a cluster's files have after the last power loss. That must include all that the standby was known to have.
 func (c *cluster) storedEnds() (logEnds, error) {
 	ends, err := c.readEnds(c.nodes...)
 	for p, end := range ends {

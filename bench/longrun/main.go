@@ -73,9 +73,8 @@ type run struct {
 	loaded                  time.Time // when all clients were running
 	faultPhase              period
 	injections              []injection
-	unsynced                map[*cluster]int64  // the records that power losses of single nodes have taken from their disks
 	replaced                int                 // consumers so far
-	synced                  map[partition]int64 // the acknowledged records at the writeback before the last power loss
+	synced                  map[partition]int64 // the acknowledged records that the standby had before the last power loss
 	injected                map[string]int
 	shortened               map[string]bool // the topics in which an audit has seen retention or compaction
 	uploaded, fullSegment   atomic.Bool     // the tier has had a segment, and one of full size
@@ -145,7 +144,7 @@ func newRun() (*run, error) {
 		return nil, err
 	}
 	r := &run{binary: *binaryFlag, ledger: newLedger(*stallLimit), random: rand.New(rand.NewPCG(*seed, 0)),
-		clients: map[string]client{}, injected: map[string]int{}, shortened: map[string]bool{}, unsynced: map[*cluster]int64{}}
+		clients: map[string]client{}, injected: map[string]int{}, shortened: map[string]bool{}}
 	r.ledger.addStreams()
 	if r.dir, err = os.MkdirTemp(parent, "longrun"); err != nil {
 		return nil, err
@@ -222,7 +221,7 @@ func (r *run) execute(ctx context.Context) (results []result) {
 		{"previous release", r.begin}, {"rolling upgrade", r.upgrade},
 		{"first power losses of whole clusters", r.cutClusters}, {"faults", r.injectFaults}, {"last power losses of whole clusters", r.cutClusters},
 		{"final audit", r.finish}, {"restored backup", r.restoreBackup}, {"promotion of the Streams applications", r.promote},
-		{"power loss with default settings, and failover", r.loseSite}, {"return of the main cluster", r.restoreSite},
+		{"power loss of the nodes and their clients, and failover", r.loseSite}, {"return of the main cluster", r.restoreSite},
 		{"health of the main cluster", r.main.step("cluster", "health", "--probe")},
 		{"health of the standby", r.standby.step("cluster", "health", "--probe")}, {"shutdown", r.shutDown},
 	} {
@@ -296,9 +295,6 @@ func (r *run) results(ended time.Time, complete bool) []result {
 		happened(fmt.Sprintf("periodic backup (%d complete with the last, %d incomplete)", r.backups, r.partialBackups), r.backups > 1, short(residentBytes)),
 		happened("upload to the tier", r.uploaded.Load(), short(diskBytes)),
 		happened("roll and upload of a full-size segment", r.fullSegment.Load(), short(diskBytes)))
-	results = append(results, exercised("unsynced records that single nodes lost and copied again", r.unsynced[r.main], r.injected["power"] == 0),
-		exercised("unsynced records that the standby lost and copied again", r.unsynced[r.standby], false),
-		exercised("acknowledged records that no disk had after the last power loss", l.forfeited, false))
 	for _, topic := range loadTopics {
 		results = append(results, happened("retention or compaction of "+topic, r.shortened[topic], short(diskBytes)))
 	}

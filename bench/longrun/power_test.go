@@ -13,39 +13,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestPowerLossExcusesOnlyUnsyncedRecords(t *testing.T) {
-	plain, txn := partition{plainTopic, 0}, partition{txnTopic, 0}
-	check := func(reader string, p partition, from, next int64, want string) {
+func TestPowerLossExcusesOnlyRecordsInFlight(t *testing.T) {
+	plain := partition{plainTopic, 0}
+	// The fixture has sent 200 records. After the power loss, an audit finds the record next after the kept ones.
+	check := func(acked, read, kept, next int64, want string) {
 		t.Helper()
 		f := newFixture()
-		for seq := range int64(195) {
+		f.streams[plain].acked = acked
+		for seq := range read {
 			f.consume("java", f.record(plain, seq, seq))
-			f.consume("librdkafka", f.record(plain, seq, seq))
 		}
-		f.forfeit(logEnds{plain: {190, 190}, txn: {21, 28}})
+		f.interrupt(logEnds{plain: {kept, kept}})
 		for range 20 {
-			f.take(f.streams[p], at(0))
+			f.take(f.streams[plain], at(0))
 		}
-		if reader == "audit" {
-			f.reread(reader, &cursor{seq: from}, f.record(p, next, next), false)
-		} else {
-			f.assign(reader, p)
-			f.consume(reader, f.record(p, next-10, next))
-		}
+		f.reread("audit", &cursor{seq: kept}, f.record(plain, next, next), false)
 		if err := f.err(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%s skips from %d to %d of %v: got %v, want %q", reader, from, next, p, err, want)
+			t.Errorf("%d acknowledged, %d read, %d kept, then %d: got %v, want %q", acked, read, kept, next, err, want)
 		}
 	}
-	check("audit", plain, 190, 200, "")
-	check("audit", plain, 189, 200, "record 189 of")
-	check("audit", plain, 190, 201, "record 200 of")
-	check("audit", txn, 21, 30, "")
-	check("audit", txn, 18, 30, "record 18 of")
-	check("audit", txn, 21, 27, "aborted")
-	check("java", plain, 190, 200, "")
-	check("java", plain, 190, 201, "record 200 of")
-	check("librdkafka", plain, 190, 205, "")
-	check("librdkafka", plain, 190, 206, "record 205 of")
+	check(190, 190, 190, 200, "")
+	check(190, 190, 190, 201, "record 200 of")
+	check(191, 190, 190, 200, "no disk has the acknowledged records 190 to 190")
+	check(190, 191, 190, 200, "java has read the records 190 to 190")
 }
 
 func TestReadEnd(t *testing.T) {

@@ -27,7 +27,8 @@
 // A cell fails if a library shows a kind of finding that it has never shown on Kafka in that event. Errors, resent
 // records and repeats hit whichever client has a request in flight, so for those any library counts.
 // conformance/libraries/kafka.txt records Kafka's findings, and a run with Kafka writes an extended list. In a repair,
-// an accepted hold, a restore and a promotion, no library may notice anything.
+// an accepted hold, a restore and a promotion, no library may notice anything. gregor runs with no flush key, so a
+// power loss may take no record that has acks=all. Only unsynced-power-loss sets a key, so that the libraries meet a gap.
 //
 // # Results
 //
@@ -40,8 +41,8 @@
 //	kill                            kafka-go, sarama, KafkaJS   kafka-go, sarama, KafkaJS, kafka-python, aiokafka
 //	pause of 4 or 15 seconds, slow  none                        none
 //	  disk
-//	power loss of all nodes         librdkafka, KafkaJS,        all eight
-//	                                  kafka-python, aiokafka
+//	power loss of all nodes,        librdkafka, KafkaJS,        all eight
+//	  without syncs                   kafka-python, aiokafka
 //	full disk of a leader           kafka-go                    kafka-go, kafka-python, aiokafka
 //	full disk of a follower         none                        franz-go, sarama, KafkaJS, kafka-python
 //	recreated topic                 franz-go, sarama, kafka-go  franz-go, sarama, kafka-go, KafkaJS, aiokafka

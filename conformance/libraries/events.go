@@ -22,15 +22,16 @@ type event struct {
 
 	settings []string // of the brokers
 
-	toFollower bool   // node 3 leads none of the libraries' partitions
-	onlyGregor bool   // Kafka has no such event
-	control    string // the event of Kafka that this one is compared with, if it is another
+	toFollower   bool   // node 3 leads none of the libraries' partitions
+	losesNothing bool   // gregor must keep every record, although Kafka does not
+	onlyGregor   bool   // Kafka has no such event
+	control      string // the event of Kafka that this one is compared with, if it is another
 }
 
 // undisturbed is the control of events in which clients must notice nothing. Kafka's list has no such event.
 const undisturbed = "undisturbed"
 
-// noBackgroundSyncs is Kafka's default. With gregor's, a power loss would rarely leave a gap for the clients to pass over.
+// noBackgroundSyncs is Kafka's default. With gregor's, a power loss leaves no gap for the clients to pass over.
 const noBackgroundSyncs = "log.flush.interval.ms=9223372036854775807"
 
 var events = []event{
@@ -38,7 +39,7 @@ var events = []event{
 	{name: "kill", happen: (*run).kill},
 	{name: "short-pause", happen: pauseFor(4 * time.Second)},
 	{name: "long-pause", happen: pauseFor(15 * time.Second)},
-	{name: "power-loss", happen: (*run).losePower, settings: []string{noBackgroundSyncs}},
+	{name: "power-loss", happen: (*run).losePower, losesNothing: true},
 	{name: "full-leader", happen: (*run).fillDisk},
 	{name: "full-follower", happen: (*run).fillDisk, toFollower: true},
 	{name: "slow-leader", happen: (*run).slowDisk},
@@ -46,6 +47,7 @@ var events = []event{
 	{name: "recreation", happen: (*run).recreateTopics},
 	{name: "reassignment", happen: (*run).moveReplicas},
 
+	{name: "unsynced-power-loss", happen: (*run).losePower, onlyGregor: true, control: "power-loss", settings: []string{noBackgroundSyncs}},
 	{name: "corruption", happen: (*run).repairCorruption, onlyGregor: true, control: undisturbed},
 	{name: "accepted-hold", happen: (*run).acceptCorruption, onlyGregor: true, control: undisturbed},
 	{name: "undelete", happen: (*run).undelete, onlyGregor: true, control: "recreation"},

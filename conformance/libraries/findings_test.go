@@ -51,13 +51,13 @@ func TestFindings(t *testing.T) {
 }
 
 func TestVerdict(t *testing.T) {
-	c, err := parseControl("kill sarama crash\nkill sarama error\n")
+	c, err := parseControl("kill sarama crash\nkill sarama error\npower-loss java lost\npower-loss sarama lost\n")
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := func(name, library string, k kind, passes bool) {
 		t.Helper()
-		r := result{cell: cell{gregor, event{name: name}}, findings: findings{{library, k}: {"description"}}}
+		r := result{cell: cell{gregor, events[slices.IndexFunc(events, func(e event) bool { return e.name == name })]}, findings: findings{{library, k}: {"description"}}}
 		if got := c.violations(r); (len(got) == 0) != passes {
 			t.Errorf("%s: got the violations %q", fmt.Sprint(name, " ", library, " ", k), got)
 		}
@@ -67,6 +67,9 @@ func TestVerdict(t *testing.T) {
 	f("restart", "sarama", crash, false)
 	f("kill", "java", failure, true)
 	f("kill", "sarama", lost, false)
+	f("power-loss", "java", lost, false)
+	f("power-loss", "sarama", lost, true)
+	f("unsynced-power-loss", "java", lost, true)
 }
 
 func TestRecordedControlNamesEventsAndLibraries(t *testing.T) {

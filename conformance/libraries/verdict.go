@@ -61,6 +61,9 @@ func (c control) has(e event, s symptom) bool {
 	})
 }
 
+// leaderAcksByDefault lists the libraries whose plain producer has acks=1, which waits for no sync.
+var leaderAcksByDefault = []string{"sarama", "aiokafka"}
+
 // violations describes why a cell fails. A cell of Kafka fails only if it cannot be run.
 func (c control) violations(r result) (texts []string) {
 	if r.err != nil {
@@ -68,7 +71,11 @@ func (c control) violations(r result) (texts []string) {
 	}
 	for s := range maps.Keys(r.findings) {
 		found := r.findings[s]
-		if r.broker == gregor && !c.has(r.event, s) {
+		switch {
+		case r.broker != gregor:
+		case r.event.losesNothing && s.kind == lost && !slices.Contains(leaderAcksByDefault, s.library):
+			texts = append(texts, fmt.Sprintf("%s (%d), although gregor syncs each record: %s", s.kind, len(found), found[0]))
+		case !c.has(r.event, s):
 			texts = append(texts, fmt.Sprintf("%s (%d), which Kafka does not show: %s", s.kind, len(found), found[0]))
 		}
 	}
