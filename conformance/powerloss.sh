@@ -1,10 +1,10 @@
 # shellcheck shell=bash
 # Power losses of gregor and of a real Kafka on ext4 and XFS; sourced by run. powerloss/doc.go describes a cell of the matrix.
-# PARTS narrows the matrix, LONG=1 runs all of it, and SEED changes the coordinators and the times of the writeback.
+# PARTS narrows the matrix, LONG=1 runs all of it, CUTS is the number of cuts in each cell, and SEED changes their times.
 
 POWERLOSS=$WORK/powerloss
 
-choose_parts gregor kafka single one-of-three all-three default durable ext4 xfs || return
+choose_parts gregor kafka single one-of-three all-three default interval ext4 xfs || return
 
 # chosen_or_all VALUE... prints the values of one dimension that PARTS names, or all of them if it names none.
 chosen_or_all() {
@@ -16,12 +16,13 @@ chosen_or_all() {
 powerloss_cells() {
   local broker cut mode filesystem
   if [ -z "${LONG:-}${PARTS:-}" ]; then
-    echo gregor/{single/default/ext4,all-three/default/xfs,all-three/durable/ext4}
+    echo gregor/{single/default/ext4,all-three/default/xfs,all-three/interval/ext4}
     return
   fi
   for broker in $(chosen_or_all kafka gregor); do
     for cut in $(chosen_or_all single one-of-three all-three); do
-      for mode in $(chosen_or_all default durable); do
+      for mode in $(chosen_or_all default interval); do
+        [ "$broker/$mode" != kafka/interval ] || continue # Kafka ignores that key unless another one is set too
         for filesystem in $(chosen_or_all ext4 xfs); do echo "$broker/$cut/$mode/$filesystem"; done
       done
     done
@@ -38,11 +39,11 @@ build_powerloss() {
 # The namespaces end with the driver, however it ends. The kernel then kills its processes, unmounts its file systems and
 # frees their loop devices.
 run_powerloss() {
-  local cells
+  local cells cuts=${CUTS:-4}
   read -rd '' -a cells < <(powerloss_cells)
-  PYTHONPATH=$POWERLOSS/python LIMIT=$((${#cells[@]} * 900)) counted \
+  PYTHONPATH=$POWERLOSS/python LIMIT=$((${#cells[@]} * (900 + 60 * cuts))) counted \
     setpriv --pdeathsig KILL unshare --mount --net --pid --mount-proc --kill-child \
-    "$POWERLOSS/driver" -gregor "$GREGOR" -dir "$POWERLOSS/cells" -seed "${SEED:-1}" -cells "${cells[*]}" \
+    "$POWERLOSS/driver" -gregor "$GREGOR" -dir "$POWERLOSS/cells" -seed "${SEED:-1}" -cuts "$cuts" -cells "${cells[*]}" \
     java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -XX:-PrintWarnings -Xverify:none \
     -XX:SharedArchiveFile="$JARS/classes.jsa" -Xlog:disable "${LOG4J[@]}" -cp "$JARS/*:$POWERLOSS/classes"
 }

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -46,11 +47,15 @@ type Options struct {
 	Images     string // the beginning of the paths of the disks
 	Filesystem string // ext4 or xfs
 	DiskSize   int64
+	ExtraDisks int // of each node, with one log directory each
 }
 
-// A Node is a broker and controller with its own disk.
+// A Node is a broker and controller with its own disks.
 type Node struct {
-	loopdisk.Disk
+	loopdisk.Disk                 // has the metadata log
+	Disks         []loopdisk.Disk // begins with Disk
+
+	ID      int32
 	Address string
 	Log     string
 
@@ -71,14 +76,19 @@ func New(o Options) (Cluster, error) {
 	var cluster Cluster
 	for i := range o.Nodes {
 		name := fmt.Sprint("node", i+1)
-		disk, err := loopdisk.New(o.Images+"-"+name, o.Filesystem, o.DiskSize)
-		if err != nil {
-			return cluster, err
-		}
-		n := &Node{Disk: disk, Address: address(o.Nodes + i), Log: filepath.Join(o.Dir, name+".log")}
+		n := &Node{ID: int32(i + 1), Address: address(o.Nodes + i), Log: filepath.Join(o.Dir, name+".log")}
 		cluster = append(cluster, n)
+		var logDirs []string
+		for number := range 1 + o.ExtraDisks {
+			disk, err := loopdisk.New(fmt.Sprint(o.Images, "-", name, "-disk", number+1), o.Filesystem, o.DiskSize)
+			if err != nil {
+				return cluster, err
+			}
+			n.Disks, logDirs = append(n.Disks, disk), append(logDirs, disk.LogDir())
+		}
+		n.Disk = n.Disks[0]
 
-		settings := append(o.Settings(i+1), fmt.Sprint("node.id=", i+1), "log.dirs="+disk.LogDir())
+		settings := append(o.Settings(i+1), fmt.Sprint("node.id=", n.ID), "log.dirs="+strings.Join(logDirs, ","))
 		listeners := "listeners=PLAINTEXT://" + n.Address
 		if o.Java != nil || o.Nodes > 1 { // a single gregor node usually has no controller listener
 			listeners += ",CONTROLLER://" + address(i)
@@ -137,6 +147,24 @@ func (c Cluster) Each(f func(*Node) error) error {
 	return nil
 }
 
+// Disks returns the disks of all nodes.
+func (c Cluster) Disks() (all []loopdisk.Disk) {
+	for _, n := range c {
+		all = append(all, n.Disks...)
+	}
+	return all
+}
+
+// EachDisk calls f for each disk, until one call fails.
+func (c Cluster) EachDisk(f func(loopdisk.Disk) error) error {
+	for _, disk := range c.Disks() {
+		if err := f(disk); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Addresses returns the addresses for clients.
 func (c Cluster) Addresses() (all []string) {
 	for _, n := range c {
@@ -157,14 +185,22 @@ func (c Cluster) Freeze() error {
 // CutPower leaves the frozen nodes without power for a time. Afterwards they are down, and their disks have only what had
 // been written to them.
 func (c Cluster) CutPower(outage time.Duration) error {
-	if err := c.Each((*Node).CutPower); err != nil {
+	if err := c.EachDisk(loopdisk.Disk.CutPower); err != nil {
 		return err
 	}
 	time.Sleep(outage)
 	for _, n := range c {
 		n.Stop(syscall.SIGKILL)
 	}
-	return c.Each((*Node).RestorePower)
+	// The replay of a journal takes seconds on a busy machine, so the disks are mounted concurrently.
+	disks := c.Disks()
+	failures := make([]error, len(disks))
+	var mounts sync.WaitGroup
+	for i, disk := range disks {
+		mounts.Go(func() { failures[i] = disk.RestorePower() })
+	}
+	mounts.Wait()
+	return errors.Join(failures...)
 }
 
 // Remove kills the nodes and deletes their disks. It keeps a copy of each log directory beside the node's log, for the
@@ -173,9 +209,12 @@ func (c Cluster) Remove() error {
 	var failures []error
 	for _, n := range c {
 		n.Stop(syscall.SIGKILL)
-		// The copy is small without the disk reserve. A node that has never started has nothing to copy.
-		Command("tar", "-cSzf", strings.TrimSuffix(n.Log, ".log")+".tar.gz", "--exclude=*reserve*", "-C", n.Dir, "data")
-		failures = append(failures, n.Unmount(), os.Remove(n.Image))
+		for i, disk := range n.Disks {
+			// The copy is small without the disk reserve. A node that has never started has nothing to copy.
+			archive := fmt.Sprint(strings.TrimSuffix(n.Log, ".log"), "-disk", i+1, ".tar.gz")
+			Command("tar", "-cSzf", archive, "--exclude=*reserve*", "-C", disk.Dir, "data")
+			failures = append(failures, disk.Unmount(), os.Remove(disk.Image))
+		}
 	}
 	return errors.Join(failures...)
 }

@@ -41,10 +41,10 @@ func (r *run) createTopics() error {
 	for _, topic := range topics {
 		var configs map[string]*string
 		if topic == compacted {
-			configs = map[string]*string{"cleanup.policy": new("compact"), "min.cleanable.dirty.ratio": new("0"), "segment.ms": new("500")}
+			configs = map[string]*string{"cleanup.policy": new("compact"), "min.cleanable.dirty.ratio": new("0"), "segment.ms": new("2000")}
 		}
 		err := r.retry(func(ctx context.Context, client *kgo.Client) error {
-			_, err := kadm.NewClient(client).CreateTopic(ctx, partitions, int16(r.nodes()), configs, topic)
+			_, err := kadm.NewClient(client).CreateTopic(ctx, partitions, -1, configs, topic)
 			if errors.Is(err, kerr.TopicAlreadyExists) {
 				return nil
 			}

@@ -29,6 +29,9 @@ var librdkafkaClients string
 //	consume   a read_committed member of a group, for all three topics
 //	share     a member of a share group, for plain
 //
+// After the command "withhold NAME", a share consumer of Java acknowledges only every second record of its next poll, and
+// waits. After "release NAME", it leaves its group without the other acknowledgements, and joins again.
+//
 // Transactions time out after the default of 60 s. The role abandon and clients with "finished" in their name have 10 s,
 // because the program waits for their transactions to end.
 //
@@ -40,6 +43,9 @@ var librdkafkaClients string
 //	unconfirmed NAME       it may not have
 //	committing NAME VALUE  precedes each commit of a transaction, so all other transactions are aborted
 //	committed NAME VALUE
+//	offset NAME SEQUENCE OFFSET  the stable offset of the group NAME after that transaction has ended, or -1
+//	withheld NAME TOPIC PARTITION OFFSET VALUE  received, but never acknowledged by this member
+//	holding NAME           follows the last withheld record
 //	fatal NAME ERROR       the client is unusable; a producer is then replaced, as an application would do
 //	stopped NAME
 type library struct {
@@ -93,6 +99,7 @@ type plan struct {
 	span       span
 }
 
+// A span refers to the last cut. Only the clients that run throughout see the earlier cuts.
 type span int
 
 const (
@@ -129,6 +136,9 @@ type client struct {
 
 func (c client) start() { fmt.Fprintln(c.library.commands, c.role, c.name, c.id) }
 func (c client) stop()  { fmt.Fprintln(c.library.commands, "stop", c.name) }
+
+func (c client) withhold() { fmt.Fprintln(c.library.commands, "withhold", c.name) }
+func (c client) release()  { fmt.Fprintln(c.library.commands, "release", c.name) }
 
 func (p plan) consumes() bool  { return p.role == "consume" || p.role == "share" }
 func (p plan) transacts() bool { return p.role == "transact" || p.role == "abandon" }

@@ -23,7 +23,7 @@ def cause(error: object) -> object:
 class Client:
     def __init__(self, brokers: str, name: str, group_or_transactional_id: str) -> None:
         self.name, self.id = name, group_or_transactional_id
-        self.settings: dict[str, Any] = {"bootstrap.servers": brokers, "client.id": name}
+        self.settings: dict[str, Any] = {"bootstrap.servers": brokers, "client.id": name, "reconnect.backoff.max.ms": 1000}
         self.stopping = False
 
     def run(self, role: str) -> None:

@@ -18,6 +18,7 @@ const (
 	reusedOffsets
 	repeated
 	skipped
+	notRedelivered
 	abortedRead
 	partialTransactions
 	openTransactions
@@ -25,6 +26,7 @@ const (
 	runningStuck
 	newStuck
 	notCompacted
+	unfinishedMoves
 	unhealthy
 	kindCount
 )
@@ -34,27 +36,28 @@ type promise int
 
 const (
 	always      promise = iota
-	unlessLossy         // where a replica survives or syncs each record
-	likeKafka           // only where Kafka does not show it
+	unlessLossy         // where a replica survives or syncs each record, and elsewhere if Kafka does not show it
 )
 
 var kinds = [kindCount]struct {
 	name    string
 	promise promise
 }{
-	lost:                {"acknowledged records lost", unlessLossy},
+	lost:                {"acknowledged or consumed records lost", unlessLossy},
 	lostFromDisk:        {"records lost that were on disk", always},
 	duplicated:          {"records stored twice", unlessLossy},
-	reusedOffsets:       {"offsets assigned again", unlessLossy},
+	reusedOffsets:       {"offsets assigned again", always},
 	repeated:            {"records received again after their commit", unlessLossy},
 	skipped:             {"records that a group skipped", unlessLossy},
+	notRedelivered:      {"unacknowledged records that a share group did not receive again", always},
 	abortedRead:         {"aborted records or offsets read", always},
 	partialTransactions: {"transactions visible in part", unlessLossy},
 	openTransactions:    {"partitions with a transaction that stays open", always},
-	fatalErrors:         {"fatal errors of clients", likeKafka},
+	fatalErrors:         {"fatal errors of clients", unlessLossy},
 	runningStuck:        {"running clients that do not resume", always},
 	newStuck:            {"new clients that do not work", always},
 	notCompacted:        {"partitions that are no longer compacted", always},
+	unfinishedMoves:     {"moves between log directories that do not end", always},
 	unhealthy:           {"failed health checks", always},
 }
 
@@ -102,7 +105,9 @@ func (h *history) compare(a audit, f *findings) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.compareWrites(a, f)
+	h.compareOffsets(a, f)
 	h.compareTransactions(a, f)
+	h.compareGroupOffsets(a, f)
 	h.compareReads(a, f)
 	f[fatalErrors] = slices.Clone(h.fatal)
 	for _, found := range f {
@@ -110,28 +115,64 @@ func (h *history) compare(a audit, f *findings) {
 	}
 }
 
-func (h *history) compareWrites(a audit, f *findings) {
+// isCompactedAway reports whether compaction may have removed a record.
+func (a audit) isCompactedAway(r record) bool {
+	return r.partition.topic == compacted && a.isSuperseded(r)
+}
+
+// compareOffsets looks for offsets under which producers, consumers and the audit have not all seen the same record.
+func (h *history) compareOffsets(a audit, f *findings) {
 	type position struct {
 		partition partition
 		offset    int64
 	}
-	owners := map[position]record{}
+	values := map[position][]string{}
+	add := func(s sighting) {
+		at := position{s.record.partition, s.offset}
+		if s.offset >= 0 && !slices.Contains(values[at], s.record.value) { // the response to a retried batch may have no offset
+			values[at] = append(values[at], s.record.value)
+		}
+	}
 	for _, ack := range h.acked {
-		r, at := ack.record, position{ack.record.partition, ack.offset}
-		if first, taken := owners[at]; taken && first != r {
-			f.add(reusedOffsets, "%d for %s and %v", ack.offset, first.value, r)
+		add(ack.sighting)
+	}
+	for s := range h.consumed {
+		add(s)
+	}
+	for r, offsets := range a.stored {
+		for _, offset := range offsets {
+			add(sighting{r, offset})
 		}
-		if ack.offset >= 0 { // the response to a retried batch may have no offset
-			owners[at] = r
+	}
+	for at, all := range values {
+		if len(all) > 1 {
+			f.add(reusedOffsets, "%d of %v for %v", at.offset, at.partition, all)
 		}
-		if r.partition.topic == compacted && a.isSuperseded(r) {
+	}
+}
+
+func (h *history) compareWrites(a audit, f *findings) {
+	reported := map[record]bool{}
+	for _, ack := range h.acked {
+		r := ack.record
+		if a.isCompactedAway(r) {
 			continue
 		}
 		if a.isGone(r) && (r.partition.topic != transactions || h.committed[r.value]) {
-			f.add(lost, "%v at %d", r, ack.offset)
+			f.add(lost, "%v at %d, acknowledged before cut %d", r, ack.offset, ack.cuts+1)
+			reported[r] = true
 		}
-		if ack.phase == beforeWriteback && len(a.stored[r]) == 0 {
+		if ack.onDisk && len(a.stored[r]) == 0 {
 			f.add(lostFromDisk, "%v at %d", r, ack.offset)
+		}
+	}
+	for s := range h.consumed {
+		r := s.record
+		writer, _ := r.origin()
+		judgedElsewhere := reported[r] || h.isAborted(r) || writer == lastWriter // all records of lastWriter have one key
+		if !judgedElsewhere && a.isGone(r) && !a.isCompactedAway(r) {
+			f.add(lost, "%v at %d, which a consumer has read", r, s.offset)
+			reported[r] = true
 		}
 	}
 	for r, offsets := range a.stored {
@@ -170,6 +211,25 @@ func (h *history) compareTransactions(a audit, f *findings) {
 	}
 }
 
+// compareGroupOffsets checks that the offset of a group always belonged to the last transaction whose records are visible.
+// The next transaction overwrites the offset, so the audit alone would miss what the earlier cuts have done to it.
+func (h *history) compareGroupOffsets(a audit, f *findings) {
+	for _, reading := range h.offsets {
+		value := func(sequence int) string { return fmt.Sprint(reading.writer, ":", sequence) }
+		want := reading.transaction
+		for want >= 0 && a.isGone(record{partition{transactions, 0}, value(want)}) {
+			want--
+		}
+		switch {
+		case reading.offset >= 0 && !h.committing[value(reading.offset)]:
+			f.add(abortedRead, "the offset %d of the group %s", reading.offset, reading.writer)
+		case reading.offset != want:
+			f.add(partialTransactions, "after %s the group had the offset %d, but the records are those of %d",
+				value(reading.transaction), reading.offset, want)
+		}
+	}
+}
+
 func (h *history) compareReads(a audit, f *findings) {
 	aborted := map[record]bool{}
 	for r := range a.visible {
@@ -182,6 +242,9 @@ func (h *history) compareReads(a audit, f *findings) {
 		for _, r := range g.repeated {
 			f.add(repeated, "%s: %v", id, r)
 		}
+		for _, r := range g.outstanding() {
+			f.add(notRedelivered, "%s: %v", id, r)
+		}
 	}
 	for r, is := range aborted {
 		if is {
@@ -190,10 +253,20 @@ func (h *history) compareReads(a audit, f *findings) {
 	}
 	for _, c := range h.clients {
 		for r := range a.visible {
-			if writer, _ := r.origin(); writer != lastWriter && c.atEnd[r.partition] && !c.group.received[r] {
+			if writer, _ := r.origin(); writer != lastWriter && c.atEnd[r.partition] && !c.group.received[r] && !c.group.withheld[r] {
 				f.add(skipped, "%s: %v at %v", c.id, r, a.stored[r])
 			}
 		}
+	}
+}
+
+// count stores in a result how much the clients have done.
+func (h *history) count(r *result) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r.acked, r.offsets = len(h.acked), len(h.offsets)
+	for _, g := range h.groups {
+		r.withheld += len(g.withheld)
 	}
 }
 
@@ -201,8 +274,11 @@ func (h *history) compareReads(a audit, f *findings) {
 type result struct {
 	cell
 	err      error // why the cell could not be run
-	acked    int
 	findings findings
+
+	// What the cell has exercised.
+	cuts, cutsInMoves, cutsOnFullDisks int
+	acked, withheld, offsets           int
 }
 
 // violation returns why a result of gregor must not have the kind, or "". Chance decides some kinds in a single cell, so

@@ -23,7 +23,9 @@ func TestCompare(t *testing.T) {
 			fmt.Sscan(line, &first, &r.partition.topic, &r.partition.index, &offset, &r.value)
 			switch first {
 			case "writeback":
-				h.enter(afterWriteback)
+				h.countWriteback()
+			case "cut":
+				h.countCut()
 			case "visible":
 				a.visible[r] = true
 				fallthrough
@@ -45,15 +47,23 @@ func TestCompare(t *testing.T) {
 	type counts = map[kind]int
 
 	f("acked p plain 0 5 p:1; visible plain 0 5 p:1; read c plain 0 5 p:1; confirmed c; read c plain 0 6 last:1", nil)
-	f("acked p plain 0 5 p:1", counts{lost: 1, lostFromDisk: 1})
+	f("acked p plain 0 5 p:1; writeback", counts{lost: 1, lostFromDisk: 1})
+	f("acked p plain 0 5 p:1; cut; writeback", counts{lost: 1})
+	f("read c plain 0 5 p:1", counts{lost: 1})
+	f("read c plain 0 5 p:1; visible plain 0 5 p:2; visible plain 0 6 p:1", counts{reusedOffsets: 1})
+	f("fatal p early; cut; fatal p late", counts{fatalErrors: 1})
 	f("writeback; acked p plain 0 5 p:1; acked p plain 0 5 p:2; visible plain 0 5 p:2", counts{lost: 1, reusedOffsets: 1})
 	f("visible plain 0 5 p:1; visible plain 0 6 p:1", counts{duplicated: 1})
 
 	f("acked p compacted 0 5 p:1; visible compacted 0 7 p:3", nil)
 	f("writeback; acked p compacted 0 5 p:3; visible compacted 0 7 p:4", counts{lost: 1})
 
-	f("read c plain 0 5 p:1; unconfirmed c; confirmed c; read c plain 0 5 p:1", nil)
-	f("read c plain 0 5 p:1; confirmed c; read c plain 0 5 p:1", counts{repeated: 1})
+	const there = "visible plain 0 5 p:1; "
+	f(there+"withheld c plain 0 5 p:1; confirmed c; read c plain 0 5 p:1", nil)
+	f(there+"read c plain 0 5 p:1; unconfirmed c; withheld c plain 0 5 p:1", counts{notRedelivered: 1})
+	f(there+"read c plain 0 5 p:1; confirmed c; withheld c plain 0 5 p:1; read c plain 0 5 p:1", counts{repeated: 2})
+	f(there+"read c plain 0 5 p:1; unconfirmed c; confirmed c; read c plain 0 5 p:1", nil)
+	f(there+"read c plain 0 5 p:1; confirmed c; read c plain 0 5 p:1", counts{repeated: 1})
 	f("visible plain 0 5 p:1", nil)
 	f("visible plain 0 5 p:1; read c plain 0 6 last:1", counts{skipped: 1})
 
@@ -64,6 +74,13 @@ func TestCompare(t *testing.T) {
 	f(committed+"visible transactions 0 5 p:2", nil)
 	f(committed+"stored transactions 0 5 p:2", counts{lost: 1, partialTransactions: 1})
 	f(committed+"stored transactions 0 100 p:2", nil) // after an open transaction
+
+	const whole = committed + "visible transactions 0 5 p:2; "
+	f(whole+"offset p 1 -1; offset p 2 2; offset p 3 2", nil)
+	f(whole+"offset p 3 -1", counts{partialTransactions: 1})
+	f(whole+"offset p 3 3", counts{abortedRead: 1})
+	f(whole+"committing p p:4; offset p 4 2", nil)
+	f(whole+"committing p p:4; offset p 4 4", counts{partialTransactions: 1})
 }
 
 func TestViolation(t *testing.T) {
@@ -80,12 +97,13 @@ func TestViolation(t *testing.T) {
 			t.Errorf("%s in %s/%s: got the violation %q, want one: %t", kinds[k].name, cut, mode, got, want)
 		}
 	}
-	f(lost, single, "default", false)
-	f(lost, single, durable, true, with(kafka, single, durable, lost))
-	f(lost, oneOfThree, "default", true)
-	f(abortedRead, single, "default", true, with(kafka, single, "default", abortedRead))
-	f(skipped, single, "default", true, with(kafka, single, "default", lost), with(kafka, single, durable, skipped))
-	f(skipped, single, "default", false, with(kafka, single, "default"), with(kafka, "all-three", "default", skipped))
-	f(fatalErrors, single, durable, false)
-	f(fatalErrors, single, durable, true, with(kafka, single, durable), with(kafka, single, "default", fatalErrors))
+	f(lost, single, interval, false)
+	f(lost, single, "default", true, with(kafka, single, "default", lost))
+	f(lost, oneOfThree, interval, true)
+	f(reusedOffsets, single, interval, true, with(kafka, single, "default", reusedOffsets))
+	f(abortedRead, single, interval, true, with(kafka, single, "default", abortedRead))
+	f(skipped, single, interval, true, with(kafka, single, "default", lost), with(kafka, oneOfThree, "default", skipped))
+	f(skipped, single, interval, false, with(kafka, single, "default"), with(kafka, "all-three", "default", skipped))
+	f(fatalErrors, single, "default", true, with(kafka, single, "default", fatalErrors))
+	f(fatalErrors, single, interval, false)
 }

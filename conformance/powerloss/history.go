@@ -51,24 +51,30 @@ func (r record) origin() (writer string, sequence int) {
 	return writer, sequence
 }
 
-type phase int
-
-const (
-	beforeWriteback phase = iota
-	afterWriteback
-	afterRestart
-)
-
-type acknowledgement struct {
+// A sighting is a record at the offset that a client was told.
+type sighting struct {
 	record record
 	offset int64
-	phase  phase
+}
+
+type acknowledgement struct {
+	sighting
+	cuts   int  // how many had happened before
+	onDisk bool // all files were written back after it, and before the next cut
+}
+
+// An offsetReading is the offset of a group after one of the transactions that commit it.
+type offsetReading struct {
+	writer      string
+	transaction int
+	offset      int
 }
 
 // A group is what the successive members of a group or share group have received.
 type group struct {
 	received  map[record]bool
 	confirmed map[record]bool
+	withheld  map[record]bool
 	repeated  []record // received again after they were confirmed
 }
 
@@ -86,32 +92,62 @@ type clientState struct {
 // A history collects the events of the clients. It is safe for concurrent use.
 type history struct {
 	mu         sync.Mutex
-	phase      phase
+	cuts       int
 	clients    map[string]*clientState
 	groups     map[string]*group
 	acked      []acknowledgement
+	consumed   map[sighting]bool
+	offsets    []offsetReading
 	committing map[string]bool // by the value of the transaction's records
 	committed  map[string]bool
 	fatal      []string
+	awaited    map[string]chan struct{} // by event
 }
 
 func newHistory() *history {
-	return &history{clients: map[string]*clientState{}, groups: map[string]*group{}, committing: map[string]bool{}, committed: map[string]bool{}}
+	return &history{
+		clients: map[string]*clientState{}, groups: map[string]*group{}, consumed: map[sighting]bool{},
+		committing: map[string]bool{}, committed: map[string]bool{}, awaited: map[string]chan struct{}{},
+	}
 }
 
 func (h *history) register(p plan) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if p.consumes() && h.groups[p.id] == nil {
-		h.groups[p.id] = &group{received: map[record]bool{}, confirmed: map[record]bool{}}
+		h.groups[p.id] = &group{received: map[record]bool{}, confirmed: map[record]bool{}, withheld: map[record]bool{}}
 	}
 	h.clients[p.name] = &clientState{plan: p, group: h.groups[p.id], active: map[partition]bool{}, atEnd: map[partition]bool{}}
 }
 
-func (h *history) enter(p phase) {
+// countCut is called while the nodes are down.
+func (h *history) countCut() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.phase = p
+	h.cuts++
+	h.beginPhase()
+}
+
+// countWriteback is called just before all files are written back.
+func (h *history) countWriteback() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i, ack := range h.acked {
+		h.acked[i].onDisk = ack.onDisk || ack.cuts == h.cuts
+	}
+	h.beginPhase()
+}
+
+// next returns a channel that is closed at the next such event of any client.
+func (h *history) next(event string) <-chan struct{} {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.awaited[event] = make(chan struct{})
+	return h.awaited[event]
+}
+
+// beginPhase forgets which clients have worked. The caller holds the lock.
+func (h *history) beginPhase() {
 	for _, c := range h.clients {
 		clear(c.active)
 		c.hasCommit = false
@@ -130,12 +166,24 @@ func (h *history) add(line string) {
 	if c == nil {
 		panic("BUG: a client has printed an unknown event: " + line)
 	}
+	if happened := h.awaited[event]; happened != nil {
+		close(happened)
+		delete(h.awaited, event)
+	}
 	switch event {
 	case "acked":
-		h.acked = append(h.acked, acknowledgement{r, offset, h.phase})
+		h.acked = append(h.acked, acknowledgement{sighting: sighting{r, offset}, cuts: h.cuts})
 		c.active[r.partition] = true
 	case "read":
+		h.consumed[sighting{r, offset}] = true
 		c.read(r)
+	case "withheld":
+		h.consumed[sighting{r, offset}] = true
+		c.group.withhold(r)
+	case "offset":
+		reading := offsetReading{writer: name}
+		fmt.Sscan(line, &event, &name, &reading.transaction, &reading.offset)
+		h.offsets = append(h.offsets, reading)
 	case "confirmed":
 		for _, r := range c.unconfirmed {
 			c.group.confirmed[r] = true
@@ -149,12 +197,31 @@ func (h *history) add(line string) {
 		h.committed[strings.Fields(line)[2]] = true
 		c.hasCommit = true
 	case "fatal":
-		if h.phase == afterRestart {
+		if h.cuts > 0 && c.span != beforeCut { // the others see no cut, and their short timeouts expire on a busy machine
 			h.fatal = append(h.fatal, strings.TrimPrefix(line, "fatal "))
 		}
 	case "stopped":
 		c.stopped = true
 	}
+}
+
+// withhold records a delivery after which the group must receive the record again.
+func (g *group) withhold(r record) {
+	if g.confirmed[r] {
+		g.repeated = append(g.repeated, r)
+	}
+	g.withheld[r] = true
+	delete(g.received, r)
+}
+
+// outstanding returns the withheld records that have not come back.
+func (g *group) outstanding() (records []record) {
+	for r := range g.withheld {
+		if !g.received[r] {
+			records = append(records, r)
+		}
+	}
+	return records
 }
 
 func (c *clientState) read(r record) {
@@ -194,6 +261,9 @@ func works(c *clientState) string {
 func hasReadAll(c *clientState) string {
 	if missing := c.missing(c.atEnd); len(missing) > 0 {
 		return fmt.Sprint("does not reach the end of ", missing)
+	}
+	if withheld := c.group.outstanding(); len(withheld) > 0 { // their locks may have to expire first
+		return fmt.Sprint("does not receive ", withheld[0], " again")
 	}
 	return works(c)
 }

@@ -19,7 +19,7 @@ import (
 const (
 	gregor, kafka      = "gregor", "kafka"
 	single, oneOfThree = "single", "one-of-three" // the third cut is all-three
-	durable            = "durable"                // the other mode is default
+	interval           = "interval"               // the other mode is default
 )
 
 // A cell is one combination of the matrix.
@@ -35,8 +35,8 @@ func (c cell) nodes() int {
 	return 3
 }
 
-// lossy reports whether all replicas lose their unsynced records.
-func (c cell) lossy() bool { return c.mode != durable && c.cut != oneOfThree }
+// lossy reports whether all replicas can lose acknowledged records. Kafka does not sync them by default.
+func (c cell) lossy() bool { return c.cut != oneOfThree && (c.mode == interval || c.broker == kafka) }
 
 type options struct {
 	gregor string
@@ -44,13 +44,16 @@ type options struct {
 	logs   string
 	images string
 	seed   uint64
+
+	cutsPerCell int
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.gregor, "gregor", "", "the gregor binary")
 	flag.StringVar(&o.logs, "dir", "", "the folder for the results")
-	flag.Uint64Var(&o.seed, "seed", 1, "chooses the IDs of groups and transactions, and the times of the writeback")
+	flag.Uint64Var(&o.seed, "seed", 1, "chooses the IDs of groups and transactions, and the times of the writeback and the cuts")
+	flag.IntVar(&o.cutsPerCell, "cuts", 1+len(situations), "the number of cuts in each cell of gregor")
 	names := flag.String("cells", "", "the cells, separated by spaces")
 	flag.Parse()
 	o.java, o.images = flag.Args(), filepath.Join(o.logs, "images")
@@ -65,10 +68,12 @@ func main() {
 	if err := diskcluster.Prepare(o.images); err != nil {
 		log.Fatal(err)
 	}
-	results := runCells(o, cells)
+	results, cuts := runCells(o, cells), 0
 	for _, r := range results {
 		printVerdict(o, r, results)
+		cuts += r.cuts
 	}
+	fmt.Printf("     %d cuts in all\n", cuts)
 }
 
 // runCells runs several cells at a time, because they mostly wait.
@@ -88,10 +93,8 @@ func runCells(o options, cells []cell) []result {
 			if errors.Is(results[i].err, errNothingLost) { // any process of the machine can call sync
 				results[i] = runCell(o, c, port)
 			}
-			if results[i].err == nil {
-				saveFindings(o, results[i])
-				printCounts(results[i])
-			}
+			saveFindings(o, results[i])
+			printCounts(results[i])
 		})
 	}
 	running.Wait()
@@ -112,7 +115,8 @@ func saveFindings(o options, r result) {
 
 // printCounts prints how often a cell has shown each kind.
 func printCounts(r result) {
-	text := fmt.Sprintf("     %v: %d records acknowledged\n", r.cell, r.acked)
+	text := fmt.Sprintf("     %v: %d cuts, %d of them in moves and %d on full disks; %d records acknowledged, %d withheld; %d group offsets read\n",
+		r.cell, r.cuts, r.cutsInMoves, r.cutsOnFullDisks, r.acked, r.withheld, r.offsets)
 	for k, found := range r.findings {
 		if len(found) > 0 {
 			text += fmt.Sprintf("     %6d %s\n", len(found), kinds[k].name)

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/conformance/diskcluster"
+	"github.com/gregor-kafka/gregor/internal/testkit/loopdisk"
 )
 
 const (
@@ -42,6 +43,7 @@ type run struct {
 	libraries    []*library
 	clients      []client
 	history      *history
+	random       *rand.Rand
 	lastSequence int // of lastWriter
 }
 
@@ -58,6 +60,7 @@ func awaitNone[T any](limit time.Duration, f func() []T) (found []T) {
 
 func runCell(o options, c cell, port int) result {
 	r := &run{options: o, result: result{cell: c}, port: port, dir: filepath.Join(o.logs, c.folder()), history: newHistory()}
+	r.random = rand.New(rand.NewPCG(o.seed, uint64(port))) // each cell has its own times
 	defer r.cleanUp()
 	steps := []struct {
 		name string
@@ -65,8 +68,10 @@ func runCell(o options, c cell, port int) result {
 	}{
 		{"starting the cluster", r.startCluster},
 		{"starting the load", r.startLoad},
+		{"cutting the power repeatedly", r.cutRepeatedly},
+		{"adding the clients that stop before the last cut", r.addLeavingClients},
 		{"writing back", r.writeBack},
-		{"cutting the power", r.losePower},
+		{"cutting the power for the last time", r.losePower},
 		{"waiting for the clients", r.resume},
 		{"reading the result", r.inspect},
 	}
@@ -77,6 +82,7 @@ func runCell(o options, c cell, port int) result {
 			break
 		}
 	}
+	r.history.count(&r.result)
 	return r.result
 }
 
@@ -92,6 +98,10 @@ func (r *run) cleanUp() {
 
 func (r *run) clientsThat(chosen func(client) bool) []client {
 	return slices.DeleteFunc(slices.Clone(r.clients), func(c client) bool { return !chosen(c) })
+}
+
+func (r *run) clientsOf(s span) []client {
+	return r.clientsThat(func(c client) bool { return c.span == s })
 }
 
 // A delay is a client that has not met a condition.
@@ -135,15 +145,31 @@ func (r *run) startLoad() error {
 	if err := r.configure(kmsg.ConfigResourceTypeGroupConfig, "share.auto.offset.reset", "earliest", shareGroups...); err != nil {
 		return err
 	}
-	early := r.clientsThat(func(c client) bool { return c.span != afterCut })
+	running := r.clientsOf(throughout)
 	// The first client of Java starts alone, because a JVM that loads its classes beside the load is slow on a busy machine.
-	for _, clients := range [][]client{early[:1], early[1:]} {
-		for _, c := range clients {
-			c.start()
-		}
-		if delays := r.awaitClients(startupPatience, clients, works); len(delays) > 0 {
-			return errors.New(delays[0].description)
-		}
+	if err := r.startClients(running[:1]); err != nil {
+		return err
+	}
+	if err := r.startClients(running[1:]); err != nil {
+		return err
+	}
+	return diskcluster.Await(patience, r.health)
+}
+
+// startClients returns when all of the clients work.
+func (r *run) startClients(clients []client) error {
+	for _, c := range clients {
+		c.start()
+	}
+	if delays := r.awaitClients(startupPatience, clients, works); len(delays) > 0 {
+		return errors.New(delays[0].description)
+	}
+	return nil
+}
+
+func (r *run) addLeavingClients() error {
+	if err := r.startClients(r.clientsOf(beforeCut)); err != nil {
+		return err
 	}
 	// A roll syncs the segment, so the compacted topic must not roll until the power is back.
 	if err := r.configure(kmsg.ConfigResourceTypeTopic, "segment.ms", "3600000", compacted); err != nil {
@@ -156,27 +182,26 @@ func (r *run) startLoad() error {
 // of each topic keeps the state of the beginning, partition 1 that of a random time, and partition 2 nearly all. This
 // includes the internal topics, so a coordinator can be ahead of the partitions or behind them.
 func (r *run) writeBack() error {
-	r.history.enter(afterWriteback)
-	if err := r.cluster.Each((*diskcluster.Node).WriteBackAll); err != nil {
+	r.history.countWriteback()
+	if err := r.cluster.EachDisk(loopdisk.Disk.WriteBackAll); err != nil {
 		return err
 	}
 	type event struct {
 		at time.Duration
 		do func() error
 	}
-	leaving := r.clientsThat(func(c client) bool { return c.span == beforeCut })
+	leaving := r.clientsOf(beforeCut)
 	events := []event{{unsyncedTime - 2*time.Second, func() error {
 		for _, c := range leaving {
 			c.stop()
 		}
 		return nil
 	}}}
-	random := rand.New(rand.NewPCG(r.seed, 0))
-	for _, n := range r.cluster {
+	for _, disk := range r.cluster.Disks() {
 		for _, topic := range append([]string{"__consumer_offsets", "__transaction_state", "__share_group_state"}, topics...) {
 			events = append(events,
-				event{time.Duration(random.Int64N(int64(unsyncedTime))), func() error { return n.WriteBack(topic + "-1") }},
-				event{unsyncedTime - time.Duration(random.Int64N(int64(time.Second))), func() error { return n.WriteBack(topic + "-2") }})
+				event{r.upTo(unsyncedTime), func() error { return disk.WriteBack(topic + "-1") }},
+				event{unsyncedTime - r.upTo(time.Second), func() error { return disk.WriteBack(topic + "-2") }})
 		}
 	}
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
@@ -188,7 +213,7 @@ func (r *run) writeBack() error {
 		}
 	}
 	delays := r.awaitClients(patience, leaving, hasStopped)
-	delays = append(delays, r.awaitClients(patience, r.clientsThat(func(c client) bool { return c.span == throughout }), works)...)
+	delays = append(delays, r.awaitClients(patience, r.clientsOf(throughout), works)...)
 	if len(delays) > 0 {
 		return errors.New(delays[0].description)
 	}
@@ -204,20 +229,14 @@ func (r *run) losePower() error {
 		}
 		victims, outage = diskcluster.Cluster{leader}, outageOfOne
 	}
-	dropped, err := cutPower(victims, outage)
-	if err != nil {
+	if err := r.withhold(); err != nil {
 		return err
 	}
-	if syncs := r.broker == gregor || r.mode == durable; !dropped && !syncs {
+	dropped, err := r.cyclePower(victims, outage)
+	if err == nil && r.broker == kafka && !dropped { // gregor may have synced everything
 		return errNothingLost
 	}
-	r.history.enter(afterRestart)
-	if err := victims.Each((*diskcluster.Node).Start); err != nil {
-		return err
-	}
-	return victims.Each(func(n *diskcluster.Node) error {
-		return diskcluster.Await(startupPatience, func() error { return diskcluster.Command(r.gregor, "topics", "list", "-b", n.Address) })
-	})
+	return err
 }
 
 var errNothingLost = errors.New("the disks have lost nothing, because the kernel has written all pages early")
@@ -234,7 +253,7 @@ func (r *run) addStuck(delays []delay) {
 
 // resume starts the new clients, and stops the producers once all of them have written again.
 func (r *run) resume() error {
-	for _, c := range r.clientsThat(func(c client) bool { return c.span == afterCut }) {
+	for _, c := range r.clientsOf(afterCut) {
 		c.start()
 	}
 	producers := r.clientsThat(func(c client) bool { return c.span != beforeCut && !c.consumes() })
@@ -258,6 +277,9 @@ func (r *run) inspect() error {
 	waits.Go(func() { r.findings[openTransactions] = awaitNone(patience, r.openTransactions) })
 	waits.Go(func() { r.findings[notCompacted] = awaitNone(patience, func() []string { return r.uncompacted(last) }) })
 	waits.Go(func() {
+		r.findings[unfinishedMoves] = awaitNone(patience, func() []string { return futureLogs(r.cluster) })
+	})
+	waits.Go(func() {
 		r.addStuck(r.awaitClients(patience, r.clientsThat(func(c client) bool { return c.span != beforeCut && c.consumes() }), hasReadAll))
 	})
 	waits.Go(func() {
@@ -266,19 +288,23 @@ func (r *run) inspect() error {
 		}
 	})
 	waits.Wait()
-	a, err := r.audit()
-	if err != nil {
-		r.findings.add(newStuck, "%v", err)
-	}
-	for _, l := range r.libraries {
-		l.kill()
-	}
-	r.history.compare(a, &r.findings)
-	r.acked = len(r.history.acked)
+	r.compare()
 	if r.broker == gregor {
 		r.checkDirectories()
 	}
 	return nil
+}
+
+// compare ends the clients, and compares their history with the cluster.
+func (r *run) compare() {
+	for _, l := range r.libraries {
+		l.kill()
+	}
+	a, err := r.audit()
+	if err != nil {
+		r.findings.add(newStuck, "%v", err)
+	}
+	r.history.compare(a, &r.findings)
 }
 
 // checkDirectories shuts the nodes down and runs gregor check.
@@ -289,7 +315,7 @@ func (r *run) checkDirectories() {
 	}
 	stops.Wait()
 	for _, n := range r.cluster {
-		if err := diskcluster.Command(r.gregor, "check", "--quiet", n.LogDir()); err != nil {
+		if err := diskcluster.Command(r.gregor, "check", "--quiet", n.Disks[0].LogDir(), n.Disks[1].LogDir()); err != nil {
 			r.findings.add(unhealthy, "%v", err)
 		}
 	}

@@ -7,13 +7,12 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.function.BooleanSupplier;
-import java.util.function.Supplier;
-import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
-import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
@@ -28,10 +27,11 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /** The Java clients of the suite powerloss. conformance/powerloss/clients.go describes the commands and the events. */
 public class Clients {
     static final int PARTITIONS = 3, INTERVAL_MS = 400;
+    static final TopicPartition INPUT = new TopicPartition("plain", 0);
     static String brokers;
 
     final String name, id;
-    volatile boolean stopping;
+    volatile boolean stopping, withholding;
 
     Clients(String name, String id) {
         this.name = name;
@@ -44,13 +44,16 @@ public class Clients {
         var input = new BufferedReader(new InputStreamReader(System.in));
         for (String line; (line = input.readLine()) != null; ) {
             String[] words = line.split(" ");
-            if (words[0].equals("stop")) {
-                running.remove(words[1]).stopping = true;
-                continue;
+            switch (words[0]) {
+                case "stop" -> running.remove(words[1]).stopping = true;
+                case "withhold" -> running.get(words[1]).withholding = true;
+                case "release" -> running.get(words[1]).withholding = false;
+                default -> {
+                    var client = new Clients(words[1], words[2]);
+                    running.put(client.name, client);
+                    new Thread(() -> client.run(words[0])).start();
+                }
             }
-            var client = new Clients(words[1], words[2]);
-            running.put(client.name, client);
-            new Thread(() -> client.run(words[0])).start();
         }
         Runtime.getRuntime().halt(0);
     }
@@ -113,8 +116,13 @@ public class Clients {
         }
     }
 
-    @SuppressWarnings("removal") // the constructor of ConsumerGroupMetadata saves a consumer that would never poll
     void transact(boolean abandon) throws InterruptedException {
+        try (var group = new KafkaConsumer<String, String>(settings(Map.of("group.id", name, "enable.auto.commit", false)))) {
+            transact(abandon, group);
+        }
+    }
+
+    void transact(boolean abandon, KafkaConsumer<String, String> group) throws InterruptedException {
         var config = settings(Map.of("transactional.id", id, "transaction.timeout.ms", abandon || name.contains("finished") ? 10_000 : 60_000, "max.block.ms", 300_000));
         KafkaProducer<String, String> producer = null;
         for (int sequence = 0; abandon || !stopping; sequence++) {
@@ -127,7 +135,7 @@ public class Clients {
                 for (var result : send(producer, "transactions", sequence)) {
                     result.get();
                 }
-                producer.sendOffsetsToTransaction(Map.of(new TopicPartition("plain", 0), new OffsetAndMetadata(sequence)), new ConsumerGroupMetadata(name));
+                producer.sendOffsetsToTransaction(Map.of(INPUT, new OffsetAndMetadata(sequence)), group.groupMetadata());
                 Thread.sleep(INTERVAL_MS);
                 if (abandon && stopping) {
                     return;
@@ -144,9 +152,22 @@ public class Clients {
                 producer = abortOrClose(producer);
                 Thread.sleep(INTERVAL_MS);
             }
+            if (producer != null) { // otherwise the transaction may still be open
+                reportOffset(group, sequence);
+            }
         }
         if (producer != null) {
             producer.close();
+        }
+    }
+
+    /** The consumer waits until the markers of the transaction are written. If a cut has lost one, only the next transaction ends that. */
+    void reportOffset(KafkaConsumer<String, String> group, int sequence) {
+        try {
+            var committed = group.committed(Set.of(INPUT), Duration.ofSeconds(30)).get(INPUT);
+            emit("offset", sequence + " " + (committed == null ? -1 : committed.offset()));
+        } catch (KafkaException e) {
+            warn(e);
         }
     }
 
@@ -167,27 +188,69 @@ public class Clients {
             "auto.offset.reset", "earliest", "enable.auto.commit", false);
         try (var consumer = new KafkaConsumer<String, String>(settings(own))) {
             consumer.subscribe(List.of("plain", "compacted", "transactions"));
-            receive(() -> consumer.poll(Duration.ofMillis(INTERVAL_MS)), () -> {
-                consumer.commitSync();
+            receive(() -> {
+                var records = consumer.poll(Duration.ofMillis(INTERVAL_MS));
+                records.forEach(r -> emitRecord("read", r));
+                if (!records.isEmpty()) {
+                    consumer.commitSync();
+                    emit("confirmed", "");
+                }
                 return true;
             });
         }
     }
 
     void share() throws InterruptedException {
-        try (var consumer = new KafkaShareConsumer<String, String>(settings(Map.of("group.id", id)))) {
-            consumer.subscribe(List.of("plain"));
-            receive(() -> consumer.poll(Duration.ofMillis(INTERVAL_MS)), () -> consumer.commitSync().values().stream().allMatch(Optional::isEmpty));
+        var config = settings(Map.of("group.id", id, "share.acknowledgement.mode", "explicit"));
+        while (!stopping) {
+            try (var consumer = new KafkaShareConsumer<String, String>(config)) {
+                consumer.subscribe(List.of("plain"));
+                receive(() -> acknowledge(consumer));
+                if (withholding) {
+                    emit("holding", "");
+                }
+                while (withholding) {
+                    Thread.sleep(10);
+                }
+            }
         }
     }
 
-    void receive(Supplier<ConsumerRecords<String, String>> poll, BooleanSupplier commit) throws InterruptedException {
+    /** Polls once. Returns false if it has withheld a record, because the consumer cannot poll again then. */
+    boolean acknowledge(KafkaShareConsumer<String, String> consumer) {
+        var records = consumer.poll(Duration.ofMillis(INTERVAL_MS));
+        if (records.isEmpty()) {
+            return true;
+        }
+        boolean withholds = withholding;
+        int index = 0;
+        for (var r : records) {
+            if (withholds && index++ % 2 == 0) {
+                emitRecord("withheld", r);
+            } else {
+                emitRecord("read", r);
+                consumer.acknowledge(r);
+            }
+        }
+        try {
+            emit(consumer.commitSync().values().stream().allMatch(Optional::isEmpty) ? "confirmed" : "unconfirmed", "");
+        } catch (KafkaException e) {
+            warn(e);
+            emit("unconfirmed", "");
+        }
+        return !withholds;
+    }
+
+    void emitRecord(String event, ConsumerRecord<String, String> r) {
+        emit(event, r.topic() + " " + r.partition() + " " + r.offset() + " " + r.value());
+    }
+
+    /** Repeats a poll until it returns false or the client is stopped. */
+    void receive(BooleanSupplier poll) throws InterruptedException {
         while (!stopping) {
             try {
-                var records = poll.get();
-                records.forEach(r -> emit("read", r.topic() + " " + r.partition() + " " + r.offset() + " " + r.value()));
-                if (!records.isEmpty()) {
-                    emit(commit.getAsBoolean() ? "confirmed" : "unconfirmed", "");
+                if (!poll.getAsBoolean()) {
+                    return;
                 }
             } catch (KafkaException | IllegalStateException e) {
                 warn(e);

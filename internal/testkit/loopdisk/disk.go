@@ -142,7 +142,7 @@ func (d Disk) Stall(duration time.Duration) error {
 	})
 }
 
-// Fill creates a file on the disk that takes all its free space.
+// Fill creates a file on the disk that takes all its free space. The file survives a power loss.
 func (d Disk) Fill(name string) error {
 	return d.control(func(dir int) error {
 		fd, err := unix.Openat(dir, name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o644)
@@ -161,6 +161,9 @@ func (d Disk) Fill(name string) error {
 				return err
 			}
 		}
-		return nil
+		return errors.Join(unix.Fsync(fd), unix.Fsync(dir))
 	})
 }
+
+// SyncRoot writes the disk's top directory to the image, so that a file that was deleted there does not return.
+func (d Disk) SyncRoot() error { return d.control(unix.Fsync) }
