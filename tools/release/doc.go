@@ -30,8 +30,9 @@
 //
 // # What is tested
 //
-//   - packages: `conformance/run packages` installs both on Debian 12, and runs the unit's command. The unit was run
-//     once by systemd 252 in a namespace. Not tested: an rpm-based distribution; a boot.
+//   - packages: `conformance/run packages` installs both on Debian 12, and runs the unit's commands, also with
+//     missing disks. An earlier unit was run once by systemd 252 in a namespace. Not tested: an rpm-based distribution;
+//     a boot.
 //   - image: `conformance/run image` runs it under runc, and with LONG=1 for arm64 under QEMU. An earlier build ran on
 //     Docker 20.10. Not tested: running under Podman; building the Dockerfile with a container engine.
 //   - chart: `conformance/run chart` runs the manual's procedures on Kubernetes 1.34 with Helm 4.2, most of them only
