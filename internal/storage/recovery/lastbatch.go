@@ -138,18 +138,22 @@ func (s *scanner) hasWrongEpoch(last, previous batchEpoch) (wrong bool, err erro
 			return false, err
 		}
 	}
+	o := s.options
+	// A sync writes the file before the batches. A durable log commits only what it has synced.
+	wasSynced := last.end <= o.RecoveryPoint || o.Durable && last.end <= o.HighWatermark
+	neverExisted := o.NextEpoch > 0 && last.epoch >= o.NextEpoch && stored < o.NextEpoch
 	switch {
 	case previous.known() && previous.epoch != s.storedEpoch(previous):
 		return false, nil // two batches contradict the file
 	case last.epoch < 0 || previous.known() && last.epoch < previous.epoch:
 		return true, nil // epochs are not negative, and never decrease
-	case last.end > s.options.RecoveryPoint:
-		return false, nil // the file gets a new epoch only before the recovery point passes its first batch
+	case !wasSynced:
+		// The file, and after a power loss the metadata too, may lack a new epoch. Only a durable log can give the batch
+		// up, because an intact one was then not committed.
+		return o.Durable && neverExisted, nil
 	}
 	// Neither the batch nor the file has a checksum, so either may be wrong. A replicated batch is fetched again, which
 	// is right in both cases. The only copy is served, unless the metadata shows that its epoch has never existed.
-	o := s.options
-	neverExisted := o.NextEpoch > 0 && last.epoch >= o.NextEpoch && stored < o.NextEpoch
 	return o.Replicated || neverExisted, nil
 }
 
