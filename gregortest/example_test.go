@@ -55,7 +55,7 @@ func ExampleNewCluster() {
 	t := newExampleTest() // in a test, use its *testing.T
 	defer t.finish()
 
-	c := gregortest.NewCluster(t, 3, gregortest.Set("default.replication.factor=3"), gregortest.Set("min.insync.replicas=2"))
+	c := gregortest.NewCluster(t, 3)
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.Dial), kgo.AllowAutoTopicCreation(),
 		kgo.DefaultProduceTopic("orders"), kgo.MetadataMinAge(100*time.Millisecond), kgo.UnknownTopicRetries(-1))
 	if err != nil {

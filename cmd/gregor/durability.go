@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -36,18 +37,22 @@ func (c *call) advise(warnings []string) {
 	}
 }
 
-// checkDurability reports the topic defaults with which one failure loses records. They are not warnings, which --strict
-// rejects, because topics and cluster-wide configs can override them. The file shows the cluster's size only by its controllers.
+// checkDurability reports the topic defaults in a file with which one failure loses records. They are not warnings, which
+// --strict rejects, because topics and cluster-wide configs can override them. The file shows the cluster's size only by its controllers.
 func checkDurability(c *config.Broker, report *config.Report) {
 	voters, _ := c.QuorumVoters() // the report already has the error
 	nodes := max(len(voters), len(c.List("controller.quorum.bootstrap.servers")))
-	s := durability.Settings{
-		Replicas: c.Int("default.replication.factor"), MinISR: c.Int("min.insync.replicas"), Unclean: c.Bool("unclean.leader.election.enable"),
+	withReplicas := func(replicas int) durability.Settings {
+		return durability.Settings{
+			Replicas: replicas,
+			MinISR:   cmp.Or(c.InFile("min.insync.replicas"), config.DefaultMinISR(replicas)),
+			Unclean:  c.Bool("unclean.leader.election.enable"),
+		}
 	}
-	risks := durability.Risks(nodes, s)
-	if s.Replicas == 1 { // the other defaults apply to topics that are created with more replicas
-		s.Replicas = durability.NodesMin
-		risks = slices.Concat(risks, durability.Risks(nodes, s))
+	replicas := cmp.Or(c.InFile("default.replication.factor"), config.DefaultFactor(nodes))
+	risks := durability.Risks(nodes, withReplicas(replicas))
+	if replicas == 1 { // the other defaults apply to topics that are created with more replicas
+		risks = slices.Concat(risks, durability.Risks(nodes, withReplicas(durability.NodesMin)))
 	}
 	for _, r := range risks {
 		report.Add(config.SeverityInfo, fmt.Sprintf("topics have %s by default, so %s; set %s", r.Setting, r.Effect, r.Defaults))

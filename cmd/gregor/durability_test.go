@@ -30,6 +30,7 @@ func TestDurabilityAdviceForTopics(t *testing.T) {
 			t.Errorf("%s: got %+v, want code 0 and %q on standard error", args, got, warning)
 		}
 	}
+	f("plain", "")
 	f("safe -r 3 -c min.insync.replicas=2", "")
 	f("a -r 1", "warning: topic a has a replication factor of 1")
 	f("b -r 1 --json", "")
@@ -50,6 +51,9 @@ func TestDurabilityAdviceForConfig(t *testing.T) {
 	}
 	const one, three = "controller.quorum.voters=1@127.0.0.1:1", "controller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2,3@127.0.0.1:3"
 	f(one, 0)
-	f(three, 2)
+	f(three, 0)
+	f(three+" default.replication.factor=1", 1)
+	f(three+" default.replication.factor=2", 1)
+	f(three+" default.replication.factor=1 min.insync.replicas=1", 2)
 	f(three+" default.replication.factor=3 min.insync.replicas=2", 0)
 }

@@ -74,7 +74,7 @@ func TestClusterOptions(t *testing.T) {
 	}
 	set := strings.Join(second.Set, " ")
 	for _, want := range []string{"node.id=2", "listeners=PLAINTEXT://0.0.0.0:9001,CONTROLLER://127.0.0.1:9003", "controller.quorum.voters=1@127.0.0.1:9002,2@127.0.0.1:9003",
-		"default.replication.factor=2", "num.partitions=4"} {
+		"num.partitions=4"} {
 		if !strings.Contains(set, want) {
 			t.Errorf("no %s in %s", want, set)
 		}

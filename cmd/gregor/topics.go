@@ -111,7 +111,7 @@ func addTopicsCreate(f *adminFamily) {
 	addFlagAliases(cmd, "replication-factor", "replicas")
 	flags := cmd.Flags()
 	flags.Int32VarP(&o.Partitions, "partitions", "p", -1, "number of partitions; -1 uses the broker's num.partitions")
-	flags.Int16VarP(&o.ReplicationFactor, "replication-factor", "r", -1, "number of replicas per partition; -1 uses the broker's default.replication.factor")
+	flags.Int16VarP(&o.ReplicationFactor, "replication-factor", "r", -1, "number of replicas per partition; -1 uses default.replication.factor, or else one per broker, up to three")
 	flags.StringArrayVarP(&configs, "config", "c", nil, "topic config, as `key=value`; can be repeated")
 	flags.BoolVar(&o.IfNotExists, "if-not-exists", false, "do not fail if a topic already exists")
 }

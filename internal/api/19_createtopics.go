@@ -77,7 +77,7 @@ func (s *Server) createdTopic(r *Request, c *controller.CreatedTopic) kmsg.Creat
 		return t
 	}
 	t.NumPartitions, t.ReplicationFactor = c.Partitions, c.ReplicationFactor
-	for _, e := range s.Config().TopicNamed(c.Name, c.Configs).Describe() {
+	for _, e := range s.Config().TopicNamed(c.Name, c.Configs).WithDefaults(c.Defaults).Describe() {
 		entry := kmsg.NewCreateTopicsResponseTopicConfig()
 		entry.Name, entry.Value, entry.Source = e.Name, e.Value, int8(e.Source)
 		entry.ReadOnly, entry.IsSensitive = e.ReadOnly, e.Sensitive

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -45,7 +46,8 @@ func (s *Server) describeResource(ctx context.Context, kind int8, name string) (
 		if img.Topic(name) == nil {
 			return nil, errcode.New(kerr.UnknownTopicOrPartition, "topic "+name+" does not exist")
 		}
-		return broker.TopicNamed(name, img.TopicConfigs(name)).Describe(), nil
+		chosen, defaults := img.SplitTopicConfigs(name)
+		return broker.TopicNamed(name, chosen).WithDefaults(defaults).Describe(), nil
 	case metadata.ResourceBroker:
 		if name == "" {
 			return broker.DescribeDefaults(), nil
@@ -53,7 +55,7 @@ func (s *Server) describeResource(ctx context.Context, kind int8, name string) (
 		if err := s.checkOwnID(name); err != nil {
 			return nil, err
 		}
-		return broker.Describe(), nil
+		return describeBroker(broker, img), nil
 	case metadata.ResourceGroup:
 		if name == "" {
 			return nil, errcode.New(kerr.InvalidRequest, "the group ID is empty")
@@ -71,6 +73,19 @@ func (s *Server) describeResource(ctx context.Context, kind int8, name string) (
 		return s.describeLoggers(ctx), nil
 	}
 	return nil, errcode.New(kerr.InvalidRequest, "unknown resource type "+strconv.Itoa(int(kind)))
+}
+
+// describeBroker lists the configs of this node. Unless its file sets default.replication.factor, the default is the
+// factor that a new topic would get now.
+func describeBroker(broker *config.Broker, img *metadata.Image) []config.Entry {
+	entries := broker.Describe()
+	for i := range entries {
+		if e := &entries[i]; e.Name == "default.replication.factor" && e.Source == config.SourceDefault {
+			e.Value = new(strconv.Itoa(int(controller.DefaultFactor(img, 0))))
+			e.Synonyms = []config.Synonym{{Name: e.Name, Value: e.Value, Source: e.Source}}
+		}
+	}
+	return entries
 }
 
 // checkOwnID returns an error unless name is the ID of this node.

@@ -31,6 +31,7 @@ const waitNotice = 5 * time.Second
 func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	r := controller.Registration{ID: b.logs.NodeID(), IncarnationID: uuid.From(b.env.Random("incarnations"))}
 	r.Features = append(metadata.BrokerFeatures(), controller.AnnouncedSettings(c.Int)...)
+	r.Features = append(r.Features, controller.AnnouncedChoices(c.InFile)...)
 	if t := c.Tier(); t != nil {
 		r.Features = append(r.Features, owner.Announce())
 		r.Features = append(r.Features, controller.AnnouncedTierSettings(t.Metadata.ReplicationFactor(math.MaxInt), t.Metadata.MinISR(math.MaxInt))...)

@@ -315,13 +315,3 @@ func (b *Broker) resolveTopics() {
 		}
 	}
 }
-
-// InternalTopicFactor returns the replication factor or min.insync.replicas of an internal topic. If the key is not
-// set, the default is capped at the number of brokers. Kafka, in contrast, requires three brokers unless the key is
-// set.
-func (b *Broker) InternalTopicFactor(name string, brokers int) int {
-	if b.IsSet(name) {
-		return b.Int(name)
-	}
-	return min(b.Int(name), max(brokers, 1))
-}

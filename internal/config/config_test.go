@@ -310,17 +310,19 @@ func TestValidateDynamic(t *testing.T) {
 	f("a.plugin.key", "x", false, nil)
 }
 
-func TestInternalTopicFactor(t *testing.T) {
-	const key = "offsets.topic.replication.factor"
-	if got := Default().InternalTopicFactor(key, 1); got != 1 {
-		t.Errorf("one broker: %d, want 1", got)
+func TestNewInternalTopic(t *testing.T) {
+	f := func(b *Broker, brokers, factor int, minISR string) {
+		t.Helper()
+		got := b.NewInternalTopic(InternalTopicNamed("__transaction_state"), brokers)
+		if got.ReplicationFactor != factor || got.Configs["min.insync.replicas"] != minISR {
+			t.Errorf("%d brokers: got %+v, want %d replicas and a minimum of %s", brokers, got, factor, minISR)
+		}
 	}
-	if got := Default().InternalTopicFactor(key, 5); got != 3 {
-		t.Errorf("five brokers: %d, want 3", got)
-	}
-	if got := mustParse(t, key+"=2").InternalTopicFactor(key, 1); got != 2 {
-		t.Errorf("set to 2: %d, want 2", got)
-	}
+	f(Default(), 1, 1, "1")
+	f(Default(), 2, 2, "1")
+	f(Default(), 5, 3, "2")
+	f(mustParse(t, "transaction.state.log.replication.factor=2"), 1, 2, "1")
+	f(mustParse(t, "transaction.state.log.min.isr=2"), 2, 2, "2")
 }
 
 func TestNodeID(t *testing.T) {

@@ -1,16 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/support/topic"
-)
-
-// Kafka's defaults for all internal topics.
-const (
-	InternalReplicas = 3
-	InternalMinISR   = 2
 )
 
 // An InternalTopic describes a topic in which the brokers store their own state.
@@ -80,12 +75,13 @@ func (b *Broker) NewInternalTopic(t *InternalTopic, brokers int) (spec TopicSpec
 	if t.Name == topic.RemoteLogMetadata {
 		spec = b.tierMetadata().NewTopic(brokers)
 	} else {
-		spec = TopicSpec{1, b.InternalTopicFactor(t.FactorKey, brokers), maps.Clone(t.created)}
+		spec = TopicSpec{1, cmp.Or(b.InFile(t.FactorKey), DefaultFactor(brokers)), maps.Clone(t.created)}
 		if t.PartitionsKey != "" {
 			spec.Partitions, spec.Configs["segment.bytes"] = b.Int(t.PartitionsKey), strconv.Itoa(b.Int(t.segmentBytesKey))
 		}
 		if t.MinISRKey != "" {
-			spec.Configs["min.insync.replicas"] = strconv.Itoa(b.InternalTopicFactor(t.MinISRKey, brokers))
+			minISR := cmp.Or(b.InFile(t.MinISRKey), DefaultMinISR(spec.ReplicationFactor))
+			spec.Configs["min.insync.replicas"] = strconv.Itoa(minISR)
 		}
 	}
 	maps.Copy(spec.Configs, b.MissingOverrides(t.Name, spec.Configs))

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"path/filepath"
 	"strings"
@@ -68,20 +69,14 @@ type TierMetadata struct {
 	replicationFactor, minISR int // 0 if not set
 }
 
-// ReplicationFactor returns the configured replication factor, or else Kafka's default capped at the number of brokers.
+// ReplicationFactor returns the configured replication factor, or else the default for that many brokers.
 func (m TierMetadata) ReplicationFactor(brokers int) int {
-	if m.replicationFactor > 0 {
-		return m.replicationFactor
-	}
-	return min(3, max(brokers, 1))
+	return cmp.Or(m.replicationFactor, DefaultFactor(brokers))
 }
 
-// MinISR returns the configured min.insync.replicas, or else Kafka's default capped at the replication factor.
+// MinISR returns the configured min.insync.replicas, or else the default for the replication factor.
 func (m TierMetadata) MinISR(brokers int) int {
-	if m.minISR > 0 {
-		return m.minISR
-	}
-	return min(2, m.ReplicationFactor(brokers))
+	return cmp.Or(m.minISR, DefaultMinISR(m.ReplicationFactor(brokers)))
 }
 
 // S3 configures the client of an S3 bucket.

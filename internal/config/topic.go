@@ -26,7 +26,7 @@ func (e *UnknownKeyError) Error() string {
 type Topic struct {
 	broker    *Broker
 	overrides map[string]string // canonical
-	enforced  map[string]string // replaces the harmful values of an internal topic, and defaults that depend on overrides
+	enforced  map[string]string // replaces the harmful values of an internal topic; see also WithDefaults, and defaults that depend on overrides
 }
 
 // Topic resolves the configuration of a topic that is not internal; see TopicNamed. It ignores invalid overrides, which

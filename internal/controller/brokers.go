@@ -41,10 +41,21 @@ func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch 
 			if c.sessions != nil {
 				// The survey must see the ELRs before this registration removes the broker from them.
 				c.surveyAt(img, g).refresh(img, g.now)
-				return c.sessions.register(img, r, g)
+				records, epoch, err := c.sessions.register(img, r, g)
+				return append(records, defaultsAtRegistration(img, r, &g.Rules)...), epoch, err
 			}
 			return registerBroker(img, r, g.nextOffset, &g.Rules)
 		})
+}
+
+// defaultsAtRegistration returns the records that preserve what only this moment shows: whether the cluster is a single
+// node, and what the broker's file said before its restart.
+func defaultsAtRegistration(img *metadata.Image, r Registration, rules *Rules) []metadata.Record {
+	records := adoptClusterMinISR(img, rules)
+	if r.Standalone {
+		records = append(records, enableELRLater(img)...)
+	}
+	return records
 }
 
 // register registers a broker of a multi-node cluster. The broker is fenced, and the partitions that it led before get

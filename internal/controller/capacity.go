@@ -48,8 +48,8 @@ type capacity struct {
 	replicas   map[int32]int // by broker
 }
 
-// admit counts the partitions in the records of one topic, unless they would exceed a broker's memory. Internal topics
-// are exempt, because the existing topics need them.
+// admit counts the new partitions and replicas in the records of one topic, unless they would exceed a broker's memory.
+// Internal topics are exempt, because the existing topics need them.
 func (c *capacity) admit(name string, records []metadata.Record) error {
 	partitions := c.partitions
 	added := map[int32]int{}
@@ -57,6 +57,11 @@ func (c *capacity) admit(name string, records []metadata.Record) error {
 		if p, isPartition := r.(*metadata.PartitionRecord); isPartition {
 			partitions++
 			for _, broker := range p.Replicas {
+				added[broker]++
+			}
+		}
+		if change, isChange := r.(*metadata.PartitionChangeRecord); isChange {
+			for _, broker := range change.AddingReplicas {
 				added[broker]++
 			}
 		}

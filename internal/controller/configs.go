@@ -72,6 +72,7 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 		if err != nil {
 			continue
 		}
+		markClusterMinISR(img, r, changed)
 		overrides, err := overrideRecords(img, r.Resource, changed, &g)
 		if err != nil {
 			return nil, nil, err
@@ -91,32 +92,47 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 	if err != nil {
 		return nil, nil, err
 	}
-	moved, err := configuredPartitions(img, records, &g.Rules)
-	return slices.Concat(records, moved, manual.records(img, &g.Rules)), results, err
+	records, err = withDefaultMinISRs(img, records, &g.Rules)
+	return append(records, manual.records(img, &g.Rules)...), results, err
+}
+
+// chosenConfigs returns the configs of a resource as requests see them: without the defaults that the controller has
+// stored on a topic.
+func chosenConfigs(img *metadata.Image, r metadata.ConfigResource) map[string]string {
+	if r.Type != metadata.ResourceTopic {
+		return img.Configs(r)
+	}
+	chosen, _ := img.SplitTopicConfigs(r.Name)
+	return chosen
+}
+
+// configuredTopics returns the topics for which records change one of the keys. all means that they change it for
+// brokers.
+func configuredTopics(records []metadata.Record, keys ...string) (names []string, all bool) {
+	for _, r := range records {
+		switch c, isConfig := r.(*metadata.ConfigRecord); {
+		case !isConfig || !slices.Contains(keys, c.Name):
+		case c.ResourceType == metadata.ResourceTopic:
+			names = append(names, c.ResourceName)
+		default:
+			all = true
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), all
 }
 
 // configuredPartitions returns the partition changes that follow from configuration changes. The ELR (KIP-966) depends
 // on min.insync.replicas, and unclean.leader.election.enable gives leaderless partitions a leader.
 func configuredPartitions(img *metadata.Image, configs []metadata.Record, rules *Rules) ([]metadata.Record, error) {
-	topics := map[string]bool{}
-	all := false
-	for _, r := range configs {
-		switch c := r.(*metadata.ConfigRecord); {
-		case c.Name != minISRKey && c.Name != uncleanElectionKey:
-		case c.ResourceType == metadata.ResourceTopic:
-			topics[c.ResourceName] = true
-		default:
-			all = true
-		}
-	}
-	if len(topics) == 0 && !all {
+	names, all := configuredTopics(configs, minISRKey, uncleanElectionKey)
+	if len(names) == 0 && !all {
 		return nil, nil
 	}
 	after, _, err := img.Apply(configs, img.Offset, img.Epoch)
 	if err != nil {
 		return nil, err
 	}
-	names := slices.Sorted(maps.Keys(topics))
 	if all {
 		names = after.TopicNames()
 	}
@@ -170,14 +186,14 @@ func (o *Rules) CheckConfig(img *metadata.Image, r AlterConfig) (map[string]stri
 	if err != nil {
 		return nil, err
 	}
-	return img.Configs(r.Resource), nil
+	return chosenConfigs(img, r.Resource), nil
 }
 
 func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.Record, error) {
 	if err := checkResource(img, r.Resource, rules); err != nil {
 		return nil, err
 	}
-	before := img.Configs(r.Resource)
+	before := chosenConfigs(img, r.Resource)
 	after := map[string]string{}
 	touched := map[string]bool{}
 	if !r.Replace {

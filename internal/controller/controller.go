@@ -62,8 +62,11 @@ type Options struct {
 // Rules supply the node's configuration to decisions. The functions must not call the Controller.
 type Rules struct {
 	// TopicDefaults returns the partition count and replication factor for topics that do not specify them
-	// (num.partitions, default.replication.factor).
+	// (num.partitions, default.replication.factor). The factor is 0 if this node's file does not set it.
 	TopicDefaults func() (partitions int32, replicationFactor int16)
+
+	// MinISR is the min.insync.replicas in this node's file, or 0.
+	MinISR int
 
 	// ValidateConfigs checks the complete configuration that a resource would have. Its error is sent to the client, as
 	// InvalidConfig unless it is an *Error. If it is nil, every configuration is accepted.
@@ -139,6 +142,8 @@ type Controller struct {
 	unfenced bool // a decision has unfenced a broker since the last upkeep
 	unclean  bool // a decision has changed unclean.leader.election.enable, so elections may be due
 	tokens   tokenIndex
+
+	settled position // where upkeep last found nothing to do; belongs to the goroutine
 
 	survey *logSurvey // belongs to the goroutine; see surveyAt
 	probes probeSweep // belongs to the goroutine

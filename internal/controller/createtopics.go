@@ -37,6 +37,7 @@ type CreatedTopic struct {
 	Partitions        int32
 	ReplicationFactor int16
 	Configs           map[string]string // as set, without defaults
+	Defaults          map[string]string // those that the controller has stored on the topic
 	Err               error
 }
 
@@ -52,8 +53,8 @@ func (c *Controller) CreateTopics(ctx context.Context, topics []NewTopic, valida
 func createTopics(
 	img *metadata.Image, topics []NewTopic, g decisionContext,
 ) ([]metadata.Record, []CreatedTopic, error) {
-	defaultPartitions, defaultFactor := g.TopicDefaults()
-	if countPartitions(topics, defaultPartitions) > recordsMax {
+	defaults := newTopicDefaults(img, &g.Rules)
+	if countPartitions(topics, defaults.partitions) > recordsMax {
 		return nil, nil, tooMany()
 	}
 	var records []metadata.Record
@@ -74,10 +75,10 @@ func createTopics(
 			continue
 		}
 		if len(t.Assignments) == 0 {
-			t.Partitions = orDefault(t.Partitions, defaultPartitions)
-			t.ReplicationFactor = orDefault(t.ReplicationFactor, defaultFactor)
+			t.Partitions = orDefault(t.Partitions, defaults.partitions)
+			t.ReplicationFactor = orDefault(t.ReplicationFactor, defaults.factor)
 		}
-		created, result, err := createTopic(img, t, uuid.From(source), place, &g.Rules)
+		created, result, err := createTopic(img, t, uuid.From(source), place, defaults.minISR, &g.Rules)
 		if err == nil {
 			err = g.checkRoom(t.Name, len(records)+int(result.Partitions))
 		}
@@ -95,8 +96,11 @@ func createTopics(
 		names.add(t.Name)
 		records = append(records, created...)
 		records = append(records, joinDrill(img, t.Name, result.ID, &g)...)
-		// The controller must not raise an internal topic's settings that an operator has chosen.
 		explicitFactor := len(t.Assignments) > 0 || topics[i].ReplicationFactor != -1
+		if !explicitFactor {
+			records = append(records, defaults.growLater(t.Name, result.ReplicationFactor)...)
+		}
+		// The controller must not raise an internal topic's settings that an operator has chosen.
 		if t.ByClient && explicitFactor {
 			manual.factor(t.Name, int(result.ReplicationFactor))
 		}
@@ -193,7 +197,7 @@ func (n topicNames) check(img *metadata.Image, name string) error {
 
 // createTopic returns the records for one topic whose name has been validated.
 func createTopic(
-	img *metadata.Image, t NewTopic, id uuid.UUID, place *placer, rules *Rules,
+	img *metadata.Image, t NewTopic, id uuid.UUID, place *placer, minISR minISRDefault, rules *Rules,
 ) ([]metadata.Record, CreatedTopic, error) {
 	configs, err := newTopicConfigs(t, rules)
 	if err == nil {
@@ -217,6 +221,13 @@ func createTopic(
 			Value:        &value,
 		})
 	}
+	var defaults map[string]string
+	if r := minISR.ofNewTopic(t.Name, len(assignments[0])); r != nil && configs[minISRKey] == "" {
+		records = append(records, r)
+		if r.Value != nil {
+			defaults = map[string]string{minISRKey: *r.Value}
+		}
+	}
 	for n, brokers := range assignments {
 		r, err := place.partition(id, int32(n), brokers)
 		if err != nil {
@@ -230,6 +241,7 @@ func createTopic(
 		Partitions:        int32(len(assignments)),
 		ReplicationFactor: int16(len(assignments[0])),
 		Configs:           configs,
+		Defaults:          defaults,
 	}, nil
 }
 

@@ -140,7 +140,7 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 }
 
 func detailsOf(img *metadata.Image, t *metadata.Topic) *undeletestate.Details {
-	d := &undeletestate.Details{Configs: img.TopicConfigs(t.Name)}
+	d := &undeletestate.Details{Configs: img.TopicConfigs(t.Name), Defaulted: img.DefaultedKeys(topicResource(t.Name))}
 	for _, p := range t.Partitions {
 		complete, lastLeader := standingOf(p)
 		stored := undeletestate.Partition{

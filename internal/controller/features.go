@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
@@ -50,6 +49,9 @@ func updateFeatures(
 			return nil, reject(InvalidRequest, "the request names %s twice", u.Name)
 		}
 		named[u.Name] = true
+		if u.Name == metadata.ELRVersion {
+			records = append(records, keepELRLevel(img, u.Level)...)
+		}
 		if u.Level == levels[u.Name] {
 			continue
 		}
@@ -163,47 +165,10 @@ func ELRRecords(minISR int) []metadata.Record {
 	}
 }
 
-// ClusterMinISRRecord returns the record that sets the cluster-wide min.insync.replicas.
-func ClusterMinISRRecord(minISR int) metadata.Record {
-	return &metadata.ConfigRecord{
-		ResourceType: metadata.ResourceBroker,
-		Name:         minISRKey,
-		Value:        new(strconv.Itoa(minISR)),
-	}
-}
-
-// restoreClusterMinISR sets min.insync.replicas in a cluster that has eligible leader replicas but lacks that record.
-// It takes the highest value of the controller and the unfenced brokers, so that no leader requires fewer replicas than
-// before. It waits while the value of an unfenced broker is unknown.
-func restoreClusterMinISR(img *metadata.Image, rules *Rules) []metadata.Record {
-	if _, set := img.Configs(clusterDefaults)[minISRKey]; set || img.Feature(metadata.ELRVersion) == 0 {
-		return nil
-	}
-	var values []int
-	for _, b := range img.Brokers() {
-		if !b.Fenced {
-			values = append(values, announced(b, minISRKey))
-		}
-	}
-	if len(values) == 0 || slices.Min(values) == 0 {
-		return nil
-	}
-	return []metadata.Record{ClusterMinISRRecord(highestMinISR(img, rules))}
-}
-
-// highestMinISR returns the highest min.insync.replicas that this controller or a registered broker is configured with.
-func highestMinISR(img *metadata.Image, rules *Rules) int {
-	highest := rules.Topics(img)("").MinISR
-	for _, b := range img.Brokers() {
-		highest = max(highest, announced(b, minISRKey))
-	}
-	return highest
-}
-
 func enableELR(img *metadata.Image, rules *Rules) []metadata.Record {
-	minISR, err := strconv.Atoi(img.Configs(clusterDefaults)[minISRKey])
-	if err != nil {
-		minISR = highestMinISR(img, rules)
+	records := ELRRecords(highestMinISR(img, rules))
+	if _, isStored := clusterMinISR(img); isStored {
+		records = records[:1] // the value keeps its origin
 	}
 	// The nodes with configs of their own: brokers, dedicated controllers, and nodes that are no longer registered.
 	var nodes []string
@@ -213,7 +178,6 @@ func enableELR(img *metadata.Image, rules *Rules) []metadata.Record {
 		}
 	}
 	slices.Sort(nodes)
-	records := ELRRecords(minISR)
 	for _, name := range nodes {
 		r := metadata.ConfigResource{Type: metadata.ResourceBroker, Name: name}
 		records = append(records, configRecords(r, img.Configs(r), nil, map[string]bool{minISRKey: true})...)

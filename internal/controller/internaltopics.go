@@ -2,7 +2,6 @@ package controller
 
 import (
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,9 +30,10 @@ var internalFactors, internalMinISRs = internalSettings()
 
 func internalSettings() (factors, minISRs []internalSetting) {
 	for _, t := range internalTopics {
-		factors = append(factors, internalSetting{t.Name, t.FactorKey, config.InternalReplicas})
+		factors = append(factors, internalSetting{t.Name, t.FactorKey, config.DefaultReplicas})
 		if t.MinISRKey != "" {
-			minISRs = append(minISRs, internalSetting{t.Name, t.MinISRKey, config.InternalMinISR})
+			limit := config.DefaultMinISR(config.DefaultReplicas)
+			minISRs = append(minISRs, internalSetting{t.Name, t.MinISRKey, limit})
 		}
 	}
 	return factors, minISRs
@@ -72,34 +72,14 @@ func (s internalSetting) wanted(img *metadata.Image, rules *Rules) int {
 
 // growInternalTopics adds replicas on active brokers to the partitions of internal topics that have too few.
 //
-// A new replica is an ordinary follower that has yet to catch up, not part of a reassignment. So growth cannot get
-// stuck, and it does not block tools that refuse to run while a reassignment is in progress.
+// A new replica is usually an ordinary follower that has yet to catch up, not part of a reassignment. So growth cannot
+// get stuck, and it does not block tools that refuse to run while a reassignment is in progress.
 func growInternalTopics(img *metadata.Image, rules *Rules) (records []metadata.Record) {
+	g := newGrowth(img, rules)
 	for _, s := range internalFactors {
-		t := img.Topic(s.topic)
-		if t == nil {
-			continue
+		if t := img.Topic(s.topic); t != nil {
+			records = append(records, g.extend(t, s.wanted(img, rules), false)...)
 		}
-		factor := s.wanted(img, rules)
-		// Without a leader, an unclean election could choose the new, empty replica.
-		lacks := func(p *metadata.Partition) bool {
-			return len(p.Replicas) < factor && !p.Reassigning() && p.Leader != metadata.NoLeader
-		}
-		if !slices.ContainsFunc(t.Partitions, lacks) {
-			continue
-		}
-		place := newPlacer(img, rand.New(rand.NewPCG(0, 0))) // extend uses no randomness
-		place.count(t)
-		changes := newPartitionChanges(img, rules, nil)
-		records = append(records, changes.each(img.PartitionsIn(t.Name),
-			func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-				if !lacks(p) {
-					return nil
-				}
-				c := changes.of(t, p)
-				c.replicas = place.extend(p.Replicas, factor)
-				return c
-			})...)
 	}
 	return records[:min(len(records), recordsMax)]
 }
@@ -157,16 +137,13 @@ func raiseInternalMinISRs(img *metadata.Image, rules *Rules) (records []metadata
 // the new value, so that its coordinator continues when one broker stops.
 func (s internalSetting) raiseMinISR(img *metadata.Image, rules *Rules) []metadata.Record {
 	t := img.Topic(s.topic)
-	current, err := strconv.Atoi(img.TopicConfigs(s.topic)[minISRKey])
-	if t == nil || err != nil { // without a value of its own, the topic follows the cluster's
+	own, _ := img.SplitTopicConfigs(s.topic)
+	current, err := strconv.Atoi(own[minISRKey])
+	if t == nil || err != nil { // without a value of its own, the topic follows the default of all topics
 		return nil
 	}
 	value := s.wanted(img, rules)
-	tooFewInSync := func(p *metadata.Partition) bool {
-		// During a reassignment, the ISR includes replicas that are about to be removed.
-		return len(p.ISR) <= value || p.Reassigning()
-	}
-	if current >= value || slices.ContainsFunc(t.Partitions, tooFewInSync) {
+	if current >= value || !hasSpareReplica(t, value) {
 		return nil
 	}
 	return []metadata.Record{&metadata.ConfigRecord{

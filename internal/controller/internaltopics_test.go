@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,10 +21,9 @@ const (
 // join registers and unfences a broker whose file has these settings; other keys have Kafka's defaults.
 func (f *fleet) join(id int32, rack string, set map[string]int) {
 	f.t.Helper()
-	defaults := map[string]int{offsetsFactorKey: 3, transactionFactorKey: 3, transactionMinISRKey: 2, shareFactorKey: 3, shareMinISRKey: 2, minISRKey: 1}
 	r := fleetRegistration(id, 1)
 	r.Rack = &rack
-	r.Features = slices.Concat(metadata.BrokerFeatures(), AnnouncedSettings(func(key string) int { return cmp.Or(set[key], defaults[key]) }))
+	r.Features = featuresOf(set)
 	if _, err := f.register(r); err != nil {
 		f.t.Fatal(err)
 	}
@@ -35,7 +33,7 @@ func (f *fleet) join(id int32, rack string, set map[string]int) {
 // settle runs the upkeep and lets followers catch up until nothing changes.
 func (f *fleet) settle() {
 	f.t.Helper()
-	rules := testRules()
+	rules := fleetRules()
 	for offset := int64(-2); offset != f.img.Offset; {
 		offset = f.img.Offset
 		for _, step := range upkeepSteps {
@@ -207,5 +205,5 @@ func TestClusterMinISRIsRestored(t *testing.T) {
 	f.beat(3, func(h *Heartbeat) { h.WantFence = true })
 	want("2")
 	f.join(4, "a", map[string]int{minISRKey: 3})
-	want("2")
+	want("3")
 }

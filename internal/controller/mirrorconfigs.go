@@ -28,7 +28,7 @@ func (d *mirrorDecision) followConfigs(
 
 // configChanges returns the records that give a topic exactly these configs.
 func (d *mirrorDecision) configChanges(t *metadata.Topic, after map[string]string) []metadata.Record {
-	before := d.img.TopicConfigs(t.Name)
+	before := chosenConfigs(d.img, topicResource(t.Name))
 	touched := map[string]bool{}
 	for key := range before {
 		_, stays := after[key]
@@ -53,7 +53,7 @@ func (d *mirrorDecision) handOver(
 	after, _ := mirrorstate.PromotedConfigs(d.img, t, defaults)
 	// If a default contradicts a config of the topic, no config is removed.
 	if d.g.validate(topicResource(t.Name), after) != nil {
-		after = d.withValid(t.Name, d.img.TopicConfigs(t.Name), after)
+		after = d.withValid(t.Name, chosenConfigs(d.img, topicResource(t.Name)), after)
 	}
 	s.Handover.Deferred = nil
 	if defaults.Complete { // otherwise a repetition of the command can do the rest
@@ -73,8 +73,8 @@ func (d *mirrorDecision) addConfigs(configs []metadata.Record) error {
 	if err != nil {
 		return err
 	}
-	moved, err := configuredPartitions(img, configs, &d.g.Rules)
-	d.records = slices.Concat(d.records, configs, moved)
+	all, err := withDefaultMinISRs(img, configs, &d.g.Rules)
+	d.records = append(d.records, all...)
 	return err
 }
 
@@ -123,7 +123,7 @@ func overrideRecords(
 	}
 	local := map[string]string{}
 	overrides := mirrorstate.OverridesOf(img, t)
-	maps.Copy(local, after.TopicConfigs(t.Name))
+	maps.Copy(local, chosenConfigs(after, r))
 	for _, record := range changed {
 		c := record.(*metadata.ConfigRecord)
 		overrides = slices.DeleteFunc(overrides, func(key string) bool { return key == c.Name })

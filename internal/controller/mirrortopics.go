@@ -23,6 +23,8 @@ type topicSync struct {
 	random  *rand.ChaCha8
 	place   *placer
 	memory  capacity
+
+	defaults topicDefaults
 }
 
 func (d *mirrorDecision) sync(topics []mirrorstate.SourceTopic, adopt bool) error {
@@ -38,6 +40,7 @@ func (d *mirrorDecision) sync(topics []mirrorstate.SourceTopic, adopt bool) erro
 		names:          newTopicNames(nil),
 		ids:            map[uuid.UUID]bool{},
 		random:         d.g.source(),
+		defaults:       newTopicDefaults(d.img, &d.g.Rules),
 	}
 	s.place = newPlacer(d.img, rand.New(s.random), d.g.sessions.unwritable()...)
 	s.memory = capacity{img: d.img}
@@ -99,7 +102,7 @@ func (s *topicSync) topic(t *mirrorstate.SourceTopic, adopt bool) error {
 		s.records = forgetPartitions(s.records, s.img, local)
 	}
 	s.prepareSchemas(t.Name)
-	s.followConfigs(local, own, t, s.img.TopicConfigs(t.Name), mirrorstate.OverridesOf(s.img, local))
+	s.followConfigs(local, own, t, chosenConfigs(s.img, topicResource(t.Name)), mirrorstate.OverridesOf(s.img, local))
 	for n, p := range local.Partitions[:min(len(local.Partitions), len(t.Epochs))] {
 		// The epoch stays above those in the copied batches, because clients stall or skip records if it decreases.
 		epoch := mirrorstate.EpochFor(p.LeaderEpoch, t.Epochs[n])
@@ -140,8 +143,7 @@ func (s *topicSync) create(t *mirrorstate.SourceTopic) error {
 		// The source has no topic IDs.
 		id = uuid.From(s.random)
 	}
-	_, factor := s.g.TopicDefaults()
-	factor = max(factor, t.ReplicasMin)
+	factor := max(s.defaults.factor, t.ReplicasMin)
 	if s.mirror.ReplicationFactor > 0 {
 		factor = s.mirror.ReplicationFactor
 	}
@@ -157,7 +159,10 @@ func (s *topicSync) create(t *mirrorstate.SourceTopic) error {
 		configs[key] = &value
 	}
 	created := NewTopic{Name: t.Name, Partitions: int32(len(t.Epochs)), ReplicationFactor: factor, Configs: configs}
-	records, _, err := createTopic(s.img, created, id, s.place, &s.g.Rules)
+	records, _, err := createTopic(s.img, created, id, s.place, s.defaults.minISR, &s.g.Rules)
+	if s.mirror.ReplicationFactor <= 0 {
+		records = append(records, s.defaults.growLater(t.Name, factor)...)
+	}
 	if err == nil {
 		err = s.addNew(t, records)
 	}

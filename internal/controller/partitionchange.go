@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -210,7 +211,11 @@ func (c *partitionChange) keepLastISR(after *metadata.Partition) {
 // minISR returns the effective min.insync.replicas. It is the lower of the values before and after the change, because
 // brokers may act on either.
 func (c *partitionChange) minISR() int {
-	return min(max(c.rules.MinISR, 1), len(c.before.Replicas), len(c.replicas))
+	minISR := max(c.rules.MinISR, 1)
+	return min(
+		topic.RequiredISR(minISR, c.before.Replicas, c.before.AddingReplicas),
+		topic.RequiredISR(minISR, c.replicas, c.adding),
+	)
 }
 
 // eligible returns the ELR (KIP-966): the previous ISR and ELR members that are not in the new ISR. They have all

@@ -2,8 +2,10 @@ package controller
 
 import (
 	"context"
+	"maps"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -31,6 +33,7 @@ func alterReassignments(
 	changed := map[topic.Partition]bool{}
 	var manual manualChoices
 	var wanted []int32
+	resized := resizedTopics{}
 	for i, a := range list {
 		c, err := changes.reassigned(a, mayResize)
 		// The second change would be decided on the partition from before the first one.
@@ -47,6 +50,9 @@ func alterReassignments(
 		if a.Replicas != nil && len(a.Replicas) < len(targetReplicas(c.before)) {
 			manual.factor(a.Topic, len(a.Replicas))
 		}
+		if factor := len(c.replicas) - len(c.removing); factor != len(targetReplicas(c.before)) {
+			resized.add(a.Topic, len(originalReplicas(c.before)), factor)
+		}
 		if r, _ := c.record(); r != nil {
 			r.TopicID, r.PartitionID = img.Topic(a.Topic).ID, a.Partition.Partition
 			records = append(records, r)
@@ -55,7 +61,31 @@ func alterReassignments(
 			}
 		}
 	}
-	return slices.Concat(records, manual.records(img, rules), endDrains(img, wanted)), results, nil
+	records, err = resized.withDefaults(img, records, rules)
+	return slices.Concat(records, manual.records(img, rules), endDrains(img, wanted)), results, err
+}
+
+// resizedTopics are the topics whose replication factor one request changes. The value says whether a partition reaches
+// three replicas.
+type resizedTopics map[string]bool
+
+func (r resizedTopics) add(name string, from, to int) {
+	r[name] = r[name] || from < config.DefaultReplicas && to >= config.DefaultReplicas
+}
+
+// withDefaults extends the records of the request. The operator has chosen the factor of these topics, and their default
+// min.insync.replicas follows it.
+func (r resizedTopics) withDefaults(
+	img *metadata.Image, records []metadata.Record, rules *Rules,
+) ([]metadata.Record, error) {
+	names := slices.Sorted(maps.Keys(r))
+	for _, name := range names {
+		records = append(records, stopGrowing(img, name)...)
+		if r[name] {
+			records = append(records, followMinISRFromNow(img, name)...)
+		}
+	}
+	return withDefaultMinISRsOf(img, records, rules, names, false)
 }
 
 // reassigned validates one reassignment and returns its change.

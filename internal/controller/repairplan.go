@@ -100,7 +100,8 @@ func (p *repairPlanner) load(percent int, movable func(*plannedPartition) bool) 
 			continue
 		}
 		for n, partition := range t.Partitions {
-			// A partition with fewer replicas than min.insync.replicas needs all of them in sync, including a new one.
+			// If a partition has fewer replicas than min.insync.replicas, a leader that runs Kafka or an earlier release
+			// needs all of them in sync, including a new one.
 			planned := plannedPartition{partition, partitionID{t.ID, int32(n)}, len(partition.Replicas) < minISR}
 			replicas := partition.Replicas
 			if partition.Reassigning() {

@@ -28,7 +28,7 @@ func newFleet(t *testing.T) *fleet {
 }
 
 func (f *fleet) newContext() decisionContext {
-	return decisionContext{Rules: testRules(), now: f.now, nextOffset: f.img.Offset + 1, epoch: f.epoch, random: &seed{}}
+	return decisionContext{Rules: fleetRules(), now: f.now, nextOffset: f.img.Offset + 1, epoch: f.epoch, random: &seed{}}
 }
 
 // apply applies the records of a decision and checks the invariants.

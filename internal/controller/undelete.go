@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
@@ -43,6 +44,10 @@ func undeleteTopic(
 			Name:         key,
 			Value:        new(details.Configs[key]),
 		})
+	}
+	for _, key := range details.Defaulted { // these replace the records above
+		value, _ := strconv.Atoi(details.Configs[key])
+		records = append(records, defaultRecord(topicResource(c.Name), key, value))
 	}
 	result := &undeletion.Undeleted{Name: c.Name, FormerName: t.Name, ID: t.ID, Partitions: t.Partitions}
 	kept := newKeptLogs(img, c.Surveys)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -37,7 +38,7 @@ func MayWithdraw(img *metadata.Image, p *metadata.Partition, broker int32, minIS
 		}
 	}
 	// A partition with fewer replicas than min.insync.replicas needs all of them.
-	required := max(min(minISR, len(p.Replicas)), 1)
+	required := max(topic.RequiredISR(minISR, p.Replicas, p.AddingReplicas), 1)
 	// An older metadata.version cannot store the assignment to uuid.Lost.
 	return metadata.AssignsDirectories(img.Feature(metadata.MetadataVersion)) && others >= required
 }
@@ -53,7 +54,7 @@ func MinISRs(img *metadata.Image, rules *Rules) func(topic string) int {
 	static := 0
 	of := rules.Topics(img)
 	if img.Configs(clusterDefaults)[minISRKey] == "" {
-		static = highestMinISR(img, rules)
+		static = max(highestMinISR(img, rules), of("").MinISR)
 	}
 	last := ""
 	value := 0 // the partitions of a topic are adjacent

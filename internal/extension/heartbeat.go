@@ -9,6 +9,7 @@ const (
 	HeartbeatIntervalFeature = "gregor.heartbeat.interval.ms"
 	HeapLimitFeature         = "gregor.heap.limit.mib"
 	SettingFeaturePrefix     = "gregor.setting." // a configuration key follows
+	ChosenFeaturePrefix      = "gregor.chosen."  // likewise
 )
 
 var _ = declare(
@@ -41,5 +42,10 @@ var _ = declare(
 		Kind: Feature, In: "BrokerRegistration", Name: SettingFeaturePrefix + "KEY",
 		Codec:   "the highest level is the value of the key",
 		Purpose: "the broker's static `min.insync.replicas`, and the replication factor and minimum ISR of each internal topic",
+	},
+	Entry{
+		Kind: Feature, In: "BrokerRegistration", Name: ChosenFeaturePrefix + "KEY",
+		Codec:   "the highest level is the value of the key; absent if the key is not set",
+		Purpose: "the `min.insync.replicas` and `default.replication.factor` in the broker's file",
 	},
 )

@@ -29,3 +29,9 @@ var _ = declare(Entry{
 	Codec:   "array of int32, int32, int64, int64 and tagged fields",
 	Purpose: "for the latest best-log elections: the new leader epoch, the winner's last epoch and end offset, and a log start offset that it has missed",
 })
+
+var _ = declare(Entry{
+	Kind: StoredTag, In: "ConfigRecord", Number: 26510,
+	Codec:   "int8: 1 for a default, 2 for a request; the record need not have a value",
+	Purpose: "whether the controller or an operator has chosen a replication setting",
+})

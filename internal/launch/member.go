@@ -20,14 +20,11 @@ func MemberSettings(id int, address string, controllers []string) []string {
 		fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", address, controllers[id-1]))
 }
 
-// QuorumSettings returns the settings that the nodes of a test cluster share. They are all brokers and controllers. Topics get
-// one replica per node, up to three. The replication factors of the internal topics stay unset, so that they grow when more
-// brokers join.
+// QuorumSettings returns the settings that the nodes of a test cluster share. They are all brokers and controllers.
 func QuorumSettings(voters []string) []string {
 	return []string{
 		"process.roles=broker,controller",
 		"controller.listener.names=CONTROLLER",
-		fmt.Sprintf("default.replication.factor=%d", min(len(voters), 3)),
 		"controller.quorum.voters=" + strings.Join(voters, ","),
 	}
 }

@@ -36,6 +36,7 @@ type edit struct {
 	topicIDs   cowEdit[uuid.UUID, *Topic]
 	collisions cowEdit[string, string]
 	configs    cowEdit[ConfigResource, map[string]string]
+	origins    cowEdit[ConfigResource, []keyOrigin]
 	quotas     keyedEdit[QuotaKey, ClientQuota]
 	acls       keyedEdit[uuid.UUID, AccessControlEntryRecord]
 	scram      keyedEdit[ScramKey, UserScramCredentialRecord]
@@ -55,7 +56,8 @@ func newEdit(before *Image) *edit {
 	return &edit{
 		before: before, img: &img, delta: &Delta{Before: before, After: &img},
 		topics: editOf(before.topics), topicIDs: editOf(before.topicIDs), collisions: editOf(before.collisions), configs: editOf(before.configs),
-		quotas: editKeys(before.clientQuotas), acls: editKeys(before.acls), scram: editKeys(before.scram), tokens: editKeys(before.tokens),
+		origins: editOf(before.origins),
+		quotas:  editKeys(before.clientQuotas), acls: editKeys(before.acls), scram: editKeys(before.scram), tokens: editKeys(before.tokens),
 		ownedTopics: map[*Topic]bool{}, pending: map[*Topic]map[int32]*Partition{},
 		ownedConfigs: map[ConfigResource]bool{}, changed: map[string]bool{}, brokers: map[int32]bool{}, ownedFollowers: map[int32]bool{},
 	}
@@ -292,6 +294,9 @@ func (e *edit) removeTopic(r *RemoveTopicRecord) error {
 	}
 	delete(e.pending, t)
 	e.changed[t.Name] = true
+	if resource := (ConfigResource{ResourceTopic, t.Name}); e.origins.at(resource) != nil {
+		e.origins.remove(resource)
+	}
 	if resource := (ConfigResource{ResourceTopic, t.Name}); e.configs.at(resource) != nil {
 		e.configs.remove(resource)
 		e.ownedConfigs[resource] = false
@@ -334,6 +339,7 @@ func (e *edit) clearELR(r *ClearElrRecord) {
 
 func (e *edit) config(r *ConfigRecord) {
 	resource := ConfigResource{r.ResourceType, r.ResourceName}
+	e.setOrigin(resource, r.Name, r.Origin)
 	values := e.configs.at(resource)
 	if !e.ownedConfigs[resource] {
 		e.ownedConfigs[resource] = true
@@ -474,7 +480,7 @@ func (e *edit) finish(offset int64, epoch int32) (*Image, *Delta, error) {
 	img, d := e.img, e.delta
 	img.Offset, img.Epoch = offset, epoch
 	img.topics, img.topicIDs = e.topics.cowMap, e.topicIDs.cowMap
-	img.collisions, img.configs = e.collisions.cowMap, e.configs.cowMap
+	img.collisions, img.configs, img.origins = e.collisions.cowMap, e.configs.cowMap, e.origins.cowMap
 	img.clientQuotas, d.ClientQuotas = e.quotas.done(cmp.Compare)
 	img.acls, d.ACLs = e.acls.done(uuid.Compare)
 	img.scram, d.Scram = e.scram.done(ScramKey.Compare)

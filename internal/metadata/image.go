@@ -42,6 +42,7 @@ type Image struct {
 	leaders      LeaderCounts
 	followers    map[int32]map[int32]int32 // counts the partitions by leader, and then by in-sync follower
 	configs      cowMap[ConfigResource, map[string]string]
+	origins      cowMap[ConfigResource, []keyOrigin]
 	clientQuotas cowMap[QuotaKey, *ClientQuota]
 	acls         cowMap[uuid.UUID, *AccessControlEntryRecord]
 	scram        cowMap[ScramKey, *UserScramCredentialRecord]

@@ -465,6 +465,7 @@ type ConfigRecord struct {
 	ResourceName string
 	Name         string
 	Value        *string // nil is null
+	Origin       int8
 }
 
 // NewConfigRecord returns a record with Kafka's defaults.
@@ -485,7 +486,13 @@ func (r *ConfigRecord) appendTo(b []byte, version int16) []byte {
 	b = appendString(b, r.ResourceName)
 	b = appendString(b, r.Name)
 	b = appendNullableString(b, r.Value)
-	return append(b, 0) // no tagged fields
+	var tags tagSection
+	if r.Origin != 0 {
+		body := tags.begin()
+		body = appendInt8(body, r.Origin)
+		tags.end(26510, body)
+	}
+	return tags.appendTo(b)
 }
 
 func (r *ConfigRecord) decode(d *decoder, version int16) {
@@ -493,7 +500,12 @@ func (r *ConfigRecord) decode(d *decoder, version int16) {
 	r.ResourceName = d.readString()
 	r.Name = d.readString()
 	r.Value = d.readNullableString()
-	d.skipTags()
+	for tag := range d.tags() {
+		switch tag {
+		case 26510:
+			r.Origin = d.readInt8()
+		}
+	}
 }
 
 // PartitionChangeRecord is the record with API key 5, versions 0 to 2.

@@ -117,11 +117,22 @@ func (i *Image) configRecords() iter.Seq[Record] {
 		for r := range entriesOf(i.configs) {
 			resources = append(resources, r)
 		}
+		for r := range entriesOf(i.origins) {
+			resources = append(resources, r)
+		}
 		for _, r := range compactResources(resources) {
 			values := i.Configs(r)
-			for _, name := range slices.Sorted(maps.Keys(values)) {
-				value := values[name]
-				if !yield(&ConfigRecord{ResourceType: r.Type, ResourceName: r.Name, Name: name, Value: &value}) {
+			names := slices.Collect(maps.Keys(values))
+			for _, o := range i.origins.at(r) {
+				names = append(names, o.key)
+			}
+			slices.Sort(names)
+			for _, name := range slices.Compact(names) {
+				record := &ConfigRecord{ResourceType: r.Type, ResourceName: r.Name, Name: name, Origin: i.Origin(r, name)}
+				if value, set := values[name]; set {
+					record.Value = &value
+				}
+				if !yield(record) {
 					return
 				}
 			}

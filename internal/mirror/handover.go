@@ -93,7 +93,11 @@ func (l *link) brokerDefaults(ctx context.Context, img *metadata.Image) (d mirro
 func (h handover) deviations(img *metadata.Image) []string {
 	var names []string
 	for id, planned := range h.configs {
-		if t := img.TopicByID(id); t != nil && !maps.Equal(img.TopicConfigs(t.Name), planned) {
+		t := img.TopicByID(id)
+		if t == nil {
+			continue
+		}
+		if chosen, _ := img.SplitTopicConfigs(t.Name); !maps.Equal(chosen, planned) {
 			names = append(names, t.Name)
 		}
 	}

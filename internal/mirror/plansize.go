@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -147,7 +148,8 @@ func (p *planner) sample(ctx context.Context, t *source.Topic, partition int32, 
 // checkSpace compares the size of the new copies with the free space. A lack is only a warning, because the operator may add disks
 // while the mirror copies, and because the size may be an estimate.
 func (p *planner) checkSpace() {
-	replicas := cmp.Or(int64(p.c.Definition.ReplicationFactor), int64(p.m.o.Config().Int("default.replication.factor")))
+	byDefault := controller.DefaultFactor(p.img, int16(p.m.o.Config().InFile("default.replication.factor")))
+	replicas := int64(cmp.Or(p.c.Definition.ReplicationFactor, byDefault))
 	allKnown := true
 	var atLeast int64 // counts the known sizes
 	for _, t := range p.plan.Topics {

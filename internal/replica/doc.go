@@ -100,7 +100,7 @@
 //     it for writing. Consumers do not take it.
 //   - The high watermark is the lowest log end offset among the in-sync replicas, or the leader's own if there are no
 //     followers. It does not advance while the ISR is smaller than min.insync.replicas, capped at the replication
-//     factor (KIP-966).
+//     factor without the replicas that are being added (KIP-966).
 //   - An addition to the ISR counts for the high watermark as soon as it is requested. A removal counts only once it
 //     is committed (KIP-497).
 //   - Epochs never decrease. Metadata that is older than the current state is ignored.

@@ -185,10 +185,27 @@ func (s *PartitionState) UnderReplicated() bool {
 	return topic.UnderReplicated(s.assigned.Replicas, s.assigned.AddingReplicas, s.ISR)
 }
 
-// EnoughInSync reports whether the ISR has at least min.insync.replicas members, capped at the number of replicas.
-func (s *PartitionState) EnoughInSync(minISR int) bool {
-	return len(s.ISR) >= topic.RequiredISR(minISR, len(s.assigned.Replicas))
+// RequiredISR returns how many in-sync replicas the leader needs to commit records.
+func (s *PartitionState) RequiredISR(minISR int) int {
+	adding := s.assigned.AddingReplicas
+	// A controller of Kafka or of an earlier release counts the adding replicas, and keeps an ELR until the ISR has that
+	// size. The ELR's members must have all committed records, so the leader then has to count in the same way.
+	if len(adding) > 0 && s.mayHaveELR() {
+		adding = nil
+	}
+	return topic.RequiredISR(minISR, s.assigned.Replicas, adding)
 }
+
+// mayHaveELR reports whether the controller may list eligible leader replicas. Its response to an ISR change can
+// overtake the metadata, and does not include them.
+func (s *PartitionState) mayHaveELR() bool {
+	unseenChanges := s.PartitionEpoch - s.assigned.PartitionEpoch
+	mayHaveShrunk := unseenChanges > 1 || len(s.ISR) < len(s.assigned.ISR)
+	return len(s.assigned.ELR) > 0 || mayHaveShrunk
+}
+
+// EnoughInSync reports whether the ISR has at least RequiredISR members.
+func (s *PartitionState) EnoughInSync(minISR int) bool { return len(s.ISR) >= s.RequiredISR(minISR) }
 
 // Commits reports whether an append is committed immediately, because the leader is the only replica.
 func (s *PartitionState) Commits(minISR int) bool {
@@ -205,7 +222,7 @@ func (s *PartitionState) CheckCommitted(offset int64, v *View) (done bool, err e
 		return true, s.CheckLeader(NoEpoch)
 	case v.HW < offset:
 		return false, nil
-	case len(s.MaximalISR()) < min(v.MinISR, len(s.assigned.Replicas)):
+	case len(s.MaximalISR()) < s.RequiredISR(v.MinISR):
 		// As in Kafka, acks=all requires min.insync.replicas until the response. The ISR may have shrunk since the
 		// append.
 		return true, ErrNotEnoughReplicasAfterAppend

@@ -95,7 +95,7 @@ func stateOf(p *replica.Partition) replicaState {
 		s.underReplicated = state.UnderReplicated()
 	}
 	if s.leading && !s.offline {
-		s.minISR = int32(topic.RequiredISR(log.Config().MinInsyncReplicas, int(s.replicas)))
+		s.minISR = int32(state.RequiredISR(log.MinInsyncReplicas()))
 	}
 	return s
 }

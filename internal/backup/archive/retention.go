@@ -43,6 +43,7 @@ func (t *Topic) RestoredConfigs(replicas int) (configs map[string]string, warnin
 			if key == "remote.storage.enable" && value == "true" {
 				warnings = append(warnings, fmt.Sprintf("topic %s is restored to the brokers' disks; set remote.storage.enable=true to use tiered storage again, but not with another cluster's tier", t.Name))
 			}
+		case key == minISRKey && t.hasDefaultMinISR():
 		case !t.matters(key) && (!known || t.hasDefault(key)):
 		case config.ValidateTopic(map[string]string{key: value}) == nil:
 			configs[key] = value
@@ -71,6 +72,15 @@ func (t *Topic) RestoredConfigs(replicas int) (configs map[string]string, warnin
 		warnings = append(warnings, fmt.Sprintf("topic %s has %s=%d instead of %d, because it has no more replicas", t.Name, minISRKey, replicas, minISR))
 	}
 	return configs, warnings
+}
+
+// hasDefaultMinISR reports whether the topic has inherited the min.insync.replicas that is the default for its replicas.
+// The restored topic then gets the default for its own.
+func (t *Topic) hasDefaultMinISR() bool {
+	if t.matters(minISRKey) || len(t.Partitions) == 0 {
+		return false
+	}
+	return t.Configs[minISRKey] == strconv.Itoa(config.DefaultMinISR(len(t.Partitions[0].Replicas)))
 }
 
 // Inherited returns the values that the topic had from its brokers, and that a restore with the given configs has not changed.

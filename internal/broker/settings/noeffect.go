@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
@@ -37,6 +38,7 @@ func scopeOf(r metadata.ConfigResource) (scope config.Scope, entityType string, 
 // WarnOfNoEffect logs the dynamic values of a delta that were accepted, as Kafka accepts them, but change nothing on this node. The
 // first delta after startup has all values. A key gets one line per delta, however many topics or groups set it.
 func (s *Settings) WarnOfNoEffect(_ *metadata.Image, d *metadata.Delta) {
+	s.warnOfOverriddenMinISR(d)
 	type setting struct{ entityType, key, reason string }
 	var found []setting
 	entities := map[setting][]string{}
@@ -65,6 +67,31 @@ func (s *Settings) WarnOfNoEffect(_ *metadata.Image, d *metadata.Delta) {
 	if len(found) > noEffectLinesMax {
 		s.logger.Warn("further dynamic configs have no effect", "count", len(found)-noEffectLinesMax)
 	}
+}
+
+const minISRKey = "min.insync.replicas"
+
+// warnOfOverriddenMinISR logs that the cluster-wide value replaces the one in this node's file, if it does. No operator
+// may remember setting it, because the controller stores one too.
+func (s *Settings) warnOfOverriddenMinISR(d *metadata.Delta) {
+	img := d.After
+	sameValue := d.Before.Configs(ClusterResource)[minISRKey] == img.Configs(ClusterResource)[minISRKey]
+	if sameValue && d.Before.Origin(ClusterResource, minISRKey) == img.Origin(ClusterResource, minISRKey) {
+		return
+	}
+	own := s.Now().InFile(minISRKey)
+	stored, err := strconv.Atoi(img.Configs(ClusterResource)[minISRKey])
+	if own == 0 || err != nil || stored == own {
+		return
+	}
+	reason := "the cluster-wide value overrides it; change that with gregor configs set cluster"
+	if img.Origin(ClusterResource, minISRKey) == metadata.OriginDefault {
+		if own > stored {
+			return // the controller raises the value when this node has registered
+		}
+		reason = "the highest value in the files of all nodes applies"
+	}
+	s.logger.Warn("config has no effect", "key", minISRKey, "value", own, "cluster_value", stored, "reason", reason)
 }
 
 // missingFeature returns why a key lacks its effect at the feature levels of a cluster, or "".

@@ -23,6 +23,7 @@ func tokenRules(c *config.Broker) controller.TokenRules {
 // Rules returns the controller's view of the configuration.
 func (s *Settings) Rules() controller.Rules {
 	rules := controller.Rules{Tokens: tokenRules(s.Now()), TopicDefaults: s.topicDefaults, ValidateConfigs: s.validate, ListConfig: s.listConfig, Topics: s.topicRules}
+	rules.MinISR = s.Now().InFile("min.insync.replicas")
 	rules.IgnoresCase = s.ignoresCase
 	rules.MissingOverrides = s.missingOverrides
 	voters, _ := s.Now().QuorumVoters() // checked at startup
@@ -127,7 +128,7 @@ func (s *Settings) missingOverrides(img *metadata.Image) func(string) map[string
 
 func (s *Settings) topicDefaults() (int32, int16) {
 	c := s.Now()
-	return int32(c.Int("num.partitions")), int16(c.Int("default.replication.factor"))
+	return int32(c.Int("num.partitions")), int16(c.InFile("default.replication.factor"))
 }
 
 // RepairSettings returns the settings of self-repair according to an image, which this node may not have applied yet.

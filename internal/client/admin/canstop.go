@@ -157,7 +157,7 @@ func (c *Client) checkStopOfReplicas(ctx context.Context, s *clusterState, check
 		if p.Topic == "" {
 			minISR = s.hidden.Partitions[p.Partition].MinISR
 		}
-		minISR = min(minISR, len(p.Replicas)) // as brokers apply it
+		minISR = topic.RequiredISR(minISR, p.Replicas, s.running[partitionID(p)].AddingReplicas)
 		if minISR == 0 {
 			return fmt.Errorf("cannot read min.insync.replicas of topic %s; that needs the permission DescribeConfigs", p.Topic)
 		}

@@ -192,7 +192,7 @@ func (s *clusterState) nodeProblems() (list []Problem) {
 }
 
 // elrWarnings returns a warning if a cluster with replicated partitions supports eligible leader replicas (ELR) but has
-// not enabled them. That is the case in a cluster that has grown from a single node.
+// not enabled them. That is the case in a cluster that has grown from a single node under an earlier release.
 func (c *Client) elrWarnings(ctx context.Context, s *clusterState) []string {
 	if !slices.ContainsFunc(s.partitions, func(p kadm.PartitionDetail) bool { return len(p.Replicas) > 1 }) {
 		return nil
@@ -204,5 +204,5 @@ func (c *Client) elrWarnings(ctx context.Context, s *clusterState) []string {
 		return nil
 	}
 	return []string{"eligible leader replicas are disabled, so acknowledged records are lost if the last in-sync replica loses power or its disk: " +
-		"run `gregor configs set cluster min.insync.replicas=2`, then `gregor features upgrade " + elrFeature + "`"}
+		"run `gregor features upgrade " + elrFeature + "`"}
 }

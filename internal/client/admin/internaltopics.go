@@ -25,12 +25,12 @@ func (s *clusterState) fewestReplicas(name string) (fewest int) {
 	return fewest
 }
 
-// internalMinISRs returns min.insync.replicas of the internal topics that have their own. It omits a topic that is not fully
+// internalMinISRs returns min.insync.replicas of the internal topics. It omits a topic that is not fully
 // replicated or whose config cannot be read.
 func (c *Client) internalMinISRs(ctx context.Context, s *clusterState) map[string]string {
 	var names []string
 	for _, t := range config.InternalTopics {
-		if t.MinISRKey != "" && s.fewestReplicas(t.Name) >= config.InternalReplicas {
+		if s.fewestReplicas(t.Name) >= config.DefaultReplicas {
 			names = append(names, t.Name)
 		}
 	}
@@ -52,7 +52,7 @@ func (c *Client) internalMinISRs(ctx context.Context, s *clusterState) map[strin
 // internalTopicWarnings returns a warning for each internal topic that is less durable than the cluster's size allows.
 func (s *clusterState) internalTopicWarnings(minISRs map[string]string) (list []string) {
 	for _, t := range config.InternalTopics {
-		if has, want := s.fewestReplicas(t.Name), min(len(s.brokers), config.InternalReplicas); has > 0 && has < want {
+		if has, want := s.fewestReplicas(t.Name), min(len(s.brokers), config.DefaultReplicas); has > 0 && has < want {
 			list = append(list, fmt.Sprintf("%s has a replication factor of %d, and %d brokers allow %d. "+
 				"gregor's controller adds replicas unless a broker sets a lower %s, %s lists that key, or a broker runs Apache Kafka or an older gregor: "+
 				"remove the setting, or run `gregor topics alter %[1]s --replicas %[4]d`", t.Name, has, len(s.brokers), want, t.FactorKey, ManualFactorsKey))

@@ -36,7 +36,7 @@ func (running runningMoves) metadataStatus(name string, p *kmsg.MetadataResponse
 	switch {
 	case p.Leader < 0:
 		return StatusOffline
-	case len(p.ISR) < topic.RequiredISR(minISR, len(p.Replicas)):
+	case len(p.ISR) < topic.RequiredISR(minISR, p.Replicas, adding):
 		return StatusUnderMinISR
 	case topic.UnderReplicated(p.Replicas, adding, p.ISR):
 		return StatusUnderReplicated

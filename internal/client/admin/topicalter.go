@@ -189,6 +189,9 @@ func (c *Client) minISRWarnings(ctx context.Context, plan *AlterPlan) (list []st
 	}
 	settings, _ := c.topicSettings(ctx, shrinking) // the warning is optional
 	for _, name := range shrinking {
+		if settings[name].minISRIsDefault {
+			continue
+		}
 		if minISR := settings[name].minISR; minISR > 1 && minISR >= plan.options.Replicas {
 			list = append(list, fmt.Sprintf("%s has min.insync.replicas=%d, so with %s it cannot lose one and still accept writes with acks=all",
 				name, minISR, human.Count(plan.options.Replicas, "replica")))

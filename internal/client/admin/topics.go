@@ -174,6 +174,8 @@ func (c *Client) surveyPartitions(ctx context.Context, m *kmsg.MetadataResponse)
 type topicSettings struct {
 	overrides map[string]string // the configs that are set on the topic itself
 	minISR    int
+
+	minISRIsDefault bool // no request and no file has set it, so it follows the number of replicas
 }
 
 // topicSettings returns the settings of those topics whose configs the user may describe.
@@ -192,6 +194,7 @@ func (c *Client) topicSettings(ctx context.Context, names []string) (map[string]
 				}
 				if config.Key == "min.insync.replicas" {
 					settings.minISR, _ = strconv.Atoi(config.MaybeValue())
+					settings.minISRIsDefault = config.Source == kmsg.ConfigSourceDefaultConfig
 				}
 			}
 			all[r.Name] = settings

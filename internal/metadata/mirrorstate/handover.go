@@ -68,12 +68,28 @@ type Defaults struct {
 	Complete bool                `json:"complete,omitempty"` // every registered broker has one of them
 }
 
+// with returns the defaults of a topic on which the controller has stored some.
+func (d Defaults) with(stored map[string]string) Defaults {
+	if len(stored) == 0 {
+		return d
+	}
+	own := Defaults{Complete: d.Complete}
+	for _, values := range d.Distinct {
+		merged := map[string]string{}
+		maps.Copy(merged, values)
+		maps.Copy(merged, stored)
+		own.Distinct = append(own.Distinct, merged)
+	}
+	return own
+}
+
 // PromotedConfigs returns the configs that a topic of a mirror has after its promotion. The notes say how the topic then differs
 // from the source's. They do not name it, so that the caller can combine those of many topics.
 func PromotedConfigs(img *metadata.Image, t *metadata.Topic, defaults Defaults) (configs map[string]string, notes []string) {
 	s := TopicOf(img, t)
-	p := promotedConfigs{state: s, defaults: defaults, overrides: OverridesOf(img, t), replicas: len(t.Partitions[0].Replicas), configs: map[string]string{}}
-	maps.Copy(p.configs, img.TopicConfigs(t.Name))
+	chosen, stored := img.SplitTopicConfigs(t.Name)
+	p := promotedConfigs{state: s, defaults: defaults.with(stored), overrides: OverridesOf(img, t), replicas: len(t.Partitions[0].Replicas), configs: map[string]string{}}
+	maps.Copy(p.configs, chosen)
 	// cleanup.policy is the first key in this order. It decides which of the others can delete records.
 	for _, key := range slices.Sorted(maps.Keys(s.Handover.Inherited)) {
 		p.inherit(key, s.Handover.Inherited[key])

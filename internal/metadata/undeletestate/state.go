@@ -44,6 +44,7 @@ type Topic struct {
 // Details are what the metadata had about a Topic when it was deleted.
 type Details struct {
 	Configs    map[string]string `json:"configs,omitempty"`
+	Defaulted  []string          `json:"defaulted,omitempty"` // the keys with metadata.OriginDefault
 	Partitions []Partition       `json:"partitions"`
 }
 

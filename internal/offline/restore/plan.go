@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -176,6 +177,9 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 				Directories: slices.Repeat([]uuid.UUID{uuid.Unassigned}, len(partition.replicas)), Leader: metadata.NoLeader, LeaderEpoch: partition.leaderEpoch,
 			})
 			producerID = max(producerID, partition.producerIDMax)
+		}
+		if len(t.partitions) > 0 {
+			records = append(records, controller.RestoredMinISR(t.name, len(t.partitions[0].replicas), t.configs)...)
 		}
 		for _, key := range slices.Sorted(maps.Keys(t.configs)) {
 			records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: t.name, Name: key, Value: new(t.configs[key])})

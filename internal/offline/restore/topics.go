@@ -66,7 +66,8 @@ func (p *plan) chooseTopics() error {
 			continue
 		}
 		t := &plannedTopic{name: old.Name, id: old.ID, configs: map[string]string{}}
-		for key, value := range p.old.Image.TopicConfigs(old.Name) {
+		chosen, _ := p.old.Image.SplitTopicConfigs(old.Name) // the defaults follow the new cluster
+		for key, value := range chosen {
 			if !strings.HasSuffix(key, ".replication.throttled.replicas") {
 				t.configs[key] = value
 			}

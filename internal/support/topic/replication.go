@@ -19,6 +19,9 @@ func UnderReplicated(replicas, adding, isr []int32) bool {
 	return len(isr) < ReplicationFactor(replicas, adding)
 }
 
-// RequiredISR returns how many in-sync replicas a partition needs to accept writes with acks=all. As in Kafka, min.insync.replicas
-// is capped at the number of replicas, including those that a reassignment is adding.
-func RequiredISR(minISR, replicas int) int { return min(minISR, replicas) }
+// RequiredISR returns how many in-sync replicas a partition needs to accept writes with acks=all: min.insync.replicas,
+// capped at the replication factor. Kafka also counts the replicas that a reassignment is adding, and so rejects the
+// writes until those have caught up.
+func RequiredISR(minISR int, replicas, adding []int32) int {
+	return min(minISR, max(ReplicationFactor(replicas, adding), 1))
+}

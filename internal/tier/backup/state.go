@@ -85,7 +85,7 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 			if v.ResourceType == metadata.ResourceBroker && v.ResourceName == extension.MovesBroker { // a rebuilt cluster has no moves
 				continue
 			}
-			if !withSecrets && v.ResourceType == metadata.ResourceBroker && v.Name != extension.RegistryProgressKey &&
+			if !withSecrets && v.ResourceType == metadata.ResourceBroker && v.Name != extension.RegistryProgressKey && v.Value != nil &&
 				config.MayBeSecret(config.ScopeBroker, v.Name, *v.Value) {
 				m.Omitted = append(m.Omitted, "the broker config "+v.Name)
 				continue

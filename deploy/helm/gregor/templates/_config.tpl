@@ -68,9 +68,7 @@ authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 
 {{/* The configs that the values config and nodeConfig can override, as YAML. The argument is (list ROOT ID). */}}
 {{- define "gregor.defaultConfig" -}}
-{{- $values := (index . 0).Values }}{{ $replicated := gt (int $values.replicas) 1 -}}
-default.replication.factor: {{ ternary 3 1 $replicated }}
-min.insync.replicas: {{ ternary 2 1 $replicated }}
+{{- $values := (index . 0).Values }}
 {{- /* A node that exits for lack of a quorum would return only after Kubernetes' backoff of up to five minutes. */}}
 initial.broker.registration.timeout.ms: "2147483647"
 {{- if and (kindIs "int" (index . 1)) (lt (index . 1) 3) }}

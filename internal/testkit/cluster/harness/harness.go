@@ -42,6 +42,9 @@ const (
 	ThreeServers = "controller.quorum.bootstrap.servers=n1:9093,n2:9093,n3:9093"
 	WithHTTP     = "gregor.http.listener=:80"
 
+	// LeaderAlone lets a test write with acks=all while both followers of a partition are out of sync.
+	LeaderAlone = "min.insync.replicas=1"
+
 	// BackgroundSyncs replaces the sync of each record by one a second.
 	BackgroundSyncs = "log.flush.interval.ms=1000"
 	// NoBackgroundSyncs lets a test decide which records a power loss takes.

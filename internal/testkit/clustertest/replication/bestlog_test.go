@@ -144,7 +144,7 @@ func TestBestLogWhenRecordsAreLostAfterCleanShutdown(t *testing.T) {
 func TestBestLogWaitsOnlyBrieflyWhereKafkaElects(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startElectionCluster(t, "")
+		c := startElectionCluster(t, harness.LeaderAlone)
 		c.Produce("t", "a")
 		killOneByOne(c, 1, 2, 3)
 		c.Start(3)
@@ -168,7 +168,7 @@ func staggerLogs(c *harness.TestCluster) {
 func TestBestLogInDurableModeWaitsForLeaderThatWroteAlone(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startElectionCluster(t, syncEveryRecord)
+		c := startElectionCluster(t, harness.LeaderAlone+" "+syncEveryRecord)
 		staggerLogs(c)
 		for range 2 {
 			time.Sleep(bestlog.LongWait + time.Minute)
@@ -221,7 +221,7 @@ func TestBestLogInUncleanElections(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				c := startElectionCluster(t, "")
+				c := startElectionCluster(t, harness.LeaderAlone)
 				staggerLogs(c)
 				elect(c)
 				c.AwaitLeader(1, "t", 2, 2*time.Second)
@@ -236,7 +236,7 @@ func TestBestLogInUncleanElections(t *testing.T) {
 func TestBestLogIgnoresReportOfEarlierBrokerEpoch(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startElectionCluster(t, "")
+		c := startElectionCluster(t, harness.LeaderAlone)
 		staggerLogs(c)
 		killOneByOne(c, 2)
 		c.Must(vfs.RemoveAll(c.Node(2).Disk, "/data/t-0"))

@@ -30,7 +30,7 @@ func TestFetchNamesTheLeaderOnlyWithItsAddress(t *testing.T) {
 func TestPlannedStopRedirectsConnectedClients(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := harness.StartDedicated(t, 1, "")
+		c := harness.StartDedicated(t, 1, harness.LeaderAlone)
 		c.CreateTopic("t", 1, 2, 3)
 		timeToStop := func(node int) time.Duration {
 			began := time.Now()

@@ -165,6 +165,7 @@ func TestCompactionWithOutdatedISR(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := newCompacting(t, 4, 5, 6)
+		c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1") // the leader writes alone
 		c.put(c.plain, "deleted", "old")
 		for voter := 1; voter <= 3; voter++ {
 			c.Link(5, voter).Cut()
