@@ -74,7 +74,9 @@ func (s *Segment) storeTxnsLocked() (err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	s.index.txnUnsynced = true
-	s.files.renamed.Store(true)
+	if s.index.storedTxns == 0 { // the file may be new; later aborts need not wait for a sync of the directory
+		s.files.renamed.Store(true)
+	}
 	b := EncodeAborted(txns.tail[s.index.storedTxns-txns.paged():])
 	if _, err := f.WriteAt(b, int64(s.index.storedTxns)*txnEntrySize); err != nil {
 		return err

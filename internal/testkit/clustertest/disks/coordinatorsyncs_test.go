@@ -2,6 +2,8 @@ package disks
 
 import (
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // A oneShard is a single node whose coordinators have one shard each, and a topic t.
@@ -259,6 +262,27 @@ func TestTransactionReadsDoNotWaitForSyncs(t *testing.T) {
 		c.WantCode("EndTxn", (<-end).ErrorCode, nil)
 		time.Sleep(time.Second)
 		c.Want("the state after the commit", states(), "CompleteCommit of 2")
+	})
+}
+
+// Only the first abort in a segment creates a file.
+func TestAbortSyncsNoDirectory(t *testing.T) {
+	withOneShard(t, func(c oneShard) {
+		x := c.initProducer()
+		var syncs atomic.Int32
+		for sequence := range int32(3) {
+			c.WantCode("AddPartitionsToTxn", x.Add(3, 0, 0), nil)
+			c.WantCode("Produce", x.Write(9, 0, sequence), nil)
+			c.Node(1).Disk.SetHook(func(op vfs.Op) error {
+				if op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "/t-0") {
+					syncs.Add(1)
+				}
+				return nil
+			})
+			x.End(3, 0, false)
+			c.Node(1).RepairDisk()
+		}
+		c.Want("the syncs of the directory", syncs.Load(), int32(1))
 	})
 }
 
