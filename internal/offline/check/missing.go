@@ -64,7 +64,8 @@ func (p *partition) reportMissing(s *recovery.Survey) {
 	if p.torn && p.crashed() {
 		for _, l := range s.Without(max(p.end(), p.logStart), s.End) {
 			p.damage(p.fileAfter(l.First), -1, l.First,
-				"offsets %d-%d are missing: their records were in the invalid bytes at the end of the log", l.First, l.End-1)
+				"offsets %d-%d are missing: their records were in the invalid bytes at the end of the log",
+				l.First, l.End-1)
 		}
 	}
 	if s.WrongOffset {
@@ -82,7 +83,8 @@ func (p *partition) reportMissingRange(r recovery.MissingRange) {
 	isTail := r.First >= p.end()
 	switch {
 	case r.Kind == recovery.Skipped:
-		p.note(lossFile, -1, r.First, "the records at %s were lost in a crash, and the log has continued after them", offsets)
+		p.note(lossFile, -1, r.First,
+			"the records at %s were lost in a crash, and the log has continued after them", offsets)
 	case r.Recorded:
 		p.damage(lossFile, -1, r.First, "known data loss: the records at %s are lost", offsets)
 	case r.Kind == recovery.Lost:
