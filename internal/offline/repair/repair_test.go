@@ -346,6 +346,7 @@ func TestRecordsThatARestoreLeftOutStayOut(t *testing.T) {
 func TestCorruptDeletedPartitionIsNamed(t *testing.T) {
 	m := standard.inMemory(t)
 	corrupt(t, m, 0, 1)
+	mustDo(t, vfs.WriteFileAtomic(m, "data/orders-0/"+checkpoint.DeletedNoteFile, nil)) // it is kept for an undelete
 	mustDo(t, m.Rename("data/orders-0", "data/orders-0.0123456789abcdef0123456789abcdef-delete"))
 	report := must(execute(m, Options{}))
 	if !strings.Contains(strings.Join(report.Warnings, " "), "undelete it first") {
