@@ -310,7 +310,7 @@ func TestCorruptTopicID(t *testing.T) {
 					t.Fatal(err)
 				}
 				b := start(t, dir, asFound...)
-				if l := b.logs.Log(topic.Partition{Topic: "compact-empty"}); l == nil || l.Offsets().End != 343 {
+				if l := b.logs.Log(topic.Partition{Topic: "compact-empty"}); l == nil || l.Offsets().End%topic.OffsetMargin != 343 {
 					t.Errorf("%s clean stop: the log is not there, or not whole", clean)
 				}
 				stop(t, b)

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"strings"
 	"testing"
@@ -88,7 +87,7 @@ func (b *epochTester) kill() {
 			b.t.Fatal(err)
 		}
 	}
-	mem := b.mem.CrashClone(rand.New(rand.NewPCG(1, 1)))
+	mem := b.mem.Kill() // the shutdown below can change nothing
 	b.stop()
 	b.mem = mem
 }

@@ -138,6 +138,9 @@ func (s *selection) seek(log *commitlog.Log, read commitlog.ReadResult, limit in
 	if err != nil || last.First > target || last.Last < target || last.Last >= limit {
 		return segment.Slice{}, false
 	}
+	if last.Empty {
+		return segment.Slice{}, false // it can span a billion offsets, which a client would acknowledge one by one
+	}
 	s.take(last.Last)
 	return all.Cut(int(last.Position-all.Position()) + last.Size), true
 }

@@ -57,10 +57,13 @@ type comparison struct {
 	logs      Replicas
 	newest    Position // the log with the highest epoch and, within that, the highest end offset
 	committed int64    // the highest high watermark
+
+	allReported bool
 }
 
 func compare(list Replicas) comparison {
 	c := comparison{logs: list.where(func(r Replica) bool { return r.State == Reported }), newest: Position{Epoch: -1}}
+	c.allReported = len(c.logs) == len(list)
 	for _, r := range c.logs {
 		if byRecency(r.Log, c.newest) > 0 {
 			c.newest = r.Log
@@ -163,6 +166,11 @@ func (c *comparison) knowsEnd(best Replica) bool {
 	hadAll := func(r Replica) bool { return r.Complete || r.WasComplete || r.LastLeader }
 	if hadAll(best) {
 		return true // if a crash has taken records from it, it has reserved their offsets itself
+	}
+	// After a recovery of the metadata, no replica is known to have had all records, but all may still have theirs.
+	mayHaveLost := func(r Replica) bool { return !r.Log.Durable || r.Log.Damaged || r.Log.End == 0 }
+	if c.allReported && !c.logs.has(mayHaveLost) {
+		return byRecency(c.newest, best.Log) == 0
 	}
 	return c.logs.has(func(r Replica) bool { return hadAll(r) && r.Log.Durable && byRecency(r.Log, best.Log) <= 0 })
 }

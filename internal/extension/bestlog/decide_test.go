@@ -110,6 +110,8 @@ func TestEndIsUnknownWithoutCompleteLog(t *testing.T) {
 	f("0@5; 0@9 durable was fenced", true)
 	f("0@9 durable; down complete", true)
 	f("-1@0; -1@0", true)
+	f("0@9 durable; 0@5 durable", false)
+	f("0@9 durable; -1@0 durable", true)
 }
 
 func TestWaiting(t *testing.T) {

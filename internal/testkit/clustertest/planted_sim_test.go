@@ -216,7 +216,7 @@ var powerCutPlants = []planted.Fault{
 		{"../../replica/rejoin.go", " && l.deleteRetentionMs < unsyncedMax.Milliseconds()", ""},
 	}},
 	{Name: "winner reuses offsets", Seed: 46, Symptom: `has assigned offset`, Changes: [][3]string{
-		{"../../extension/bestlog/decide.go", "d.Used = c.committed", ""},
+		{"../../extension/bestlog/decide.go", "d.Used = max(c.committed, best.Log.End)", ""},
 	}},
 	{Name: "emptied log loses its epoch", Seed: 10, Symptom: `cut-emptied`, Changes: [][3]string{
 		{"../../storage/epoch/cache.go", "end++", ""},

@@ -46,7 +46,7 @@ type powerCut struct {
 	torn    bool  // the disks keep random parts of the unsynced writes, and not just none
 }
 
-// cutPower checks that clients resume and the cluster becomes healthy without an operator, that no checkpointed offset is
+// cutPower checks that clients resume and the cluster becomes healthy without an operator, that no offset is
 // assigned again, that no aborted record becomes visible, and that a replica fetches only what it has lost.
 func (s *simulation) cutPower() {
 	c := &powerCut{simulation: s, victims: s.nodes, torn: s.rng.IntN(3) == 0}

@@ -65,14 +65,11 @@ func (l *cutLedger) begin(name string) (ok bool) {
 	return ok
 }
 
-// acknowledge records a write, and checks that it is above every offset that must survive: all earlier ones, or those that
-// were checkpointed if all replicas have lost their power.
+// acknowledge records a write, and checks that it is above all earlier ones, also if their records are lost.
 func (l *cutLedger) acknowledge(name string, a cutAck) {
 	l.locked(name, func(h *cutHistory) {
 		for _, old := range h.acks {
-			mayBeLost := (l.lossy || name == cutSingle) && !old.sent.After(l.failedAt) && !l.wasSynced(old)
-			mayBeReused := mayBeLost && old.acked.After(l.failedAt.Add(-checkpointLag))
-			if old.offset >= a.offset && !mayBeReused {
+			if old.offset >= a.offset {
 				l.violate("%s has assigned offset %d to %s, and then offset %d to %s", name, old.offset, old.value, a.offset, a.value)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -15,7 +16,7 @@ func TestPowerLossTakesOnlyTheLastSecond(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				c := harness.Start(t, nodes, harness.OneCoordinator)
+				c := harness.Start(t, nodes, harness.OneCoordinator, harness.BackgroundSyncs)
 				createCompacted(c)
 				produceKeys(c, "a", "b")
 				consumeUntil(c, "b")
@@ -25,7 +26,7 @@ func TestPowerLossTakesOnlyTheLastSecond(t *testing.T) {
 					c.Node(id).Crash(nil)
 				}
 				c.Start(c.IDs()...)
-				c.Want("offset after the power loss", produceKeys(c, "c"), 2)
+				c.Want("offset after the power loss", produceKeys(c, "c")%topic.OffsetMargin, 2)
 				c.Want("values after the committed offset", consumeUntil(c, "c"), []string{"c"})
 				c.WantValues("t", "a", "b", "c")
 			})
@@ -90,7 +91,7 @@ func TestFlippedHeaderOfLastBatchIsRepaired(t *testing.T) {
 				c.Must(vfs.WriteFileAtomic(c.Node(1).Disk, firstSegment, data))
 
 				c.Start(c.IDs()...)
-				c.Want("offset after the restart", produceKeys(c, "d"), 3)
+				c.Want("offset after the restart", produceKeys(c, "d")%topic.OffsetMargin, 3)
 				c.AwaitISR(1, "t", 3, time.Minute)
 				time.Sleep(time.Minute) // for the repair and the sweeper
 				wantSetAside(c)

@@ -66,7 +66,7 @@ func TestConsumersPassOverLostOffsets(t *testing.T) {
 			c.SetConfig(kmsg.ConfigResourceTypeTopic, "t", "segment.ms", "1")
 			time.Sleep(time.Second)
 			c.Produce("t", "new")
-			c.Want("at the loss, after a write", consumerFetch(c, 1, 3), "[5] of 6, waited false")
+			c.Want("at the loss, after a write", consumerFetch(c, 1, 3), "[1000000005] of 1000000006, waited false")
 		})
 	}
 }

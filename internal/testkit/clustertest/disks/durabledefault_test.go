@@ -248,8 +248,8 @@ func TestShareGroupPassesReservedOffsets(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		cutPowerNow(c)
 		wantSkipped(c, produceKeys(c, "b"), 1)
-		c.WantShared("b")
-		c.Produce("t", "c")
-		c.WantShared("c")
+		later := []string{"c", "d", "e", "f", "g", "h", "i"} // enough batches for a read through the index
+		produceKeys(c, later...)
+		c.WantShared(append([]string{"b"}, later...)...)
 	})
 }

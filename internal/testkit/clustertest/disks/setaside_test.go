@@ -378,9 +378,9 @@ func TestReusedLeaderEpochIsFoundAfterRecovery(t *testing.T) {
 		c.WantRecovery(1, recoveryplan.Request{Execute: true, From: new(int32(2))}, "")
 		time.Sleep(time.Minute)
 		c.AwaitISR(1, "t", 2, time.Minute)
-		c.WantValues("t", "first", "second", "third")
-		wantInSegments(c, 3, "/data/t-0", "second")
-		wantInSegments(c, 3, wantSetAside(c, "1 __cluster_metadata diverged", "3 __cluster_metadata diverged", "3 t diverged")[2].Path, "other")
+		c.WantValues("t", "first", "other") // its unclean election has given this branch the higher offsets
+		wantInSegments(c, 2, "/data/t-0", "other")
+		wantInSegments(c, 2, wantSetAside(c, "1 __cluster_metadata diverged", "2 t diverged", "3 __cluster_metadata diverged")[1].Path, "second")
 	})
 }
 

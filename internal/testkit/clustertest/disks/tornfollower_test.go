@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 )
@@ -27,6 +28,6 @@ func TestCorruptFollowerKeepsItsLogUntilALeaderResponds(t *testing.T) {
 		c.Start(1)
 		time.Sleep(time.Minute)
 		c.Want("leader", c.FirstPartition(2, "t").Leader, 2)
-		c.Want("log end offset", c.LogEnd("t", 2), end)
+		c.Want("log end offset", c.LogEnd("t", 2), end+topic.OffsetMargin) // the lost disk may have had more
 	})
 }

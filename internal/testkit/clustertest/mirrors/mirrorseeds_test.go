@@ -74,6 +74,7 @@ func TestMirrorServesNothingPastAHole(t *testing.T) {
 		target.Kill(1)
 		clear(batches[2])
 		disk := target.Node(1).Disk
+		target.Must(disk.Remove("/data/gregor-clean-state")) // it says that every record was synced
 		target.Must(vfs.WriteFileAtomic(disk, "/data/recovery-point-offset-checkpoint", []byte("0\n0\n")))
 		target.Must(vfs.WriteFileAtomic(disk, path, slices.Concat(batches...)))
 		target.Must(vfs.WriteFileAtomic(disk, strings.TrimSuffix(path, "log")+"txnindex", nil))

@@ -112,6 +112,9 @@ func TestBestLogWhenLastLeaderReturnsLast(t *testing.T) {
 	forEachLogLoss(t, startElectionCluster, func(c *harness.TestCluster, lose func()) {
 		killOneByOne(c, 1, 2, 3)
 		lose()
+		for _, id := range []int{1, 2} { // as in an earlier release, so that they may have lost records
+			c.Must(c.Node(id).Disk.Remove("/data/gregor-clean-state"))
+		}
 		c.Start(1, 2)
 		time.Sleep(bestlog.AbsentWait + 10*time.Second)
 		c.WantHealth(1, false, "the leader election of t-0 waits for broker 3,")

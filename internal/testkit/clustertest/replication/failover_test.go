@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -208,8 +209,8 @@ func TestUncleanElection(t *testing.T) {
 		c.AwaitISR(3, "t", 2, time.Minute)
 		c.WantValues("t", "a", "d")
 		for _, node := range []int32{1, 2} {
-			if got := c.LogEnd("t", node); got != 2 {
-				t.Errorf("the log on %d ends at %d, want 2", node, got)
+			if got := c.LogEnd("t", node); got != 2+topic.OffsetMargin {
+				t.Errorf("the log on %d ends at %d, want 2 and a margin", node, got)
 			}
 		}
 	})
