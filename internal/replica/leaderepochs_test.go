@@ -87,9 +87,8 @@ func (b *epochTester) kill() {
 			b.t.Fatal(err)
 		}
 	}
-	mem := b.mem.Kill() // the shutdown below can change nothing
-	b.stop()
-	b.mem = mem
+	b.mem = b.mem.Kill()
+	_ = b.logs.Close(b.t.Context()) // it ends the goroutines, and can no longer reach the disk
 }
 
 func (b *epochTester) partition(name string) *Partition {

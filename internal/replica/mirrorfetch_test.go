@@ -267,13 +267,20 @@ func TestRestoreFailsOnBatchesThatDoNotFit(t *testing.T) {
 	f("bit flip", 2, flipped, "[0a 1b], failed")
 }
 
+// killUnsynced returns the disk of a killed broker whose logs may have had unsynced records.
+func killUnsynced(t *testing.T, fsys *vfs.Mem) *vfs.Mem {
+	fsys = fsys.Kill()
+	wantError(t, fsys.Remove("data/gregor-clean-state"), nil)
+	return fsys
+}
+
 // A power loss has taken offset 1 of a log that ends at 3.
 func TestLeaderWithOtherCopiesTruncatesAtAHole(t *testing.T) {
 	f := func(mirrored bool, leader int32, wantEnd, wantEpochEnd int64, others ...int32) {
 		t.Helper()
 		fsys, replicas := vfs.NewMem(), append(others, testNode)
 		openTestManager(t, fsys, nil).create("t", 1, metadata.NoLeader, replicas, replicas)
-		fsys = fsys.Kill()
+		fsys = killUnsynced(t, fsys)
 		for base, text := range map[int64]string{0: "1a", 2: "_ _ 1c"} {
 			_, data := servedFrom(t, text)
 			wantError(t, vfs.WriteFileAtomic(fsys, "data/t-0/"+segment.Name(base, segment.LogFile, ""), data), nil)
@@ -309,7 +316,7 @@ func TestMirrorLeaderServesAfterTruncatingAtAHole(t *testing.T) {
 	replicas := []int32{testNode, follower}
 	fsys := vfs.NewMem()
 	openTestManager(t, fsys, nil).create("t", 1, metadata.NoLeader, replicas, replicas)
-	fsys = fsys.Kill()
+	fsys = killUnsynced(t, fsys)
 	for base, text := range map[int64]string{0: "1a", 2: "_ _ 1c"} {
 		_, data := servedFrom(t, text)
 		wantError(t, vfs.WriteFileAtomic(fsys, "data/t-0/"+segment.Name(base, segment.LogFile, ""), data), nil)

@@ -98,7 +98,9 @@ func (l *Log) load(o *Options) error {
 		l.mu.recreated = r.End > 0 // the checkpoints know offsets that the missing directory had
 	}
 	l.start(r)
-	l.commitsUnsynced.Store(!o.Clean && !o.Durable)
+	// A durable configuration syncs the recovered records below. Only gaps then still depend on how they were written.
+	becomesDurable := o.Config.durable() && len(r.Losses.Table().All()) == 0
+	l.commitsUnsynced.Store(!o.Clean && !o.Durable && !becomesDurable)
 	if !o.Clean {
 		l.recoveredEnd = r.End
 	}

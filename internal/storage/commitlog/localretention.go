@@ -75,8 +75,7 @@ func expiredLocally(
 	logStart, uploaded int64,
 	now time.Time,
 ) (count int, reason string, roll bool) {
-	// An empty active segment is kept, because another empty segment of the same name would have to replace it.
-	used := func(s retentionInfo) bool { return !s.last || s.size > 0 }
+	used := func(s retentionInfo) bool { return !s.isUnusedActive() }
 	for count < len(segments) && segments[count].end <= logStart && used(segments[count]) {
 		count, reason = count+1, "log start offset"
 	}

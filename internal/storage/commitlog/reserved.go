@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -29,6 +30,18 @@ func (g *gaps) reservedEnd() int64 {
 		return 0
 	}
 	return g.reserved.End
+}
+
+// isMargin reports whether some bytes that span a number of offsets are just the placeholder for reserved offsets. It
+// begins a segment, which stays local until a record follows. Consumers that have read everything would otherwise be
+// a billion offsets behind the latest one, and then out of range.
+func isMargin(size, offsets int64) bool {
+	return size == record.HeaderSize && offsets >= topic.OffsetMargin
+}
+
+func (o *Offsets) activeHasRecords() bool {
+	s := o.active()
+	return s.Size() > 0 && !isMargin(s.Size(), o.End-s.BaseOffset())
 }
 
 // maybeReserveOffsets stores a reservation if the crash has left the end of a loaded log unknown.

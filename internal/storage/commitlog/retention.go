@@ -10,9 +10,15 @@ type retentionInfo struct {
 	last      bool  // it is the active segment
 }
 
+// isUnusedActive reports whether a segment is the active one, and has nothing that could expire.
+func (s retentionInfo) isUnusedActive() bool {
+	// Another empty segment of the same name would have to replace an empty one.
+	return s.last && (s.size == 0 || isMargin(s.size, s.end-s.base))
+}
+
 // expired returns how many of the oldest segments to delete, and the last rule that added any. The rules run in Kafka's
 // order: log start offset, size, time. Each stops at the first segment that it keeps. Segments that reach above the
-// high watermark are kept, and so is an empty active segment.
+// high watermark are kept, and so is an unused active segment.
 func expired(
 	segments []retentionInfo,
 	c *Config,
@@ -20,9 +26,8 @@ func expired(
 	now time.Time,
 ) (count int, reason string) {
 	deletable := func(s retentionInfo) bool {
-		committed := s.end <= highWatermark  // otherwise the log start would pass the high watermark
-		emptyActive := s.last && s.size == 0 // another empty segment of the same name would have to replace it
-		return committed && !emptyActive
+		committed := s.end <= highWatermark // otherwise the log start would pass the high watermark
+		return committed && !s.isUnusedActive()
 	}
 	belowStart := func(s retentionInfo) bool { return !s.last && s.end <= logStart }
 	for count < len(segments) && belowStart(segments[count]) && deletable(segments[count]) {

@@ -16,6 +16,7 @@ import (
 type rollInput struct {
 	size, setSize  int64
 	indexFull      bool
+	margin         bool  // see isMargin
 	base, last     int64 // base of the segment, last offset of the set
 	first, largest int64 // largest timestamps of the first batch and of the set; negative or MaxInt64 if none
 	created, now   time.Time
@@ -31,6 +32,8 @@ func (q rollInput) mustRoll() string {
 		return "offset range"
 	case q.size == 0:
 		return ""
+	case q.margin:
+		return "reserved offsets"
 	case q.size > q.maxSegmentSize-q.setSize:
 		return "segment.bytes"
 	case q.waitedMs() > q.maxSegmentMs:
@@ -73,6 +76,7 @@ func (l *Log) maybeRollLocked(s *stampedSet, c *Config) error {
 		size:           active.Size(),
 		setSize:        int64(len(s.bytes)),
 		indexFull:      active.IndexFull(),
+		margin:         isMargin(int64(len(s.bytes)), s.last+1-s.first),
 		base:           active.BaseOffset(),
 		last:           s.last,
 		first:          first,

@@ -298,7 +298,7 @@ func (l *Log) UploadLag() (lag UploadLag) {
 		if s.BaseOffset() > end {
 			lag.OnlyLocal += s.Size()
 		}
-		if hasPending && lag.Oldest.IsZero() && s.Size() > 0 {
+		if hasPending && lag.Oldest.IsZero() && s.Size() > 0 && (s != o.active() || o.activeHasRecords()) {
 			lag.Oldest = firstWrite(s, l.now())
 		}
 	}
@@ -322,7 +322,7 @@ func firstWrite(s *segment.Segment, now time.Time) time.Time {
 func (l *Log) RollOlderThan(age time.Duration, now time.Time) (bool, error) {
 	o := l.offsets.Load()
 	s := o.active()
-	hasPending := s.Size() != 0 && max(l.TieredEnd()+1, o.LogStart) < o.End
+	hasPending := o.activeHasRecords() && max(l.TieredEnd()+1, o.LogStart) < o.End
 	if !hasPending || now.Sub(firstWrite(s, now)) < age {
 		return false, nil
 	}

@@ -237,6 +237,22 @@ func TestLostOnlyReplicaReusesNoOffset(t *testing.T) {
 	})
 }
 
+func TestIdleConsumerStaysInRangeAfterReservedOffsets(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 1, harness.BackgroundSyncs, "log.retention.ms=60000 log.retention.check.interval.ms=1000")
+		c.CreateFilled(1)
+		time.Sleep(2 * time.Second)
+		cutPowerNow(c)
+		time.Sleep(5 * time.Minute)
+		c.Want("log start", c.LogStart("t", 1), 3)
+		c.Want("at the old end", consumerFetch(c, 1, 3), "[] of 3, waited true")
+		wantSkipped(c, produceKeys(c, "new"), 1)
+		time.Sleep(5 * time.Minute)
+		c.Want("log start once that record has expired", c.LogStart("t", 1), topic.OffsetMargin+4)
+	})
+}
+
 func TestShareGroupPassesReservedOffsets(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

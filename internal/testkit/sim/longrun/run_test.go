@@ -78,7 +78,8 @@ func (r *run) prepare() {
 	for id := 1; id <= *nodes; id++ {
 		ids, voters = append(ids, id), append(voters, fmt.Sprintf("%d@n%[1]d:9093", id))
 	}
-	settings := "listeners=PLAINTEXT://n{id}:9092"
+	// The disks model the syncs of many records, which only a flush key leaves to the background.
+	settings := "log.flush.interval.messages=9223372036854775807 listeners=PLAINTEXT://n{id}:9092"
 	if len(ids) > 1 {
 		settings += ",C://n{id}:9093 process.roles=broker,controller controller.listener.names=C controller.quorum.voters=" + strings.Join(voters, ",")
 	}
