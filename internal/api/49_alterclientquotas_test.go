@@ -166,7 +166,7 @@ func TestQuotasAllocateNothing(t *testing.T) {
 	if race.Enabled {
 		t.Skip("sync.Pool drops things on purpose under the race detector")
 	}
-	n := startNode(t, vfs.OS, t.TempDir())
+	n := startNode(t, vfs.OS, t.TempDir(), "flush.ms", "1000") // a sync would allocate its goroutine
 	n.Commit(defaultQuota(quota.Produce, 1e15), defaultQuota(quota.Fetch, 1e15), defaultQuota(quota.Request, 1e15))
 	produce := produceRequest(1, 0, logtest.Values(t, record.BuilderOptions{}, "v"))
 	if a, b := allocations(t, n, 9, produce), allocations(t, n, 12, fetchRequest(0, 0)); a+b > 0 {

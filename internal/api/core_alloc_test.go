@@ -50,6 +50,7 @@ func checkAllocationsPerPartition(t *testing.T) {
 	for range partitions {
 		list = append(list, testPartition(testNode, testNode))
 	}
+	n.Commit(testConfig(metadata.ResourceTopic, "many", "flush.ms", "1000")) // each sync would allocate its goroutine
 	n.Commit(testTopic("many", 9, list...)...)
 	set := logtest.Values(t, record.BuilderOptions{}, "v")
 	request := func(count int) (*kmsg.ProduceRequest, *kmsg.FetchRequest) {

@@ -95,7 +95,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	}
 	if b.isReadOnly() || b.process.SkipSyncs { // nothing that it writes is kept
 		lc.FlushInterval = 0
-		lc.Temporary = true
+		lc.NoMargins = true
 	}
 	if order := b.recovery.Order(); order != nil {
 		lc.ClusterID = order.ClusterID

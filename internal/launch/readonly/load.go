@@ -105,6 +105,7 @@ func (v *View) loadDir(ctx context.Context, d *Dir, caches segment.Caches, confi
 	c.FS, c.Caches, c.Logger = vfs.OnShortage(v.fs, caches.Files.CloseUnused), caches, v.logger.With("disk", "unchanged")
 	c.Dirs, c.NodeID, c.ClusterID = []string{d.Path}, NodeID, v.clusterID
 	c.DiskReserve, c.RecoveryThreads, c.ProducerIDExpiration = 0, max(c.RecoveryThreads, runtime.GOMAXPROCS(0)), producerIDExpiration
+	c.NoMargins = true
 	logs, err := logdir.Open(c)
 	if err != nil {
 		return nil, err

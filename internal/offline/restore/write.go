@@ -159,6 +159,7 @@ func (p *plan) writeNodes(ctx context.Context, records contents) (err error) {
 		c := logdir.DefaultConfig()
 		c.FS, c.Dirs, c.NodeID, c.ClusterID, c.Random, c.Now, c.DiskReserve = p.o.out, []string{node.Dir}, node.ID, p.image.ClusterID, p.o.Random, p.o.Now, 0
 		c.Caches = caches
+		c.NoMargins = true // a resumed restore writes the same records again
 		logs, err := logdir.Open(c)
 		if err != nil {
 			return err

@@ -42,8 +42,9 @@ type Config struct {
 	// CheckpointAfterFlush makes the flusher store the recovery points, in addition to RecoveryPointInterval.
 	CheckpointAfterFlush bool
 
-	// Temporary means that nothing that is written is kept, so no offset has to stay unused after a crash.
-	Temporary bool
+	// NoMargins keeps logs from reserving offsets after a crash. It is for directories whose writes are not kept, or
+	// are repeated.
+	NoMargins bool
 
 	DiskReserve         int64         // gregor.disk.reserve.bytes; 0 disables the reserve
 	ScrubInterval       time.Duration // gregor.scrub.interval.ms

@@ -201,7 +201,7 @@ func (w *world) unexpected(what string, err error) bool {
 func (w *world) start() *Manager {
 	w.phase = starting
 	c := testConfig(w.fsys, "/a", "/b")
-	c.Temporary = true // the model has an entry for each offset, so the logs must not skip a margin
+	c.NoMargins = true // the model has an entry for each offset, so the logs must not skip a margin
 	c.OnDirFailure = func(dir string, _ uuid.UUID, err error) { w.unexpected(dir, err) }
 	m, err := Open(c)
 	if w.unexpected("open", err) {

@@ -55,7 +55,7 @@ func (m *Manager) describeLastRun(d *dir, o *commitlog.Options) {
 	sameCache := s.cache != "" && s.cache == s.found.Cache
 	o.Durable = s.found.Durable(o.Partition.Topic) && !wasSkipped
 	switch {
-	case d.isClean(o.Partition) || m.cfg.Temporary:
+	case d.isClean(o.Partition) || m.cfg.NoMargins:
 		o.Crash = commitlog.NoCrash
 	case sameCache && !wasSkipped:
 		o.Crash = commitlog.ProcessCrash
