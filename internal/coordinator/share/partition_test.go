@@ -224,6 +224,22 @@ func TestGapsAndLogStartOffset(t *testing.T) {
 	})
 }
 
+// librdkafka's consumer stops for good if it acquires a gap of a billion offsets, and Java's waits for the locks to expire.
+func TestGapBatchIsNotAcquired(t *testing.T) {
+	run(t, func(h *harness) {
+		const next = 1_000_000_000
+		h.produce(1)
+		h.write(record.GapBatch(1, next-1, 0, time.Now().UnixMilli()))
+		h.produce(1, 1, 1, 1, 1, 1, 1, 1)
+		c := h.join("a")
+		got, err := c.try(Fetch{MaxRecords: 500})
+		h.must(err)
+		if len(got) == 0 || slices.ContainsFunc(got, func(r Range) bool { return r.Last > 0 && r.First < next }) {
+			t.Errorf("acquired %q, want records and no offset of the gap", format(got))
+		}
+	})
+}
+
 func TestDeadLetters(t *testing.T) {
 	run(t, func(h *harness) {
 		h.configure(func(s *Settings) { s.DeadLetterTopic, s.DeliveryCountLimit = "dlq", 2 })
