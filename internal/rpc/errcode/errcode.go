@@ -146,6 +146,7 @@ var codes = []struct {
 	{commitlog.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber, nil},
 	{commitlog.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch, nil},
 	{commitlog.ErrInvalidTxnState, kerr.InvalidTxnState, nil},
+	{commitlog.ErrStaleGuard, kerr.NotEnoughReplicas, kerr.CoordinatorNotAvailable}, // every producer retries after these codes
 	{commitlog.ErrTransactionCoordinatorFenced, kerr.TransactionCoordinatorFenced, nil},
 	{commitlog.ErrStorage, kerr.KafkaStorageError, kerr.NotCoordinator},
 

@@ -18,6 +18,7 @@ var (
 	ErrOutOfOrderSequence           = producer.ErrOutOfOrderSequence
 	ErrInvalidProducerEpoch         = producer.ErrInvalidProducerEpoch
 	ErrInvalidTxnState              = producer.ErrInvalidTxnState
+	ErrStaleGuard                   = producer.ErrStaleGuard
 	ErrTransactionCoordinatorFenced = producer.ErrTransactionCoordinatorFenced
 	ErrOffsetsOutOfOrder            = errors.New("offsets out of order")
 	ErrUnexpectedOffset             = errors.New("append below the log end")

@@ -7,5 +7,6 @@ var (
 	ErrOutOfOrderSequence           = errors.New("out of order sequence number")
 	ErrInvalidProducerEpoch         = errors.New("invalid producer epoch")
 	ErrInvalidTxnState              = errors.New("invalid transaction state")
+	ErrStaleGuard                   = errors.New("the log was reloaded during the verification of the transaction; retry the request")
 	ErrTransactionCoordinatorFenced = errors.New("transaction coordinator fenced")
 )

@@ -11,6 +11,7 @@ import (
 // appending the batch that opens the transaction. A marker in between invalidates the guard, because the batch would
 // then open a transaction that is never ended (KIP-890).
 type VerificationGuard struct {
+	issuer   *State
 	epoch    int16
 	lowest   int32 // lowest sequence that was verified; a later batch must not overtake a rejected one
 	ownEpoch bool  // each transaction has its own epoch and starts at sequence 0
@@ -32,7 +33,7 @@ func (s *State) Guard(p record.Producer, ownEpoch bool, nowMs int64) *Verificati
 	}
 	g := s.guardOf(p.ID, p.Epoch)
 	if g == nil {
-		g = &VerificationGuard{epoch: p.Epoch, lowest: p.BaseSequence}
+		g = &VerificationGuard{issuer: s, epoch: p.Epoch, lowest: p.BaseSequence}
 		s.guards[p.ID] = append(s.guards[p.ID], g)
 	}
 	g.lowest, g.ownEpoch, g.sinceMs = min(g.lowest, p.BaseSequence), ownEpoch, nowMs
@@ -60,6 +61,8 @@ func (s *State) CheckGuard(b record.Batch, g *VerificationGuard) error {
 	switch {
 	case g == nil || s.isOpenIn(id, epoch):
 		return nil
+	case g.issuer != nil && g.issuer != s: // as after a move between log directories; the transaction may still be open
+		return fmt.Errorf("%w: producer %d", ErrStaleGuard, id)
 	case s.guardOf(id, epoch) != g:
 		return fmt.Errorf("%w: the transaction of producer %d has ended", ErrInvalidTxnState, id)
 	case (s.producers[id] == nil || s.producers[id].count == 0) && (first > g.lowest || g.ownEpoch && first > 0):

@@ -49,6 +49,10 @@ func TestVerificationGuard(t *testing.T) {
 	guard(0, 5, false)
 	write(0, 5, g, ErrInvalidTxnState)
 
+	beforeReload := NewState(0).Guard(record.Producer{ID: 1, BaseSequence: 5}, false, 0)
+	write(0, 5, beforeReload, ErrStaleGuard)
+	write(0, 5, new(VerificationGuard), ErrInvalidTxnState)
+
 	g = guard(1, 0, true)
 	mark(1, 2, nil) // ends the previous transaction
 	mark(1, 2, nil) // sent again
