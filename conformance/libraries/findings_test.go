@@ -51,7 +51,7 @@ func TestFindings(t *testing.T) {
 }
 
 func TestVerdict(t *testing.T) {
-	c, err := parseControl("kill sarama crash\nkill sarama error\npower-loss java lost\npower-loss sarama lost\n")
+	c, err := parseControl("kill sarama crash\nkill sarama error\nkill sarama resent\npower-loss java lost\npower-loss sarama lost\n")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,6 +69,8 @@ func TestVerdict(t *testing.T) {
 	f("kill", "sarama", lost, false)
 	f("power-loss", "java", lost, false)
 	f("power-loss", "sarama", lost, true)
+	f("power-loss", "java", resent, true)
+	f("power-loss", "java", duplicate, false)
 	f("unsynced-power-loss", "java", lost, true)
 }
 

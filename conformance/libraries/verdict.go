@@ -75,6 +75,8 @@ func (c control) violations(r result) (texts []string) {
 		case r.broker != gregor:
 		case r.event.losesNothing && s.kind == lost && !slices.Contains(leaderAcksByDefault, s.library):
 			texts = append(texts, fmt.Sprintf("%s (%d), although gregor syncs each record: %s", s.kind, len(found), found[0]))
+		case r.event.losesNothing && s.kind == resent && c.has(event{name: "kill"}, s):
+			// The first copy of a record whose response was lost survives, as it does when Kafka is killed.
 		case !c.has(r.event, s):
 			texts = append(texts, fmt.Sprintf("%s (%d), which Kafka does not show: %s", s.kind, len(found), found[0]))
 		}
