@@ -50,7 +50,7 @@ func TestGrowOneNodeIntoThree(t *testing.T) {
 	}
 	t.Setenv("GREGOR_BROKER", address(1))
 	first := startNode(t, gregor.Options{DataDir: filepath.Join(dir, "1"), Listen: address(1), Set: common})
-	mustRun(t, "", "topics create orders -p 3")
+	mustRun(t, "", "topics create orders -p 3 -r 1")
 	mustRun(t, "first order\n", "produce orders -p 0")
 	mustRun(t, "", "groups reset billing orders:0 --to end --execute")
 	expect(t, "topics alter orders --replicas 3", 1, "add a broker first")
@@ -68,11 +68,10 @@ func TestGrowOneNodeIntoThree(t *testing.T) {
 	expect(t, "topics alter --all --internal --replicas 3 --throttle 50MB", 0, `^__consumer_offsets .* replication factor 3.*\norders now has replication factor 3 \(was 1\)\n$`)
 	expect(t, "cluster rebalance --execute", 0, "0 replicas are copied\nall reassignments are complete")
 	expect(t, "cluster elect-leaders", 0, "^no leader changes\n$")
-	expect(t, "configs set cluster min.insync.replicas=2", 0, `min.insync.replicas: 1.* -> 2\n`)
-	expect(t, "features list", 0, `eligible.leader.replicas.version +0 +0 +1\n`)
-	expect(t, "features upgrade eligible.leader.replicas.version", 0, `eligible.leader.replicas.version +0 +1\nchanged 1 feature\n`)
+	awaitOutput(t, "configs get topic:orders min.insync.replicas", `min.insync.replicas +2 +default`)
+	awaitOutput(t, "configs get topic:__consumer_offsets min.insync.replicas", `min.insync.replicas +2 +default`)
 	expect(t, "cluster health", 0, "^healthy: 3 brokers, 3 voters, 5 partitions with all replicas in sync\n$")
-	expect(t, "configs list cluster broker", 0, `^RESOURCE.*\ncluster +min.insync.replicas +2 +1\n$`) // and no throttle
+	expect(t, "configs list cluster broker", 0, `^RESOURCE.*\ncluster +min.insync.replicas +1 +1\n$`) // and no throttle
 
 	first.Close(t.Context())
 	t.Setenv("GREGOR_BROKER", address(2))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -136,6 +137,7 @@ func TestPlanComparesSizesWithFreeSpace(t *testing.T) {
 	f := func(free int64, want string, topics ...mirroring.PlannedTopic) {
 		t.Helper()
 		p := planner{m: &Manager{o: Options{Config: config.Default}}, c: command{Request: mirroring.Request{Definition: &mirroring.Definition{ReplicationFactor: 3}}}}
+		p.img = metadata.NewImage("c")
 		p.plan = mirroring.Plan{Topics: topics, FreeBytes: &free}
 		p.checkSpace()
 		if got := strings.Join(p.plan.Warnings, ""); (got == "") != (want == "") || !strings.Contains(got, want) {

@@ -172,7 +172,7 @@ quotas:
 
 const created = `
 + topic orders: 2 partitions, 2 replicas, cleanup.policy=compact,delete, min.cleanable.dirty.ratio=0.50, preallocate=False, retention.ms=9223372036854775807
-+ topic 007: 1 partition, 1 replica
++ topic 007: 1 partition, 3 replicas
 + credential alice: SCRAM-SHA-512
 + credential bob: SCRAM-SHA-256
 + credential bob: SCRAM-SHA-512

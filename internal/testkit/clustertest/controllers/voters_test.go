@@ -100,7 +100,11 @@ func TestOneNodeWithTrimmedMetadataGrows(t *testing.T) {
 		c.StartWith(file+" controller.quorum.auto.join.enable=true", 2, 3)
 		c.Want("voters", c.Voters(3), "[1 2 3]")
 		c.WantCode("a replicated topic", c.CreateSpread("u", 1, 3), nil)
-		time.Sleep(time.Second)
+		health, err := c.Operator(1).Health(c.Context())
+		c.Must(err)
+		c.Want("warnings", health.Warnings, "[]")
+		c.DisableELR() // which the controller must not undo
+		time.Sleep(time.Minute)
 		c.WantHealth(1, true, "warning: eligible leader replicas are disabled")
 	})
 }

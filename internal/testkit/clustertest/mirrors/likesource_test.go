@@ -240,9 +240,21 @@ func TestStandbyIsReadyOnlyIfApplicationsWork(t *testing.T) {
 	})
 }
 
+func TestPromotionKeepsTheDefaultMinISR(t *testing.T) {
+	harness.WithSites(t, 3, 3, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		target.MirrorFrom(source, nil)
+		awaitReady(target)
+		target.Mirror(mirroring.Failover)
+		target.Want("configs of the topic", ownConfigs(target, "t"), "")
+		target.Want("its minimum", target.DescribeConfig(1, 9092, kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas"), 2)
+	})
+}
+
 func TestPromotionKeepsProtection(t *testing.T) {
 	harness.WithSites(t, 3, 3, func(source, target *harness.Site) {
 		setDefault(source, "min.insync.replicas", new("2"))
+		setDefault(target, "min.insync.replicas", new("1"))
 		source.Create("t", 1)
 		target.MirrorFrom(source, nil)
 		awaitReady(target)
