@@ -45,6 +45,8 @@ func TestRemoteLogMetadataFollowsTheCluster(t *testing.T) {
 
 		c.AddBroker()
 		c.AwaitISR(1, name, 3, 10*time.Second)
+		time.Sleep(2 * time.Second) // until the controller's next check
+		c.Want("the minimum", c.DescribeConfig(1, 9092, kmsg.ConfigResourceTypeTopic, name, "min.insync.replicas"), 2)
 		if h, err := c.Operator(1).Health(t.Context()); err != nil || slices.ContainsFunc(h.Warnings, func(w string) bool { return strings.Contains(w, name) }) {
 			t.Errorf("health: %+v and %v", h, err)
 		}
