@@ -107,7 +107,7 @@ func (c *check) partition(p partitionView, s *mirroring.Partition, now time.Time
 		found.behind.add(id, fmt.Sprintf("a failover would lose %d records", *s.Lag.Records), lasts(trend.began))
 	case s.State == mirroring.Promoting && s.Reason != "":
 		found.promoting.add(id, s.Reason, true)
-	case p.state.Planned && s.PromotedAt != nil && s.SourceEnd > *s.PromotedAt:
+	case p.state.Planned && s.PromotedAt != nil && hasRecords(s.SourceEnd-*s.PromotedAt):
 		found.written.add(id, fmt.Sprintf("it ends at offset %d there, and was promoted at %d", s.SourceEnd, *s.PromotedAt), true)
 	}
 	switch doubt := c.l.tombstoneDoubt(p); {
@@ -140,3 +140,6 @@ func (l *link) addedAfterPromotion(v *mirrorView, status mirroring.Topic) (_ top
 	_, err := r.locate(v, next)
 	return next.id(), err == nil
 }
+
+// hasRecords reports whether a number of offsets is more than the margins that a log skips after a crash.
+func hasRecords(offsets int64) bool { return offsets > 0 && offsets%topic.OffsetMargin != 0 }

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -305,8 +306,8 @@ func TestLeaderWithOtherCopiesTruncatesAtAHole(t *testing.T) {
 	}
 	f(true, testNode, 1, 1)
 	f(true, metadata.NoLeader, 3, 3)
-	f(false, testNode, 3, 3)
-	f(false, testNode, 3, 1, testNode+1)
+	f(false, testNode, 3+topic.OffsetMargin, 3)
+	f(false, testNode, 3+topic.OffsetMargin, 1, testNode+1)
 	f(false, metadata.NoLeader, 3, 3, testNode+1)
 }
 

@@ -36,6 +36,7 @@ func readDuringScan(t *testing.T, mem *vfs.Mem, l *Log, base int64, skip int, du
 	select {
 	case <-waiting:
 		blocked = true
+		l.background.Wait() // the task that lists the sealed segments takes the lock too
 		if !l.mu.TryLock() {
 			t.Errorf("read %d of segment %d holds the append lock", skip, base)
 		} else {

@@ -152,6 +152,9 @@ func (m *Manager) replaceMissing(l *commitlog.Log, was, now *dir) error {
 		was.markGone(l.Partition())
 	}
 	err := m.lowerCheckpoints(newEntry(l, now))
+	if err == nil && len(was.unopened()) == 0 {
+		err = m.refreshMarker(was) // it has listed the missing partitions
+	}
 	if err != nil {
 		m.failSoon(now, err)
 	}

@@ -43,7 +43,9 @@ func TestReleasedBackupsContinue(t *testing.T) {
 			defer cluster.Close()
 			result, err := create.Run(f.Context(), create.Options{Cluster: cluster, Repository: r})
 			f.Must(err)
-			if result.AddedBytes == 0 || result.AddedBytes > result.Bytes/2 || slices.ContainsFunc(result.Unread, func(g archive.Gap) bool { return g.Topic != CorruptTopic }) {
+			// After a crash every partition gets a placeholder, with which its small last object is written again.
+			shares := result.AddedBytes <= result.Bytes/2 || set.Killed && result.AddedBytes < result.Bytes
+			if result.AddedBytes == 0 || !shares || slices.ContainsFunc(result.Unread, func(g archive.Gap) bool { return g.Topic != CorruptTopic }) {
 				f.Errorf("got %+v, want an incremental backup that lacks only corrupt records", result)
 			}
 			f.stop(c)

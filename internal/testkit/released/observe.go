@@ -190,7 +190,7 @@ func (c *Client) observeShareGroup(f *facts, group string) {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
 	for _, t := range callCoordinator[*kmsg.DescribeShareGroupOffsetsResponse](c, group, req).Groups[0].Topics {
 		for _, p := range t.Partitions {
-			f.add("share %s %s-%d start=%d lag=%d", group, t.Topic, p.Partition, p.StartOffset, p.Lag)
+			f.add("share %s %s-%d start=%d lag=%d", group, t.Topic, p.Partition, p.StartOffset, c.withoutMargins(p.Lag))
 		}
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
-	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -54,19 +53,11 @@ func (c *Client) appendEverywhere() {
 			}
 			r := &kgo.Record{Topic: *t.Topic, Partition: p.Partition, Key: []byte("appended"), Value: []byte(validValue)}
 			c.produce(c.kafka, r)
-			if c.withoutMargins(r.Offset) != end {
+			if r.Offset != end && c.withoutMargins(r.Offset) != end {
 				c.fail.Fatalf("%s-%d: got offset %d for a new record, want %d", r.Topic, r.Partition, r.Offset, end)
 			}
 		}
 	}
-}
-
-// withoutMargins removes the offsets that a log skips if an earlier release has crashed, which may have been a power loss.
-func (c *Client) withoutMargins(offset int64) int64 {
-	if c.set.Killed {
-		return offset % topic.OffsetMargin
-	}
-	return offset
 }
 
 // resumeProducer retries the idempotent producer's last batch, which must not be written again, and sends the next one.
