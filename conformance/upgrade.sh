@@ -10,7 +10,7 @@
 # shellcheck source=/dev/null
 . ./ledger/mirrors.sh
 
-choose_parts 0.3 0.4 0.5 losses mirrors || return
+choose_parts 0.3 0.4 0.5 0.6 losses mirrors || return
 
 previous_begins() { trio_start "$PREVIOUS" 1 2 3 && trio_healthy && trio_topics && trio_begin_load && trio_verify; }
 
@@ -55,7 +55,7 @@ upgrade_with() { # static|dynamic
   trio_end >>"$LOG" 2>&1
 }
 
-for release in 0.3 0.4 0.5; do
+for release in 0.3 0.4 0.5 0.6; do
   has_part "$release" || continue
   for quorum_kind in ${QUORUMS:-static dynamic}; do from_release "$release" upgrade_with "$quorum_kind"; done
 done

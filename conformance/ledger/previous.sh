@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # build_previous sets PREVIOUS to the binary of the previous release, which it builds from git unless PREVIOUS is set.
 
-PREVIOUS_RELEASE=${PREVIOUS_RELEASE:-0.5}
+PREVIOUS_RELEASE=${PREVIOUS_RELEASE:-0.6}
 
 # previous_commit prints the commit of PREVIOUS_RELEASE, which is a release without a tag or any revision of git.
 previous_commit() {
@@ -9,6 +9,7 @@ previous_commit() {
     0.3) echo 0bcc617a ;;
     0.4) echo 2044bd9f ;;
     0.5) echo fae5f485 ;;
+    0.6) echo e630c084 ;;
     *) echo "$PREVIOUS_RELEASE" ;;
   esac
 }
