@@ -69,7 +69,7 @@ func TestHealthAsNodesFail(t *testing.T) {
 		f.createTopic("single", 3, 1)
 		h, err := f.admin.Health(f.Context())
 		f.must(err)
-		f.equal(len(h.Advice), 2) // one topic has a single replica, and the other has min.insync.replicas=1
+		f.equal(len(h.Advice), 1) // one topic has a single replica; the defaults of the other are safe
 		f.equal(h, &admin.Health{Brokers: 3, Voters: 3, Partitions: 4, Advice: h.Advice})
 
 		f.cluster.Node(3).Kill()
