@@ -66,5 +66,8 @@ func ReleasedSets() []ReleasedSet {
 		{Commit: "fae5f485", Format: 5, Nodes: 3, Encrypted: true},
 		{Commit: "fae5f485", Format: 5, Nodes: 3, Killed: true, DynamicVoters: true},
 		{Commit: "fae5f485", Format: 5, Nodes: 1, RolledBack: true},
+		{Commit: "e630c084", Format: 5, Nodes: 1, Encrypted: true},
+		{Commit: "e630c084", Format: 5, Nodes: 1, Killed: true},
+		{Commit: "e630c084", Format: 5, Nodes: 3, Killed: true, DynamicVoters: true},
 	}
 }
