@@ -41,6 +41,7 @@ func extensionRows() []extensionRow {
 		{kmsg.DescribeCluster, extension.RegistryTag, `{"method":"GET","target":"/subjects/orders-value/versions"}`, topicViewers},
 		{kmsg.DescribeCluster, extension.RegistryTag, `{"method":"GET","target":"/subjects","principal":"User:root"}`, onlyRoot},
 		{kmsg.DescribeCluster, extension.ReadableSubjectsTag, `["` + hidden + `-a.Event","` + hidden + `-a-b"]`, everyone},
+		{kmsg.DescribeCluster, extension.SyncTimesTag, "", onlyRoot},
 		{kmsg.DescribeCluster, extension.ShareRepairsTag, "", everyone},
 		{kmsg.DescribeCluster, extension.TierRebuildTag, `{"dryRun":true}`, operators},
 		{kmsg.DescribeCluster, extension.DiagnosticsTag, `{"item":"health"}`, operators},

@@ -67,10 +67,10 @@ type Process struct {
 
 // A ClusterFile stores, outside the log directories, that a service has run.
 type ClusterFile interface {
-	// Check returns what the previous startup has stored, or nil. It fails if the directory's disk is not mounted.
-	Check(metadataDir string) (*ownership.Former, error)
-	// Store is called when the directory has its meta.properties, and before the node serves.
-	Store(metadataDir, clusterID string) error
+	// Check returns what the previous startup has stored, or nil. It fails if the disk of a directory is not mounted.
+	Check(dirs ...string) (*ownership.Former, error)
+	// Store is called when the directories have their meta.properties, and before the node serves.
+	Store(clusterID string, dirs ...string) error
 }
 
 // A Contact says how a client in a broker's process reaches the cluster.

@@ -51,7 +51,7 @@ func (b *Broker) divideResources(_ context.Context, c *config.Broker) (err error
 func (b *Broker) checkDirs(_ context.Context, c *config.Broker) (err error) {
 	b.dirs = &dircheck.Checker{FS: b.fs, Logger: b.logger}
 	if file := b.process.ClusterFile; file != nil {
-		if b.dirs.Former, err = file.Check(c.MetadataLogDir()); err != nil {
+		if b.dirs.Former, err = file.Check(allDirs(c)...); err != nil {
 			return err
 		}
 	}
@@ -137,12 +137,14 @@ func (b *Broker) storeCluster(_ context.Context, c *config.Broker) error {
 	if b.process.ClusterFile == nil {
 		return nil
 	}
-	if err := b.process.ClusterFile.Store(c.MetadataLogDir(), b.logs.ClusterID()); err != nil {
+	if err := b.process.ClusterFile.Store(b.logs.ClusterID(), allDirs(c)...); err != nil {
 		b.logger.Error("cannot write the cluster file, so a later startup may not notice a disk that is not mounted; "+
 			"let this user write to the file's directory, and restart the node", "err", err)
 	}
 	return nil
 }
+
+func allDirs(c *config.Broker) []string { return append([]string{c.MetadataLogDir()}, c.LogDirs()...) }
 
 // makeTier creates the components of tiered storage, if it is configured.
 func (b *Broker) makeTier(_ context.Context, c *config.Broker) error {

@@ -23,7 +23,8 @@ func (c *partitionChange) usedOffsets(after *metadata.Partition) (used int64) {
 	if !endUnknown || mirrorstate.TopicOf(c.set.img, c.topic).ReadOnly() {
 		return used
 	}
-	return max(used, c.before.UsedOffsets) + topic.OffsetMargin
+	// The lost leader may have skipped one margin itself, just before it could report that.
+	return max(used, c.before.UsedOffsets) + 2*topic.OffsetMargin
 }
 
 // mayLackLogEnd reports whether a new leader may lack committed records of which no available log has a trace.

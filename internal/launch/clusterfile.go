@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/ownership"
@@ -18,13 +19,13 @@ import (
 // after an operator has replaced the unit's command.
 const ClusterFileVariable = "GREGOR_CLUSTER_FILE"
 
-// The keys of a cluster file. deploy/systemd/scripts/postinstall.sh writes them too.
+// The keys of a cluster file. deploy/systemd/scripts/postinstall.sh writes them too. The second one repeats.
 const (
 	clusterIDKey  = "cluster.id"
 	mountPointKey = "mount.point"
 )
 
-// A ClusterFile stores which cluster a service belongs to, and where its disk is mounted. It implements broker.ClusterFile.
+// A ClusterFile stores which cluster a service belongs to, and where its disks are mounted. It implements broker.ClusterFile.
 type ClusterFile struct {
 	path   string
 	mounts mounts
@@ -33,24 +34,36 @@ type ClusterFile struct {
 // NewClusterFile returns the file at path, which need not exist.
 func NewClusterFile(path string) *ClusterFile { return &ClusterFile{path, hostMounts()} }
 
-// Check returns what the previous startup has stored, or nil if there was none. It fails if the disk of the metadata
-// directory is not mounted. The node could otherwise take the mount point for a replaced disk, and fill the root file system.
-func (c *ClusterFile) Check(metadataDir string) (*ownership.Former, error) {
+// Check returns what the previous startup has stored, or nil if there was none. It fails if the disk of one of
+// the directories is not mounted. The node could otherwise take the mount point for a new disk, and store records there
+// that the real disk hides later.
+func (c *ClusterFile) Check(dirs ...string) (*ownership.Former, error) {
 	former := c.read()
-	if former != nil && c.mounts.lacks(former.MountPoint, metadataDir) {
-		return nil, former.NotMounted(metadataDir)
-	}
-	_, err := os.Stat(filepath.Join(metadataDir, checkpoint.MetaPropertyFile))
-	if isNew := errors.Is(err, fs.ErrNotExist); !isNew {
-		return former, nil
-	}
-	for _, point := range c.mounts.configured() {
-		if c.mounts.lacks(point, metadataDir) {
-			return nil, fmt.Errorf("%w: the disk of %s is not mounted at %s. Mount it, or remove it from %s",
-				ownership.ErrRejected, metadataDir, point, c.mounts.fstab)
+	for _, dir := range dirs {
+		if err := c.checkMounted(former, dir); err != nil {
+			return nil, err
 		}
 	}
 	return former, nil
+}
+
+func (c *ClusterFile) checkMounted(former *ownership.Former, dir string) error {
+	isMissing := func(point string) bool { return c.mounts.lacks(point, dir) }
+	if former != nil {
+		if i := slices.IndexFunc(former.MountPoints, isMissing); i >= 0 {
+			return former.NotMounted(dir, former.MountPoints[i])
+		}
+	}
+	_, err := os.Stat(filepath.Join(dir, checkpoint.MetaPropertyFile))
+	if isNew := errors.Is(err, fs.ErrNotExist); !isNew {
+		return nil
+	}
+	configured := c.mounts.configured()
+	if i := slices.IndexFunc(configured, isMissing); i >= 0 {
+		return fmt.Errorf("%w: the disk of %s is not mounted at %s. Mount it, or remove it from %s",
+			ownership.ErrRejected, dir, configured[i], c.mounts.fstab)
+	}
+	return nil
 }
 
 // read returns nil if the file does not exist. A file that cannot be read still shows that the service has run.
@@ -67,21 +80,28 @@ func (c *ClusterFile) read() *ownership.Former {
 		case entry.Key == clusterIDKey:
 			former.ClusterID = entry.Value
 		case entry.Key == mountPointKey:
-			former.MountPoint = entry.Value
+			former.MountPoints = append(former.MountPoints, entry.Value)
 		}
 	}
 	return former
 }
 
 // Store makes the file describe this startup, and syncs it. It writes nothing if the file is up to date.
-func (c *ClusterFile) Store(metadataDir, clusterID string) error {
-	now := ownership.Former{Path: c.path, ClusterID: clusterID, MountPoint: c.mounts.pointOf(metadataDir)}
-	if former := c.read(); former != nil && *former == now {
+func (c *ClusterFile) Store(clusterID string, dirs ...string) error {
+	var points []string
+	for _, dir := range dirs {
+		points = append(points, c.mounts.pointOf(dir))
+	}
+	points = slices.Compact(slices.Sorted(slices.Values(points)))
+	if former := c.read(); former != nil && former.ClusterID == clusterID && slices.Equal(former.MountPoints, points) {
 		return nil
 	}
-	text := fmt.Sprintf("# Written by gregor. Delete this file only to let the service form or join another cluster.\n%s=%s\n%s=%s\n",
-		clusterIDKey, escape(now.ClusterID), mountPointKey, escape(now.MountPoint))
-	return vfs.WriteFileAtomic(vfs.OS, c.path, []byte(text))
+	text := []byte("# Written by gregor. Delete this file only to let the service form or join another cluster.\n")
+	text = fmt.Appendf(text, "%s=%s\n", clusterIDKey, escape(clusterID))
+	for _, point := range points {
+		text = fmt.Appendf(text, "%s=%s\n", mountPointKey, escape(point))
+	}
+	return vfs.WriteFileAtomic(vfs.OS, c.path, text)
 }
 
 // escape also protects spaces, because a parser drops those at the beginning of a value.

@@ -55,12 +55,21 @@ func (m *machine) wantMissing(point, dir string, mounted ...string) {
 	}
 }
 
+func TestClusterFileMissesAnyDisk(t *testing.T) {
+	m := newMachine(t)
+	m.mounted = []string{"first", "second"}
+	m.must(m.file.Store("id", m.path("first/data"), m.path("second/data")))
+	m.wantMissing("", "first/data", "first")
+	m.wantMissing("second", "second/data", "first")
+	m.wantMissing("", "second/data", "first", "second")
+}
+
 func TestClusterFileMissesTheFormerMount(t *testing.T) {
 	for _, point := range []string{"my disk", "my disk/data"} {
 		m := newMachine(t)
 		m.wantMissing("", "my disk/data")
 		m.mounted = []string{point}
-		m.must(m.file.Store(m.path("my disk/data"), "id"))
+		m.must(m.file.Store("id", m.path("my disk/data")))
 		m.wantMissing("", "my disk/data", point)
 		m.wantMissing("", "my disk/data", "my disk/data")
 		m.wantMissing(point, "my disk/data")
@@ -104,6 +113,6 @@ func TestClusterFileShowsAFormerRun(t *testing.T) {
 		m.must(os.WriteFile(m.path("cluster"), []byte(text), 0o644))
 		want(true, "")
 	}
-	m.must(m.file.Store(m.path("data"), " a=é"))
+	m.must(m.file.Store(" a=é", m.path("data")))
 	want(true, " a=é")
 }

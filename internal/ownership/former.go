@@ -8,9 +8,9 @@ import (
 // A Former is what a service has stored about its previous startup. The file lies outside the log directories, because
 // the mount point of a missing disk looks exactly like the directory of a new node. A nil Former permits everything.
 type Former struct {
-	Path       string // of the file
-	ClusterID  string // "" if the file shows only that the service has run
-	MountPoint string // of the file system that had the metadata log, or "" if that is unknown
+	Path        string   // of the file
+	ClusterID   string   // "" if the file shows only that the service has run
+	MountPoints []string // of the file systems that had its directories, as far as they are known
 }
 
 // NoData returns the error for a node that would form a new cluster in dir, or nil if it may do that.
@@ -23,10 +23,10 @@ func (f *Former) NoData(dir string) error {
 		"To give up the old data and form a new cluster, delete %s", ErrRejected, dir, f.Path)
 }
 
-// NotMounted returns the error for a metadata directory that is no longer on the file system at MountPoint.
-func (f *Former) NotMounted(dir string) error {
+// NotMounted returns the error for a directory that is no longer on the file system at one of MountPoints.
+func (f *Former) NotMounted(dir, point string) error {
 	return fmt.Errorf("%w: the disk of %s is not mounted at %s. Mount it, or an empty disk that replaces it. "+
-		"To use the directory without that disk, delete %s", ErrRejected, dir, f.MountPoint, f.Path)
+		"To use the directory without that disk, delete %s", ErrRejected, dir, point, f.Path)
 }
 
 // formerErrors rejects the directories or the controllers of another cluster than the former one. A mount point has such

@@ -27,10 +27,10 @@ func (m *Manager) Holds() (list []hold.Hold) {
 			h := hold.New(problem.DiskLost, "the disk with the only replica is missing or has failed",
 				p.PartitionID(), mp.Directories)
 			h.Blocks = "all requests for the partition"
-			h.Cost = "the partition continues without the records on that disk, and assigns their offsets again"
+			h.Cost = "the partition continues without the records on that disk, at higher offsets"
 			if p.Withheld() {
 				h.Cause = supersededCause
-				h.Cost = "the partition continues with this copy, without the records on the missing disk, and assigns their offsets again"
+				h.Cost = "the partition continues with this copy, without the records on the missing disk, at higher offsets"
 			}
 			h.Accept = func(context.Context) error { return nil } // the command then requests an unclean election
 			add(p.ID(), h)

@@ -25,7 +25,8 @@ func (g *Group) PastEndWarning() string {
 	if i < 0 {
 		return ""
 	}
-	p, advice := g.Partitions[i], "its consumers may skip new records; stop them and run gregor groups reset"
+	p, advice := g.Partitions[i], "nothing is needed if health has the notice unsynced-lost for the partition; "+
+		"otherwise its consumers may skip new records; stop them and run gregor groups reset"
 	if g.Type == ShareGroup {
 		advice = "a gregor leader moves the start offset back when a member fetches; with Apache Kafka, run gregor groups reset"
 	}

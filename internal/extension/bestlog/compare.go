@@ -172,5 +172,9 @@ func (c *comparison) knowsEnd(best Replica) bool {
 	if c.allReported && !c.logs.has(mayHaveLost) {
 		return byRecency(c.newest, best.Log) == 0
 	}
-	return c.logs.has(func(r Replica) bool { return hadAll(r) && r.Log.Durable && byRecency(r.Log, best.Log) <= 0 })
+	// A winner that is not durable has reserved more offsets than any log can have lost beyond its end.
+	return c.logs.has(func(r Replica) bool {
+		lossIsCovered := r.Log.Durable || !best.Log.Durable && !r.Log.Damaged
+		return hadAll(r) && lossIsCovered && byRecency(r.Log, best.Log) <= 0
+	})
 }

@@ -106,7 +106,8 @@ func TestEndIsUnknownWithoutCompleteLog(t *testing.T) {
 	}
 	f("0@9 last; down", false)
 	f("0@9; 0@9 durable was", false)
-	f("0@9; 0@5 was", true) // a power loss may have taken more from the second than the first ever had
+	f("0@9; 0@5 was", false)
+	f("0@9 durable; 0@5 was", true) // a power loss may have taken more from the second than the first ever had
 	f("0@5; 0@9 durable was fenced", true)
 	f("0@9 durable; down complete", true)
 	f("-1@0; -1@0", true)

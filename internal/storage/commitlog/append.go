@@ -66,6 +66,7 @@ type AppendInfo struct {
 // A stampedSet is a set of batches that have their offsets and are ready to be written.
 type stampedSet struct {
 	bytes          []byte
+	rest           []byte // the batches after bytes, if their offsets need another segment
 	first, last    int64
 	maxTimestamp   int64
 	count          int
@@ -297,18 +298,37 @@ func (l *Log) AppendMirrored(set []byte, maxEpoch int32) (AppendInfo, error) {
 	return l.appendUnchanged(set, maxEpoch, use, true)
 }
 
+// appendUnchanged appends a set in parts that each fit a segment. Only one with placeholders can need more than one.
 func (l *Log) appendUnchanged(set []byte, maxEpoch int32, use diskspace.Use, mirrored bool) (AppendInfo, error) {
+	info, rest, err := l.appendPart(set, maxEpoch, use, mirrored)
+	for err == nil && len(rest) > 0 {
+		before := info
+		info, rest, err = l.appendPart(rest, maxEpoch, use, mirrored)
+		info.FirstOffset = before.FirstOffset
+		info.MaxTimestamp = max(info.MaxTimestamp, before.MaxTimestamp)
+		info.Count += before.Count
+	}
+	return info, err
+}
+
+// appendPart appends the first batches of a set, and returns those whose offsets do not fit the same segment.
+func (l *Log) appendPart(
+	set []byte,
+	maxEpoch int32,
+	use diskspace.Use,
+	mirrored bool,
+) (_ AppendInfo, rest []byte, _ error) {
 	if err := l.prepareAppend(); err != nil {
-		return AppendInfo{}, err
+		return AppendInfo{}, nil, err
 	}
 	taken, err := l.takeSpace(use, len(set))
 	if err != nil {
-		return AppendInfo{}, err
+		return AppendInfo{}, nil, err
 	}
 	defer l.spaceDone(taken)
 	s, err := verifyBatches(set, maxEpoch)
 	if err != nil {
-		return AppendInfo{}, fmt.Errorf("%v: %w", l.partition, err)
+		return AppendInfo{}, nil, fmt.Errorf("%v: %w", l.partition, err)
 	}
 	if len(s.bytes) == 0 {
 		o := l.offsets.Load()
@@ -318,7 +338,7 @@ func (l *Log) appendUnchanged(set []byte, maxEpoch int32, use diskspace.Use, mir
 			MaxTimestamp:   -1,
 			LogAppendTime:  -1,
 			LogStartOffset: o.LogStart,
-		}, nil
+		}, nil, nil
 	}
 	s.mirrored = mirrored
 	l.mu.Lock()
@@ -326,15 +346,15 @@ func (l *Log) appendUnchanged(set []byte, maxEpoch int32, use diskspace.Use, mir
 	info, err := l.appendFetchedLocked(&s)
 	l.unlockRolled()
 	if err != nil {
-		return info, err
+		return info, nil, err
 	}
 	// After a failover, thousands of partitions start an epoch at once, and would all wait for leader-epoch-checkpoint.
 	// Only the first epochs of a log are written here. Recovery finds later ones in the batches.
 	epochCanWait := hadEpochs && len(l.epochs.Entries()) > 1
 	if epochCanWait {
-		return info, nil
+		return info, s.rest, nil
 	}
-	return info, l.syncEpochsSoon()
+	return info, s.rest, l.syncEpochsSoon()
 }
 
 // verifyBatches checks the checksums and the offset order of the batches in a fetch response.
@@ -368,6 +388,9 @@ func verifyBatches(set []byte, maxEpoch int32) (stampedSet, error) {
 		}
 		if size == 0 {
 			s.first = first
+		} else if b.LastOffset()-s.first > math.MaxInt32 { // the indexes store relative offsets in 32 bits
+			s.rest = set[size:]
+			break
 		}
 		// writeLocked finds a gap before the first batch itself, by the end of the log's data.
 		s.endsAfterGap = size > 0 && first > s.last+1

@@ -18,15 +18,12 @@ type VerificationGuard struct {
 	sinceMs  int64
 }
 
-// whileOpen is the guard for batches whose transaction is already open.
-var whileOpen = new(VerificationGuard)
-
 // Needed reports whether the coordinator must be asked, because the producer has no open transaction in the log.
-func (g *VerificationGuard) Needed() bool { return g != whileOpen }
+func (g *VerificationGuard) Needed() bool { return g == nil || g.issuer != nil }
 
 func (s *State) Guard(p record.Producer, ownEpoch bool, nowMs int64) *VerificationGuard {
 	if s.isOpenIn(p.ID, p.Epoch) {
-		return whileOpen
+		return &s.whileOpen
 	}
 	if s.guards == nil {
 		s.guards = map[int64][]*VerificationGuard{}

@@ -37,6 +37,8 @@ type State struct {
 
 	// guards are indexed by producer ID, with one for each epoch. Snapshots do not store them.
 	guards map[int64][]*VerificationGuard
+	// whileOpen is the guard for batches whose transaction is already open. It has no issuer.
+	whileOpen VerificationGuard
 
 	// snapshotEnd is the offset of the snapshot from which the state was loaded. It is 0 without one, and after loadRecent.
 	snapshotEnd int64

@@ -32,11 +32,15 @@ func TestReleasedSetsHaveLossesAndDelays(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			end := endBeforeGap
+			if set.Commit == "fae5f485" {
+				end = endAfterGap
+			}
 			for _, want := range []string{
 				"read_committed gaps-0 [0 1 2 6 7 8 9] corrupt=[]",
 				"read_committed gaps-1 [0 1 2 5 6] corrupt=[]",
 				"read_committed gaps-2 [0 1 2] corrupt=[]",
-				endAfterGap,
+				end,
 				"read_committed accepted-0 [0 2] corrupt=[]",
 				"hold corrupt-0 records-corrupt",
 				"hold copy.recovered-0 records-set-aside",

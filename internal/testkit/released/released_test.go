@@ -65,7 +65,9 @@ func (f *fixture) wantServed(got []string) {
 	if i := slices.Index(want, endAfterGap); i >= 0 {
 		want[i] = endBeforeGap
 	}
-	f.wantFacts("after the upgrade", got, want)
+	// A promotion clears a producer with a marker that has no timestamp, so any broker expires it at its next check.
+	isCleared := func(fact string) bool { return strings.HasSuffix(fact, " sequence=-1 time=-1 open=-1") }
+	f.wantFacts("after the upgrade", slices.DeleteFunc(got, isCleared), slices.DeleteFunc(want, isCleared))
 }
 
 // newlyCopied returns the configs that mirrors add to their topics after the upgrade, because 0.4 left out empty values.

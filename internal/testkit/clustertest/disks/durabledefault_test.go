@@ -208,12 +208,12 @@ func TestUncleanElectionReusesNoOffset(t *testing.T) {
 		c.Kill(4)
 		c.Start(1)
 		c.AwaitLeader(2, "t", 1, 2*harness.Period())
-		c.Want("offset after the election", produceKeys(c, "d"), 1+topic.OffsetMargin)
+		c.Want("offset after the election", produceKeys(c, "d"), 1+2*topic.OffsetMargin)
 		c.WantValues("t", "a", "d")
 	})
 }
 
-// The partition is more than a margin beyond its start when its only disk is lost.
+// The partition is several margins beyond its start when its only disk is lost.
 func TestLostOnlyReplicaReusesNoOffset(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -223,16 +223,18 @@ func TestLostOnlyReplicaReusesNoOffset(t *testing.T) {
 		var last int64
 		for range 3 {
 			produceKeys(c, "lost")
+			time.Sleep(3 * time.Second)
 			node.Crash(nil)
 			node.Start()
 			last = produceKeys(c, "old")
 		}
-		time.Sleep(15 * time.Second)
-		node.ReplaceDisk()
+		node.ReplaceDisk() // before it has reported its last margin
 		time.Sleep(time.Minute)
 		node.Start()
 		c.AwaitLeader(2, "t", 4, 2*harness.Period())
-		c.Want("offset after the loss of the disk", produceKeys(c, "new"), last+1+topic.OffsetMargin)
+		if offset := produceKeys(c, "new"); offset <= last || last < 3*topic.OffsetMargin {
+			t.Errorf("the offset %d follows %d after the loss of the disk", offset, last)
+		}
 		c.WantValues("t", "new")
 	})
 }

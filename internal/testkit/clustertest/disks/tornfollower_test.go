@@ -28,6 +28,6 @@ func TestCorruptFollowerKeepsItsLogUntilALeaderResponds(t *testing.T) {
 		c.Start(1)
 		time.Sleep(time.Minute)
 		c.Want("leader", c.FirstPartition(2, "t").Leader, 2)
-		c.Want("log end offset", c.LogEnd("t", 2), end+topic.OffsetMargin) // the lost disk may have had more
+		c.Want("log end offset", c.LogEnd("t", 2), end+2*topic.OffsetMargin) // the lost disk may have had more
 	})
 }

@@ -27,7 +27,7 @@ func TestListGroupsDuringAReload(t *testing.T) {
 		c.AwaitISR(1, topic.ConsumerOffsets, 3, time.Minute)
 		leader := int(c.FirstPartition(1, topic.ConsumerOffsets).Leader)
 		c.CutFromNodes(leader)
-		go client.CommitAllOffsets(c.Context(), "g", offsets)
+		go client.CommitAllOffsets(c.Context(), "new", offsets) // the listing depends on it
 		time.Sleep(time.Second)
 		listing := harness.Request[*kmsg.ListGroupsResponse](c, leader, 9092, 4, kmsg.NewPtrListGroupsRequest())
 		c.WantCode("ListGroups", listing.ErrorCode, kerr.CoordinatorLoadInProgress)

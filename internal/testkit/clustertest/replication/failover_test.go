@@ -209,8 +209,8 @@ func TestUncleanElection(t *testing.T) {
 		c.AwaitISR(3, "t", 2, time.Minute)
 		c.WantValues("t", "a", "d")
 		for _, node := range []int32{1, 2} {
-			if got := c.LogEnd("t", node); got != 2+topic.OffsetMargin {
-				t.Errorf("the log on %d ends at %d, want 2 and a margin", node, got)
+			if got := c.LogEnd("t", node); got != 2+2*topic.OffsetMargin {
+				t.Errorf("the log on %d ends at %d, want 2 and two margins", node, got)
 			}
 		}
 	})
