@@ -27,7 +27,7 @@ func TestListGroupsDuringAReload(t *testing.T) {
 		c.AwaitISR(1, topic.ConsumerOffsets, 3, time.Minute)
 		leader := int(c.FirstPartition(1, topic.ConsumerOffsets).Leader)
 		c.CutFromNodes(leader)
-		go client.CommitAllOffsets(c.Context(), "new", offsets) // the listing depends on it
+		go client.DeleteGroups(c.Context(), "g") // unlike an offset, this changes the listing
 		time.Sleep(time.Second)
 		listing := harness.Request[*kmsg.ListGroupsResponse](c, leader, 9092, 4, kmsg.NewPtrListGroupsRequest())
 		c.WantCode("ListGroups", listing.ErrorCode, kerr.CoordinatorLoadInProgress)
