@@ -27,7 +27,10 @@ func TestListGroupsDuringAReload(t *testing.T) {
 		c.AwaitISR(1, topic.ConsumerOffsets, 3, time.Minute)
 		leader := int(c.FirstPartition(1, topic.ConsumerOffsets).Leader)
 		c.CutFromNodes(leader)
-		go client.DeleteGroups(c.Context(), "g") // unlike an offset, this changes the listing
+		join := kmsg.NewPtrConsumerGroupHeartbeatRequest() // unlike an offset, it changes the listing before its commit
+		join.Group, join.MemberID, join.RebalanceTimeoutMillis = "new", "member", 60_000
+		join.SubscribedTopicNames, join.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		go c.FastClient().Broker(leader).Request(c.Context(), join)
 		time.Sleep(time.Second)
 		listing := harness.Request[*kmsg.ListGroupsResponse](c, leader, 9092, 4, kmsg.NewPtrListGroupsRequest())
 		c.WantCode("ListGroups", listing.ErrorCode, kerr.CoordinatorLoadInProgress)
