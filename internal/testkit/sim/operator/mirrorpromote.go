@@ -229,6 +229,7 @@ func (m *mirrorRun) checkReport(p topic.Partition, s mirroring.Partition) error 
 	copied := slices.DeleteFunc(slices.Clone(v.entries), func(e entry) bool { return e.offset >= *s.PromotedAt })
 	if p != tablePartition && m.name == firstMirror && len(copied) > 0 {
 		gaps := *s.PromotedAt - copied[0].offset - int64(len(copied))
+		gaps %= topic.OffsetMargin // the source itself has skipped those
 		if gaps > 0 && (s.Missed == nil || s.Missed.Records < gaps) {
 			return fmt.Errorf("%v lacks %d offsets, but the report says %s", p, gaps, marshal(s.Missed))
 		}
