@@ -3,6 +3,7 @@ package logdir
 import (
 	"context"
 	"path"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,17 +15,18 @@ import (
 
 // opened loads the logs and counts how often loading opens a file or directory of a partition or checks for a
 // gregor-copy mark.
-func opened(t *testing.T, fsys *vfs.Mem, c Config) (m *Manager, count int) {
+func opened(t *testing.T, fsys *vfs.Mem, c Config) (*Manager, int) {
 	t.Helper()
+	var count atomic.Int64 // a log that was recovered lists its segments in the background
 	fsys.SetHook(func(op vfs.Op) error {
 		if _, err := topic.ParsePartition(partitionOf(op.Name)); err == nil && (op.Kind == vfs.OpOpen || op.Kind == vfs.OpReadDir || op.Kind == vfs.OpStat && path.Base(op.Name) == checkpoint.CopyMarker) {
-			count++
+			count.Add(1)
 		}
 		return nil
 	})
-	m = mustLoad(t, c)
+	m := mustLoad(t, c)
 	fsys.SetHook(nil)
-	return m, count
+	return m, int(count.Load())
 }
 
 // partitionOf returns the first path element below the log directory /a.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -485,11 +486,10 @@ func TestCrashBelowLogStart(t *testing.T) {
 		for seed := range uint64(4) {
 			fsys := first.CrashClone(nil)
 			seen = false
-			ops := 0
+			var ops atomic.Int64 // the log also works in the background
 			var second *vfs.Mem
 			fsys.SetHook(func(op vfs.Op) error {
-				ops++
-				if ops == point {
+				if ops.Add(1) == int64(point) {
 					second = fsys.CrashClone(rand.New(rand.NewPCG(seed, uint64(point))))
 				}
 				return nil
