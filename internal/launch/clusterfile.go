@@ -88,12 +88,16 @@ func (c *ClusterFile) read() *ownership.Former {
 
 // Store makes the file describe this startup, and syncs it. It writes nothing if the file is up to date.
 func (c *ClusterFile) Store(clusterID string, dirs ...string) error {
+	former := c.read()
 	var points []string
+	if former != nil { // a directory may return to log.dirs before its disk does
+		points = slices.Clone(former.MountPoints)
+	}
 	for _, dir := range dirs {
 		points = append(points, c.mounts.pointOf(dir))
 	}
 	points = slices.Compact(slices.Sorted(slices.Values(points)))
-	if former := c.read(); former != nil && former.ClusterID == clusterID && slices.Equal(former.MountPoints, points) {
+	if former != nil && former.ClusterID == clusterID && slices.Equal(former.MountPoints, points) {
 		return nil
 	}
 	text := []byte("# Written by gregor. Delete this file only to let the service form or join another cluster.\n")

@@ -62,6 +62,10 @@ func TestClusterFileMissesAnyDisk(t *testing.T) {
 	m.wantMissing("", "first/data", "first")
 	m.wantMissing("second", "second/data", "first")
 	m.wantMissing("", "second/data", "first", "second")
+
+	m.mounted = []string{"first"}
+	m.must(m.file.Store("id", m.path("first/data")))
+	m.wantMissing("second", "second/data", "first")
 }
 
 func TestClusterFileMissesTheFormerMount(t *testing.T) {

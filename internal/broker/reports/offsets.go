@@ -25,6 +25,8 @@ func StartOffsets(o Options, started *component.Stack) {
 		}
 	})
 	started.Background("offset reports", func(ctx context.Context) {
+		o.reportOffsets(ctx) // the metadata of a restored cluster knows no offsets yet
+
 		for periodic.Wait(ctx, time.Second) { // the leader commits its placeholder meanwhile
 			o.reportOffsets(ctx)
 			select {
