@@ -57,7 +57,18 @@ const confirmTimeout = 10 * time.Second
 // awaitTransactions waits until the broker has confirmed or aborted its open transactions, so that the logs stay as they are.
 func (s *server) awaitTransactions() {
 	replicas := s.broker.API().Replicas
-	for until := time.Now().Add(confirmTimeout); len(replicas.UnconfirmedTransactions()) > 0 && time.Now().Before(until); {
+	pending := func() bool {
+		if len(replicas.UnconfirmedTransactions()) > 0 {
+			return true
+		}
+		for _, log := range s.broker.API().Logs.Logs() { // consumers see an ABORT marker only after its sync
+			if _, due := log.FlushDue(log.Offsets().End); due || log.Offsets().HighWatermark < log.RecoveryPoint() {
+				return true
+			}
+		}
+		return false
+	}
+	for until := time.Now().Add(confirmTimeout); pending() && time.Now().Before(until); {
 		time.Sleep(time.Millisecond)
 	}
 }
