@@ -78,7 +78,7 @@ type produceWait struct {
 	mark   int // the position of the error code in the response
 	p      *replica.Partition
 	end    int64 // the offset after the records
-	syncs  bool  // with acks=1: flush.messages requires a sync
+	syncs  bool  // flush.messages requires a sync
 
 	promptable bool
 	producer   record.Producer // set if promptable
@@ -111,6 +111,7 @@ func (s *Server) produce(ctx context.Context, r *Request, w *wire.Response) erro
 	}
 	d := wire.NewDecoder(body)
 	p.run(&d, w)
+	p.startSyncs()
 	if p.version < 3 || p.conversions > 0 {
 		s.countOldClient(r, p.conversions)
 	}
@@ -327,6 +328,16 @@ func (p *produceWork) maybeWait(mark int, to appendedTo, info commitlog.AppendIn
 	}
 }
 
+// startSyncs starts the syncs that flush.messages requires. It follows all appends, so that these share one group of
+// the journal.
+func (p *produceWork) startSyncs() {
+	for i := range p.waits {
+		if wait := &p.waits[i]; wait.syncs {
+			wait.p.StartSync()
+		}
+	}
+}
+
 // appendOnce appends a record set, or returns the stored result if appendCold has already appended it.
 func (p *produceWork) appendOnce(i int32, field []byte) (commitlog.AppendInfo, appendedTo, error) {
 	if p.setIndex < len(p.cold) && p.cold[p.setIndex].done {
@@ -370,6 +381,7 @@ func (p *produceWork) append(t *produceTopic, i int32, field []byte, first bool)
 	}
 	to = appendedTo{partition, partition.Tenure(), partition.Replaceable()}
 	o := replica.AppendOptions{Origin: record.Client, AllInSync: p.acks == -1, LeaderEpoch: replica.NoEpoch, Guard: a.guard}
+	o.SyncLater = p.acks != 0
 	o.FirstBatchDue = p.isFirstBatchDue(t, partition, set)
 	info, err = AppendValidated(p.ctx, p.s.Registry, partition, set, o)
 	return info, to, err
@@ -611,7 +623,7 @@ func (p *produceWork) Finish(ctx context.Context, w *wire.Response) error {
 	return nil
 }
 
-// await waits for one partition. The appends have started the syncs, so the waits of a request overlap.
+// await waits for one partition. All syncs have been started, so the waits of a request overlap.
 func (p *produceWork) await(ctx context.Context, wait *produceWait, deadline time.Time) error {
 	if p.acks == -1 {
 		return wait.p.AwaitCommitted(ctx, wait.tenure, wait.end, deadline)

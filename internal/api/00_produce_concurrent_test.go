@@ -23,6 +23,8 @@ func manyPartitions(n *node, count int) *kmsg.ProduceRequest {
 		partitions = append(partitions, testPartition(testNode, testNode))
 	}
 	n.Commit(testTopic("many", 9, partitions...)...)
+	// The appends to a durable log do not wait for its leader epoch checkpoint.
+	n.Commit(testConfig(metadata.ResourceTopic, "many", "flush.messages", "1000"))
 	req := produceRequest(-1, 0, logtest.Values(n.t, record.BuilderOptions{}, "v"), logtest.Values(n.t, record.BuilderOptions{}, "v"))
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic = "many"
@@ -69,6 +71,11 @@ func TestFirstAppendsRunConcurrently(t *testing.T) {
 			}
 		}
 	}
+	mu.Lock()
+	if waiting < 10 {
+		t.Errorf("only %d appends have waited for a sync", waiting)
+	}
+	mu.Unlock()
 	// The partitions are no longer cold for the second request.
 	again := call[*kmsg.ProduceResponse](n.client(), 9, req)
 	for _, topic := range again.Topics {

@@ -149,7 +149,7 @@ func segmentProbes() map[string]*probe {
 		}
 	}
 	segments := func(l *probeRun) any { return l.tLog().NumSegments() }
-	synced := func(l *probeRun) any { return l.tLog().RecoveryPoint() }
+	synced := func(l *probeRun) any { return l.tLog().SyncedEnd() }
 	start := func(l *probeRun) any { return l.tLog().Offsets().LogStart }
 	rolled := func(suffix string) func(*probeRun) any {
 		return func(l *probeRun) any {

@@ -84,6 +84,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc.FS, lc.Caches, lc.Random, lc.Logger = b.fs, b.pools.Caches, b.env.Random("log directories"), b.logger
 	lc.Space, lc.OnSpace = b.space, b.sampler.ObserveSpace
 	lc.Now, lc.OnDirFailure = b.env.Now, b.dirFailed
+	lc.JournalMemory = b.pools.Journals()
 	lc.ReplaceLog = func(p topic.Partition, open func() (*commitlog.Log, error)) error {
 		return b.replicas.ReplaceLog(p, open)
 	}
@@ -95,6 +96,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	}
 	if b.isReadOnly() || b.process.SkipSyncs { // nothing that it writes is kept
 		lc.FlushInterval = 0
+		lc.JournalMemory = 0
 		lc.NoMargins = true
 	}
 	if order := b.recovery.Order(); order != nil {

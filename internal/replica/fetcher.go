@@ -116,6 +116,7 @@ type followedPartition struct {
 	otherStart bool
 
 	pace pace
+	sync followerSync
 }
 
 func newFetcher(m *Manager, key fetcherKey) *fetcher {
@@ -399,8 +400,6 @@ func (f *fetcher) do(s *step) {
 			w.mayJoinUntilMs = f.m.nowMs() + f.m.o.LagTimeMaxMs
 		}
 		f.recordResult(w, err)
-	case stepSync:
-		f.recordFailure(w, w.sync())
 	case stepTruncate:
 		superseded, err := f.wasSuperseded(w)
 		if err == nil {

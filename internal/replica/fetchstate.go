@@ -82,9 +82,8 @@ const (
 	stepFail                          // wait for new metadata
 	stepStart                         // check the log, and find the first fetch offset
 
-	// These steps do not follow from a response.
+	// This step does not follow from a response.
 	stepTieredFinish // restart the log with the remote state that was loaded
-	stepSync         // sync the log, as flush.messages requires
 )
 
 // stepFor returns what to do with the response to a fetch of fetchOffset in fetchEpoch.

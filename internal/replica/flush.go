@@ -3,16 +3,14 @@ package replica
 import (
 	"context"
 	"math"
-	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/support/purgatory"
 )
 
-// This file applies flush.messages to a partition. A record that the setting requires on disk is committed only after
-// every in-sync replica has synced it. The leader keeps its high watermark below the record, and a follower syncs it
-// before its next fetch tells the leader that it has the record.
+// This file applies flush.messages to a leader. A record that the setting requires on disk is committed only after
+// every in-sync replica has synced it. The leader syncs it while the followers fetch it, and keeps its high watermark
+// below it until then. followersync.go has the part of the followers.
 
 // flushRetryDelay is the backoff after a sync could not start, for example for lack of descriptors. A sync that has
 // started and failed is never retried: it fails the log.
@@ -22,44 +20,35 @@ const flushRetryDelay = 100 * time.Millisecond
 // not apply, because Kafka applies it only to the wait for other replicas.
 const flushWaitMax = 10 * time.Minute
 
-// A leaderFlush is one sync of the leader's log. It has its own goroutine, so that requests can stop waiting for a disk
-// that hangs.
-type leaderFlush struct {
-	end     int64 // the records below it are synced; set before done
-	done    atomic.Bool
-	err     error          // set before done
-	waiters purgatory.List // woken after done is set
-}
-
 // AwaitFlushed waits until the leader's records below offset are on disk, and the high watermark has passed them as far
 // as the followers allow. It returns ErrNotLeaderOrFollower when the tenure ends first, and ErrTimedOut when ctx does.
 func (p *Partition) AwaitFlushed(ctx context.Context, in Tenure, offset int64) error {
-	for {
+	earlierFailure := p.syncFailure.Load()
+	// The offset math.MaxInt64 ignores moves of the high watermark, which cannot end this wait.
+	err := p.awaitFrom(ctx, time.Now().Add(flushWaitMax), math.MaxInt64, &p.syncs, func() (bool, error) {
 		log, err := p.Log()
 		if err != nil {
-			return err
+			return true, err
 		}
-		if log.RecoveryPoint() >= offset {
-			p.commitFlushed() // the sync may not have moved the high watermark yet
-			return nil
+		synced := log.IsSynced(offset)
+		// A sync can hang on a former leader, and a follower may have truncated the records. The client should retry
+		// with the new leader.
+		if p.Tenure() != in {
+			return true, ErrNotLeaderOrFollower
 		}
-		f := p.startFlush(log)
-		// The offset math.MaxInt64 ignores moves of the high watermark, which cannot end this wait.
-		err = p.awaitFrom(ctx, time.Now().Add(flushWaitMax), math.MaxInt64, &f.waiters, func() (bool, error) {
-			// A sync can hang on a former leader. The client should retry with the new one instead.
-			if p.Tenure() != in {
-				return true, ErrNotLeaderOrFollower
-			}
-			if f.done.Load() {
-				return true, f.err
-			}
-			return false, nil
-		})
-		// A sync that was already running may not cover the records. The next one does.
-		if err != nil || f.end >= offset {
-			return err
+		if synced {
+			return true, nil
 		}
+		if failure := p.syncFailure.Load(); failure != earlierFailure {
+			return true, *failure
+		}
+		p.startSync(log) // a sync that was already running may not have covered the records
+		return false, nil
+	})
+	if err == nil {
+		p.commitFlushed() // the sync may not have moved the high watermark yet
 	}
+	return err
 }
 
 // Sync is AwaitFlushed for all records that the leader has now, with a deadline.
@@ -74,35 +63,37 @@ func (p *Partition) Sync(ctx context.Context, deadline time.Time) error {
 	return p.AwaitFlushed(ctx, tenure, log.Offsets().End)
 }
 
-// startFlush returns the sync that is running, or starts one of the whole log.
-func (p *Partition) startFlush(log *commitlog.Log) *leaderFlush {
-	f := new(leaderFlush)
-	for !p.flushing.CompareAndSwap(nil, f) {
-		if running := p.flushing.Load(); running != nil {
-			return running
-		}
+// StartSync starts the sync of an append with AppendOptions.SyncLater. It does not block.
+func (p *Partition) StartSync() { p.startSync(p.log.Load()) }
+
+// startSync starts a sync of the whole log, unless one is running. The end of that one starts the next if it is due.
+func (p *Partition) startSync(log *commitlog.Log) {
+	if p.syncing.CompareAndSwap(false, true) {
+		log.AfterSync(log.Offsets().End, (*leaderSync)(p))
 	}
-	go p.runFlush(log, f)
-	return f
 }
 
-func (p *Partition) runFlush(log *commitlog.Log, f *leaderFlush) {
-	// Clear the flag before reading the log end, so that it stays set for an append that this sync does not cover.
-	p.flushWanted.Store(false)
-	f.end = log.Offsets().End
-	f.err = log.FlushForRequests(f.end)
-	p.flushing.Store(nil) // before commitFlushed, which may start the next sync
+// A leaderSync is a Partition as the commitlog.Waiter of its log.
+type leaderSync Partition
+
+func (s *leaderSync) Synced(err error) {
+	p := (*Partition)(s)
+	if err != nil {
+		p.syncFailure.Store(new(err))
+	}
+	p.syncing.Store(false) // before the commit, which may start the next sync
 	switch {
-	case f.err == nil:
-		p.commitFlushed()
-	case log.Failed() != nil:
+	case err == nil:
+		if !p.tryCommitFlushed() {
+			go p.commitFlushed()
+		}
+	case p.log.Load().Failed() != nil:
 		p.produces.WakeAll() // they get the error of the log instead of a timeout
 	default:
 		// The sync could not start. Without a retry, the records would stay uncommitted until the next request.
 		time.AfterFunc(flushRetryDelay, p.commitFlushed)
 	}
-	f.done.Store(true)
-	f.waiters.WakeAll()
+	p.syncs.WakeAll()
 }
 
 // commitFlushed moves the high watermark after a sync, and starts the next sync if one is due.
@@ -116,21 +107,38 @@ func (p *Partition) commitFlushed() {
 	}
 }
 
+// tryCommitFlushed is commitFlushed, unless it would have to wait for a lock. The holder of any of these locks may be
+// waiting for its disk, which must not delay the other partitions of the same sync.
+func (p *Partition) tryCommitFlushed() (done bool) {
+	if !p.mu.TryRLock() {
+		return false
+	}
+	defer p.mu.RUnlock()
+	if !p.followers.TryLock() {
+		return false
+	}
+	log, s, err := p.leading(NoEpoch)
+	moved, done := false, true
+	if err == nil {
+		if hw, rises := p.nextHighWatermark(log, s); rises {
+			moved, done = log.TryIncrementHighWatermark(hw)
+		}
+	}
+	p.followers.Unlock()
+	if moved {
+		p.wakeProduces()
+	}
+	return done
+}
+
 // committable returns how far flush.messages lets the leader's high watermark go, if the followers would let it go to
 // replicated. It starts the sync that is due.
-//
-// While the leader has synced more than the followers have confirmed, another sync would commit nothing. It starts with
-// the fetch that confirms those records, so it runs while the follower receives and syncs the same records.
 func (p *Partition) committable(log *commitlog.Log, replicated, end int64) int64 {
 	synced, due := log.FlushDue(end)
 	if !due {
 		return replicated
 	}
-	// An append with acks=0 or acks=1 sets flushWanted, because its sync does not depend on the followers.
-	syncHelps := replicated >= synced || p.flushWanted.Load()
-	if syncHelps && p.flushing.Load() == nil {
-		p.startFlush(log)
-	}
+	p.startSync(log)
 	return min(replicated, synced)
 }
 
@@ -141,30 +149,11 @@ func (p *Partition) awaitDueFlush(ctx context.Context, in Tenure, offset int64) 
 		return err
 	}
 	limit := log.Config().FlushMessages
-	if limit == math.MaxInt64 { // the default, which requires no sync
+	if limit == math.MaxInt64 { // a flush key has turned the syncs off
 		return nil
 	}
-	if synced := log.RecoveryPoint(); log.Offsets().End-synced < limit {
+	if synced := log.SyncedEnd(); log.Offsets().End-synced < limit {
 		offset = synced // a sync may just have ended, and not have moved the high watermark yet
 	}
 	return p.AwaitFlushed(ctx, in, offset)
-}
-
-// syncDue reports whether flush.messages requires a sync before the follower fetches from its current offset.
-func (w *followedPartition) syncDue() bool {
-	log := w.p.log.Load()
-	if log == nil || w.phase != phaseFetching {
-		return false
-	}
-	_, due := log.FlushDue(w.Offset)
-	return due
-}
-
-// sync syncs the follower's log up to its fetch offset.
-func (w *followedPartition) sync() error {
-	log, err := w.p.Log()
-	if err != nil {
-		return err
-	}
-	return log.FlushTo(w.Offset)
 }

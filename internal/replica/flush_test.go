@@ -16,7 +16,7 @@ import (
 
 // A producer waits for the first sync of a log, in which one operation fails.
 func TestSyncIsRetriedOnlyIfItCouldNotStart(t *testing.T) {
-	f := func(name string, kind vfs.OpKind, file string, fault error, committed bool, after time.Duration) {
+	f := func(name, value string, kind vfs.OpKind, file string, fault error, committed bool, after time.Duration) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				fsys := vfs.NewMem()
@@ -32,7 +32,7 @@ func TestSyncIsRetriedOnlyIfItCouldNotStart(t *testing.T) {
 					return nil
 				})
 				p, began := b.partition("t"), time.Now()
-				_, err := p.Append(set(t, "a"), client)
+				_, err := p.Append(set(t, value), client)
 				wantError(t, err, nil)
 				err = p.AwaitCommitted(t.Context(), p.Tenure(), 1, began.Add(time.Minute))
 				if (err == nil) != committed || time.Since(began) != after {
@@ -41,9 +41,13 @@ func TestSyncIsRetriedOnlyIfItCouldNotStart(t *testing.T) {
 			})
 		})
 	}
-	f("no fault", vfs.OpSync, ".log", nil, true, 0)
-	f("out of descriptors", vfs.OpSyncDir, "data", syscall.EMFILE, true, flushRetryDelay)
-	f("failed sync", vfs.OpSync, ".log", syscall.EIO, false, 0)
+	large := strings.Repeat("a", 100<<10) // too large for the journal
+	f("no fault", large, vfs.OpSync, ".log", nil, true, 0)
+	f("out of descriptors", large, vfs.OpSyncDir, "data", syscall.EMFILE, true, flushRetryDelay)
+	f("failed sync", large, vfs.OpSync, ".log", syscall.EIO, false, 0)
+	// Without the journal, the log syncs its own files.
+	f("journal out of descriptors", "a", vfs.OpSyncDir, "data", syscall.EMFILE, true, 0)
+	f("journal on a full disk", "a", vfs.OpWrite, "gregor-journal", syscall.ENOSPC, true, 0)
 }
 
 // The sync takes a minute, and the event comes after a second.

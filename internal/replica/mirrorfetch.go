@@ -55,11 +55,20 @@ func (f *fetcher) doMirrored(s *step) {
 	case stepRestart:
 		f.report(w, func(m *MirrorStatus) { m.Verified = false })
 		err = f.restartMirrored(w, cmp.Or(s.response.Err, commitlog.ErrOffsetOutOfRange))
-	case stepSync:
-		err = w.sync()
 	case stepWait:
 		err = s.response.Err
 	}
+	switch {
+	case err != nil:
+		f.mirrorFailed(w, err)
+	case s.kind == stepAppend && !w.comparing:
+		// Only an append after the comparison resets the backoff. After any other step, the next one may still fail.
+		f.recordResult(w, nil)
+	}
+}
+
+// mirrorFailed reports the error of a step or a sync, and stops or resets the partition.
+func (f *fetcher) mirrorFailed(w *followedPartition, err error) {
 	switch failure, failed := errors.AsType[*MirrorFailure](err); {
 	case errors.Is(err, errNotFollowing):
 		w.fail()
@@ -71,16 +80,13 @@ func (f *fetcher) doMirrored(s *step) {
 			m.Failure = w.p.withCause(failure)
 		})
 		f.source.Changed()
-	case err != nil:
+	default:
 		f.report(w, func(m *MirrorStatus) {
 			m.Verified = false
 			m.Err = err
 		})
 		f.source.Changed()
 		f.recordResult(w, err)
-	case s.kind == stepAppend && !w.comparing:
-		// Only an append after the comparison resets the backoff. After any other step, the next one may still fail.
-		f.recordResult(w, nil)
 	}
 }
 

@@ -28,10 +28,10 @@ type Partition struct {
 	leadsFrom atomic.Int32
 	// fetchesWithdrawn is set by Manager.FetchWhileWithdrawn.
 	fetchesWithdrawn atomic.Bool
-	// flushWanted is set after an append that no follower has to confirm, until the next sync starts.
-	flushWanted atomic.Bool
-	// flushing is the sync of the leader's log that is running, or nil.
-	flushing atomic.Pointer[leaderFlush]
+	// syncing is set while the partition waits for a sync of the leader's log.
+	syncing atomic.Bool
+	// syncFailure is the error of the last such sync that has failed, or nil.
+	syncFailure atomic.Pointer[error]
 	// log is nil if the log could not be opened or created when the partition was assigned. A move to another directory
 	// replaces it while holding mu for writing.
 	log atomic.Pointer[commitlog.Log]
@@ -92,6 +92,7 @@ type Partition struct {
 
 	fetches  [commitlog.ReadLogEnd + 1]purgatory.List // by isolation; see wakeups.go
 	produces purgatory.List                           // woken when the high or low watermark advances
+	syncs    purgatory.List                           // woken when a sync of the leader's log ends
 }
 
 // ID returns the partition's topic and number.
@@ -211,6 +212,7 @@ type AppendOptions struct {
 	At                 int64                        // if above 0, reject unless the log ends at this offset
 	IfUnconfirmed      bool                         // reject unless the batch's producer has an unconfirmed transaction
 	FirstBatchDue      bool                         // see commitlog.AppendOptions
+	SyncLater          bool                         // the caller calls StartSync if the result has a FlushTo
 	Checker            record.Checker               // may be nil
 }
 
@@ -262,16 +264,13 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 	if info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao); err != nil {
 		return info, false, err
 	}
-	if info.FlushTo > 0 && !o.AllInSync {
-		// The producer does not wait for the followers, so the sync for flush.messages must not wait for their fetches
-		// either; see committable.
-		p.flushWanted.Store(true)
-	}
-	if s.leadership != nil || info.FlushTo > 0 {
+	switch {
+	case info.FlushTo > 0 && o.SyncLater: // the end of the sync moves the high watermark
+	case info.FlushTo > 0 || s.leadership != nil:
 		// The leader may be alone in the ISR, so that no fetch would move the high watermark. advance also starts the
 		// sync that is due.
 		moved = p.advance(log, s)
-	} else {
+	default:
 		// An only replica has committed the records as it wrote them. A duplicate has written nothing.
 		moved = ao.Commits && !info.Duplicate
 	}
@@ -335,16 +334,20 @@ func (p *Partition) advance(log *commitlog.Log, s *PartitionState) bool {
 		defer p.followers.Unlock()
 		s = p.state.Load() // an ISR expansion may have been proposed meanwhile
 	}
+	hw, rises := p.nextHighWatermark(log, s)
+	return rises && log.IncrementHighWatermark(hw)
+}
+
+// nextHighWatermark returns the high watermark that s allows, and whether that is above the current one. If s has
+// followers, the caller must hold p.followers.
+func (p *Partition) nextHighWatermark(log *commitlog.Log, s *PartitionState) (hw int64, rises bool) {
 	v := p.view(s, log, log.Offsets())
-	hw, _ := s.HighWatermark(&v)
+	hw, _ = s.HighWatermark(&v)
 	hw = p.committable(log, hw, v.End)
-	if hw <= v.HW {
-		return false
-	}
-	if invariant.Enabled() {
+	if hw > v.HW && invariant.Enabled() {
 		invariant.Assert(s.checkMayCommit(hw))
 	}
-	return log.IncrementHighWatermark(hw)
+	return hw, hw > v.HW
 }
 
 // A Tenure identifies a period in which this broker leads a partition without interruption. In a later tenure, the

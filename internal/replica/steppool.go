@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"sync"
 
-	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // The numbers of workers of a pool.
 const (
-	activeWorkers = commitlog.SyncsPerDisk
+	activeWorkers = 64
 	otherWorkers  = 16
 )
 
@@ -120,7 +119,7 @@ func (p *stepPool) work() {
 		if r.f.ctx.Err() == nil {
 			r.f.do(s)
 		} else {
-			s.w.fail() // so that no request reports records whose sync was skipped
+			s.w.fail() // the step was skipped, so no request may report its position
 		}
 		s.took = r.clock() - began
 		r.end(s)

@@ -11,10 +11,11 @@ import (
 //   - Workers run the steps that are known to sync files, and those of partitions that were slow the last time.
 //   - If a step on the loop is slow nevertheless, it keeps its goroutine. A new goroutine takes over the loop, and
 //     gives the remaining steps to the workers.
+//   - No step syncs the records. The loop starts the syncs of a whole response together; see followersync.go.
 //
 // A partition has at most one step at a time. It is busy from the moment that the step is queued until the loop has
-// seen it end, and no fetch request contains it meanwhile. The leader therefore learns only of offsets that have been
-// written.
+// seen it end, together with the sync that flush.messages requires. No fetch request contains it meanwhile. The leader
+// therefore learns only of offsets that have been written and synced.
 
 const (
 	// quickStepMax is the duration above which a step counts as slow. It also limits how long the loop waits for
@@ -54,12 +55,7 @@ type pace struct {
 }
 
 // wasSlow reports whether the partition's previous step of this kind was slow.
-func (s *step) wasSlow() bool {
-	if s.kind == stepSync {
-		return s.w.pace.slowSync
-	}
-	return len(s.response.Records) > 0 && s.w.pace.slowAppend
-}
+func (s *step) wasSlow() bool { return len(s.response.Records) > 0 && s.w.pace.slowAppend }
 
 // writesMetadata reports whether the step is known to sync files other than segments, or to call the leader.
 func (s *step) writesMetadata() bool {
@@ -68,7 +64,7 @@ func (s *step) writesMetadata() bool {
 		return true
 	case stepAppend:
 		a := &s.response
-		// The first append to a log syncs its leader epochs, and one after a corrupt range stores the loss.
+		// The first append to a log can sync its topic ID and leader epochs. One after a corrupt range stores the loss.
 		first := len(a.Records) > 0 && s.w.LastEpoch < 0 && s.w.pace.activeUntil == 0
 		if first || a.CorruptEnd > 0 {
 			return true
@@ -100,10 +96,15 @@ type stepRunner struct {
 	batch      int           // counts the calls of runQueued
 	awaited    int           // background steps of this batch that are expected to be quick
 
-	ended chan struct{} // capacity 1; signals additions to mu.ended
+	unsynced     []*followedPartition // their syncs have not been started
+	awaitedSyncs int                  // those of this batch that are expected to be quick
+	spareSynced  []*followedPartition // an empty list, for mu.synced
+
+	ended chan struct{} // capacity 1; signals additions to mu.ended and mu.synced
 	mu    struct {
 		sync.Mutex
-		ended []*step // in the background
+		ended  []*step // in the background
+		synced []*followedPartition
 	}
 }
 
@@ -148,18 +149,18 @@ func (r *stepRunner) delegate(s step) {
 	s.pool.add(&s)
 }
 
-// runQueued runs the steps that are queued for the loop, and waits briefly for those that workers are expected to
-// finish quickly. If it returns false, another goroutine has taken over the loop, and the caller must not use the
+// runQueued runs the steps that are queued for the loop, and waits briefly for the steps and syncs that are expected
+// to end quickly. If it returns false, another goroutine has taken over the loop, and the caller must not use the
 // fetcher again.
 func (r *stepRunner) runQueued() bool {
 	if len(r.inline) > 0 && !r.runInline() {
 		return false
 	}
-	if r.awaited > 0 {
-		r.awaitQuickSteps()
-	}
+	r.startSyncs()
+	r.await(&r.awaited, quickStepMax)
+	r.await(&r.awaitedSyncs, quickSyncMax)
 	r.batch++
-	r.awaited = 0
+	r.awaited, r.awaitedSyncs = 0, 0
 	r.received = 0
 	return true
 }
@@ -179,7 +180,7 @@ func (r *stepRunner) runInline() bool {
 			r.end(s)
 			return false
 		}
-		r.settle(s, now, r.next == len(r.inline))
+		r.settle(s, now)
 	}
 	r.watchdog.endBatch(began)
 	clear(r.inline)
@@ -188,12 +189,15 @@ func (r *stepRunner) runInline() bool {
 	return true
 }
 
-// awaitQuickSteps delays the next fetch by at most quickStepMax. On a fast disk, all partitions then stay in the
-// session.
-func (r *stepRunner) awaitQuickSteps() {
-	timer := time.NewTimer(quickStepMax)
+// await delays the next fetch until the count of some work in the background is 0, but at most by limit. On a fast
+// disk, all partitions then stay in the session.
+func (r *stepRunner) await(count *int, limit time.Duration) {
+	if *count == 0 {
+		return
+	}
+	timer := time.NewTimer(limit)
 	defer timer.Stop()
-	for r.awaited > 0 {
+	for *count > 0 {
 		select {
 		case <-r.ended:
 			r.takeEnded()
@@ -235,13 +239,17 @@ func (r *stepRunner) end(s *step) {
 	r.mu.Lock()
 	r.mu.ended = append(r.mu.ended, s)
 	r.mu.Unlock()
+	r.signalEnd()
+}
+
+func (r *stepRunner) signalEnd() {
 	select {
 	case r.ended <- struct{}{}:
 	default:
 	}
 }
 
-// takeEnded settles the steps that have ended in the background.
+// takeEnded settles the steps and the syncs that have ended in the background.
 func (r *stepRunner) takeEnded() {
 	if r.busy == 0 {
 		return
@@ -262,40 +270,35 @@ func (r *stepRunner) takeEnded() {
 		}
 		r.progressAt = r.clock()
 		r.f.agenda.touch(s.w)
-		r.settle(s, r.progressAt, false)
+		r.settle(s, r.progressAt)
 	}
+	r.takeSynced()
+	r.startSyncs()
 }
 
-// settle records the end of a step. This is the only place where a partition stops being busy, and it does so only
-// after the sync that flush.messages requires. last means that the loop has no other step left, so it can run that sync
-// itself.
-func (r *stepRunner) settle(s *step, now time.Duration, last bool) {
-	f := r.f
+// settle records the end of a step.
+func (r *stepRunner) settle(s *step, now time.Duration) {
 	w := s.w
-	switch {
-	case s.kind == stepSync:
-		w.pace.slowSync = s.took > quickStepMax
-	case len(s.response.Records) > 0:
+	if len(s.response.Records) > 0 {
 		w.pace.slowAppend = s.took > quickStepMax
 		w.pace.activeUntil = now + activeFor
 	}
+	r.release(w)
+}
+
+// release is the only place where a partition stops being busy. It does so only after the sync that flush.messages
+// requires, because the next fetch acknowledges the records to the leader.
+func (r *stepRunner) release(w *followedPartition) {
 	switch {
 	case w.assignment != w.p.assignment.Load():
 		// The partition has left this fetcher during the step, so no request may report its position.
 		w.cancelLoad()
 		w.fail()
-	case s.kind != stepSync && w.syncDue():
-		// The next fetch acknowledges these records to the leader, so the partition stays busy until they are synced.
-		f.request.AfterSync = true
-		sync := step{w: w, kind: stepSync}
-		if last && !sync.wasSlow() {
-			r.inline = append(r.inline, sync)
-		} else {
-			r.delegate(sync)
-		}
+	case w.syncDue():
+		r.unsynced = append(r.unsynced, w)
 		return
 	}
-	f.resetStale(w)
+	r.f.resetStale(w)
 	w.pace.busy = false
 	r.busy--
 }

@@ -83,7 +83,10 @@ func TestSlowStepsDelayNoOtherPartition(t *testing.T) {
 		{name: "appends", partitions: 20, before: write, then: write, slow: isAppend, delay: 2 * time.Second, limit: unexpected},
 		// No append may end at the instant of a check, because a watchdog that finds no step starts over.
 		{name: "many short waits", partitions: 200, oneFetch: true, before: write, then: write, slow: isAppend, delay: 1001 * time.Microsecond, limit: unexpected},
-		{name: "flush.messages", partitions: 20, flush: true, before: write, then: write, slow: isSync, delay: 400 * time.Millisecond, limit: unexpected},
+		// All partitions share the journal. Only a log that it does not serve can be slower than the others.
+		{name: "flush.messages", partitions: 20, flush: true, before: write, delay: 400 * time.Millisecond, limit: unexpected,
+			then: func(h *replicaHarness, i int32) { h.nodes[1].appendUnacknowledged(i, strings.Repeat("v", 70000)) },
+			slow: func(op vfs.Op) bool { return isSync(op) && !strings.HasSuffix(op.Name, "gregor-journal") }},
 		{name: "rolls", partitions: 20, before: write, delay: 200 * time.Millisecond, limit: unexpected,
 			then: func(h *replicaHarness, i int32) { h.nodes[1].appendUnacknowledged(i, strings.Repeat("v", 14000)) },
 			slow: func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && strings.Contains(op.Name, ".snapshot") }},
@@ -110,7 +113,7 @@ func TestSlowStepsDelayNoOtherPartition(t *testing.T) {
 				h.nodes[1].wire.broken[2] = true
 				h.config.SegmentBytes = 16 << 10
 				if c.flush {
-					h.config.FlushMessages = 1
+					h.config.FlushMessages, h.config.SegmentBytes = 1, 1<<20
 				}
 				h.create("t", 1, int(2*c.partitions+1))
 				each(c.before)

@@ -62,7 +62,7 @@ func (p *Partition) writeMissedMarkers() {
 			Commits:    s.Commits(log.MinInsyncReplicas()),
 			Replicated: s.leadership != nil,
 		}
-		info, err := log.AppendAsLeader(record.EndTxnMarker(marker), s.LeaderEpoch, o)
+		_, err := log.AppendAsLeader(record.EndTxnMarker(marker), s.LeaderEpoch, o)
 		if err != nil {
 			p.topic.manager.o.Logger.Error(
 				"cannot end a transaction of an undeleted topic; the next change of the partition retries",
@@ -70,8 +70,6 @@ func (p *Partition) writeMissedMarkers() {
 				"producer", producer.ProducerID,
 				"committed", committed,
 				"err", err)
-		} else if info.FlushTo > 0 {
-			p.flushWanted.Store(true)
 		}
 	}
 }

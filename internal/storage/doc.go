@@ -5,6 +5,7 @@
 //	logdir                 all logs of a broker: loading, retention, flushing, checkpoints and moves
 //	cleaner, compaction    which log to compact, and when; the compaction of one log
 //	commitlog              one partition's log: append, read, roll, flush, truncate and repair
+//	journal                group commit: the small appends of a log directory share one sync
 //	recovery               loads a partition's directory in three stages: scan, plan and apply
 //	remote, objectstore    the objects of a remote segment, and their cache; a folder, S3 or Azure
 //	logmatch               the one comparison of two copies of a log

@@ -98,7 +98,7 @@ func Logs(m *logdir.Manager, limits SeriesLimits, remote func() []reader.Corrupt
 func oldestUnsynced(logs []*commitlog.Log) (age time.Duration) {
 	now := time.Now()
 	for _, l := range logs {
-		if since, unsynced := l.UnsyncedSince(); unsynced {
+		if since, unsynced := l.UnsyncedSince(); unsynced && !l.Durable() { // it has committed none of them
 			age = max(age, now.Sub(since))
 		}
 	}

@@ -2,6 +2,7 @@ package budget
 
 import (
 	"cmp"
+	"math"
 	"math/bits"
 
 	"github.com/gregor-kafka/gregor/internal/api"
@@ -37,6 +38,7 @@ var (
 	offsetMapsShare      = Share{8, 2 * mebibyte, 0, 0} // see offsetMapBytes
 	replicaFetchShare    = Share{16, 2 * mebibyte, 0, 0}
 	CoordinatorLoadShare = Share{32, mebibyte, 0, 0}
+	journalsShare        = Share{128, 64 << 10, 0, math.MaxInt64}                                   // at most 256 KiB for each log directory
 	TierCacheShare       = Share{8, 6 * mebibyte, remote.DefaultCacheSize, remote.DefaultCacheSize} // downloads add half
 	TierUploadsShare     = Share{16, 4 * mebibyte, 0, 0}
 )

@@ -63,6 +63,9 @@ func (p *Pools) divideMemory(c *config.Broker) {
 // Limits returns the limits for requests and responses.
 func (p *Pools) Limits(c *config.Broker) Limits { return newMemoryLimits(c, p.heap) }
 
+// Journals returns the limit for the buffers of the log directories' journals.
+func (p *Pools) Journals() int64 { return journalsShare.Of(p.heap) }
+
 // Registry returns the limits of the schema registry.
 func (p *Pools) Registry(c *config.Broker) host.Memory {
 	return host.Memory{

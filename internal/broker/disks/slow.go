@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/diskhealth"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
@@ -23,6 +24,9 @@ type slowDisk struct {
 
 // awaited implements diskhealth.Awaited.
 func (n Node) awaited(path string) (progress int64, waiting bool) {
+	if filepath.Base(path) == checkpoint.Journal {
+		return n.Logs.JournalProgress(filepath.Dir(path)), true
+	}
 	for _, dir := range []string{filepath.Dir(path), path} {
 		name := filepath.Base(dir)
 		if strings.HasSuffix(name, "-future") { // an open file keeps this name after its move is complete

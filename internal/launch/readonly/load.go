@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -16,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/journal"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/human"
@@ -30,6 +32,26 @@ import (
 const brokerEpoch = 1
 
 var errNotLoaded = errors.New("its log cannot be opened")
+
+// replayJournals gives the segments the records that a power loss has left only in the journals. It precedes the steps
+// that rename and hide partitions.
+func (v *View) replayJournals(context.Context) error {
+	for _, d := range v.Dirs {
+		result, err := journal.Replay(v.fs, d.Path, time.Now())
+		if err != nil {
+			return err
+		}
+		for _, path := range result.Paths() {
+			if err := v.fs.Hide(path); err != nil {
+				return err
+			}
+		}
+		if result.Corruption != nil || len(result.SetAside) > 0 {
+			v.warn(problem.ReadOnlyCorrupt, d.file(checkpoint.Journal)+" has records that are not served", "run gregor check on the directory")
+		}
+	}
+	return nil
+}
 
 // loadLogs recovers and describes all replicas. It then shuts their directories down cleanly, so that the broker does not
 // repeat the recovery.
@@ -105,7 +127,7 @@ func (v *View) loadDir(ctx context.Context, d *Dir, caches segment.Caches, confi
 	c.FS, c.Caches, c.Logger = vfs.OnShortage(v.fs, caches.Files.CloseUnused), caches, v.logger.With("disk", "unchanged")
 	c.Dirs, c.NodeID, c.ClusterID = []string{d.Path}, NodeID, v.clusterID
 	c.DiskReserve, c.RecoveryThreads, c.ProducerIDExpiration = 0, max(c.RecoveryThreads, runtime.GOMAXPROCS(0)), producerIDExpiration
-	c.NoMargins = true
+	c.NoMargins, c.JournalMemory = true, 0
 	logs, err := logdir.Open(c)
 	if err != nil {
 		return nil, err

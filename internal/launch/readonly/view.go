@@ -72,7 +72,7 @@ func Open(ctx context.Context, o Options) (*View, error) {
 		"to keep the data, mirror it or back it up (docs/rescue.md#read-a-dead-brokers-disk)", nil)
 	v.logger.Info("reading the data directories; what recovery changes, it changes only in memory or in a temporary file", "dirs", o.Dirs)
 	steps := []func(context.Context) error{
-		v.listDirs, v.identifyCluster, v.readMetadata, v.followRenames, v.chooseTopics, v.loadLogs, v.chooseReplicas, v.writeImage, v.configure,
+		v.listDirs, v.replayJournals, v.identifyCluster, v.readMetadata, v.followRenames, v.chooseTopics, v.loadLogs, v.chooseReplicas, v.writeImage, v.configure,
 	}
 	for _, step := range steps {
 		if err := errors.Join(step(ctx), ctx.Err()); err != nil {

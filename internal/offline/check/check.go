@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -77,17 +78,24 @@ func Dirs(ctx context.Context, dirs []string, o Options) (*Report, error) {
 	if o.FS == nil {
 		o.FS = vfs.OS
 	}
-	c := &checkRun{o: o, began: time.Now(), total: map[string]int64{}}
 	dirs, err := locateAll(o.FS, dirs)
 	if err != nil {
 		return &Report{}, err
 	}
+	view, err := startup.NewView(o.FS, dirs)
+	if err != nil {
+		return &Report{}, err
+	}
+	defer view.Close()
+	o.FS = view.FS
+	c := &checkRun{o: o, began: time.Now(), total: map[string]int64{}}
 	var all []*dirCheck
 	for _, dir := range dirs {
 		d, err := c.open(dir)
 		if err != nil {
 			return &Report{}, err
 		}
+		reportReplay(dir, view.Replays[dir], d.collector)
 		all = append(all, d)
 	}
 	if err := c.readLogDirs(ctx, all); err != nil {

@@ -6,6 +6,7 @@
 // or that may be harmless). The .log files are the reference against which the other files are compared. The
 // checks are:
 //
+//   - The journal: it is intact, and its records fit their logs. The other checks see the segments with these records.
 //   - Batches: framing, checksums and records. After a corrupt batch the check resumes at the next valid one, so
 //     one fault does not hide later ones.
 //   - Offsets: they increase and fit their segment. Segments do not overlap.

@@ -41,7 +41,7 @@ var ownFileChecks = map[string]func(ownFile){
 	checkpoint.TxnSummaries: ownFile.checkTxnSummaries, // a safeguard
 
 	// These are checked together with the logs and checkpoints that they describe.
-	checkpoint.CopyMarker: nil, checkpoint.LeftAlone: nil, checkpoint.LogStarts: nil, checkpoint.Losses: nil,
+	checkpoint.CopyMarker: nil, checkpoint.Journal: nil, checkpoint.LeftAlone: nil, checkpoint.LogStarts: nil, checkpoint.Losses: nil,
 	checkpoint.TransactionsFile: nil, checkpoint.Truncations: nil,
 
 	// These may have any contents.

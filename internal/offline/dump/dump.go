@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"path/filepath"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/offline/schema"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -48,11 +51,33 @@ func Files(ctx context.Context, w io.Writer, paths []string, o Options) error {
 	}
 	d := &dumper{ctx: ctx, o: o, out: &output{w: w}}
 	for _, path := range paths {
-		if err := d.path(filepath.Clean(path)); err != nil {
+		if err := d.withJournal(filepath.Clean(path)); err != nil {
 			return d.finish(err)
 		}
 	}
 	return d.finish(nil)
+}
+
+// withJournal prints a path, whose segments include the records that a power loss has left only in the journal.
+func (d *dumper) withJournal(path string) error {
+	if filepath.Base(path) == checkpoint.Journal { // a replay would remove it
+		return d.path(path)
+	}
+	disk := d.o.FS
+	below, _ := files.Locate(disk, path) // d.path reports the error
+	view, err := startup.NewView(disk, append(below, path))
+	if err != nil {
+		return err
+	}
+	defer view.Close()
+	for _, dir := range slices.Sorted(maps.Keys(view.Replays)) {
+		if r := view.Replays[dir]; r.Corruption != nil || len(r.SetAside) > 0 {
+			d.warn(fmt.Errorf("%s has records that are not shown; see gregor check", filepath.Join(dir, checkpoint.Journal)))
+		}
+	}
+	d.o.FS = view.FS
+	defer func() { d.o.FS = disk }()
+	return d.path(path)
 }
 
 // finish writes the rest of the output, and returns the result of a dump that ended with err.

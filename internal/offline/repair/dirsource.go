@@ -29,6 +29,12 @@ func DirSources(fsys vfs.FS, path string) (sources []Source, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	below, _ := files.Locate(fsys, path) // locate reports the error
+	view, err := startup.NewView(fsys, append(below, path))
+	if err != nil {
+		return nil, err
+	}
+	fsys = view.FS // it lives as long as the sources
 	if files.IsPartitionDir(path, entries) {
 		s, err := partitionSource(fsys, path)
 		return []Source{s}, err

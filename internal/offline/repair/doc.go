@@ -7,6 +7,8 @@
 //	New      locks the directories, runs package check, and rehearses each partition on a copy-on-write overlay
 //	Execute  repeats that on the real files for the partitions that need it, and runs package check again
 //
+// If there is anything to repair, Execute first replays and removes the journal. The rehearsal sees its records too.
+//
 // A job repairs one partition, in the same way in both stages:
 //
 //  1. prepare.go corrects what would mislead recovery: the topic ID, a leader epoch, a file of another log.
@@ -35,6 +37,7 @@
 //	  magic, or in a transaction marker
 //	a batch's leader epoch                              It is corrected if leader-epoch-checkpoint and one more
 //	                                                      source contradict it.
+//	records that only gregor-journal has                They are written to their segments, where Kafka finds them.
 //	a partial batch after a crash                       It is set aside.
 //	records that a crash has removed from the end of    They come from --from.
 //	  the only replica

@@ -35,7 +35,9 @@ type Options struct {
 type Repair struct {
 	Plan *Report
 
-	o        Options
+	o        Options // until Execute, its FS is that of view
+	disk     vfs.FS
+	view     *startup.View
 	dirs     []*logDir
 	locks    []io.Closer
 	findings []check.Finding
@@ -47,7 +49,7 @@ func New(ctx context.Context, paths []string, o Options) (*Repair, error) {
 	if o.FS == nil {
 		o.FS = vfs.OS
 	}
-	r := &Repair{o: o}
+	r := &Repair{o: o, disk: o.FS}
 	err := r.open(ctx, paths)
 	if err == nil {
 		r.Plan, err = r.rehearse(ctx)
@@ -63,7 +65,10 @@ func (r *Repair) Close() (err error) {
 	for _, l := range r.locks {
 		err = errors.Join(err, l.Close())
 	}
-	r.locks = nil
+	if r.view != nil {
+		err = errors.Join(err, r.view.Close())
+	}
+	r.locks, r.view = nil, nil
 	return err
 }
 
@@ -79,10 +84,15 @@ func (r *Repair) open(ctx context.Context, paths []string) error {
 		}
 	}
 	for _, path := range located {
-		err := r.lock(path)
-		if err != nil {
+		if err := r.lock(path); err != nil {
 			return err
 		}
+	}
+	if r.view, err = startup.NewView(r.disk, located); err != nil {
+		return err
+	}
+	r.o.FS = r.view.FS
+	for _, path := range located {
 		d, err := readLogDir(r.o.FS, path)
 		if err != nil {
 			return err
@@ -117,6 +127,7 @@ func (r *Repair) rehearse(ctx context.Context) (*Report, error) {
 	total := newReport()
 	for _, d := range r.dirs {
 		var kept, largest int64
+		reportReplay(d, r.view.Replays[d.Path], total)
 		for _, p := range d.partitions {
 			err := r.onOverlay(ctx, func(g *guard) error { return p.repair(g, &r.o) })
 			if err != nil {
@@ -131,7 +142,7 @@ func (r *Repair) rehearse(ctx context.Context) (*Report, error) {
 		}
 		total.Partitions += len(d.partitions)
 		total.BytesNeeded += kept + largest
-		if _, free, err := r.o.FS.Space(d.Path); err == nil && free < kept+largest {
+		if _, free, err := r.disk.Space(d.Path); err == nil && free < kept+largest {
 			total.warn("%s: the repair needs about %s of free space, but only %s is free", d.Path, human.Bytes(kept+largest), human.Bytes(free))
 		}
 	}
@@ -153,6 +164,7 @@ func (r *Repair) Execute(ctx context.Context) (*Report, error) {
 	}
 	total := newReport()
 	total.Executed, total.Partitions, total.BytesNeeded = true, r.Plan.Partitions, r.Plan.BytesNeeded
+	r.o.FS = r.disk
 	for _, d := range r.dirs {
 		err := r.executeDir(&guard{FS: asOwnerOf(r.o.FS, d.Path), ctx: ctx}, d, total)
 		if vfs.IsFull(err) {
@@ -175,6 +187,11 @@ func (r *Repair) Execute(ctx context.Context) (*Report, error) {
 }
 
 func (r *Repair) executeDir(g *guard, d *logDir, total *Report) error {
+	if len(r.Plan.Steps) > 0 { // intact directories stay as they are
+		if err := replayJournal(g, d, total); err != nil {
+			return err
+		}
+	}
 	for _, p := range d.partitions {
 		var err error
 		if len(p.result.Steps) > 0 {

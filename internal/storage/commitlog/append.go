@@ -58,8 +58,8 @@ type AppendInfo struct {
 	// Converted is true if the batches were converted to the log's message format.
 	Converted bool
 
-	// FlushTo is above 0 if flush.messages was reached. The caller must then pass it to Log.FlushTo before it
-	// acknowledges the append.
+	// FlushTo is above 0 if flush.messages was reached. The caller must then pass it to Log.AfterSync or Log.FlushTo
+	// before it acknowledges the append.
 	FlushTo int64
 }
 
@@ -118,10 +118,7 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 	if err != nil {
 		return info, err
 	}
-	// After a failover, thousands of partitions start an epoch at once, and would all wait for leader-epoch-checkpoint.
-	// Recovery finds a later epoch in the batches, so SyncEpochs can write it afterwards.
-	epochCanWait := o.Replicated && len(l.epochs.Entries()) > 1
-	if epochCanWait {
+	if l.epochCanWait(o.Replicated && len(l.epochs.Entries()) > 1) {
 		return info, nil
 	}
 	return info, l.syncEpochsSoon()
@@ -348,10 +345,7 @@ func (l *Log) appendPart(
 	if err != nil {
 		return info, nil, err
 	}
-	// After a failover, thousands of partitions start an epoch at once, and would all wait for leader-epoch-checkpoint.
-	// Only the first epochs of a log are written here. Recovery finds later ones in the batches.
-	epochCanWait := hadEpochs && len(l.epochs.Entries()) > 1
-	if epochCanWait {
+	if l.epochCanWait(hadEpochs && len(l.epochs.Entries()) > 1) {
 		return info, s.rest, nil
 	}
 	return info, s.rest, l.syncEpochsSoon()
@@ -458,9 +452,12 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 			return AppendInfo{}, l.stepError("verify transaction index", err)
 		}
 	}
+	if c.durable() {
+		l.maybeFindPlaceLocked(o.end)
+	}
 	start := segment.Place{Offset: s.first, Segment: active, Position: active.Size()}
 	if err := active.Append(s.bytes); err != nil {
-		return AppendInfo{}, l.appendFailed(err)
+		return AppendInfo{}, l.appendFailed(active, err)
 	}
 	if s.hasProducer {
 		if err := l.applyProducersLocked(s.bytes, start); err != nil {
@@ -472,9 +469,9 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 		// This precedes the new log end, so that a consumer that sees the placeholder also searches for it.
 		l.placeholders.expect(s.last + 1)
 	}
-	followsGap := s.endsAfterGap || s.first > l.offsets.data
+	followsGap := s.endsAfterGap || s.first > l.offsets.data.Load()
 	l.mu.producers.End = s.last + 1
-	l.offsets.data = s.last + 1
+	l.offsets.data.Store(s.last + 1)
 	// Unless the log is compacted, recovery would take a last batch after a gap for one with a corrupt base offset.
 	if followsGap && !c.Compact {
 		l.confirmEndLocked()
@@ -532,7 +529,7 @@ func (l *Log) applyProducersLocked(set []byte, at segment.Place) error {
 
 // flushTarget returns the offset up to which flush.messages requires a flush after an append up to end, or 0.
 func (l *Log) flushTarget(end int64, c *Config) int64 {
-	if c.FlushMessages == math.MaxInt64 || end-l.offsets.recoveryPoint.Load() < c.FlushMessages {
+	if c.FlushMessages == math.MaxInt64 || end-l.SyncedEnd() < c.FlushMessages {
 		return 0
 	}
 	return end

@@ -99,7 +99,7 @@ func (l *Log) CleanState() (*CleanState, error) {
 	defer l.mu.Unlock()
 	s := &CleanState{
 		topicID:   l.TopicID(),
-		end:       l.offsets.data,
+		end:       l.offsets.data.Load(),
 		producers: l.mu.producers.Len() > 0,
 		epochs:    l.epochs.Entries(),
 

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -29,7 +30,8 @@ func (l *Log) CloseSyncs() bool { return l.offsets.Load().active().CloseSyncs() 
 
 func (l *Log) close(flush func() error, closeSegment func(*segment.Segment) error) error {
 	l.background.Wait()
-	err := l.prepare()
+	// The caller may rename or reopen the directory, so the log does not rejoin the journal.
+	err := cmp.Or(l.leaveJournal(), l.prepare())
 	if err == nil {
 		err = l.snapshotAtEnd()
 	}
@@ -88,6 +90,9 @@ func (l *Log) Abandon() {
 
 // Delete closes the log without flushing it and removes its directory.
 func (l *Log) Delete() error {
+	if err := l.leaveJournal(); err != nil {
+		return err
+	}
 	l.setFailure(&StorageError{l.partition, "use", ErrClosed})
 	l.background.Wait()
 	l.flush.await() // a running sync has the files open

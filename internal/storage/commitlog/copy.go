@@ -35,6 +35,10 @@ func (l *Log) CopyCorruptRange(from *Log, err error) (int, error) {
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
+	if err := l.leaveJournal(); err != nil {
+		return 0, err
+	}
+	defer l.rejoinJournal()
 	l.mu.Lock()
 	defer l.unlockRolled()
 	if err := l.usableLocked(); err != nil {
@@ -151,7 +155,7 @@ func (l *Log) appendRangeLocked(active, from *segment.Segment, d segment.Damage,
 	if err := active.AppendCorruptRange(from, d); err != nil {
 		return err
 	}
-	l.offsets.data = d.End
+	l.offsets.data.Store(d.End)
 	next := l.offsets.next()
 	next.end = segment.Place{Offset: d.End, Segment: active, Position: active.Size()}
 	l.offsets.publish(next, l.mu.producers)
@@ -205,15 +209,15 @@ func (l *Log) CopyStateFrom(from *Log) error {
 // a snapshot at a base offset, so this may roll the log.
 func (l *Log) snapshotProducersLocked() error {
 	// A snapshot that is already there has the old state, and Write would not replace it.
-	if err := l.mu.snapshots.Remove(l.offsets.data); err != nil {
+	if err := l.mu.snapshots.Remove(l.offsets.data.Load()); err != nil {
 		return err
 	}
 	switch {
 	case l.mu.producers.Len() == 0:
 		return nil
 	case l.offsets.Load().active().Size() > 0:
-		return l.rollLocked(l.offsets.data, "producer snapshot of a copy", l.config.Load())
+		return l.rollLocked(l.offsets.data.Load(), "producer snapshot of a copy", l.config.Load())
 	}
-	l.mu.producers.End = l.offsets.data
+	l.mu.producers.End = l.offsets.data.Load()
 	return l.mu.snapshots.Write(l.mu.producers)
 }

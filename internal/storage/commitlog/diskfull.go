@@ -2,12 +2,13 @@ package commitlog
 
 import (
 	"math"
-	"sync"
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
+	"github.com/gregor-kafka/gregor/internal/storage/journal"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -38,10 +39,13 @@ type Disk struct {
 	// Space, if not nil, admits the appends.
 	Space Space
 
-	lastConfig atomic.Pointer[Config] // see shareConfig
+	// FlushTimes, if not nil, records the duration of each flush that has data to write (Kafka class LogFlushStats).
+	FlushTimes *metrics.Histogram
 
-	makeSyncs sync.Once
-	syncs     chan struct{} // holds one token for each sync that FlushTo is running
+	// Journal, if not nil, makes the small appends of durable logs durable. It must be set before a log is opened.
+	Journal *journal.Journal
+
+	lastConfig atomic.Pointer[Config] // see shareConfig
 }
 
 // shareConfig returns an immutable copy of c. Logs that get the same configuration one after another share one copy.

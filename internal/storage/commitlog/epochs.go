@@ -107,19 +107,24 @@ func (l *Log) EnterEpoch(epoch int32) {
 	l.MarkChanged()
 }
 
+// epochCanWait reports whether an append need not write leader-epoch-checkpoint, because recovery finds the epoch in
+// the batches. That holds for a durable log, which loses no committed batch. It also holds for a later epoch of a
+// replicated log, of which thousands start at once after a failover.
+func (l *Log) epochCanWait(isLaterAndReplicated bool) bool {
+	return isLaterAndReplicated || l.config.Load().durable()
+}
+
 // NextAppendSyncs reports whether an append in the given leader epoch must also write and sync a metadata file.
 func (l *Log) NextAppendSyncs(epoch int32) bool {
 	if l.metadataPending.Load() {
 		return true
 	}
 	e, ok := l.epochs.Latest()
-	return !ok || e.Epoch < epoch
+	return (!ok || e.Epoch < epoch) && !l.epochCanWait(false)
 }
 
-// SyncEpochs writes leader-epoch-checkpoint if it is out of date. A replicated append does not wait for that when it
-// starts any epoch but the first, because thousands of partitions would do so after an election. Flush and Close also
-// write the file, and recovery finds a missing epoch in the batches. A permanent failure shows in Failed; a temporary
-// one is ignored.
+// SyncEpochs writes leader-epoch-checkpoint if it is out of date. Most appends do not wait for that; see
+// epochCanWait. Flush and Close also write the file. A permanent failure shows in Failed; a temporary one is ignored.
 func (l *Log) SyncEpochs() {
 	if !l.epochs.Dirty() {
 		return

@@ -17,6 +17,9 @@ func (l *Log) fail(op string, err error) error {
 	if errors.Is(err, ErrStorage) { // an inner step has already decided whether the log fails
 		return err
 	}
+	if vfs.FaultOf(err) == vfs.DiskFault {
+		l.commits().diskFailed.Store(true)
+	}
 	e := &StorageError{l.partition, op, err}
 	first := l.setFailure(e)
 	if first {
@@ -47,6 +50,17 @@ func (l *Log) stepError(op string, err error) error {
 	return l.fail(op, err)
 }
 
+// syncFailed reports a failed sync, which fails the log unless no fsync was attempted.
+func (l *Log) syncFailed(err error) error {
+	switch vfs.FaultOf(err) {
+	case vfs.NoFault:
+		return nil
+	case vfs.ValueFault, vfs.ProcessFault:
+		return l.stepError("flush", err) // the next sync can do the work
+	}
+	return l.fail("flush", err)
+}
+
 // readFailed fails the log if the disk has caused a read error, so that another replica takes over (KAFKA-16304).
 func (l *Log) readFailed(err error) {
 	if vfs.FaultOf(err) == vfs.DiskFault {
@@ -54,10 +68,17 @@ func (l *Log) readFailed(err error) {
 	}
 }
 
-// appendFailed reports a failed append. The log fails if the partial write could not be undone.
-func (l *Log) appendFailed(err error) error {
+// appendFailed reports a failed append to s. The log fails if the partial write could not be undone.
+func (l *Log) appendFailed(s *segment.Segment, err error) error {
 	if errors.Is(err, segment.ErrTorn) {
 		return l.fail("append", err)
+	}
+	// A power loss could otherwise bring the undone bytes back among those of the next append. Recovery would take the
+	// mixture for corruption, and a replay would not replace a whole batch in it.
+	if vfs.IsFull(err) {
+		if syncErr := s.WriteBack(); syncErr != nil {
+			return l.fail("undo an append", errors.Join(err, syncErr))
+		}
 	}
 	return l.stepError("append", err)
 }

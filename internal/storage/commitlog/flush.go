@@ -11,7 +11,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
-	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // A flusher runs at most one sync of a log at a time. All callers that arrive during a sync share the next one (group
@@ -22,24 +21,20 @@ import (
 //	caller C            wait|.............|   B's sync covered C's bytes
 type flusher struct {
 	mu      sync.Mutex
-	done    sync.Cond // signaled when a sync ends
-	running bool
+	done    sync.Cond    // signaled when a sync ends
+	running atomic.Bool  // changed under mu
+	rolls   atomic.Int32 // calls of flushSealed whose work is not done
 
 	// handover passes Log.mu from an append to a background sync; see lockInBackground. It is nil unless one is
 	// waiting.
 	handover atomic.Pointer[chan struct{}]
-
-	callers atomic.Int32 // of FlushForRequests
-	rolls   atomic.Int32 // calls of flushSealed whose work is not done
-
-	times atomic.Pointer[metrics.Histogram] // nil unless ObserveFlushes was called
 }
 
 // RecoveryPoint returns the offset below which recovery need not verify anything. The caller writes it to the
 // checkpoint periodically and after each truncation. A checkpoint that is too low is safe.
 func (l *Log) RecoveryPoint() int64 { return l.offsets.recoveryPoint.Load() }
 
-// UnsyncedSince reports whether the log has records that may not be on disk, and when the oldest of them was appended.
+// UnsyncedSince reports whether the log has records above its recovery point, and when the oldest of them was appended.
 // It takes no lock.
 func (l *Log) UnsyncedSince() (since time.Time, unsynced bool) {
 	if t := l.offsets.unsyncedSince.Load(); t != nil {
@@ -48,22 +43,19 @@ func (l *Log) UnsyncedSince() (since time.Time, unsynced bool) {
 	return time.Time{}, false
 }
 
-// ObserveFlushes makes h record the duration of each later sync that has data to write (Kafka class LogFlushStats).
-func (l *Log) ObserveFlushes(h *metrics.Histogram) { l.flush.times.Store(h) }
-
 // FlushDue reports whether flush.messages requires the records below end to be synced. If so, synced is the offset up
-// to which they already are.
+// to which they already are. It takes no lock.
 func (l *Log) FlushDue(end int64) (synced int64, due bool) {
 	if l.flushTarget(end, l.config.Load()) == 0 {
 		return 0, false
 	}
-	synced = l.RecoveryPoint()
-	// The recovery point never passes the last batch, so a gap that a truncation left at the end would be due forever.
-	return synced, synced < min(end, l.DataEnd())
+	synced = l.SyncedEnd()
+	// No sync passes the last batch, so a gap that a truncation left at the end would be due forever.
+	return synced, synced < min(end, l.offsets.dataEnd())
 }
 
-// FlushTo returns when all records below offset are on disk. Concurrent callers share syncs. A failed sync fails the
-// log, because it is then unknown what is on disk.
+// FlushTo returns when the log's own files have all records below offset on disk. Concurrent callers share syncs. A
+// failed sync fails the log, because it is then unknown what is on disk.
 func (l *Log) FlushTo(offset int64) error {
 	f := &l.flush
 	f.mu.Lock()
@@ -77,21 +69,14 @@ func (l *Log) FlushTo(offset int64) error {
 			return nil
 		}
 		// The running sync may have started before the records were appended, so the loop checks again after it.
-		if f.running {
+		if f.running.Load() {
 			f.done.Wait()
 			continue
 		}
-		if err := l.runSync(l.syncAllInTurn); err != nil {
+		if err := l.runSync(func() error { return l.syncAll(l.mu.Lock) }); err != nil {
 			return err
 		}
 	}
-}
-
-// FlushForRequests is FlushTo for a sync that clients wait for, so that the log counts as Blocked meanwhile.
-func (l *Log) FlushForRequests(offset int64) error {
-	l.flush.callers.Add(1)
-	defer l.flush.callers.Add(-1)
-	return l.FlushTo(offset)
 }
 
 // Flush syncs everything that has been appended, including indexes, producer snapshots and file names, and moves the
@@ -156,7 +141,7 @@ func (l *Log) syncOnce(sync func() error) error {
 	f := &l.flush
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for f.running {
+	for f.running.Load() {
 		f.done.Wait()
 	}
 	if err := l.prepare(); err != nil {
@@ -168,18 +153,11 @@ func (l *Log) syncOnce(sync func() error) error {
 // runSync runs sync. The caller must hold flush.mu, which is released in the meantime.
 func (l *Log) runSync(sync func() error) error {
 	f := &l.flush
-	f.running = true
+	f.running.Store(true)
 	f.mu.Unlock()
-	err := sync()
-	switch vfs.FaultOf(err) {
-	case vfs.NoFault:
-	case vfs.ValueFault, vfs.ProcessFault:
-		err = l.stepError("flush", err) // no fsync failed, so the next sync can do the work
-	default:
-		err = l.fail("flush", err)
-	}
+	err := l.syncFailed(sync())
 	f.mu.Lock()
-	f.running = false
+	f.running.Store(false)
 	f.done.Broadcast()
 	return err
 }
@@ -188,7 +166,7 @@ func (l *Log) runSync(sync func() error) error {
 func (f *flusher) await() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for f.running {
+	for f.running.Load() {
 		f.done.Wait()
 	}
 }
@@ -301,24 +279,16 @@ func (l *Log) syncAll(lock func()) error {
 	j := l.captureLocked(l.offsets.dataEnd())
 	j.lock = lock
 	j.active = l.offsets.Load().active()
+	size := j.active.Size()
+	generation, member := l.commits().snapshot()
+	began := member.BeginSync() // under Log.mu, so that no entry from before it has bytes that the job lacks
 	l.mu.Unlock()
-	return j.do()
-}
-
-// SyncsPerDisk limits the concurrent syncs of FlushTo in one log directory, because each one occupies a thread. A disk
-// completes concurrent syncs several times faster than consecutive ones, but gains little beyond this number.
-const SyncsPerDisk = 64
-
-// syncAllInTurn is syncAll within the limit of SyncsPerDisk. It also covers what was appended during the wait.
-func (l *Log) syncAllInTurn() error {
-	d := l.disk
-	d.makeSyncs.Do(func() { d.syncs = make(chan struct{}, SyncsPerDisk) })
-	d.syncs <- struct{}{}
-	defer func() { <-d.syncs }()
-	if err := l.Failed(); err != nil { // the log may have failed or been closed during the wait
+	if err := j.do(); err != nil {
 		return err
 	}
-	return l.syncAll(l.mu.Lock)
+	l.commits().advance(generation, j.active, size)
+	member.Synced(began)
+	return nil
 }
 
 // syncSealed syncs everything below the active segment.
@@ -338,7 +308,7 @@ func (j *syncJob) do() error {
 	if err != nil {
 		j.requeue()
 	}
-	if h := l.flush.times.Load(); h != nil && j.end > l.RecoveryPoint() {
+	if h := l.disk.FlushTimes; h != nil && j.end > l.RecoveryPoint() {
 		h.Observe(start.Elapsed())
 	}
 	if err != nil {

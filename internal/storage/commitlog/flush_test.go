@@ -34,10 +34,11 @@ func TestFlushMessages(t *testing.T) {
 }
 
 // Only a sync that has data to write is recorded.
-func TestObserveFlushes(t *testing.T) {
-	l := openLog(t, testOptions(vfs.NewMem()))
+func TestFlushTimes(t *testing.T) {
 	var times metrics.Histogram
-	l.ObserveFlushes(&times)
+	o := testOptions(vfs.NewMem())
+	o.Disk = &Disk{FlushTimes: &times}
+	l := openLog(t, o)
 	f := func(want int64) {
 		t.Helper()
 		if got := times.Count(); got != want {

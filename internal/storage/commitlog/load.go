@@ -45,6 +45,7 @@ func Open(o Options) (*Log, error) {
 		return nil, err
 	}
 	l.maybeRecordStart()
+	l.setDirName(o.Dir)
 	if l.metadataPending.Load() {
 		l.runLater(func() { _ = l.prepare() }) // if this fails or comes late, the first append does it
 	}
@@ -97,6 +98,8 @@ func (l *Log) load(o *Options) error {
 		l.metadataPending.Store(!o.TopicID.IsZero())
 		l.mu.recreated = r.End > 0 // the checkpoints know offsets that the missing directory had
 	}
+	// Writing partition.metadata precedes the first append, and syncs the name of the segment too.
+	l.mu.newSegment = !l.metadataPending.Load()
 	l.start(r)
 	// A durable configuration syncs the recovered records below. Only gaps then still depend on how they were written.
 	becomesDurable := o.Config.durable() && len(r.Losses.Table().All()) == 0
@@ -139,7 +142,11 @@ func (l *Log) syncRecovered(r *recovery.Result) error {
 			return err
 		}
 	}
-	return r.Segments[len(r.Segments)-1].Flush()
+	if err := r.Segments[len(r.Segments)-1].Flush(); err != nil {
+		return err
+	}
+	l.offsets.raiseSyncedEnd(r.End)
+	return nil
 }
 
 func (l *Log) recoveryOptions(o *Options) *recovery.Options {

@@ -48,6 +48,8 @@ type Options struct {
 	Durable bool
 	// Crash says how the broker that has last written the log has ended.
 	Crash Crash
+	// SetAsideEnd is the offset after the batches of the journal that did not fit the log, or 0.
+	SetAsideEnd int64
 	// CleanState, if not nil, is the summary that the log gave when it was closed.
 	CleanState *CleanState
 	// SizesAtShutdown has the size of each .log file at a clean shutdown, for a caller that has no CleanState.
@@ -115,14 +117,15 @@ type Log struct {
 	files sync.Mutex
 
 	// mu is the append lock. It guards every change of the log: append, roll, truncation, retention and the high
-	// watermark. It is held across writes. It is held across a sync only for a truncation, for a roll if
-	// flush.messages is 1, and to write gregor-losses, gregor-transactions or a rebuilt
-	// transaction index. Readers never scan a segment while they hold it.
+	// watermark. It is held across writes. It is held across a sync only for a truncation, for a roll of
+	// a durable log with unsynced records, and to write gregor-losses, gregor-transactions or a rebuilt transaction
+	// index. Readers never scan a segment while they hold it.
 	mu struct {
 		sync.Mutex
 		closed          bool // never reset; implies that failure is set
 		needsIndexFiles bool // the active segment lacks them; see unlockRolled
 		recreated       bool // see Recreated
+		newSegment      bool // the name of the active segment may not be durable before its first batch is
 		// truncations increases whenever syncs and views that started earlier become invalid.
 		//
 		// Invariant: a sync, a compaction, a repair or a rebuild of the leader epochs takes effect only if truncations
@@ -157,6 +160,7 @@ type Log struct {
 	summaries summaryFile
 	epochs    *epoch.Cache
 	flush     flusher
+	commit    atomic.Pointer[commitState] // see commits
 	pins      pins
 
 	retired retiredSegments
@@ -317,6 +321,19 @@ func (l *Log) SetHighWatermark(offset int64) int64 {
 func (l *Log) IncrementHighWatermark(offset int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.incrementHighWatermarkLocked(offset)
+}
+
+// TryIncrementHighWatermark is IncrementHighWatermark for a caller that must not wait. ok is false if the log is busy.
+func (l *Log) TryIncrementHighWatermark(offset int64) (moved, ok bool) {
+	if !l.mu.TryLock() {
+		return false, false
+	}
+	defer l.mu.Unlock()
+	return l.incrementHighWatermarkLocked(offset), true
+}
+
+func (l *Log) incrementHighWatermarkLocked(offset int64) bool {
 	o := l.offsets.Load()
 	if offset = min(offset, o.End); offset <= o.HighWatermark {
 		return false
@@ -374,6 +391,10 @@ func rollJitter(seed uint64, p topic.Partition, base, limit int64) int64 {
 func (l *Log) RenameDir(dir string) error {
 	l.files.Lock()
 	defer l.files.Unlock()
+	if err := l.leaveJournal(); err != nil {
+		return err
+	}
+	defer l.rejoinJournal()
 	return l.syncOnce(func() error { return l.renameDir(dir) })
 }
 
@@ -392,5 +413,6 @@ func (l *Log) renameDir(dir string) error {
 	}
 	l.mu.snapshots.Dir = dir
 	l.txns.DirRenamed()
+	l.setDirName(dir)
 	return nil
 }

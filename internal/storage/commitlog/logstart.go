@@ -160,6 +160,10 @@ func (l *Log) DeleteOldSegments(permit hold.Permit, now time.Time) (int, error) 
 	if count == 0 {
 		return 0, nil
 	}
+	if err := l.leaveJournal(); err != nil {
+		return 0, err
+	}
+	defer l.rejoinJournal()
 	l.mu.Lock()
 	gone, err := l.dropOldestLocked(o, count, c)
 	dir := l.dirLocked()
@@ -213,7 +217,7 @@ func (l *Log) dropOldestLocked(seen *Offsets, count int, c *Config) ([]*segment.
 		count--
 	}
 	if count == len(o.segments) { // a log always needs an active segment
-		err := l.rollLocked(l.offsets.data, rollForRetention, c)
+		err := l.rollLocked(l.offsets.data.Load(), rollForRetention, c)
 		_, diskFull := errors.AsType[*DiskFullError](err)
 		switch {
 		case err == nil:

@@ -70,17 +70,21 @@ func (o *Offsets) floor(offset int64) int { return segment.Floor(o.segments, off
 // offsets publishes the Offsets of a log, and maintains these invariants:
 //
 //	LogStart <= LastStable <= HighWatermark <= End
-//	recovery point <= data end <= End, or LogStart
+//	recovery point <= synced end <= data end <= End, or LogStart
 //
 // Publishing is the last step of a change, so a reader may read every byte that its Offsets covers. Writers must hold
 // Log.mu; readers need no lock.
 type offsets struct {
 	atomic.Pointer[Offsets]
 
-	// recoveryPoint is the offset below which everything is known to be on disk.
+	// recoveryPoint is the offset below which the log's own files are known to be on disk.
 	//
 	// Invariant: after begin, only synced raises it, and only truncated lowers it.
 	recoveryPoint atomic.Int64
+
+	// syncedEnd is the offset below which all records are on disk, in their segments or in the journal. The journal
+	// raises it without Log.mu, but never during a truncation.
+	syncedEnd atomic.Int64
 
 	// unsyncedSince is when the first record above the recovery point was appended, or nil if there is none.
 	unsyncedSince atomic.Pointer[time.Time]
@@ -89,18 +93,19 @@ type offsets struct {
 	observer atomic.Pointer[Observer]
 	change   changeEntry
 
-	data   int64 // offset after the last batch; below the log end after some truncations
+	data   atomic.Int64 // offset after the last batch; below the log end after some truncations
 	block  offsetsBlock
 	recent *recentAppends // nil until the first append, and after clearRecent
 }
 
 // dataEnd returns the offset after the last batch, or the log start offset if that is higher.
-func (w *offsets) dataEnd() int64 { return max(w.data, w.Load().LogStart) }
+func (w *offsets) dataEnd() int64 { return max(w.data.Load(), w.Load().LogStart) }
 
 // begin returns the first Offsets of a newly opened log, for publish.
 func (w *offsets) begin(logStart, end, recoveryPoint int64, segments []*segment.Segment) *Offsets {
 	w.recoveryPoint.Store(recoveryPoint)
-	w.data = end
+	w.syncedEnd.Store(recoveryPoint)
+	w.data.Store(end)
 	active := segments[len(segments)-1]
 	o := w.block.next()
 	*o = Offsets{LogStart: logStart, segments: segments}
@@ -170,12 +175,19 @@ func (w *offsets) moveHighWatermark(offset int64, producers *producer.State) {
 
 // synced raises the recovery point.
 func (w *offsets) synced(end int64) {
+	w.raiseSyncedEnd(end)
 	w.recoveryPoint.Store(max(w.recoveryPoint.Load(), end))
 	w.trackUnsynced()
 	w.change.mark()
 }
 
-func (w *offsets) hasUnsynced() bool { return w.recoveryPoint.Load() < w.data }
+func (w *offsets) raiseSyncedEnd(end int64) {
+	for old := w.syncedEnd.Load(); old < end && !w.syncedEnd.CompareAndSwap(old, end); {
+		old = w.syncedEnd.Load()
+	}
+}
+
+func (w *offsets) hasUnsynced() bool { return w.recoveryPoint.Load() < w.data.Load() }
 
 // trackUnsynced updates unsyncedSince. Only the first append after a sync reads the clock.
 func (w *offsets) trackUnsynced() {
@@ -190,9 +202,10 @@ func (w *offsets) trackUnsynced() {
 	}
 }
 
-// truncated lowers the recovery point and forgets the cached file positions.
+// truncated lowers the recovery point and the synced end, and forgets the cached file positions.
 func (w *offsets) truncated(offset int64) {
 	w.recoveryPoint.Store(min(w.recoveryPoint.Load(), offset))
+	w.syncedEnd.Store(min(w.syncedEnd.Load(), offset))
 	w.trackUnsynced()
 	w.clearRecent()
 	w.change.mark()

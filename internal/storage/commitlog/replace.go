@@ -54,6 +54,10 @@ func (l *Log) ReplaceSegments(v *CleanerView, cleaned, old []*segment.Segment) e
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
+	if err := l.leaveJournal(); err != nil {
+		return err
+	}
+	defer l.rejoinJournal()
 	var err error
 	// Run in place of a sync, so that no sync uses the old names and the directory is not renamed in between.
 	if e := l.syncOnce(func() error {

@@ -59,6 +59,7 @@ func (l *Log) maybeReserveOffsets(o *Options) error {
 	endsInLoss := g.tail.End > 0 || slices.ContainsFunc(l.Quarantine(), func(q Quarantined) bool {
 		return q.First < q.End && q.End >= end
 	})
+	endsInLoss = endsInLoss || o.SetAsideEnd > end
 	if !lostUnsynced && (!endsInLoss || l.EndUnknown()) {
 		return nil
 	}

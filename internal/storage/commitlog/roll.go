@@ -99,7 +99,7 @@ func (l *Log) maybeRollLocked(s *stampedSet, c *Config) error {
 // so that a gap between two segments always means a loss. Only if the offsets would not fit is it the first offset of s
 // (KAFKA-4451).
 func (l *Log) rollBaseLocked(s *stampedSet) int64 {
-	base := l.offsets.data
+	base := l.offsets.data.Load()
 	nameIsTaken := base <= l.offsets.Load().active().BaseOffset() // the active segment has no batch
 	if nameIsTaken || s.last-base > math.MaxInt32 {
 		return s.first
@@ -121,14 +121,14 @@ func (l *Log) Roll() error {
 	if o.active().Size() == 0 {
 		return nil
 	}
-	return l.rollLocked(l.offsets.data, "requested", l.config.Load())
+	return l.rollLocked(l.offsets.data.Load(), "requested", l.config.Load())
 }
 
 // rollForRetention is the reason of a roll after which all older segments are deleted.
 const rollForRetention = "retention"
 
-// rollLocked seals the active segment and starts a new one at base. The sealed segment is synced in the background,
-// or first if the log is durable. If the disk is full, the log is unchanged.
+// rollLocked seals the active segment and starts a new one at base. The sealed segment is synced in the background.
+// A durable log first makes its records durable. If the disk is full, the log is unchanged.
 func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	old := l.offsets.Load()
 	if active := old.active(); base <= active.BaseOffset() {
@@ -139,13 +139,9 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	if err := old.active().Seal(); err != nil && !dispensable(err) {
 		return l.stepError("seal segment", err)
 	}
-	if c.durable() && l.offsets.recoveryPoint.Load() < base {
-		// A power loss must tear only the last segment, because recovery quarantines what the others lack.
-		switch err := old.active().WriteBack(); {
-		case vfs.FaultOf(err) == vfs.ProcessFault: // out of descriptors
-			return l.stepError("sync sealed segment", err)
-		case err != nil:
-			return l.fail("sync sealed segment", err)
+	if c.durable() && l.SyncedEnd() < base {
+		if err := l.syncBeforeRollLocked(old.active()); err != nil {
+			return err
 		}
 	}
 	s, err := l.createLocked(base, c)
@@ -174,9 +170,33 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	next.end = segment.Place{Offset: old.End, Segment: s, Position: 0}
 	l.txns.Sealed(next.segments, old.active(), l.mu.producers.OpenTxns())
 	l.offsets.publish(next, l.mu.producers)
+	l.commits().forget()
 	l.logger.Debug("log rolled", "partition", l.partition, "base", base, "reason", reason)
 	l.mu.needsIndexFiles = true
 	l.runLater(func() { _ = l.flushSealed() }) // a failed sync fails the log, so the error is not lost
+	return nil
+}
+
+// syncBeforeRollLocked syncs the last records of the active segment. A power loss must tear only the last segment of a
+// durable log, because recovery quarantines what the others lack.
+func (l *Log) syncBeforeRollLocked(s *segment.Segment) error {
+	isOnlyRest := l.commits().reaches(s)
+	err := s.WriteBack()
+	if err == nil && !isOnlyRest {
+		err = s.SyncName()
+	}
+	if vfs.FaultOf(err) == vfs.ProcessFault { // out of descriptors
+		return l.stepError("sync sealed segment", err)
+	}
+	if err != nil {
+		return l.fail("sync sealed segment", err)
+	}
+	// The kernel reports a failed write only once. A concurrent flush may have got that report, and fails the log before
+	// it ends.
+	isCertain := !l.flush.running.Load() && l.Failed() == nil
+	if isOnlyRest && isCertain && !l.newDir.Load() {
+		l.offsets.raiseSyncedEnd(l.offsets.data.Load())
+	}
 	return nil
 }
 
@@ -212,5 +232,6 @@ func (l *Log) createLocked(base int64, c *Config) (*segment.Segment, error) {
 	}
 	s.OnCorruption(l.logCorruption)
 	l.startSegmentLocked(base, c)
+	l.mu.newSegment = true
 	return s, nil
 }

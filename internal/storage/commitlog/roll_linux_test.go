@@ -38,7 +38,7 @@ func BenchmarkRoll(b *testing.B) {
 		used += cputime.OfThread(func() {
 			l.mu.Lock()
 			start := time.Now()
-			err := l.rollLocked(l.offsets.data, "requested", l.config.Load())
+			err := l.rollLocked(l.offsets.data.Load(), "requested", l.config.Load())
 			held = append(held, time.Since(start))
 			l.mu.Unlock()
 			must(b, err)

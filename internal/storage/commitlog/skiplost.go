@@ -32,6 +32,10 @@ func (l *Log) SkipLost(end int64, leaderEpoch int32) error {
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
+	if err := l.leaveJournal(); err != nil {
+		return err
+	}
+	defer l.rejoinJournal()
 	l.mu.Lock()
 	defer l.unlockRolled()
 	o := l.offsets.Load()
@@ -48,7 +52,7 @@ func (l *Log) SkipLost(end int64, leaderEpoch int32) error {
 	}
 	active.AddLoss(o.End, end, lostOnLeader{leaderEpoch})
 	l.mu.producers.ApplyMissingRange(o.End, end)
-	l.offsets.data = end
+	l.offsets.data.Store(end)
 	next := l.offsets.next()
 	next.end = segment.Place{Offset: end, Segment: active, Position: active.Size()}
 	l.offsets.publish(next, l.mu.producers)

@@ -48,6 +48,10 @@ func (l *Log) RestartAfter(r RemoteState) error {
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
+	if err := l.leaveJournal(); err != nil {
+		return err
+	}
+	defer l.rejoinJournal()
 	l.mu.Lock()
 	if !l.Tiered() {
 		l.mu.Unlock()

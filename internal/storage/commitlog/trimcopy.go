@@ -17,6 +17,10 @@ func (l *Log) TrimCopy(from *Log) error {
 	if count <= 0 {
 		return nil
 	}
+	if err := l.leaveJournal(); err != nil {
+		return err
+	}
+	defer l.rejoinJournal()
 	// Remote records stay in the log, and only the producer snapshot at the first segment knows their transactions.
 	staysRemote := c.Tiered && o.LogStart < o.segments[count].BaseOffset()
 	if staysRemote {

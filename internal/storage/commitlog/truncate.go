@@ -41,6 +41,13 @@ func (l *Log) truncate(offset int64, dispose disposal) error {
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
+	if l.dropIdleEpochs(offset) {
+		return l.syncEpochs()
+	}
+	if err := l.leaveJournal(); err != nil {
+		return err
+	}
+	defer l.rejoinJournal()
 	// Find corruption just below the new end now, because the bytes that delimit it may be truncated.
 	if r, err := l.Read(offset-1, 1, ReadLogEnd, segment.WholeFirst); err == nil {
 		r.Slice.Release()
@@ -54,6 +61,19 @@ func (l *Log) truncate(offset int64, dispose disposal) error {
 	return l.syncEpochs()
 }
 
+// dropIdleEpochs reports whether a truncation to offset removes no record, and then carries it out. Most followers do
+// that after an election, and must not wait for a sync of their records.
+func (l *Log) dropIdleEpochs(offset int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	end := l.offsets.Load().End
+	if offset < end {
+		return false
+	}
+	l.epochs.TruncateFromEnd(end) // an epoch without records would distort the search for a divergence (KAFKA-10706)
+	return true
+}
+
 // truncateLocked makes offset the log end, and passes the segments above it to dispose. The caller must also hold
 // Log.files. After an error the log may be partly truncated.
 func (l *Log) truncateLocked(offset int64, dispose disposal) error {
@@ -62,9 +82,7 @@ func (l *Log) truncateLocked(offset int64, dispose disposal) error {
 	}
 	o := l.offsets.Load()
 	if offset >= o.End {
-		// No record is removed, but an epoch without records would still distort the search for a divergence
-		// (KAFKA-10706).
-		l.epochs.TruncateFromEnd(o.End)
+		l.epochs.TruncateFromEnd(o.End) // a failed copy may have left an epoch without records
 		return nil
 	}
 	if offset < o.segments[0].BaseOffset() {
@@ -99,7 +117,7 @@ func (l *Log) truncateLocked(offset int64, dispose disposal) error {
 		return err
 	}
 	// The data ends below offset if a whole batch was removed, and the recovery point must not stay above the data.
-	l.invalidateSyncsLocked(l.offsets.data)
+	l.invalidateSyncsLocked(l.offsets.data.Load())
 	l.startSegmentLocked(active.BaseOffset(), l.config.Load())
 	if err := l.resetProducersLocked(next, ongoing); err != nil {
 		return err
@@ -161,8 +179,8 @@ func (l *Log) truncateFilesLocked(
 	if err := active.Flush(); err != nil {
 		return err
 	}
-	var err error
-	l.offsets.data, err = active.NextOffset()
+	end, err := active.NextOffset()
+	l.offsets.data.Store(end)
 	return err
 }
 
@@ -178,7 +196,7 @@ func (l *Log) rollAfterLossLocked(active *segment.Segment, offset int64) error {
 	if err := l.rollLocked(offset, "loss", l.config.Load()); err != nil {
 		return err
 	}
-	l.offsets.data = offset
+	l.offsets.data.Store(offset)
 	return nil
 }
 
@@ -252,6 +270,7 @@ func placeOf(s *segment.Segment, offset int64) (segment.Place, error) {
 func (l *Log) invalidateSyncsLocked(offset int64) {
 	l.mu.truncations++
 	l.offsets.truncated(offset)
+	l.commits().forget()
 }
 
 // TruncateFullyAndStartAt removes all data and restarts the log at offset. A follower does this when its log ends below
@@ -267,6 +286,10 @@ func (l *Log) truncateFully(offset int64, dispose disposal) error {
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
+	if err := l.leaveJournal(); err != nil {
+		return err
+	}
+	defer l.rejoinJournal()
 	l.mu.Lock()
 	err := l.usableLocked()
 	if err == nil {
@@ -297,7 +320,7 @@ func (l *Log) restartLocked(base, logStart int64, dispose disposal) error {
 	l.uploaded.Store(0)
 	l.mu.unsynced = nil
 	l.mu.producers = producer.NewState(base)
-	l.offsets.data = base
+	l.offsets.data.Store(base)
 	next := l.offsets.next()
 	next.segments = []*segment.Segment{s}
 	next.end = segment.Place{Offset: base, Segment: s, Position: 0}

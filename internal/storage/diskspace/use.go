@@ -31,7 +31,7 @@ const (
 	Indexes
 	// Checkpoints are all other files.
 	Checkpoints
-	// Metadata is the metadata log and the log start offsets, which make elections and deletions durable.
+	// Metadata is the metadata log, the journal and the log start offsets, which make elections and deletions durable.
 	Metadata
 )
 
@@ -119,6 +119,8 @@ func useOfFile(path string) (u Use, isLog bool) {
 		return NewPartitions, false
 	case strings.HasPrefix(name, checkpoint.PartitionMetadataFile), isSnapshot: // the metadata log works without them
 		return Checkpoints, false
+	case name == checkpoint.Journal: // it asks before it grows, and a deletion may have to void entries first
+		return Metadata, false
 	case parent == topic.ClusterMetadata, strings.HasPrefix(name, checkpoint.LogStarts):
 		return Metadata, false
 	case strings.HasSuffix(name, ".log") && topic.IsBrokerState(parent):

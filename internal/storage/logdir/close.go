@@ -74,7 +74,10 @@ func (m *Manager) closeDir(ctx context.Context, d *dir) error {
 	defer d.changing.Unlock()
 	// On a full disk, indexes and producer snapshots must not use up the reserve that the next startup needs.
 	defer d.space.Conserve()()
+	// The journal goes first, because each log would otherwise wait for a sync that voids its entries.
+	journalErr := d.closeJournal()
 	states, err := m.closeLogs(ctx, d)
+	err = errors.Join(journalErr, err)
 	d.mu.Lock()
 	listed := d.mu.listed
 	mark := d.isCleanLocked()

@@ -46,6 +46,9 @@ type Config struct {
 	// are repeated.
 	NoMargins bool
 
+	// JournalMemory limits the buffers of all journals together. 0 means that each log syncs its own files.
+	JournalMemory int64
+
 	DiskReserve         int64         // gregor.disk.reserve.bytes; 0 disables the reserve
 	ScrubInterval       time.Duration // gregor.scrub.interval.ms
 	ScrubBytesPerSecond int64         // gregor.scrub.bytes.per.second
@@ -109,6 +112,7 @@ func DefaultConfig() Config {
 		FileDeleteDelay:        time.Minute,
 		ProducerIDExpiration:   24 * time.Hour,
 		MoveRate:               math.MaxInt64,
+		JournalMemory:          math.MaxInt64,
 		DiskReserve:            64 << 20,
 		ScrubInterval:          7 * 24 * time.Hour,
 		ScrubBytesPerSecond:    10 << 20,

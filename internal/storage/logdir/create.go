@@ -126,7 +126,7 @@ func (m *Manager) createIn(
 	} else if !isNew && slices.Contains(d.marker.found.Unsynced, p.Topic) {
 		m.describeLastRun(d, &o) // a power loss may have taken the directory before any checkpoint listed it
 	}
-	l, err := m.openLog(o)
+	l, err := commitlog.Open(o)
 	if err != nil {
 		return nil, err
 	}

@@ -24,6 +24,7 @@ func (m *Manager) Delete(partitions ...topic.Partition) error {
 		return err
 	}
 	defer leave()
+	m.voidJournals(partitions)
 	touched := make(map[*dir]bool)
 	var errs []error
 	for _, p := range partitions {

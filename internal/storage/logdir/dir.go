@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
+	"github.com/gregor-kafka/gregor/internal/storage/journal"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -89,6 +90,10 @@ type dir struct {
 	nextDrop time.Time
 
 	marker startMarker
+
+	// journal is disk.Journal for the goroutines that may run before Load has set that.
+	journal      atomic.Pointer[journal.Journal]
+	setAsideEnds map[topic.Partition]int64 // set by Load; see commitlog.Options.SetAsideEnd
 
 	starts startsFile
 	// startsStale is set by Load if the files of log start offsets disagree.

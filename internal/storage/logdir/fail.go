@@ -100,6 +100,9 @@ func (m *Manager) isClosing() bool {
 
 func (m *Manager) takeOffline(d *dir, cause error) {
 	m.logger.Error("log directory is offline until the broker restarts; check its disk", "dir", d.path, "err", cause)
+	if j := d.journal.Load(); j != nil {
+		j.Abandon() // it may have the only copy of some records, which the next startup replays
+	}
 	d.changing.Lock()
 	swept := m.sweep(d)
 	m.cfg.Cleaner.DirFailed(d.path, partitionsOf(swept)...)

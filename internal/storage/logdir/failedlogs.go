@@ -109,13 +109,16 @@ func (m *Manager) reopen(p topic.Partition) (*commitlog.Log, error) {
 	}
 	m.cfg.Cleaner.Pause(p)
 	defer m.cfg.Cleaner.Resume(p)
+	if err := e.log.VoidJournal(); err != nil { // recovery changes the log
+		return nil, err
+	}
 	before := e.log.Offsets()
 	o := m.logOptions(e.dir, p, e.log.TopicID(), e.log.Config())
 	o.Clean = false // the failed operation may have left a partial write
 	o.RecoveryPoint = e.log.RecoveryPoint()
 	o.LogStartOffset = before.LogStart
 	o.LogStartKnown = true
-	l, err := m.openLog(o)
+	l, err := commitlog.Open(o)
 	if err != nil {
 		return nil, err
 	}

@@ -272,10 +272,13 @@ func (l *loader) loadDir(ctx context.Context, d *dir, found listing) {
 	}
 }
 
-// prepare removes the clean-shutdown marker before any log is touched, reads the checkpoints, and schedules the removal
-// of -delete directories.
+// prepare replays the journal, removes the clean-shutdown marker before any log is opened, reads the checkpoints, and
+// schedules the removal of -delete directories.
 func (l *loader) prepare(d *dir, found listing) (err error) {
 	m := l.m
+	if err := m.openJournal(d); err != nil {
+		return err
+	}
 	d.startedClean, d.brokerEpoch, err = checkpoint.TakeCleanShutdown(m.cfg.FS, d.cleanShutdown(), d.path)
 	if err != nil {
 		return err
@@ -419,12 +422,12 @@ func (l *loader) open(d *dir, at FoundPartition) (*commitlog.Log, error) {
 	if o.TopicIDRead {
 		o.TopicID = at.TopicID
 	}
-	return l.m.openLog(o)
+	return commitlog.Open(o)
 }
 
 // openAs opens a log whose directory has no topic ID, and assigns it the given one.
 func (l *loader) openAs(d *dir, p topic.Partition, id uuid.UUID) (*commitlog.Log, error) {
-	return l.m.openLog(l.options(d, p, id))
+	return commitlog.Open(l.options(d, p, id))
 }
 
 func (l *loader) options(d *dir, p topic.Partition, id uuid.UUID) commitlog.Options {
@@ -501,15 +504,6 @@ func (m *Manager) logOptions(d *dir, p topic.Partition, id uuid.UUID, c commitlo
 	}
 }
 
-// openLog opens a log and includes its flushes in FlushTimes.
-func (m *Manager) openLog(o commitlog.Options) (*commitlog.Log, error) {
-	l, err := commitlog.Open(o)
-	if err == nil {
-		l.ObserveFlushes(&m.flushTimes)
-	}
-	return l, err
-}
-
 // openCopy creates or opens the future log of a live log.
 func (m *Manager) openCopy(d *dir, name string, live *commitlog.Log) (*commitlog.Log, error) {
 	// The partition may have been in this directory before, and the copy must not inherit those checkpoint entries.
@@ -518,7 +512,7 @@ func (m *Manager) openCopy(d *dir, name string, live *commitlog.Log) (*commitlog
 	}
 	o := m.logOptions(d, live.Partition(), live.TopicID(), live.Config())
 	o.Dir = d.file(name)
-	return m.openLog(o)
+	return commitlog.Open(o)
 }
 
 // renameToStray renames the directory of a partition that does not belong to this broker.

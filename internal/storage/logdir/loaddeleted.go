@@ -111,7 +111,7 @@ func (l *loader) loadMissed(d *dir, at FoundPartition, missed *MissedDeletion) e
 	p := at.Partition
 	o := l.options(d, p, at.TopicID)
 	o.Config = missed.Config
-	log, err := l.m.openLog(o)
+	log, err := commitlog.Open(o)
 	switch {
 	case errors.Is(err, commitlog.ErrStopped):
 		return nil // it stays parked

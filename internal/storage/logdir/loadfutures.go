@@ -38,7 +38,7 @@ func (l *loader) loadFuture(d *dir, at FoundPartition) error {
 	o.Clean = d.startedClean
 	o.Durable = d.marker.found.Durable(p.Topic)
 	d.setCheckpointOffsets(&o, p)
-	log, err := m.openLog(o)
+	log, err := commitlog.Open(o)
 	switch {
 	case errors.Is(err, commitlog.ErrStopped):
 		return nil // startup was canceled, and the log stays parked

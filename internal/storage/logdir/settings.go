@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -31,6 +32,7 @@ func BrokerConfig(b *config.Broker) Config {
 		MoverThreads:           moverThreads(b),
 		MoveRate:               b.Long("replica.alter.log.dirs.io.max.bytes.per.second"),
 		ProducerIDExpiration:   interval("producer.id.expiration.ms"),
+		JournalMemory:          math.MaxInt64,
 		DiskReserve:            b.Long("gregor.disk.reserve.bytes"),
 		ScrubInterval:          interval("gregor.scrub.interval.ms"),
 		ScrubBytesPerSecond:    b.Long("gregor.scrub.bytes.per.second"),

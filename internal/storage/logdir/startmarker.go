@@ -54,6 +54,7 @@ func (m *Manager) describeLastRun(d *dir, o *commitlog.Options) {
 	_, wasSkipped := d.skipped[o.Partition] // an earlier run has written it, of which nothing is known
 	sameCache := s.cache != "" && s.cache == s.found.Cache
 	o.Durable = s.found.Durable(o.Partition.Topic) && !wasSkipped
+	o.SetAsideEnd = d.setAsideEnds[o.Partition]
 	switch {
 	case d.isClean(o.Partition) || m.cfg.NoMargins:
 		o.Crash = commitlog.NoCrash
@@ -86,6 +87,14 @@ func (m *Manager) takeCleanState(d *dir) bool {
 		return false
 	}
 	return true
+}
+
+// withdrawDurability forgets what the last run has promised, because the journal that kept the promise is corrupt.
+func (m *Manager) withdrawDurability(d *dir) error {
+	s := &d.marker
+	defer s.lock()()
+	s.found = checkpoint.StartMarker{}
+	return m.storeMarkerLocked(d, s.found)
 }
 
 // beginMarker writes the marker of this run, once Load has recovered the logs.

@@ -157,7 +157,7 @@ func (m *Manager) openKept(d *dir, u *Undeletion) error {
 	d.setCheckpointOffsets(&o, p)
 	// A log needs recovery if closing it failed, or if its segments have changed during the grace period.
 	o.Clean = k.Clean && discard.ReadEntry(m.cfg.FS, o.Dir, discard.Note{}).Size == k.Size
-	l, err := m.openLog(o)
+	l, err := commitlog.Open(o)
 	if err != nil {
 		return err
 	}

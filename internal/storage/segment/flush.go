@@ -91,19 +91,19 @@ func (s *Segment) syncGrowingIndexes() error {
 	return nil
 }
 
-// WriteBack puts the batches and the name of the .log file on disk without waiting for a Flush that is in progress. It
-// does not replace a Flush. It uses its own descriptor, because a failed write is reported only once to each descriptor, and
-// that Flush must see it too.
+// WriteBack puts the batches on disk without waiting for a Flush that is in progress. It does not replace a Flush. It
+// uses its own descriptor, because a failed write is reported only once to each descriptor, and that Flush must see it
+// too.
 func (s *Segment) WriteBack() error {
 	f, err := s.log.openUncached()
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return s.files.fs.SyncDir(s.files.directory())
+	return errors.Join(f.Sync(), f.Close())
 }
+
+// SyncName puts the name of the .log file on disk without waiting for a Flush that is in progress.
+func (s *Segment) SyncName() error { return s.files.fs.SyncDir(s.files.directory()) }
 
 func (s *Segment) syncLog() error {
 	f, err := s.log.acquire()

@@ -9,6 +9,7 @@
 //   - headers_test.go: no statement is hidden in the header of an if or switch statement
 //   - bubbles_test.go: tests start testing/synctest bubbles only through package bubble
 //   - destruction_test.go: destruction.md lists each function that deletes or truncates data
+//   - journal_test.go: each such function voids the log's journal entries first, or is listed as needing no void
 //   - knownbugs_test.go: the tests that guarantees.md, feature-pairs.md and regression-tests.md name exist
 //   - markdown_test.go, manual_test.go: pages and doc.go files cite existing pages, headings and code, and no commits;
 //     tables are complete

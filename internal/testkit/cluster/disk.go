@@ -5,6 +5,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/diskhealth"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -54,7 +55,13 @@ func SyncOf(text string) func(vfs.Op) bool {
 	return func(op vfs.Op) bool { return op.Kind == vfs.OpSync && strings.Contains(op.Name, text) }
 }
 
-// IsLogData reports whether a file is a segment outside the metadata log, or the file that probes the disk's health.
+// IsLogData reports whether a file holds the records of topics, or is the file that probes the disk's health.
 func IsLogData(name string) bool {
-	return strings.HasSuffix(name, diskhealth.ProbeFile) || strings.HasSuffix(name, ".log") && !strings.Contains(name, "__cluster_metadata")
+	return HoldsRecords(name) || strings.HasSuffix(name, diskhealth.ProbeFile)
+}
+
+// HoldsRecords reports whether a file is the journal, or a segment outside the metadata log.
+func HoldsRecords(name string) bool {
+	isSegment := strings.HasSuffix(name, ".log") && !strings.Contains(name, "__cluster_metadata")
+	return isSegment || strings.HasSuffix(name, checkpoint.Journal)
 }

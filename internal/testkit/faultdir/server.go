@@ -62,7 +62,7 @@ func (s *server) awaitTransactions() {
 			return true
 		}
 		for _, log := range s.broker.API().Logs.Logs() { // consumers see an ABORT marker only after its sync
-			if _, due := log.FlushDue(log.Offsets().End); due || log.Offsets().HighWatermark < log.RecoveryPoint() {
+			if _, due := log.FlushDue(log.Offsets().End); due || log.Offsets().HighWatermark < log.SyncedEnd() {
 				return true
 			}
 		}

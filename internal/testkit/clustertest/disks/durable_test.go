@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
@@ -24,12 +23,12 @@ import (
 
 const flushEach = "log.flush.interval.messages=1"
 
-func isSegmentSync(op vfs.Op) bool { return cluster.SyncOf(".log")(op) && cluster.IsLogData(op.Name) }
+func isRecordSync(op vfs.Op) bool { return op.Kind == vfs.OpSync && cluster.HoldsRecords(op.Name) }
 
-// slowSyncs makes each sync of a segment on the node take the time that delay returns.
+// slowSyncs makes each sync of records on the node take the time that delay returns.
 func slowSyncs(c *harness.TestCluster, node int, delay func() time.Duration) {
 	c.Node(node).Disk.SetHook(func(op vfs.Op) error {
-		if isSegmentSync(op) {
+		if isRecordSync(op) {
 			time.Sleep(delay())
 		}
 		return nil
@@ -190,7 +189,7 @@ func TestFlushMessagesSyncsRecoveredRecords(t *testing.T) {
 		c := harness.Start(t, 1, flushEach)
 		c.Must(harness.TryCreate(t.Context(), c.FastClient(), harness.Assigned("t", 1)))
 		c.Produce("t", "first")
-		c.Node(1).FailDisk(syscall.EIO, isSegmentSync)
+		c.Node(1).FailDisk(syscall.EIO, isRecordSync)
 		c.ProduceBatch(1, 0)
 		c.Node(1).Kill()
 		c.Node(1).RepairDisk()
@@ -218,7 +217,7 @@ func TestFailedSyncIsNotRetried(t *testing.T) {
 			c.CreateTopic("t", 1, 2, 3)
 			c.Produce("t", "first")
 			var syncs atomic.Int32
-			c.Node(node).FailDisk(syscall.ENOMEM, func(op vfs.Op) bool { return isSegmentSync(op) && syncs.Add(1) == 1 })
+			c.Node(node).FailDisk(syscall.ENOMEM, func(op vfs.Op) bool { return isRecordSync(op) && syncs.Add(1) == 1 })
 			c.Produce("t", "second")
 			c.Await(time.Minute, func() error {
 				if isr := c.FirstPartition(3, "t").ISR; slices.Contains(isr, int32(node)) {
@@ -233,55 +232,4 @@ func TestFailedSyncIsNotRetried(t *testing.T) {
 			c.WantValues("t", "first", "second")
 		})
 	}
-}
-
-// The leader and its followers sync at the same time, and each syncs its partitions together, up to a limit.
-func TestReplicasSyncConcurrently(t *testing.T) {
-	t.Parallel()
-	const partitions, syncTime = commitlog.SyncsPerDisk + 6, time.Second
-	bubble.Test(t, func(t *testing.T) {
-		c := harness.Start(t, 3, flushEach)
-		topic := harness.Assigned("t", 1, 2)
-		var records []*kgo.Record
-		for p := range int32(partitions) {
-			topic.ReplicaAssignment = append(topic.ReplicaAssignment[:p], topic.ReplicaAssignment[:1]...)
-			topic.ReplicaAssignment[p].Partition = p
-			records = append(records, &kgo.Record{Partition: p})
-		}
-		client := c.FastClient(kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing())
-		c.Must(harness.TryCreate(t.Context(), client, topic))
-		produce := func(records []*kgo.Record) time.Duration {
-			began := time.Now()
-			for _, r := range records {
-				client.Produce(t.Context(), &kgo.Record{Partition: r.Partition}, func(_ *kgo.Record, err error) {
-					if err != nil {
-						t.Error(err)
-					}
-				})
-			}
-			c.Must(client.Flush(t.Context()))
-			return time.Since(began)
-		}
-		produce(records)
-		time.Sleep(time.Second)
-		var running, tooMany atomic.Int32
-		slowSyncs(c, 2, func() time.Duration { return syncTime })
-		slowSyncs(c, 1, func() time.Duration {
-			if running.Add(1) > commitlog.SyncsPerDisk {
-				tooMany.Add(1)
-			}
-			defer running.Add(-1)
-			time.Sleep(syncTime)
-			return 0
-		})
-		if took := produce(records[:1]); took < syncTime || took >= 2*syncTime {
-			t.Errorf("one partition took %v of virtual time, want that of one sync", took)
-		}
-		// The follower's first response may have only some of the partitions.
-		if took := produce(records); took >= 4*syncTime || tooMany.Load() > 0 {
-			t.Errorf("%d partitions took %v of virtual time, and %d syncs exceeded the limit", partitions, took, tooMany.Load())
-		}
-		c.Node(1).RepairDisk()
-		c.Node(2).RepairDisk()
-	})
 }

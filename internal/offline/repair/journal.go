@@ -1,0 +1,32 @@
+package repair
+
+import (
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/journal"
+)
+
+// replayJournal replays and removes the journal of a directory. It precedes every other change, because the entries of
+// the journal must not outlast one.
+func replayJournal(g *guard, d *logDir, out *Report) error {
+	result, err := journal.Replay(g, d.Path, time.Now())
+	reportReplay(d, result, out)
+	return err
+}
+
+func reportReplay(d *logDir, r journal.Result, out *Report) {
+	file := d.File(checkpoint.Journal)
+	for _, a := range r.Restored {
+		dir := d.File(a.Partition.String())
+		out.step(Restore, dir, "%s from %s", offsets(a.First, a.End), checkpoint.Journal)
+		out.Restored = append(out.Restored, Range{a.Partition.Topic, a.Partition.Partition, dir, a.First, a.End - 1, file})
+	}
+	for _, a := range r.SetAside {
+		out.step(SetAside, file, "%s of %v go to a -stray directory, because %s", offsets(a.First, a.End), a.Partition, a.Reason)
+	}
+	if r.Corruption != nil {
+		out.step(SetAside, file, "%v", r.Corruption)
+		out.warn("%s: after a power loss, any partition may lack its last records, because the journal is corrupt", d.Path)
+	}
+}

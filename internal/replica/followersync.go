@@ -1,0 +1,86 @@
+package replica
+
+import "time"
+
+// This file applies flush.messages to a follower. It syncs its records before its next fetch tells the leader that it
+// has them. All syncs of a response start together, so that they share one group of the journal.
+
+// quickSyncMax is the duration above which a sync counts as slow. The loop waits for the others, because a partition
+// that misses a fetch has to leave the session and join it again.
+const quickSyncMax = 20 * time.Millisecond
+
+// A followerSync is the sync for which a busy partition waits.
+type followerSync struct {
+	runner    *stepRunner
+	awaitedIn int // the batch that waits for it, or 0
+	began     time.Duration
+
+	// Synced sets these.
+	ended time.Duration
+	err   error
+}
+
+// syncDue reports whether flush.messages requires a sync before the follower fetches from its current offset.
+func (w *followedPartition) syncDue() bool {
+	log := w.p.log.Load()
+	if log == nil || w.phase != phaseFetching {
+		return false
+	}
+	_, due := log.FlushDue(w.Offset)
+	return due
+}
+
+// startSyncs starts the syncs of the partitions whose steps have ended.
+func (r *stepRunner) startSyncs() {
+	if len(r.unsynced) == 0 {
+		return
+	}
+	r.progressAt = r.clock()
+	r.f.request.AfterSync = true
+	for _, w := range r.unsynced {
+		w.sync = followerSync{runner: r, began: r.progressAt}
+		if !w.pace.slowSync { // waiting for a slow sync would only delay the next fetch
+			w.sync.awaitedIn = r.batch
+			r.awaitedSyncs++
+		}
+		w.p.log.Load().AfterSync(w.Offset, w)
+	}
+	clear(r.unsynced)
+	r.unsynced = r.unsynced[:0]
+}
+
+// Synced implements commitlog.Waiter.
+func (w *followedPartition) Synced(err error) {
+	r := w.sync.runner
+	w.sync.ended, w.sync.err = r.clock(), err
+	r.mu.Lock()
+	r.mu.synced = append(r.mu.synced, w)
+	r.mu.Unlock()
+	r.signalEnd()
+}
+
+// takeSynced releases the partitions whose syncs have ended.
+func (r *stepRunner) takeSynced() {
+	r.mu.Lock()
+	synced := r.mu.synced
+	r.mu.synced = r.spareSynced
+	r.mu.Unlock()
+	for _, w := range synced {
+		if w.sync.awaitedIn == r.batch {
+			r.awaitedSyncs--
+		}
+		w.pace.slowSync = w.sync.ended-w.sync.began > quickSyncMax
+		r.progressAt = max(r.progressAt, w.sync.ended)
+		switch err := w.sync.err; {
+		case err == nil:
+		case r.f.source != nil:
+			r.f.mirrorFailed(w, err)
+		default:
+			r.f.recordResult(w, err)
+		}
+		r.f.agenda.touch(w)
+		r.release(w)
+	}
+	clear(synced)
+	r.spareSynced = synced[:0]
+}
