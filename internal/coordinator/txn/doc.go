@@ -5,9 +5,10 @@
 //	Init ──> Empty ──Add──> Ongoing ──End──> PrepareCommit ──markers──> CompleteCommit
 //	                           └──End, Init, timeout──> PrepareAbort ──markers──> CompleteAbort
 //
-// The next transaction begins from CompleteCommit or CompleteAbort in the same way as from Empty.
+// The next transaction begins from CompleteCommit or CompleteAbort in the same way as from Empty. If its first request is
+// already waiting when the markers are written, the two records share one batch.
 //
-// Each transactional ID has at most one write in flight, so every transition starts from committed state. A request that
+// Each transactional ID has at most one write in flight, so every reply rests on committed state. A request that
 // arrives while a write or markers are in flight waits for them for up to Options.ConcurrentWait, and then fails with
 // ErrConcurrent (docs/decisions/0024).
 package txn

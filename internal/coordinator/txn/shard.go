@@ -51,6 +51,9 @@ type transition func(x Transaction, nowMs int64) (next Transaction, write bool, 
 // writeRetryBackoff is the delay before the shard retries a failed write that no client requested.
 const writeRetryBackoff = time.Second
 
+// completionDelay is how long the completion of a transaction waits for the request that is to share its write.
+const completionDelay = 5 * time.Millisecond
+
 func (c *Coordinator) newShard(partition int32) *shard {
 	return &shard{
 		o:         &c.o,
@@ -106,7 +109,7 @@ func (s *shard) Tick(step *coordinator.Step) {
 		next := deadTransaction(id) // an ID without a transaction has expired
 		switch {
 		case e.isPrepared():
-			// Its markers are written, but the write that should have completed it has failed.
+			// Its markers are written, but the write that should have completed it has failed or has not come.
 			next = e.completed()
 		case e.State == Ongoing:
 			s.o.Logger.Info("aborting transaction because it timed out",
@@ -133,6 +136,23 @@ func (e *entry) wake() {
 	}
 }
 
+// busy returns the result for a request that must wait for the next change.
+func (e *entry) busy() result {
+	if e.changed == nil {
+		e.changed = make(chan struct{})
+	}
+	return result{err: ErrConcurrent, wait: e.changed}
+}
+
+// settled returns the state from which the next transition starts. A transaction whose markers are written is complete,
+// although the log does not say so yet.
+func (e *entry) settled() Transaction {
+	if e.markersWritten {
+		return e.completed()
+	}
+	return e.Transaction
+}
+
 // find returns the entry of a transactional ID. For an unknown ID, it returns a Dead entry without adding it to the
 // shard.
 func (s *shard) find(id string) *entry {
@@ -146,20 +166,24 @@ func (s *shard) find(id string) *entry {
 // flight.
 func (s *shard) apply(step *coordinator.Step, id string, r transition, reply func(result)) {
 	e := s.find(id)
-	next, write, err := r(e.Transaction, step.NowMs())
+	next, write, err := r(e.settled(), step.NowMs())
 	rejected := err != nil && err != errNeedsID
+	succeedsAsIs := !write && err == nil && !e.writing && !e.markersWritten
 	switch {
-	case step.Postpone(e.writing || write || err != nil): // only a request that succeeds without a write runs early
+	case step.Postpone(!succeedsAsIs): // only such a request runs early
 	case e.writing || err == ErrConcurrent:
 		// With a write in flight, the transition has seen a state that is about to change, so even its error is void.
-		if e.changed == nil {
-			e.changed = make(chan struct{})
-		}
-		reply(result{err: ErrConcurrent, wait: e.changed})
+		reply(e.busy())
+	case e.markersWritten && (err != nil || !write):
+		// The result rests on the completion, which has to be committed first.
+		s.write(step, e, e.completed(), func(result) {})
+		reply(e.busy())
 	case rejected && !s.o.Frozen: // a frozen shard does not make the write that would confirm the rejection
 		s.reject(step, result{Transaction: next, err: err}, reply)
 	case err != nil || !write:
 		reply(result{Transaction: next, err: err})
+	case e.markersWritten:
+		s.writeAll(step, e, []Transaction{e.completed(), next}, reply)
 	default:
 		s.write(step, e, next, reply)
 	}
@@ -181,26 +205,39 @@ func (s *shard) reject(step *coordinator.Step, rejection result, reply func(resu
 // write proposes next as the state of e, and replies when the record is committed or has failed. e must have no write
 // in flight.
 func (s *shard) write(step *coordinator.Step, e *entry, next Transaction, reply func(result)) {
-	if invariant.Enabled() {
-		invariant.Assert(next.checkAfter(e.Transaction))
-		invariant.Assert(e.checkOutcome(next))
+	s.writeAll(step, e, []Transaction{next}, reply)
+}
+
+// writeAll is write for consecutive states. They share one batch, so either all of them are committed or none is.
+func (s *shard) writeAll(step *coordinator.Step, e *entry, states []Transaction, reply func(result)) {
+	records := make([]coordinator.Record, len(states))
+	previous := *e
+	for i := range states {
+		next := &states[i]
+		if invariant.Enabled() {
+			invariant.Assert(next.checkAfter(previous.Transaction))
+			invariant.Assert(previous.checkOutcome(*next))
+		}
+		next.updatedMs = step.NowMs()
+		records[i] = next.record(s.o.Level(), s.o.ReadsTags())
+		previous = entry{Transaction: *next}
 	}
 	s.ids[e.ID] = e // a new ID is added now, so that further requests find its write in flight
 	e.writing = true
-	next.updatedMs = step.NowMs()
 	s.timers.Cancel(e.ID) // Tick would start a second write
-	record := next.record(s.o.Level(), s.o.ReadsTags())
-	step.Write([]coordinator.Record{record}, func(step *coordinator.Step, _ int64, err error) {
+	step.Write(records, func(step *coordinator.Step, _ int64, err error) {
 		e.writing = false
 		if err == nil {
-			s.committed(step, e, next)
+			for _, next := range states {
+				s.committed(step, e, next)
+			}
 		} else {
 			err = &AppendError{e.ID, err}
 		}
 		// Also after an error, because the timer of the old state was canceled above.
 		s.schedule(step, e, writeRetryBackoff)
 		e.wake()
-		reply(result{Transaction: next, err: err})
+		reply(result{Transaction: states[len(states)-1], err: err})
 	})
 }
 
@@ -299,6 +336,12 @@ func (s *shard) writeMarkers(step *coordinator.Step, e *entry) {
 			s.times.Aborted.Observe(took)
 		}
 		e.markersWritten = true
+		// A request that is waiting usually begins the next transaction. If the two share a write, they share its syncs.
+		if e.changed != nil && next.Producer == e.completed().Producer {
+			s.timers.Set(e.ID, step.Now.Add(completionDelay)) // in case the request has given up
+			e.wake()
+			return
+		}
 		s.write(step, e, next, func(result) {})
 	})
 }
