@@ -55,6 +55,7 @@ type produceWork struct {
 	leader      []int32           // the leaders that the response refers to
 	tagsMark    int               // the position of the response's final tag section
 	waits       []produceWait     // what must complete before the response is sent
+	syncs       commitlog.Together
 
 	client *silentnode.Client // nil if the connection gets no prompts
 	number uint64             // see silentnode.Client.BeginProduce
@@ -333,9 +334,10 @@ func (p *produceWork) maybeWait(mark int, to appendedTo, info commitlog.AppendIn
 func (p *produceWork) startSyncs() {
 	for i := range p.waits {
 		if wait := &p.waits[i]; wait.syncs {
-			wait.p.StartSync()
+			wait.p.StartSync(&p.syncs)
 		}
 	}
+	p.syncs.Start()
 }
 
 // appendOnce appends a record set, or returns the stored result if appendCold has already appended it.

@@ -42,7 +42,7 @@ func (p *Partition) AwaitFlushed(ctx context.Context, in Tenure, offset int64) e
 		if failure := p.syncFailure.Load(); failure != earlierFailure {
 			return true, *failure
 		}
-		p.startSync(log) // a sync that was already running may not have covered the records
+		p.startSync(log, nil) // a sync that was already running may not have covered the records
 		return false, nil
 	})
 	if err == nil {
@@ -63,13 +63,14 @@ func (p *Partition) Sync(ctx context.Context, deadline time.Time) error {
 	return p.AwaitFlushed(ctx, tenure, log.Offsets().End)
 }
 
-// StartSync starts the sync of an append with AppendOptions.SyncLater. It does not block.
-func (p *Partition) StartSync() { p.startSync(p.log.Load()) }
+// StartSync starts the sync of an append with AppendOptions.SyncLater. It does not block. The caller must then call
+// with.Start.
+func (p *Partition) StartSync(with *commitlog.Together) { p.startSync(p.log.Load(), with) }
 
 // startSync starts a sync of the whole log, unless one is running. The end of that one starts the next if it is due.
-func (p *Partition) startSync(log *commitlog.Log) {
+func (p *Partition) startSync(log *commitlog.Log, with *commitlog.Together) {
 	if p.syncing.CompareAndSwap(false, true) {
-		log.AfterSync(log.Offsets().End, (*leaderSync)(p))
+		log.AfterSync(log.Offsets().End, (*leaderSync)(p), with)
 	}
 }
 
@@ -138,7 +139,7 @@ func (p *Partition) committable(log *commitlog.Log, replicated, end int64) int64
 	if !due {
 		return replicated
 	}
-	p.startSync(log)
+	p.startSync(log, nil)
 	return min(replicated, synced)
 }
 

@@ -43,8 +43,9 @@ func (r *stepRunner) startSyncs() {
 			w.sync.awaitedIn = r.batch
 			r.awaitedSyncs++
 		}
-		w.p.log.Load().AfterSync(w.Offset, w)
+		w.p.log.Load().AfterSync(w.Offset, w, &r.together)
 	}
+	r.together.Start()
 	clear(r.unsynced)
 	r.unsynced = r.unsynced[:0]
 }

@@ -1,8 +1,11 @@
 package replica
 
 import (
+	"math"
 	"sync"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 )
 
 // This file decides where a fetcher's steps run, so that a partition that waits for its disk does not delay the others.
@@ -66,7 +69,9 @@ func (s *step) writesMetadata() bool {
 		a := &s.response
 		// The first append to a log can sync its topic ID and leader epochs. One after a corrupt range stores the loss.
 		first := len(a.Records) > 0 && s.w.LastEpoch < 0 && s.w.pace.activeUntil == 0
-		if first || a.CorruptEnd > 0 {
+		log := s.w.p.log.Load()
+		firstSyncs := first && log != nil && log.NextAppendSyncs(math.MaxInt32)
+		if firstSyncs || a.CorruptEnd > 0 {
 			return true
 		}
 		// A follower stores a higher log start offset. The leader of a copy does not adopt the source's in this step.
@@ -99,6 +104,7 @@ type stepRunner struct {
 	unsynced     []*followedPartition // their syncs have not been started
 	awaitedSyncs int                  // those of this batch that are expected to be quick
 	spareSynced  []*followedPartition // an empty list, for mu.synced
+	together     commitlog.Together
 
 	ended chan struct{} // capacity 1; signals additions to mu.ended and mu.synced
 	mu    struct {

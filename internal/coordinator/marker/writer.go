@@ -43,6 +43,7 @@ func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 	deadline := time.Now().Add(w.timeout)
 	waits, errs := make([]func() error, len(entries)), make([]error, len(entries))
 	var active []int // the waits that append or sync, and so must run concurrently
+	var unsynced []*replica.Partition
 	var encoded, batch []byte
 	for i, e := range entries {
 		if i == 0 || e.Marker != entries[i-1].Marker {
@@ -50,10 +51,15 @@ func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 		}
 		batch = append(batch[:0], encoded...) // an append modifies the batch
 		var isActive bool
-		if waits[i], isActive = w.begin(ctx, e, batch, deadline); isActive {
+		if waits[i], isActive = w.begin(ctx, e, batch, deadline, &unsynced); isActive {
 			active = append(active, i)
 		}
 	}
+	var together commitlog.Together
+	for _, p := range unsynced {
+		p.StartSync(&together)
+	}
+	together.Start()
 	w.pool.Each(len(active), func(n int) {
 		i := active[n]
 		errs[i], waits[i] = waits[i](), nil
@@ -67,8 +73,11 @@ func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 }
 
 // begin appends the batch of a marker and returns a function that waits until it is committed. active reports whether that function
-// still has to append the marker through the group coordinator, or to sync it.
-func (w *Writer) begin(ctx context.Context, e Entry, batch []byte, deadline time.Time) (wait func() error, active bool) {
+// still has to append the marker through the group coordinator, or to sync it. It adds the partition to unsynced if
+// flush.messages requires a sync, which the caller must start.
+func (w *Writer) begin(
+	ctx context.Context, e Entry, batch []byte, deadline time.Time, unsynced *[]*replica.Partition,
+) (wait func() error, active bool) {
 	m := e.Marker
 	partition, err := w.replicas.Partition(e.Partition)
 	switch {
@@ -86,10 +95,18 @@ func (w *Writer) begin(ctx context.Context, e Entry, batch []byte, deadline time
 	}
 	tenure := partition.Tenure()
 	info, err := partition.Append(batch, replica.AppendOptions{
-		Origin: record.Coordinator, TransactionVersion: m.TransactionVersion, AllInSync: true, LeaderEpoch: replica.NoEpoch, IfUnconfirmed: m.IfUnconfirmed,
+		Origin:             record.Coordinator,
+		TransactionVersion: m.TransactionVersion,
+		AllInSync:          true,
+		LeaderEpoch:        replica.NoEpoch,
+		IfUnconfirmed:      m.IfUnconfirmed,
+		SyncLater:          true,
 	})
 	if err != nil {
 		return func() error { return err }, false
+	}
+	if info.FlushTo > 0 {
+		*unsynced = append(*unsynced, partition)
 	}
 	return func() error {
 		if m.NeedsSync() {

@@ -24,6 +24,9 @@ type Waiter interface {
 	Synced(err error)
 }
 
+// Together lets the commits of several logs share one sync.
+type Together = journal.Together
+
 type waiter struct {
 	Waiter
 	offset int64
@@ -117,19 +120,19 @@ func (l *Log) IsSynced(offset int64) bool {
 }
 
 // AfterSync makes the records below offset durable, and then calls w from another goroutine. It does not block. An error
-// that has not failed the log is temporary.
-func (l *Log) AfterSync(offset int64, w Waiter) {
+// that has not failed the log is temporary. If with is not nil, the caller must then call its Start.
+func (l *Log) AfterSync(offset int64, w Waiter, with *Together) {
 	c := l.commits()
 	c.Lock()
 	defer c.Unlock()
 	c.waiters = append(c.waiters, waiter{w, offset})
 	if len(c.waiters) == 1 {
-		l.startCommitLocked(c)
+		l.startCommitLocked(c, with)
 	}
 }
 
 // startCommitLocked starts a commit. The caller must hold c.
-func (l *Log) startCommitLocked(c *commitState) {
+func (l *Log) startCommitLocked(c *commitState, with *Together) {
 	switch span, fits := l.spanLocked(c); {
 	case !fits:
 		go l.commitByFlush()
@@ -139,7 +142,7 @@ func (l *Log) startCommitLocked(c *commitState) {
 		if c.member == nil {
 			c.member = l.disk.Journal.Join(l.partition, (*journaledLog)(l))
 		}
-		l.disk.Journal.Commit(c.member)
+		l.disk.Journal.Commit(c.member, with)
 	}
 }
 
@@ -206,7 +209,7 @@ func (l *Log) endCommit(err error) {
 		return ends
 	})
 	if len(c.waiters) > 0 {
-		l.startCommitLocked(c)
+		l.startCommitLocked(c, nil)
 	}
 	c.Unlock()
 	for _, w := range ended {

@@ -3,6 +3,7 @@ package journal
 import (
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -125,12 +126,34 @@ func (j *Journal) Join(p topic.Partition, l Log) *Member {
 // less than writing the bytes twice.
 func (j *Journal) Takes(size int64) bool { return size <= int64(j.o.ChunkSize/4) }
 
-// Commit adds a log to the next group, and returns at once. The caller must not repeat it until Log.Committed.
-func (j *Journal) Commit(m *Member) {
+// Commit adds a log to the next group, and returns at once. The caller must not repeat it until Log.Committed. If with is
+// not nil, an idle journal waits for its Start.
+func (j *Journal) Commit(m *Member, with *Together) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.mu.queue = append(j.mu.queue, m)
-	j.wakeLocked()
+	switch {
+	case with == nil:
+		j.wakeLocked()
+	case !slices.Contains(with.journals, j):
+		with.journals = append(with.journals, j)
+	}
+}
+
+// Together lets several commits share one sync. Without it, the first one would get a group of its own, and the others
+// would wait for two. The zero value is ready for use.
+type Together struct{ journals []*Journal }
+
+// Start starts the commits. Nothing that can block may come between the first Commit and this call.
+func (t *Together) Start() {
+	for _, j := range t.journals {
+		j.mu.Lock()
+		if len(j.mu.queue) > 0 {
+			j.wakeLocked()
+		}
+		j.mu.Unlock()
+	}
+	t.journals = t.journals[:0]
 }
 
 // Void syncs the records of a log's entries, and durably cancels these. Log.Unsynced must return nothing from before the

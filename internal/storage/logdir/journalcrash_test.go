@@ -548,7 +548,7 @@ func (w *durableWorld) commit(l *commitlog.Log, want *durableLog) {
 		if err == nil && w.mu.clone == nil {
 			want.acked = max(want.acked, end)
 		}
-	}))
+	}), nil)
 }
 
 // appendOnFullDisk makes a write fail halfway, either to the segment or to the journal.

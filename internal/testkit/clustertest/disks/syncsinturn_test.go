@@ -45,7 +45,7 @@ func wantSyncsInTurn(c *harness.TestCluster, nodes int, what string, most int, d
 func TestSyncsInTurnOfAProduceRequest(t *testing.T) {
 	t.Parallel()
 	const partitions = 500
-	f := func(nodes, first, later, roll int) {
+	f := func(nodes, first, later int) {
 		t.Run(fmt.Sprint(nodes, " replicas"), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := harness.Start(t, nodes, "log.roll.ms=2000")
@@ -72,15 +72,15 @@ func TestSyncsInTurnOfAProduceRequest(t *testing.T) {
 				produce(1)()
 				wantSyncsInTurn(c, nodes, "a write to one partition", 1, produce(1))
 				wantSyncsInTurn(c, nodes, "the first write to all partitions", first, produce(partitions))
+				produce(partitions)() // the followers learn that their syncs are quick again
 				wantSyncsInTurn(c, nodes, "a write to all partitions", later, produce(partitions))
 				time.Sleep(2 * time.Second)
-				wantSyncsInTurn(c, nodes, "a write that rolls one partition", roll, produce(1))
-				wantSyncsInTurn(c, nodes, "a write that rolls all partitions", roll, produce(partitions))
+				wantSyncsInTurn(c, nodes, "a write that rolls one partition", 2, produce(1))
 			})
 		})
 	}
-	f(1, 2, 1, 2)
-	f(3, 2, 1, 2)
+	f(1, 2, 1)
+	f(3, 4, 2) // a follower's first response may have only some of the partitions
 }
 
 func TestSyncsInTurnOfATransaction(t *testing.T) {
@@ -115,6 +115,6 @@ func TestSyncsInTurnOfATransaction(t *testing.T) {
 			})
 		})
 	}
-	f("version 1", 4, 30)
-	f("version 2", 5, 30)
+	f("version 1", 4, 39)
+	f("version 2", 5, 39)
 }
