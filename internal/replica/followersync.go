@@ -5,19 +5,29 @@ import "time"
 // This file applies flush.messages to a follower. It syncs its records before its next fetch tells the leader that it
 // has them. All syncs of a response start together, so that they share one group of the journal.
 
-// quickSyncMax is the duration above which a sync counts as slow. The loop waits for the others, because a partition
-// that misses a fetch has to leave the session and join it again.
+// quickSyncMax is the duration above which a sync of the journal counts as slow. The loop waits for the others, because a
+// partition that misses a fetch has to leave the session and join it again. A sync of a log's own files concerns no other
+// partition, and has the shorter limit of a step.
 const quickSyncMax = 20 * time.Millisecond
 
 // A followerSync is the sync for which a busy partition waits.
 type followerSync struct {
 	runner    *stepRunner
-	awaitedIn int // the batch that waits for it, or 0
+	shared    bool // with other logs, through the journal
+	awaitedIn int  // the batch that waits for it, or 0
 	began     time.Duration
 
 	// Synced sets these.
 	ended time.Duration
 	err   error
+}
+
+// wait returns the count by which the loop waits for the sync, and for how long it does.
+func (s *followerSync) wait() (count *int, limit time.Duration) {
+	if s.shared {
+		return &s.runner.awaitedSyncs, quickSyncMax
+	}
+	return &s.runner.awaited, quickStepMax
 }
 
 // syncDue reports whether flush.messages requires a sync before the follower fetches from its current offset.
@@ -38,12 +48,14 @@ func (r *stepRunner) startSyncs() {
 	r.progressAt = r.clock()
 	r.f.request.AfterSync = true
 	for _, w := range r.unsynced {
-		w.sync = followerSync{runner: r, began: r.progressAt}
+		log := w.p.log.Load()
+		w.sync = followerSync{runner: r, began: r.progressAt, shared: log.JournalTakesRest()}
 		if !w.pace.slowSync { // waiting for a slow sync would only delay the next fetch
 			w.sync.awaitedIn = r.batch
-			r.awaitedSyncs++
+			count, _ := w.sync.wait()
+			*count++
 		}
-		w.p.log.Load().AfterSync(w.Offset, w, &r.together)
+		log.AfterSync(w.Offset, w, &r.together)
 	}
 	r.together.Start()
 	clear(r.unsynced)
@@ -67,10 +79,11 @@ func (r *stepRunner) takeSynced() {
 	r.mu.synced = r.spareSynced
 	r.mu.Unlock()
 	for _, w := range synced {
+		count, limit := w.sync.wait()
 		if w.sync.awaitedIn == r.batch {
-			r.awaitedSyncs--
+			*count--
 		}
-		w.pace.slowSync = w.sync.ended-w.sync.began > quickSyncMax
+		w.pace.slowSync = w.sync.ended-w.sync.began > limit
 		r.progressAt = max(r.progressAt, w.sync.ended)
 		switch err := w.sync.err; {
 		case err == nil:

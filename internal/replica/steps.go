@@ -99,10 +99,10 @@ type stepRunner struct {
 	busy       int           // partitions
 	progressAt time.Duration // when a step last went to the background or ended there
 	batch      int           // counts the calls of runQueued
-	awaited    int           // background steps of this batch that are expected to be quick
+	awaited    int           // background steps and own syncs of this batch that are expected to be quick
 
 	unsynced     []*followedPartition // their syncs have not been started
-	awaitedSyncs int                  // those of this batch that are expected to be quick
+	awaitedSyncs int                  // the shared ones of this batch that are expected to be quick
 	spareSynced  []*followedPartition // an empty list, for mu.synced
 	together     commitlog.Together
 

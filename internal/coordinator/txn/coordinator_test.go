@@ -183,6 +183,39 @@ func TestRequestsWaitForMarkers(t *testing.T) {
 	})
 }
 
+// A request that waits for the markers gets the completion into its own write. Its reply rests on both or on neither.
+func TestCompletionSharesTheNextWrite(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		p := h.begin(0)
+		whileMarking := func(request func() any) any {
+			h.markerGate = make(chan struct{})
+			h.want(h.end(p, true, 0), p)
+			time.AfterFunc(time.Millisecond, func() { close(h.markerGate) })
+			return request()
+		}
+		h.want(h.add(p), nil)
+		h.want(whileMarking(func() any {
+			h.failAppends(nil, errNotEnoughReplicas) // a second append would fail
+			return h.add(p)
+		}), nil)
+		h.want(h.logged(), []string{"Empty 100/0", "Ongoing 100/0", "PrepareCommit 100/0", "CompleteCommit 100/0", "Ongoing 100/0"})
+		h.failAppends()
+		h.wantAppendError(whileMarking(func() any {
+			h.failAppends(errNotEnoughReplicas)
+			return h.add(p)
+		}))
+		h.want([]any{h.state(), h.add(p)}, []any{PrepareCommit, nil})
+
+		// A retry writes nothing of its own, and a request may also have given up.
+		h.want([]any{whileMarking(func() any { return h.end(p, true, 0) }), h.state(), h.add(p)}, []any{p, CompleteCommit, nil})
+		ctx, cancel := context.WithTimeout(h.t.Context(), time.Microsecond)
+		defer cancel()
+		h.want(whileMarking(func() any { return valueOrError(h.Init(ctx, "x", NoProducer, 1)) }), ErrConcurrent)
+		time.Sleep(2 * completionDelay)
+		h.want(h.state(), CompleteCommit)
+	})
+}
+
 // A coordinator that resigns fails the waiting requests and stops writing markers. Its successor completes the transaction.
 func TestFailoverCompletesPreparedTransaction(t *testing.T) {
 	for commit, final := range map[bool]string{true: "CompleteCommit 1/0", false: "CompleteAbort 1/0"} {

@@ -16,7 +16,7 @@ import (
 //
 //	the journal                for a few bytes that directly follow the durable ones in the active segment
 //	a sync of the directory    for a segment whose name is not durable yet; the journal follows
-//	a flush of the log         for everything else
+//	a flush of the log         for everything else, such as the first batch of a later leader epoch
 
 // A Waiter waits for records to become durable.
 type Waiter interface {
@@ -131,6 +131,12 @@ func (l *Log) AfterSync(offset int64, w Waiter, with *Together) {
 	}
 }
 
+// JournalTakesRest reports whether a commit would now share the journal's sync, and not sync files of its own.
+func (l *Log) JournalTakesRest() bool {
+	_, fits := (*journaledLog)(l).Unsynced()
+	return fits
+}
+
 // startCommitLocked starts a commit. The caller must hold c.
 func (l *Log) startCommitLocked(c *commitState, with *Together) {
 	switch span, fits := l.spanLocked(c); {
@@ -155,6 +161,9 @@ func (l *Log) spanLocked(c *commitState) (_ journal.Span, fits bool) {
 	end := l.offsets.Load().end
 	size := end.Position - c.position
 	if end.Segment != c.segment || size <= 0 || !l.disk.Journal.Takes(size) {
+		return journal.Span{}, false
+	}
+	if l.epochs.Misleads() { // after reading the log end, so that it covers the epochs of all these batches
 		return journal.Span{}, false
 	}
 	return journal.Span{

@@ -108,8 +108,8 @@ func (l *Log) EnterEpoch(epoch int32) {
 }
 
 // epochCanWait reports whether an append need not write leader-epoch-checkpoint, because recovery finds the epoch in
-// the batches. That holds for a durable log, which loses no committed batch. It also holds for a later epoch of a
-// replicated log, of which thousands start at once after a failover.
+// the batches. That holds for a durable log, whose commit writes the file if necessary. It also holds for a later
+// epoch of a replicated log, of which thousands start at once after a failover.
 func (l *Log) epochCanWait(isLaterAndReplicated bool) bool {
 	return isLaterAndReplicated || l.config.Load().durable()
 }

@@ -145,7 +145,9 @@ func (l *Log) syncRecovered(r *recovery.Result) error {
 	if err := r.Segments[len(r.Segments)-1].Flush(); err != nil {
 		return err
 	}
-	l.offsets.raiseSyncedEnd(r.End)
+	if !l.epochs.Misleads() {
+		l.offsets.raiseSyncedEnd(r.End)
+	}
 	return nil
 }
 

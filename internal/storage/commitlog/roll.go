@@ -194,7 +194,7 @@ func (l *Log) syncBeforeRollLocked(s *segment.Segment) error {
 	// The kernel reports a failed write only once. A concurrent flush may have got that report, and fails the log before
 	// it ends.
 	isCertain := !l.flush.running.Load() && l.Failed() == nil
-	if isOnlyRest && isCertain && !l.newDir.Load() {
+	if isOnlyRest && isCertain && !l.newDir.Load() && !l.epochs.Misleads() {
 		l.offsets.raiseSyncedEnd(l.offsets.data.Load())
 	}
 	return nil

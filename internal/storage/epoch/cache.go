@@ -35,6 +35,7 @@ type Cache struct {
 	written  atomic.Pointer[[]checkpoint.EpochEntry] // the value of entries that is durable, or nil
 	entered  atomic.Int32                            // the current leader's epoch, or -1
 	verified atomic.Bool                             // the entries match the batches; see Verify
+	inFile   atomic.Bool                             // the file may have entries that recovery believes
 
 	file sync.Mutex // held while the file is written
 }
@@ -59,6 +60,7 @@ func Open(fsys vfs.FS, dir string) (*Cache, error) {
 	}
 	if err == nil && len(c.Entries()) == len(entries) {
 		c.written.Store(c.entries.Load())
+		c.inFile.Store(len(entries) > 0)
 	}
 	return c, err
 }
@@ -68,6 +70,7 @@ func Restore(fsys vfs.FS, dir string, entries []checkpoint.EpochEntry) *Cache {
 	c := New(fsys, dir)
 	c.entries.Store(&entries)
 	c.written.Store(&entries)
+	c.inFile.Store(len(entries) > 0)
 	return c
 }
 
@@ -100,6 +103,10 @@ func (c *Cache) CopyFrom(from *Cache) {
 // Dirty reports whether the cache has changes that the file lacks.
 func (c *Cache) Dirty() bool { return c.entries.Load() != c.written.Load() }
 
+// Misleads reports whether the file may give the last batch another epoch than it has. Recovery takes a committed batch
+// for corrupt in that case. A file without entries contradicts no batch.
+func (c *Cache) Misleads() bool { return c.inFile.Load() && c.Dirty() }
+
 // Entries returns the entries in ascending order. The caller must not modify them.
 func (c *Cache) Entries() []checkpoint.EpochEntry { return *c.entries.Load() }
 
@@ -117,14 +124,15 @@ func (c *Cache) Sync() error {
 	}
 	c.file.Lock()
 	defer c.file.Unlock()
+	c.inFile.Store(true) // first, so that the file gets each epoch for which Misleads has returned false
 	entries := c.entries.Load()
-	if entries == c.written.Load() {
-		return nil
-	}
-	if err := checkpoint.WriteEpochs(c.fs, c.path(), *entries); err != nil {
-		return err
+	if entries != c.written.Load() {
+		if err := checkpoint.WriteEpochs(c.fs, c.path(), *entries); err != nil {
+			return err
+		}
 	}
 	c.written.Store(entries)
+	c.inFile.Store(len(*entries) > 0)
 	return nil
 }
 

@@ -63,7 +63,7 @@ func (c *committer) maintain(r round) {
 func (c *committer) tick() (agedBelow uint64) {
 	agedBelow, c.lastTick = c.lastTick, c.nextFrame()
 	c.resting = false
-	if c.file == nil || c.draining {
+	if !c.hasFrames() || c.draining {
 		return 0
 	}
 	if idle := agedBelow == c.lastTick; idle {
@@ -81,10 +81,11 @@ func (c *committer) tick() (agedBelow uint64) {
 	return agedBelow
 }
 
+func (c *committer) hasFrames() bool { return c.file != nil && c.file.written.frame > 0 }
+
 // scheduleTick starts the timer, unless the journal is empty and works.
 func (c *committer) scheduleTick() {
-	hasFrames := c.file != nil && c.file.written.frame > 0
-	if !hasFrames && !c.resting {
+	if !c.hasFrames() && !c.resting {
 		return
 	}
 	c.mu.Lock()

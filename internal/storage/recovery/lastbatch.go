@@ -139,7 +139,7 @@ func (s *scanner) hasWrongEpoch(last, previous batchEpoch) (wrong bool, err erro
 		}
 	}
 	o := s.options
-	// A sync writes the file before the batches. A durable log commits only what it has synced.
+	// A sync writes the file before the batches. A durable log commits no batch that the file contradicts.
 	wasSynced := last.end <= o.RecoveryPoint || o.Durable && last.end <= o.HighWatermark
 	neverExisted := o.NextEpoch > 0 && last.epoch >= o.NextEpoch && stored < o.NextEpoch
 	switch {

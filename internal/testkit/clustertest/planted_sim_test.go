@@ -96,7 +96,7 @@ var racePlants = []planted.Fault{
 	{Name: "log starts are read after the cut", Seed: 42, Symptom: `the processor misses input`, Changes: [][3]string{{"../../backup/create/cut.go", "c.align(tails, window)",
 		"c.align(tails, window)\n\tstarts, _ = r.offsets(ctx, list, source.Start)\n\tfor p, start := range starts {\n\t\tp.cutStart = &start\n\t}"}}},
 	{Name: "followers do not flush", Seed: 16, Symptom: `(is lost|lacks committed records)`, Changes: [][3]string{
-		{"../../replica/flush.go", "return log.FlushTo(w.Offset)", "return log.Failed()"},
+		{"../../replica/followersync.go", "_, due := log.FlushDue(w.Offset)", "due := false"},
 	}},
 	{Name: "backup splits transactions", Seed: 1, Symptom: `backup .*(committed transactions|not atomic|the last transaction of)`, Changes: [][3]string{
 		{"../../backup/create/cut.go", "c.ends[p] = t.End", ""},

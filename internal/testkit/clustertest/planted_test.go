@@ -67,7 +67,7 @@ func clusterGroups() (groups []planted.Group) {
 		change("api/forward.go", "ctx, cancel := withGrace(ctx)", "ctx, cancel := context.WithCancel(ctx)"))
 
 	find("disks", data, "TestFlushMessagesSyncsEach", "followers skip their syncs",
-		change("replica/followersync.go", "w.p.log.Load().AfterSync(w.Offset, w, &r.together)", "w.Synced(nil)"))
+		change("replica/followersync.go", "_, due := log.FlushDue(w.Offset)", "due := false"))
 	find("disks", data, "TestFlushMessages", "high watermark passes unflushed records",
 		change("replica/flush.go", "return min(replicated, synced)\n", "return replicated\n"))
 	find("disks", data, "TestFlushMessagesSyncsRecovered", "recovered records are not synced",

@@ -1,0 +1,159 @@
+package logdir
+
+import (
+	"bytes"
+	"context"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/journal"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+const journalPath = "/a/" + checkpoint.Journal
+
+func syncEach(string) commitlog.Config {
+	c := commitlog.DefaultConfig()
+	c.FlushMessages = 1
+	return c
+}
+
+// loadJournaled loads durable logs with a journal, and creates those that are missing.
+func loadJournaled(t *testing.T, fsys vfs.FS, partitions ...topic.Partition) *Manager {
+	t.Helper()
+	c := testConfig(fsys, "/a", "/b")
+	c.JournalMemory = journal.DefaultChunkSize
+	m := mustOpen(t, c)
+	must(t, m.Load(context.Background(), LoadOptions{LogConfig: syncEach}))
+	for _, p := range partitions {
+		if m.Log(p) == nil {
+			_, err := m.Create(p, ordersID, syncEach(""), m.dirs[0].id, true)
+			must(t, err)
+		}
+	}
+	synctest.Wait()
+	return m
+}
+
+// appendDurably appends a record and waits until it can be acknowledged.
+func appendDurably(t *testing.T, l *commitlog.Log, value string) error {
+	t.Helper()
+	set := logtest.Values(t, record.BuilderOptions{}, value)
+	info, err := l.AppendAsLeader(set, max(l.LatestEpoch(), 0), commitlog.AppendOptions{Origin: record.Client})
+	must(t, err)
+	result := make(chan error, 1)
+	l.AfterSync(info.FlushTo, syncedFunc(func(err error) { result <- err }), nil)
+	return <-result
+}
+
+func wantEnd(t *testing.T, m *Manager, p topic.Partition, want int64) {
+	t.Helper()
+	if got := m.Log(p).Offsets().End; got != want {
+		t.Errorf("acknowledged records are lost: %v ends at %d, want %d", p, got, want)
+	}
+}
+
+func TestLargeAppendsAreWrittenOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fsys := vfs.NewMem()
+		l := loadJournaled(t, fsys, orders0).Log(orders0)
+		large := strings.Repeat("L", journal.DefaultChunkSize/4)
+		for _, value := range []string{"before", large, "after"} {
+			must(t, appendDurably(t, l, value))
+		}
+		stored := readText(t, fsys, journalPath)
+		if strings.Contains(stored, large[:100]) || !strings.Contains(stored, "after") {
+			t.Error("the journal has the large batch, or lacks the small one after it")
+		}
+		wantEnd(t, loadJournaled(t, fsys.CrashClone(nil)), orders0, 3)
+	})
+}
+
+// A replay finds a log by the name of its partition, which a future log does not have.
+func TestFutureLogIsNotJournaled(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fsys := vfs.NewMem()
+		m := loadJournaled(t, fsys, orders0)
+		must(t, m.Move(orders0, "/b"))
+		must(t, appendDurably(t, m.Future(orders0), "copied"))
+		if exists(t, fsys, "/b/"+checkpoint.Journal) {
+			t.Error("the journal has the records of a future log")
+		}
+	})
+}
+
+// Recovery would take a committed last batch for corrupt if the file gave it an earlier epoch.
+func TestCommitStoresALaterLeaderEpoch(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fsys := vfs.NewMem()
+		l := loadJournaled(t, fsys, orders0).Log(orders0)
+		must(t, appendDurably(t, l, "first"))
+		l.SyncEpochs()
+		l.EnterEpoch(1)
+		must(t, appendDurably(t, l, "second"))
+		stored, err := checkpoint.ReadEpochs(fsys.CrashClone(nil), l.Dir()+"/"+checkpoint.LeaderEpochs)
+		if err != nil || len(stored) != 2 {
+			t.Errorf("the stored epochs are %v, %v", stored, err)
+		}
+	})
+}
+
+// Linux drops the pages of a failed sync, and lets the next sync succeed.
+func TestJournalOutlastsAFailedSync(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fsys := vfs.NewMem()
+		m := loadJournaled(t, fsys, orders0)
+		l := m.Log(orders0)
+		must(t, appendDurably(t, l, "only copy"))
+		var failed atomic.Bool
+		fsys.SetHook(func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".log") && !failed.Swap(true) {
+				return syscall.EIO
+			}
+			return nil
+		})
+		time.Sleep(time.Minute)
+		if !failed.Load() || l.VoidJournal() == nil || len(m.OnlineDataDirs()) > 1 {
+			t.Error("the failed sync has not ended the use of the directory")
+		}
+		_ = m.Close(context.Background())
+		disk := fsys.CrashClone(nil)
+		mustWrite(t, disk, l.Dir()+"/00000000000000000000.log", "")
+		wantEnd(t, loadJournaled(t, disk), orders0, 1)
+	})
+}
+
+// A corrupt journal may have had records of any log. Their offsets are not assigned again, and an operator is told.
+func TestCorruptJournalIsAHold(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fsys := vfs.NewMem()
+		m := loadJournaled(t, fsys, orders0, orders1)
+		must(t, appendDurably(t, m.Log(orders0), "lost"))
+		must(t, appendDurably(t, m.Log(orders1), "restored"))
+		disk := fsys.CrashClone(nil)
+		if loadJournaled(t, disk.CrashClone(nil)).Log(orders0).EndUnknown() {
+			t.Error("with an intact journal, the log counts as incomplete")
+		}
+		logtest.Flip(t, disk, journalPath, int64(bytes.Index([]byte(readText(t, disk, journalPath)), []byte("lost"))))
+		m = loadJournaled(t, disk)
+		if !m.Log(orders0).EndUnknown() {
+			t.Error("the log counts as complete")
+		}
+		if m.Log(orders1).SyncedEnd() < 1 {
+			t.Error("the frames after the corrupt one are not replayed")
+		}
+		if aside := m.SetAsideEntries(); len(aside) != 1 || aside[0].Expires || !strings.Contains(aside[0].Detail, checkpoint.Journal) {
+			t.Errorf("got %+v, want the journal as a hold", aside)
+		}
+	})
+}
