@@ -211,7 +211,7 @@ func TestCompletionSharesTheNextWrite(t *testing.T) {
 		ctx, cancel := context.WithTimeout(h.t.Context(), time.Microsecond)
 		defer cancel()
 		h.want(whileMarking(func() any { return valueOrError(h.Init(ctx, "x", NoProducer, 1)) }), ErrConcurrent)
-		time.Sleep(2 * completionDelay)
+		time.Sleep(markerDelay + 2*completionDelay)
 		h.want(h.state(), CompleteCommit)
 	})
 }

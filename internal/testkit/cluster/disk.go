@@ -38,12 +38,33 @@ func (n *Node) RepairDisk() { n.Disk.SetHook(nil) }
 // HangDisk blocks the matching file operations until release is called or the test ends. Virtual time does not advance
 // while a goroutine waits for a mutex, so match must not select operations that hold a contended one, such as appends.
 func (n *Node) HangDisk(match func(vfs.Op) bool) (release func()) {
+	return n.hang(match, func(vfs.Op) error { return nil })
+}
+
+// HangLog is HangDisk for the commits of partition 0 of one topic. All other logs keep working.
+func (n *Node) HangLog(topic string) (release func()) {
+	return n.hang(SyncOf("/"+topic+"-0/00000000000000000000.log"), RefuseJournal)
+}
+
+// RefuseJournal is a hook that makes each log sync its own files, so that a fault can hit a single one.
+func RefuseJournal(op vfs.Op) error {
+	if op.Kind == vfs.OpWrite && strings.Contains(op.Name, checkpoint.Journal) {
+		return syscall.ENOMEM
+	}
+	return nil
+}
+
+// RemoveJournal removes the journal of a node that was killed. It would otherwise repair what a test does to the last
+// batches of a segment.
+func (n *Node) RemoveJournal() { n.c.Must(n.Disk.Remove("/data/" + checkpoint.Journal)) }
+
+func (n *Node) hang(match func(vfs.Op) bool, then func(vfs.Op) error) (release func()) {
 	released := make(chan struct{})
 	n.Disk.SetHook(func(op vfs.Op) error {
 		if match(op) {
 			<-released
 		}
-		return nil
+		return then(op)
 	})
 	release = sync.OnceFunc(func() { close(released) })
 	n.c.Cleanup(release)

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
-	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -67,9 +66,7 @@ func waiting[R kmsg.Response](c oneShard, version int16, req kmsg.Request) sentR
 	return sent
 }
 
-func (c oneShard) hang(topic string) (release func()) {
-	return c.Node(1).HangDisk(cluster.SyncOf(topic + "-0/00000000000000000000.log"))
-}
+func (c oneShard) hang(topic string) (release func()) { return c.Node(1).HangLog(topic) }
 
 func commitOf(group string, offset int64) *kmsg.OffsetCommitRequest {
 	return &kmsg.OffsetCommitRequest{Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
@@ -273,6 +270,7 @@ func TestAbortSyncsNoDirectory(t *testing.T) {
 		for sequence := range int32(3) {
 			c.WantCode("AddPartitionsToTxn", x.Add(3, 0, 0), nil)
 			c.WantCode("Produce", x.Write(9, 0, sequence), nil)
+			time.Sleep(2 * time.Second) // the first flush writes leader-epoch-checkpoint
 			c.Node(1).Disk.SetHook(func(op vfs.Op) error {
 				if op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "/t-0") {
 					syncs.Add(1)

@@ -234,7 +234,7 @@ func TestStalledDiskGivesUpLeadership(t *testing.T) {
 	t.Run("metadata log too", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			c, faulty, healthy := start(t, false)
-			release := c.Node(int(faulty)).HangDisk(func(op vfs.Op) bool { return op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".log") })
+			release := c.Node(int(faulty)).HangDisk(func(op vfs.Op) bool { return isRecordSync(op) || cluster.SyncOf(".log")(op) })
 			create(t, c, healthy, "unknown", faulty, healthy)
 			c.AwaitLeader(int(healthy), "unknown", healthy, timeout+time.Second)
 			c.AwaitLeader(int(healthy), "t", healthy, 0)

@@ -217,7 +217,12 @@ func TestFailedSyncIsNotRetried(t *testing.T) {
 			c.CreateTopic("t", 1, 2, 3)
 			c.Produce("t", "first")
 			var syncs atomic.Int32
-			c.Node(node).FailDisk(syscall.ENOMEM, func(op vfs.Op) bool { return isRecordSync(op) && syncs.Add(1) == 1 })
+			c.Node(node).Disk.SetHook(func(op vfs.Op) error {
+				if isRecordSync(op) && syncs.Add(1) == 1 {
+					return syscall.ENOMEM
+				}
+				return cluster.RefuseJournal(op)
+			})
 			c.Produce("t", "second")
 			c.Await(time.Minute, func() error {
 				if isr := c.FirstPartition(3, "t").ISR; slices.Contains(isr, int32(node)) {
@@ -229,6 +234,27 @@ func TestFailedSyncIsNotRetried(t *testing.T) {
 				t.Errorf("node %d has begun %d syncs, want only the one that failed", node, got)
 			}
 			c.Node(node).Kill() // a clean shutdown would report the failure
+			c.WantValues("t", "first", "second")
+		})
+	}
+}
+
+// After a failed sync the content of the journal is unknown, so its directory goes offline. The other replicas take over.
+func TestFailedSyncOfTheJournal(t *testing.T) {
+	t.Parallel()
+	for _, node := range []int{1, 2} { // the leader and a follower
+		bubble.Test(t, func(t *testing.T) {
+			c := harness.New(t)
+			c.StartWith(harness.TwoDirs+" min.insync.replicas=2", 1, 2, 3)
+			c.CreateTopic("t", 1, 2, 3)
+			c.Produce("t", "first")
+			time.Sleep(2 * time.Second) // until the controller knows the directory
+			c.Node(node).FailDisk(syscall.EIO, cluster.SyncOf("gregor-journal"))
+			c.Produce("t", "second")
+			c.AwaitISR(3, "t", 2, 10*time.Second)
+			c.Node(node).Crash(nil)
+			c.Start(node)
+			c.AwaitISR(3, "t", 3, time.Minute)
 			c.WantValues("t", "first", "second")
 		})
 	}

@@ -163,6 +163,7 @@ func TestRecoveryJudgesLogByHowItWasWritten(t *testing.T) {
 			c := harness.Start(t, 1, rareCheckpoints)
 			createCompacted(c)
 			loseLastRecord(c)
+			c.Node(1).RemoveJournal()
 			restart(c, harness.NoBackgroundSyncs)
 			c.WantHealth(1, false, "offsets 1-1")
 			wantSkipped(c, produceKeys(c, "new"), 1)

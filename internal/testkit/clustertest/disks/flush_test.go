@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/storage/journal"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
@@ -53,7 +54,10 @@ func TestFlushMessagesSyncsEachReplica(t *testing.T) {
 		c.Produce("t", "first")
 		c.Produce("t", "second")
 		for _, id := range c.IDs() {
-			b, err := vfs.ReadFile(c.Node(id).Disk.CrashClone(nil), "/data/t-0/00000000000000000000.log", 1<<26)
+			disk := c.Node(id).Disk.CrashClone(nil)
+			_, err := journal.Replay(disk, "/data", time.Now())
+			c.Must(err)
+			b, err := vfs.ReadFile(disk, "/data/t-0/00000000000000000000.log", 1<<26)
 			if !strings.Contains(string(b), "second") {
 				t.Errorf("node %d has not synced an acknowledged record (error: %v)", id, err)
 			}
@@ -86,8 +90,10 @@ func TestFlushMessagesHoldsBackHighWatermark(t *testing.T) {
 			var syncs atomic.Int32
 			release := make(chan struct{})
 			c.Node(1).Disk.SetHook(func(op vfs.Op) error {
-				if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, "/t-0/00000000000000000000.log") {
+				if cluster.SyncOf("gregor-journal")(op) {
 					syncs.Add(1)
+				}
+				if isRecordSync(op) { // the background flush too
 					<-release
 				}
 				return nil
@@ -117,8 +123,7 @@ func TestHangingSyncDoesNotOutlastLeadership(t *testing.T) {
 		c.Produce("t", "first")
 		c.CreateTopic("u", 1, 2, 3) // for acks=1, whose retries may store a record twice
 		c.Produce("u", "first")
-		t0, u0 := cluster.SyncOf("/t-0/00000000000000000000.log"), cluster.SyncOf("/u-0/00000000000000000000.log")
-		c.Node(1).HangDisk(func(op vfs.Op) bool { return t0(op) || u0(op) })
+		c.Node(1).HangDisk(isRecordSync)
 		began, done := time.Now(), make(chan error, 1)
 		leaderOnly := c.FastClient(kgo.DefaultProduceTopic("u"), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
 		leaderOnly.Produce(t.Context(), kgo.StringRecord("second"), func(_ *kgo.Record, err error) { done <- err })
@@ -154,23 +159,26 @@ func TestItemsOfARequestSyncConcurrently(t *testing.T) {
 			}
 		}
 		c.Node(1).Disk.SetHook(func(op vfs.Op) error {
-			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".log") {
+			if isRecordSync(op) {
 				time.Sleep(syncTime)
 			}
 			return nil
 		})
 		defer c.Node(1).RepairDisk()
-		f := func(req kmsg.Request, errorCode func(kmsg.Response) int16) {
+		f := func(req kmsg.Request, syncs time.Duration, errorCode func(kmsg.Response) int16) {
 			began := time.Now()
 			resp, err := client.Broker(1).Request(t.Context(), req)
-			if took := time.Since(began); err != nil || errorCode(resp) != 0 || took < syncTime || took > 2*syncTime {
+			if took := time.Since(began); err != nil || errorCode(resp) != 0 || took < syncTime || took > syncs*syncTime {
 				t.Errorf("%s took %v: %+v, %v", kmsg.NameForKey(req.Key()), took, resp, err)
 			}
 		}
-		f(produce, func(r kmsg.Response) int16 {
+		f(produce, 1, func(r kmsg.Response) int16 {
 			return r.(*kmsg.ProduceResponse).Topics[0].Partitions[partitions-1].ErrorCode
 		})
-		f(&kmsg.DeleteGroupsRequest{Groups: groups}, func(r kmsg.Response) int16 { return r.(*kmsg.DeleteGroupsResponse).Groups[partitions-1].ErrorCode })
+		// Each shard commits twice, and each commit can find the journal in the sync for another shard.
+		f(&kmsg.DeleteGroupsRequest{Groups: groups}, 4, func(r kmsg.Response) int16 {
+			return r.(*kmsg.DeleteGroupsResponse).Groups[partitions-1].ErrorCode
+		})
 	})
 }
 

@@ -41,6 +41,8 @@ func TestManyNewPartitionsOnFullDisks(t *testing.T) {
 	harness.WithSmallDisks(t, 3, "", func(c *harness.SmallCluster) {
 		c.Flood(3 * harness.SmallDiskReserve)
 		fill(c)
+		time.Sleep(time.Minute) // the journal gives its space up
+		fill(c)
 		time.Sleep(2 * time.Second)
 		c.WantCode("a large topic", c.CreateSpread("large", 3000, 3), kerr.PolicyViolation)
 		await(c, func(ctx context.Context, adm *kadm.Client) error {

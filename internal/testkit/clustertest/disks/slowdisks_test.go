@@ -50,7 +50,7 @@ func TestAllDisksStalled(t *testing.T) {
 			c.Produce(fmt.Sprint("lone", id+1), "first")
 		}
 		for id := 1; id <= 3; id++ {
-			c.Node(id).HangDisk(cluster.SyncOf(fmt.Sprintf("/lone%d-0/00000000000000000000.log", id)))
+			c.Node(id).HangLog(fmt.Sprint("lone", id))
 			c.FastClient(kgo.DefaultProduceTopic(fmt.Sprint("lone", id))).Produce(t.Context(), kgo.StringRecord("x"), nil)
 		}
 		for range 12 {
