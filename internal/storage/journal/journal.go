@@ -17,7 +17,7 @@ import (
 // The sizes of a journal on a machine with enough memory and disk space.
 const (
 	DefaultChunkSize = 256 << 10
-	DefaultSize      = 64 << 20
+	DefaultSize      = 256 << 20
 )
 
 // Options describe the journal of a log directory. All fields are required.
