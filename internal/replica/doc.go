@@ -37,9 +37,9 @@
 // # Slow partitions in a fetcher
 //
 // A partition that waits for a disk does not delay the others of its fetcher. A fetcher's loop appends to the logs
-// itself, without copying the records. Workers run the steps that wait for the disk: a log's first append, truncations,
-// changes of the log start offset, syncs for flush.messages, and the appends of a partition whose last one took more
-// than 4 ms. If any other step waits, such as a roll, a watchdog moves the loop to a new goroutine after 20 to 25 ms
+// itself, without copying the records. Workers run the steps that wait for the disk: a first append that writes metadata,
+// truncations, changes of the log start offset, and the appends of a partition whose last one took more than 4 ms. If any
+// other step waits, such as a roll, a watchdog moves the loop to a new goroutine after 20 to 25 ms
 // (internal/replica/steps.go).
 //
 //   - A partition has one step at a time, and is left out of the fetch session until that step and its sync have ended.
@@ -47,9 +47,9 @@
 //   - Partition.asFollower rejects a step that was queued before the partition got another fetcher or leader epoch.
 //   - Each pool of workers copies about 1.25 responses at most. Records that do not fit are fetched again later.
 //   - Steps that call the leader share a second connection, which is open only while steps are running.
-//   - In durable mode (docs/operations.md#durable-mode), a follower waits at most 4 ms for its syncs before it fetches
-//     the other partitions of the same leader again, or 20 ms if a sync is unexpectedly slow. It does not wait for a
-//     partition whose last sync took more than 4 ms.
+//   - In durable mode (docs/operations.md#durable-mode), the partitions of a response start their syncs together. The
+//     loop waits at most 20 ms for the journal and 4 ms for a log's own sync before it fetches the other partitions
+//     again. It does not wait for a partition whose last sync took longer.
 //
 // A leader returns no records below the high watermark to a follower until a background read has brought them into the
 // page cache (internal/replica/prefetch.go). The in-sync partitions of the same request are served meanwhile.
@@ -146,9 +146,8 @@
 //	replica.Manager    the check for lagging followers, the search for offline      until shutdown
 //	                     replicas, the repairer, the sweeper of redundant copies,
 //	                     and the writers of leader epochs and of stopped replicas
-//	replica.Partition  one per leader log that is synced for flush.messages or for  until the sync returns, which
-//	                     a transaction; at most 64 per log directory are in the       commitlog.Log.Close waits for
-//	                     system call
+//	commitlog.Log      one per log whose commit does not use the journal            until the sync returns, which
+//	                                                                                  commitlog.Log.Close waits for
 //
 // # Performance
 //

@@ -35,7 +35,9 @@
 //	validate (no lock) -> lock -> check the producer -> assign offsets and epoch -> roll if needed ->
 //	one write -> update the producer state -> publish the end -> unlock -> write the leader epoch, if new
 //
-// Validation covers the framing, checksums, structure and timestamps.
+// Validation covers the framing, checksums, structure and timestamps. If flush.messages requires it, the caller then
+// commits the records with Log.AfterSync (commit.go). That raises the synced end, and the recovery point too unless the
+// journal has taken them.
 //
 // If an idempotent producer retries a batch whose first copy is quarantined, the batch is appended again, so that the
 // acknowledgement refers to readable data. If a later batch or marker of that producer follows the first copy, the
@@ -66,6 +68,7 @@
 //   - A rejected append changes nothing: it causes no roll, no epoch entry and no producer state.
 //   - The recovery point rises only after everything below it is synced: first the leader epochs and producer
 //     snapshots, then old segments, then new ones. A segment's .log file is synced before its indexes.
+//   - Before anything but an append changes a log, its entries in the journal are durably void (journal.go).
 //   - Segments leave the log one at a time, each durably renamed to .deleted before the next: oldest first for
 //     retention, newest first for truncation. A crash therefore leaves no gap, and a gap above the recovery point is
 //     lost data. Retention first makes the name of the new first segment durable, so that it shows the used offsets.
@@ -143,8 +146,8 @@
 // # Concurrency
 //
 // The lock order is Log.files, flush.mu, Log.mu, and then Log.summaries or the locks of the epoch cache and the
-// segments. Changes.mu is a leaf lock, which a log takes once between two reads of the changes.
-// docs/internals/concurrency.md#background-tasks says which task holds which lock.
+// segments. commitState is locked after Log.mu. Changes.mu is a leaf lock, which a log takes once between two reads of
+// the changes. docs/internals/concurrency.md#background-tasks says which task holds which lock.
 //
 //   - Log.mu is held during writes. It is held during a sync only in the rare cases that its comment lists.
 //   - The writer scans a segment under Log.mu in three rare cases: an append finds the active segment's transaction
@@ -163,9 +166,8 @@
 // or the clean state that it was opened with, because these would keep about 400 bytes per partition alive. Maps are
 // created on first use, and maps that are needed only during loading are dropped afterwards.
 //
-//   - With flush.messages, each log has one sync in flight, and appends that arrive meanwhile share the next one. No
-//     delay is added. A leader that has synced more than its followers have confirmed starts its next sync with their
-//     next fetch.
+//   - With flush.messages, each log has one commit in flight, and appends that arrive meanwhile share the next one. No
+//     delay is added. A commit through the journal needs no goroutine.
 //   - The binary search over segments is inlined, and is skipped for the active segment.
 //
 // # Sources

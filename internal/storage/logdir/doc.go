@@ -20,10 +20,10 @@
 // # From startup to shutdown
 //
 //	Open    create, lock and inspect the directories; call Config.Check; write meta.properties
-//	Load    remove the marker, read the checkpoints and open the logs;
+//	Load    replay the journal, remove the marker, read the checkpoints and open the logs;
 //	        after an unclean shutdown, recover each log from its recovery point
 //	Start   run retention, flushers, checkpoints, producer expiry and delayed deletions
-//	Close   flush and close the logs, write the checkpoints, and write the marker last
+//	Close   remove the journal, flush and close the logs, write the checkpoints, and write the marker last
 //
 // # Rules
 //
@@ -68,7 +68,8 @@
 //
 // One flusher per log directory syncs the logs that have changed, oldest record first and 16 at a time. A round takes
 // 12√n of the n waiting logs. The recovery points are checkpointed when a round finds nothing to do, and otherwise
-// every five seconds, unless log.flush.offset.checkpoint.interval.ms is set.
+// every five seconds, unless log.flush.offset.checkpoint.interval.ms is set. Durable logs take part too, which frees
+// the journal and limits what a broker that ignores it lacks after a power loss.
 //
 // # Missing directories and moves
 //
