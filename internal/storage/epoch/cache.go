@@ -35,7 +35,9 @@ type Cache struct {
 	written  atomic.Pointer[[]checkpoint.EpochEntry] // the value of entries that is durable, or nil
 	entered  atomic.Int32                            // the current leader's epoch, or -1
 	verified atomic.Bool                             // the entries match the batches; see Verify
-	inFile   atomic.Bool                             // the file may have entries that recovery believes
+	// believed is the value of entries that recovery may find in the file, or nil if it would find none. It is set before
+	// the first write, and otherwise after a write.
+	believed atomic.Pointer[[]checkpoint.EpochEntry]
 
 	file sync.Mutex // held while the file is written
 }
@@ -59,8 +61,7 @@ func Open(fsys vfs.FS, dir string) (*Cache, error) {
 		c.Assign(e.Epoch, e.StartOffset)
 	}
 	if err == nil && len(c.Entries()) == len(entries) {
-		c.written.Store(c.entries.Load())
-		c.inFile.Store(len(entries) > 0)
+		c.setWritten(c.entries.Load())
 	}
 	return c, err
 }
@@ -69,8 +70,7 @@ func Open(fsys vfs.FS, dir string) (*Cache, error) {
 func Restore(fsys vfs.FS, dir string, entries []checkpoint.EpochEntry) *Cache {
 	c := New(fsys, dir)
 	c.entries.Store(&entries)
-	c.written.Store(&entries)
-	c.inFile.Store(len(entries) > 0)
+	c.setWritten(&entries)
 	return c
 }
 
@@ -105,7 +105,31 @@ func (c *Cache) Dirty() bool { return c.entries.Load() != c.written.Load() }
 
 // Misleads reports whether the file may give the last batch another epoch than it has. Recovery takes a committed batch
 // for corrupt in that case. A file without entries contradicts no batch.
-func (c *Cache) Misleads() bool { return c.inFile.Load() && c.Dirty() }
+func (c *Cache) Misleads() bool {
+	believed := c.believed.Load()
+	return believed != nil && believed != c.entries.Load()
+}
+
+func (c *Cache) setWritten(entries *[]checkpoint.EpochEntry) {
+	c.written.Store(entries)
+	if len(*entries) == 0 {
+		entries = nil
+	}
+	c.believed.Store(entries)
+}
+
+// announce returns the entries for the next write. They include each epoch for which Misleads has returned false.
+func (c *Cache) announce() *[]checkpoint.EpochEntry {
+	entries := c.entries.Load()
+	if c.believed.Load() != nil || len(*entries) == 0 {
+		return entries
+	}
+	for c.believed.Load() != entries { // until no epoch has come in between
+		c.believed.Store(entries)
+		entries = c.entries.Load()
+	}
+	return entries
+}
 
 // Entries returns the entries in ascending order. The caller must not modify them.
 func (c *Cache) Entries() []checkpoint.EpochEntry { return *c.entries.Load() }
@@ -124,15 +148,14 @@ func (c *Cache) Sync() error {
 	}
 	c.file.Lock()
 	defer c.file.Unlock()
-	c.inFile.Store(true) // first, so that the file gets each epoch for which Misleads has returned false
-	entries := c.entries.Load()
-	if entries != c.written.Load() {
-		if err := checkpoint.WriteEpochs(c.fs, c.path(), *entries); err != nil {
-			return err
-		}
+	if !c.Dirty() {
+		return nil
 	}
-	c.written.Store(entries)
-	c.inFile.Store(len(*entries) > 0)
+	entries := c.announce()
+	if err := checkpoint.WriteEpochs(c.fs, c.path(), *entries); err != nil {
+		return err
+	}
+	c.setWritten(entries)
 	return nil
 }
 
