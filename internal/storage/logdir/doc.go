@@ -69,7 +69,8 @@
 // One flusher per log directory syncs the logs that have changed, oldest record first and 16 at a time. A round takes
 // 12√n of the n waiting logs. The recovery points are checkpointed when a round finds nothing to do, and otherwise
 // every five seconds, unless log.flush.offset.checkpoint.interval.ms is set. Durable logs take part too, which frees
-// the journal and limits what a broker that ignores it lacks after a power loss.
+// the journal and limits what a broker that ignores it lacks after a power loss. While they are written, a round
+// spreads its syncs over up to one interval.
 //
 // # Missing directories and moves
 //

@@ -18,6 +18,11 @@ const (
 	// limits its IOPS would wait for so many others that the disk could look stalled.
 	concurrentFlushes = 16
 
+	// While durable logs are written, a round has fewer syncs at a time, and starts them up to this far apart. That leaves
+	// enough of a volume with 3,000 IOPS to the commits, which clients wait for.
+	pacedFlushes = 3
+	flushGapMax  = 3 * time.Millisecond
+
 	// busyCheckpointInterval is how often the recovery points are stored while every round has logs to sync.
 	busyCheckpointInterval = 5 * time.Second
 )
@@ -75,14 +80,18 @@ func (f *flusher) round(ctx context.Context, now time.Time) (rest time.Duration)
 	for _, l := range changed {
 		f.waiting[l] = true
 	}
-	// A durable log syncs itself, and so raises its recovery point without being due.
+	// A durable log may sync itself, and so raise its recovery point without being due.
 	busy := slices.ContainsFunc(changed, func(l *commitlog.Log) bool { return l.Config().FlushMessages == 1 && f.owns(l) })
 	overdue, byDefault := f.due(now)
-	f.flush(ctx, overdue)
+	f.flush(ctx, overdue, 0)
 
+	var gap time.Duration
+	if busy {
+		gap = min(f.m.cfg.FlushInterval/time.Duration(len(byDefault)+1), flushGapMax)
+	}
 	began := time.Now()
-	f.flush(ctx, byDefault)
-	rest = time.Since(began)
+	f.flush(ctx, byDefault, gap)
+	rest = time.Since(began) - gap*time.Duration(len(byDefault))
 
 	if ctx.Err() == nil {
 		f.maybeCheckpoint(busy || len(overdue)+len(byDefault) > 0)
@@ -129,8 +138,17 @@ func roundLimit(n int) int {
 	return min(n, int(12*math.Sqrt(float64(n))))
 }
 
-func (f *flusher) flush(ctx context.Context, logs []unsyncedLog) {
-	f.pool.Each(len(logs), func(i int) {
+// flush syncs logs, and starts no more than one in each gap.
+func (f *flusher) flush(ctx context.Context, logs []unsyncedLog, gap time.Duration) {
+	began := time.Now()
+	pool := f.pool
+	if gap > 0 {
+		pool = parallel.NewPoolOf(pacedFlushes)
+	}
+	pool.Each(len(logs), func(i int) {
+		if ctx.Err() == nil {
+			time.Sleep(time.Until(began.Add(gap * time.Duration(i))))
+		}
 		if ctx.Err() != nil {
 			return // closing a log syncs it
 		}

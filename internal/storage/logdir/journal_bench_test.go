@@ -67,6 +67,7 @@ func commitAll(b *testing.B, logs []*commitlog.Log, batch []byte) {
 		pending.Done()
 	})
 	for _, l := range logs {
+		record.Batch(batch).SetBaseOffset(0) // the previous append has assigned one
 		_, err := l.AppendAsLeader(batch, 0, commitlog.AppendOptions{Origin: record.Client})
 		must(b, err)
 	}

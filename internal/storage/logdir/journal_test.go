@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -154,6 +155,37 @@ func TestCorruptJournalIsAHold(t *testing.T) {
 		}
 		if aside := m.SetAsideEntries(); len(aside) != 1 || aside[0].Expires || !strings.Contains(aside[0].Detail, checkpoint.Journal) {
 			t.Errorf("got %+v, want the journal as a hold", aside)
+		}
+	})
+}
+
+// The background flush of durable logs leaves the disk to the commits, and still ends in time.
+func TestFlushOfDurableLogsIsSpread(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fsys := vfs.NewMem()
+		var partitions []topic.Partition
+		for i := range int32(100) {
+			partitions = append(partitions, topic.Partition{Topic: "orders", Partition: i})
+		}
+		m := loadJournaled(t, fsys, partitions...)
+		for _, p := range partitions {
+			must(t, appendDurably(t, m.Log(p), "a"))
+		}
+		var mu sync.Mutex
+		moments := map[time.Time]bool{}
+		fsys.SetHook(func(op vfs.Op) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".log") {
+				moments[time.Now()] = true
+			}
+			return nil
+		})
+		m.cfg.FlushInterval = time.Second
+		began := time.Now()
+		rest := newFlusher(m, m.dirs[0]).round(t.Context(), began)
+		if len(moments) != len(partitions) || time.Since(began)+rest > time.Second {
+			t.Errorf("the round has synced at %d moments, has taken %v and rests for %v", len(moments), time.Since(began), rest)
 		}
 	})
 }
