@@ -3,10 +3,13 @@ package operator
 import (
 	"iter"
 	"path"
+	"slices"
 	"strings"
 	"testing/synctest"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/journal"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -43,13 +46,11 @@ func scan(nodes ...*node) inventory {
 		disk := n.disk()
 		for _, file := range files(disk, logDir) {
 			dir := path.Dir(file)
-			if path.Ext(file) != ".log" || strings.Contains(dir, metadataLog) || strings.Contains(dir, remoteMetadata) || strings.HasSuffix(dir, "-delete") {
+			if !isScanned(file) {
 				continue
 			}
 			for _, v := range values(readFile(disk, file)) {
-				if strings.Contains(dir, topic.Schemas) {
-					v = value(schemaName.FindString(string(v)))
-				}
+				v = nameIn(dir, v)
 				if v == "" {
 					continue
 				}
@@ -65,8 +66,45 @@ func scan(nodes ...*node) inventory {
 				found[v] = c
 			}
 		}
+		found.addJournaled(n)
 	}
 	return found
+}
+
+// addJournaled adds the records that a power loss has left only in a node's journal, if the next startup restores them.
+func (found inventory) addJournaled(n *node) {
+	disk := n.disk().CrashClone(nil)
+	replay, _ := journal.Replay(disk, logDir, time.Now()) // after an error, the records count as missing
+	for _, r := range replay.Restored {
+		dir := path.Join(logDir, r.Partition.String())
+		for _, file := range files(disk, dir) {
+			if !isScanned(file) {
+				continue
+			}
+			for offset, v := range values(readFile(disk, file)) {
+				v = nameIn(dir, v)
+				c := found[v]
+				if v != "" && r.First <= offset && offset < r.End && !slices.Contains(c.inLog, n) {
+					c.inLog = append(c.inLog, n)
+					found[v] = c
+				}
+			}
+		}
+	}
+}
+
+func isScanned(file string) bool {
+	dir := path.Dir(file)
+	isInternal := strings.Contains(dir, metadataLog) || strings.Contains(dir, remoteMetadata)
+	return path.Ext(file) == ".log" && !isInternal && !strings.HasSuffix(dir, "-delete")
+}
+
+// nameIn returns the name by which the ledger knows a record of a partition's directory, or "".
+func nameIn(dir string, v value) value {
+	if strings.Contains(dir, topic.Schemas) {
+		return value(schemaName.FindString(string(v)))
+	}
+	return v
 }
 
 // values yields the offsets and values of the records in the intact batches of a set.
