@@ -60,16 +60,23 @@ func Files(ctx context.Context, w io.Writer, paths []string, o Options) error {
 
 // withJournal prints a path, whose segments include the records that a power loss has left only in the journal.
 func (d *dumper) withJournal(path string) error {
-	if filepath.Base(path) == checkpoint.Journal { // a replay would remove it
+	if filepath.Base(path) == checkpoint.Journal { // a replay would empty it
 		return d.path(path)
 	}
 	disk := d.o.FS
-	below, _ := files.Locate(disk, path) // d.path reports the error
-	view, err := startup.NewView(disk, append(below, path))
+	full := path
+	if abs, err := filepath.Abs(path); err == nil && disk == vfs.OS { // the journal may be above the working directory
+		full = abs
+	}
+	below, _ := files.Locate(disk, full) // d.path reports the error
+	view, err := startup.NewView(disk, append(below, full))
 	if err != nil {
 		return err
 	}
 	defer view.Close()
+	if len(view.Replays) == 0 {
+		return d.path(path)
+	}
 	for _, dir := range slices.Sorted(maps.Keys(view.Replays)) {
 		if r := view.Replays[dir]; r.Corruption != nil || len(r.SetAside) > 0 {
 			d.warn(fmt.Errorf("%s has records that are not shown; see gregor check", filepath.Join(dir, checkpoint.Journal)))
@@ -77,7 +84,7 @@ func (d *dumper) withJournal(path string) error {
 	}
 	d.o.FS = view.FS
 	defer func() { d.o.FS = disk }()
-	return d.path(path)
+	return d.path(full)
 }
 
 // finish writes the rest of the output, and returns the result of a dump that ended with err.

@@ -141,6 +141,9 @@ func (r *Repair) rehearse(ctx context.Context) (*Report, error) {
 			return nil, err
 		}
 		total.Partitions += len(d.partitions)
+		for _, restored := range r.view.Replays[d.Path].Restored {
+			kept += restored.Size
+		}
 		total.BytesNeeded += kept + largest
 		if _, free, err := r.disk.Space(d.Path); err == nil && free < kept+largest {
 			total.warn("%s: the repair needs about %s of free space, but only %s is free", d.Path, human.Bytes(kept+largest), human.Bytes(free))
