@@ -30,8 +30,8 @@ func TestOfflineToolsSeeTheJournal(t *testing.T) {
 	client.Close()
 	must(t, b.Close(context.Background()))
 	must(t, vfs.WriteFileAtomic(disk, segment, nil)) // a background flush may have been early
-	inSegment := func() bool {
-		stored, err := vfs.ReadFile(disk, segment, 1<<20)
+	inFile := func(path string) bool {
+		stored, err := vfs.ReadFile(disk, path, 1<<20)
 		must(t, err)
 		return strings.Contains(string(stored), "second")
 	}
@@ -60,12 +60,12 @@ func TestOfflineToolsSeeTheJournal(t *testing.T) {
 	r, err := repair.New(t.Context(), []string{"/data"}, repair.Options{FS: disk})
 	must(t, err)
 	defer r.Close()
-	if _, err := disk.Stat(journal); err != nil || inSegment() {
+	if !inFile(journal) || inFile(segment) {
 		t.Fatal("a tool that only reads has changed the disk")
 	}
 	_, err = r.Execute(t.Context())
 	must(t, err)
-	if _, err := disk.Stat(journal); err == nil || !inSegment() {
+	if inFile(journal) || !inFile(segment) {
 		t.Error("the records of the journal are not seen by repair")
 	}
 }

@@ -86,7 +86,7 @@ var OwnFiles = []OwnFile{
 	{CleanerCopy, InLogDir, Cache, Text, "a copy of cleaner-offset-checkpoint; the lower entry applies, so a corrupt file only causes repeated work"},
 	{ConsoleSignIns, InLogDir, Cache, Binary, "hashes of the cookies that stay signed in to the console; only with --dev, in the first directory, with mode 0600"},
 	{DiskProbe, InLogDir, Temporary, Binary, "test data; exists briefly while the disk is full or stalled"},
-	{Journal, InLogDir, State, Binary, "a copy of the latest small appends, until their segments are synced; a clean shutdown removes it"},
+	{Journal, InLogDir, State, Binary, "a copy of the latest small appends, until their segments are synced; a clean shutdown empties it"},
 	{LeftAlone, InLogDir, State, Text, "the partitions that are skipped"},
 	{LogStarts, InLogDir, State, Text, "the log start offsets again, with topic IDs and checksums"},
 	{Scrub, InLogDir, Cache, Text, "JSON and a CRC-32C: when the last scrub ended, where an unfinished one continues, and the known corrupt offsets"},

@@ -46,10 +46,12 @@ func (o *Offsets) activeHasRecords() bool {
 
 // maybeReserveOffsets stores a reservation if the crash has left the end of a loaded log unknown.
 func (l *Log) maybeReserveOffsets(o *Options) error {
-	if o.Crash == NoCrash {
+	end := l.offsets.Load().End
+	// The journal can show that even after a clean shutdown, if that was another broker's.
+	lacksJournaled := o.SetAsideEnd > end
+	if o.Crash == NoCrash && !lacksJournaled {
 		return nil
 	}
-	end := l.offsets.Load().End
 	var g gaps
 	if old := l.gaps.Load(); old != nil {
 		g = *old
@@ -59,7 +61,7 @@ func (l *Log) maybeReserveOffsets(o *Options) error {
 	endsInLoss := g.tail.End > 0 || slices.ContainsFunc(l.Quarantine(), func(q Quarantined) bool {
 		return q.First < q.End && q.End >= end
 	})
-	endsInLoss = endsInLoss || o.SetAsideEnd > end
+	endsInLoss = endsInLoss || lacksJournaled
 	if !lostUnsynced && (!endsInLoss || l.EndUnknown()) {
 		return nil
 	}

@@ -30,7 +30,8 @@ type Note struct {
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
 
-	// Lost means that the replica had lost committed records that its leader lacks too. The note reports that, even without records.
+	// Lost means that the replica had lost committed records that its leader lacks too, or that the directory's journal is
+	// lost. The note reports that, even without records.
 	Lost bool `json:"lost,omitempty"`
 
 	// Expires means that the data was set aside by a release that removes it together with the records of its topic.

@@ -26,7 +26,7 @@
 //	consumer offsets and the other internal topics                         1/4 of the file is left
 //	indexes of the internal topics                                         1/8 of the file is left
 //	checkpoints and other small files                                      1/16 of the file is left
-//	the metadata log; log start offsets                                    nothing is left
+//	the metadata log; log start offsets; the replay of the journal         nothing is left
 //
 // A clean shutdown needs up to 12 KiB for each partition that was written. If that exceeds the limit above, the node
 // exits with status 1, and the next startup recovers the logs. The rest of the file remains for consumer groups and

@@ -104,6 +104,8 @@ func (f *countingFile) WriteAt(p []byte, off int64) (n int, err error) {
 		u = Completion
 	}
 	switch {
+	case f.isLog && f.dir.conserving.Load():
+		u = Metadata // the replay of the journal restores acknowledged records, and then frees more than it has taken
 	case f.isLog && u == Completion && !f.dir.Full():
 		u = NewRecords // the append may be a producer's, admitted just before another program filled the disk
 	case !f.isLog && size > 0 && (u < Checkpoints || f.dir.exhausted.Load()):

@@ -14,12 +14,12 @@ type committer struct {
 	file *file // nil if there is none
 
 	group   []*Member
-	waiting []request // for a group, or for the removal of the file
+	waiting []request // for a group, or until the file is emptied
 
 	buffer  []byte    // the frame that is being built; empty, or a header and entries
 	inFrame []*Member // the members that have batches in it
 
-	// While the journal is draining, it takes no batches. Once all its members are synced, it removes its file.
+	// While the journal is draining, it takes no batches. Once all its members are synced, it empties its file.
 	draining bool
 	closing  bool // it stays so
 	resting  bool // it takes no batches until the next tick, because its file has failed
@@ -190,7 +190,10 @@ func (c *committer) writeBatches() error {
 
 // prepareFile creates the file if necessary. It makes the names of new logs durable, because a replay creates none.
 func (c *committer) prepareFile(hasNewDir bool) (err error) {
+	isUnused := !c.hasFrames()
 	switch {
+	case isUnused && !c.o.HasRoom(int64(c.o.ChunkSize)):
+		err = errNoRoom
 	case c.file == nil:
 		c.file, err = createFile(&c.o, c.nextFrame()) // which syncs the directory too
 	case hasNewDir:
@@ -237,7 +240,7 @@ func (c *committer) addBatches(m *Member) error {
 // writeVoids writes a void for each request that needs one, and reports whether it has written them.
 func (c *committer) writeVoids() (written bool, _ error) {
 	if c.file == nil || c.file.broken {
-		return false, nil // the requests wait for the removal of the file
+		return false, nil // the requests wait until the file is emptied
 	}
 	for _, q := range c.waiting {
 		if q.member == nil || q.member.last == 0 { // only the committer changes last, so it needs no lock to read it

@@ -16,7 +16,8 @@
 //   - Replay only adds bytes to existing segments. It never replaces a valid batch, and it sets aside what does not fit.
 //   - A log that the journal cannot serve syncs its own files. That applies to large appends, and to all appends while
 //     the journal is full or cannot be written.
-//   - The file has no entry that is older than about a minute, and it does not exist after a clean shutdown.
+//   - The file has no entry that is older than about a minute, and none after a clean shutdown. It is never removed, so
+//     that its absence shows a loss.
 //
 // # Format, version 1
 //
@@ -53,8 +54,9 @@
 // The base offset names the segment, and the position is that of the batches in it. The anchor is the checksum of the
 // 128 bytes before that position, or of as many as there are.
 //
-// A frame from oldest on that is missing or invalid is corrupt if another frame calls it synced. Otherwise a power loss
-// has torn it, and neither it nor any later frame was acknowledged.
+// A frame from oldest on that is missing or invalid is corrupt if another frame calls it synced, and so is a file that
+// ends within a chunk that was synced. Otherwise a power loss has torn the frame, and neither it nor any later one was
+// acknowledged.
 //
 // # Space
 //

@@ -50,9 +50,6 @@ func pathIn(dir string) string { return filepath.Join(dir, checkpoint.Journal) }
 // createFile creates an empty journal, whose first frame will have the given number. It is atomic, so that a header is
 // never torn.
 func createFile(o *Options, first uint64) (*file, error) {
-	if !o.HasRoom(int64(o.ChunkSize)) {
-		return nil, errNoRoom
-	}
 	f := &file{o: o, position: headerSize, oldest: first, freeBelow: first, synced: first - 1}
 	f.chunkSize = o.ChunkSize
 	f.chunks = []chunk{{dirty: f.chunkSize, isNew: true}}
@@ -70,12 +67,17 @@ func createFile(o *Options, first uint64) (*file, error) {
 	return f, nil
 }
 
-// removeFile durably removes the journal of a directory. The caller must have synced the records of all its entries.
-func removeFile(fsys vfs.FS, dir string) error {
-	if err := fsys.Remove(pathIn(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+// emptyFile durably cuts off all frames of a directory's journal, which needs no free space. The caller must have synced the
+// records of all its entries. The header stays, so that a journal that is missing is known to be lost.
+func emptyFile(fsys vfs.FS, dir string) error {
+	f, err := fsys.OpenFile(pathIn(dir), os.O_WRONLY, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
 		return err
 	}
-	return fsys.SyncDir(dir)
+	return errors.Join(f.Truncate(headerSize), f.Sync(), f.Close())
 }
 
 // room returns the size of the largest frame that the current chunk can take.

@@ -172,8 +172,8 @@ func replay(t testing.TB, fsys vfs.FS) Result {
 	t.Helper()
 	r, err := Replay(fsys, testDir, time.Now())
 	must(t, err)
-	if read(t, fsys, pathIn(testDir)) != nil {
-		t.Error("the journal is left after its replay")
+	if len(read(t, fsys, pathIn(testDir))) > headerSize {
+		t.Error("the journal has entries after its replay")
 	}
 	return r
 }

@@ -44,7 +44,7 @@ func (h *header) encode() []byte {
 	return be.AppendUint32(b, crc32c.Checksum(b))
 }
 
-// parseHeader decodes headerSize bytes. The error matches errCorrupt unless a later release has written them.
+// parseHeader decodes the first headerSize bytes. The error matches errCorrupt unless a later release has written them.
 func parseHeader(b []byte) (header, error) {
 	intact := string(b[:len(magic)]) == magic && be.Uint32(b[32:]) == crc32c.Checksum(b[:32])
 	if !intact {

@@ -109,11 +109,13 @@ type request struct {
 	done   chan error // capacity 1
 }
 
-// New returns the journal of a directory that has no journal file; see Replay. The first commit creates the file.
+// New starts an empty journal, in place of the one that Replay has emptied. If the file cannot be written, the first commit
+// tries again and reports the error.
 func New(o Options) *Journal {
 	j := &Journal{o: o}
 	j.committer.Journal = j
 	j.mu.next = 1
+	j.committer.file, _ = createFile(&j.o, j.mu.next)
 	return j
 }
 
@@ -171,8 +173,8 @@ func (j *Journal) Void(m *Member) error {
 	return j.await(m)
 }
 
-// Close syncs the records of all entries, and removes the file. From then on, the logs sync their own files. After an
-// error the file stays for the next Replay.
+// Close syncs the records of all entries, and empties the file. From then on, the logs sync their own files. After an
+// error the entries stay for the next Replay.
 func (j *Journal) Close() error {
 	defer j.Abandon()
 	return j.await(nil)

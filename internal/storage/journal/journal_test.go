@@ -142,14 +142,14 @@ func TestEntriesOutlastAFailedSyncOfTheirSegment(t *testing.T) {
 	})
 }
 
-func TestCloseLeavesNoJournal(t *testing.T) {
+func TestCloseEmptiesTheJournal(t *testing.T) {
 	withJournal(t, 1<<10, 4, func(f *fixture) {
 		l := f.log(0).append("a")
 		f.commit(l)
 		must(f.t, f.Close())
 		f.commit(l.append("b"))
 		disk := f.fs.CrashClone(nil)
-		if read(f.t, disk, pathIn(testDir)) != nil || !bytes.Equal(read(f.t, disk, segmentPath(0)), l.bytes) {
+		if len(read(f.t, disk, pathIn(testDir))) != headerSize || !bytes.Equal(read(f.t, disk, segmentPath(0)), l.bytes) {
 			f.t.Error("the segment is not complete without the journal")
 		}
 	})

@@ -51,14 +51,17 @@ func (r *reader) read() (err error) {
 		return err
 	}
 	r.size = min(r.size, math.MaxInt32)
-	b := make([]byte, headerSize)
+	b := make([]byte, headerSize+len(r.salt))
 	if _, err := r.ReadAt(b, 0); err != nil && err != io.EOF {
 		return err
 	}
 	r.header, err = parseHeader(b)
 	if errors.Is(err, errCorrupt) {
-		r.corruption = err
-		return nil
+		// The first frame repeats the salt, and each frame has its own checksum. A wrong guess therefore only finds fewer.
+		r.corruption, err = err, nil
+		r.chunkSize = int(min(max(be.Uint32(b[20:]), chunkSizeMin), chunkSizeMax))
+		r.salt = [8]byte(b[headerSize:])
+		r.salt[0] |= 1
 	}
 	if err != nil {
 		return err
@@ -88,6 +91,7 @@ type usedChunk struct {
 
 // neededChunks reads all chunks, and returns those with a frame from the oldest needed one on, in the order of writing.
 func (r *reader) neededChunks(buffer []byte) (chunks []usedChunk, _ error) {
+	var firstOfPartial uint64 // the first frame of a chunk that the file has only in part
 	for start := int64(0); start < r.size; start += int64(r.chunkSize) {
 		b, err := r.readChunk(start, buffer)
 		if err != nil {
@@ -95,12 +99,18 @@ func (r *reader) neededChunks(buffer []byte) (chunks []usedChunk, _ error) {
 		}
 		c := usedChunk{start: start}
 		for f := range frames(b, r.salt) {
+			if len(b) < r.chunkSize && c.last == 0 {
+				firstOfPartial = f.number
+			}
 			c.last = max(c.last, f.number)
 			r.synced = max(r.synced, f.synced)
 			r.oldest = max(r.oldest, f.oldest)
 		}
 		r.newest = max(r.newest, c.last)
 		chunks = append(chunks, c)
+	}
+	if firstOfPartial != 0 && firstOfPartial <= r.synced { // the sync of a frame covers its whole chunk
+		r.foundCorrupt(fmt.Errorf("it is truncated at byte %d, and therefore %w", r.size, errCorrupt))
 	}
 	chunks = slices.DeleteFunc(chunks, func(c usedChunk) bool { return c.last < max(r.oldest, 1) })
 	slices.SortFunc(chunks, func(a, b usedChunk) int { return cmp.Compare(a.last, b.last) })

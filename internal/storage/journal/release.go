@@ -173,12 +173,17 @@ func (j *Journal) secure(m *Member) error {
 	return nil
 }
 
-// restart removes the file of a drained journal, and replaces it by an empty one.
+// restart empties the file of a drained journal, and replaces it by one with a new salt.
 func (c *committer) restart() {
-	hadFile := c.file != nil
-	if hadFile {
-		if err := removeFile(c.o.FS, c.o.Dir); err != nil {
-			c.file.broken = true // its name may be gone, so a frame in it could be lost
+	isUsed := c.file != nil && (c.hasFrames() || c.file.broken)
+	if !isUsed && !c.closing {
+		c.answerAll(nil)
+		c.draining = false
+		return
+	}
+	if isUsed {
+		if err := emptyFile(c.o.FS, c.o.Dir); err != nil {
+			c.file.broken = true // it may be empty, so a later frame in it could be lost
 			c.failed(err)
 			c.answerAll(err)
 			return
@@ -193,7 +198,7 @@ func (c *committer) restart() {
 	c.mu.Unlock()
 	c.answerAll(nil)
 	c.draining = c.closing
-	if hadFile && !c.closing && !c.resting {
+	if !c.closing && !c.resting {
 		// The first append after a pause then waits for only one sync. If this fails, that append tries again.
 		c.file, _ = createFile(&c.o, c.nextFrame())
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/parallel"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -26,7 +27,7 @@ type Result struct {
 	Restored []Records // they were written to their segments
 	SetAside []Records // they did not fit
 
-	// Corruption is not nil if a part of the journal cannot be read, so that any log may lack acknowledged records.
+	// Corruption is not nil if the journal or a part of it cannot be read, so that any log may lack acknowledged records.
 	// CorruptPath is then the directory in which the file is set aside.
 	Corruption  error
 	CorruptPath string
@@ -60,7 +61,7 @@ type Records struct {
 // CorruptAs is the partition under whose name a corrupt journal is set aside.
 var CorruptAs = topic.Partition{Topic: checkpoint.Journal}
 
-// Replay makes the segments of a log directory hold the batches of its journal durably, and then removes the journal. It
+// Replay makes the segments of a log directory hold the batches of its journal durably, and then empties the journal. It
 // must precede every other change of the logs, including their recovery. After an error, the next call starts again.
 func Replay(fsys vfs.FS, dir string, now time.Time) (Result, error) {
 	r, err := openReader(fsys, dir)
@@ -68,21 +69,40 @@ func Replay(fsys vfs.FS, dir string, now time.Time) (Result, error) {
 		return Result{}, err
 	}
 	p := replayer{fs: fsys, dir: dir, now: now, reader: r}
-	// gregor removes the journal before it writes this marker, so another broker has written it.
+	// gregor empties the journal before it writes this marker, so with entries it is that of another broker.
 	p.otherBrokerRan, _, err = checkpoint.ReadCleanShutdown(fsys, filepath.Join(dir, checkpoint.CleanShutdown))
 	var result Result
 	if err == nil {
 		result, err = p.replay()
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
+		if vfs.IsFull(err) {
+			err = fmt.Errorf("%w; free up to %s, and keep the journal, which has acknowledged records", err, human.Bytes(r.size))
+		}
 		return result, fmt.Errorf("cannot replay %s: %w", pathIn(dir), err)
 	}
 	result.Corruption = r.corruption
 	if r.corruption != nil {
-		result.CorruptPath, err = p.setFileAside()
+		result.CorruptPath, err = p.setFileAside(r.corruption)
 		return result, err
 	}
-	return result, removeFile(fsys, dir)
+	if r.size == headerSize {
+		return result, nil
+	}
+	return result, emptyFile(fsys, dir)
+}
+
+// Exists reports whether a directory has a journal. A directory keeps its journal once it has one.
+func Exists(fsys vfs.FS, dir string) bool {
+	_, err := fsys.Stat(pathIn(dir))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// ReportLost is Replay for a directory whose journal is needed, but does not exist. It treats that like a corrupt one.
+func ReportLost(fsys vfs.FS, dir string, now time.Time) (result Result, err error) {
+	result.Corruption = errors.New("the file is missing")
+	result.CorruptPath, err = (&replayer{fs: fsys, dir: dir, now: now}).setFileAside(result.Corruption)
+	return result, err
 }
 
 // A replayer holds the state of one replay.
@@ -151,7 +171,7 @@ func (p *replayer) setAside(r Records, topicID uuid.UUID, misfits []misfit) (str
 }
 
 // setFileAside moves a corrupt journal to a -stray directory, which makes it a hold, and returns that directory.
-func (p *replayer) setFileAside() (string, error) {
+func (p *replayer) setFileAside(cause error) (string, error) {
 	// Without the start marker, recovery takes no log for durable. The logs then skip the offsets that they may have
 	// lost, and do not count as complete in an election.
 	if !p.otherBrokerRan {
@@ -163,12 +183,17 @@ func (p *replayer) setFileAside() (string, error) {
 	path, err := discard.Create(p.fs, p.dir, uuid.Zero, discard.Note{ // which also makes that removal durable
 		Topic:  CorruptAs.Topic,
 		Reason: discard.Unmatched,
-		Detail: fmt.Sprintf("a part of %s cannot be read (%v), so after a power loss any partition of this log directory "+
-			"may lack its last records", checkpoint.Journal, p.reader.corruption),
+		Detail: fmt.Sprintf("%s cannot be read (%v), so after a power loss any partition of this log directory "+
+			"may lack its last records; the entries that could be read are restored or set aside separately",
+			checkpoint.Journal, cause),
 		Time: p.now,
+		Lost: true,
 	})
 	if err != nil {
 		return "", err
+	}
+	if p.reader == nil {
+		return path, nil
 	}
 	if err := p.fs.Rename(pathIn(p.dir), pathIn(path)+recovery.AsideSuffix); err != nil {
 		return "", err

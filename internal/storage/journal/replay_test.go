@@ -163,6 +163,9 @@ func TestEachCorruptByteIsReportedOrHarmless(t *testing.T) {
 			if r.Corruption == nil || !isKept || read(t, disk, filepath.Join(testDir, checkpoint.CleanState)) != nil {
 				t.Fatalf("byte %d: a corrupt journal is not reported, is not kept or has left the start marker: %+v", at, r)
 			}
+			if at < headerSize && at/4 != 20/4 && !bytes.Equal(found, slices.Concat(batches[:]...)) { // other than the chunk size
+				t.Fatalf("byte %d: a corrupt header has cost the frames", at)
+			}
 		case r.Corruption != nil:
 			t.Fatalf("byte %d: a torn write counts as corrupt: %v", at, r.Corruption)
 		case at < end && !bytes.Equal(found, slices.Concat(batches[:2]...)), at >= end && !bytes.Equal(found, slices.Concat(batches[:]...)):

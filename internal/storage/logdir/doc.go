@@ -23,7 +23,7 @@
 //	Load    replay the journal, remove the marker, read the checkpoints and open the logs;
 //	        after an unclean shutdown, recover each log from its recovery point
 //	Start   run retention, flushers, checkpoints, producer expiry and delayed deletions
-//	Close   remove the journal, flush and close the logs, write the checkpoints, and write the marker last
+//	Close   empty the journal, flush and close the logs, write the checkpoints, and write the marker last
 //
 // # Rules
 //

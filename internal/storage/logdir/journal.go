@@ -25,7 +25,11 @@ func (m *Manager) openJournal(d *dir) error {
 	if !d.holdsLogs {
 		return nil
 	}
-	result, err := journal.Replay(m.cfg.FS, d.path, m.cfg.Now())
+	replay := journal.Replay
+	if m.needsJournal(d) && !journal.Exists(m.cfg.FS, d.path) {
+		replay = journal.ReportLost
+	}
+	result, err := replay(m.cfg.FS, d.path, m.cfg.Now())
 	m.reportReplay(d, &result)
 	if err != nil {
 		return err
@@ -44,6 +48,14 @@ func (m *Manager) openJournal(d *dir) error {
 		d.journal.Store(d.disk.Journal)
 	}
 	return nil
+}
+
+// needsJournal reports whether the last run may have left acknowledged records only in its journal.
+func (m *Manager) needsJournal(d *dir) bool {
+	s := &d.marker
+	_, err := m.cfg.FS.Stat(d.cleanShutdown())
+	lostPageCache := err != nil && (s.cache == "" || s.cache != s.found.Cache)
+	return m.cfg.JournalMemory > 0 && s.found.ListsUnsynced && lostPageCache
 }
 
 func (m *Manager) journalOptions(d *dir) journal.Options {
@@ -82,14 +94,14 @@ func (m *Manager) reportReplay(d *dir, result *journal.Result) {
 		m.setAside.begin(r.Partition)(r.Path)
 	}
 	if result.CorruptPath != "" {
-		m.logger.Error("the journal is corrupt, so the logs may lack their last records; see gregor holds list",
+		m.logger.Error("the journal is corrupt or missing, so the logs may lack their last records; see gregor holds list",
 			"file", d.file(checkpoint.Journal),
 			"err", result.Corruption)
 		m.setAside.begin(journal.CorruptAs)(result.CorruptPath)
 	}
 }
 
-// closeJournal syncs the records that only the journal has, and removes it.
+// closeJournal syncs the records that only the journal has, and empties it.
 func (d *dir) closeJournal() error {
 	if j := d.journal.Load(); j != nil {
 		return j.Close()

@@ -1,8 +1,8 @@
 package logdir
 
 import (
-	"bytes"
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/journal"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -57,6 +58,12 @@ func appendDurably(t *testing.T, l *commitlog.Log, value string) error {
 	return <-result
 }
 
+// hasEntries reports whether the journal of a directory has more than its header.
+func hasEntries(t *testing.T, fsys vfs.FS, dir string) bool {
+	info, err := fsys.Stat(dir + "/" + checkpoint.Journal)
+	return err == nil && info.Size() > 36
+}
+
 func wantEnd(t *testing.T, m *Manager, p topic.Partition, want int64) {
 	t.Helper()
 	if got := m.Log(p).Offsets().End; got != want {
@@ -87,7 +94,7 @@ func TestFutureLogIsNotJournaled(t *testing.T) {
 		m := loadJournaled(t, fsys, orders0)
 		must(t, m.Move(orders0, "/b"))
 		must(t, appendDurably(t, m.Future(orders0), "copied"))
-		if exists(t, fsys, "/b/"+checkpoint.Journal) {
+		if hasEntries(t, fsys, "/b") {
 			t.Error("the journal has the records of a future log")
 		}
 	})
@@ -134,27 +141,58 @@ func TestJournalOutlastsAFailedSync(t *testing.T) {
 	})
 }
 
-// A corrupt journal may have had records of any log. Their offsets are not assigned again, and an operator is told.
-func TestCorruptJournalIsAHold(t *testing.T) {
+// A corrupt or missing journal may have had records of any log. Their offsets are not assigned again, and an operator is told.
+func TestLostJournalIsAHold(t *testing.T) {
+	f := func(name string, restored int64, damage func(t *testing.T, disk *vfs.Mem, stored string)) {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				fsys := vfs.NewMem()
+				m := loadJournaled(t, fsys, orders0, orders1)
+				must(t, appendDurably(t, m.Log(orders0), "first"))
+				must(t, appendDurably(t, m.Log(orders1), "second"))
+				must(t, appendDurably(t, m.Log(orders0), "third"))
+				disk := fsys.CrashClone(nil)
+				if loadJournaled(t, disk.CrashClone(nil)).Log(orders0).EndUnknown() {
+					t.Error("with an intact journal, the log counts as incomplete")
+				}
+				damage(t, disk, readText(t, disk, journalPath))
+				m = loadJournaled(t, disk)
+				if !m.Log(orders0).EndUnknown() {
+					t.Error("the log counts as complete")
+				}
+				if got := m.Log(orders1).SyncedEnd(); got != restored {
+					t.Errorf("%d records of the other log are restored, want %d", got, restored)
+				}
+				isJournal := func(e *discard.Entry) bool { return e.Topic == checkpoint.Journal && e.Unserved() && !e.Expires }
+				if !slices.ContainsFunc(m.SetAsideEntries(), isJournal) {
+					t.Error("the journal is no lasting hold")
+				}
+			})
+		})
+	}
+	f("corrupt", 1, func(t *testing.T, disk *vfs.Mem, stored string) {
+		logtest.Flip(t, disk, journalPath, int64(strings.Index(stored, "first")))
+	})
+	f("truncated", 1, func(t *testing.T, disk *vfs.Mem, stored string) {
+		mustWrite(t, disk, journalPath, stored[:strings.Index(stored, "third")])
+	})
+	f("empty", 0, func(t *testing.T, disk *vfs.Mem, _ string) { mustWrite(t, disk, journalPath, "") })
+	f("deleted", 0, func(t *testing.T, disk *vfs.Mem, _ string) { must(t, disk.Remove(journalPath)) })
+}
+
+// A broker that ignores the journal has started and stopped after the power loss.
+func TestOffsetsOfSetAsideEntriesAreNotAssignedAgain(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fsys := vfs.NewMem()
-		m := loadJournaled(t, fsys, orders0, orders1)
-		must(t, appendDurably(t, m.Log(orders0), "lost"))
-		must(t, appendDurably(t, m.Log(orders1), "restored"))
+		must(t, appendDurably(t, loadJournaled(t, fsys, orders0).Log(orders0), "acknowledged"))
 		disk := fsys.CrashClone(nil)
-		if loadJournaled(t, disk.CrashClone(nil)).Log(orders0).EndUnknown() {
-			t.Error("with an intact journal, the log counts as incomplete")
-		}
-		logtest.Flip(t, disk, journalPath, int64(bytes.Index([]byte(readText(t, disk, journalPath)), []byte("lost"))))
-		m = loadJournaled(t, disk)
-		if !m.Log(orders0).EndUnknown() {
-			t.Error("the log counts as complete")
-		}
-		if m.Log(orders1).SyncedEnd() < 1 {
-			t.Error("the frames after the corrupt one are not replayed")
-		}
-		if aside := m.SetAsideEntries(); len(aside) != 1 || aside[0].Expires || !strings.Contains(aside[0].Detail, checkpoint.Journal) {
-			t.Errorf("got %+v, want the journal as a hold", aside)
+		entries := readText(t, disk, journalPath)
+		must(t, disk.Remove(journalPath))
+		mustClose(t, mustLoad(t, testConfig(disk, "/a", "/b")))
+		mustWrite(t, disk, journalPath, entries)
+		m := loadJournaled(t, disk)
+		if len(m.SetAsideEntries()) != 1 || !m.Log(orders0).EndUnknown() {
+			t.Error("the record is not set aside, or its offset is not reserved")
 		}
 	})
 }

@@ -132,8 +132,8 @@ func (w *durableWorld) live() {
 			for _, l := range w.logs {
 				l.acked = int64(len(l.values))
 			}
-			if exists(w.t, w.fsys, "/a/"+checkpoint.Journal) || exists(w.t, w.fsys, "/b/"+checkpoint.Journal) {
-				w.t.Error("a journal is left after a clean shutdown")
+			if hasEntries(w.t, w.fsys, "/a") || hasEntries(w.t, w.fsys, "/b") {
+				w.problem("a journal has entries after a clean shutdown")
 			}
 		}
 		for _, d := range m.dirs {
@@ -229,6 +229,7 @@ func (w *durableWorld) run() {
 	for _, d := range m.dirs.online() {
 		o := m.journalOptions(d)
 		o.ChunkSize, o.Chunks = 1<<10, 4+w.rng.IntN(12)
+		d.disk.Journal.Abandon()
 		d.disk.Journal = journal.New(o)
 		d.journal.Store(d.disk.Journal)
 	}

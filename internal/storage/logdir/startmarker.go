@@ -54,7 +54,9 @@ func (m *Manager) describeLastRun(d *dir, o *commitlog.Options) {
 	_, wasSkipped := d.skipped[o.Partition] // an earlier run has written it, of which nothing is known
 	sameCache := s.cache != "" && s.cache == s.found.Cache
 	o.Durable = s.found.Durable(o.Partition.Topic) && !wasSkipped
-	o.SetAsideEnd = d.setAsideEnds[o.Partition]
+	if !m.cfg.NoMargins {
+		o.SetAsideEnd = d.setAsideEnds[o.Partition]
+	}
 	switch {
 	case d.isClean(o.Partition) || m.cfg.NoMargins:
 		o.Crash = commitlog.NoCrash
@@ -89,7 +91,7 @@ func (m *Manager) takeCleanState(d *dir) bool {
 	return true
 }
 
-// withdrawDurability forgets what the last run has promised, because the journal that kept the promise is corrupt.
+// withdrawDurability forgets what the last run has promised, because the journal that kept the promise is corrupt or lost.
 func (m *Manager) withdrawDurability(d *dir) error {
 	s := &d.marker
 	defer s.lock()()

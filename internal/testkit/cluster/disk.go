@@ -4,9 +4,11 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/diskhealth"
+	"github.com/gregor-kafka/gregor/internal/storage/journal"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -54,9 +56,12 @@ func RefuseJournal(op vfs.Op) error {
 	return nil
 }
 
-// RemoveJournal removes the journal of a node that was killed. It would otherwise repair what a test does to the last
-// batches of a segment.
-func (n *Node) RemoveJournal() { n.c.Must(n.Disk.Remove("/data/" + checkpoint.Journal)) }
+// EmptyJournal replays the journal of a node that was killed. The next startup would otherwise repair what a test does to
+// the last batches of a segment.
+func (n *Node) EmptyJournal() {
+	_, err := journal.Replay(n.Disk, "/data", time.Now())
+	n.c.Must(err)
+}
 
 func (n *Node) hang(match func(vfs.Op) bool, then func(vfs.Op) error) (release func()) {
 	released := make(chan struct{})

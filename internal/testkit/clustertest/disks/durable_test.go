@@ -189,7 +189,13 @@ func TestFlushMessagesSyncsRecoveredRecords(t *testing.T) {
 		c := harness.Start(t, 1, flushEach)
 		c.Must(harness.TryCreate(t.Context(), c.FastClient(), harness.Assigned("t", 1)))
 		c.Produce("t", "first")
-		c.Node(1).FailDisk(syscall.EIO, isRecordSync)
+		time.Sleep(time.Minute) // until the journal is empty, because its replay would sync the segment
+		c.Node(1).Disk.SetHook(func(op vfs.Op) error {
+			if isRecordSync(op) {
+				return syscall.EIO
+			}
+			return cluster.RefuseJournal(op)
+		})
 		c.ProduceBatch(1, 0)
 		c.Node(1).Kill()
 		c.Node(1).RepairDisk()

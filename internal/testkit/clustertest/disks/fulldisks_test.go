@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
@@ -115,6 +116,31 @@ func TestAnotherProgramFillsAllDisks(t *testing.T) {
 		await(c, commitOffsetOfT)
 		fill(c)
 		wantRecovery(c)
+	})
+}
+
+// The blocks that a power loss has taken from the segments go to another program before the node starts.
+func TestReplayUsesTheReserve(t *testing.T) {
+	harness.WithSmallDisks(t, 1, "", func(c *harness.SmallCluster) {
+		time.Sleep(time.Minute)
+		c.Must(checkpoint.Sync(c.Node(1).Disk, "/data/gregor-reserve")) // as the kernel would have by now
+		want := []string{"a", "b", "c"}
+		for range 6 { // most of the reserve file
+			want = append(want, strings.Repeat("v", harness.SmallDiskReserve/32))
+		}
+		client := c.FastClient(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
+		for _, value := range want[3:] {
+			c.Must(client.ProduceSync(c.Context(), kgo.StringRecord(value)).FirstErr())
+		}
+		client.Close()
+		c.Node(1).Crash(nil)
+		segment, err := c.Node(1).Disk.Stat("/data/t-0/00000000000000000000.log")
+		c.Must(err)
+		c.Want("only the journal has the records", segment.Size() < 1<<10, true)
+		fill(c)
+		c.Start(1)
+		c.WantValues("t", want...)
+		c.Disks[1].Size *= 2 // for the shutdown
 	})
 }
 

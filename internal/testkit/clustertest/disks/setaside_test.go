@@ -394,7 +394,7 @@ func TestRebuiltFollowerKeepsWhatTheLeaderLacks(t *testing.T) {
 				c.CreateFilled(1, 2)
 				c.Kill(2)
 				c.AwaitISR(1, "t", 1, time.Minute)
-				c.Node(2).RemoveJournal()
+				c.Node(2).EmptyJournal()
 				c.CorruptBatch(2, 0)
 				if leaderCorrupt {
 					c.Stop(1)

@@ -48,7 +48,7 @@ func TestMirrorWithCorruptOnlyReplica(t *testing.T) {
 		target.MirrorFrom(source, nil)
 		target.AwaitCaughtUp()
 		target.Kill(1)
-		target.Node(1).RemoveJournal()
+		target.Node(1).EmptyJournal()
 		target.CorruptSecondBatch(1, "t")
 		target.Start(1)
 		target.AwaitFailure("offsets 1 to 1 are corrupt")
@@ -73,7 +73,7 @@ func TestMirrorServesNothingPastAHole(t *testing.T) {
 		target.AwaitCaughtUp()
 		_, batches, _ := target.Fetch(topic.Partition{Topic: "t"}, 0)
 		target.Kill(1)
-		target.Node(1).RemoveJournal()
+		target.Node(1).EmptyJournal()
 		clear(batches[2])
 		disk := target.Node(1).Disk
 		target.Must(disk.Remove("/data/gregor-clean-state")) // it says that every record was synced
