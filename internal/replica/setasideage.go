@@ -97,6 +97,8 @@ func (s *sweeper) hasExpired(ctx context.Context, e *discard.Entry) bool {
 // settings do not accept. m may be nil. It does not wait for a disk.
 func (m *Manager) NeedsOperator(e *discard.Entry) bool {
 	switch {
+	case e.IsLostJournal(): // no partition's settings have accepted that loss
+		return true
 	case e.Empty(): // at most the note of a loss, so there is nothing to save
 		return false
 	case !e.Unserved():

@@ -68,6 +68,11 @@ func (e *Entry) Empty() bool { return e.Err == nil && e.Size == 0 }
 // Unserved reports whether the directory may hold, or notes the loss of, committed records that the cluster should serve but does not.
 func (e *Entry) Unserved() bool { return e.Reason.Unserved() && (!e.Empty() || e.Lost) }
 
+// IsLostJournal reports whether the directory stands for a journal that was corrupt or missing.
+func (e *Entry) IsLostJournal() bool {
+	return e.Lost && e.Reason == Unmatched && e.Topic == checkpoint.Journal
+}
+
 // Comparable reports whether Batches yields all that is readable in the directory, and no lost records belong to it.
 func (e *Entry) Comparable() bool { return e.Err == nil && !e.unknownFiles && !e.Lost }
 

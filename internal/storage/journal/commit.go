@@ -171,7 +171,7 @@ func (c *committer) writeBatches() error {
 		hasBatches = hasBatches || m.hasSpan
 		hasNewDir = hasNewDir || m.span.NewDir
 	}
-	if !hasBatches || c.draining || c.resting {
+	if !hasBatches || c.draining || c.resting || c.file == nil {
 		return nil
 	}
 	if err := c.prepareFile(hasNewDir); err != nil {
@@ -188,18 +188,16 @@ func (c *committer) writeBatches() error {
 	return c.writeFrame()
 }
 
-// prepareFile creates the file if necessary. It makes the names of new logs durable, because a replay creates none.
-func (c *committer) prepareFile(hasNewDir bool) (err error) {
-	isUnused := !c.hasFrames()
-	switch {
-	case isUnused && !c.o.HasRoom(int64(c.o.ChunkSize)):
-		err = errNoRoom
-	case c.file == nil:
-		c.file, err = createFile(&c.o, c.nextFrame()) // which syncs the directory too
-	case hasNewDir:
-		err = c.o.FS.SyncDir(c.o.Dir)
+// prepareFile checks that the first chunk fits on the disk. It makes the names of new logs durable, because a replay creates
+// none.
+func (c *committer) prepareFile(hasNewDir bool) error {
+	if !c.hasFrames() && !c.o.HasRoom(int64(c.o.ChunkSize)) {
+		return errNoRoom
 	}
-	return err
+	if hasNewDir {
+		return c.o.FS.SyncDir(c.o.Dir)
+	}
+	return nil
 }
 
 func (c *committer) nextFrame() uint64 {

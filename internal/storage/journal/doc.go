@@ -16,7 +16,7 @@
 //   - Replay only adds bytes to existing segments. It never replaces a valid batch, and it sets aside what does not fit.
 //   - A log that the journal cannot serve syncs its own files. That applies to large appends, and to all appends while
 //     the journal is full or cannot be written.
-//   - The file has no entry that is older than about a minute, and none after a clean shutdown. It is never removed, so
+//   - The file has no entry that is older than about a minute, and none after a clean shutdown. Its header stays, so
 //     that its absence shows a loss.
 //
 // # Format, version 1

@@ -67,17 +67,24 @@ func createFile(o *Options, first uint64) (*file, error) {
 	return f, nil
 }
 
-// emptyFile durably cuts off all frames of a directory's journal, which needs no free space. The caller must have synced the
-// records of all its entries. The header stays, so that a journal that is missing is known to be lost.
-func emptyFile(fsys vfs.FS, dir string) error {
-	f, err := fsys.OpenFile(pathIn(dir), os.O_WRONLY, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
+// emptyFile durably replaces the journal of a directory by its header. The caller must have synced the records of all its
+// entries. A truncation would not do, because a power loss could leave some entries without their voids.
+func emptyFile(fsys vfs.FS, dir string, h *header) error {
+	err := vfs.WriteFileAtomic(fsys, pathIn(dir), h.encode())
+	if !vfs.IsFull(err) {
 		return err
 	}
-	return errors.Join(f.Truncate(headerSize), f.Sync(), f.Close())
+	// The file has to make room for its replacement. After a power loss in between, it only seems to be lost.
+	if err := fsys.Remove(pathIn(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := fsys.SyncDir(dir); err != nil {
+		return err
+	}
+	if err := vfs.WriteFileAtomic(fsys, pathIn(dir), h.encode()); !vfs.IsFull(err) {
+		return err
+	}
+	return nil
 }
 
 // room returns the size of the largest frame that the current chunk can take.

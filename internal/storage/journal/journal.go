@@ -109,13 +109,14 @@ type request struct {
 	done   chan error // capacity 1
 }
 
-// New starts an empty journal, in place of the one that Replay has emptied. If the file cannot be written, the first commit
-// tries again and reports the error.
+// New starts an empty journal, in place of the one that Replay has emptied. If the file cannot be written, each tick
+// tries again.
 func New(o Options) *Journal {
 	j := &Journal{o: o}
 	j.committer.Journal = j
 	j.mu.next = 1
-	j.committer.file, _ = createFile(&j.o, j.mu.next)
+	j.committer.startFile()
+	j.committer.scheduleTick()
 	return j
 }
 

@@ -106,6 +106,26 @@ func TestLogsSyncThemselvesWithoutTheJournal(t *testing.T) {
 	f("failed sync", true, failing(vfs.OpSync, syscall.EIO))
 }
 
+func TestFileIsCreatedOnceTheDiskHasRoom(t *testing.T) {
+	withJournal(t, 1<<10, 4, func(f *fixture) {
+		f.Abandon()
+		must(f.t, f.fs.Remove(pathIn(testDir)))
+		f.fs.SetHook(func(op vfs.Op) error {
+			if op.Kind == vfs.OpWrite {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		defer New(f.o).Abandon()
+		time.Sleep(time.Minute)
+		f.fs.SetHook(nil)
+		time.Sleep(Tick + time.Second)
+		if !Exists(f.fs.CrashClone(nil), testDir) {
+			f.t.Error("an idle journal has no file")
+		}
+	})
+}
+
 func TestVoid(t *testing.T) {
 	withJournal(t, 1<<10, 4, func(f *fixture) {
 		voided, other := f.log(0).append("gone"), f.log(1).append("kept")

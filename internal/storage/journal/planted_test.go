@@ -25,7 +25,7 @@ func TestPlanted(t *testing.T) {
 				"if err := l.leaveJournal(); err != nil {\n\t\treturn 0, err\n\t}\n\tdefer l.rejoinJournal()\n", ""),
 			fault("a deletion or a move keeps its entries", "../commitlog/log.go", leave, ""),
 			fault("a commit that a full journal has rejected counts", "../commitlog/journal.go", "case !durable:", "case false:"),
-			fault("a chunk is reused too early", "file.go", "i != f.current && c.last < f.freeBelow", "i != f.current")),
+			fault("a chunk is reused too early", "file.go", "c.last < f.freeBelow {\n\t\t\tnext", "c.last <= f.synced {\n\t\t\tnext")),
 		group("../logdir", "TestFutureLogIsNotJournaled", "the journal has",
 			fault("a future log uses the journal", "../commitlog/commit.go", " && !c.hasOtherName", "")),
 		group("../logdir", "TestCommitStoresALaterLeaderEpoch", "the stored epochs",

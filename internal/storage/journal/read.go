@@ -109,7 +109,8 @@ func (r *reader) neededChunks(buffer []byte) (chunks []usedChunk, _ error) {
 		r.newest = max(r.newest, c.last)
 		chunks = append(chunks, c)
 	}
-	if firstOfPartial != 0 && firstOfPartial <= r.synced { // the sync of a frame covers its whole chunk
+	// The sync of a frame covers its whole chunk. An older frame may be left from before the file was trimmed.
+	if max(r.oldest, 1) <= firstOfPartial && firstOfPartial <= r.synced {
 		r.foundCorrupt(fmt.Errorf("it is truncated at byte %d, and therefore %w", r.size, errCorrupt))
 	}
 	chunks = slices.DeleteFunc(chunks, func(c usedChunk) bool { return c.last < max(r.oldest, 1) })

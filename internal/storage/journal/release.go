@@ -63,6 +63,9 @@ func (c *committer) maintain(r round) {
 func (c *committer) tick() (agedBelow uint64) {
 	agedBelow, c.lastTick = c.lastTick, c.nextFrame()
 	c.resting = false
+	if c.file == nil && !c.draining {
+		c.startFile()
+	}
 	if !c.hasFrames() || c.draining {
 		return 0
 	}
@@ -176,14 +179,14 @@ func (j *Journal) secure(m *Member) error {
 // restart empties the file of a drained journal, and replaces it by one with a new salt.
 func (c *committer) restart() {
 	isUsed := c.file != nil && (c.hasFrames() || c.file.broken)
-	if !isUsed && !c.closing {
+	if c.file != nil && !isUsed && !c.closing {
 		c.answerAll(nil)
 		c.draining = false
 		return
 	}
 	if isUsed {
-		if err := emptyFile(c.o.FS, c.o.Dir); err != nil {
-			c.file.broken = true // it may be empty, so a later frame in it could be lost
+		if err := emptyFile(c.o.FS, c.o.Dir, &c.file.header); err != nil {
+			c.file.broken = true // its name may be gone, so a later frame in it could be lost
 			c.failed(err)
 			c.answerAll(err)
 			return
@@ -199,7 +202,14 @@ func (c *committer) restart() {
 	c.answerAll(nil)
 	c.draining = c.closing
 	if !c.closing && !c.resting {
-		// The first append after a pause then waits for only one sync. If this fails, that append tries again.
-		c.file, _ = createFile(&c.o, c.nextFrame())
+		c.startFile()
 	}
+}
+
+// startFile creates the file before it is needed, because a directory without one seems to have lost it. The first append
+// after a pause then also waits for only one sync.
+func (c *committer) startFile() {
+	var err error
+	c.file, err = createFile(&c.o, c.nextFrame())
+	c.resting = err != nil // the logs sync their own files, and so find out what is wrong with the disk
 }

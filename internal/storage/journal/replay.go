@@ -89,7 +89,7 @@ func Replay(fsys vfs.FS, dir string, now time.Time) (Result, error) {
 	if r.size == headerSize {
 		return result, nil
 	}
-	return result, emptyFile(fsys, dir)
+	return result, emptyFile(fsys, dir, &r.header)
 }
 
 // Exists reports whether a directory has a journal. A directory keeps its journal once it has one.

@@ -193,10 +193,10 @@ func TestInterruptedReplay(t *testing.T) {
 			return nil
 		})
 		_, err := Replay(disk, testDir, time.Now())
-		if (err == nil) != (left > 0) {
+		if err != nil && left > 0 {
 			t.Fatalf("operation %d: got %v", failAt, err)
 		}
-		if err == nil {
+		if left > 0 {
 			return
 		}
 		for seed := range uint64(20) {

@@ -163,7 +163,7 @@ func TestLostJournalIsAHold(t *testing.T) {
 				if got := m.Log(orders1).SyncedEnd(); got != restored {
 					t.Errorf("%d records of the other log are restored, want %d", got, restored)
 				}
-				isJournal := func(e *discard.Entry) bool { return e.Topic == checkpoint.Journal && e.Unserved() && !e.Expires }
+				isJournal := func(e *discard.Entry) bool { return e.IsLostJournal() && e.Unserved() && !e.Expires }
 				if !slices.ContainsFunc(m.SetAsideEntries(), isJournal) {
 					t.Error("the journal is no lasting hold")
 				}

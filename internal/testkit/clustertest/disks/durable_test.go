@@ -265,3 +265,17 @@ func TestFailedSyncOfTheJournal(t *testing.T) {
 		})
 	}
 }
+
+func TestMissingJournalIsNotHealthy(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 1)
+		c.CreateSpread("t", 1, 1)
+		c.Produce("t", "lost")
+		c.Node(1).Crash(nil)
+		c.Must(c.Node(1).Disk.Remove("/data/gregor-journal"))
+		c.Start(1)
+		time.Sleep(time.Minute)
+		c.WantHealth(1, false, "the file is missing")
+	})
+}
