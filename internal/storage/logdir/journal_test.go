@@ -34,7 +34,7 @@ func syncEach(string) commitlog.Config {
 func loadJournaled(t *testing.T, fsys vfs.FS, partitions ...topic.Partition) *Manager {
 	t.Helper()
 	c := testConfig(fsys, "/a", "/b")
-	c.JournalMemory = journal.DefaultChunkSize
+	c.JournalMemory = 2 * journal.DefaultChunkSize
 	m := mustOpen(t, c)
 	must(t, m.Load(context.Background(), LoadOptions{LogConfig: syncEach}))
 	for _, p := range partitions {
@@ -84,6 +84,23 @@ func TestLargeAppendsAreWrittenOnce(t *testing.T) {
 			t.Error("the journal has the large batch, or lacks the small one after it")
 		}
 		wantEnd(t, loadJournaled(t, fsys.CrashClone(nil)), orders0, 3)
+	})
+}
+
+func TestReplayDoesNotUndoRetention(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fsys := vfs.NewMem()
+		m := loadJournaled(t, fsys, orders0)
+		l := m.Log(orders0)
+		must(t, appendDurably(t, l, "expired"))
+		l.SetHighWatermark(1)
+		m.retain(time.Now().Add(365 * 24 * time.Hour))
+		must(t, appendDurably(t, l, "kept"))
+		m = loadJournaled(t, fsys.CrashClone(nil))
+		if o := m.Log(orders0).Offsets(); o.LogStart != 1 || len(m.SetAsideEntries()) > 0 {
+			t.Errorf("expired records are back: the log starts at %d, and %d directories are set aside", o.LogStart, len(m.SetAsideEntries()))
+		}
+		wantEnd(t, m, orders0, 2)
 	})
 }
 
