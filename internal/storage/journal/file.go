@@ -47,6 +47,9 @@ type chunk struct {
 
 func pathIn(dir string) string { return filepath.Join(dir, checkpoint.Journal) }
 
+// replacementIn returns the temporary file of vfs.WriteFileAtomic. It stays if a new journal cannot be written.
+func replacementIn(dir string) string { return pathIn(dir) + ".tmp" }
+
 // createFile creates an empty journal, whose first frame will have the given number. It is atomic, so that a header is
 // never torn.
 func createFile(o *Options, first uint64) (*file, error) {
@@ -74,8 +77,8 @@ func emptyFile(fsys vfs.FS, dir string, h *header) error {
 	if !vfs.IsFull(err) {
 		return err
 	}
-	// The file has to make room for its replacement. After a power loss in between, it only seems to be lost.
-	if err := fsys.Remove(pathIn(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	// The file has to make room for its replacement, so it becomes the temporary file that the next attempt truncates.
+	if err := fsys.Rename(pathIn(dir), replacementIn(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := fsys.SyncDir(dir); err != nil {

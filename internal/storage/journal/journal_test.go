@@ -120,8 +120,25 @@ func TestFileIsCreatedOnceTheDiskHasRoom(t *testing.T) {
 		time.Sleep(time.Minute)
 		f.fs.SetHook(nil)
 		time.Sleep(Tick + time.Second)
-		if !Exists(f.fs.CrashClone(nil), testDir) {
+		if len(read(f.t, f.fs.CrashClone(nil), pathIn(testDir))) != headerSize {
 			f.t.Error("an idle journal has no file")
+		}
+	})
+}
+
+func TestJournalThatIsEmptiedOnAFullDiskIsNotLost(t *testing.T) {
+	withJournal(t, 1<<10, 4, func(f *fixture) {
+		l := f.log(0).append("a")
+		f.commit(l)
+		f.fs.SetHook(func(op vfs.Op) error {
+			if op.Kind == vfs.OpWrite {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		must(f.t, f.Close())
+		if r := f.wantSurvival(l); !r.IsZero() || !Exists(f.fs.CrashClone(nil), testDir) {
+			f.t.Errorf("the journal has entries, or seems to be lost: %+v", r)
 		}
 	})
 }

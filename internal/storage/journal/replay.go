@@ -92,10 +92,13 @@ func Replay(fsys vfs.FS, dir string, now time.Time) (Result, error) {
 	return result, emptyFile(fsys, dir, &r.header)
 }
 
-// Exists reports whether a directory has a journal. A directory keeps its journal once it has one.
+// Exists reports whether a directory has a journal, or the replacement that a full disk has left instead of an empty one.
+// A directory keeps its journal once it has one.
 func Exists(fsys vfs.FS, dir string) bool {
-	_, err := fsys.Stat(pathIn(dir))
-	return !errors.Is(err, fs.ErrNotExist)
+	return slices.ContainsFunc([]string{pathIn(dir), replacementIn(dir)}, func(path string) bool {
+		_, err := fsys.Stat(path)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
 }
 
 // ReportLost is Replay for a directory whose journal is needed, but does not exist. It treats that like a corrupt one.

@@ -50,7 +50,7 @@ func (n *Node) HangLog(topic string) (release func()) {
 
 // RefuseJournal is a hook that makes each log sync its own files, so that a fault can hit a single one.
 func RefuseJournal(op vfs.Op) error {
-	if op.Kind == vfs.OpWrite && strings.Contains(op.Name, checkpoint.Journal) {
+	if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, checkpoint.Journal) {
 		return syscall.ENOMEM
 	}
 	return nil
