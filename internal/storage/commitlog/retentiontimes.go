@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -57,9 +58,10 @@ func (o *Offsets) retentionInfosAt(c *Config, now time.Time) ([]retentionInfo, e
 // ConfirmExpired loads the timestamps that DeleteOldSegments needs, and confirms those that are past a time limit. It
 // may read whole segments, so the caller must hold no lock. DeleteOldSegments reports a timestamp that cannot be
 // loaded. A failed confirmation is only logged, so that the other retention rules still apply.
-func (l *Log) ConfirmExpired(now time.Time) {
+func (l *Log) ConfirmExpired(now time.Time) { l.confirmExpired(l.config.Load(), now) }
+
+func (l *Log) confirmExpired(c *Config, now time.Time) {
 	o := l.offsets.Load()
-	c := l.config.Load()
 	_, _ = o.retentionInfosWith(c, now, func(i int) (int64, error) {
 		s := o.segments[i]
 		largest, err := o.retentionTimestamp(i)
@@ -132,6 +134,26 @@ func (l *Log) LoadTimestamps(stop func() bool) {
 			_, _, _ = s.MaxTimestamp()
 		}
 	}
+}
+
+// ExpiredUnder returns the offset to which retention would raise the log start with other settings, or 0 if it would
+// delete nothing. It considers only local segments. It may read whole segments, so the caller must hold no lock.
+func (l *Log) ExpiredUnder(c *Config, now time.Time) (int64, error) {
+	l.confirmExpired(c, now)
+	o := l.offsets.Load()
+	infos, err := o.retentionInfosAt(c, now)
+	if err != nil {
+		return 0, fmt.Errorf("%v: %w", l.partition, err)
+	}
+	limits := *c
+	if o.hasRemoteOnly() { // as in expireTiered
+		limits.RetentionMs = -1
+	}
+	count, _ := expired(infos, &limits, o.LogStart, o.HighWatermark, now)
+	if count == 0 {
+		return 0, nil
+	}
+	return infos[count-1].end, nil
 }
 
 // ExpiredBelow returns the end of the segments that other values of retention.ms and retention.bytes would delete. It

@@ -78,11 +78,12 @@ const (
 	SchemaRegistry  Kind = "schema-registry"
 	Mirror          Kind = "mirror"
 	Memory          Kind = "memory"
+	Retention       Kind = "retention"
 )
 
 // Kinds returns all kinds.
 func Kinds() []Kind {
-	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry, Mirror, Memory}
+	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry, Mirror, Memory, Retention}
 }
 
 // AsNotice returns p as a notice, for a situation in which no client is affected and no data is at risk.
