@@ -15,6 +15,10 @@ import (
 const (
 	imageDataDir   = "/var/lib/kafka/data"
 	metadataLogDir = "__cluster_metadata-0"
+
+	// besideDataDir replaces imageDataDir for a volume at a parent directory. The container engine mounts an anonymous volume
+	// at imageDataDir, which hides that part of the user's volume, and is lost with the container.
+	besideDataDir = "/var/lib/kafka/gregor"
 )
 
 // imageDataDirs lists the data directories of the images. The image's own is last, because it is always a volume.
@@ -59,6 +63,9 @@ func (t *translation) chooseDataDir() {
 		mounted := t.readMounts()
 		if key == "" {
 			t.set("log.dirs", t.findDataDir(mounted), "")
+		} else if t.namesOnlyImageDataDir() && t.belongsBeside(mounted) {
+			t.report(config.SeverityInfo, t.logDirsSource, "using %s, because an anonymous volume can hide %s", besideDataDir, imageDataDir)
+			t.set("log.dirs", besideDataDir, "")
 		} else if key == "log.dir" && t.logDirsSource != "" {
 			t.checkLogDir(mounted)
 		}
@@ -67,9 +74,25 @@ func (t *translation) chooseDataDir() {
 	t.rejectZooKeeperData()
 }
 
+// namesOnlyImageDataDir reports whether a variable sets the data directory to the image's default.
+func (t *translation) namesOnlyImageDataDir() bool {
+	dirs := t.dataDirs()
+	return t.logDirsSource != "" && len(dirs) == 1 && path.Clean(dirs[0]) == imageDataDir
+}
+
+// belongsBeside reports whether the data that is meant for imageDataDir belongs into besideDataDir. Existing data stays
+// where it is.
+func (t *translation) belongsBeside(mounted mounts) bool {
+	if t.holdsData(imageDataDir) {
+		return false
+	}
+	return t.holdsData(besideDataDir) || mounted.hidesVolume(imageDataDir)
+}
+
 // findDataDir returns the directory that holds data, or else the one that is on a volume.
 func (t *translation) findDataDir(mounted mounts) string {
-	places := append(imageDataDirs(), imageDataDir+"/data") // a volume of Bitnami's image, mounted at the new place
+	// A volume that was mounted at a parent directory, or in Bitnami's image, may now be mounted at imageDataDir.
+	places := append(imageDataDirs(), besideDataDir, imageDataDir+"/gregor", imageDataDir+"/data")
 	used := slices.DeleteFunc(places, func(dir string) bool { return !t.holdsData(dir) })
 	if len(used) > 1 {
 		t.fail(t.variableOf("log.dirs"), "several directories hold data (%s); set this variable to the one to serve", strings.Join(used, ", "))
@@ -81,6 +104,9 @@ func (t *translation) findDataDir(mounted mounts) string {
 		if mounted.of(dir).isVolume() {
 			return dir
 		}
+	}
+	if t.belongsBeside(mounted) {
+		return besideDataDir
 	}
 	return imageDataDir
 }
@@ -123,8 +149,9 @@ func (t *translation) checkVolumes(mounted mounts) {
 			t.warn(source, "the volume at %s is not used, and the data in %s is lost when the container is removed; set %s=%s", m.point, all, t.variableOf("log.dirs"), place)
 		}
 	}
-	if m := mounted.of(path.Dir(imageDataDir)); m.isVolume() && slices.Contains(dirs, imageDataDir) && mounted.of(imageDataDir).anonymous {
-		t.warn(source, "the volume at %s does not hold the data, because the image has its own volume at %s; mount it there", m.point, imageDataDir)
+	if slices.Contains(dirs, imageDataDir) && mounted.hidesVolume(imageDataDir) {
+		t.warn(source, "the volume at %s does not hold the data, because the image has its own volume at %s; "+
+			"stop the node, copy the data to the volume, and mount the volume there", mounted.of(path.Dir(imageDataDir)).point, imageDataDir)
 	}
 }
 

@@ -336,10 +336,32 @@ func TestDataDir(t *testing.T) {
 		{name: "configured beside data", env: "KAFKA_LOG_DIRS=/data", files: formatted(own), problems: []string{"warning KAFKA_LOG_DIRS: " + own + " holds data"}},
 		{name: "configured beside a volume", env: "KAFKA_LOG_DIRS=" + combined, mounts: []string{own}, problems: []string{"warning KAFKA_LOG_DIRS: the volume at " + own}},
 		{name: "configured on a read-only root", env: "KAFKA_LOG_DIRS=/data", mounts: []string{"/ ro"}, problems: []string{"error KAFKA_LOG_DIRS: the data directory /data is on a read-only"}},
-		{name: "volume hidden by the image's", mounts: []string{"/var/lib/kafka", automatic}, problems: []string{"warning KAFKA_LOG_DIRS: the volume at /var/lib/kafka does not"}},
 		{name: "log.dir", env: "KAFKA_LOG_DIR=/data", mounts: []string{automatic, "/data"}, keys: "log.dir=/data | log.dirs"},
 		{name: "log.dir beside data", env: "KAFKA_LOG_DIR=/var/log/kafka", files: formatted(own), keys: "log.dirs=" + own, problems: []string{"warning KAFKA_LOG_DIR: no effect"}},
 	}...))
+}
+
+// The image's own volume hides a part of a volume at a parent directory, and is lost with the container.
+func TestDataGoesToVolumeAboveTheImages(t *testing.T) {
+	const own, parent, beside = imageDataDir, "/var/lib/kafka", "/var/lib/kafka/gregor"
+	const automatic = own + " anonymous"
+	hiding := []string{parent, automatic}
+	checkScenes(t, []scene{
+		{name: "first container", mounts: hiding, keys: "log.dirs=" + beside},
+		{name: "next container", mounts: hiding, files: formatted(beside), keys: "log.dirs=" + beside},
+		{name: "higher volume", mounts: []string{"/var/lib", automatic}, keys: "log.dirs=" + beside},
+		{name: "log.dirs names the hidden directory", env: "KAFKA_LOG_DIRS=" + own + "/", mounts: hiding, keys: "log.dirs=" + beside},
+		{name: "log.dir names it", env: "KAFKA_LOG_DIR=" + own, mounts: hiding, files: formatted(beside), keys: "log.dirs=" + beside},
+		{name: "next engine hides nothing", mounts: []string{parent}, files: formatted(beside), keys: "log.dirs=" + beside},
+		{name: "next engine hides nothing, with log.dirs", env: "KAFKA_LOG_DIRS=" + own, mounts: []string{parent}, files: formatted(beside), keys: "log.dirs=" + beside},
+		{name: "volume mounted one level down", mounts: []string{own}, files: formatted(own + "/gregor"), keys: "log.dirs=" + own + "/gregor"},
+		{name: "nothing hidden", mounts: []string{parent}, keys: "log.dirs=" + own},
+		{name: "two volumes", mounts: []string{parent, own}, keys: "log.dirs=" + own},
+		{name: "read-only parent", mounts: []string{parent + " ro", automatic}, keys: "log.dirs=" + own},
+		{name: "other log.dirs", env: "KAFKA_LOG_DIRS=" + parent + "/a", mounts: hiding, keys: "log.dirs=" + parent + "/a"},
+		{name: "data in the image's volume", mounts: hiding, files: formatted(own), keys: "log.dirs=" + own,
+			problems: []string{"warning KAFKA_LOG_DIRS: the volume at /var/lib/kafka does not hold the data"}},
+	})
 }
 
 func TestExplain(t *testing.T) {

@@ -41,6 +41,11 @@ func (list mounts) of(dir string) (found mount) {
 	return found
 }
 
+// hidesVolume reports whether an anonymous volume at dir covers a part of a user's volume.
+func (list mounts) hidesVolume(dir string) bool {
+	return list.of(dir).anonymous && list.of(path.Dir(dir)).isVolume()
+}
+
 // isVolume reports whether a user has mounted the file system for data. A scratch file system on /tmp is not one.
 func (m mount) isVolume() bool {
 	return !m.readOnly && !m.anonymous && !slices.Contains([]string{"", "/", "/tmp", "/var"}, m.point)
