@@ -250,8 +250,13 @@ func (k keepWithin) Set(text string) error {
 		return errors.New("want a duration above 0 in hours, days or weeks, such as 36h, 30d or 8w")
 	}
 	const monthsMax = 120 // a larger number can only mean minutes
+	// Other backup tools read 6m as months. As minutes, it would delete nearly all backups.
+	mayBeMonths := strings.TrimLeft(text, "0123456789") == "m" && age <= monthsMax*time.Minute
+	if mayBeMonths {
+		n := int64(age.Minutes())
+		return fmt.Errorf("that can mean months or minutes: write %dd for months, or 0h%dm for minutes", 31*n, n)
+	}
 	k.policy.KeepWithin = age
-	k.policy.MaybeMonths = strings.TrimLeft(text, "0123456789") == "m" && age <= monthsMax*time.Minute
 	return nil
 }
 

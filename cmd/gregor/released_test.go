@@ -20,12 +20,12 @@ func TestReleasedCommandLines(t *testing.T) {
 	}
 }
 
-func TestKeepWithinDoubtsOnlyPlausibleMonths(t *testing.T) {
+func TestKeepWithinRejectsOnlyPlausibleMonths(t *testing.T) {
 	for text, want := range map[string]bool{"6m": true, "120m": true, "121m": false, "1440m": false, "0h30m": false, "30m0s": false, "1h": false} {
 		var p archive.Policy
 		err := keepWithin{&p}.Set(text)
-		if err != nil || p.MaybeMonths != want {
-			t.Errorf("%s: got %t and %v, want %t", text, p.MaybeMonths, err, want)
+		if rejected := err != nil; rejected != want || rejected != (p.KeepWithin == 0) {
+			t.Errorf("%s: got %v and %v, want a rejection: %t", text, p.KeepWithin, err, want)
 		}
 	}
 }

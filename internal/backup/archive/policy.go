@@ -17,8 +17,7 @@ type Policy struct {
 	// These keep the newest backup of each of the last days, weeks and months that have one, in UTC.
 	KeepDaily, KeepWeekly, KeepMonthly int
 
-	MaybeMonths bool     // KeepWithin was written like 6m, which other tools read as months
-	Delete      []string // the IDs of backups to delete in any case
+	Delete []string // the IDs of backups to delete in any case
 
 	resumed bool // an earlier attempt may have deleted backups of Delete
 }
@@ -128,12 +127,8 @@ func keepPeriods(list []*Entry, kept map[*Entry]bool, n int, period func(time.Ti
 	}
 }
 
-// warnings returns what is implausible about the policy, and about the backups that stay.
+// warnings returns what is implausible about the backups that stay.
 func (p Policy) warnings(list []*Entry, doomed map[string]bool) (warnings []string) {
-	if p.MaybeMonths { // not an error, because scheduled prunes rely on this spelling of minutes
-		n := int64(p.KeepWithin.Minutes())
-		warnings = append(warnings, fmt.Sprintf("--keep-within %[1]dm means minutes: write %[2]dd for months, or 0h%[1]dm to avoid this warning", n, 31*n))
-	}
 	first := len(list) - p.countWithin(list)
 	for i, e := range list {
 		if doomed[e.ID] {
