@@ -29,7 +29,7 @@ type shareFlags struct {
 
 func (f *shareFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.group, "share", "", "join this share `group` as a queue worker, and accept each record after printing it")
-	cmd.Flags().BoolVar(&f.release, "release", false, "with --share, release the printed records for another delivery instead of accepting them")
+	cmd.Flags().BoolVar(&f.release, "release", false, "with --share, print the next records once, release them for another delivery, and exit")
 	cmd.Flags().BoolVar(&f.reject, "reject", false, "with --share, reject the printed records, which archives them or sends them to the dead letter queue")
 	excludeFlags(cmd, "release", "reject")
 	_ = cmd.RegisterFlagCompletionFunc("share", completeGroupsOf(admin.ShareGroup)) // the flag exists

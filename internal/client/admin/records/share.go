@@ -57,6 +57,9 @@ func DeliveryCount(r *kgo.Record) int {
 	return n
 }
 
+// releaseWait is how long a member that has released records waits for those of other brokers.
+const releaseWait = 2 * fetchWaitMax
+
 // errDone stops a member that has reached a limit in its options.
 var errDone = errors.New("limit reached")
 
@@ -66,7 +69,8 @@ var errDone = errors.New("limit reached")
 //
 // Every acquisition counts toward a record's delivery count limit, so a member that acquired more than Count records each time
 // it ran would get the others archived unseen. franz-go's share consumer can neither lower its record limit nor rule out one
-// more fetch, so this one sends the requests itself.
+// more fetch, so this one sends the requests itself. For the same reason, a member whose Ack is Release takes the records of only
+// one response from each broker, and then stops.
 func ConsumeShare(ctx context.Context, o ShareOptions, deliver func(*kgo.Record) error) error {
 	s := newSession(ctx, o.Brokers, o.Timeout, o.Notify)
 	defer s.close()
@@ -183,6 +187,10 @@ func (m *shareMember) checkIdle(told *bool) error {
 		idle = 0
 	}
 	m.shared.Unlock()
+	if m.o.Ack == Release && delivered > 0 && idle >= releaseWait {
+		m.say("stopping after %s, because the group delivers released records before all others", human.Count(delivered, "record"))
+		return errDone
+	}
 	what, limit := "new records in "+m.subject, m.o.IdleTimeout
 	if len(m.assigned) == 0 {
 		what, limit = "an assignment from share group "+m.o.Group, max(limit, silenceMax)

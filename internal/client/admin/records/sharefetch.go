@@ -38,6 +38,10 @@ type shareFetcher struct {
 	broker  *kgo.Broker
 	epoch   int32            // of the next request; 0 without a session
 	session []sharePartition // the partitions in the session
+
+	// released is set when the member has released delivered records. The broker would send those again before all others,
+	// until it archives them, so the fetcher must not fetch again.
+	released bool
 }
 
 func newShareFetcher(m *shareMember, id int32) *shareFetcher {
@@ -54,7 +58,7 @@ type acquisition struct {
 
 func (f *shareFetcher) run(ctx context.Context) {
 	defer f.close()
-	for ctx.Err() == nil {
+	for ctx.Err() == nil && !f.released {
 		f.m.shared.Lock()
 		partitions := f.m.shared.leaders[f.id]
 		f.m.shared.Unlock()
@@ -98,6 +102,7 @@ func (f *shareFetcher) poll(ctx context.Context, partitions []sharePartition) er
 	f.m.budget.giveBack(limit - int64(len(records)))
 	if len(records) > 0 {
 		f.process(ctx, resp, records, others)
+		f.released = f.m.o.Ack == Release
 	} else {
 		_ = f.acknowledge(others) // they are acquired again after a failure
 	}

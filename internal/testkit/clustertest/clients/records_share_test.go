@@ -103,6 +103,23 @@ func TestShareAcknowledgements(t *testing.T) {
 	})
 }
 
+// A released record is the next one that the broker delivers, so a member that kept fetching would get the whole queue archived.
+func TestShareReleaseCostsOneDelivery(t *testing.T) {
+	for _, count := range []int64{0, 100} {
+		withQueue(t, 3, func(f *recordsFixture, _ *gregortest.Cluster) {
+			f.mustProduce(0, "a b")
+			f.mustProduce(1, "c")
+			ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
+			defer cancel()
+			got, err := f.work(ctx, records.ShareOptions{Count: count, Ack: records.Release, From: &admin.Position{}}, nil)
+			if got != "a1 b1 c1" || err != nil || ctx.Err() != nil {
+				f.Errorf("count %d: got %q, %v and %v, want each record once and an exit", count, got, err, ctx.Err())
+			}
+			f.wantWork(records.ShareOptions{}, "a2 b2 c2")
+		})
+	}
+}
+
 func TestShareRenewsLocksWhileOutputBlocks(t *testing.T) {
 	withQueue(t, 1, func(f *recordsFixture, _ *gregortest.Cluster) {
 		f.mustProduce(0, "a b")
