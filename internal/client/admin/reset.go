@@ -92,6 +92,7 @@ type ResetPlan struct {
 	hasMembers bool
 	share      bool
 	topicIDs   topicIDs
+	metadata   map[topic.Partition]string // is committed with the offsets; may be nil
 }
 
 // ChangesNothing reports whether the group is already at the new offsets. The reset of a share group also forgets acknowledgements.
@@ -270,7 +271,10 @@ func (c *Client) ResetOffsets(ctx context.Context, plan *ResetPlan) error {
 			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: change.Topic, TopicID: s.topicIDs[change.Topic]})
 		}
 		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: change.Partition, Offset: change.To, LeaderEpoch: -1, Timestamp: -1})
+		metadata := plan.metadata[topic.Partition{Topic: change.Topic, Partition: change.Partition}]
+		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{
+			Partition: change.Partition, Offset: change.To, LeaderEpoch: -1, Timestamp: -1, Metadata: &metadata,
+		})
 	}
 	_, _, err = requestPinned(ctx, c, plan.Group, s.topicIDs, req, func(resp *kmsg.OffsetCommitResponse) (err error) {
 		for _, t := range resp.Topics {

@@ -6,13 +6,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
@@ -82,7 +78,10 @@ func (c *Client) RestoreTopics(ctx context.Context, o TopicRestore, execute bool
 	if refusal != nil && execute {
 		return nil, refusal
 	}
-	err := r.begin(ctx, execute)
+	err := r.checkConsumers(ctx)
+	if err == nil {
+		err = r.begin(ctx, execute)
+	}
 	if err != nil && r.result.Problems == nil {
 		return nil, err
 	}
@@ -160,9 +159,14 @@ func (r *topicRestorer) begin(ctx context.Context, execute bool) error {
 	for i, t := range plan.Topics[:min(len(plan.Topics), len(r.result.Topics))] {
 		r.result.Topics[i].Resumed = t.Existing
 	}
-	r.result.Problems = plan.Problems
-	if len(plan.Problems) > 0 {
-		return fmt.Errorf("the topics cannot be restored: %s", plan.Problems[0])
+	return r.reportProblems(plan.Problems)
+}
+
+// reportProblems adds what prevents the restore to the result, and returns it as an error.
+func (r *topicRestorer) reportProblems(problems []string) error {
+	r.result.Problems = problems
+	if len(problems) > 0 {
+		return fmt.Errorf("the topics cannot be restored: %s", problems[0])
 	}
 	return nil
 }
@@ -253,41 +257,4 @@ func (r *topicRestorer) checkEnds(promoted []mirroring.Topic) error {
 		}
 	}
 	return nil
-}
-
-// restoreGroups commits the offsets of the groups. A group that has members keeps its own. A missing permission is an error, so that
-// the restore can continue once it is granted.
-func (r *topicRestorer) restoreGroups(ctx context.Context) error {
-	r.result.Groups = []string{}
-	skipped := map[string][]string{}
-	for _, g := range r.Snapshot.Groups {
-		err := r.restoreGroup(ctx, g)
-		rejection, rejected := errors.AsType[*kerr.Error](err)
-		switch {
-		case err == nil:
-			r.result.Groups = append(r.result.Groups, g.ID)
-		case rejection == kerr.UnknownMemberID, rejection == kerr.IllegalGeneration, rejection == kerr.NonEmptyGroup:
-			skipped["they have members"] = append(skipped["they have members"], g.ID)
-		case rejected && !rejection.Retriable && rejection != kerr.GroupAuthorizationFailed && rejection != kerr.TopicAuthorizationFailed:
-			skipped["of "+rejection.Message] = append(skipped["of "+rejection.Message], g.ID)
-		default:
-			return fmt.Errorf("cannot commit the offsets of group %.255q: %w", g.ID, err)
-		}
-	}
-	for _, reason := range slices.Sorted(maps.Keys(skipped)) {
-		r.result.Warnings = append(r.result.Warnings, fmt.Sprintf("the offsets of these groups are not restored, because %s: %s", reason, strings.Join(skipped[reason], ", ")))
-	}
-	return nil
-}
-
-func (r *topicRestorer) restoreGroup(ctx context.Context, g archive.Group) error {
-	offsets, shared := kadm.Offsets{}, &ResetPlan{Group: g.ID}
-	for _, o := range g.Offsets {
-		offsets.Add(kadm.Offset{Topic: o.Topic + r.Suffix, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: string(o.Metadata)})
-		shared.Changes = append(shared.Changes, OffsetChange{Topic: o.Topic + r.Suffix, Partition: o.Partition, To: o.Offset})
-	}
-	if g.Share {
-		return r.c.alterShareOffsets(ctx, shared)
-	}
-	return r.c.adm().CommitAllOffsets(ctx, g.ID, offsets)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/backup/create"
@@ -29,6 +30,64 @@ func mirrorNames(s *harness.Site) (names []string) {
 		names = append(names, m.Name)
 	}
 	return names
+}
+
+// joinGroup runs a member of group g until it is closed.
+func joinGroup(s *harness.Site, name string) *kgo.Client {
+	member := s.Kafka(kgo.ConsumerGroup("g"), kgo.ConsumeTopics(name), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+	time.Sleep(30 * time.Second)
+	return member
+}
+
+// A group without its offsets would start at the end of the restored topic, and skip its unread records.
+func TestRestoreGivesRunningGroupsTheirOffsets(t *testing.T) {
+	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.Write("t", "a", "b", "c")
+		b := source.StoreTopics(func(m *archive.Manifest) { m.Groups[0].Offsets[0].Metadata = []byte("note") }, "t")
+		target.Create("other", 1)
+		wantOffset := func(name string) {
+			t.Helper()
+			var found []string
+			for _, o := range target.StoredOffsets("g") {
+				if o.Topic == name {
+					found = append(found, fmt.Sprint(o.At, " ", o.Metadata))
+				}
+			}
+			target.Want("the offset in "+name, found, "[2 note]")
+		}
+
+		client := target.Kafka()
+		join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		join.Group, join.MemberID, join.RebalanceTimeoutMillis = "g", "m", 60_000
+		join.SubscribedTopicNames, join.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		joined, err := join.RequestWith(target.Context(), client)
+		target.Must(err)
+		target.WantCode("the join", joined.ErrorCode, nil)
+		target.WantRestoreError(b, `group "g" has members that subscribe to t`)
+		target.Want("mirrors", mirrorNames(target), "[]")
+		time.Sleep(time.Minute) // the member's session expires
+
+		subscriber := joinGroup(target, "other")
+		b.Restore.Suffix = ".old"
+		result, err := target.RestoreTopics(b)
+		target.Must(err)
+		target.Want("groups", result.Groups, "[g]")
+		wantOffset("t.old")
+		subscriber.Close()
+
+		// This consumer joins when the topic has already been created.
+		b.Restore.Suffix = ""
+		putBack := b.HideObjects(target, "t")
+		target.WantRestoreError(b, "data/t.topic/0/")
+		putBack()
+		subscriber = joinGroup(target, "t")
+		target.WantRestoreError(b, `group "g" has members that subscribe to a restored topic`)
+		subscriber.Close()
+		_, err = target.RestoreTopics(b)
+		target.Must(err)
+		wantOffset("t")
+	})
 }
 
 func TestRestoreBesideLiveTopics(t *testing.T) {
