@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/testkit/cputime"
 	"github.com/gregor-kafka/gregor/internal/testkit/metatest"
 )
@@ -42,6 +44,40 @@ func TestElectionOfAllPartitionsExceedsOneCommit(t *testing.T) {
 		if left := s.q.Image().LeaderCounts().Imbalanced; err != nil || len(elected) != want || left != 0 {
 			t.Errorf("got %d results, %d imbalanced partitions and the error %v, want %d results", len(elected), left, err, want)
 		}
+	}
+}
+
+// What the grace periods store about these topics does not fit into one batch.
+func TestLargeDeletionKeepsEveryTopic(t *testing.T) {
+	const topics = 50
+	s := newScript(t)
+	records := []metadata.Record{&metadata.RegisterBrokerRecord{Features: undeletestate.Announce(time.Hour)}}
+	if err := s.change(t.Context(), func(*metadata.Image) ([]metadata.Record, error) { return records, nil }); err != nil {
+		t.Fatal(err)
+	}
+	refs, replicas := []TopicRef{{Name: "missing"}}, []int32{0, 1001, 1002}
+	for n := range topics {
+		name, id := fmt.Sprint("topic-", n), metatest.TopicID(n)
+		records := []metadata.Record{&metadata.TopicRecord{Name: name, TopicID: id}}
+		for index := range int32(2000) {
+			records = append(records, &metadata.PartitionRecord{TopicID: id, PartitionID: index, Replicas: replicas, ISR: replicas, LeaderEpoch: 100, PartitionEpoch: 100})
+		}
+		if err := s.change(t.Context(), func(*metadata.Image) ([]metadata.Record, error) { return records, nil }); err != nil {
+			t.Fatal(err)
+		}
+		refs = append(refs, TopicRef{Name: name})
+	}
+	results, err := s.DeleteTopics(t.Context(), refs)
+	if err != nil || len(results) != len(refs) {
+		t.Fatalf("got %d results and %v, want %d", len(results), err, len(refs))
+	}
+	for i, r := range results {
+		if r.Name != refs[i].Name || (r.Err != nil) != (r.Name == "missing") {
+			t.Errorf("%s: got the result of %s, with the error %v", refs[i].Name, r.Name, r.Err)
+		}
+	}
+	if got := len(undeletestate.Topics(s.q.Image())); got != topics {
+		t.Errorf("%d topics can be undeleted, want %d", got, topics)
 	}
 }
 

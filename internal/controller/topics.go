@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -21,12 +22,50 @@ type DeletedTopic struct {
 	Err  error
 }
 
-// DeleteTopics deletes topics and returns one result for each, in order.
+// DeleteTopics deletes topics and returns one result for each, in order. A very large request takes several decisions,
+// so that each topic gets its grace period. If a later one fails, its error is the result of all remaining topics.
 func (c *Controller) DeleteTopics(ctx context.Context, topics []TopicRef) ([]DeletedTopic, error) {
-	return decide(ctx, c, false,
-		func(img *metadata.Image, g decisionContext) ([]metadata.Record, []DeletedTopic, error) {
-			return deleteTopics(img, topics, g)
-		})
+	deleteFirst := func(topics []TopicRef) ([]DeletedTopic, error) {
+		return decide(ctx, c, false,
+			func(img *metadata.Image, g decisionContext) ([]metadata.Record, []DeletedTopic, error) {
+				return deleteTopics(img, topics[:countDeletable(img, topics)], g)
+			})
+	}
+	results, err := deleteFirst(topics)
+	if err != nil {
+		return nil, err
+	}
+	for err == nil && len(results) < len(topics) {
+		var more []DeletedTopic
+		more, err = deleteFirst(topics[len(results):])
+		results = append(results, more...)
+	}
+	for _, ref := range topics[len(results):] {
+		results = append(results, DeletedTopic{Name: ref.Name, ID: ref.ID, Err: err})
+	}
+	return results, nil
+}
+
+// countDeletable returns how many of the first topics one decision can delete with a grace period. It counts the first
+// topic whatever its size.
+func countDeletable(img *metadata.Image, topics []TopicRef) int {
+	const bytesMax = deletedBytesMax / 2 // the sizes are estimates
+	if len(topics) == 1 {
+		return 1
+	}
+	size := 0
+	for i, ref := range topics {
+		t, _ := findTopic(img, ref)
+		if t == nil {
+			continue
+		}
+		_, n := undeletestate.Store(undeletestate.Topic{ID: t.ID, Name: t.Name}, detailsOf(img, t))
+		if size > 0 && size+n > bytesMax {
+			return i
+		}
+		size += n
+	}
+	return len(topics)
 }
 
 func deleteTopics(
