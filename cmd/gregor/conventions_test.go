@@ -310,7 +310,7 @@ func TestStructuredOutputParses(t *testing.T) {
 	fails := []string{
 		"cluster add-voter", "cluster drain", "cluster dynamic-voters", "cluster remove-voter", "tokens create", "tokens expire", "tokens list",
 		"tokens renew", "topics decide", "topics undelete", "transactions abort", "transactions describe", "cluster unregister", "log-dirs move",
-		"cluster undrain", "log-dirs rebalance",
+		"cluster undrain", "log-dirs rebalance", "topics undelete-records", "topics purge-records",
 		"cluster repair status", "cluster repair cancel", "cluster repair resume",
 		"mirror alter", "mirror create", "mirror delete", "mirror describe", "mirror failover", "mirror pause", "mirror promote",
 		"mirror drill", "mirror recover", "mirror resume", "mirror verify",

@@ -20,6 +20,8 @@ func topicsCommand() *cobra.Command {
 	addTopicsDescribe(f)
 	addTopicsDelete(f)
 	addTopicsUndelete(f)
+	addTopicsUndeleteRecords(f)
+	addTopicsPurgeRecords(f)
 	addTopicsCreate(f)
 	addTopicsAlter(f)
 	addTopicsDeleteRecords(f)

@@ -269,6 +269,9 @@ func listDeletedTopics(c *call, onlyNames bool) error {
 	if l.Disabled != "" {
 		fmt.Fprintln(c.cmd.ErrOrStderr(), "warning: a topic that is deleted now cannot be undeleted:", human.Printable(l.Disabled))
 	}
+	if !onlyNames && c.format == render.Text {
+		defer mentionDeletedRecords(c)
+	}
 	if !onlyNames {
 		var list []deletedTopic
 		for _, t := range l.Topics {

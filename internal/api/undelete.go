@@ -22,6 +22,11 @@ func (s *Server) serveDeleted(ctx context.Context, r *Request, request undeletio
 	if l := response.Listing; l != nil {
 		l.Topics = slices.DeleteFunc(l.Topics, func(t undeletion.Topic) bool { return !s.authorizeSilently(r, acl.Describe, acl.Topic, t.Name) })
 	}
+	if request.Action == undeletion.ListRecords {
+		response.Records = slices.DeleteFunc(response.Records, func(t undeletion.Records) bool {
+			return !s.authorizeSilently(r, acl.Describe, acl.Topic, t.Topic)
+		})
+	}
 	return response, nil
 }
 
@@ -35,8 +40,12 @@ func (s *Server) authorizeDeleted(r *Request, request *undeletion.Request) error
 		return s.require(r, op, acl.Topic, name)
 	}
 	switch request.Action {
-	case undeletion.List:
+	case undeletion.List, undeletion.ListRecords:
 		return nil
+	case undeletion.UndeleteRecords:
+		return s.require(r, acl.AlterConfigs, acl.Topic, request.Topic)
+	case undeletion.PurgeRecords: // as DeleteRecords
+		return s.require(r, acl.Delete, acl.Topic, request.Topic)
 	case undeletion.Purge:
 		return onTopicOrCluster(acl.Delete, request.Topic)
 	case undeletion.Undelete:

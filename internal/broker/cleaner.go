@@ -37,6 +37,6 @@ func (b *Broker) startCleaner() {
 	if b.isReadOnly() { // the cleaner stays suspended, and these routes change logs
 		return
 	}
-	b.web.HandleCompaction(b.cleaner)
+	b.web.HandleCompaction(b.cleaner, b.deleted.AllowCompaction)
 	b.web.HandleTransactions(b.logs.Place)
 }

@@ -8,9 +8,13 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
+	"github.com/gregor-kafka/gregor/internal/ownership"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/security"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/undelete"
 )
 
@@ -29,12 +33,22 @@ func (b *Broker) gracePeriod(c *config.Broker) time.Duration {
 // makeKeeper creates the keeper of deleted topics. A broker without a grace period needs one too, because it may have had one.
 func (b *Broker) makeKeeper(context.Context, *config.Broker) error {
 	b.deleted = undelete.NewKeeper(undelete.Options{
-		NodeID: b.logs.NodeID(), Logs: b.logs, LogConfig: b.settings.LogConfig, Controller: b.controller,
+		NodeID: b.logs.NodeID(), Logs: b.logs, Settings: b.settings, Controller: b.controller,
 		Peers:         b.links.NewQueryPeers("undelete", "connections for undeletes"),
-		RemoteDeleted: b.tier.DeletedEnd,
-		Holds:         b.isHeld, Now: b.env.Now, Logger: b.logger,
+		RemoteDeleted: b.tier.DeletedEnd, RemoteExpired: b.tier.ExpiredUnder, StoreFormer: b.rollback.Store,
+		Replica: func(p topic.Partition) (*replica.Partition, error) { return b.replicas.Partition(p) },
+		Holds:   b.isHeld, Now: b.env.Now, Logger: b.logger,
 	})
+	b.settings.UseFormer(b.deleted)
 	return nil
+}
+
+// loadFormer compares the retention settings with those that the log directories were last used with.
+func (b *Broker) loadFormer(c *config.Broker, last *ownership.Applied) {
+	// A restore stores the defaults of its source itself, and a read-only broker deletes nothing.
+	restored, _ := checkpoint.ReadRestoreNote(b.fs, c.MetadataLogDir())
+	foreign := last == nil && restored == nil && !b.isReadOnly()
+	b.deleted.LoadFormer(b.quorum.Image(), last, foreign)
 }
 
 // serveDeleted serves the commands about deleted topics.

@@ -61,6 +61,9 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	h.Add(b.pending()...)
 	h.Add(b.disks.SlowProblems(b.logs.Statuses())...)
 	h.Add(b.rollback.Problems()...)
+	if b.deleted != nil {
+		h.Add(b.deleted.Problems()...)
+	}
 	h.Add(b.recovery.Notices()...)
 	h.Add(b.stored.Problems()...)
 	h.Add(b.tier.Problems()...)

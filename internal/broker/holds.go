@@ -37,7 +37,7 @@ func (b *Broker) isHeld(code problem.Code, topic string) bool {
 func (b *Broker) serveHolds(ctx context.Context, caller security.Caller, r hold.Request) hold.Response {
 	b.logs.ScanSetAside()
 	schemas := b.registry.Holds(caller)
-	list := slices.Concat(b.rollback.Holds(), b.tier.Holds(), schemas, b.replicas.Holds())
+	list := slices.Concat(b.rollback.Holds(), b.deleted.Holds(), b.tier.Holds(), schemas, b.replicas.Holds())
 	for i := range list {
 		h := &list[i]
 		h.Nodes = []int32{b.NodeID()}

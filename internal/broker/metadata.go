@@ -37,6 +37,7 @@ func (b *Broker) followMetadata(_ context.Context, c *config.Broker) error {
 	}, &b.started)
 	b.startCleaner()
 	b.started.Background("deleted topics", b.deleted.Run)
+	b.started.Background("changed retention", b.deleted.RunRetention)
 	return nil
 }
 
@@ -44,8 +45,14 @@ func (b *Broker) followMetadata(_ context.Context, c *config.Broker) error {
 func (b *Broker) apply(d *metadata.Delta) {
 	b.stored.Apply(d)
 	b.dirs.DeleteStaleLogs(b.logs, d.After)
-	if b.settings.ChangedBy(d) {
-		b.reconfigure(d.After)
+	before := b.settings.Now()
+	brokerChanged := b.settings.ChangedBy(d)
+	if brokerChanged {
+		b.settings.Load(d.After)
+	}
+	b.deleted.Notice(d) // before the logs get the new settings
+	if brokerChanged {
+		b.reconfigure(d.After, before)
 	}
 	for _, r := range d.Configs {
 		if r.Type == metadata.ResourceTopic {
@@ -81,10 +88,8 @@ func (b *Broker) apply(d *metadata.Delta) {
 	}
 }
 
-// reconfigure applies changed dynamic broker configs.
-func (b *Broker) reconfigure(img *metadata.Image) {
-	before := b.settings.Now()
-	b.settings.Load(img)
+// reconfigure applies the dynamic broker configs that have changed since before.
+func (b *Broker) reconfigure(img *metadata.Image, before *config.Broker) {
 	now := b.settings.Now()
 	if logdir.LogConfig(before.Topic(nil)) != logdir.LogConfig(now.Topic(nil)) { // the topic defaults have changed
 		for t := range img.Topics() {

@@ -18,7 +18,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/tiering"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -250,15 +249,16 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 
 func (b *Broker) rollbackOptions() rollback.Options {
 	return rollback.Options{
-		FS: b.fs, Logs: b.logs, Replicas: b.replicas, Quorum: b.quorum, Settings: b.settings, Controller: b.controller,
+		Former: b.deleted.Former,
+		FS:     b.fs, Logs: b.logs, Replicas: b.replicas, Quorum: b.quorum, Settings: b.settings, Controller: b.controller,
 		Logger: b.logger, Started: &b.started,
 	}
 }
 
 func (b *Broker) checkRollback(ctx context.Context, c *config.Broker) error {
-	b.rollback.Start(b.rollbackOptions())
+	b.loadFormer(c, b.rollback.Start(b.rollbackOptions()))
 	// A recovery ends the hold on remote segments and deleted topics, which the lost metadata may have needed.
-	needsOperator := c.Tier() != nil || len(undeletestate.Topics(b.quorum.Image())) > 0
+	needsOperator := c.Tier() != nil || b.deleted.KeepsAnything(b.quorum.Image())
 	if !needsOperator && !b.isReadOnly() {
 		if err := b.recovery.RecoverSingleNode(ctx); err != nil {
 			return err

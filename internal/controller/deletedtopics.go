@@ -203,6 +203,10 @@ func changeDeleted(
 				r.listed(t)
 			}
 		}
+		r.records = append(r.records, expireHidden(img, g.now)...)
+	case concernsRecords(c.Kind):
+		records, err := changeHidden(img, c, g)
+		return records, result, err
 	case !slices.Contains(
 		[]undeletestate.Kind{undeletestate.Purge, undeletestate.Undelete, undeletestate.EndTransaction},
 		c.Kind,

@@ -9,12 +9,15 @@ const (
 	ParkedOffsetType     = 10_902
 	ParkedOffsetsFeature = "gregor.undelete.offsets"
 
+	HiddenRecordsFeature = "gregor.undelete.records"
+
 	UndeleteBroker      = "-26484" // no request can change its configs; Kafka requires a number
 	UndeleteKeyPrefix   = "gregor.undelete."
 	UndeleteTopicKey    = UndeleteKeyPrefix + "topic."     // followed by the topic ID
 	UndeleteDetailsKey  = UndeleteKeyPrefix + "details."   // followed by the topic ID, a dot and the number of the part
 	UndeleteOutcomesKey = UndeleteKeyPrefix + "outcomes."  // followed by the topic ID
 	UndeletedKey        = UndeleteKeyPrefix + "undeleted." // followed by the topic ID
+	HiddenRecordsKey    = UndeleteKeyPrefix + "records."   // followed by the topic ID, a dot and the partition
 )
 
 const inUndeleteConfigs = "ConfigRecord of broker " + UndeleteBroker
@@ -23,14 +26,15 @@ var _ = declare(
 	Entry{
 		Kind: TaggedField, In: "DescribeCluster", Number: UndeleteTag,
 		Permission: "Describe on a topic to list it; Delete to purge it; Delete and Create to undelete it, and Read and Write for another name; " +
+			"AlterConfigs to undelete its records; " +
 			clusterAction + " between brokers",
 		Codec:   "request: JSON (`undeletion.Request`); response: JSON (`undeletion.Response`)",
-		Purpose: "lists, undeletes and purges deleted topics",
+		Purpose: "lists, undeletes and purges deleted topics, and the records that changed settings have deleted",
 	},
 	Entry{
 		Kind: TaggedField, In: "AssignReplicasToDirs", Number: UndeleteChangeTag, Permission: clusterAction,
 		Codec:   "request: JSON (`state.Change` of package `metadata/undeletestate`); response: JSON (`state.Result`)",
-		Purpose: "changes the list of deleted topics",
+		Purpose: "changes the list of deleted topics and records",
 	},
 	Entry{
 		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeleteTopicKey, Codec: "JSON (`state.Topic`); the key ends with the topic ID",
@@ -48,6 +52,15 @@ var _ = declare(
 	Entry{
 		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeletedKey, Codec: "JSON (`state.Undeleted`); the key ends with the topic ID",
 		Purpose: "makes the brokers use the kept logs of an undeleted topic, and lists its former names",
+	},
+	Entry{
+		Kind: StoredConfig, In: inUndeleteConfigs, Name: HiddenRecordsKey,
+		Codec:   "JSON (`state.Hidden`); the key ends with the topic ID and the partition",
+		Purpose: "the log start offset for clients, while the brokers keep the records that changed settings have deleted",
+	},
+	Entry{
+		Kind: Feature, In: "RegisterBrokerRecord", Name: HiddenRecordsFeature, Codec: "level 1",
+		Purpose: "the broker keeps the records that changed settings have deleted, and hides them from clients",
 	},
 	Entry{
 		Kind: Feature, In: "RegisterBrokerRecord", Name: UndeleteFeature,

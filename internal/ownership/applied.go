@@ -31,6 +31,10 @@ type Applied struct {
 	WentBack map[string]bool `json:"outdated,omitempty"`
 
 	Rollback Rollback `json:"rewind"`
+
+	// Dynamic lists the keys of Default that came from the metadata, and not from the configuration file.
+	Dynamic []string       `json:"dynamic,omitempty"`
+	Former  FormerSettings `json:"former,omitzero"`
 }
 
 // A Rollback is what remains to be done after the metadata has gone back. It is zero if nothing does, and is never modified.
@@ -52,6 +56,7 @@ func NewApplied(img *metadata.Image, ancestry metalog.Ancestry, c *config.Broker
 	a := &Applied{
 		ClusterID: img.ClusterID, History: lineage.Of(img).ID, Position: ancestry.Point(endOf(img)), NextProducerID: img.NextProducerID,
 		Default: RetentionOf(c, nil), Topics: map[string]Retention{}, WentBack: map[string]bool{}, Rollback: r,
+		Dynamic: dynamicKeys(c),
 	}
 	for t := range img.Topics() {
 		_, shortened := r.Shortened[t.Name]

@@ -96,10 +96,10 @@ func (p *Partition) reviewEarliest() {
 	}
 }
 
-// consumerOffsets returns o with the last result of EarliestOffset as its log start offset. It costs a healthy log one
-// load.
+// consumerOffsets returns o with the log start offset that consumers see: the last result of EarliestOffset, or the end
+// of the hidden records. It costs an ordinary log two loads.
 func (p *Partition) consumerOffsets(o *commitlog.Offsets) *commitlog.Offsets {
-	earliest := p.skipsBelow.Load()
+	earliest := max(p.skipsBelow.Load(), p.HiddenBelow())
 	if earliest == 0 || o == nil || earliest <= o.LogStart {
 		return o
 	}
@@ -111,6 +111,9 @@ func (p *Partition) consumerOffsets(o *commitlog.Offsets) *commitlog.Offsets {
 // readAsConsumer is readLocal for a consumer. For corrupt or lost offsets that another replica may still supply, the
 // error is ErrRepairPending. Otherwise missing oldest segments are out of range.
 func (p *Partition) readAsConsumer(log *commitlog.Log, q reader.Query, try tryRead) (commitlog.ReadResult, error) {
+	if hidden := p.HiddenBelow(); hidden > 0 && q.Offset < hidden {
+		return commitlog.ReadResult{Offsets: p.consumerOffsets(log.Offsets())}, commitlog.ErrOffsetOutOfRange
+	}
 	read, err := p.readLocal(log, q, try)
 	if err != nil && errors.Is(err, segment.ErrCorrupt) {
 		switch earliest, waiting := p.requestEarliest(log); {

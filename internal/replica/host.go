@@ -59,6 +59,7 @@ func (m *Manager) topicChange(c metadata.TopicChange) topicChange {
 	if change.isNew = change.topic == nil; change.isNew {
 		change.topic = newTopic(c.New.Name, c.New.ID, m)
 		change.topic.setMirror(mirrorstate.TopicOf(m.Image(), c.New))
+		change.topic.setHidden(m.hidden.Topics[c.New.ID])
 	}
 	change.topic.setUndeleted(m.Image())
 	for i, p := range c.Partitions() {

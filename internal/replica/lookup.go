@@ -158,9 +158,10 @@ func (p *Partition) SegmentOffsets(q Lookup, count int) ([]int64, error) {
 	if err != nil {
 		return nil, err
 	}
+	earliest = max(earliest, p.hiddenFrom(q))
 	offsets, err := log.SegmentOffsets(q.Timestamp, count, q.Isolation)
 	for i := range offsets {
-		// Consumers cannot fetch from missing oldest segments.
+		// Consumers cannot fetch from missing oldest segments, or hidden ones.
 		offsets[i] = max(offsets[i], earliest)
 	}
 	return slices.Compact(offsets), err
@@ -216,7 +217,7 @@ func (p *Partition) AwaitDeleted(ctx context.Context, offset int64, deadline tim
 		}
 		return err != nil || low >= offset, err
 	})
-	return low, err
+	return max(low, p.HiddenBelow()), err
 }
 
 func (p *Partition) lowWatermark(log *commitlog.Log, s *PartitionState) int64 {

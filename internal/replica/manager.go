@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
@@ -129,6 +130,7 @@ type Manager struct {
 	applied        bool // the first Apply has ended
 	events         [NumEvents]atomic.Int64
 	lastLogGone    map[topic.Partition]bool // see lastLeaderChangesDisk; only Apply uses it
+	hidden         undeletestate.HiddenList // only Apply uses it
 	tasks          sync.WaitGroup
 	unrepaired     atomic.Pointer[repairFailures] // result of the repairer's last round
 	repairRequests chan struct{}                  // holds at most one request for an early round
@@ -327,6 +329,7 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	m.expireDeletedCopies(d)
 	m.image.Store(d.After)
 	m.applyMirrors(d)
+	m.applyHidden(d)
 	m.countElections(d)
 	if invariant.Enabled() {
 		invariant.Assert(m.checkNoLongerHosted(gone))

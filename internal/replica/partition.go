@@ -219,6 +219,9 @@ type AppendOptions struct {
 // Append appends a record set as the leader. It modifies set in place and does not keep it.
 func (p *Partition) Append(set []byte, o AppendOptions) (commitlog.AppendInfo, error) {
 	info, moved, err := p.append(set, o)
+	if hidden := p.HiddenBelow(); hidden > 0 && err == nil {
+		info.LogStartOffset = max(info.LogStartOffset, hidden)
+	}
 	if err == nil && !info.Duplicate {
 		stats := p.Stats()
 		stats.Add(MessagesIn, info.Count)

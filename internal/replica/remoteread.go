@@ -52,6 +52,9 @@ func (p *Partition) readRemote(log *commitlog.Log, q reader.Query) (commitlog.Re
 func (p *Partition) fetchRemote(log *commitlog.Log, f *FetchPartition, req *FetchRequest, q reader.Query) {
 	r := &f.Result
 	r.Read, r.Err = p.readRemote(log, q)
+	if req.isConsumer() {
+		r.Read.Offsets = p.consumerOffsets(r.Read.Offsets)
+	}
 	if r.Err == reader.ErrPending {
 		r.Err = nil
 		req.awaitsRemote = true
@@ -100,7 +103,7 @@ func (p *Partition) lookupInTiers(
 	log *commitlog.Log,
 	q Lookup,
 ) (segment.TimestampOffset, bool, error) {
-	request := commitlog.LookupRequest{Timestamp: q.Timestamp, Isolation: q.Isolation}
+	request := commitlog.LookupRequest{Timestamp: q.Timestamp, Isolation: q.Isolation, From: p.hiddenFrom(q)}
 	if !p.LookupWaits(q) {
 		t, ok, err := log.Lookup(request)
 		if !p.LookupWaits(q) { // retention has not moved records to the other tier meanwhile
@@ -112,7 +115,9 @@ func (p *Partition) lookupInTiers(
 		ctx, cancel = context.WithTimeout(ctx, p.topic.manager.RemoteLookupTimeout())
 		defer cancel()
 	}
-	return p.topic.manager.o.RemoteReader.Lookup(ctx, p.remoteSource(log), request)
+	source := p.remoteSource(log)
+	source.From = request.From
+	return p.topic.manager.o.RemoteReader.Lookup(ctx, source, request)
 }
 
 // RemoteLookupTimeout returns remote.list.offsets.request.timeout.ms. The broker must have tiered storage.

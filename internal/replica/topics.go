@@ -28,6 +28,8 @@ type Topic struct {
 
 	undeleted atomic.Pointer[undeletestate.Undeleted] // nil unless the leaders may have to write missed markers
 
+	hidden atomic.Pointer[undeletestate.HiddenPartitions] // nil unless the topic has hidden records
+
 	leaderThrottled, followerThrottled atomic.Pointer[throttledReplicas] // cached parses of the topic's configuration
 }
 

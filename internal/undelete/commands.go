@@ -41,6 +41,16 @@ func (k *Keeper) Serve(ctx context.Context, by security.Caller, r undeletion.Req
 		err = k.purge(ctx, by, &r)
 	case undeletion.Survey:
 		response.Logs, err = k.describeLogs(ctx, &r)
+	case undeletion.ListRecords:
+		response, err = k.listRecords(ctx)
+	case undeletion.UndeleteRecords:
+		response, err = k.undeleteRecords(ctx, by, &r)
+	case undeletion.PurgeRecords:
+		response, err = k.purgeRecords(ctx, by, &r)
+	case undeletion.SurveyRecords:
+		response.Records, err = k.surveyRecords(ctx, &r)
+	case undeletion.ConfirmChange:
+		err = k.confirmChange(ctx, &r)
 	default:
 		err = fmt.Errorf("broker %d does not know the action %.40q; upgrade it", k.o.NodeID, r.Action)
 	}
@@ -153,39 +163,48 @@ func (k *Keeper) undelete(ctx context.Context, by security.Caller, r *undeletion
 
 // survey collects the logs of a deleted topic from the active brokers that respond.
 func (k *Keeper) survey(ctx context.Context, img *metadata.Image, t *undeletestate.Topic) (list []undeletestate.Survey) {
+	request := undeletion.Request{Action: undeletion.Survey, Topic: t.Name, ID: t.ID, Deletion: t.Deletion}
+	for _, a := range k.askAll(ctx, img, request) {
+		if a.err != nil {
+			k.o.Logger.Warn("cannot find out which logs of a deleted topic a broker has", "topic", t.Name, "broker", a.broker.ID, "err", a.err)
+			continue
+		}
+		list = append(list, undeletestate.Survey{Broker: a.broker.ID, BrokerEpoch: a.broker.Epoch, Logs: a.Logs})
+	}
+	return list
+}
+
+// A brokerResponse has the response of one broker, or why it has none.
+type brokerResponse struct {
+	undeletion.Response
+	broker *metadata.Broker
+	err    error
+}
+
+// askAll sends a request to all active brokers, including this one.
+func (k *Keeper) askAll(ctx context.Context, img *metadata.Image, r undeletion.Request) (list []*brokerResponse) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	request := undeletion.Request{Action: undeletion.Survey, Topic: t.Name, ID: t.ID, Deletion: t.Deletion}
-	var mu sync.Mutex
 	var requests sync.WaitGroup
 	for _, b := range img.Brokers() {
 		if !b.Active() {
 			continue
 		}
+		a := &brokerResponse{broker: b}
+		list = append(list, a)
 		requests.Go(func() {
-			logs, err := k.askLogs(ctx, b.ID, request)
-			if err != nil {
-				k.o.Logger.Warn("cannot find out which logs of a deleted topic a broker has", "topic", t.Name, "broker", b.ID, "err", err)
-				return
+			if b.ID == k.o.NodeID {
+				a.Response = k.Serve(ctx, security.Caller{}, r)
+			} else {
+				a.Response, a.err = k.o.Peers.AskDeleted(ctx, b.ID, r)
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			list = append(list, undeletestate.Survey{Broker: b.ID, BrokerEpoch: b.Epoch, Logs: logs})
+			if a.Error != "" {
+				a.err = errors.New(a.Error)
+			}
 		})
 	}
 	requests.Wait()
 	return list
-}
-
-func (k *Keeper) askLogs(ctx context.Context, broker int32, r undeletion.Request) ([]undeletion.Log, error) {
-	if broker == k.o.NodeID {
-		return k.describeLogs(ctx, &r)
-	}
-	response, err := k.o.Peers.AskDeleted(ctx, broker, r)
-	if err == nil && response.Error != "" {
-		err = errors.New(response.Error)
-	}
-	return response.Logs, err
 }
 
 // describeLogs lists this broker's logs of a deleted topic, except those whose files have changed since the deletion.

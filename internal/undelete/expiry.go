@@ -2,6 +2,7 @@ package undelete
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 )
 
 const (
-	// checkInterval is how often the clock and the disks are checked while any topic is in its grace period.
+	// checkInterval is how often the clock and the disks are checked while anything is in its grace period.
 	checkInterval = 500 * time.Millisecond
 	// changeTimeout limits one request to the controller.
 	changeTimeout = 10 * time.Second
@@ -21,22 +22,25 @@ const (
 	headroomMax = 1 << 30
 )
 
-// Run asks the controller to end the grace periods that are over, and those of the topics whose space this broker needs. It does
-// no work while no topic is deleted, and returns when ctx ends.
+// Run asks the controller to end the grace periods that are over, and those whose space this broker needs. It also deletes
+// the released records. It does no work while nothing is in its grace period, and returns when ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	failing := false
 	for ctx.Err() == nil {
 		img := k.applied.Load()
-		if img == nil || len(k.listOf(img).topics) == 0 {
+		if img == nil || !k.KeepsAnything(img) && len(k.releasing) == 0 {
 			select {
 			case <-k.wake:
 			case <-ctx.Done():
 			}
 			continue
 		}
-		err := k.shorten(ctx, k.o.Holds.Permit(hold.Purge, hold.AnyTopic), k.listOf(img).topics)
+		err := errors.Join(
+			k.deleteReleased(ctx, k.former.view.Load()),
+			k.shorten(ctx, k.o.Holds.Permit(hold.Purge, hold.AnyTopic), k.listOf(img).topics),
+		)
 		if err != nil && !failing && ctx.Err() == nil {
-			k.o.Logger.Warn("cannot end the grace period of deleted topics, so their data stays; retrying", "err", err)
+			k.o.Logger.Warn("cannot end the grace period of deleted topics or records, so their data stays; retrying", "err", err)
 		}
 		failing = err != nil
 		periodic.Wait(ctx, checkInterval)
@@ -49,8 +53,10 @@ func (k *Keeper) shorten(ctx context.Context, permit hold.Permit, topics []*unde
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	now := k.o.Now().UnixMilli()
-	if slices.ContainsFunc(topics, func(t *undeletestate.Topic) bool { return t.Expires <= now }) {
+	now := k.o.Now()
+	v := k.former.view.Load()
+	isDue := func(t *undeletestate.Topic) bool { return t.Expires <= now.UnixMilli() }
+	if slices.ContainsFunc(topics, isDue) || v.hasDueRecords(now) {
 		before := k.applied.Load().Offset
 		result, err := k.change(ctx, undeletestate.Change{Kind: undeletestate.Expire})
 		if err != nil || result.Offset > before { // the next check sees the space that this has freed
@@ -61,11 +67,14 @@ func (k *Keeper) shorten(ctx context.Context, permit hold.Permit, topics []*unde
 		return nil
 	}
 	for _, space := range k.o.Logs.Spaces() {
-		if shortfall(space) <= 0 {
+		if shortfall(space) <= 0 || k.isFreeing(v, space.Path) {
 			continue
 		}
 		if chosen := chooseToPurge(topics, keptBytes(k.o.Logs.KeptLogs(), space.Path), shortfall(space)); len(chosen) > 0 {
 			return k.giveWay(ctx, chosen, space) // other directories may share the disk, so they are measured again
+		}
+		if t := k.oldestHidden(v, space.Path); t != nil {
+			return k.giveWayRecords(ctx, t, space)
 		}
 	}
 	return nil

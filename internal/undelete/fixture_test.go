@@ -66,13 +66,17 @@ func scenarioIn(t *testing.T, name string, dirs []string, test func(f *fixture))
 			f.must(logs.Load(t.Context(), logdir.LoadOptions{}))
 			f.k = NewKeeper(Options{
 				NodeID: 1, Logs: logs, Controller: f, Peers: f, Now: time.Now, Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
-				LogConfig: func(*metadata.Image, string) commitlog.Config { return commitlog.DefaultConfig() }, Holds: func(problem.Code, string) bool { return f.stale },
+				Settings: defaultSettings{}, Holds: func(problem.Code, string) bool { return f.stale },
 			})
 			f.apply(&metadata.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 11, Features: undeletestate.Announce(time.Minute)})
 			test(f)
 		})
 	})
 }
+
+type defaultSettings struct{ Settings }
+
+func (defaultSettings) LogConfig(*metadata.Image, string) commitlog.Config { return commitlog.DefaultConfig() }
 
 func (f *fixture) ChangeDeleted(_ context.Context, c undeletestate.Change) (undeletestate.Result, error) {
 	if c.Kind != undeletestate.Sync {

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
+	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
@@ -23,7 +24,8 @@ import (
 type Options struct {
 	NodeID     int32
 	Logs       *logdir.Manager
-	LogConfig  func(img *metadata.Image, topicName string) commitlog.Config
+	Settings   Settings
+	Replica    func(topic.Partition) (*replica.Partition, error)
 	Controller interface {
 		ChangeDeleted(context.Context, undeletestate.Change) (undeletestate.Result, error)
 	}
@@ -32,6 +34,10 @@ type Options struct {
 	}
 	// RemoteDeleted returns the offset after the last remote segment of a partition whose deletion has begun, or 0.
 	RemoteDeleted func(topicName string, id uuid.UUID, partition int32) (end int64, _ error)
+	// RemoteExpired returns the offset to which remote retention would raise a log start with other limits, or 0.
+	RemoteExpired func(p topic.Partition, retentionMs, retentionBytes int64) int64
+	// StoreFormer makes the log directories store Keeper.Former.
+	StoreFormer func()
 
 	// Holds keeps grace periods from ending, because lost metadata may have undeleted a listed topic.
 	Holds  hold.Gate
@@ -39,16 +45,32 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// A Keeper keeps a broker's logs of deleted topics. All methods may be called concurrently, except KeepDeleted and Applied.
+// A Keeper keeps a broker's logs of deleted topics, and the records that only a changed setting deletes. All methods may
+// be called concurrently, except Notice, KeepDeleted and Applied.
 type Keeper struct {
 	o       Options
 	applied atomic.Pointer[metadata.Image] // the logs and the replicas have reached this image; nil before the first one
 	listed  atomic.Pointer[list]           // see listOf
 	wake    chan struct{}                  // capacity 1; signals a change of the list
+
+	former       formerSettings
+	review       chan struct{} // capacity 1; signals a change of former
+	keepsExpired atomic.Bool   // see checkUnknown
+	// releasing has the logs with segments below an offset that the controller has released. It belongs to Run.
+	releasing map[*commitlog.Log]int64
 }
 
 // NewKeeper returns a Keeper that has not seen any metadata yet.
-func NewKeeper(o Options) *Keeper { return &Keeper{o: o, wake: make(chan struct{}, 1)} }
+func NewKeeper(o Options) *Keeper {
+	k := &Keeper{o: o, wake: make(chan struct{}, 1), review: make(chan struct{}, 1), releasing: map[*commitlog.Log]int64{}}
+	k.former.view.Store(new(formerView))
+	return k
+}
+
+// KeepsAnything reports whether any topic or record is in its grace period.
+func (k *Keeper) KeepsAnything(img *metadata.Image) bool {
+	return len(k.listOf(img).topics)+len(k.former.view.Load().hidden.Topics) > 0
+}
 
 // KeepDeleted closes the logs of the topics that a delta deletes, opens those that it undeletes, and removes those that it
 // releases. The replicas of the deleted topics must have stopped, and those of new topics must not have logs yet.
@@ -91,7 +113,7 @@ func (k *Keeper) reconcile(img *metadata.Image) error {
 			errs = append(errs, k.o.Logs.SetAsideKept(log, t.Name))
 		default:
 			if _, known := configs[t.ID]; !known {
-				configs[t.ID] = k.o.LogConfig(img, t.Name)
+				configs[t.ID] = k.o.Settings.LogConfig(img, t.Name)
 			}
 			undeletions = append(undeletions, logdir.Undeletion{Log: log, Topic: t.Name, Config: configs[t.ID]})
 		}
@@ -109,10 +131,7 @@ func (k *Keeper) needsLog(t *metadata.Topic, n int32) bool {
 func (k *Keeper) Applied(d *metadata.Delta) {
 	k.applied.Store(d.After)
 	if undeletestate.Changed(d) {
-		select {
-		case k.wake <- struct{}{}:
-		default:
-		}
+		signal(k.wake)
 	}
 }
 

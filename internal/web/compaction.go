@@ -20,7 +20,9 @@ type CleanRequest struct {
 //
 //	GET  /explain/TOPIC   returns an explain.Report
 //	POST /clean           takes a CleanRequest; returns an explain.Outcome when compaction has finished
-func (s *Server) HandleCompaction(m *cleaner.Manager) {
+//
+// confirm is called before a compaction that a user has asked for, which does not wait for a grace period.
+func (s *Server) HandleCompaction(m *cleaner.Manager, confirm func(topic string)) {
 	s.Handle("GET /explain/{topic}", JSON(func(r *http.Request) (any, error) {
 		report, err := m.Explain(r.PathValue("topic"))
 		return explain.Of(report), statusOf(err)
@@ -37,6 +39,7 @@ func (s *Server) HandleCompaction(m *cleaner.Manager) {
 		if err := authorizeChange(r, p.Topic); err != nil {
 			return nil, err
 		}
+		confirm(p.Topic)
 		out, err := m.CleanNow(r.Context(), p, q.Roll)
 		return explain.OutcomeOf(out), statusOf(err)
 	}))

@@ -139,7 +139,7 @@ func TestIndexLinksToWhatIsServed(t *testing.T) {
 	want("/metrics /health /health/live")
 	s.MountConsole(streamingConsole{}, nil)
 	s.HandleInSync(func() Health { return Health{State: Running} })
-	s.HandleCompaction(nil)
+	s.HandleCompaction(nil, nil)
 	want("/console/ /metrics /health /health/in-sync /health/live /explain/TOPIC")
 	if code := get("/other").Code; code != http.StatusNotFound {
 		t.Errorf("an unknown path has status %d", code)

@@ -48,6 +48,7 @@ func (n *Inspector) snapshot(id topic.Partition, withConfigs bool) (*snapshot, e
 	f := s.local
 	s.view = logview.Log{
 		Now: s.now, LogStart: f.LogStart, LocalStart: f.LocalStart(), LastStable: f.LastStable, HighWatermark: f.HighWatermark, End: f.End,
+		HiddenBelow: p.HiddenBelow(),
 	}
 	s.describeTier()
 	s.describeSegments()

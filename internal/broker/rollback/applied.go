@@ -39,6 +39,7 @@ type Options struct {
 	Quorum     Quorum
 	Settings   Settings
 	Controller rpc.ProducerIDSource
+	Former     func() ownership.FormerSettings // may be nil; see Tracker.Store
 	Logger     *slog.Logger
 	Started    *component.Stack
 }
@@ -106,8 +107,8 @@ func Find(o Options, img *metadata.Image) ownership.Rollback {
 }
 
 // Start finds out whether the metadata has gone back since the log directories were last used, and starts the writers.
-// It must run before retention and compaction start.
-func (tr *Tracker) Start(o Options) {
+// It must run before retention and compaction start. It returns the latest of the stored states, or nil.
+func (tr *Tracker) Start(o Options) (last *ownership.Applied) {
 	tr.opts = o
 	var stored []*ownership.Applied
 	for _, dir := range tr.opts.Logs.OnlineDataDirs() {
@@ -136,6 +137,12 @@ func (tr *Tracker) Start(o Options) {
 	if r.NeedsRecovery() {
 		tr.opts.Started.Background("producer ID skipping", tr.skipProducerIDs)
 	}
+	for _, a := range stored {
+		if last == nil || a.Position.Offset > last.Position.Offset {
+			last = a
+		}
+	}
+	return last
 }
 
 func readApplied(fsys vfs.FS, dir string) (*ownership.Applied, error) {
@@ -162,6 +169,14 @@ func (tr *Tracker) Record(d *metadata.Delta) {
 	tr.store(d.After, r)
 }
 
+// Store writes the files again, because Options.Former has changed without the metadata.
+func (tr *Tracker) Store() {
+	tr.changing.Lock()
+	defer tr.changing.Unlock()
+	s := tr.latest.Load()
+	tr.store(s.image, s.rollback)
+}
+
 func (tr *Tracker) store(img *metadata.Image, r ownership.Rollback) {
 	tr.setApplied(img, r)
 	for _, changed := range tr.writers {
@@ -171,8 +186,14 @@ func (tr *Tracker) store(img *metadata.Image, r ownership.Rollback) {
 
 func (tr *Tracker) setApplied(img *metadata.Image, r ownership.Rollback) {
 	c, others := tr.opts.Settings.Now(), tr.otherReports()
+	var former ownership.FormerSettings
+	if tr.opts.Former != nil {
+		former = tr.opts.Former()
+	}
 	encode := func() ([]byte, error) {
-		return ownership.NewApplied(img, tr.opts.Quorum.Ancestry(), c, r, others).Encode()
+		a := ownership.NewApplied(img, tr.opts.Quorum.Ancestry(), c, r, others)
+		a.Former = former
+		return a.Encode()
 	}
 	tr.latest.Store(&appliedState{r, img, describeRollback(r, img, c), sync.OnceValues(encode)})
 }

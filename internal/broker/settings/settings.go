@@ -29,6 +29,7 @@ type Settings struct {
 	logs     *logdir.Manager
 	channels *channels.Set
 	logger   *slog.Logger
+	former   Former // nil on a dedicated controller
 
 	// lastLogConfig saves parsing the same values for each of thousands of logs that are loaded or created together.
 	lastLogConfig atomic.Pointer[derivedLogConfig]
@@ -85,18 +86,35 @@ func (s *Settings) ChangedBy(d *metadata.Delta) bool {
 	return slices.ContainsFunc(d.Configs, s.Concerns) || len(d.Configs) > 0 && registrystate.Exists(d.After) != (s.Now().InternalTopic(topic.Schemas) != nil)
 }
 
+// Former is the part of undelete.Keeper that keeps replaced retention settings in effect.
+type Former interface {
+	WithUnset(own map[string]string) map[string]string
+	Extend(*metadata.Topic, commitlog.Config) commitlog.Config
+}
+
+// UseFormer must be called before the logs are loaded.
+func (s *Settings) UseFormer(f Former) { s.former = f }
+
 // LogConfig returns the effective log configuration of a topic.
+func (s *Settings) LogConfig(img *metadata.Image, topicName string) commitlog.Config {
+	c := s.RequestedLogConfig(img, topicName)
+	if t := img.Topic(topicName); t != nil && s.former != nil {
+		return s.former.Extend(t, c)
+	}
+	return c
+}
+
+// RequestedLogConfig is LogConfig without the grace period of changed settings.
 // A mirrored topic follows its source's log start offset instead of its own retention, so that it does not expire while the
 // source is down. During a drill nothing expires, and no new record supersedes one of the copy.
-func (s *Settings) LogConfig(img *metadata.Image, topicName string) commitlog.Config {
+func (s *Settings) RequestedLogConfig(img *metadata.Image, topicName string) commitlog.Config {
 	c := s.configured(img, topicName)
 	mirrored := mirrorstate.TopicOf(img, img.Topic(topicName))
 	if mirrored.ReadOnly() && !mirrored.LocalRetention {
 		c.RetentionMs, c.RetentionBytes = -1, -1
 	}
 	if mirrored.Restorable() {
-		const neverMs = 200 * 365 * 24 * 3600 * 1000 // fits into a time.Duration
-		c.RetentionMs, c.RetentionBytes, c.MinCompactionLagMs = -1, -1, neverMs
+		c.RetentionMs, c.RetentionBytes, c.MinCompactionLagMs = -1, -1, commitlog.NeverCompact
 	}
 	return c
 }
@@ -105,6 +123,9 @@ func (s *Settings) configured(img *metadata.Image, topicName string) commitlog.C
 	now, own := s.Now(), img.TopicConfigs(topicName)
 	if now.InternalTopic(topicName) != nil {
 		return logdir.LogConfig(now.TopicNamed(topicName, own))
+	}
+	if s.former != nil {
+		own = s.former.WithUnset(own)
 	}
 	last := s.lastLogConfig.Load()
 	if last == nil || last.broker != now || !maps.Equal(last.topic, own) {

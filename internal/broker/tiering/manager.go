@@ -103,3 +103,11 @@ func (c tierCluster) Holds() hold.Gate { return c.ts.opts.Holds }
 func (c tierCluster) RemovedTopics(ids map[uuid.UUID]bool) (map[uuid.UUID]bool, error) {
 	return c.ts.opts.Quorum.RemovedTopics(ids)
 }
+
+// ExpiredUnder is tier.Manager.ExpiredUnder. ts may be nil.
+func (ts *Tier) ExpiredUnder(p topic.Partition, retentionMs, retentionBytes int64) int64 {
+	if ts == nil {
+		return 0
+	}
+	return ts.Manager.ExpiredUnder(p, retentionMs, retentionBytes)
+}

@@ -144,6 +144,10 @@ func (x *explainer) absence() bool {
 	case x.Offset < l.LogStart:
 		x.out.State, x.out.Summary = Deleted, "The record has been deleted."
 		x.add("below-log-start", "The log starts at offset %d. Retention or a DeleteRecords request has removed the earlier records.", l.LogStart)
+	case x.Offset < l.HiddenBelow:
+		x.out.State, x.out.Summary = Deleted, "The record has been deleted, but can still be brought back."
+		x.add("in-grace-period", "A changed setting has deleted the records before offset %d. During their grace period, "+
+			"gregor topics undelete-records brings them back.", l.HiddenBelow)
 	case x.Offset >= l.End:
 		x.out.State, x.out.Summary = Unwritten, "The record has not been written yet."
 		x.add("beyond-log-end", "The next record gets offset %d.", l.End)

@@ -28,6 +28,7 @@ type Log struct {
 	Now time.Time `json:"now"` // on the leader
 
 	LogStart      int64 `json:"logStartOffset"`
+	HiddenBelow   int64 `json:"hiddenBelowOffset,omitempty"` // the log start offset for clients during a grace period
 	LocalStart    int64 `json:"localLogStartOffset"`
 	LastStable    int64 `json:"lastStableOffset"`
 	HighWatermark int64 `json:"highWatermark"`

@@ -1,5 +1,5 @@
 // Package undeletion has the messages of extension.UndeleteTag: what `gregor topics` and the console request from a broker
-// about deleted topics, and what that broker requests from the others.
+// about deleted topics and records, and what that broker requests from the others.
 package undeletion
 
 import (
@@ -19,17 +19,25 @@ const (
 	Undelete Action = "undelete"
 	Purge    Action = "purge"
 	Survey   Action = "survey" // between brokers: describe the kept logs of a topic
+
+	// These concern the records that only a changed setting has deleted from a topic that still exists.
+	ListRecords     Action = "list-records"
+	UndeleteRecords Action = "undelete-records"
+	PurgeRecords    Action = "purge-records"
+	SurveyRecords   Action = "survey-records" // between brokers: describe the changes that the broker has noticed
+	ConfirmChange   Action = "confirm-change" // between brokers: apply the current settings of a topic
 )
 
-// A Request concerns all deleted topics for List, and otherwise the one that has both the name and the ID.
+// A Request concerns all topics for List, ListRecords and SurveyRecords, and otherwise the one that has both the name
+// and the ID.
 type Request struct {
 	Action Action    `json:"action"`
 	Topic  string    `json:"topic,omitempty"`
 	ID     uuid.UUID `json:"id,omitzero"`
 
 	As           string `json:"as,omitempty"`           // for Undelete: the name that the topic gets
-	ValidateOnly bool   `json:"validateOnly,omitempty"` // for Undelete
-	Deletion     int64  `json:"deletion,omitempty"`     // for Survey: the metadata offset of the deletion
+	ValidateOnly bool   `json:"validateOnly,omitempty"` // for Undelete and UndeleteRecords
+	Deletion     int64  `json:"deletion,omitempty"`     // between brokers: the metadata offset to apply first
 }
 
 // A Response has an Error, or the fields of its Action.
@@ -39,6 +47,22 @@ type Response struct {
 	Listing   *Listing   `json:"listing,omitempty"`
 	Undeleted *Undeleted `json:"undeleted,omitempty"`
 	Logs      []Log      `json:"logs,omitempty"`
+	Records   []Records  `json:"records,omitempty"` // ordered by topic
+	Silent    []int32    `json:"silent,omitempty"`  // the brokers whose part of Records is unknown
+}
+
+// Records describes what a changed setting deletes from a topic, and what the brokers still keep of that.
+type Records struct {
+	Topic string    `json:"topic"`
+	ID    uuid.UUID `json:"id"`
+
+	// Offsets is the number of offsets that are deleted for clients, and still kept. The first of them go at Expires.
+	Offsets int64     `json:"offsets"`
+	Expires time.Time `json:"expires,omitzero"`
+	// Compaction is when compaction begins to apply the changed settings. It is zero unless it is waiting.
+	Compaction time.Time `json:"compaction,omitzero"`
+	// Configs are the topic configs that undo the change. There are none if it is undone already.
+	Configs map[string]string `json:"configs,omitempty"`
 }
 
 // A Listing has the deleted topics whose data the cluster keeps.

@@ -1,11 +1,12 @@
 package undeletestate
 
 import (
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// A Change asks the controller to change the list of deleted topics. Repeating a Change is harmless.
+// A Change asks the controller to change the list of deleted topics and records. Repeating a Change is harmless.
 type Change struct {
 	Kind Kind `json:"kind"`
 
@@ -21,6 +22,31 @@ type Change struct {
 	// For EndTransaction.
 	ProducerID int64 `json:"producerId,omitempty"`
 	Committed  bool  `json:"committed,omitempty"`
+
+	Topics  []TopicStarts     `json:"topics,omitempty"`  // for Hide and Forget
+	Configs map[string]string `json:"configs,omitempty"` // for UndeleteRecords: the topic configs that keep them
+}
+
+// TopicStarts is what a broker reports about the partitions of a topic that it leads.
+type TopicStarts struct {
+	ID     uuid.UUID `json:"id"`
+	Starts []Start   `json:"starts"`
+
+	// For Hide.
+	Former config.Retention `json:"former,omitempty"` // see Hidden
+	Own    config.Retention `json:"own,omitempty"`    // the topic's own configs by which the broker has decided
+}
+
+// A Start is a log start offset that the leader of a partition reports.
+type Start struct {
+	Partition   int32 `json:"partition"`
+	LeaderEpoch int32 `json:"leaderEpoch"`
+	// Offset is the one that clients shall see for Hide, and that of the Hidden entry which has ended for Forget.
+	Offset int64 `json:"offset"`
+
+	// For Hide.
+	Stored int64 `json:"stored,omitempty"` // the log's own start offset
+	Later  bool  `json:"later,omitempty"`  // the records were written after the change, so they need no period of their own
 }
 
 // A Kind says what a Change does.
@@ -32,6 +58,12 @@ const (
 	Purge          Kind = "purge"  // ends the grace period of one topic
 	Undelete       Kind = "undelete"
 	EndTransaction Kind = "end-transaction" // adds to a topic's Outcomes
+
+	// These change Hidden entries.
+	Hide            Kind = "hide"
+	Forget          Kind = "forget" // the replicas have deleted the records
+	UndeleteRecords Kind = "undelete-records"
+	PurgeRecords    Kind = "purge-records"
 )
 
 // A Survey lists the logs that one run of a broker keeps of a deleted topic.

@@ -39,6 +39,7 @@ func Announce(grace time.Duration) []metadata.BrokerFeature {
 	return []metadata.BrokerFeature{
 		{Name: extension.UndeleteFeature, MaxSupportedVersion: int16(level)},
 		{Name: extension.ParkedOffsetsFeature, MaxSupportedVersion: 1},
+		{Name: extension.HiddenRecordsFeature, MaxSupportedVersion: 1},
 	}
 }
 
@@ -96,6 +97,22 @@ func Grace(img *metadata.Image, configs map[string]string) (time.Duration, error
 	grace := graceMax
 	for _, b := range img.Brokers() {
 		grace = min(grace, announced(b))
+	}
+	return grace, nil
+}
+
+// RecordsGrace returns the grace period of the records that a changed setting deletes from a topic with the given
+// configs, or an error that says why they have none.
+func RecordsGrace(img *metadata.Image, configs map[string]string) (time.Duration, error) {
+	grace, err := Grace(img, configs)
+	if err != nil {
+		return 0, err
+	}
+	hides := func(f metadata.BrokerFeature) bool { return f.Name == extension.HiddenRecordsFeature }
+	for _, b := range img.Brokers() {
+		if !slices.ContainsFunc(b.Features, hides) {
+			return 0, fmt.Errorf("broker %d does not keep deleted records, because it runs an earlier gregor release", b.ID)
+		}
 	}
 	return grace, nil
 }

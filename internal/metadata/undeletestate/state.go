@@ -1,4 +1,4 @@
-// Package undeletestate reads and writes what the metadata log says about deleted and undeleted topics. All of it is in the configs of a
+// Package undeletestate reads and writes what the metadata log says about deleted topics and records. All of it is in the configs of a
 // broker that does not exist, so Apache Kafka and earlier releases keep it and no request can change it.
 //
 // Only the controller writes this state. Every component that holds data of a topic keeps it while Keeps is true, and
@@ -139,7 +139,7 @@ var (
 
 // Tables returns the tables of this package.
 func Tables() []metadata.AnyTable {
-	return []metadata.AnyTable{topicTable, outcomesTable, undeletedTable}
+	return []metadata.AnyTable{topicTable, outcomesTable, undeletedTable, hiddenTable}
 }
 
 // IsDeleted reports whether a topic is in its grace period.

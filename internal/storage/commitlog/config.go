@@ -122,6 +122,9 @@ func (c *Config) Level(codec record.Codec) int {
 // durable reports whether every record is synced before it is acknowledged or consumed.
 func (c *Config) durable() bool { return c.FlushMessages == 1 }
 
+// NeverCompact is a value of Config.MinCompactionLagMs that no record reaches. It fits into a time.Duration.
+const NeverCompact = 200 * 365 * 24 * 3600 * 1000
+
 // Special values of Config.FlushMs.
 const (
 	FlushSoon  = -1            // flush.ms is not set, so the log is synced as often as the disk easily allows

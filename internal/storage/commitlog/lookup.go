@@ -22,6 +22,7 @@ const (
 type LookupRequest struct {
 	Timestamp int64 // ms, or one of the special ones
 	Isolation Isolation
+	From      int64 // if it is above the log start offset, the lookup treats the records before it as deleted
 }
 
 // Lookup returns the first record, in offset order, whose timestamp is at least the requested one and whose offset is
@@ -43,7 +44,23 @@ func (l *Log) Lookup(r LookupRequest) (t segment.TimestampOffset, ok bool, err e
 	return t, ok, err
 }
 
+// StartingAt returns o as it would be if retention had raised the log start offset to start. That is at most the high
+// watermark.
+func (o *Offsets) StartingAt(start int64) *Offsets {
+	start = min(start, o.HighWatermark)
+	if start <= o.LogStart {
+		return o
+	}
+	raised := *o
+	raised.LogStart = start
+	for len(raised.segments) > 1 && raised.segments[1].BaseOffset() <= start {
+		raised.segments = raised.segments[1:]
+	}
+	return &raised
+}
+
 func (l *Log) lookup(o *Offsets, r LookupRequest) (segment.TimestampOffset, bool, error) {
+	o = o.StartingAt(r.From)
 	switch r.Timestamp {
 	case Latest:
 		offset := o.Limit(r.Isolation)
@@ -55,7 +72,8 @@ func (l *Log) lookup(o *Offsets, r LookupRequest) (segment.TimestampOffset, bool
 		return l.withEpoch(o.LocalStart())
 	case MaxTimestamp:
 		t, ok, err := l.lookupMax(o)
-		return t, ok && t.Offset < o.Limit(r.Isolation), err
+		isEmptied := r.From >= o.End // before the roll, the active segment still has the records
+		return t, ok && !isEmptied && t.Offset < o.Limit(r.Isolation), err
 	case LatestTiered:
 		return l.withEpoch(l.TieredEnd())
 	case EarliestPendingUpload:

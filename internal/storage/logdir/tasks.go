@@ -118,14 +118,37 @@ func (m *Manager) retain(now time.Time) {
 		if e.log.Config().Compact {
 			continue
 		}
-		m.cfg.Cleaner.Pause(e.log.Partition()) // the topic may become compacted at any time
-		// The log may have been deleted, moved or reopened since the list was taken.
-		if m.registry.holds(e.dir, e.log) {
-			m.retainLog(e.log, now)
-		}
-		m.cfg.Cleaner.Resume(e.log.Partition())
+		m.retainEntry(e, now)
 	}
 	m.mover.trimFutures()
+}
+
+func (m *Manager) retainEntry(e entry, now time.Time) {
+	m.cfg.Cleaner.Pause(e.log.Partition()) // the topic may become compacted at any time
+	defer m.cfg.Cleaner.Resume(e.log.Partition())
+	// The log may have been deleted, moved or reopened since its entry was read.
+	if m.registry.holds(e.dir, e.log) {
+		m.retainLog(e.log, now)
+	}
+}
+
+// Retain applies retention to a log now. If urgent is set because the disk is short, it also removes the deleted files
+// that would go within the log's file.delete.delay.ms.
+func (m *Manager) Retain(l *commitlog.Log, urgent bool) {
+	if e, ok := m.registry.entry(l.Partition()); ok && e.log == l {
+		m.retainEntry(e, m.cfg.Now())
+	}
+	if urgent {
+		m.deletions.removeDue(m.cfg.Now().Add(time.Duration(l.Config().FileDeleteDelayMs) * time.Millisecond))
+	}
+}
+
+// DirOf returns the path of the log directory that holds a log, or "".
+func (m *Manager) DirOf(l *commitlog.Log) string {
+	if e, ok := m.registry.entry(l.Partition()); ok && e.log == l {
+		return e.dir.path
+	}
+	return ""
 }
 
 // RetentionSchedule returns when retention next checks the logs that are not compacted, and the interval between

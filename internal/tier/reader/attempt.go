@@ -50,11 +50,13 @@ func (r *Reader) begin(ctx context.Context, s Source, m mode) (*attempt, error) 
 
 // refresh takes a new snapshot. The view is taken last, so it has every segment that the log has deleted locally.
 func (a *attempt) refresh() (err error) {
-	a.offsets = a.source.Log.Offsets()
+	a.offsets = a.source.offsets()
 	a.history = catalog.LogEpochs{Epochs: a.source.Log.Epochs(), End: a.offsets.End}
 	a.view, err = a.catalog.Partition(a.source.Partition)
 	return err
 }
+
+func (s *Source) offsets() *commitlog.Offsets { return s.Log.Offsets().StartingAt(s.From) }
 
 // A span is the range of offsets [from, to) that a segment provides for the log.
 type span struct {

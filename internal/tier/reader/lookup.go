@@ -73,7 +73,7 @@ func (r *Reader) lookup(ctx context.Context, s Source, q commitlog.LookupRequest
 			m, err = a.findTime(q.Timestamp)
 		}
 		// A segment that local retention has deleted meanwhile may have been missed in both tiers.
-		if err != nil || s.Log.Offsets().LocalStart() == a.offsets.LocalStart() || m.ok && q.Timestamp >= 0 && m.Offset < a.offsets.LocalStart() {
+		if err != nil || s.offsets().LocalStart() == a.offsets.LocalStart() || m.ok && q.Timestamp >= 0 && m.Offset < a.offsets.LocalStart() {
 			searched := a.offsets.LocalStart()
 			if m.ok && q.Timestamp >= 0 {
 				searched = m.Offset
@@ -100,7 +100,7 @@ func (a *attempt) uploadOffset(which int64) match {
 }
 
 func (a *attempt) findLocal(timestamp int64) (m match, err error) {
-	m.TimestampOffset, m.ok, err = a.source.Log.Lookup(commitlog.LookupRequest{Timestamp: timestamp, Isolation: commitlog.ReadLogEnd})
+	m.TimestampOffset, m.ok, err = a.source.Log.Lookup(commitlog.LookupRequest{Timestamp: timestamp, Isolation: commitlog.ReadLogEnd, From: a.source.From})
 	return m, err
 }
 

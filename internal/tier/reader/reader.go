@@ -120,6 +120,7 @@ type Source struct {
 	remote.Partition
 	Log  *commitlog.Log
 	Wake func() // must not block
+	From int64  // for Lookup; see commitlog.LookupRequest
 }
 
 // A Query holds the arguments of commitlog.Log.Read.
