@@ -105,13 +105,17 @@ func addPeriod(h *undeletestate.Hidden, s undeletestate.Start, now time.Time, gr
 	}
 }
 
-// forgetHidden removes the entries whose records the replicas have deleted.
+// forgetHidden drops the records that the replicas have deleted from their entries.
 func forgetHidden(img *metadata.Image, report *undeletestate.TopicStarts) (records []metadata.Record) {
 	for _, s := range report.Starts {
-		h := undeletestate.HiddenOf(img, report.ID, s.Partition)
-		// More records may have been hidden since the report.
-		if h != nil && h.Start() == s.Offset && !h.Kept() {
+		switch h := undeletestate.HiddenOf(img, report.ID, s.Partition); {
+		case h == nil:
+		case s.Offset >= h.Start():
 			records = append(records, undeletestate.HiddenRecord(report.ID, s.Partition, nil))
+		case s.Offset > h.Released:
+			h.Released = s.Offset
+			h.Periods = slices.DeleteFunc(h.Periods, func(p undeletestate.Period) bool { return p.Below <= s.Offset })
+			records = append(records, undeletestate.HiddenRecord(report.ID, s.Partition, h))
 		}
 	}
 	return records

@@ -22,7 +22,7 @@ type FormerSettings struct {
 type Shortening struct {
 	TopicID uuid.UUID        `json:"topicId"`
 	Former  config.Retention `json:"former"`
-	// Ends has the log end offset of each of this broker's partitions that had records at the change.
+	// Ends has the log end offset of each of this broker's partitions at the change.
 	Ends map[int32]int64 `json:"ends"`
 	// CompactionFrom is when compaction may begin, in Unix milliseconds, or 0 if it need not wait.
 	CompactionFrom int64 `json:"compactionFrom,omitempty"`

@@ -193,7 +193,7 @@ func (k *Keeper) compare(v *formerView, t *metadata.Topic, earlier *ownership.Sh
 	case previous.CompactsLess(now):
 		s.CompactionFrom = k.o.Now().Add(grace).UnixMilli()
 	}
-	if len(s.Ends) > 0 {
+	if k.hasRecordsBelow(t, s.Ends) {
 		v.Topics[t.Name] = &s
 	}
 }
@@ -212,15 +212,25 @@ func (v *formerView) isRegular(t *metadata.Topic) bool {
 	return topic.IsRegular(t.Name) && v.config.InternalTopic(t.Name) == nil
 }
 
-// logEnds returns the log end offsets of this broker's partitions of a topic that have records.
+// logEnds returns the log end offsets of this broker's partitions of a topic.
 func (k *Keeper) logEnds(t *metadata.Topic) map[int32]int64 {
 	ends := map[int32]int64{}
 	for n := range int32(len(t.Partitions)) {
-		if log := k.logOf(t, n); log != nil && log.Offsets().End > log.Offsets().LogStart {
+		if log := k.logOf(t, n); log != nil {
 			ends[n] = log.Offsets().End
 		}
 	}
 	return ends
+}
+
+// hasRecordsBelow reports whether any of this broker's logs of a topic starts below its offset in ends.
+func (k *Keeper) hasRecordsBelow(t *metadata.Topic, ends map[int32]int64) bool {
+	for n, end := range ends {
+		if log := k.logOf(t, n); log != nil && log.Offsets().LogStart < end {
+			return true
+		}
+	}
+	return false
 }
 
 // logOf returns this broker's log of a partition, or nil.

@@ -134,15 +134,29 @@ func (k *Keeper) expiredStarts(v *formerView, t *metadata.Topic) (starts []undel
 		// The earliest offset must not pass the latest one of read_committed consumers.
 		start := min(k.expiredUnder(log, &requested), o.LastStable)
 		// The log itself deletes what the former settings delete too.
-		if start <= visible || start <= k.expiredUnder(log, new(log.Config())) {
+		stored := max(o.LogStart, k.expiredUnder(log, new(log.Config())))
+		if start <= max(visible, stored) {
 			continue
 		}
-		s := v.shortening(t)
-		// Without a Shortening, this replica was added after the change, and does not know which records preceded it.
-		later := s != nil && visible >= s.Ends[n]
-		starts = append(starts, undeletestate.Start{Partition: n, LeaderEpoch: epoch, Offset: start, Stored: o.LogStart, Later: later})
+		starts = append(starts, undeletestate.Start{
+			Partition:   n,
+			LeaderEpoch: epoch,
+			Offset:      start,
+			Stored:      stored,
+			Later:       !precedesChange(v.shortening(t), n, visible),
+		})
 	}
 	return starts
+}
+
+// precedesChange reports whether the record at an offset may have been written before the change. Without a Shortening,
+// none counts as such, or each period would cause the next one.
+func precedesChange(s *ownership.Shortening, partition int32, offset int64) bool {
+	if s == nil {
+		return false
+	}
+	end, hosted := s.Ends[partition]
+	return !hosted || offset < end
 }
 
 // expiredUnder returns the offset to which retention in both tiers would raise a log's start with the given settings,
@@ -254,13 +268,8 @@ func (k *Keeper) remaining(v *formerView, s *ownership.Shortening) *ownership.Sh
 	if s.CompactionFrom > k.o.Now().UnixMilli() {
 		return s
 	}
-	hasEarlierRecords := false
-	for n, end := range s.Ends {
-		log := k.logOf(t, n)
-		hasEarlierRecords = hasEarlierRecords || log != nil && log.Offsets().LogStart < end
-	}
 	switch {
-	case !hasEarlierRecords || !s.Former.ExpiresLess(v.requested(t.Name)):
+	case !k.hasRecordsBelow(t, s.Ends) || !s.Former.ExpiresLess(v.requested(t.Name)):
 		return nil
 	case s.CompactionFrom != 0:
 		return withoutWait(s)

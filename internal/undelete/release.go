@@ -34,8 +34,8 @@ func (v *formerView) hasDueRecords(now time.Time) bool {
 	return false
 }
 
-// deleteReleased makes this broker's logs follow the hidden records of v, and tells the controller which entries have
-// ended.
+// deleteReleased makes this broker's logs follow the hidden records of v, and tells the controller which of them are
+// gone.
 func (k *Keeper) deleteReleased(ctx context.Context, v *formerView) error {
 	var reports []undeletestate.TopicStarts
 	for _, id := range slices.SortedFunc(maps.Keys(v.hidden.Topics), uuid.Compare) {
@@ -46,8 +46,8 @@ func (k *Keeper) deleteReleased(ctx context.Context, v *formerView) error {
 		report := undeletestate.TopicStarts{ID: id}
 		for _, n := range slices.Sorted(maps.Keys(v.hidden.Topics[id])) {
 			h := v.hidden.Topics[id][n]
-			if k.followEntry(k.o.Holds.Permit(hold.Expire, t.Name), t, n, h) {
-				report.Starts = append(report.Starts, undeletestate.Start{Partition: n, Offset: h.Start()})
+			if deleted, ok := k.followEntry(k.o.Holds.Permit(hold.Expire, t.Name), t, n, h); ok {
+				report.Starts = append(report.Starts, undeletestate.Start{Partition: n, Offset: deleted})
 			}
 		}
 		reports = append(reports, report)
@@ -56,12 +56,12 @@ func (k *Keeper) deleteReleased(ctx context.Context, v *formerView) error {
 	return k.report(ctx, undeletestate.Forget, reports)
 }
 
-// followEntry deletes the released records of a partition, and reports whether its entry can be removed. A step that
-// fails is repeated at the next check, and the log reports its own failures.
-func (k *Keeper) followEntry(permit hold.Permit, t *metadata.Topic, n int32, h *undeletestate.Hidden) (ended bool) {
+// followEntry deletes the released records of a partition. If the entry is outdated, it returns the offset below which
+// the records are gone. A step that fails is repeated at the next check, and the log reports its own failures.
+func (k *Keeper) followEntry(permit hold.Permit, t *metadata.Topic, n int32, h *undeletestate.Hidden) (deleted int64, outdated bool) {
 	p, log := k.replicaOf(t, n)
 	if p == nil || permit.Check(hold.Expire) != nil {
-		return false
+		return 0, false
 	}
 	o := log.Offsets()
 	if o.ActiveBase() < p.HiddenBelow() {
@@ -72,12 +72,19 @@ func (k *Keeper) followEntry(permit hold.Permit, t *metadata.Topic, n int32, h *
 		k.releasing[log] = released
 	}
 	epoch, leads := p.LeaderEpoch()
-	if !leads || h.Kept() && o.LogStart >= released {
-		return false
+	if !leads || h.Kept() && o.LogStart == released {
+		return 0, false
 	}
 	replicated, err := p.AdvanceLogStart(epoch, released)
-	// Without the entry, a replica that has not stored the offset would serve the records again after a failover.
-	return err == nil && !h.Kept() && replicated >= released && len(k.o.Logs.SyncLogStarts([]topic.Partition{p.ID()})) == 0
+	// DeleteRecords and the former settings can pass the released offset.
+	hasPassed := replicated > h.Released
+	hasEnded := !h.Kept() && replicated >= released
+	if err != nil || !hasPassed && !hasEnded {
+		return 0, false
+	}
+	// Without the entry, a replica that has not stored the offset would serve the records again after a power loss.
+	unsynced := k.o.Logs.SyncLogStarts([]topic.Partition{p.ID()})
+	return max(replicated, h.Released), len(unsynced) == 0
 }
 
 // deletePassedSegments deletes the segments of released records without waiting for the next retention check.

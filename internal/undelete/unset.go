@@ -77,7 +77,7 @@ func (v *formerView) heldTopics(yield func(*metadata.Topic) bool) {
 // unsetKeepsRecords reports whether this broker has records that Unset concerns.
 func (k *Keeper) unsetKeepsRecords(v *formerView) bool {
 	for t := range v.heldTopics {
-		if len(k.logEnds(t)) > 0 {
+		if k.hasRecordsBelow(t, k.logEnds(t)) {
 			return true
 		}
 	}

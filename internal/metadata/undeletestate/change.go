@@ -41,11 +41,11 @@ type TopicStarts struct {
 type Start struct {
 	Partition   int32 `json:"partition"`
 	LeaderEpoch int32 `json:"leaderEpoch"`
-	// Offset is the one that clients shall see for Hide, and that of the Hidden entry which has ended for Forget.
+	// Offset is the one that clients shall see for Hide, and the one below which the records are gone for Forget.
 	Offset int64 `json:"offset"`
 
 	// For Hide.
-	Stored int64 `json:"stored,omitempty"` // the log's own start offset
+	Stored int64 `json:"stored,omitempty"` // the log's own start offset with the former settings
 	Later  bool  `json:"later,omitempty"`  // the records were written after the change, so they need no period of their own
 }
 

@@ -192,6 +192,82 @@ func TestLaterRecordsHaveNoGracePeriod(t *testing.T) {
 	})
 }
 
+func TestDeleteRecordsPassesHiddenRecords(t *testing.T) {
+	harness.WithGracePeriod(t, 3, shortGrace, func(s *harness.Site) {
+		s.Create("t", 1)
+		s.Write("t", "a", "b", "c")
+		s.SetTopicConfig("t", "retention.ms", "1000")
+		time.Sleep(oneCheck)
+		s.Must(s.DeleteBefore("t", 1))
+		time.Sleep(oneCheck)
+		wantStart(s, 3)
+		s.Want("offsets", deletedRecords(s)[0].Offsets, 2)
+		undeleteRecords(s, "t")
+		s.Want("records", s.Committed("t"), "b c")
+	})
+}
+
+// The new leader lacks the hidden records, and gives their offsets to new ones.
+func TestUncleanLeaderHidesNoNewRecords(t *testing.T) {
+	harness.WithGracePeriod(t, 3, shortGrace+"min.insync.replicas=1", func(s *harness.Site) {
+		s.CreateTopic("t", 2, 3)
+		s.SetTopicConfig("t", "unclean.leader.election.enable", "true")
+		s.Write("t", "a")
+		s.Stop(3)
+		s.Write("t", "b", "c")
+		s.SetTopicConfig("t", "retention.ms", "1000")
+		time.Sleep(oneCheck)
+		s.SetTopicConfig("t", "retention.ms", "-1")
+		wantStart(s, 3)
+		s.Kill(2)
+		s.Start(3)
+		s.AwaitLeader(1, "t", 3, 10*time.Minute)
+		s.Write("t", "new")
+		s.Want("records", s.Committed("t"), "new")
+		time.Sleep(grace + filesGone)
+		s.Want("records", s.Committed("t"), "new")
+		s.Want("topics with deleted records", len(deletedRecords(s)), 0)
+	})
+}
+
+func TestDeletedRecordsPermissions(t *testing.T) {
+	withFeatures(t, 1, harness.WithSuperUser+shortGrace, func(s *harness.Site) {
+		s.Create("t", 1)
+		s.Write("t", "a")
+		s.SetTopicConfig("t", "retention.ms", "1000")
+		s.ChangeACLs(true, "Allow ANONYMOUS Alter Cluster kafka-cluster", "Allow ANONYMOUS All Topic *")
+		s.RestartWith(allFeatures + shortGrace + harness.WithACLs)
+		time.Sleep(oneCheck)
+		denying(s, "Describe Topic t", func() { s.Want("topics with deleted records", deletedRecords(s), "[]") })
+		denying(s, "AlterConfigs Topic t", func() {
+			wantError(s.TestCluster, changeRecords(s, "t", (*admin.Client).UndeleteRecords), "AUTHORIZATION_FAILED")
+		})
+		denying(s, "Delete Topic t", func() {
+			wantError(s.TestCluster, changeRecords(s, "t", (*admin.Client).PurgeRecords), "AUTHORIZATION_FAILED")
+			undeleteRecords(s, "t")
+		})
+		s.Want("records", s.Committed("t"), "a")
+	})
+}
+
+func TestBackupFollowsUndeletedRecords(t *testing.T) {
+	withFeatures(t, 1, shortGrace, func(s *harness.Site) {
+		s.Create("t", 1)
+		s.Write("t", "a", "b")
+		backups := s.NewRepository()
+		s.BackUp(backups)
+		s.SetTopicConfig("t", "retention.ms", "1000")
+		time.Sleep(oneCheck)
+		s.BackUp(backups)
+		undeleteRecords(s, "t")
+		s.Write("t", "c")
+		s.BackUp(backups)
+		_, err := restoreAs(s, backups, "t", ".old")
+		s.Must(err)
+		s.Want("restored records", s.Committed("t.old"), "a b c")
+	})
+}
+
 func TestAddedReplicaKeepsHiddenRecords(t *testing.T) {
 	harness.WithGracePeriod(t, 3, shortGrace, func(s *harness.Site) {
 		s.CreateTopic("t", 1)
