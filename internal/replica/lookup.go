@@ -19,7 +19,7 @@ type Lookup struct {
 	Isolation   commitlog.Isolation
 	LeaderEpoch int32 // the client's current leader epoch, or NoEpoch
 	AnyReplica  bool  // a follower may respond too; for debugging
-	Copies      bool  // see FetchRequest.Copies; only the latest offset depends on it
+	Copies      bool  // see FetchRequest.Copies; the latest offset and hidden records depend on it
 	ForStatus   bool  // the client takes a result as proof that the partition works
 }
 
