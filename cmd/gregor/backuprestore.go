@@ -36,7 +36,7 @@ nodes are the same, and otherwise starts over. No node starts on an incomplete d
 With --topics, the command instead creates those topics in a running gregor cluster. It never changes an existing
 topic; --suffix gives the restored ones other names. They are read-only until all are complete.
 
-If retention would delete restored records within an hour, the command needs --keep-all or --allow-expiry.
+If restored records are past their retention, or will be within an hour, the command needs --keep-all or --allow-expiry.
 See docs/backup.md.`,
 		Example: `  gregor backup restore /mnt/backups --topics orders --suffix .restored
   gregor backup restore /mnt/backups --dry-run

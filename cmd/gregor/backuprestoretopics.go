@@ -111,7 +111,7 @@ func restoredTopicsText(r *admin.RestoredTopics) string {
 	var b strings.Builder
 	var expiring, topics []string
 	for _, e := range r.Expiring {
-		expiring = append(expiring, fmt.Sprintf("%s-%d offsets %d-%d: %s can delete them within an hour, unless you restore with --keep-all",
+		expiring = append(expiring, fmt.Sprintf("%s-%d offsets %d-%d: %s can delete them within a day, unless you restore with --keep-all",
 			e.Topic, e.Partition, e.FirstOffset, e.LastOffset, e.Setting))
 	}
 	hasMarkers := false

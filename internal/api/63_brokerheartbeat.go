@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/controller/clocks"
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
@@ -28,6 +29,9 @@ func (s *Server) brokerHeartbeat(ctx context.Context, r *Request, req *kmsg.Brok
 	}
 	if len(a.Suspects) > 0 {
 		resp.UnknownTags.Set(extension.SuspectsTag, liveness.EncodeContacts(a.Suspects))
+	}
+	if len(a.Clocks) > 0 {
+		resp.UnknownTags.Set(extension.ClocksTag, clocks.Encode(a.Clocks))
 	}
 	return resp, nil
 }
@@ -52,6 +56,8 @@ func heartbeatOf(req *kmsg.BrokerHeartbeatRequest) controller.Heartbeat {
 			h.Rollback = suspension.NewReport(string(value))
 		case extension.SuspectsTag:
 			h.Unreached = liveness.DecodeContacts(value)
+		case extension.ClocksTag:
+			h.Clock = clocks.Decode(value)
 		case extension.ContactsTag:
 			h.Contacts = liveness.DecodeContacts(value)
 		}

@@ -35,6 +35,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/controller/clocks"
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror"
@@ -127,6 +128,7 @@ type Broker struct {
 	controllerSeen  atomic.Pointer[time.Time] // see watchQuorum
 	isolation       lifecycle.IsolationWatcher
 	contacts        liveness.Contacts
+	clocks          *clocks.Watch // nil on a standalone node
 	directories     *disks.DirectoryReports
 	links           *links.Links
 	peers           *rpc.Peers

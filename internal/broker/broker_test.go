@@ -99,7 +99,7 @@ func TestTopicConfigTakesEffect(t *testing.T) {
 	old := record.Record{Timestamp: time.Now().Add(-time.Hour).UnixMilli(), Value: []byte("old")}
 	createTopic(t, a, "old")
 	c.mustProduce("old", logtest.Batch(t, record.BuilderOptions{}, old))
-	if err := setTopic(t, a, "old", "retention.ms", "60000"); err != nil {
+	if err := setTopic(t, a, "old", "retention.ms", "1"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "retention.ms deletes what is older", func() bool { return startOffset(t, a, "old") == 1 })
@@ -134,7 +134,7 @@ func TestBrokerConfigTakesEffect(t *testing.T) {
 
 	old := record.Record{Timestamp: time.Now().Add(-time.Hour).UnixMilli(), Value: []byte("old")}
 	c.mustProduce("t", logtest.Batch(t, record.BuilderOptions{}, old))
-	if err := setBrokers(t, a, "log.retention.ms", "60000"); err != nil {
+	if err := setBrokers(t, a, "log.retention.ms", "1"); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "log.retention.ms deletes what is older", func() bool { return startOffset(t, a, "t") == 1 })

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/controller/clocks"
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -38,11 +39,14 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	b.followACLsAndQuotas(c)
 	rules := b.settings.Rules()
 	rules.HasRoomForPartitions = b.metadataSpace(c).HasRoomForPartitions
+	if b.mode.Clustered() {
+		b.clocks = clocks.NewWatch(b.NodeID(), b.env.Now, q.Image)
+	}
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.env.Now, Random: b.env.Random("decisions"), Leads: q.Leads, SessionTimeout: b.timings.Session,
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
 		Rules: rules, Logger: b.logger, Liveness: b.watchBrokers(c), Voters: q, DeletesTopics: c.Bool("delete.topic.enable"),
-		ConfirmLeadership: q.ConfirmLeadership,
+		ConfirmLeadership: q.ConfirmLeadership, Clocks: b.clocks, Holds: b.isHeld,
 	})
 	b.failovers = control.FailoverTimes()
 	b.started.OnStop("controller", func(context.Context) error {

@@ -86,6 +86,10 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 		h.Add(led.MissingOldest()...)
 		h.Add(problems.Gaps(b.replicas, b.env.Now())...)
 		h.Add(led.Uncommitted()...)
+		h.Add(led.OldTimestamps(b.env.Now())...)
+	}
+	if b.replicas != nil || b.quorum.Leads() { // a dedicated controller learns the other times only while it is active
+		h.Add(b.clocks.Problems()...)
 	}
 }
 

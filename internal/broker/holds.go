@@ -27,6 +27,8 @@ func (b *Broker) isHeld(code problem.Code, topic string) bool {
 		return b.stored.Problems() != nil
 	case problem.VotersLostMetadata:
 		return b.recovery.Agent.RollbackReported()
+	case problem.ClockAhead:
+		return b.clocks.Suspect()
 	case problem.TierFrozen:
 		return b.tier.HasRival()
 	}

@@ -21,7 +21,7 @@ func TestLogDirConfigTakesEffect(t *testing.T) {
 	old := logtest.Batch(t, record.BuilderOptions{Producer: &record.Producer{ID: 7}}, record.Record{Timestamp: time.Now().Add(-time.Hour).UnixMilli()})
 	dial(t, b).mustProduce("orders", old)
 	log := b.logs.Log(topic.Partition{Topic: "orders"})
-	if n := log.ExpireProducers(time.Now()); n != 0 || len(log.Producers()) != 1 {
+	if n := log.ExpireProducers(time.Now().Add(time.Hour)); n != 0 || len(log.Producers()) != 1 {
 		t.Fatalf("%d producers expired, %v are left", n, log.Producers())
 	}
 	for _, set := range [][2]string{
@@ -37,5 +37,5 @@ func TestLogDirConfigTakesEffect(t *testing.T) {
 	if err := setBrokers(t, a, "num.replica.alter.log.dirs.threads", "3"); !errors.Is(err, kerr.InvalidRequest) && !errors.Is(err, kerr.InvalidConfig) {
 		t.Errorf("a key that is read only: got %v", err)
 	}
-	eventually(t, "the producer expires", func() bool { return log.ExpireProducers(time.Now()) == 1 })
+	eventually(t, "the producer expires", func() bool { return log.ExpireProducers(time.Now().Add(time.Hour)) == 1 })
 }

@@ -128,7 +128,7 @@ func (b *Broker) startHeartbeats(r controller.Registration, epoch int64) {
 	r.Standalone, r.PreviousEpoch = false, -1
 	b.lifecycle = lifecycle.Start(lifecycle.Options{
 		NodeID: r.ID, Incarnation: r.IncarnationID, Epoch: epoch, Unfenced: b.registeredAlone, Timings: b.timings, Logger: b.logger,
-		Heartbeat: b.controller.Heartbeat, Image: b.quorum.Image, LeaderChanged: b.quorum.LeaderChanged, Contacts: &b.contacts,
+		Heartbeat: b.heartbeat, Image: b.quorum.Image, LeaderChanged: b.quorum.LeaderChanged, Contacts: &b.contacts,
 		Resign:   b.resignAll,
 		Rollback: b.rollback.Report,
 		Ping:     b.links.Ping,
@@ -139,6 +139,16 @@ func (b *Broker) startHeartbeats(r controller.Registration, epoch int64) {
 		CatchUp: func(ctx context.Context) bool { return b.member.CatchUp(ctx) == nil && !b.hasUnappliedMetadata() },
 	})
 	b.started.OnStop("heartbeats", b.lifecycle.Close)
+}
+
+// heartbeat sends a heartbeat, and compares clocks with it.
+func (b *Broker) heartbeat(ctx context.Context, h controller.Heartbeat) (controller.HeartbeatResponse, error) {
+	h.Clock = b.clocks.Own()
+	a, err := b.controller.Heartbeat(ctx, h)
+	if err == nil {
+		b.clocks.Learn(a.Clocks)
+	}
+	return a, err
 }
 
 // catchUp waits until the local metadata includes this broker's registration. It then checks the partitions in the log

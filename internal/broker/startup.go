@@ -191,7 +191,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		NodeID: b.logs.NodeID(), Mode: b.mode, Env: b.env, Settings: b.settings, Quorum: b.quorum, Image: b.image,
 		Replicas: b.replicas, Deleted: b.deleted, Peers: b.peers, TopicCreator: b.topicCreator, Pools: b.pools, Logger: b.logger, Started: &b.started,
 		ProducerIDs: rollback.UnusedProducerIDs{Tracker: &b.rollback, Controller: b.controller, Replicas: b.replicas, Now: b.env.Now},
-		ReadOnly:    b.isReadOnly(), AppendValidated: b.registry.AppendValidated,
+		ReadOnly:    b.isReadOnly(), Holds: b.isHeld, AppendValidated: b.registry.AppendValidated,
 	})
 	b.tier.Attach(b.replicas, b.coordinators)
 	return nil

@@ -8,7 +8,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/controller/clocks"
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quota"
@@ -44,6 +46,9 @@ type Options struct {
 	SessionTimeout time.Duration
 	// Liveness finds failed brokers before their sessions expire. It may be nil.
 	Liveness *liveness.Monitor
+	// Clocks exchanges times with the brokers, and Holds decides whether this node may trust its own. Both may be nil.
+	Clocks *clocks.Watch
+	Holds  hold.Gate
 	// Voters take over if the brokers cannot reach this controller. It may be nil.
 	Voters OtherVoters
 
@@ -111,6 +116,7 @@ type decisionContext struct {
 
 	mutations *allowance
 	sessions  *sessions
+	holds     hold.Gate
 }
 
 // source returns the decision's random stream. Each call restarts it.
@@ -251,8 +257,12 @@ func (c *Controller) newContext(t quorum.Tail) decisionContext {
 		epoch:      t.Epoch,
 		random:     &seed{stream: c.opts.Random},
 		sessions:   c.sessions,
+		holds:      c.opts.Holds,
 	}
 }
+
+// trustsClock reports whether a decision may delete something because its time has come.
+func (g *decisionContext) trustsClock() bool { return !g.holds.Stops(hold.TrustClock, hold.AnyTopic) }
 
 // A decision computes records and a response from an image. It must not modify anything, including its request, because
 // it runs again if the image turns out to be stale.

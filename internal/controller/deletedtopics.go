@@ -196,6 +196,8 @@ func changeDeleted(
 	switch {
 	case c.Kind == undeletestate.Sync:
 		// The caller only needs the offset in the result.
+	case c.Kind == undeletestate.Expire && !g.trustsClock():
+		// The broker repeats its request. A short disk still ends a grace period, with Purge.
 	case c.Kind == undeletestate.Expire:
 		for _, t := range undeletestate.Topics(img) {
 			// The limit keeps the batch small. The remaining topics expire with a later call.

@@ -54,5 +54,6 @@
 // # Subpackages
 //
 //	balance   the planner of rebalance, drain and self-repair
+//	clocks    compares the clocks of the nodes, so that one that is far ahead deletes nothing by time
 //	liveness  finds brokers that have stopped or gone silent, before their sessions expire
 package controller

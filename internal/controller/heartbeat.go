@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/controller/clocks"
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
@@ -30,6 +31,8 @@ type Heartbeat struct {
 
 	FrozenRoles *FrozenRoles // nil unless a stalled disk keeps the broker from applying metadata changes
 
+	Clock []clocks.Reading // the broker's own; empty for Kafka and earlier releases
+
 	Contacts   []liveness.Contact // the other brokers that this one has recently heard from
 	Unreached  []liveness.Contact // the suspects that this broker has failed to reach
 	Connection context.Context    // ends when the heartbeat's connection closes; nil for a broker in this process
@@ -42,6 +45,7 @@ type HeartbeatResponse struct {
 	Shutdown bool // the broker may shut down
 
 	Suspects []liveness.Contact // the brokers that it should try to reach
+	Clocks   []clocks.Reading   // of the controller and of the other brokers
 }
 
 // Heartbeat handles a broker's heartbeat. A broker is unfenced once it is ready and has applied its registration, and
@@ -52,7 +56,7 @@ func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) (HeartbeatRespo
 	if b := img.Broker(h.Broker); b != nil && b.Epoch == h.BrokerEpoch { // recorded here, because the queue may be long
 		defer c.opts.Liveness.Heartbeat(img, b, h.Contacts, h.Unreached, h.Connection)()
 	}
-	return decide(ctx, c, false,
+	response, err := decide(ctx, c, false,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, HeartbeatResponse, error) {
 			// The decision may run again, so it must not modify the request.
 			h := h
@@ -69,6 +73,10 @@ func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) (HeartbeatRespo
 			}
 			return records, a, err
 		})
+	if err == nil {
+		response.Clocks = c.opts.Clocks.Exchange(h.Broker, h.Clock)
+	}
+	return response, err
 }
 
 // heartbeat decides one heartbeat. If the heartbeat changes log directories or the broker's suspension.Report, only

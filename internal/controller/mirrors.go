@@ -233,7 +233,7 @@ func (d *mirrorDecision) followAbsences(absences []mirrorstate.Absence) {
 			// The first report only starts the delay.
 			s.Gone = d.g.now.UnixMilli()
 			d.store(mirrorstate.TopicKey(t.ID), s)
-		case !mirrorstate.PolicyOf(d.img, t).Due(s.Gone, d.g.now) || mirrorstate.WhyKept(d.img, t, oldest) != nil:
+		case !d.g.trustsClock() || !mirrorstate.PolicyOf(d.img, t).Due(s.Gone, d.g.now) || mirrorstate.WhyKept(d.img, t, oldest) != nil:
 			// The copy may be the last one, so an operator gets the delay to notice a mistake at the source. WhyKept
 			// has the reasons to keep it longer.
 		case !d.deletesTopics || CheckDeletable(d.img, t.Name) != nil:

@@ -211,7 +211,7 @@ func (c *Controller) sweepTokens() {
 func sweepTokens(img *metadata.Image, g decisionContext) (records []metadata.Record, more bool, _ error) {
 	var ids []string
 	for t := range img.DelegationTokens() {
-		if expired(t, g.now) {
+		if expired(t, g.now) && g.trustsClock() {
 			ids = append(ids, t.TokenID)
 		}
 	}

@@ -5,6 +5,7 @@ const (
 	UnwritableTag = 10_000
 	ContactsTag   = 10_001
 	SuspectsTag   = 10_002
+	ClocksTag     = 10_004
 
 	HeartbeatIntervalFeature = "gregor.heartbeat.interval.ms"
 	HeapLimitFeature         = "gregor.heap.limit.mib"
@@ -27,6 +28,11 @@ var _ = declare(
 		Kind: TaggedField, In: "BrokerHeartbeat", Number: SuspectsTag, Permission: clusterAction,
 		Codec:   "pairs of a broker ID and an age in milliseconds, int32 each; response: the age of the last sign of life; request: the age of the failed attempt",
 		Purpose: "the brokers that this broker should try to reach, and those that it has failed to reach",
+	},
+	Entry{
+		Kind: TaggedField, In: "BrokerHeartbeat", Number: ClocksTag, Permission: clusterAction,
+		Codec:   "pairs of a node ID (int32) and a time in Unix milliseconds (int64); request: the broker's; response: all that the controller knows",
+		Purpose: "the nodes' clocks, so that one that is far ahead deletes nothing by time",
 	},
 	Entry{
 		Kind: Feature, In: "BrokerRegistration", Name: HeartbeatIntervalFeature,

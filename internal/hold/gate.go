@@ -9,7 +9,7 @@ import (
 )
 
 // An Action is work that destroys data by what the metadata says, or relies on the metadata being the newest.
-type Action uint8
+type Action uint16
 
 // The actions. Each is one bit.
 const (
@@ -21,11 +21,12 @@ const (
 	Purge
 	ReplaceBackup
 	IssueIDs
+	TrustClock // any deletion because time has passed, which may need one of the other actions too
 )
 
 var actionNames = [...]string{
 	"retention", "compaction", "adopting a leader's log start offset", "remote deletion", "the removal of redundant copies",
-	"the purging of deleted topics", "the tier's backups", "changes of schemas",
+	"the purging of deleted topics", "the tier's backups", "changes of schemas", "deletion by time",
 }
 
 // String lists the actions in a.
@@ -56,6 +57,7 @@ var rules = []struct {
 	{problem.StateUnreadable, Purge | IssueIDs},
 	{problem.VotersLostMetadata, IssueIDs},
 	{problem.TierFrozen, IssueIDs},
+	{problem.ClockAhead, TrustClock}, // also until the node has compared its clock after a startup
 }
 
 // AnyTopic stands for work that concerns the whole cluster, which the hold of any topic stops.

@@ -112,7 +112,7 @@ func (p *Partition) setAsideUnverified(
 func hasOnlyExpiredRecords(log *commitlog.Log) bool {
 	c := log.Config()
 	expiresByTime := c.Delete && c.RetentionMs >= 0
-	if !expiresByTime {
+	if !expiresByTime || !log.HasStayed(time.Now()) {
 		return false
 	}
 	_, retained, err := log.Lookup(commitlog.LookupRequest{

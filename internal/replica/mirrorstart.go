@@ -120,8 +120,10 @@ func (p *Partition) restartAfterSkipped(log *commitlog.Log, end int64) error {
 	return p.truncate(log, discard.Truncation{Offset: end, Fully: true, Reason: discard.SourceDeleted, Detail: cause})
 }
 
-// MayExpire reports whether no hold keeps the records of a topic.
-func (m *Manager) MayExpire(topic string) bool { return !m.o.Holds.Stops(hold.Expire, topic) }
+// MayExpire reports whether records of a topic may be deleted because their time has come.
+func (m *Manager) MayExpire(topic string) bool {
+	return !m.o.Holds.Stops(hold.Expire|hold.TrustClock, topic)
+}
 
 // FollowSourceStart raises the log start offset of a mirrored partition to the source's, but not above limit or the
 // high watermark.

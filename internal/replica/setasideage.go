@@ -9,13 +9,14 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 )
 
 // A copyAge says when the records of a directory that is set aside were written.
 type copyAge struct {
-	newest    time.Time
-	lastEpoch int32
+	commitlog.Age // the records have arrived before they were set aside
+	lastEpoch     int32
 }
 
 // readAge reads a whole directory. Records that cannot be read or have no timestamp are as old as the directory.
@@ -33,10 +34,11 @@ func readAge(ctx context.Context, e *discard.Entry) (_ copyAge, known bool) {
 	}
 	// Records whose timestamps are unknown may be newer than all that were read, and must not expire with those.
 	hasUnreadRecords := size < e.Size || e.Lost
+	setAsideMs := cmp.Or(e.Time, time.Now()).UnixMilli()
 	if newestMs < 0 || hasUnreadRecords {
-		newestMs = max(newestMs, cmp.Or(e.Time, time.Now()).UnixMilli())
+		newestMs = max(newestMs, setAsideMs)
 	}
-	return copyAge{time.UnixMilli(newestMs), epoch}, e.Err == nil && ctx.Err() == nil
+	return copyAge{commitlog.Age{Largest: newestMs, Arrived: setAsideMs}, epoch}, e.Err == nil && ctx.Err() == nil
 }
 
 // forgetRemoved drops the cached ages of directories that no longer exist. entries must be sorted by path.
@@ -87,8 +89,7 @@ func (s *sweeper) hasExpired(ctx context.Context, e *discard.Entry) bool {
 		m.copyAges.Store(e.Path, age)
 	}
 	c := m.o.LogConfig(e.Topic)
-	expiresByTime := c.Delete && c.RetentionMs >= 0
-	pastRetention := expiresByTime && time.Since(age.(copyAge).newest).Milliseconds() > c.RetentionMs
+	pastRetention := c.Delete && age.(copyAge).Expired(c.RetentionMs, time.Now())
 	// Release 0.4 promised to keep what it has set aside, so the note must allow the expiry, and so must the holds.
 	return pastRetention && e.MayExpire() && m.MayExpire(e.Topic)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/controller/clocks"
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
@@ -93,8 +94,11 @@ func (c *ClusterController) Heartbeat(ctx context.Context, h controller.Heartbea
 	resp := received.(*kmsg.BrokerHeartbeatResponse)
 	a = controller.HeartbeatResponse{CaughtUp: resp.IsCaughtUp, Fenced: resp.IsFenced, Shutdown: resp.ShouldShutdown}
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == extension.SuspectsTag {
+		switch tag {
+		case extension.SuspectsTag:
 			a.Suspects = liveness.DecodeContacts(value)
+		case extension.ClocksTag:
+			a.Clocks = clocks.Decode(value)
 		}
 	})
 	return a, errcode.ToController(resp.ErrorCode, nil)
@@ -124,6 +128,9 @@ func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 	}
 	if len(h.Unreached) > 0 {
 		req.UnknownTags.Set(extension.SuspectsTag, liveness.EncodeContacts(h.Unreached))
+	}
+	if len(h.Clock) > 0 {
+		req.UnknownTags.Set(extension.ClocksTag, clocks.Encode(h.Clock))
 	}
 	if len(h.Contacts) > 0 {
 		req.UnknownTags.Set(extension.ContactsTag, liveness.EncodeContacts(h.Contacts))

@@ -76,6 +76,11 @@ func (m *Manager) isHeld(topic string) bool {
 	return m.o.Cluster.Holds().Stops(hold.DeleteRemote, topic)
 }
 
+// clockSuspect reports whether this broker may delete nothing because time has passed.
+func (m *Manager) clockSuspect() bool {
+	return m.o.Cluster.Holds().Stops(hold.TrustClock, hold.AnyTopic)
+}
+
 // A dueSegment is a segment that has a reason to be deleted.
 type dueSegment struct {
 	remote.Segment

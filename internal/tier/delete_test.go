@@ -9,9 +9,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
+	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
 )
 
 func retainMs(d time.Duration) func(*commitlog.Config) {
@@ -43,6 +45,41 @@ func TestRetentionByTime(t *testing.T) {
 		pass(time.Minute + round)
 		w.wantSegments("30-39")
 		n.wantOffsets(30, 30, 39)
+	})
+}
+
+func TestOldTimestampsStayAfterUpload(t *testing.T) {
+	run(t, func(w *world) {
+		n := w.node(1).lead(0)
+		old := record.Record{Timestamp: time.Now().AddDate(0, -1, 0).UnixMilli()}
+		_, err := n.log.AppendAsLeader(logtest.Batch(t, record.BuilderOptions{}, old), 0, commitlog.AppendOptions{Commits: true})
+		w.must(err)
+		n.write(0, 0)
+		n.dropLocal()
+		n.wantOffsets(0, 1, 0)
+		uploaded := time.Now()
+		n.configure(retainMs(3 * time.Minute))
+		pass(2 * time.Minute)
+		w.wantSegments("0-0")
+		_, until, _ := n.log.OldestLate(time.Now())
+		w.want("the stay in the notice", until.Sub(uploaded), 3*time.Minute)
+		pass(time.Minute + 2*round)
+		n.wantOffsets(1, 1, -1)
+	})
+}
+
+func TestClockAheadStopsOnlyRetentionByTime(t *testing.T) {
+	run(t, func(w *world) {
+		n := w.tiered()
+		n.clockAhead.Store(true)
+		n.configure(retainMs(time.Minute))
+		n.configure(retainBatches(15))
+		pass(3 * time.Minute)
+		w.wantSegments("10-19 20-29")
+		w.wantText("retention", n.status().Retention, "retention.ms waits until this broker's clock agrees")
+		n.clockAhead.Store(false)
+		pass(2 * round)
+		n.wantOffsets(30, 30, -1)
 	})
 }
 

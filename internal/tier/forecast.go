@@ -43,7 +43,7 @@ func (m *Manager) Forecast(id topic.Partition) *Forecast {
 // A ForecastSegment is the part [Base, End) of the log that a remote segment adds to the segments before it.
 type ForecastSegment struct {
 	Base, End, Size int64
-	Largest         int64 // the timestamp that retention uses, in ms
+	commitlog.Age
 }
 
 // Walk visits the remote segments that hold records of the log, oldest first. It returns the log start offset that a
@@ -53,7 +53,7 @@ func (f *Forecast) Walk(visit func(ForecastSegment)) (logStart, bySize int64) {
 	f.rules.eachLive(f.segments, func(seg *remote.Segment, first, last, weight int64) bool {
 		bytes += weight
 		if last >= end {
-			visit(ForecastSegment{Base: max(first, end), End: last + 1, Size: weight, Largest: newest(seg)})
+			visit(ForecastSegment{Base: max(first, end), End: last + 1, Size: weight, Age: f.rules.age(seg)})
 			end = last + 1
 		}
 		return true
@@ -68,11 +68,8 @@ func (f *Forecast) Walk(visit func(ForecastSegment)) (logStart, bySize int64) {
 	return expire(*f.rules), expire(timeless)
 }
 
-// Expiry returns when retention.ms allows the deletion of a segment with the given timestamp. ok is false if it never does.
-func (f *Forecast) Expiry(largest int64) (at time.Time, ok bool) {
-	rules := *f.rules
-	return commitlog.FirstTime(rules.now, func(at time.Time) bool {
-		rules.now = at
-		return rules.tooOld(&remote.Segment{MaxTimestamp: largest, EventTimestamp: largest})
-	})
+// Expiry returns when retention.ms allows the deletion of a segment of the given age, provided that the broker trusts its
+// clock. ok is false if it never does.
+func (f *Forecast) Expiry(age commitlog.Age) (at time.Time, ok bool) {
+	return commitlog.FirstTime(f.rules.now, func(at time.Time) bool { return age.Expired(f.rules.retentionMs, at) })
 }

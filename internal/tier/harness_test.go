@@ -128,6 +128,7 @@ type node struct {
 	leaderEpoch    atomic.Int32 // -1 for a follower
 	followerStart  atomic.Int64 // if not negative, the log start offset of a follower that lags
 	gone, stale    atomic.Bool
+	clockAhead     atomic.Bool
 	recordsRemoval atomic.Bool // the metadata log does
 	waits          atomic.Bool // see Replica.AwaitsTier
 }
@@ -312,4 +313,8 @@ func (w *world) failOn(op storetest.Op, part string, f storetest.Fault) {
 	})
 }
 
-func (n *node) Holds() hold.Gate { return func(problem.Code, string) bool { return n.stale.Load() } }
+func (n *node) Holds() hold.Gate {
+	return func(code problem.Code, _ string) bool {
+		return n.stale.Load() || code == problem.ClockAhead && n.clockAhead.Load()
+	}
+}

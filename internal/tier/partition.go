@@ -277,6 +277,7 @@ func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) er
 	began := time.Now()
 	plan := rules.plan(view.All())
 	took := time.Since(began)
+	log.SetLateRemote(rules.late(&plan))
 	reachesLocal := plan.logStart >= rules.localStart && rules.localStart < rules.end
 	if !reachesLocal && m.o.Gate.Permits(owner.Destroy) != nil {
 		return errWaiting // it would free no disk space, and the tier may yet show that the configs have gone back
@@ -311,11 +312,12 @@ func (m *Manager) policy(p *partition, t *tenure, log *commitlog.Log) (*policy, 
 	rules := &policy{
 		extent: x,
 		now:    now, leaderEpoch: t.epoch, retentionMs: -1, retentionBytes: -1, pendingBytes: pending,
+		clockSuspect: m.clockSuspect(), leadsSinceMs: now.Add(-time.Since(t.began)).UnixMilli(),
 	}
 	if c.Tiered && c.Delete {
 		rules.retentionMs, rules.retentionBytes = c.RetentionMs, c.RetentionBytes
 	}
-	if time.Since(t.began) >= s.rounds(2) { // gives the former leader time to end its upload
+	if time.Since(t.began) >= s.rounds(2) && !rules.clockSuspect { // gives the former leader time to end its upload
 		rules.abandonedBefore = now.Add(-s.grace()).UnixMilli()
 	}
 	disabledOnPurpose := !c.Tiered && (c.DeleteOnDisable || p.switchedOff.Load())

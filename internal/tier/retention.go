@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -56,6 +57,9 @@ type policy struct {
 
 	retentionMs, retentionBytes int64 // negative: no limit
 	pendingBytes                int64 // of the local segments above the tiered end
+
+	clockSuspect bool  // the node may delete nothing by time; see hold.TrustClock
+	leadsSinceMs int64 // when this broker became the leader
 
 	dropAll reason // why all segments go, or noReason
 	frozen  bool   // the log, the metadata and the catalog disagree
@@ -149,10 +153,35 @@ func (p *policy) eachLive(segments iter.Seq[remote.Segment], f func(seg *remote.
 }
 
 func (p *policy) tooOld(seg *remote.Segment) bool {
-	return p.retentionMs >= 0 && p.now.UnixMilli()-newest(seg) > p.retentionMs
+	return !p.clockSuspect && p.age(seg).Expired(p.retentionMs, p.now)
 }
 
-// newest returns the time in milliseconds from which a segment's age is counted.
+// uploadLeadMax is by how much the time of an upload may be in the future and still count.
+const uploadLeadMax = 24 * time.Hour
+
+// age returns the times from which retention.ms counts. The catalog does not store when the records arrived, so the
+// time of the upload stands for it.
+func (p *policy) age(seg *remote.Segment) commitlog.Age {
+	age := commitlog.Age{Largest: newest(seg), Arrived: seg.EventTimestamp}
+	if age.Arrived > p.now.Add(uploadLeadMax).UnixMilli() { // a former leader's wrong clock must not keep it for years
+		age.Arrived = p.leadsSinceMs
+	}
+	return age
+}
+
+// late returns the oldest segment that a plan retains if only its upload keeps it, and an operator should know that.
+func (p *policy) late(out *plan) *commitlog.LateSegment {
+	if out.oldest == nil {
+		return nil
+	}
+	s := commitlog.LateSegment{Age: p.age(out.oldest), Base: out.oldest.Start, End: out.oldest.End + 1}
+	if !s.IsNotable(p.retentionMs, p.now) {
+		return nil
+	}
+	return &s
+}
+
+// newest returns the largest timestamp of a segment in milliseconds, or the time of its upload if it has none.
 func newest(seg *remote.Segment) int64 {
 	if seg.MaxTimestamp < 0 {
 		return seg.EventTimestamp
@@ -173,8 +202,11 @@ func (p *policy) explain(out *plan) string {
 	byTime, bySize := "retention.ms is unlimited", "retention.bytes is unlimited"
 	if p.retentionMs >= 0 {
 		const century = 100 * 365 * 24 * 3600_000 // keeps the sum within a Duration
-		left := min(p.retentionMs, century) + min(newest(out.oldest)-p.now.UnixMilli(), century)
+		left := min(p.retentionMs, century) + min(p.age(out.oldest).Since(p.retentionMs)-p.now.UnixMilli(), century)
 		byTime = "retention.ms expires it in " + human.Duration(time.Duration(left)*time.Millisecond)
+	}
+	if p.retentionMs >= 0 && p.clockSuspect {
+		byTime = "retention.ms waits until this broker's clock agrees with the other nodes"
 	}
 	if p.retentionBytes >= 0 {
 		bySize = "retention.bytes expires it after " + human.Bytes(max(out.oldest.Size-out.excess, 1)) + " more"

@@ -24,7 +24,7 @@ func (s *snapshot) facts(ctx context.Context, offset int64) (*logview.Facts, err
 		return f, nil
 	}
 	p := s.locate(offset)
-	f.Segment, f.Holder, f.Removal = p.segment, p.holder, s.removal(p)
+	f.Segment, f.Holder, f.Arrived, f.Removal = p.segment, p.holder, p.arrived, s.removal(p)
 	if p.local < 0 {
 		return f, nil
 	}

@@ -12,6 +12,7 @@ import (
 func (s *snapshot) describeRetention() {
 	c, v := &s.local.Config, &s.view
 	v.Retention = logview.Retention{Enabled: c.Delete, Ms: c.RetentionMs, Bytes: c.RetentionBytes, CheckKey: "log.retention.check.interval.ms"}
+	v.Retention.StayMs = max(commitlog.MinimumStay(c.RetentionMs), 0)
 	if !c.Compact {
 		s.nextCheck, s.checkEvery = s.o.Logs.RetentionSchedule()
 	} else if s.checkEvery, v.Retention.CheckKey = s.o.Cleaner.Interval(), "log.cleaner.backoff.ms"; s.checkEvery == 0 {
@@ -21,11 +22,11 @@ func (s *snapshot) describeRetention() {
 
 	holdsFrom := v.LogStart
 	if first := v.Segments[0]; first.Bytes > 0 || !first.Active {
-		v.Retention.Next = new(s.removal(&place{segment: first, holder: first, local: s.local.Find(first.Base), bytesAfter: v.Bytes - first.Bytes}))
+		v.Retention.Next = new(s.removal(&place{segment: first, holder: first, arrived: first.Arrived, local: s.local.Find(first.Base), bytesAfter: v.Bytes - first.Bytes}))
 		holdsFrom = s.dueWithoutTime()
 	}
 	if c.Delete && c.RetentionMs >= 0 {
-		logview.SetExpiry(v.Segments, holdsFrom, c.RetentionMs)
+		logview.SetExpiry(v.Segments, holdsFrom, v.Retention)
 	}
 	if v.Tier != nil && v.LocalBytes > 0 {
 		v.Tier.NextLocal = s.localRemoval(0)
@@ -41,6 +42,7 @@ func (s *snapshot) dueWithoutTime() int64 {
 type place struct {
 	segment    logview.Segment // the one whose deletion removes the record: in a tiered log, the remote one if there is one
 	holder     logview.Segment // see logview.Facts
+	arrived    time.Time       // likewise
 	local      int             // the index of the local segment with the record, or -1
 	bytesAfter int64           // of the later segments
 }
@@ -58,6 +60,9 @@ func (s *snapshot) locate(offset int64) *place {
 		p.segment = segment
 		if segment.End > from && !segment.Newest.Before(p.holder.Newest) {
 			p.holder = segment
+		}
+		if segment.End > from {
+			p.arrived = later(p.arrived, segment.Arrived)
 		}
 	}
 	if s.remote != nil {
@@ -100,6 +105,9 @@ func (s *snapshot) removal(p *place) logview.Removal {
 			r.Window = logview.Window{Earliest: r.Due}
 		}
 	}
+	if r.Rule == logview.ByTime && !s.log.TrustsClock() {
+		r.WaitsFor, r.Window = logview.ForClock, logview.Window{}
+	}
 	return r
 }
 
@@ -109,7 +117,8 @@ func (s *snapshot) tieredRemoval(r *logview.Removal, p *place) {
 	if !p.segment.Remote { // the local check may have to follow the remote one
 		wait += s.checkEvery
 	}
-	switch at, expires := s.remote.Expiry(p.holder.Newest.UnixMilli()); {
+	age := commitlog.Age{Largest: p.holder.Newest.UnixMilli(), Arrived: p.arrived.UnixMilli()}
+	switch at, expires := s.remote.Expiry(age); {
 	case r.End <= s.remoteDueBySize:
 		r.Rule, r.Due, r.End = logview.BySize, s.now, s.remoteDue
 	case r.End <= s.remoteDue:
@@ -123,6 +132,27 @@ func (s *snapshot) tieredRemoval(r *logview.Removal, p *place) {
 		return
 	}
 	r.Window = logview.Window{Earliest: r.Due, Latest: r.Due.Add(wait)}
+	if r.Rule == logview.ByTime && p.local >= 0 {
+		s.allowForUpload(r, p, age, wait)
+	}
+}
+
+// allowForUpload widens the window of a segment that is still on the disk. Its minimum stay counts from the time of its
+// file while no earlier record is only remote, and otherwise from its upload.
+func (s *snapshot) allowForUpload(r *logview.Removal, p *place, age commitlog.Age, wait time.Duration) {
+	byFile, ok := s.local.Expiry(p.local)
+	byTimestamps, _ := s.remote.Expiry(commitlog.Age{Largest: age.Largest, Arrived: commitlog.UnknownArrival})
+	if earliest := later(byFile.At, byTimestamps).UTC(); ok && earliest.Before(r.Earliest) {
+		r.Earliest = earliest
+	}
+	leaves, ok := s.local.LocalExpiry(p.local)
+	if p.segment.Remote || !ok {
+		return
+	}
+	age.Arrived = leaves.At.Add(wait).UnixMilli() // local retention has rolled it by then, so that it can be uploaded
+	if byUpload, ok := s.remote.Expiry(age); ok {
+		r.Latest = later(r.Latest, byUpload.UTC().Add(wait))
+	}
 }
 
 // localRemoval predicts when the local segment i of a tiered log leaves the disk.

@@ -122,7 +122,14 @@ func (s *snapshot) describeSegments() {
 }
 
 func remoteSegment(r tier.ForecastSegment) logview.Segment {
-	return logview.Segment{Base: r.Base, End: r.End, Count: 1, Bytes: r.Size, Newest: logview.TimeOf(r.Largest), Remote: true}
+	return logview.Segment{Base: r.Base, End: r.End, Count: 1, Bytes: r.Size, Newest: logview.TimeOf(r.Largest), Arrived: arrival(r.Age), Remote: true}
+}
+
+func arrival(a commitlog.Age) time.Time {
+	if a.Arrived == commitlog.UnknownArrival {
+		return time.Time{}
+	}
+	return logview.TimeOf(a.Arrived)
 }
 
 func (s *snapshot) localSegment(i int) logview.Segment {
@@ -130,7 +137,7 @@ func (s *snapshot) localSegment(i int) logview.Segment {
 	segment := logview.Segment{Base: l.Base, End: l.End, Count: 1, Bytes: l.Size, Local: true, Active: active, Corrupt: l.Corrupt}
 	segment.Remote = s.view.Tier != nil && l.Base < l.End && l.End <= s.local.TieredEnd+1
 	if l.Size > 0 || !active {
-		segment.Newest = logview.TimeOf(l.Largest)
+		segment.Newest, segment.Arrived = logview.TimeOf(l.Largest), arrival(l.Age)
 	}
 	return segment
 }

@@ -17,7 +17,8 @@ const (
 	minISRKey        = "min.insync.replicas"
 	flushMessagesKey = "flush.messages"
 
-	// expiryMargin is how long restored records must survive retention for a restore to need no consent.
+	// expiryMargin is how long restored records must stay within their retention for a restore to need no consent. The
+	// minimum stay of a day after their arrival does not count, because it only postpones the loss.
 	expiryMargin = time.Hour
 )
 
@@ -151,7 +152,7 @@ type Consent struct {
 var ErrNoConsent = errors.New("add --keep-all to restore with unlimited retention, or --allow-expiry to let the records expire")
 
 // Apply changes the restored configs of a topic as the user has chosen. It returns the objects with records that
-// retention may still delete within an hour from now. Pass those of all topics to Check before writing anything.
+// are past their retention within an hour from now. Pass those of all topics to Check before writing anything.
 func (c Consent) Apply(t *Topic, configs map[string]string, now time.Time) (list []Expiring, warnings []string) {
 	retention := config.Default().Topic(configs).Retention()
 	hasRecords := slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.End > p.Start })
@@ -185,5 +186,5 @@ func (c Consent) Check(list []Expiring) error {
 	if len(list) > 1 {
 		others = fmt.Sprintf(" and of %d more partitions, which --dry-run lists", len(list)-1)
 	}
-	return fmt.Errorf("within an hour, retention (%s) can delete restored records of %s-%d%s; %w", e.Setting, e.Topic, e.Partition, others, ErrNoConsent)
+	return fmt.Errorf("within a day, retention (%s) can delete restored records of %s-%d%s; %w", e.Setting, e.Topic, e.Partition, others, ErrNoConsent)
 }

@@ -43,6 +43,7 @@ func (cs *Set) groupOptions() group.Options {
 		Random: func(partition int32) io.Reader {
 			return cs.opts.Env.Random(fmt.Sprintf("members in partition %d", partition))
 		},
+		Holds:  cs.opts.Holds,
 		Logger: cs.opts.Logger,
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/share/deadletter"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -41,6 +42,7 @@ type Options struct {
 	Logger       *slog.Logger
 	Started      *component.Stack
 	ReadOnly     bool // no transaction is ended
+	Holds        hold.Gate
 
 	AppendValidated rpc.AppendFunc // appends dead letters
 }

@@ -48,6 +48,7 @@ func (cs *Set) makeTransactions(c *config.Broker) {
 		ConcurrentWait: c.Milliseconds("add.partitions.to.txn.retry.backoff.max.ms"),
 		MaxBatch:       cs.maxMessageBytes(topic.TransactionState),
 		Frozen:         cs.opts.ReadOnly,
+		Holds:          cs.opts.Holds,
 		Logger:         cs.opts.Logger,
 	})
 	cs.opts.Started.OnStop("transaction coordinator", func(context.Context) error {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -34,6 +35,7 @@ type Options struct {
 	MaxBatch   func() int       // current max.message.bytes of the topic; default 1 MiB
 	Codec      record.Codec     // offsets.topic.compression.codec
 	Now        func() time.Time // default time.Now
+	Holds      hold.Gate        // decides whether offsets may expire by that clock
 	// Random returns the source of randomness for the member IDs of a partition. Reads from it must not fail. If Random
 	// is nil, the host's source is used.
 	Random func(partition int32) io.Reader

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -18,6 +19,9 @@ func (s *Shard) tombstonesPerWrite(g *group) int {
 
 // expire deletes expired offsets, and empty groups that have no offsets left.
 func (s *Shard) expire(step *coordinator.Step) {
+	if s.o.Holds.Stops(hold.TrustClock, topic.ConsumerOffsets) {
+		return
+	}
 	mirrored := mirroredTopics(s.o.Metadata())
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[id]

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -39,6 +40,7 @@ type Options struct {
 
 	MaxTimeout     time.Duration // transaction.max.timeout.ms
 	Expiration     time.Duration // transactional.id.expiration.ms
+	Holds          hold.Gate     // decides whether IDs may expire by this node's clock
 	OverdueDelay   time.Duration // delay before acting on a timeout or expiration that passed before the shard loaded
 	ConcurrentWait time.Duration // how long a request waits for writes and markers of its ID before ErrConcurrent
 	MaxBatch       func() int    // current max.message.bytes of the topic

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
@@ -102,6 +103,9 @@ func (s *shard) Loaded(step *coordinator.Step) {
 
 func (s *shard) Deadline() (time.Time, bool) { return s.timers.Next() }
 
+// expiryRetry is how long the expiration of an ID is postponed while the node does not trust its clock.
+const expiryRetry = time.Minute
+
 // Tick acts on the timers that are due: it completes a transaction, aborts one that has timed out, or expires an ID.
 func (s *shard) Tick(step *coordinator.Step) {
 	for id, ok := s.timers.PopDue(step.Now); ok; id, ok = s.timers.PopDue(step.Now) {
@@ -117,6 +121,9 @@ func (s *shard) Tick(step *coordinator.Step) {
 				"producer", e.Producer.ID,
 				"timeout_ms", e.TimeoutMs)
 			next = e.fenced(s.o.Level())
+		case s.o.Holds.Stops(hold.TrustClock, hold.AnyTopic):
+			s.timers.Set(id, step.Now.Add(expiryRetry))
+			continue
 		}
 		s.write(step, e, next, func(result) {})
 	}

@@ -71,7 +71,8 @@ type Facts struct {
 	Offset int64
 
 	Segment Segment
-	Holder  Segment // the segment with the newest timestamp among those that must expire for the record to expire
+	Holder  Segment   // the segment with the newest timestamp among those that must expire for the record to expire
+	Arrived time.Time // the latest arrival among those segments
 	Removal Removal
 	Local   *Removal
 
@@ -229,6 +230,9 @@ func (x *explainer) retention() {
 	switch r.WaitsFor {
 	case ForHighWatermark:
 		x.add("high-watermark", "Retention keeps a segment until the high watermark has passed it. The high watermark is %d, and the segment ends at %d.", x.Log.HighWatermark, x.Segment.End)
+	case ForClock:
+		x.keeps = "the leader deletes nothing by time until its clock agrees with those of the other nodes"
+		x.add("clock", "The leader deletes nothing by time, because its clock is far ahead of those of the other nodes, or it has not compared them yet.")
 	case ForUpload:
 		x.add("upload-first", "retention.bytes deletes the segment once it has been uploaded.")
 	}
@@ -257,6 +261,13 @@ func (x *explainer) retentionByTime() {
 		x.add("time", "retention.ms is %s. The record's segment, %s, expires at %s.", FormatMs(ms), Offsets(x.Segment.Base, x.Segment.End), formatTime(due))
 	default:
 		x.add("expired", "retention.ms is %s, and the record's segment, %s, has expired.", FormatMs(ms), Offsets(x.Segment.Base, x.Segment.End))
+		return
+	}
+	stayMs := x.Log.Retention.StayMs
+	byTimestamps := after(holder.Newest, ms)
+	if !byTimestamps.IsZero() && after(x.Arrived, stayMs).Sub(byTimestamps) >= time.Second {
+		x.add("arrival", "Whatever its timestamps, a segment stays for %s after the broker got its last record, and keeps all later ones. Here that counts from %s. "+
+			"The timestamps alone expire at %s.", FormatMs(stayMs), formatTime(x.Arrived), formatTime(byTimestamps))
 		return
 	}
 	code, future := "newer-timestamp", ""

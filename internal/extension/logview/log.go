@@ -63,6 +63,7 @@ type Segment struct {
 	Count   int       `json:"segments"`
 	Bytes   int64     `json:"bytes"`
 	Newest  time.Time `json:"newestTimestamp,omitzero"`
+	Arrived time.Time `json:"arrived,omitzero"` // when the leader got the last record, or uploaded a remote segment
 	Expires time.Time `json:"expires,omitzero"` // by retention.ms; for a range, when its last segment does
 
 	Local   bool `json:"local"`
@@ -79,6 +80,9 @@ type Roll struct {
 
 // Retention has the limits of a log, each negative if there is none, and what they remove next.
 type Retention struct {
+	// StayMs is how long a segment is kept after it has arrived, whatever its timestamps.
+	StayMs int64 `json:"minimumStayMs,omitempty"`
+
 	Enabled bool  `json:"enabled"` // cleanup.policy includes delete
 	Ms      int64 `json:"ms"`
 	Bytes   int64 `json:"bytes"`
@@ -109,6 +113,7 @@ const (
 	ForHighWatermark = "high watermark"
 	ForUpload        = "upload"
 	ForMetadata      = "remote log metadata"
+	ForClock         = "clock" // the leader deletes nothing by time
 )
 
 // A Removal predicts the deletion of the segments with the offsets [Base, End).

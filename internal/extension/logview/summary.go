@@ -33,6 +33,9 @@ func (m *Summary) Add(s Segment) {
 			if s.Newest.After(last.Newest) {
 				last.Newest = s.Newest
 			}
+			if s.Arrived.After(last.Arrived) {
+				last.Arrived = s.Arrived
+			}
 			return
 		}
 	}
@@ -41,14 +44,22 @@ func (m *Summary) Add(s Segment) {
 
 // SetExpiry sets when retention.ms expires each segment that ends after from. Retention deletes from the oldest segment on,
 // so a segment does not expire before the earlier ones.
-func SetExpiry(segments []Segment, from, retentionMs int64) {
-	var newest time.Time
+func SetExpiry(segments []Segment, from int64, r Retention) {
+	var newest, arrived time.Time
 	for i := range segments {
 		if s := &segments[i]; s.End > from && (s.Bytes > 0 || !s.Active) {
 			if s.Newest.After(newest) {
 				newest = s.Newest
 			}
-			s.Expires = after(after(newest, retentionMs), 1)
+			if s.Arrived.After(arrived) {
+				arrived = s.Arrived
+			}
+			s.Expires = after(after(newest, r.Ms), 1)
+			stayed := after(after(arrived, r.StayMs), 1)
+			neverExpires := s.Expires.IsZero() && !newest.IsZero()
+			if !neverExpires && stayed.After(s.Expires) {
+				s.Expires = stayed
+			}
 		}
 	}
 }

@@ -3,7 +3,6 @@ package repair
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/offline/files"
@@ -75,7 +74,7 @@ func (j *job) replay(offset int64) (*producer.State, error) {
 	}
 	snapshots := (&producer.Snapshots{FS: j.fs, Dir: j.Path, Offsets: list}).ReadOnly()
 	segments := j.handles()
-	return producer.Replay(&snapshots, segments, j.recorded, segments[0].BaseOffset(), offset, math.MinInt64)
+	return producer.Replay(&snapshots, segments, j.recorded, segments[0].BaseOffset(), offset)
 }
 
 func (j *job) handles() (list []*segment.Segment) {

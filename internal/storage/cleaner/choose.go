@@ -53,6 +53,10 @@ func (m *Manager) choose(now time.Time) choice {
 		if !l.Config().Compact || l.Size() == 0 || m.holds.Stops(hold.Compact, l.Partition().Topic) {
 			continue
 		}
+		if l.Config().MinCompactionLagMs > 0 && !l.TrustsClock() { // the clock would decide which records are old enough
+			found.skipped[SkipHeld]++
+			continue
+		}
 		c, skip := m.assessLog(l, dir, now, layoutOf)
 		if c != nil {
 			found.dirtiest = max(found.dirtiest, c.ratio)

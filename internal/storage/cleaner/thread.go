@@ -110,7 +110,7 @@ func (m *Manager) newCleaning(ctx context.Context, l *commitlog.Log, dir string,
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	c.plan.Progress = &c.progress
 	// The plan ends at or below the high watermark, so replicas that are in sync after it was made have all that it covers.
-	c.plan.KeepTombstones = len(m.outOfSync(l.Partition())) > 0
+	c.plan.KeepTombstones = len(m.outOfSync(l.Partition())) > 0 || !l.TrustsClock()
 	c.task.cleaning = c
 	return c
 }

@@ -177,6 +177,9 @@ func (l *Log) appendValidLocked(
 	}
 	l.epochs.Assign(leaderEpoch, s.first)
 	info, err := l.writeLocked(&s, c)
+	if err == nil {
+		l.offsets.Load().active().NoteProduced()
+	}
 	info.LogAppendTime = v.LogAppendTime
 	info.Converted = v.Converted
 	return info, err
@@ -456,11 +459,13 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 		l.maybeFindPlaceLocked(o.end)
 	}
 	start := segment.Place{Offset: s.first, Segment: active, Position: active.Size()}
+	nowMs := l.now().UnixMilli()
+	active.NoteAppend(nowMs)
 	if err := active.Append(s.bytes); err != nil {
 		return AppendInfo{}, l.appendFailed(active, err)
 	}
 	if s.hasProducer {
-		if err := l.applyProducersLocked(s.bytes, start); err != nil {
+		if err := l.applyProducersLocked(s.bytes, start, nowMs); err != nil {
 			// The batches are in the file. Without the index entry, consumers would take aborted records for committed.
 			return AppendInfo{}, l.fail("append to transaction index", err)
 		}
@@ -497,7 +502,7 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 
 // applyProducersLocked applies the batches that were written at the given place to the producer state and the
 // transaction index.
-func (l *Log) applyProducersLocked(set []byte, at segment.Place) error {
+func (l *Log) applyProducersLocked(set []byte, at segment.Place, nowMs int64) error {
 	for len(set) > 0 {
 		b, err := record.First(set)
 		if err != nil {
@@ -506,6 +511,7 @@ func (l *Log) applyProducersLocked(set []byte, at segment.Place) error {
 		if b.ProducerID() >= 0 {
 			at.Offset = b.BaseOffset()
 			t, ended := l.mu.producers.Apply(b, at)
+			l.mu.producers.NoteArrival(b.ProducerID(), nowMs)
 			if ended && t.Aborted {
 				err = at.Segment.AppendAborted(l.mu.producers.IndexEntry(t))
 			}

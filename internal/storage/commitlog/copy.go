@@ -195,7 +195,7 @@ func (l *Log) CopyStateFrom(from *Log) error {
 	if l.Tiered() {
 		// The copy has only the local records, but the remote ones belong to it too.
 		next.LogStart = min(next.LogStart, from.Offsets().LogStart)
-		l.localLimit.Store(from.localLimit.Load())
+		l.retention.Store(from.retention.Load())
 		l.uploaded.Store(from.uploaded.Load())
 	}
 	l.offsets.publish(next, l.mu.producers)

@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/journal"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -17,6 +18,9 @@ import (
 type Disk struct {
 	// Caches are the segment caches. The zero value selects those of the process.
 	Caches segment.Caches
+
+	// Holds decides whether the logs may trust the clock.
+	Holds hold.Gate
 
 	// RollSeed seeds segment.jitter.ms. The same seed, partition and base offset always give the same jitter.
 	RollSeed uint64

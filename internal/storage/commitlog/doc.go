@@ -93,7 +93,8 @@
 //
 //  1. The segment is below the log start offset.
 //  2. The log would still have at least retention.bytes without the segment.
-//  3. The segment's largest timestamp is older than retention.ms.
+//  3. The segment's largest timestamp is older than retention.ms, and its file is older than that or than a day (Age).
+//     This rule does not apply while the node does not trust its clock (hold.TrustClock).
 //
 // Logs that are only compacted use only the first rule. Retention never deletes records at or above the high watermark,
 // or an empty active segment. If all segments are deleted, a new one starts at the log end offset. Files are renamed to
@@ -131,8 +132,8 @@
 //     local segments only when no older records are remote, so that a segment with old timestamps cannot expire them.
 //   - Local retention applies the size and time rules with local.retention.*. It deletes only segments that end at or
 //     below the tiered end, and first makes the snapshot of the new first segment durable. A timestamp in the future
-//     counts as the file's modification time. An active segment past the limit is rolled. An uploaded segment that has
-//     become corrupt is deleted early, so that reads use the remote copy.
+//     counts as the file's modification time, which is otherwise ignored. An active segment past the limit is rolled. An
+//     uploaded segment that has become corrupt is deleted early, so that reads use the remote copy.
 //   - Uploads read the whole segment first. Indexes and the producer snapshot are rebuilt if they are missing or wrong.
 //     A segment with a corrupt range is not uploaded until it has been repaired.
 //   - Startup does not raise the log start offset to the first segment. If the partition has no checkpoint entry, the

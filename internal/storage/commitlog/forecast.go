@@ -44,7 +44,7 @@ type Forecast struct {
 // A ForecastSegment is a segment of a Forecast, with the offsets [Base, End).
 type ForecastSegment struct {
 	Base, End, Size int64
-	Largest         int64 // the timestamp that retention uses, in ms; 0 if it was not read
+	Age             // Largest is 0 if it was not read
 	Corrupt         bool
 }
 
@@ -80,12 +80,13 @@ func (f *Forecast) load() (err error) {
 				end:     s.Next,
 				size:    s.Bytes,
 				largest: s.KnownTimestamp(),
+				arrived: UnknownArrival,
 				last:    s.Segment == f.active(),
 			})
 		}
 		return nil
 	}
-	if f.infos, err = f.retentionInfos(); err != nil || !f.Config.Tiered {
+	if f.infos, err = f.retentionInfos(f.now); err != nil || !f.Config.Tiered {
 		return err
 	}
 	f.local = slices.Clone(f.infos)
@@ -105,7 +106,7 @@ func (f *Forecast) Segment(i int) ForecastSegment {
 		Base:    s.base,
 		End:     s.end,
 		Size:    s.size,
-		Largest: s.largest,
+		Age:     s.age(),
 		Corrupt: len(f.segments[i].CorruptRanges()) > 0,
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -295,7 +296,7 @@ func TestEmptiedLogKeepsItsEpoch(t *testing.T) {
 	l := openLog(t, o)
 	_, err := l.AppendAsLeader(spec{timestamp: 1}.build(t), 3, AppendOptions{Commits: true})
 	must(t, err)
-	_, err = l.DeleteOldSegments(hold.Unchecked(), testTime)
+	_, err = l.DeleteOldSegments(hold.Unchecked(), testTime.Add(time.Second))
 	must(t, err)
 	for start := range 4 {
 		must(t, l.Close())

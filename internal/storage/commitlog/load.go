@@ -190,8 +190,9 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 func (l *Log) start(r *recovery.Result) {
 	l.epochs = r.Epochs
 	l.txns = r.Txns
-	l.mu.producers = r.Producers
 	l.mu.snapshots = r.Snapshots
+	l.expireReplayedLocked(r.Producers, r.Segments)
+	l.mu.producers = r.Producers
 	l.mu.losses = r.Losses
 	l.mu.unsynced = r.Unsynced
 	l.gaps.Store(newGaps(r.Losses.Table(), r.End))

@@ -40,9 +40,8 @@ func orElse(value, unset, other int64) int64 {
 // they are uploaded, so that the disk does not fill while the store is down (KAFKA-19952). While older records are
 // remote, only retention.bytes applies: a local segment with old timestamps must not expire the records before it.
 // The log start is stored in any case, because the segments that are deleted next no longer show it.
-func (l *Log) expireTiered(now time.Time) error {
+func (l *Log) expireTiered(c Config, now time.Time) error {
 	o := l.offsets.Load()
-	c := l.Config()
 	infos, err := o.retentionInfosAt(&c, now)
 	if err != nil {
 		return fmt.Errorf("%v: %w", l.partition, err)
@@ -52,6 +51,7 @@ func (l *Log) expireTiered(now time.Time) error {
 	}
 	start := o.LogStart
 	count, reason := expired(infos, &c, o.LogStart, o.HighWatermark, now)
+	l.noteLate(o, infos, count, &c, now)
 	if count > 0 && infos[count-1].end > start { // count includes segments that are already below the log start
 		start = infos[count-1].end
 		first := max(l.TieredEnd()+1, o.LogStart)
@@ -84,7 +84,8 @@ func expiredLocally(
 	if n := beyondSize(segments[due:], bytes, used); n > 0 {
 		due, rule = due+n, "local.retention.bytes"
 	}
-	if n := beyondTime(segments[due:], ms, now, used); n > 0 {
+	// No record is lost with a local copy, so the arrival does not count. A backfill thus leaves the disk early.
+	if n := beyondTime(segments[due:], ms, now, Age.timestampsExpired, used); n > 0 {
 		due, rule = due+n, "local.retention.ms"
 	}
 	// A segment that is due but not uploaded has the only copy of its records.
@@ -97,7 +98,9 @@ func expiredLocally(
 
 // LimitLocalRetention makes local retention call limit before it deletes uploaded segments. limit receives the offset
 // after them, and returns the offset below which records may leave the disk. It must not block or call the log.
-func (l *Log) LimitLocalRetention(limit func(wanted int64) int64) { l.localLimit.Store(&limit) }
+func (l *Log) LimitLocalRetention(limit func(wanted int64) int64) {
+	l.retentionState().localLimit.Store(&limit)
+}
 
 // planLocalRetention applies local retention to the log, and keeps the producer state that the deletion would lose.
 func (l *Log) planLocalRetention(
@@ -111,7 +114,7 @@ func (l *Log) planLocalRetention(
 	}
 	// The records of an open transaction stay on the disk, even if another replica has uploaded them.
 	uploaded := min(l.TieredEnd()+1, o.LastStable)
-	limit := l.localLimit.Load()
+	limit := l.retentionState().localLimit.Load()
 	count, reason, roll = o.leavingDisk(infos, c, uploaded, now)
 	if limit != nil && count > 0 {
 		count, reason, _ = o.leavingDisk(infos, c, min(uploaded, (*limit)(infos[count-1].end)), now)
@@ -172,7 +175,7 @@ func (l *Log) keepProducers(o *Offsets, i int) error {
 	// A missing or corrupt snapshot can be rebuilt only now, while the segments before it exist.
 	if state == nil || !slices.Contains(snapshots.Offsets, base) {
 		recorded := l.txns.Recorded().List()
-		state, err = producer.Replay(&snapshots, o.segments[:i], recorded, o.segments[0].BaseOffset(), base, noExpiry)
+		state, err = producer.Replay(&snapshots, o.segments[:i], recorded, o.segments[0].BaseOffset(), base)
 		if err != nil {
 			return err
 		}

@@ -154,7 +154,7 @@ type Log struct {
 
 	gaps atomic.Pointer[gaps] // nil for none; changed under mu
 
-	localLimit atomic.Pointer[func(wanted int64) int64] // see LimitLocalRetention
+	retention atomic.Pointer[retentionState] // nil until needed
 
 	txns      *txnindex.Index
 	summaries summaryFile

@@ -125,9 +125,9 @@ func (l *Log) DeleteOldSegments(permit hold.Permit, now time.Time) (int, error) 
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
-	c := l.config.Load()
+	c := l.limitsInEffect(l.config.Load())
 	if c.Tiered {
-		if err := l.expireTiered(now); err != nil {
+		if err := l.expireTiered(*c, now); err != nil {
 			return 0, err
 		}
 	}
@@ -144,17 +144,20 @@ func (l *Log) DeleteOldSegments(permit hold.Permit, now time.Time) (int, error) 
 	if activeIsAllDeleted && l.checkDiskSpace() != nil {
 		count, reason = len(infos), "log start offset"
 	}
+	var roll bool
 	if c.Tiered {
 		// expireTiered has applied total retention by raising the log start, so local retention alone selects the
 		// segments.
-		var roll bool
 		if count, reason, roll, err = l.planLocalRetention(o, infos, c, now); err != nil {
 			return 0, fmt.Errorf("%v: %w", l.partition, err)
 		}
-		if roll {
-			if err := l.Roll(); err != nil && count == 0 { // deleting the others may free the space for the roll
-				return 0, err
-			}
+	} else {
+		activeIsLate := l.noteLate(o, infos, count, c, now)
+		roll = activeIsLate && l.mustRollLate(c, now)
+	}
+	if roll {
+		if err := l.Roll(); err != nil && count == 0 { // deleting the others may free the space for the roll
+			return 0, err
 		}
 	}
 	if count == 0 {

@@ -3,9 +3,12 @@ package commitlog
 import (
 	"fmt"
 	"math"
+	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -25,8 +28,7 @@ func (l *Log) replayProducers(
 	segments []*segment.Segment,
 	end int64,
 ) (*producer.State, error) {
-	cutoff := l.expiryCutoff(l.now())
-	state, err := producer.Replay(snapshots, segments, recorded.List(), segments[0].BaseOffset(), end, cutoff)
+	state, err := producer.Replay(snapshots, segments, recorded.List(), segments[0].BaseOffset(), end)
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w", l.partition, err)
 	}
@@ -55,22 +57,52 @@ func (l *Log) rebuildProducersLocked(next *Offsets, ongoing []segment.OpenTxn) e
 	if err != nil {
 		return err
 	}
-	l.adoptProducersLocked(state, ongoing)
+	l.adoptProducersLocked(state, next.segments, ongoing)
 	return nil
 }
 
 // adoptProducersLocked makes the result of a replay the producer state.
-func (l *Log) adoptProducersLocked(state *producer.State, ongoing []segment.OpenTxn) {
+func (l *Log) adoptProducersLocked(state *producer.State, segments []*segment.Segment, ongoing []segment.OpenTxn) {
 	state.Resume(func(producerID, first int64) bool {
 		// A replay cannot tell whether a corrupt range has the marker, but the previous state or the caller may know.
 		txn := segment.OpenTxn{ProducerID: producerID, FirstOffset: first}
 		return l.mu.producers.IsOpenAt(producerID, first) || slices.Contains(ongoing, txn)
 	})
 	state.EndReplay()
+	l.expireReplayedLocked(state, segments)
 	l.mu.producers = state
 	// The last stable offset follows from the open transactions, so it is published again.
 	again := l.offsets.next()
 	l.offsets.publish(again, l.mu.producers)
+}
+
+// expireReplayedLocked forgets the producers that have expired from the result of a replay, before it becomes the
+// producer state.
+func (l *Log) expireReplayedLocked(state *producer.State, segments []*segment.Segment) {
+	if state.Len() == 0 {
+		return
+	}
+	now := l.now()
+	state.EstimateArrivals(segments, sync.OnceValue(l.createdMsLocked), now, l.expiryCutoff(now))
+	if l.mu.producers != nil {
+		state.KeepArrivals(l.mu.producers)
+	}
+	if l.producersExpire() {
+		state.Expire(l.expiryCutoff(now))
+	}
+}
+
+// createdMsLocked returns a time before which the log had no batch, or 0 if that is unknown.
+func (l *Log) createdMsLocked() int64 {
+	info, err := l.fs.Stat(filepath.Join(l.dirLocked(), checkpoint.PartitionMetadataFile))
+	if err != nil {
+		return 0
+	}
+	return min(info.ModTime().UnixMilli(), l.now().UnixMilli())
+}
+
+func (l *Log) producersExpire() bool {
+	return time.Duration(l.expiration.Load()) != unlimited && l.TrustsClock()
 }
 
 // Guard returns the verification guard for a producer's next transactional batch. ownEpoch is true if the producer uses
@@ -106,7 +138,7 @@ func (l *Log) NumProducers() int {
 
 // ExpireProducers forgets the producers that have not written for producer.id.expiration.ms, and returns their number.
 func (l *Log) ExpireProducers(now time.Time) int {
-	if time.Duration(l.expiration.Load()) == unlimited {
+	if !l.producersExpire() {
 		return 0
 	}
 	l.mu.Lock()

@@ -50,7 +50,7 @@ func (l *Log) ReopenedTxns(offset int64) ([]Excerpt, error) {
 func (l *Log) txnsEndingFrom(o *Offsets, offset int64) ([]segment.OpenTxn, error) {
 	snapshots := l.snapshotsNow()
 	recorded := l.txns.Recorded().List()
-	state, err := producer.Replay(&snapshots, o.segments, recorded, o.segments[0].BaseOffset(), offset, noExpiry)
+	state, err := producer.Replay(&snapshots, o.segments, recorded, o.segments[0].BaseOffset(), offset)
 	if err != nil {
 		return nil, err
 	}

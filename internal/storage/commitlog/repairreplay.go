@@ -27,7 +27,7 @@ func (l *Log) replayEarly(v *CleanerView, old *segment.Segment, repaired []*segm
 	r := &earlyReplay{recorded: l.txns.Recorded().List(), truncations: v.truncations}
 	snapshots := l.snapshotsNow()
 	var err error
-	r.state, err = snapshots.Load(v.offsets.segments[0].BaseOffset(), old.BaseOffset(), l.expiryCutoff(l.now()))
+	r.state, err = snapshots.Load(v.offsets.segments[0].BaseOffset(), old.BaseOffset())
 	for round := 0; err == nil && round < earlyReplayRounds; round++ {
 		end := l.DataEnd()
 		segments := l.offsets.Load().segments
@@ -67,6 +67,6 @@ func (l *Log) finishReplayLocked(r *earlyReplay) error {
 		return err
 	}
 	r.state.EndRecorded(o.End)
-	l.adoptProducersLocked(r.state, nil)
+	l.adoptProducersLocked(r.state, o.segments, nil)
 	return nil
 }

@@ -1,14 +1,34 @@
 package commitlog
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+)
+
+// A retentionState has what only tiered logs and those with old timestamps need.
+type retentionState struct {
+	localLimit            atomic.Pointer[func(wanted int64) int64] // see LimitLocalRetention
+	lateLocal, lateRemote atomic.Pointer[LateSegment]              // see OldestLate
+}
+
+// retentionState returns the state of the log, which it creates at the first call.
+func (l *Log) retentionState() *retentionState {
+	if l.retention.Load() == nil {
+		l.retention.CompareAndSwap(nil, new(retentionState))
+	}
+	return l.retention.Load()
+}
 
 // A retentionInfo is what the retention rules need to know about a segment.
 type retentionInfo struct {
 	base, end int64 // offsets [base, end): end is the next segment's base, or the log end
 	size      int64
 	largest   int64 // largest timestamp, or the file's time if it has none, in ms
+	arrived   int64 // see Age
 	last      bool  // it is the active segment
 }
+
+func (s retentionInfo) age() Age { return Age{Largest: s.largest, Arrived: s.arrived} }
 
 // isUnusedActive reports whether a segment is the active one, and has nothing that could expire.
 func (s retentionInfo) isUnusedActive() bool {
@@ -39,7 +59,7 @@ func expired(
 	if n := beyondSize(segments[count:], c.RetentionBytes, deletable); n > 0 {
 		count, reason = count+n, "retention.bytes"
 	}
-	if n := beyondTime(segments[count:], c.RetentionMs, now, deletable); n > 0 {
+	if n := beyondTime(segments[count:], c.RetentionMs, now, Age.Expired, deletable); n > 0 {
 		count, reason = count+n, "retention.ms"
 	}
 	return count, reason
@@ -68,19 +88,17 @@ func beyondSize(segments []retentionInfo, limit int64, deletable func(retentionI
 	return count
 }
 
-// beyondTime counts the segments whose newest record is too old. A timestamp in the future keeps its segment and all
+// beyondTime counts the segments that are too old by the given rule. A timestamp in the future keeps its segment and all
 // later ones.
 func beyondTime(
 	segments []retentionInfo,
 	retentionMs int64,
 	now time.Time,
+	tooOld func(Age, int64, time.Time) bool,
 	deletable func(retentionInfo) bool,
 ) (count int) {
-	if retentionMs < 0 {
-		return 0
-	}
 	for _, s := range segments {
-		withinRetention := now.UnixMilli()-s.largest <= retentionMs
+		withinRetention := !tooOld(s.age(), retentionMs, now)
 		// Skipping a segment and deleting a later one would leave a gap in the log.
 		if withinRetention || !deletable(s) {
 			break

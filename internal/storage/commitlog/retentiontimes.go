@@ -21,6 +21,7 @@ func (o *Offsets) retentionSizes() []retentionInfo {
 			end:     o.End,
 			size:    s.Size(),
 			largest: unreadTimestamp,
+			arrived: UnknownArrival,
 			last:    i == len(o.segments)-1,
 		}
 		if i > 0 {
@@ -30,11 +31,14 @@ func (o *Offsets) retentionSizes() []retentionInfo {
 	return list
 }
 
-// retentionInfos describes the segments with all their timestamps.
-func (o *Offsets) retentionInfos() (list []retentionInfo, err error) {
+// retentionInfos describes the segments with all their timestamps and arrivals.
+func (o *Offsets) retentionInfos(now time.Time) (list []retentionInfo, err error) {
 	list = o.retentionSizes()
 	for i := range list {
 		list[i].largest, err = o.retentionTimestamp(i)
+		if err == nil {
+			list[i].arrived, err = o.arrival(i, now)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -58,7 +62,7 @@ func (o *Offsets) retentionInfosAt(c *Config, now time.Time) ([]retentionInfo, e
 // ConfirmExpired loads the timestamps that DeleteOldSegments needs, and confirms those that are past a time limit. It
 // may read whole segments, so the caller must hold no lock. DeleteOldSegments reports a timestamp that cannot be
 // loaded. A failed confirmation is only logged, so that the other retention rules still apply.
-func (l *Log) ConfirmExpired(now time.Time) { l.confirmExpired(l.config.Load(), now) }
+func (l *Log) ConfirmExpired(now time.Time) { l.confirmExpired(l.limitsInEffect(l.config.Load()), now) }
 
 func (l *Log) confirmExpired(c *Config, now time.Time) {
 	o := l.offsets.Load()
@@ -93,7 +97,8 @@ func (c *Config) pastTimeLimit(ageMs int64) bool {
 }
 
 // retentionInfosWith describes the segments for one check. Unless the log is tiered, it calls timestamp only for the
-// segments that retention.ms deletes, and for the first one that it keeps.
+// segments whose timestamps are past retention.ms, and for the first one after them. It reads only the arrivals of the
+// former.
 func (o *Offsets) retentionInfosWith(
 	c *Config,
 	now time.Time,
@@ -114,9 +119,16 @@ func (o *Offsets) retentionInfosWith(
 		if err != nil {
 			return nil, err
 		}
+		pastRetention := list[i].age().timestampsExpired(c.RetentionMs, now)
 		// Retention stops at the first segment that it keeps. Local retention has its own limits, and may go further.
-		if !c.Tiered && now.UnixMilli()-list[i].largest <= c.RetentionMs {
+		if !pastRetention && !c.Tiered {
 			break
+		}
+		if pastRetention {
+			list[i].arrived, err = o.arrival(i, now)
+		}
+		if err != nil {
+			return nil, err
 		}
 	}
 	return list, nil
@@ -139,6 +151,7 @@ func (l *Log) LoadTimestamps(stop func() bool) {
 // ExpiredUnder returns the offset to which retention would raise the log start with other settings, or 0 if it would
 // delete nothing. It considers only local segments. It may read whole segments, so the caller must hold no lock.
 func (l *Log) ExpiredUnder(c *Config, now time.Time) (int64, error) {
+	c = l.limitsInEffect(c)
 	l.confirmExpired(c, now)
 	o := l.offsets.Load()
 	infos, err := o.retentionInfosAt(c, now)
@@ -160,7 +173,7 @@ func (l *Log) ExpiredUnder(c *Config, now time.Time) (int64, error) {
 // returns 0 if there are none, or if a timestamp cannot be read.
 func (l *Log) ExpiredBelow(retentionMs, retentionBytes int64, now time.Time) int64 {
 	o := l.offsets.Load()
-	c := &Config{Delete: l.config.Load().Delete, RetentionMs: retentionMs, RetentionBytes: retentionBytes}
+	c := l.limitsInEffect(&Config{Delete: l.config.Load().Delete, RetentionMs: retentionMs, RetentionBytes: retentionBytes})
 	infos, err := o.retentionInfosWith(c, now, o.retentionTimestamp)
 	count, _ := expired(infos, c, o.LogStart, o.HighWatermark, now)
 	if err != nil || count == 0 {

@@ -21,6 +21,7 @@ func TestRetentionReadsOnlyNeededTimestamps(t *testing.T) {
 		for i := range int64(segments) {
 			mustAppend(t, l, spec{timestamp: testTime.UnixMilli() + i}.build(t))
 			must(t, l.Roll())
+			must(t, l.Offsets().segments[i].SetModTime(testTime))
 		}
 		must(t, l.Close())
 		o.Clean, o.RecoveryPoint = true, segments

@@ -28,6 +28,7 @@ func logWithStaleTimeIndex(t *testing.T, tiered bool) (*vfs.Mem, *Log) {
 		mustAppend(t, l, s.build(t))
 	}
 	must(t, l.Roll())
+	must(t, l.Offsets().segments[0].SetModTime(testTime.Add(-5*time.Second))) // so that only the timestamps decide
 	must(t, l.Close())
 	f, err := mem.OpenFile(o.Dir+"/"+segment.Name(0, segment.TimeIndexFile, ""), os.O_RDWR, 0)
 	must(t, err)

@@ -11,21 +11,21 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-func atHour(h int) time.Time { return testTime.Add(time.Duration(h) * time.Hour) }
+func atDay(d int) time.Time { return testTime.Add(time.Duration(d) * oneDay) }
 
-// hourlyLog returns a log with a retention of 10 hours. Its sealed segment i has ten records with the timestamp
-// atHour(hours[i]), and was written at atHour(i).
-func hourlyLog(t *testing.T, hours ...int) (*Log, Options) {
+// dailyLog returns a log with a retention of 10 days. Its sealed segment i has ten records with the timestamp
+// atDay(days[i]), and was written at atDay(i).
+func dailyLog(t *testing.T, days ...int) (*Log, Options) {
 	o := testOptions(vfs.NewMem())
-	o.Config.RetentionMs, o.Disk = (10 * time.Hour).Milliseconds(), &Disk{}
-	o.Now = func() time.Time { return atHour(9) }
+	o.Config.RetentionMs, o.Disk = (10 * oneDay).Milliseconds(), &Disk{}
+	o.Now = func() time.Time { return atDay(9) }
 	o.Disk.EpochsShowStart.Store(true)
 	l := openLog(t, o)
-	for i, h := range hours {
-		mustAppend(t, l, spec{records: 10, timestamp: atHour(h).UnixMilli()}.build(t))
+	for i, d := range days {
+		mustAppend(t, l, spec{records: 10, timestamp: atDay(d).UnixMilli()}.build(t))
 		must(t, l.Roll())
 		must(t, l.Flush())
-		must(t, l.Offsets().segments[i].SetModTime(atHour(i)))
+		must(t, l.Offsets().segments[i].SetModTime(atDay(i)))
 	}
 	o.RecoveryPoint = l.RecoveryPoint()
 	return l, o
@@ -39,30 +39,30 @@ func reopenWithout(t *testing.T, l *Log, o Options, bases ...int64) *Log {
 	return openLog(t, o)
 }
 
-// wantExpiry checks that retention deletes nothing until the given hour, and then raises the log start offset to start.
-func wantExpiry(t *testing.T, l *Log, hour int, start int64) {
+// wantExpiry checks that retention deletes nothing until the given day, and then raises the log start offset to start.
+func wantExpiry(t *testing.T, l *Log, day int, start int64) {
 	t.Helper()
 	l.SetHighWatermark(l.Offsets().End)
 	for i, want := range []int64{0, start} {
-		_, err := l.DeleteOldSegments(hold.Unchecked(), atHour(hour).Add(time.Duration(i)*time.Second))
+		_, err := l.DeleteOldSegments(hold.Unchecked(), atDay(day).Add(time.Duration(i)*time.Second))
 		must(t, err)
 		if got := l.Offsets().LogStart; got != want {
-			t.Errorf("log start offset %d s after hour %d: got %d, want %d", i, hour, got, want)
+			t.Errorf("log start offset %d s after day %d: got %d, want %d", i, day, got, want)
 		}
 	}
 }
 
 func TestLossExpiresWithTheNextRecords(t *testing.T) {
-	f := func(name string, hours []int, lost []int64, hour int, start int64) {
+	f := func(name string, days []int, lost []int64, day int, start int64) {
 		t.Run(name, func(t *testing.T) {
-			l, o := hourlyLog(t, hours...)
-			wantExpiry(t, reopenWithout(t, l, o, lost...), hour, start)
+			l, o := dailyLog(t, days...)
+			wantExpiry(t, reopenWithout(t, l, o, lost...), day, start)
 		})
 		t.Run(name+" moved", func(t *testing.T) {
-			l, o := hourlyLog(t, hours...)
+			l, o := dailyLog(t, days...)
 			l = reopenWithout(t, l, o, lost...)
 			l.SetHighWatermark(l.Offsets().End)
-			moved, _ := hourlyLog(t)
+			moved, _ := dailyLog(t)
 			for moved.Offsets().End < l.Offsets().End {
 				r, err := l.Read(moved.Offsets().End, 1, 0, true)
 				if err != nil {
@@ -73,7 +73,7 @@ func TestLossExpiresWithTheNextRecords(t *testing.T) {
 				}
 				must(t, err)
 			}
-			wantExpiry(t, moved, hour, start)
+			wantExpiry(t, moved, day, start)
 		})
 	}
 	f("oldest", []int{0, 1, 2}, []int64{0}, 11, 20)
@@ -84,13 +84,14 @@ func TestLossExpiresWithTheNextRecords(t *testing.T) {
 
 func TestSkippedLossExpiresWithTheNextRecords(t *testing.T) {
 	for _, restart := range []bool{false, true} {
-		l, o := hourlyLog(t)
+		l, o := dailyLog(t)
 		must(t, l.SkipLost(5, 0))
 		must(t, l.SkipLost(10, 0))
-		mustAppend(t, l, spec{records: 10, timestamp: atHour(1).UnixMilli()}.build(t))
+		mustAppend(t, l, spec{records: 10, timestamp: atDay(1).UnixMilli()}.build(t))
 		must(t, l.Roll())
+		must(t, l.Offsets().segments[l.NumSegments()-2].SetModTime(atDay(9)))
 		if restart {
-			_, err := l.DeleteOldSegments(hold.Unchecked(), atHour(9))
+			_, err := l.DeleteOldSegments(hold.Unchecked(), atDay(9))
 			must(t, err)
 			l = reopenWithout(t, l, o)
 		}
@@ -100,7 +101,7 @@ func TestSkippedLossExpiresWithTheNextRecords(t *testing.T) {
 
 func TestRestoredSegmentReplacesStandIn(t *testing.T) {
 	for _, clean := range []bool{false, true} {
-		l, o := hourlyLog(t, 0, 1)
+		l, o := dailyLog(t, 0, 1)
 		must(t, l.IncrementLogStart(4))
 		want, _ := readAll(t, l, 4, 0)
 		must(t, l.Close())
@@ -124,7 +125,7 @@ func TestRestoredSegmentReplacesStandIn(t *testing.T) {
 }
 
 func TestRenameDirDuringRetention(t *testing.T) {
-	l, o := hourlyLog(t, 0, 1)
+	l, o := dailyLog(t, 0, 1)
 	l.background.Wait()
 	var begun atomic.Bool
 	var renameErr error
@@ -151,7 +152,7 @@ func TestRenameDirDuringRetention(t *testing.T) {
 // Compaction leaves the replaced files under their own base offset for a minute. They do not explain a missing segment.
 func TestMissingSegmentAfterCompaction(t *testing.T) {
 	for _, clean := range []bool{true, false} {
-		l, o := hourlyLog(t, 0, 1, 2)
+		l, o := dailyLog(t, 0, 1, 2)
 		o.Config.Compact, o.Clean = true, clean
 		must(t, l.Close())
 		if clean {

@@ -3,7 +3,6 @@ package commitlog
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -182,6 +181,3 @@ func (l *Log) endedBefore(base, end int64) bool {
 	beganBelowEnd := func(t segment.OpenTxn) bool { return t.FirstOffset < end }
 	return state != nil && !slices.ContainsFunc(state.OpenTxns(), beganBelowEnd)
 }
-
-// noExpiry is the cutoff with which a replay keeps all producers.
-const noExpiry = math.MinInt64

@@ -37,7 +37,6 @@ func (l *Log) txnViewLocked() txnindex.View {
 		LogStart:    o.LocalStart(),
 		Producers:   l.mu.producers,
 		Snapshots:   &l.mu.snapshots,
-		Cutoff:      l.expiryCutoff(l.now()),
 		Compact:     l.config.Load().Compact,
 		Partition:   l.partition,
 		Logger:      l.logger,

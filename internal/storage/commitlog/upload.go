@@ -142,7 +142,7 @@ func (l *Log) describeUpload(ctx context.Context, u *Upload, i int) error {
 	}
 	snapshots := l.snapshotsNow()
 	recorded := l.txns.Recorded().List()
-	state, err := producer.Replay(&snapshots, o.segments[:i+1], recorded, o.segments[0].BaseOffset(), s.Next, noExpiry)
+	state, err := producer.Replay(&snapshots, o.segments[:i+1], recorded, o.segments[0].BaseOffset(), s.Next)
 	if err != nil {
 		return err
 	}

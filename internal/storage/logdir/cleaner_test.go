@@ -152,16 +152,17 @@ func TestRetentionLeavesCompactedLogsAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustAppend(t, l, 1)
+	later := time.Now().Add(time.Second)
 	compacted := short
 	compacted.Compact = true
 	m.SetConfig("orders", 2, compacted)
-	m.retain(time.Now())
+	m.retain(later)
 	if start := l.Offsets().LogStart; start != 0 {
 		t.Errorf("a compacted log begins at %d", start)
 	}
 	m.SetConfig("orders", 2, short)
 	d.want(t, 0, "forget [orders-0] in /a", "abort orders-0")
-	m.retain(time.Now())
+	m.retain(later)
 	if start := l.Offsets().LogStart; start != 1 {
 		t.Errorf("the log begins at %d, want 1", start)
 	}

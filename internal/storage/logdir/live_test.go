@@ -75,6 +75,7 @@ func TestReconfigure(t *testing.T) {
 	m.Reconfigure(c)
 	after := mustCreate(t, m, orders1)
 	produce(after)
+	now = now.Add(time.Minute)
 	for _, l := range []*commitlog.Log{before, after} {
 		if n := l.ExpireProducers(now); n != 1 {
 			t.Errorf("%v: %d producers expired, want 1", l.Partition(), n)

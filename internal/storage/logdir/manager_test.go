@@ -308,7 +308,7 @@ func TestTasks(t *testing.T) {
 		c.FS, c.Dirs, c.FlushInterval = fsys, []string{"/a"}, time.Second
 		m := mustLoad(t, c)
 		config := commitlog.DefaultConfig()
-		config.RetentionMs, config.FlushMs = 40_000, 35_000
+		config.RetentionMs, config.FlushMs = 20_000, 35_000
 		l, err := m.Create(orders0, ordersID, config, uuid.Zero, true)
 		if err != nil {
 			t.Fatal(err)

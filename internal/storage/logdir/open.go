@@ -97,6 +97,7 @@ func (m *Manager) addDirs() error {
 	}
 	for _, d := range m.dirs {
 		d.disk.Caches = m.cfg.Caches
+		d.disk.Holds = m.cfg.Holds
 		d.disk.FlushTimes = &m.flushTimes
 		d.disk.RollSeed = random.Uint64(m.cfg.Random)
 		d.disk.OnLogStart = func(l *commitlog.Log) error { return m.logStartRaised(d, l) }

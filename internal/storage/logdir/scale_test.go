@@ -55,7 +55,7 @@ func TestIdleLogOpensNothing(t *testing.T) {
 		}
 	}
 	m = mustLoad(t, c)
-	m.retain(time.UnixMilli(recordTime).Add(8 * 24 * time.Hour))
+	m.retain(time.Now().Add(2 * 24 * time.Hour))
 	if m.Log(orders0).Offsets().LogStart != 5 {
 		t.Errorf("retention did not delete the expired records: %+v", m.Log(orders0).Offsets())
 	}

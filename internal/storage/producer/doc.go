@@ -21,8 +21,8 @@
 //     batches.
 //   - The first transactional batch opens a transaction, and a marker ends it. A marker without an open transaction is
 //     written and has no effect.
-//   - A producer without an open transaction expires after producer.id.expiration.ms. DeleteRecords does not change the
-//     state.
+//   - A producer without an open transaction expires producer.id.expiration.ms after the timestamp of its last batch,
+//     or after the broker got that batch if that is later. DeleteRecords does not change the state.
 //   - A producer that is unknown, or known only from a marker, may continue with any sequence.
 //
 // # Snapshots

@@ -47,10 +47,10 @@ func replaySegment(state *State, s *segment.Segment, end int64) error {
 
 // Replay returns the producer state at end: it loads the newest usable snapshot in [oldest, end] and applies the
 // batches after it. oldest is the base offset of the log's first segment, and not the log start offset, because
-// DeleteRecords does not change the state. recorded are the entries of gregor-transactions, and cutoff is passed to
-// State.Expire. Call EndReplay before the state is used for appends.
-func Replay(snapshots *Snapshots, segments []*segment.Segment, recorded []checkpoint.LostTransaction, oldest, end, cutoff int64) (*State, error) {
-	state, err := snapshots.Load(oldest, end, cutoff)
+// DeleteRecords does not change the state. recorded are the entries of gregor-transactions. No producer expires.
+// Call EndReplay and EstimateArrivals before the state is used for appends.
+func Replay(snapshots *Snapshots, segments []*segment.Segment, recorded []checkpoint.LostTransaction, oldest, end int64) (*State, error) {
+	state, err := snapshots.Load(oldest, end)
 	if err != nil {
 		return nil, err
 	}

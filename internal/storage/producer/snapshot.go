@@ -186,7 +186,7 @@ func (s *Snapshots) Matches(offset int64, data []byte) bool {
 // Load returns the state in the newest readable snapshot with oldest <= offset <= end, or an empty state at oldest
 // if there is none. It removes the corrupt files that it finds. Kafka ignores a snapshot at the log start offset, and
 // therefore forgets its producers when all records are deleted.
-func (s *Snapshots) Load(oldest, end int64, cutoff int64) (*State, error) {
+func (s *Snapshots) Load(oldest, end int64) (*State, error) {
 	for i := len(s.Offsets) - 1; i >= 0; i-- {
 		offset := s.Offsets[i]
 		if offset > end || offset < oldest {
@@ -195,7 +195,6 @@ func (s *Snapshots) Load(oldest, end int64, cutoff int64) (*State, error) {
 		data, err := vfs.ReadFile(s.FS, s.Path(offset), snapshotSizeMax)
 		if err == nil {
 			if state, err := DecodeSnapshot(data, offset); err == nil {
-				state.Expire(cutoff)
 				return state, nil
 			}
 		} else if !errors.Is(err, fs.ErrNotExist) {

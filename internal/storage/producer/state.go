@@ -62,6 +62,9 @@ type entry struct {
 	// newEpoch is true if the epoch began after batches or markers that the entry has seen. Without it, an entry that has
 	// no batches does not show where the sequences continue: the producer may have expired, or this replica may lack them.
 	newEpoch bool
+
+	// arrivedSec is when the broker got the last batch, in Unix seconds, or 0 if unknown. It fits the struct's padding.
+	arrivedSec uint32
 }
 
 // A BatchInfo describes a data batch, so that a retry of it can get the same response.
@@ -147,7 +150,7 @@ func (p *entry) setEpoch(epoch int16) {
 }
 
 func (p *entry) isExpired(cutoff int64) bool {
-	return p.txn.Offset < 0 && p.lastTimestamp <= cutoff
+	return p.txn.Offset < 0 && p.lastWrite() <= cutoff
 }
 
 // Duplicate returns the remembered batch of which b is a retry.

@@ -187,7 +187,6 @@ func (a *applier) view() txnindex.View {
 		LogStart:  a.r.LogStart,
 		Producers: a.r.Producers,
 		Snapshots: &a.r.Snapshots,
-		Cutoff:    a.Cutoff,
 		Compact:   a.Compact,
 		Partition: a.Partition,
 		Logger:    a.Logger,

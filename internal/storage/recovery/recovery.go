@@ -44,7 +44,7 @@ type Options struct {
 	SizesAtShutdown map[int64]int64
 
 	Now          time.Time
-	Cutoff       int64  // for producer.State.Expire
+	Cutoff       int64  // for producer.Verifier
 	Meter        *Meter // may be nil
 	Logger       *slog.Logger
 	OnCorruption func(path string, d segment.Damage) // see segment.Segment.OnCorruption

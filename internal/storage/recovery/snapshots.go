@@ -98,7 +98,7 @@ func (s *scanner) verifySnapshots(
 // replayProducers loads the producer state at end from the trusted snapshots and the segments.
 func (s *scanner) replayProducers(segments []*segment.Segment, oldest, end int64) (err error) {
 	readable := s.trusted.ReadOnly() // Replay drops the corrupt snapshots from this copy
-	s.producers, err = producer.Replay(&readable, segments, s.recorded.List(), oldest, end, s.options.Cutoff)
+	s.producers, err = producer.Replay(&readable, segments, s.recorded.List(), oldest, end)
 	if err != nil {
 		return fmt.Errorf("%v: %w", s.options.Partition, err)
 	}

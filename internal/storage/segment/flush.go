@@ -36,8 +36,12 @@ func (s *Segment) trimLog() error {
 		return err
 	}
 	defer f.release()
+	modified, timeErr := f.ModTime()
 	err = trimFile(f, s.size.Load())
 	s.dirty.Store(true)
+	if err == nil && timeErr == nil {
+		_ = s.files.fs.SetModTime(s.Path(LogFile), modified) // see Arrival; a failure only delays retention
+	}
 	return err
 }
 

@@ -78,6 +78,9 @@ type Segment struct {
 	created atomic.Int64  // UnixNano
 	dirty   atomic.Bool   // .log has changed since its last sync
 
+	produced   atomic.Bool  // see Produced
+	appendedMs atomic.Int64 // see LastAppend
+
 	idx  atomic.Pointer[indexes] // nil: not in memory
 	txns atomic.Pointer[txnList] // nil: not in memory
 	// txnsVerified is true if txns was verified against the batches or built from them.
@@ -154,6 +157,7 @@ func Create(fsys vfs.FS, dir string, base int64, cfg Config, now time.Time) (*Se
 // begin initializes a newly created, empty segment and makes the caller its writer.
 func (s *Segment) begin(now time.Time) {
 	s.created.Store(now.UnixNano())
+	s.appendedMs.Store(now.UnixMilli())
 	s.idx.Store(newIndexes(true))
 	s.txns.Store(noTxns)
 	s.txnsVerified.Store(true)
@@ -212,6 +216,7 @@ func OpenInfo(fsys vfs.FS, dir string, base int64, cfg Config, log fs.FileInfo) 
 	s := newSegment(fsys, dir, base, cfg)
 	s.size.Store(log.Size())
 	s.created.Store(log.ModTime().UnixNano())
+	s.appendedMs.Store(log.ModTime().UnixMilli())
 	return s
 }
 
@@ -244,6 +249,7 @@ func (s *Segment) SetModTime(t time.Time) error {
 			return err
 		}
 	}
+	s.appendedMs.Store(min(s.appendedMs.Load(), t.UnixMilli()))
 	return nil
 }
 

@@ -25,8 +25,7 @@ type View struct {
 	LogStart  int64
 	Producers *producer.State // at the log end
 	Snapshots *producer.Snapshots
-	Cutoff    int64 // for producer.State.Expire
-	Compact   bool  // cleanup.policy includes compact
+	Compact   bool // cleanup.policy includes compact
 
 	Partition topic.Partition
 	Logger    *slog.Logger

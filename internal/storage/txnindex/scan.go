@@ -17,7 +17,6 @@ type scanner struct {
 	logStart   int64
 	open       []segment.OpenTxn // at the log end
 	snapshots  producer.Snapshots
-	cutoff     int64
 	compact    bool
 	failed     error
 	recorded   Recorded
@@ -33,7 +32,7 @@ type scanner struct {
 func (x *Index) newScanner(v View) *scanner {
 	return &scanner{
 		segments: v.Segments, activeSize: v.Segments[len(v.Segments)-1].Size(), logStart: v.LogStart,
-		open: v.Producers.OpenTxns(), snapshots: v.Snapshots.ReadOnly(), cutoff: v.Cutoff, compact: v.Compact,
+		open: v.Producers.OpenTxns(), snapshots: v.Snapshots.ReadOnly(), compact: v.Compact,
 		failed: v.Failed, recorded: x.Recorded(), generation: x.generation.Load(),
 	}
 }
@@ -136,7 +135,7 @@ func (sc *scanner) isIntact(i int) bool {
 func (sc *scanner) gather(i int) (Input, error) {
 	s := sc.segments[i]
 	in := Input{Base: s.BaseOffset(), End: endOf(sc.segments, i), Recorded: sc.recorded}
-	state, err := producer.Replay(&sc.snapshots, sc.segments[:i], sc.recorded.list, sc.segments[0].BaseOffset(), in.Base, sc.cutoff)
+	state, err := producer.Replay(&sc.snapshots, sc.segments[:i], sc.recorded.list, sc.segments[0].BaseOffset(), in.Base)
 	if err != nil {
 		return in, err
 	}
