@@ -38,7 +38,7 @@ func TestReadersConcurrentWithWriter(t *testing.T) {
 		concurrently(func() { next = readOnce(t, l, next) })
 	}
 	concurrently(func() {
-		if _, _, err := l.Lookup(LookupRequest{testTime.UnixMilli(), ReadUncommitted}); err != nil {
+		if _, _, err := l.Lookup(LookupRequest{Timestamp: testTime.UnixMilli(), Isolation: ReadUncommitted}); err != nil {
 			t.Error(err)
 		}
 	})

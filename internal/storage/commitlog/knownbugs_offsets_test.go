@@ -85,7 +85,7 @@ func TestKAFKA5522(t *testing.T) {
 	at := testTime.UnixMilli()
 	f := func(isolation Isolation, timestamp, want int64) {
 		t.Helper()
-		got, ok, err := l.Lookup(LookupRequest{timestamp, isolation})
+		got, ok, err := l.Lookup(LookupRequest{Timestamp: timestamp, Isolation: isolation})
 		if !ok {
 			got.Offset = -1
 		}

@@ -80,7 +80,7 @@ func TestKAFKA21317(t *testing.T) {
 	must(t, l.Roll())
 	mustAppend(t, l, spec{timestamp: at}.build(t))
 	must(t, l.IncrementLogStart(1))
-	if got, ok, err := l.Lookup(LookupRequest{at, ReadUncommitted}); !ok || err != nil || got.Offset != 2 {
+	if got, ok, err := l.Lookup(LookupRequest{Timestamp: at, Isolation: ReadUncommitted}); !ok || err != nil || got.Offset != 2 {
 		t.Errorf("got offset %d, %t, %v; want 2", got.Offset, ok, err)
 	}
 }

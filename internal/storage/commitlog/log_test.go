@@ -442,7 +442,7 @@ func TestLookup(t *testing.T) {
 	mustAppend(t, l, spec{timestamp: at + 9000, producer: &record.Producer{ID: 1}, txn: true}.build(t))
 	f := func(timestamp int64, isolation Isolation, want int64) {
 		t.Helper()
-		got, ok, err := l.Lookup(LookupRequest{timestamp, isolation})
+		got, ok, err := l.Lookup(LookupRequest{Timestamp: timestamp, Isolation: isolation})
 		must(t, err)
 		if !ok {
 			got.Offset = -1
@@ -488,7 +488,7 @@ func TestLookupMaxPastMessagesWithoutTimestamps(t *testing.T) {
 	must(t, l.Roll())
 	want := func(name string, offset, timestamp int64) {
 		t.Helper()
-		got, ok, err := l.Lookup(LookupRequest{MaxTimestamp, ReadLogEnd})
+		got, ok, err := l.Lookup(LookupRequest{Timestamp: MaxTimestamp, Isolation: ReadLogEnd})
 		must(t, err)
 		if ok != (offset >= 0) || ok && (got.Offset != offset || got.Timestamp != timestamp) {
 			t.Errorf("%s: %+v, %v, want offset %d at %d", name, got, ok, offset, timestamp)
@@ -521,7 +521,7 @@ func TestLookupSkipsEmptySegment(t *testing.T) {
 		must(t, putFile(mem, dir+name, nil))
 	}
 	l := openLog(t, o)
-	got, ok, err := l.Lookup(LookupRequest{0, ReadLogEnd})
+	got, ok, err := l.Lookup(LookupRequest{Timestamp: 0, Isolation: ReadLogEnd})
 	if err != nil || !ok || got.Offset != 2 {
 		t.Errorf("got %+v, %v, %v, want offset 2", got, ok, err)
 	}

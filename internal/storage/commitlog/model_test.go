@@ -193,7 +193,7 @@ func (m *model) lookup(t *rapid.T) {
 			largest = offset
 		}
 	}
-	got, ok, err := m.log.Lookup(LookupRequest{requested, ReadUncommitted})
+	got, ok, err := m.log.Lookup(LookupRequest{Timestamp: requested, Isolation: ReadUncommitted})
 	m.must(err)
 	if !ok {
 		got = segment.TimestampOffset{Offset: -1}
@@ -202,7 +202,7 @@ func (m *model) lookup(t *rapid.T) {
 		m.t.Fatalf("lookup(%d): got %+v, want offset %d", requested, got, first)
 	}
 	// The first segment may have a larger timestamp below the log start offset.
-	got, ok, err = m.log.Lookup(LookupRequest{MaxTimestamp, ReadUncommitted})
+	got, ok, err = m.log.Lookup(LookupRequest{Timestamp: MaxTimestamp, Isolation: ReadUncommitted})
 	m.must(err)
 	if ok && got.Offset >= m.start && got.Offset != largest || !ok && largest >= 0 {
 		m.t.Fatalf("lookup(max): got %+v, %v, want offset %d", got, ok, largest)
