@@ -265,7 +265,8 @@ func (k *Keeper) remaining(v *formerView, s *ownership.Shortening) *ownership.Sh
 	if _, ok := v.graceOf(t); !ok {
 		return nil
 	}
-	if s.CompactionFrom > k.o.Now().UnixMilli() {
+	mayBeEarly := s.CompactionFrom != 0 && k.o.Holds.Stops(hold.TrustClock, t.Name)
+	if mayBeEarly || s.CompactionFrom > k.o.Now().UnixMilli() {
 		return s
 	}
 	switch {
