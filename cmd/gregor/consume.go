@@ -59,8 +59,11 @@ records, it retries without limit; an explicit --timeout ends it once no record 
 
 If the broker reports corrupt records, the command skips them and prints their offsets to standard
 error. It probes each offset of a corrupt range. If the range is too long for that, it samples the rest and
-says so. A group stops instead, so that it never commits past a record that may be intact.
-With --read-committed it also skips transactions whose marker is lost; see "gregor topics decide".
+says so. With --read-committed it also skips transactions whose marker is lost; see "gregor topics decide".
+
+With --group, the command commits a record only once it is delivered: a file has it on disk, or the reader of a
+pipe has taken it. A group stops before a corrupt record, and before one for which --filter or --grep fails.
+It does move past the records that do not match.
 
 ` + decodingHelp + "\n\n" + shareHelp,
 		Args: cobra.MinimumNArgs(1),
@@ -284,7 +287,13 @@ func consume(cmd *cobra.Command, o records.ConsumeOptions, encode records.Encode
 		for _, r := range list {
 			status.count(r)
 		}
-		return w.Write(list)
+		if o.Group == "" {
+			return w.Write(list)
+		}
+		if err := w.Deliver(cmd.Context(), list); err != nil {
+			return err
+		}
+		return w.Sync()
 	})
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 const shareHelp = `With --share the command is a queue worker: the members of a share group divide the records among them. It
-accepts a record after it has written it, and releases the records that it could not write. With --count it
+accepts a record once it is written, and in a pipe also read, and releases the others. With --count it
 acquires no more than it prints. A new share group starts at the end, unless --from or --from-beginning is
 given. The delivery count is %D in --format, and deliveryCount in JSON.`
 
@@ -98,8 +98,8 @@ func (f *shareFlags) consume(cmd *cobra.Command, c records.ConsumeOptions, encod
 	w := records.NewWriter(cmd.OutOrStdout(), encode)
 	return records.ConsumeShare(cmd.Context(), o, func(r *kgo.Record) error {
 		status.count(r)
-		if err := w.Write([]*kgo.Record{r}); err != nil {
-			return fmt.Errorf("%w; the records that were not written are released", err)
+		if err := w.Deliver(cmd.Context(), []*kgo.Record{r}); err != nil {
+			return fmt.Errorf("%w; the records that were not delivered are released", err)
 		}
 		return nil
 	})

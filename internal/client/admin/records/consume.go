@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -50,7 +51,7 @@ type ConsumeOptions struct {
 	times         *admin.TimeRange // set by Consume
 
 	// Filter, if set, must accept a record. A record for which it fails is not delivered, and is passed once to
-	// OnFilterError if that is set.
+	// OnFilterError if that is set. A group stops before that record instead.
 	Filter        func(*kgo.Record) (bool, error)
 	OnFilterError func(*kgo.Record, error)
 
@@ -70,8 +71,9 @@ type ConsumeOptions struct {
 }
 
 // Consume passes the records of each fetch to deliver, until it reaches a limit in the options or ctx ends. Neither is an
-// error. It commits offsets only after deliver has returned nil. Consume skips offsets that the broker reports as corrupt,
-// and then returns ErrCorrupt at the end. deliver may keep the records, but not the slice.
+// error. It commits offsets only after deliver has returned nil, or as far as its *DeliveryError allows. Without a group, Consume
+// skips offsets that the broker reports as corrupt, and then returns ErrCorrupt at the end. deliver may keep the records, but not
+// the slice.
 func Consume(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) error) error {
 	if o.Group != "" && o.From.IsLocalStart() {
 		return errors.New("a group cannot start at earliest-local by itself: set its offsets first with gregor groups reset --to earliest-local")
@@ -164,7 +166,8 @@ func newConsumer(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Reco
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
 	if o.Group != "" {
-		opts = append(opts, kgo.ConsumerGroup(o.Group), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(o.From.ResetOffset()),
+		// From applies only to partitions without an offset. If a committed offset is deleted, the client resumes at the log start.
+		opts = append(opts, kgo.ConsumerGroup(o.Group), kgo.DisableAutoCommit(), kgo.ConsumeStartOffset(o.From.ResetOffset()),
 			kgo.MetadataMaxAge(discoveryInterval))
 		if o.Pattern != nil {
 			opts = append(opts, kgo.ConsumeRegex(), kgo.ConsumeTopics(o.Pattern.String()),
@@ -240,7 +243,7 @@ func (c *consumer) checkPositions(found logs) error {
 func (c *consumer) reportResume(ctx context.Context, found logs) {
 	committed, _ := within(ctx, c.checkLimit(), c.committed)
 	for p, offset := range committed {
-		if l, ok := found[p]; ok && offset >= l.first {
+		if _, ok := found[p]; ok && offset >= 0 {
 			c.say(`group %s resumes at its committed offsets, which override the start position; to move them, run "gregor groups reset %[1]s TOPIC --to POSITION"`, c.o.Group)
 			return
 		}
@@ -295,18 +298,31 @@ func (c *consumer) run(ctx context.Context, found spans) error {
 
 // process delivers the records and commits their offsets.
 func (c *consumer) process(ctx context.Context, fetches kgo.Fetches) error {
-	c.accept(fetches)
+	unfiltered := c.accept(fetches)
 	defer clear(c.data)
 	if len(c.data) > 0 {
 		c.told = true
 		if err := c.deliver(c.data); err != nil {
-			return err
+			return c.commitDelivered(ctx, err)
 		}
 	}
 	if c.o.Group == "" {
 		return nil
 	}
-	return c.commit(ctx)
+	return cmp.Or(c.commit(ctx), unfiltered)
+}
+
+// commitDelivered commits the records that deliver has confirmed before its failure, and returns that failure.
+func (c *consumer) commitDelivered(ctx context.Context, failure error) error {
+	partly, ok := errors.AsType[*DeliveryError](failure)
+	if !ok || partly.Delivered == 0 || c.o.Group == "" {
+		return failure
+	}
+	c.last = slices.Clone(c.data[:partly.Delivered])
+	if err := c.commit(ctx); err != nil {
+		c.say("%v", err)
+	}
+	return failure
 }
 
 // commit commits the offsets that accept has passed. After an interrupt it still has farewellMax to do so. If the group
@@ -387,8 +403,8 @@ func (c *consumer) countReached() bool { return c.o.Count > 0 && c.count >= c.o.
 func (c *consumer) finished() bool { return c.countReached() || c.o.To != nil && len(c.ends) == 0 }
 
 // accept advances past the fetched records that are within the limits. It sets c.data to the records to deliver, and
-// c.last to the last record that it passed in each partition.
-func (c *consumer) accept(fetches kgo.Fetches) {
+// c.last to the last record that it passed in each partition. It stops before a record for which selects fails.
+func (c *consumer) accept(fetches kgo.Fetches) (failure error) {
 	c.data, c.last = c.data[:0], c.last[:0]
 	fetches.EachPartition(func(fetched kgo.FetchTopicPartition) {
 		p := topic.Partition{Topic: fetched.Topic, Partition: fetched.Partition}
@@ -396,11 +412,15 @@ func (c *consumer) accept(fetches kgo.Fetches) {
 		var last *kgo.Record
 		pastEnd := false
 		for _, r := range fetched.Records {
-			if pastEnd = c.o.To != nil && r.Offset >= end; pastEnd || c.countReached() {
+			if pastEnd = c.o.To != nil && r.Offset >= end; pastEnd || c.countReached() || failure != nil {
+				break
+			}
+			var selected bool
+			if selected, failure = c.selects(r); failure != nil {
 				break
 			}
 			last = r
-			if !r.Attrs.IsControl() && c.o.times.Contains(r.Timestamp.UnixMilli()) && c.o.matches(r) {
+			if selected {
 				c.data = append(c.data, r)
 				c.count++
 			}
@@ -413,6 +433,29 @@ func (c *consumer) accept(fetches kgo.Fetches) {
 			c.advance(p, max(end, c.next[p]))
 		}
 	})
+	return failure
+}
+
+// selects reports whether a record is to be delivered. It fails only for a group, which must not commit a record that may match.
+func (c *consumer) selects(r *kgo.Record) (bool, error) {
+	switch {
+	case r.Attrs.IsControl() || !c.o.times.Contains(r.Timestamp.UnixMilli()):
+		return false, nil
+	case c.o.Group == "" || c.o.Filter == nil:
+		return c.o.matches(r), nil
+	}
+	matched, err := c.o.Filter(r)
+	if err != nil {
+		p := topic.Partition{Topic: r.Topic, Partition: r.Partition}
+		return false, fmt.Errorf("%s: the filter failed for offset %d: %w\ngroup %s stays before that record; fix the cause, or skip it with: %s",
+			describe(p), r.Offset, err, c.o.Group, c.skipCommand(p, r.Offset+1))
+	}
+	return matched, nil
+}
+
+// skipCommand returns the command that moves the group to an offset.
+func (c *consumer) skipCommand(p topic.Partition, offset int64) string {
+	return fmt.Sprintf("gregor groups reset %s %s:%d --to %d --execute", c.o.Group, p.Topic, p.Partition, offset)
 }
 
 // advance records the next offset of a partition, and stops fetching the partition at its end.

@@ -61,10 +61,9 @@ func (c *consumer) skipCorrupt(ctx context.Context, p topic.Partition) error {
 	switch {
 	case err != nil:
 		return err
-	case unprobed < next && c.o.Group != "":
-		return fmt.Errorf("offsets %d-%d are corrupt, and offsets %d-%d are too many to probe and may include intact records, so group %s stays "+
-			"before them; repair the data, or skip them with: gregor groups reset %[5]s %s:%d --to %d --execute",
-			first, unprobed-1, unprobed, next-1, c.o.Group, p.Topic, p.Partition, next)
+	case c.o.Group != "": // a repair can bring the records back
+		return fmt.Errorf("offsets %d-%d are corrupt, so group %s stays before them; repair the data, or skip them with: %s",
+			first, next-1, c.o.Group, c.skipCommand(p, next))
 	case unprobed < next:
 		c.say("%s: offsets %d-%d were only sampled, and may include intact records", describe(p), unprobed, next-1)
 	}

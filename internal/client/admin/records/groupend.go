@@ -23,8 +23,8 @@ func (c *consumer) limitGroup(ctx context.Context, found logs) error {
 		return err
 	}
 	for p, s := range c.o.spans(found) {
-		if offset, ok := committed[p]; ok && offset >= found[p].first { // the client resets a deleted offset to From
-			s.start = offset
+		if offset, ok := committed[p]; ok && offset >= 0 {
+			s.start = max(offset, found[p].first) // the client resumes at the log start if the offset is deleted
 		}
 		c.ends[p] = s.end
 		c.advance(p, s.start)

@@ -17,12 +17,13 @@ type Writer struct {
 	out    io.Writer
 	encode Encoder
 	buffer []byte
+	singly int // the records that Deliver has written one at a time
 }
 
 // NewWriter returns a Writer that encodes each record with encode.
 func NewWriter(out io.Writer, encode Encoder) *Writer { return &Writer{out: out, encode: encode} }
 
-// Write writes the records and keeps nothing buffered, so that the caller can commit their offsets afterwards.
+// Write writes the records and keeps nothing buffered.
 func (w *Writer) Write(records []*kgo.Record) error {
 	for i, r := range records {
 		if w.buffer = w.encode(w.buffer, r); len(w.buffer) < writeSize && i < len(records)-1 {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -111,6 +112,34 @@ func TestGroupCommitsOnlyDeliveredRecords(t *testing.T) {
 	})
 }
 
+func TestGroupStaysBeforeUndeliveredRecords(t *testing.T) {
+	withBroker(t, func(f *recordsFixture) {
+		f.mustProduce(0, "a b c d e f")
+		o := records.ConsumeOptions{Brokers: f.brokers, Topics: []string{"t"}, Group: "g", Count: 2}
+		failure := &records.DeliveryError{Delivered: 1, Err: io.ErrClosedPipe}
+		if err := records.Consume(f.Context(), o, func([]*kgo.Record) error { return failure }); err != failure {
+			f.Errorf("got %v, want the error of deliver", err)
+		}
+		filtered := o
+		filtered.Filter = func(r *kgo.Record) (bool, error) {
+			if string(r.Value) == "c" {
+				return false, io.ErrUnexpectedEOF
+			}
+			return true, nil
+		}
+		f.wantConsumed(filtered, "beginning", "b", io.ErrUnexpectedEOF)
+		f.wantConsumed(records.ConsumeOptions{Group: "g", Count: 1}, "end", "c", nil)
+
+		// The committed offset is deleted, which must not move the group to the end.
+		client, err := f.brokers.Open(f.Context())
+		f.must(err)
+		defer client.Close()
+		_, err = kadm.NewClient(client).DeleteRecords(f.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 4}}})
+		f.must(err)
+		f.wantConsumed(o, "end", "e f", nil)
+	})
+}
+
 func TestConsumeReadCommitted(t *testing.T) {
 	withBroker(t, func(f *recordsFixture) {
 		f.mustProduce(0, "plain")
@@ -149,6 +178,11 @@ func TestConsumeSkipsCorruptBatch(t *testing.T) {
 		f.wantConsumed(o, "2", "following", nil)
 		if want := []records.CorruptRange{{Topic: "t", First: 1, Last: 1}}; !slices.Equal(skipped, want) {
 			f.Errorf("skipped %v, want %v", skipped, want)
+		}
+
+		grouped := records.ConsumeOptions{Brokers: f.brokers, Topics: []string{"t"}, Group: "g", To: o.To}
+		for range 2 {
+			f.wantMatch("group", records.Consume(f.Context(), grouped, func([]*kgo.Record) error { return nil }), "gregor groups reset g t:0 --to 2 ")
 		}
 	})
 }
