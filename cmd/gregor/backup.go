@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,7 +89,8 @@ func backupListCommand() *cobra.Command {
 "gregor backup verify" to check those.
 
 A backup is complete, partial if it lacks something that could not be read, unfinished if it is running or was
-interrupted, or unreadable if its manifest is lost. ADDED is the part of SIZE that no earlier backup had.`,
+interrupted, or unreadable if its manifest is lost. ADDED is the part of SIZE that no earlier backup had. SCOPE
+is "all", or else is the same for backups with the same --topics, --exclude and --skip.`,
 		Example: "  gregor backup list /mnt/backups\n  gregor backup list s3://backups/prod -o json",
 	}
 	onRepository(cmd, addBackupKeyFlag(cmd), backupListText, func(ctx context.Context, r *archive.Repository, _ *deadline) (*[]*archive.Entry, error) {
@@ -113,15 +115,16 @@ interrupted, or unreadable if its manifest is lost. ADDED is the part of SIZE th
 func backupListText(list *[]*archive.Entry) string {
 	var b, problems strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "ID\tTIME\tSTATE\tTOPICS\tGROUPS\tSIZE\tADDED\tKEY")
+	fmt.Fprintln(w, "ID\tTIME\tSTATE\tTOPICS\tGROUPS\tSIZE\tADDED\tKEY\tSCOPE")
 	for _, e := range *list {
-		totals := "-\t-\t-\t-\t-"
+		totals := "-\t-\t-\t-\t-\t-"
 		if e.State == archive.Complete || e.State == archive.Partial {
 			key := human.Printable(e.KeyID)
 			if key == "" {
 				key = "none"
 			}
-			totals = fmt.Sprintf("%d\t%d\t%s\t%s\t%s", e.Topics, e.Groups, human.Bytes(e.Bytes), human.Bytes(e.AddedBytes), key)
+			scope := cmp.Or(human.Printable(e.Series.Scope), "unknown")
+			totals = fmt.Sprintf("%d\t%d\t%s\t%s\t%s\t%s", e.Topics, e.Groups, human.Bytes(e.Bytes), human.Bytes(e.AddedBytes), key, scope)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", e.ID, e.Time.UTC().Format(time.RFC3339), e.State, totals)
 		if e.Problem != "" {
@@ -136,13 +139,14 @@ func backupListText(list *[]*archive.Entry) string {
 func backupDescribeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "describe URL", Short: "Show the topics of a backup with their time ranges, and its groups",
-		Long: `Show the topics and groups of the newest backup, or of another one. The command reads no records.
+		Long: `Show the topics and groups of the backup that a restore would choose, or of another one. The command reads no
+records.
 
 OLDEST and NEWEST are the timestamps of the batches in a topic's objects. An object can begin with records that
 the cluster had already deleted.`,
 		Example: "  gregor backup describe /mnt/backups\n  gregor backup describe s3://backups/prod --backup 20260131T120000Z-3fa85f64 -o json",
 	}
-	id := cmd.Flags().String("backup", "", "`ID` of the backup (default: the newest)")
+	id := cmd.Flags().String("backup", "", "`ID` of the backup (default: the latest)")
 	onRepository(cmd, addBackupKeyFlag(cmd), backupDescribeText, func(ctx context.Context, r *archive.Repository, _ *deadline) (*archive.Description, error) {
 		if err := rejectEmptyFlags(cmd, "backup"); err != nil {
 			return nil, err
@@ -156,6 +160,11 @@ the cluster had already deleted.`,
 func backupDescribeText(d *archive.Description) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "backup %s of cluster %s is %s, and was taken at %s\n", d.ID, human.Printable(d.ClusterID), d.State, d.Time.UTC().Format(time.RFC3339))
+	if d.Scope != nil {
+		writeLines(&b, "--topics ", d.Scope.Topics)
+		writeLines(&b, "--exclude ", d.Scope.Exclude)
+		writeLines(&b, "--skip ", d.Scope.Skip)
+	}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "TOPIC\tPARTITIONS\tOFFSETS\tSIZE\tOLDEST\tNEWEST")
 	for _, t := range d.Contents {
@@ -264,9 +273,10 @@ func backupPruneCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "prune URL", Short: "Delete old backups, and the objects that no other backup uses",
 		Long: `Delete old backups, and the objects that no other backup uses. A backup stays if any --keep flag keeps it.
-Days, weeks and months are those in UTC that have a backup. Each flag applies to all backups, and again to the
-complete ones, so partial or empty backups never replace those. A backup with records or group offsets that a later
-backup reports as lost also stays, until you name it with --delete.
+Days, weeks and months are those in UTC that have a backup. A backup replaces an earlier one only if it is of
+the same cluster and covers as much, so a partial or empty backup, a drill's, or one of some topics never replaces
+a complete one. A backup with records or group offsets that a later backup reports as lost also stays, until you
+name it with --delete.
 
 The command deletes nothing unless it has read the manifest of every backup that stays. It may run during a
 backup, and can be repeated after an interruption.`,
@@ -313,6 +323,10 @@ func backupPruneText(p *archive.Pruning) string {
 	}
 	writeLines(&b, verb+" backup ", p.Deleted)
 	writeLines(&b, "warning: ", p.Warnings)
+	if len(p.Uncovered) > 0 {
+		fmt.Fprintf(&b, "keeping %s longer, because later ones cover less or are of another cluster; to give them up, prune with --delete %s\n",
+			human.Count(len(p.Uncovered), "backup"), strings.Join(p.Uncovered, ","))
+	}
 	for _, h := range p.Held {
 		fmt.Fprintf(&b, "warning: keeping backup %[1]s, because it has what backup %[2]s reports as lost; "+
 			"restore what you need, and once a later backup is complete, prune with --delete %[1]s\n",

@@ -23,7 +23,8 @@ s3://BUCKET/PREFIX or azure://ACCOUNT/CONTAINER/PREFIX. The backup has the recor
 configs, group offsets, ACLs, quotas and schemas. It has no passwords.
 
 The command copies only what earlier backups at the URL lack, and continues where an interrupted one stopped.
-If it cannot read something, it lists that, and the backup is partial. See docs/backup.md.`,
+If it cannot read something, or ACLs may hide it, the command lists that, and the backup is partial. A backup with
+--topics, --exclude or --skip never replaces one that covers more. See docs/backup.md.`,
 		Example: `  gregor backup create backups
   gregor backup create s3://backups/prod --key backup.pem --throttle 50MiB
   gregor backup create backups --topics 'orders*' --skip acls,quotas`,

@@ -21,8 +21,11 @@ type backupRestoreFlags struct {
 func backupRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore URL", Short: "Restore a backup as a new cluster, or some of its topics into a running one", Args: cobra.ExactArgs(1),
-		Long: `Build the data directories of a new cluster from the newest backup, another one, or up to a time. The records
+		Long: `Build the data directories of a new cluster from the latest backup, another one, or up to a time. The records
 keep their offsets. gregor and Apache Kafka can open the directories.
+
+The latest backup is the newest one that covers as much as the earlier ones. If no backup clearly does, or the
+newest may be that of a drill, the command asks for --backup.
 
 Groups resume at their offsets in the backup. With --time they resume at those of the last backup before that
 time, or at the start of the log, and so they repeat records.
@@ -45,7 +48,7 @@ See docs/backup.md.`,
   gregor backup restore s3://backups/prod --data restored --time 2026-01-31T09:00:00Z --keep-all`,
 	}
 	r, f := &backupRestoreFlags{restoreFlags: addRestoreFlags(cmd), keys: addBackupKeyFlag(cmd)}, cmd.Flags()
-	f.StringVar(&r.Backup, "backup", "", "`ID` of the backup (default: the newest, or the first after --time)")
+	f.StringVar(&r.Backup, "backup", "", "`ID` of the backup (default: the latest, or the first after --time)")
 	f.StringVar(&r.time, "time", "", "end each partition before its first batch after this `time`, such as 2026-01-31T09:00:00Z, or 2h for two hours ago")
 	f.BoolVar(&r.AllowExpiry, "allow-expiry", false, "restore even if retention will delete restored records")
 	onlyNode := f.Int32("only-node", 0, "write only the directory of the node with this `ID`, directly into --data")
@@ -67,7 +70,7 @@ See docs/backup.md.`,
 		}
 		return r.toDirectory(cmd)
 	}
-	setExitCodes(cmd, "0 if the backup was restored, even a partial one; 1 if the restore was rejected or failed; 2 for misuse or a timeout.")
+	setExitCodes(cmd, "0 if the backup was restored; 1 if the restore is partial, was rejected or failed; 2 for misuse or a timeout.")
 	return cmd
 }
 

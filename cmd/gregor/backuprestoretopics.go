@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -76,26 +77,23 @@ func (r *backupRestoreFlags) toCluster(cmd *cobra.Command, t *topicRestoreFlags)
 		return err
 	}
 	errWrite := render.Write(cmd.OutOrStdout(), r.output.format, result, restoredTopicsText)
-	if err != nil {
-		return err
-	}
-	return errWrite
+	return cmp.Or(err, errWrite, checkWhole(result.Partial, result.Backup))
 }
 
 func (r *backupRestoreFlags) restoreTopics(ctx context.Context, client *admin.Client, t *topicRestoreFlags) (_ *admin.RestoredTopics, err error) {
 	matched := map[string]bool{}
-	selects := func(name, id string) (selected bool) {
+	found := func(name, id string) {
 		matched[name], matched[id] = true, true
 		for _, pattern := range t.patterns {
-			matches, _ := path.Match(pattern, name) // check has validated it
-			if matches && (topic.IsRegular(name) || pattern == name) {
-				matched[pattern], selected = true, true
-			}
+			matched[pattern] = matched[pattern] || matchesTopic(pattern, name)
 		}
+	}
+	selects := func(name, id string) bool {
+		selected := slices.ContainsFunc(t.patterns, func(pattern string) bool { return matchesTopic(pattern, name) })
 		return selected && !slices.Contains(r.Exclude, name) && (id == "" || !slices.Contains(r.Exclude, id))
 	}
 	t.Repository, t.Consent = r.Archive, archive.Consent{KeepAll: r.KeepAll, AllowExpiry: r.AllowExpiry}
-	t.Snapshot, err = r.Archive.Choose(ctx, archive.Selection{Backup: r.Backup, Time: r.Time, Topics: selects})
+	t.Snapshot, err = r.Archive.Choose(ctx, archive.Selection{Backup: r.Backup, Time: r.Time, Topics: selects, Found: found, WithoutAccess: true})
 	if err != nil {
 		return nil, err
 	}
@@ -105,6 +103,12 @@ func (r *backupRestoreFlags) restoreTopics(ctx context.Context, client *admin.Cl
 		}
 	}
 	return client.RestoreTopics(ctx, t.TopicRestore, !r.DryRun)
+}
+
+// matchesTopic reports whether a valid pattern of --topics selects a topic. An internal topic needs its exact name.
+func matchesTopic(pattern, name string) bool {
+	matches, _ := path.Match(pattern, name)
+	return matches && (topic.IsRegular(name) || pattern == name)
 }
 
 func restoredTopicsText(r *admin.RestoredTopics) string {

@@ -54,7 +54,7 @@ broker, see "gregor cluster repair" instead. docs/rescue.md#repair-a-log-directo
 	}
 	f := cmd.Flags()
 	f.StringArrayVar(&r.from, "from", nil, "take batches from this `source`: a log directory or partition directory of another replica, or the folder or URL of backups; can be repeated")
-	f.StringVar(&r.backup, "backup", "", "`ID` of the backup to use (default: the newest)")
+	f.StringVar(&r.backup, "backup", "", "`ID` of the backup to use (default: the latest)")
 	f.StringArrayVar(&r.keys, "key", nil, "PEM `file` with the RSA private key of encrypted backups; can be repeated")
 	f.BoolVar(&r.EndTransactions, "end-transactions", false, "write a marker for each transaction whose marker is lost, as Kafka needs it, and abort those that are undecided")
 	addExecuteFlags("carry out the plan", cmd)

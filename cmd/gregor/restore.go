@@ -72,7 +72,18 @@ func (r *restoreFlags) runAndReport(cmd *cobra.Command, run func(context.Context
 	if err := deadline.finish(err); err != nil {
 		return err
 	}
-	return render.Write(cmd.OutOrStdout(), r.output.format, report, restoreText)
+	if err := render.Write(cmd.OutOrStdout(), r.output.format, report, restoreText); err != nil {
+		return err
+	}
+	return checkWhole(report.Partial, report.Backup)
+}
+
+// checkWhole returns the error of a restore from a partial backup, whose report names the gaps.
+func checkWhole(partial bool, backup string) error {
+	if !partial {
+		return nil
+	}
+	return finding("the restore is partial, because backup " + backup + " lacks what the warnings name; repeating it changes nothing")
 }
 
 // progressLine returns functions that replace and remove the last line of standard error, if that is a terminal.

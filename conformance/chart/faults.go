@@ -284,7 +284,7 @@ func scheduledBackups(c *cluster) {
 	c.sh("kubectl exec gregor-0 -- rm -r /var/lib/kafka/data/gregor/orders-0; kubectl delete pod gregor-0")
 	c.awaitGregor("topics list", "orders")
 	log := c.backUp("loss", "Failed")
-	require(strings.Count(log, " is partial") == 1 && !strings.Contains(log, "deleted"), "want one partial backup and no prune:\n%s", log)
+	require(strings.Count(log, " is partial") == 1 && strings.Contains(log, "deleted 0 backups"), "want one partial backup, and a prune that deletes none:\n%s", log)
 	c.gregor("topics delete-records orders --before end --yes")
 	contains(c.backUp("later", "Complete"), "warning: keeping backup")
 }

@@ -14,6 +14,12 @@ func (c *Cluster) HidesTopics(ctx context.Context) bool {
 	return h.UserTopics
 }
 
+// TopicProbes returns the visibility.Probes of topics, and whether the principal could list the ACLs.
+func (c *Cluster) TopicProbes(ctx context.Context) (names []string, listed bool) {
+	names, listed, _ = visibility.Probes(ctx, requestor{c, AnyBroker}, kmsg.ACLResourceTypeTopic) // an error lists nothing
+	return names, listed
+}
+
 // HidesGroups is like HidesTopics, for the list of groups.
 func (c *Cluster) HidesGroups(ctx context.Context) bool {
 	md, err := c.Metadata(ctx, []string{})

@@ -67,7 +67,7 @@ func TestEncryption(t *testing.T) {
 		t.Errorf("list without the key: %+v", list)
 	}
 	_, restoreErr := keyless.Choose(t.Context(), Selection{})
-	_, beginErr := keyless.Begin(t.Context(), "cluster", time.Now())
+	_, beginErr := keyless.Begin(t.Context(), Subject{ClusterID: "cluster"}, time.Now())
 	_, pruneErr := keyless.Prune(t.Context(), Policy{Keep: 1}, false)
 	_, verifyErr := keyless.Verify(t.Context(), "", nil)
 	for i, err := range []error{restoreErr, beginErr, pruneErr, verifyErr} {
@@ -105,7 +105,7 @@ func TestBeginLeavesOtherDataAlone(t *testing.T) {
 	write(t, open(t, other), 5, map[string]*testLog{"orders": logOf(1)})
 	for want, store := range map[string]*storetest.Store{"is not empty": tier, "backups of cluster": other} {
 		before := store.Keys("")
-		_, err := open(t, store).Begin(t.Context(), "mine", time.Now())
+		_, err := open(t, store).Begin(t.Context(), Subject{ClusterID: "mine"}, time.Now())
 		if !strings.Contains(fmt.Sprint(err), want) || !cmp.Equal(before, store.Keys("")) {
 			t.Errorf("got %v and objects %v, want %q and no change", err, store.Keys(""), want)
 		}
@@ -119,7 +119,7 @@ func TestWhichBackupsAreContinued(t *testing.T) {
 		store := storetest.New()
 		r := open(t, store)
 		for i, letter := range letters {
-			w := must(r.Begin(t.Context(), "cluster", time.Unix(int64(i), 0)))
+			w := must(r.Begin(t.Context(), Subject{ClusterID: "cluster"}, time.Unix(int64(i), 0)))
 			switch letter {
 			case 'f':
 				must(w.Commit(t.Context(), &Manifest{Time: time.Unix(int64(i), 0)}))
@@ -127,7 +127,7 @@ func TestWhichBackupsAreContinued(t *testing.T) {
 				store.Set("p/"+keyOf(w.ID, deletingSuffix), nil)
 			}
 		}
-		w, previous := must(r.Begin(t.Context(), "cluster", time.Unix(9, 0))), int64(-1)
+		w, previous := must(r.Begin(t.Context(), Subject{ClusterID: "cluster"}, time.Unix(9, 0))), int64(-1)
 		if w.Previous != nil {
 			previous = w.Previous.Time.Unix()
 		}
@@ -152,7 +152,7 @@ func TestOnlyUsableObjectsAreContinued(t *testing.T) {
 		store := storetest.New()
 		m := write(t, open(t, store), 5, map[string]*testLog{"t": logOf(1, 2)})
 		change(store, "p/"+m.Partition("t", 0).Objects[0].Key)
-		w := must(open(t, store, keyFiles...).Begin(t.Context(), "cluster", time.UnixMilli(9)))
+		w := must(open(t, store, keyFiles...).Begin(t.Context(), Subject{ClusterID: "cluster"}, time.UnixMilli(9)))
 		p := w.Earlier[0].Partition("t", 0)
 		if got := fmt.Sprintf("objects=%d end=%d warnings=%d", len(p.Objects), p.End, len(w.Warnings)); got != want {
 			t.Errorf("%s: got %s, want %s", name, got, want)

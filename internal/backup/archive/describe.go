@@ -2,12 +2,14 @@ package archive
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
 // A Description has the contents of one backup.
 type Description struct {
 	Entry
+	Scope    *Scope             `json:"scope,omitempty"` // nil if an earlier release has taken the backup
 	Contents []TopicDescription `json:"contents"`
 	GroupIDs []string           `json:"groupIds"`
 	Unread   []Gap              `json:"unread"`
@@ -26,23 +28,18 @@ type TopicDescription struct {
 	Newest time.Time `json:"newest,omitzero"`
 }
 
-// Describe returns the contents of a backup, or of the newest one if id is empty. It reads no data object.
+// Describe returns the contents of a backup, or of the one that a restore would choose if id is empty. It reads no data object.
 func (r *Repository) Describe(ctx context.Context, id string) (*Description, error) {
-	all, err := r.listChecked(ctx, id)
+	c, err := r.choose(ctx, Selection{Backup: id})
 	if err != nil {
 		return nil, err
 	}
-	list := finished(all)
-	i, err := r.index(all, list, Selection{Backup: id})
+	m, err := r.Load(ctx, c.backup.ID)
 	if err != nil {
 		return nil, err
 	}
-	m, err := r.Load(ctx, list[i].ID)
-	if err != nil {
-		return nil, err
-	}
-	d := &Description{Entry: *list[i], Contents: []TopicDescription{}, GroupIDs: []string{}, Unread: append([]Gap{}, m.Gaps...)}
-	d.Warnings = append(d.Warnings, m.Notes...)
+	d := &Description{Entry: *c.backup, Scope: m.Scope, Contents: []TopicDescription{}, GroupIDs: []string{}, Unread: append([]Gap{}, m.Gaps...)}
+	d.Warnings = slices.Concat(d.Warnings, c.warnings, m.Notes)
 	for _, t := range m.Topics {
 		d.Contents = append(d.Contents, t.description())
 	}

@@ -46,6 +46,9 @@
 //   - `controllers`: the IDs of the voters that are not brokers; missing if there are none or they are unknown.
 //   - `historyId`: the history ID (docs/decisions/0040) of a gregor cluster, or of the one whose directories a
 //     read-only broker serves; missing if it is unknown.
+//   - `historySince`: the rank of the first backup with that history ID; missing in that backup.
+//   - `scope`: the `topics`, `exclude` and `skip` that the backup was asked for; missing in earlier releases.
+//   - `omitted`: the cluster's topics outside that scope. `hidden` is set if ACLs may have hidden further ones.
 //   - `internalPartitions`: the partition counts of __consumer_offsets and __share_group_state, if the backup could see
 //     them.
 //   - `time`: when the end offsets were read.
@@ -81,6 +84,16 @@
 //     cluster has changed that batch, the next backup copies the partition again.
 //   - `lastBatch`, `lastEpoch`: the first 16 bytes of the SHA-256 of its last batch, and that batch's leader epoch,
 //     which the next backup compares with the cluster's.
+//
+// # Which backup replaces which
+//
+// A backup covers an earlier one if it has the same history ID, was asked for each topic and part that the earlier one
+// has unless the topic is known to be deleted, and has not given up a partition of which the earlier one has more. A
+// prune applies its rules to each backup among those that cover it. The latest backup is the one that none covers.
+//
+// The summary's `series` has the `historyId`, its `since`, and the `scope` as "all" or as a digest, so that a
+// repository with one series needs no manifest for this. The scope of an earlier release's backup is inferred from the
+// topics of its predecessor that it lacks without a report.
 //
 // # Encryption
 //

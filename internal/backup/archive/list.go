@@ -36,6 +36,10 @@ type Entry struct {
 	maybeNewest bool                 // only its own clock says that it is not the newest backup
 	err         error                // of Problem
 	documents   map[string]time.Time // when each one was written, by suffix
+
+	// readCoverage sets these.
+	coverage *coverage // nil if the manifest was not read
+	lost     bool      // the manifest is missing or corrupt
 }
 
 func newEntry(id string) *Entry {

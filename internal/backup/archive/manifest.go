@@ -25,6 +25,15 @@ type Manifest struct {
 
 	// HistoryID tells a gregor cluster from its restores, which keep the cluster ID. It is empty if it is unknown.
 	HistoryID string `json:"historyId,omitempty"`
+	// HistorySince is the rank of the first backup with that history ID. It is zero in that backup. Writer.Commit sets it.
+	HistorySince time.Time `json:"historySince,omitzero"`
+
+	// Scope is set by Writer.Commit. It is nil in the manifests of earlier releases.
+	Scope *Scope `json:"scope,omitempty"`
+	// Omitted names the cluster's topics that are outside the scope. Hidden means that ACLs may have hidden further ones. They
+	// tell a deleted topic from one that was left out.
+	Omitted []string `json:"omitted,omitempty"`
+	Hidden  bool     `json:"hidden,omitempty"`
 
 	// InternalPartitions has the partition counts of the coordinators' topics, as far as they are known.
 	InternalPartitions map[string]int32 `json:"internalPartitions,omitempty"`
@@ -169,11 +178,19 @@ type Summary struct {
 	Holds []Hold `json:"holds,omitempty"` // see Manifest.Holds
 
 	Follows Predecessor `json:"follows,omitzero"`
+	Series  Series      `json:"series,omitzero"`
+}
+
+func (m *Manifest) series() Series {
+	if m.Scope == nil {
+		return Series{}
+	}
+	return Series{Scope: m.Scope.digest(), HistoryID: m.HistoryID, Since: m.HistorySince}
 }
 
 func (m *Manifest) summary(keyID string) Summary {
 	s := Summary{ID: m.ID, ClusterID: m.ClusterID, Time: m.Time, Topics: len(m.Topics), Groups: len(m.Groups), Gaps: len(m.Gaps), KeyID: keyID, Holds: m.Holds}
-	s.Follows = m.Follows
+	s.Follows, s.Series = m.Follows, m.series()
 	for _, t := range m.Topics {
 		s.Partitions += len(t.Partitions)
 	}

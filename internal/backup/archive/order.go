@@ -144,7 +144,7 @@ func markImplausible(list []*Entry, horizon time.Time) {
 		}
 		if e.Bytes > 0 {
 			withRecords = e
-		} else if withRecords != nil && e.State != Unreadable && e.Topics < withRecords.Topics {
+		} else if withRecords != nil && e.State != Unreadable && e.Series.includes(withRecords.Series) && e.Topics < withRecords.Topics {
 			e.emptied = true
 			warn("has no records, and lacks topics of backup %s; check the permissions of the backup's principal", withRecords.ID)
 		}

@@ -176,21 +176,25 @@ func TestTailKeepsTheLastTransactions(t *testing.T) {
 // The backups a and b are from the times 10 and 20, and c is unfinished.
 func TestWhichBackupIsRestored(t *testing.T) {
 	r := open(t, storetest.New())
-	all := []*Entry{{Summary: Summary{ID: "a", Time: time.UnixMilli(10)}}, {Summary: Summary{ID: "b", Time: time.UnixMilli(20)}}, {Summary: Summary{ID: "c"}}}
-	f := func(finished int, s Selection, want string) {
+	ids := map[string]string{"a": write(t, r, 10, nil).ID, "b": write(t, r, 20, nil).ID, "d": newID(time.Now())}
+	ids["c"] = must(r.Begin(t.Context(), Subject{ClusterID: "cluster"}, time.UnixMilli(30))).ID
+	f := func(s Selection, want string) {
 		t.Helper()
-		if got := fmt.Sprint(r.index(all, all[:finished], s)); !strings.Contains(got, want) {
-			t.Errorf("%+v: got %s, want %s", s, got, want)
+		s.Backup = ids[s.Backup]
+		c, err := r.choose(t.Context(), s)
+		if err == nil && c.backup.ID != ids[want] || err != nil && (ids[want] != "" || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%+v: got %+v, %v; want %s", s, c.backup, err, want)
 		}
 	}
-	f(2, Selection{}, "1 <nil>")
-	f(2, Selection{Time: time.UnixMilli(10)}, "0 <nil>")
-	f(2, Selection{Time: time.UnixMilli(11)}, "1 <nil>")
-	f(2, Selection{Time: time.UnixMilli(21)}, "1 <nil>")
-	f(2, Selection{Backup: "a", Time: time.UnixMilli(21)}, "0 <nil>")
-	f(2, Selection{Backup: "c"}, "is unfinished")
-	f(2, Selection{Backup: "d"}, "has no backup")
-	f(0, Selection{}, "has no finished backup")
+	f(Selection{}, "b")
+	f(Selection{Time: time.UnixMilli(10)}, "a")
+	f(Selection{Time: time.UnixMilli(11)}, "b")
+	f(Selection{Time: time.UnixMilli(21)}, "b")
+	f(Selection{Backup: "a", Time: time.UnixMilli(21)}, "a")
+	f(Selection{Backup: "c"}, "is unfinished")
+	f(Selection{Backup: "d"}, "has no backup")
+	r = open(t, storetest.New())
+	f(Selection{}, "has no finished backup")
 }
 
 func TestRestoreWarnsOfSelectedGaps(t *testing.T) {

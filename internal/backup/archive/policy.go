@@ -8,8 +8,9 @@ import (
 )
 
 // A Policy says which backups a prune deletes. If it has rules, which are the fields that start with Keep, it deletes the
-// backups that no rule keeps. The rules apply to all backups, and again to the complete ones, so that partial or emptied
-// backups never replace those. A backup that has what the cluster has lost is deleted only by Delete.
+// backups that no rule keeps. For each backup, the rules count only the later ones that cover it. They apply to all of
+// those, and again to the complete ones, so that partial or emptied backups never replace those. A backup that has what the
+// cluster has lost is deleted only by Delete.
 type Policy struct {
 	Keep       int           // the number of newest backups to keep
 	KeepWithin time.Duration // keep the backups that are at most this much older than the newest one
@@ -32,7 +33,7 @@ func only(list []*Entry, wanted func(*Entry) bool) []*Entry {
 
 func isComplete(e *Entry) bool { return e.State == Complete }
 
-// choose returns the IDs to delete. list has the finished backups, the oldest first.
+// choose returns the IDs to delete. list has the finished backups, the oldest first; see readCoverage.
 func (p Policy) choose(list []*Entry) (map[string]bool, error) {
 	doomed := map[string]bool{}
 	for _, id := range p.Delete {
@@ -48,10 +49,7 @@ func (p Policy) choose(list []*Entry) (map[string]bool, error) {
 	if !p.hasRules() {
 		return doomed, nil
 	}
-	kept, plausible := map[*Entry]bool{}, only(rest, func(e *Entry) bool { return !e.emptied })
-	for _, class := range [][]*Entry{rest, only(rest, isComplete), plausible, only(plausible, isComplete)} {
-		p.keep(class, kept)
-	}
+	kept := p.keptAmongCovering(rest)
 	for _, e := range rest {
 		switch {
 		case kept[e] || e.maybeNewest:
@@ -62,6 +60,44 @@ func (p Policy) choose(list []*Entry) (map[string]bool, error) {
 		}
 	}
 	return doomed, nil
+}
+
+// keptAmongCovering returns the backups that the rules keep if each competes only with the later ones that cover it.
+func (p Policy) keptAmongCovering(list []*Entry) map[*Entry]bool {
+	kept, keptOfAll := map[*Entry]bool{}, p.keptAmong(list)
+	for i, e := range list {
+		covering := only(list[i+1:], func(later *Entry) bool { return later.covers(e, Selection{}) && later.isProvenFor(e) })
+		if len(covering) == len(list[i+1:]) {
+			kept[e] = keptOfAll[e]
+		} else {
+			kept[e] = p.keptAmong(slices.Concat(list[:i+1], covering))[e]
+		}
+	}
+	return kept
+}
+
+// keptAmong returns the backups that the rules keep if each later one in list can replace each earlier one.
+func (p Policy) keptAmong(list []*Entry) map[*Entry]bool {
+	kept, plausible := map[*Entry]bool{}, only(list, func(e *Entry) bool { return !e.emptied })
+	for _, class := range [][]*Entry{list, only(list, isComplete), plausible, only(plausible, isComplete)} {
+		p.keep(class, kept)
+	}
+	return kept
+}
+
+// uncovered returns the IDs of the backups that stay only because later ones do not cover them.
+func (p Policy) uncovered(list []*Entry, doomed map[string]bool) (ids []string) {
+	if !p.hasRules() {
+		return nil
+	}
+	rest := only(list, func(e *Entry) bool { return !slices.Contains(p.Delete, e.ID) })
+	kept := p.keptAmong(rest)
+	for _, e := range rest {
+		if !doomed[e.ID] && !kept[e] && !e.maybeNewest {
+			ids = append(ids, e.ID)
+		}
+	}
+	return ids
 }
 
 // keep adds the newest backup of list to kept, and those that a rule keeps.

@@ -67,7 +67,7 @@ func TestAbandonedBackups(t *testing.T) {
 			write(t, r, 1000, map[string]*testLog{"a": logOf(1)})
 			time.Sleep(time.Minute)
 			began := time.Now()
-			must(r.Begin(t.Context(), "cluster", began))
+			must(r.Begin(t.Context(), Subject{ClusterID: "cluster"}, began))
 			time.Sleep(time.Minute)
 			if finishedSince {
 				write(t, r, 2000, map[string]*testLog{"a": logOf(1)})

@@ -26,8 +26,9 @@ type Pruning struct {
 	Objects int      `json:"objects"` // the deleted data objects
 	Bytes   int64    `json:"bytes"`
 
-	Held     []Hold   `json:"held,omitempty"` // the backups that stay whatever their age
-	Warnings []string `json:"warnings,omitempty"`
+	Held      []Hold   `json:"held,omitempty"`      // the backups that stay whatever their age
+	Uncovered []string `json:"uncovered,omitempty"` // the IDs of those that stay because later backups cover less
+	Warnings  []string `json:"warnings,omitempty"`
 
 	sizes     map[string]int64 // of all data objects, by key
 	unused    map[string]int64 // the part of sizes to delete
@@ -125,14 +126,22 @@ func (r *Repository) planPrune(ctx context.Context, policy Policy, now time.Time
 	if len(list) == 0 {
 		return nil, fmt.Errorf("%s has no finished backup", r.URL())
 	}
+	var renew func(context.Context) error
+	if l != nil {
+		renew = l.renew
+	}
+	if err := r.readCoverage(ctx, list, renew); err != nil {
+		return nil, err
+	}
 	doomed, err := policy.choose(list)
 	if err != nil {
 		return nil, err
 	}
+	p.Uncovered = policy.uncovered(list, doomed)
 	p.Held = policy.hold(list, doomed)
 	p.Warnings = policy.warnings(list, doomed)
 	var broken error
-	anyWhole := false
+	var intact []*Entry // of those that stay
 	for _, e := range list {
 		if doomed[e.ID] {
 			p.Deleted = append(p.Deleted, e.ID)
@@ -155,10 +164,21 @@ func (r *Repository) planPrune(ctx context.Context, policy Policy, now time.Time
 				whole, broken = false, r.objectError(o.Key, errors.New("the object is missing or has a wrong size"))
 			}
 		}
-		p.Kept, anyWhole = append(p.Kept, e.ID), anyWhole || whole && !e.emptied
+		p.Kept = append(p.Kept, e.ID)
+		if whole && !e.emptied {
+			intact = append(intact, e)
+		}
 	}
-	if !anyWhole && broken != nil {
+	isIrreplaceable := func(e *Entry) bool {
+		isExpired := doomed[e.ID] && !slices.Contains(policy.Delete, e.ID)
+		return isExpired && !slices.ContainsFunc(intact, func(kept *Entry) bool { return kept.covers(e, Selection{}) })
+	}
+	switch {
+	case broken == nil:
+	case intact == nil:
 		return nil, fmt.Errorf("no backup that would be kept has all of its objects: %w", broken)
+	case slices.ContainsFunc(list, isIrreplaceable):
+		return nil, fmt.Errorf("the intact backups that would be kept cover less than one that would be deleted: %w", broken)
 	}
 	for key, size := range sizes {
 		if !used[key] && !used[writerOf(key)] {

@@ -19,7 +19,7 @@ func threeBackups(t *testing.T) (*storetest.Store, *Repository, []*Manifest) {
 	store := storetest.New()
 	r := open(t, store)
 	list := []*Manifest{write(t, r, 1000, map[string]*testLog{"a": logOf(1)}), write(t, r, 2000, map[string]*testLog{"a": logOf(1, 2)})}
-	w := must(r.Begin(t.Context(), "cluster", time.UnixMilli(3000)))
+	w := must(r.Begin(t.Context(), Subject{ClusterID: "cluster"}, time.UnixMilli(3000)))
 	third := &Manifest{Time: time.UnixMilli(3000), Topics: w.Earlier[0].Topics}
 	must(w.Commit(t.Context(), third))
 	return store, r, append(list, third)
@@ -135,7 +135,7 @@ func TestPruneKeepsTheLastCopyOfALoss(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := open(t, storetest.New())
 		before := write(t, r, 1000, map[string]*testLog{"a": logOf(1, 2)})
-		w := must(r.Begin(t.Context(), "cluster", time.UnixMilli(2000)))
+		w := must(r.Begin(t.Context(), Subject{ClusterID: "cluster"}, time.UnixMilli(2000)))
 		report := must(w.Commit(t.Context(), &Manifest{Time: time.UnixMilli(2000), Gaps: []Gap{{What: "the records", HeldBy: before.ID}}}))
 		write(t, r, 3000, map[string]*testLog{"a": logOf(1)})
 		newest := write(t, r, 4000, map[string]*testLog{"a": logOf(1)})
@@ -173,7 +173,7 @@ func TestPruneDuringBackup(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, pause := range []time.Duration{time.Second, 2 * pendingLife} {
 			_, r, _ := threeBackups(t)
-			w := must(r.Begin(t.Context(), "cluster", time.Now()))
+			w := must(r.Begin(t.Context(), Subject{ClusterID: "cluster"}, time.Now()))
 			time.Sleep(pause)
 			write(t, r, 4000, map[string]*testLog{"b": logOf(1)})
 			must(r.Prune(t.Context(), Policy{Keep: 1}, false))

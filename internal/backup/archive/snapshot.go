@@ -11,13 +11,18 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// A Selection says what to restore. The zero value is the newest backup with all of its topics.
+// A Selection says what to restore. The zero value is the latest backup with all of its topics.
 type Selection struct {
 	Backup string    // the ID of a backup
 	Time   time.Time // if not zero, the logs end before their first batch with a later timestamp
 
 	// Topics, if not nil, selects topics by name and ID. The others are left out, and none of their objects is read.
 	Topics func(name, id string) bool
+	// Found, if not nil, is told of each topic in the chosen backups, selected or not. It may be told several times.
+	Found func(name, id string)
+
+	// WithoutAccess means that the restore writes no ACLs and quotas, so a backup without them is as good.
+	WithoutAccess bool
 }
 
 // A Snapshot is what a restore writes: the selected topics of a manifest, with the End of each partition at the cut, and
@@ -27,6 +32,7 @@ type Snapshot struct {
 	Schemas  *Topic `json:"-"` // the backup's _schemas, even if it is not selected; nil if it has none
 	Moved    []MovedOffset
 	Warnings []string // include the gaps and notes of the manifest
+	Partial  bool     // the backup has a gap that is not limited to an unselected topic
 }
 
 // A MovedOffset is a group's offset that was outside the restored log, or that a restore to a time has replaced.
@@ -44,38 +50,34 @@ func (s *Snapshot) warnf(format string, args ...any) {
 	s.Warnings = append(s.Warnings, fmt.Sprintf(format, args...))
 }
 
-// Choose returns what a selection restores. It never falls back to an older backup if the right one is unreadable. With
-// a time but no ID, it uses the first backup after that time, and joins it to the one before; see moveToTime.
+// Choose returns what a selection restores. It never falls back to an older backup if the right one is unreadable. Without
+// an ID, it uses the latest backup, which a narrower one does not replace. With a time, it uses the first such backup after that
+// time, and joins it to the one before; see moveToTime.
 func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, error) {
-	all, err := r.listChecked(ctx, want.Backup)
+	c, err := r.choose(ctx, want)
 	if err != nil {
 		return nil, err
 	}
-	list := finished(all)
-	i, err := r.index(all, list, want)
+	m, err := r.Load(ctx, c.backup.ID)
 	if err != nil {
-		return nil, err
-	}
-	m, err := r.Load(ctx, list[i].ID)
-	if err != nil {
-		if want.Backup == "" && len(list) > 1 && !errors.Is(err, ErrNoKey) {
+		if want.Backup == "" && len(c.finished) > 1 && !errors.Is(err, ErrNoKey) {
 			err = fmt.Errorf("%w; choose another backup with --backup", err)
 		}
 		return nil, err
 	}
-	s := &Snapshot{Manifest: *m, Warnings: list[i].Warnings}
-	if list[i].misdated() {
-		s.Time = list[i].Taken
+	s := &Snapshot{Manifest: *m, Warnings: slices.Concat(c.backup.Warnings, c.warnings)}
+	if c.backup.misdated() {
+		s.Time = c.backup.Taken
 	}
-	for _, e := range list[:i] {
+	for _, e := range c.before {
 		if e.maybeNewest && want.Backup == "" {
 			s.Warnings = append(s.Warnings, e.Warnings...)
 		}
 	}
-	if list[i].Problem != "" {
-		s.warnf("%s; a restore does not need this object", list[i].Problem)
+	if c.backup.Problem != "" {
+		s.warnf("%s; a restore does not need this object", c.backup.Problem)
 	}
-	earlier, err := r.loadEarlier(ctx, s, list[:i], want)
+	earlier, err := r.loadEarlier(ctx, s, c.before, want)
 	if err != nil {
 		return nil, err
 	}
@@ -90,6 +92,7 @@ func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, err
 	for _, gap := range s.Gaps {
 		if gap.Topic == "" || want.selects(gap.Topic, "") || s.Topic(gap.Topic) != nil {
 			s.warnf("the backup lacks %v", gap)
+			s.Partial = true
 		}
 	}
 	s.Warnings = append(s.Warnings, s.Notes...)
@@ -127,28 +130,14 @@ func (r *Repository) loadEarlier(ctx context.Context, s *Snapshot, list []*Entry
 	return nil, nil
 }
 
-// index returns the position of the wanted backup in list, which has the finished ones of all.
-func (r *Repository) index(all, list []*Entry, want Selection) (int, error) {
-	named := func(e *Entry) bool { return e.ID == want.Backup }
-	switch {
-	case slices.ContainsFunc(list, named):
-		return slices.IndexFunc(list, named), nil
-	case slices.ContainsFunc(all, named):
-		return 0, fmt.Errorf("backup %s is unfinished, and cannot be restored", want.Backup)
-	case len(list) == 0:
-		return 0, fmt.Errorf("%s has no finished backup", r.URL())
-	case want.Backup != "":
-		return 0, fmt.Errorf("%s has no backup %.100q; see gregor backup list", r.URL(), want.Backup)
-	}
-	i := slices.IndexFunc(list, func(e *Entry) bool { return !want.Time.IsZero() && !e.misdated() && !e.Time.Before(want.Time) })
-	if i < 0 {
-		i = len(list) - 1
-	}
-	return i, nil
-}
+func (want Selection) wants(name, id string) bool { return want.Topics == nil || want.Topics(name, id) }
 
+// selects is wants for a topic of a chosen backup.
 func (want Selection) selects(name, id string) bool {
-	return want.Topics == nil || want.Topics(name, id)
+	if want.Found != nil {
+		want.Found(name, id)
+	}
+	return want.wants(name, id)
 }
 
 // filter removes the topics that are not selected.

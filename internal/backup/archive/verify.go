@@ -46,17 +46,12 @@ type verifier struct {
 // Verify reads every object of a backup, or of all finished ones if id is empty. Missing and corrupt objects are in the
 // result. The error is for anything that prevents the check, such as a failure of the store or a missing key.
 func (r *Repository) Verify(ctx context.Context, id string, progress func(objects int, bytes int64)) (*Verification, error) {
-	all, err := r.listChecked(ctx, id)
+	list, named, err := r.find(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	list := finished(all)
-	i, err := r.index(all, list, Selection{Backup: id})
-	if err != nil {
-		return nil, err
-	}
-	if id != "" {
-		list = list[i : i+1]
+	if named != nil {
+		list = []*Entry{named}
 	}
 	v := &verifier{r: r, result: Verification{Problems: []Problem{}}, seen: map[Object]error{}}
 	for _, e := range list {

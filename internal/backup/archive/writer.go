@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,24 +20,35 @@ import (
 type Writer struct {
 	ID string
 
-	// Earlier has the newest backup and any interrupted ones after it, the newest first. The new manifest may use their
+	// Baselines has the finished backups with which the cluster must be compared, the newest first: the newest one of each scope,
+	// back to one that includes the scope of this backup. They are of the cluster's own history if it has any.
+	Baselines []*Manifest
+	// Previous is that last baseline, or the newest one if none includes the scope. It is nil without baselines.
+	Previous *Manifest
+	// Earlier has the baselines and any interrupted backups among them, the newest first. The new manifest may use their
 	// objects. Each partition ends before its first object that is missing, has a wrong size or has other encryption.
 	Earlier []*Manifest
-	// Previous is the newest finished backup that can be read, with all of its objects, or nil.
-	Previous *Manifest
 	// Warnings names what could not be used for Earlier.
 	Warnings []string
 
-	r         *Repository
-	clusterID string
-	holds     []Hold // of the earlier backups
-	follows   Predecessor
-	objects   atomic.Int64
+	r       *Repository
+	subject Subject
+	starts  map[string]time.Time // see historyStarts
+	holds   []Hold               // of the earlier backups
+	follows Predecessor
+	objects atomic.Int64
+}
+
+// A Subject says what a backup copies.
+type Subject struct {
+	ClusterID string
+	HistoryID string // empty if it is unknown
+	Scope     Scope
 }
 
 // Begin starts a backup. It writes nothing if the repository holds the backups of another cluster, encrypted backups
 // whose key is missing, or only objects that are not backups.
-func (r *Repository) Begin(ctx context.Context, clusterID string, now time.Time) (*Writer, error) {
+func (r *Repository) Begin(ctx context.Context, of Subject, now time.Time) (*Writer, error) {
 	list, err := r.List(ctx)
 	if err != nil {
 		return nil, err
@@ -46,31 +58,9 @@ func (r *Repository) Begin(ctx context.Context, clusterID string, now time.Time)
 			return nil, err
 		}
 	}
-	w := &Writer{ID: newID(now), r: r, clusterID: clusterID, holds: holdsIn(finished(list)), follows: predecessorIn(finished(list))}
-	for _, e := range slices.Backward(list) {
-		var m *Manifest
-		switch {
-		case w.Previous != nil || e.has(deletingSuffix):
-		case e.State != Unfinished:
-			m, err = r.Load(ctx, e.ID)
-			if err == nil {
-				w.Previous, m = m, m.withOwnPartitions()
-			}
-		case len(w.Earlier) < 2:
-			m, err = r.load(ctx, e.ID, pendingSuffix)
-		}
-		if IsLost(err) {
-			w.Warnings, err = append(w.Warnings, err.Error()), nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		if m != nil {
-			e.ClusterID, w.Earlier = m.ClusterID, append(w.Earlier, m)
-		}
-		if e.ClusterID != "" && e.ClusterID != clusterID {
-			return nil, fmt.Errorf("%s holds backups of cluster %.100q, but this is cluster %.100q; choose another URL", r.URL(), e.ClusterID, clusterID)
-		}
+	w := &Writer{ID: newID(now), r: r, subject: of, holds: holdsIn(finished(list)), follows: predecessorIn(finished(list))}
+	if err := w.loadEarlier(ctx, list); err != nil {
+		return nil, err
 	}
 	sizes, err := r.sizesOf(ctx, w.Earlier...)
 	if err != nil {
@@ -157,7 +147,7 @@ func (w *Writer) dropUnusable(m *Manifest, sizes map[string]int64) {
 
 // Checkpoint records the objects that have been written, so that a prune keeps them and a later backup can resume.
 func (w *Writer) Checkpoint(ctx context.Context, m *Manifest) error {
-	m.ID, m.ClusterID = w.ID, w.clusterID
+	m.ID, m.ClusterID = w.ID, w.subject.ClusterID
 	if err := m.validate(); err != nil {
 		return fmt.Errorf("cannot store the manifest: %w", err)
 	}
@@ -169,6 +159,7 @@ func (w *Writer) Commit(ctx context.Context, m *Manifest) (Summary, error) {
 	r := w.r
 	slices.SortFunc(m.Topics, compareTopics)
 	m.Holds, m.Follows = slices.Clone(w.holds), w.follows
+	m.Scope, m.HistorySince = &w.subject.Scope, w.starts[m.HistoryID]
 	for _, g := range m.Gaps {
 		if g.HeldBy != "" {
 			m.Holds = append(m.Holds, Hold{ID: g.HeldBy, ReportedBy: w.ID})
@@ -291,7 +282,7 @@ func (a *Appender) Close() {
 // Write stores a whole backup from memory. batches returns the batches of each partition of m, whose Objects and End are
 // set from them. It is meant for tests.
 func (r *Repository) Write(ctx context.Context, m *Manifest, batches func(topic string, partition int32) []byte) error {
-	w, err := r.Begin(ctx, m.ClusterID, m.Time)
+	w, err := r.Begin(ctx, Subject{m.ClusterID, m.HistoryID, *cmp.Or(m.Scope, new(Scope))}, m.Time)
 	if err != nil {
 		return err
 	}

@@ -192,9 +192,8 @@ func TestRollbackShowsBeforeCompactedBatches(t *testing.T) {
 func TestSurprisesAreNamed(t *testing.T) {
 	r := &run{writer: &archive.Writer{Previous: &archive.Manifest{ID: "b1", HistoryID: "a", ACLs: []archive.ACL{{}}}}}
 	for want, m := range map[string]*archive.Manifest{
-		"":                         {HistoryID: "a", ACLs: []archive.ACL{{}}},
-		"restored since backup b1": {HistoryID: "b", ACLs: []archive.ACL{{}}},
-		"no ACLs":                  {HistoryID: "a"},
+		"":        {HistoryID: "a", ACLs: []archive.ACL{{}}},
+		"no ACLs": {HistoryID: "a"},
 	} {
 		r.addSurprises(m)
 		wantMention(t, strings.Join(m.Notes, ""), want)

@@ -55,6 +55,7 @@ type Result struct {
 type run struct {
 	Options
 	clusterID string
+	historyID string // empty if it is unknown
 	writer    *archive.Writer
 	earlier   []func(*archive.Topic) *archive.Topic // the indexes of the manifests whose objects may be used, the newest first
 	throttle  *throttle.Throttler
@@ -84,7 +85,9 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	if err := r.checkPatterns(md); err != nil {
 		return nil, err
 	}
-	if r.writer, err = o.Repository.Begin(ctx, md.ClusterID, time.Now()); err != nil {
+	r.historyID = r.readHistoryID(ctx)
+	subject := archive.Subject{ClusterID: md.ClusterID, HistoryID: r.historyID, Scope: o.scope()}
+	if r.writer, err = o.Repository.Begin(ctx, subject, time.Now()); err != nil {
 		return nil, err
 	}
 	for _, m := range r.writer.Earlier {
@@ -133,8 +136,7 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 		return nil, err
 	}
 	r.updateConfigs(ctx)
-	historyID := r.readHistoryID(ctx)
-	if err := r.findLosses(ctx, historyID); err != nil {
+	if err := r.findLosses(ctx, r.historyID); err != nil {
 		return nil, err
 	}
 	if err := r.dropDeleted(ctx); err != nil {
@@ -142,15 +144,16 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 	}
 	acls, quotas := r.readACLs(ctx), r.readQuotas(ctx)
 	m := r.manifest(c.ends)
-	m.Time, m.HistoryID, m.Groups, m.ACLs, m.Quotas = c.time.UTC(), historyID, c.groups.list(m), acls, quotas
+	m.Time, m.HistoryID, m.Groups, m.ACLs, m.Quotas = c.time.UTC(), r.historyID, c.groups.list(m), acls, quotas
 	m.GroupLogs = c.groups.positions(r.latest())
 	m.Controllers = r.readControllers(ctx, m.Brokers)
 	m.Gaps, m.Notes = slices.Concat(m.Gaps, c.groups.gaps, c.gaps), append(m.Notes, c.notes...)
+	r.addUnselected(m)
 	r.checkHidden(ctx, m)
 	return m, ctx.Err()
 }
 
-// previous returns the newest finished backup, or an empty one.
+// previous returns archive.Writer.Previous, or an empty backup.
 func (r *run) previous() *archive.Manifest { return cmp.Or(r.writer.Previous, new(archive.Manifest)) }
 
 // readHistoryID returns "" if the ID is unknown. Later backups and gregor repair then only know less about this backup.

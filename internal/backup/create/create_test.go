@@ -170,7 +170,7 @@ func TestOtherHistoryIsCopiedAgain(t *testing.T) {
 		m := must(f.repo.Load(f.Context(), f.mustBackUp().ID))
 		m.Topic("orders").Partitions, m.Topic("other").Partitions = m.Topic("other").Partitions, m.Topic("orders").Partitions
 		m.Time = m.Time.Add(time.Millisecond)
-		must(must(f.repo.Begin(f.Context(), m.ClusterID, m.Time)).Commit(f.Context(), m))
+		must(must(f.repo.Begin(f.Context(), archive.Subject{ClusterID: m.ClusterID}, m.Time)).Commit(f.Context(), m))
 		time.Sleep(time.Second)
 		result := must(f.backUp(f.Context(), create.Options{}))
 		if len(result.Unread) != 2 || result.Unread[0].What != "the former records of orders-0 before offset 2" || result.Unread[1].What != "offsets 2 to 2 of other-0" {
@@ -189,6 +189,33 @@ func TestVanishedTopicIsNamed(t *testing.T) {
 		if warnings := f.mustBackUp().Warnings; len(warnings) != 1 || !strings.HasSuffix(warnings[0], "such as orders") {
 			t.Errorf("got the warnings %q", warnings)
 		}
+	})
+}
+
+func TestNarrowBackupReplacesNoWiderOne(t *testing.T) {
+	run(t, 1, func(f *fixture) {
+		f.createTopic("orders", 1)
+		f.createTopic("payments", 1)
+		f.produce("payments", "a=1")
+		backUpOrders := func() string {
+			time.Sleep(time.Second)
+			return must(f.backUp(f.Context(), create.Options{Topics: []string{"orders"}})).ID
+		}
+		wantKept := func(want ...string) {
+			t.Helper()
+			if p := must(f.repo.Prune(f.Context(), archive.Policy{Keep: 1}, false)); !slices.Equal(p.Kept, want) {
+				t.Errorf("the prune has kept %v, want %v", p.Kept, want)
+			}
+		}
+		wantKept(f.mustBackUp().ID, backUpOrders())
+		f.want("payments", "a=1")
+		next := f.mustBackUp()
+		if next.AddedBytes != 0 {
+			t.Errorf("the next backup of the cluster has copied %d bytes again", next.AddedBytes)
+		}
+		wantKept(next.ID)
+		must(f.admin.DeleteTopic(f.Context(), "payments"))
+		wantKept(backUpOrders())
 	})
 }
 

@@ -24,7 +24,8 @@
 //
 // # Detecting a loss
 //
-// Each backup compares the cluster with the previous finished backup, also with --full and after an interruption.
+// Each backup compares the cluster with the previous finished backup, also with --full and after an interruption. A
+// narrower backup or one of a drill does not take that one's place; see archive.Writer.Baselines.
 //
 //   - Records. It compares the last batches of that backup with the log. If compaction has changed them all, only a
 //     later leader epoch or another history ID shows a replacement. Missing oldest segments

@@ -95,7 +95,7 @@ func newFetcher(t *testing.T, l *fakeLeader) *fetcher {
 	}
 	r := &run{Options: Options{Repository: repository, Patience: -1}}
 	r.metadata = &source.Metadata{Topics: map[string]*source.Topic{"t": {Partitions: []source.Partition{{Leader: 0}}}}}
-	if r.writer, err = repository.Begin(t.Context(), "cluster", time.Now()); err != nil {
+	if r.writer, err = repository.Begin(t.Context(), archive.Subject{ClusterID: "cluster"}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	return &fetcher{r: r, leaders: map[int32]replica.Leader{0: l}}

@@ -55,11 +55,13 @@ func (b *baseline) hasRead(t *archive.Topic, index int32) bool {
 	return p == nil || !b.unread[archive.UnreadFrom(topic.Partition{Topic: old.Name, Partition: index}, p.End)]
 }
 
-// lastBackup returns the newest finished backup that is complete or matches, or nil. matches may be nil.
+// lastBackup returns the newest finished backup that this one continues, and that is complete or matches, or nil.
+// matches may be nil.
 func (r *run) lastBackup(ctx context.Context, matches func(*archive.Manifest) bool) (*archive.Manifest, error) {
 	list, err := r.Repository.List(ctx)
 	for _, e := range slices.Backward(list) {
-		if e.State != archive.Complete && (e.State != archive.Partial || matches == nil) {
+		isCandidate := e.State == archive.Complete || e.State == archive.Partial && matches != nil
+		if !isCandidate || !r.writer.Continues(e) {
 			continue
 		}
 		m, err := r.Repository.Load(ctx, e.ID)
@@ -75,7 +77,8 @@ func (r *run) lastBackup(ctx context.Context, matches func(*archive.Manifest) bo
 }
 
 // findLosses adds a gap for each partition that has lost or replaced records of the previous backup. If that backup could not read
-// a partition, the last complete one counts too. The result does not depend on which objects this backup has reused.
+// a partition, the last complete one counts too, and so does the newest backup of another scope that has the partition. The result
+// does not depend on which objects this backup has reused.
 func (r *run) findLosses(ctx context.Context, historyID string) error {
 	if r.writer.Previous == nil {
 		return nil
@@ -91,8 +94,18 @@ func (r *run) findLosses(ctx context.Context, historyID string) error {
 			complete = newBaseline(m, historyID)
 		}
 	}
+	var baselines []*baseline
+	for _, m := range r.writer.Baselines {
+		baselines = append(baselines, newBaseline(m, historyID))
+	}
 	return r.each(ctx, list, func(ctx context.Context, f *fetcher, p *partition) error {
 		t := r.topics[p.id.Topic]
+		newest := slices.IndexFunc(baselines, func(b *baseline) bool { return b.same(&t.Topic) != nil })
+		if newest >= 0 && baselines[newest].id != previous.id {
+			if found, err := f.compare(ctx, t, p, baselines[newest]); found || err != nil {
+				return err
+			}
+		}
 		found, err := f.compare(ctx, t, p, previous)
 		if !found && err == nil && complete != nil && !previous.hasRead(&t.Topic, p.id.Partition) {
 			_, err = f.compare(ctx, t, p, complete)
@@ -285,7 +298,7 @@ func (r *run) addVanished(m *archive.Manifest) {
 		m.Gaps = append(m.Gaps, heldGap(previous.ID, "", fmt.Sprintf("%s, such as %s", human.Count(len(gone), "topic"), names),
 			"but the cluster has been restored since and lacks them"))
 	default:
-		m.Notes = append(m.Notes, fmt.Sprintf("topics of backup %s that were deleted since: %d, such as %s",
+		m.Notes = append(m.Notes, fmt.Sprintf(archive.DeletedSince+"%s that were deleted since: %d, such as %s",
 			previous.ID, len(gone), names))
 	}
 }
@@ -293,9 +306,6 @@ func (r *run) addVanished(m *archive.Manifest) {
 // addSurprises names changes since the previous backup that are more often mistakes than intended.
 func (r *run) addSurprises(m *archive.Manifest) {
 	previous := r.previous()
-	if hasDiverged(previous, m.HistoryID) {
-		m.Notes = append(m.Notes, "the cluster has been restored since backup "+previous.ID+"; if it is only a drill, delete this backup")
-	}
 	if len(previous.ACLs) > 0 && len(m.ACLs) == 0 && !r.SkipACLs {
 		m.Notes = append(m.Notes, fmt.Sprintf(archive.NoACLs+", but backup %s has %d", previous.ID, len(previous.ACLs)))
 	}

@@ -20,14 +20,22 @@ import (
 // forge takes a backup, and stores a changed copy of its manifest as the newest one.
 func (f *fixture) forge(change func(*archive.Manifest)) {
 	m := must(f.repo.Load(f.Context(), f.mustBackUp().ID))
+	history := m.HistoryID
+	var earlier []string
+	for _, e := range must(f.repo.List(f.Context())) {
+		earlier = append(earlier, e.ID)
+	}
 	change(m)
 	f.commit(m)
+	if m.HistoryID != history { // otherwise the copy would look like the backup of a drill
+		must(f.repo.Prune(f.Context(), archive.Policy{Delete: earlier}, false))
+	}
 }
 
 func (f *fixture) commit(m *archive.Manifest) {
 	time.Sleep(time.Second)
 	m.Time = time.Now()
-	must(must(f.repo.Begin(f.Context(), m.ClusterID, m.Time)).Commit(f.Context(), m))
+	must(must(f.repo.Begin(f.Context(), archive.Subject{ClusterID: m.ClusterID}, m.Time)).Commit(f.Context(), m))
 	time.Sleep(time.Second)
 }
 
@@ -57,6 +65,12 @@ func TestLossIsFoundWithoutReuse(t *testing.T) {
 			if _, err := f.backUp(ctx, create.Options{BytesPerSecond: 2000}); !errors.Is(err, context.DeadlineExceeded) {
 				f.Fatalf("the backup was not interrupted: %v", err)
 			}
+		},
+		"after a backup of another topic": func(f *fixture, _ *create.Options) {
+			f.wantUnread(create.Options{Topics: []string{"other"}})
+		},
+		"after the backup of a drill": func(f *fixture, _ *create.Options) {
+			f.commit(&archive.Manifest{ClusterID: newest(f).ClusterID, HistoryID: "drill"})
 		},
 		"missing object": func(f *fixture, _ *create.Options) { f.store.Remove(newest(f).Partition("orders", 0).Objects[0].Key) },
 		"renamed": func(f *fixture, _ *create.Options) {

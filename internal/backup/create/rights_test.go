@@ -57,7 +57,7 @@ func TestRightsOfThePrincipal(t *testing.T) {
 	must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).First())
 	must(0, super.CommitAllOffsets(t.Context(), "billing", kadm.Offsets{"orders": {0: {Topic: "orders", At: 1}}}))
 	blind := create.Options{Cluster: cluster, Repository: must(archive.Open(archive.Options{URL: t.TempDir()}))}
-	if got := fmt.Sprint(must(create.Run(t.Context(), blind))); !strings.Contains(got, "all topics") || !strings.Contains(got, "may hide groups") {
+	if got := fmt.Sprint(must(create.Run(t.Context(), blind))); !strings.Contains(got, "any hidden topics") || !strings.Contains(got, "any hidden groups") {
 		t.Errorf("a backup without permissions does not report the hidden topic and group: %s", got)
 	}
 	rights := func() *kadm.ACLBuilder {
@@ -68,7 +68,7 @@ func TestRightsOfThePrincipal(t *testing.T) {
 
 	must(super.DeleteACLs(t.Context(), rights().Topics("*")))
 	for range 3 {
-		if hidden := wantUnread(create.Options{}, "the records of orders-0 from offset 1"); hidden.Bytes != whole.Bytes || hidden.Groups != 1 {
+		if hidden := wantUnread(create.Options{}, "the records of orders-0 from offset 1", "any hidden topics"); hidden.Bytes != whole.Bytes || hidden.Groups != 1 {
 			t.Errorf("a backup of a hidden topic has %d bytes and %d groups, want %d and 1", hidden.Bytes, hidden.Groups, whole.Bytes)
 		}
 	}
@@ -79,11 +79,21 @@ func TestRightsOfThePrincipal(t *testing.T) {
 	}
 	must(super.DeleteGroup(t.Context(), "billing"))
 	must(super.DeleteACLs(t.Context(), rights().Topics("*")))
-	wantUnread(create.Options{Exclude: []string{"orders"}}, "all topics")
+	wantUnread(create.Options{Exclude: []string{"orders"}}, "any hidden topics")
 
 	must(super.CreateTopic(t.Context(), 1, 1, nil, "visible"))
 	must(super.CreateACLs(t.Context(), rights().Topics("visible")))
-	if got := fmt.Sprint(wantUnread(create.Options{})); !strings.Contains(got, "may hide topics") {
-		t.Errorf("a backup does not report a hidden topic: %s", got)
-	}
+	wantUnread(create.Options{}, "any hidden topics")
+	wantUnread(create.Options{Topics: []string{"*"}}, "any hidden topics")
+	wantUnread(create.Options{Topics: []string{"vis*"}}, "any hidden topics")
+	wantUnread(create.Options{Topics: []string{"visible"}})
+
+	// The ACLs show that only topics outside the selection can be hidden.
+	must(super.CreateACLs(t.Context(), rights().Topics("vis").ResourcePatternType(kadm.ACLPatternPrefixed)))
+	wantUnread(create.Options{Topics: []string{"vis*"}})
+	must(super.CreateACLs(t.Context(), rights().Topics("*")))
+	denial := kadm.NewACLs().Deny("User:bob").DenyHosts("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll)
+	must(super.CreateACLs(t.Context(), denial.Topics("orders")))
+	wantUnread(create.Options{Exclude: []string{"orders"}})
+	wantUnread(create.Options{Exclude: []string{"other"}}, "any hidden topics")
 }

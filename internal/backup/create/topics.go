@@ -91,16 +91,25 @@ func (r *run) giveUp(p *partition, reason error) {
 	p.err = reason
 }
 
-func matchesAny(patterns []string, name string) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool {
-		matched, _ := path.Match(pattern, name) // checkPatterns reports the error
-		return matched
-	})
-}
+func isData(name string) bool { return !topic.IsClusterState(name) && !probetopic.Named(name) }
 
 func (o *Options) selects(name string) bool {
-	isData := !topic.IsClusterState(name) && !probetopic.Named(name)
-	return isData && (len(o.Topics) == 0 || matchesAny(o.Topics, name)) && !matchesAny(o.Exclude, name)
+	scope := archive.Scope{Topics: o.Topics, Exclude: o.Exclude}
+	return isData(name) && scope.Selects(name)
+}
+
+func (o *Options) scope() archive.Scope {
+	s := archive.Scope{Topics: o.Topics, Exclude: o.Exclude}
+	if o.SkipGroups {
+		s.Skip = append(s.Skip, archive.Groups)
+	}
+	if o.SkipACLs {
+		s.Skip = append(s.Skip, archive.ACLs)
+	}
+	if o.SkipQuotas {
+		s.Skip = append(s.Skip, archive.Quotas)
+	}
+	return s
 }
 
 // checkPatterns rejects a malformed pattern, and one in Topics that matches nothing.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/source"
@@ -18,16 +17,19 @@ var (
 	errUnlisted = errors.New("a broker has the topic, but the list of all topics lacks it")
 )
 
-// findUnlisted handles the topics of this backup and the previous one that md lacks. Brokers omit both deleted and hidden topics from
+// findUnlisted handles the topics of this backup and of its baselines that md lacks. Brokers omit both deleted and hidden topics from
 // a listing, but a request by name tells them apart. A hidden topic keeps its earlier objects, so each backup reports it again.
 func (r *run) findUnlisted(ctx context.Context, md *source.Metadata) error {
 	ids, unlisted := map[string]bool{}, map[string]*archive.Topic{}
 	for _, t := range md.Topics {
 		ids[t.ID.String()] = true
 	}
-	for _, old := range r.previous().Topics {
-		if r.selects(old.Name) && md.Topics[old.Name] == nil {
-			unlisted[old.Name] = old
+	for i, baseline := range r.writer.Baselines {
+		for _, old := range baseline.Topics {
+			isNew := md.Topics[old.Name] == nil && unlisted[old.Name] == nil
+			if isNew && r.selects(old.Name) && !excludedByAny(r.writer.Baselines[:i], old.Name) {
+				unlisted[old.Name] = old
+			}
 		}
 	}
 	for name, t := range r.topics {
@@ -36,6 +38,12 @@ func (r *run) findUnlisted(ctx context.Context, md *source.Metadata) error {
 		}
 	}
 	return r.resolveUnlisted(ctx, unlisted, ids)
+}
+
+// excludedByAny reports whether one of the backups was taken with --exclude for a topic. That is how an operator gives up a topic
+// that was deleted together with its ACL.
+func excludedByAny(list []*archive.Manifest, name string) bool {
+	return slices.ContainsFunc(list, func(m *archive.Manifest) bool { return m.Scope != nil && m.Scope.Excludes(name) })
 }
 
 // dropDeleted removes the topics that were deleted after the cut, and before they were copied.
@@ -115,21 +123,5 @@ func (r *run) keepUnreadLocked(old *archive.Topic, reason error) {
 	}
 	for _, p := range t.partitions {
 		p.err = reason
-	}
-}
-
-// checkHidden records that ACLs hide topics or groups. That is only a note unless the principal sees no topic at all, because the
-// cluster does not reveal names, so --exclude could not acknowledge a gap.
-func (r *run) checkHidden(ctx context.Context, m *archive.Manifest) {
-	byName := len(r.Topics) > 0 && !strings.ContainsAny(strings.Join(r.Topics, ""), "*?[") // checkPatterns has found each
-	switch {
-	case byName || !r.Cluster.HidesTopics(ctx):
-	case len(m.Topics) == 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(r.latest().Topics)), new(Options).selects):
-		m.Gaps = append(m.Gaps, newGap(archive.TopicUnread, "", "all topics", errors.New("the backup's principal may describe none of them")))
-	default:
-		m.Notes = append(m.Notes, "ACLs may hide topics from the backup's principal; the backup lacks those")
-	}
-	if !r.SkipGroups && r.Cluster.HidesGroups(ctx) {
-		m.Notes = append(m.Notes, "ACLs may hide groups from the backup's principal; the backup lacks their offsets")
 	}
 }

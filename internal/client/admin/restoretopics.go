@@ -34,6 +34,7 @@ type RestoredTopics struct {
 	Problems []string           `json:"problems,omitempty"`
 	Warnings []string           `json:"warnings,omitempty"`
 	Executed bool               `json:"executed"`
+	Partial  bool               `json:"partial,omitempty"` // see archive.Snapshot.Partial
 }
 
 // A RestoredTopic is one topic of RestoredTopics.
@@ -105,7 +106,7 @@ func (c *Client) RestoreTopics(ctx context.Context, o TopicRestore, execute bool
 // same choices continues an interrupted one.
 func (r *topicRestorer) plan() {
 	s, choices := r.Snapshot, sha256.New()
-	r.result = RestoredTopics{Backup: s.ID, Time: s.Time, Groups: []string{}, Warnings: slices.DeleteFunc(slices.Clone(s.Warnings), archive.IsAccessNote)}
+	r.result = RestoredTopics{Backup: s.ID, Time: s.Time, Partial: s.Partial, Groups: []string{}, Warnings: slices.DeleteFunc(slices.Clone(s.Warnings), archive.IsAccessNote)}
 	r.create = mirroring.Request{Action: mirroring.Create, Definition: &mirroring.Definition{Backup: s.ID, ReplicationFactor: r.ReplicationFactor}}
 	fmt.Fprintf(choices, "%q %q %q %d", s.ClusterID, s.ID, r.Suffix, r.ReplicationFactor)
 	for _, t := range s.Topics {

@@ -15,7 +15,7 @@ import (
 
 var errLostInBackup = errors.New("the cluster could not serve these offsets to the backup")
 
-// BackupSource returns the source for one backup of a repository. An empty ID selects the newest.
+// BackupSource returns the source for one backup of a repository. An empty ID selects the latest.
 func BackupSource(ctx context.Context, repository *archive.Repository, id string) (Source, error) {
 	snapshot, err := repository.Choose(ctx, archive.Selection{Backup: id})
 	if err != nil {

@@ -75,8 +75,8 @@ func checkSeparate(dir, folder string) error {
 
 func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 	matched := map[string]bool{}
-	s, err := o.Archive.Choose(ctx, archive.Selection{Backup: o.Backup, Time: o.Time, Topics: func(name, id string) bool {
-		matched[name], matched[id] = true, true
+	found := func(name, id string) { matched[name], matched[id] = true, true }
+	s, err := o.Archive.Choose(ctx, archive.Selection{Backup: o.Backup, Time: o.Time, Found: found, Topics: func(name, id string) bool {
 		return !slices.Contains(o.Exclude, name) && (id == "" || !slices.Contains(o.Exclude, id))
 	}})
 	if err != nil {
@@ -90,7 +90,7 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 	p := &plan{o: o, now: o.Now(), ids: o.Random, copying: make(chan struct{}, concurrentPartitions), topics: map[string]*plannedTopic{}, old: &backup.Backup{}}
 	p.report = &Report{
 		DryRun: o.DryRun, Source: o.Archive.URL(), Backup: s.ID, BackupTime: s.Time.UTC(), Quotas: len(s.Quotas), Expiring: []Expiring{},
-		Partitions: []Partition{}, Missing: []Missing{}, MovedOffsets: append([]MovedOffset{}, s.Moved...), Warnings: append([]string{}, s.Warnings...),
+		Partial: s.Partial, Partitions: []Partition{}, Missing: []Missing{}, MovedOffsets: append([]MovedOffset{}, s.Moved...), Warnings: append([]string{}, s.Warnings...),
 	}
 	p.old.ClusterID, p.old.Brokers = s.ClusterID, slices.Compact(slices.Sorted(slices.Values(s.Brokers)))
 	p.old.Controllers = s.Controllers

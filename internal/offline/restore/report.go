@@ -18,6 +18,8 @@ type Report struct {
 	Backup     string    `json:"backup,omitempty"`
 	BackupTime time.Time `json:"backupTime,omitzero"`
 
+	Partial bool `json:"partial,omitempty"` // see archive.Snapshot.Partial
+
 	ResumedBytes int64 `json:"resumedBytes,omitempty"` // of records that an interrupted run had written
 
 	Nodes        []Node        `json:"nodes"`

@@ -1,5 +1,6 @@
 #!/bin/bash
-# backup.sh URL KEEP FLAG... takes a backup. If that is complete and KEEP is not empty, it then prunes with the flags in KEEP.
+# backup.sh URL KEEP FLAG... takes a backup. If KEEP is not empty, it then prunes with the flags in KEEP.
+# A partial backup fails the script only after the prune, because the store would otherwise fill up while the cause lasts.
 set -euo pipefail
 key=()
 [ ! -d /etc/gregor/backup ] || key=(--key /etc/gregor/backup/key.pem)
@@ -12,6 +13,15 @@ run() {
   wait $!
 }
 
-run create "$1" "${@:3}"
+status=0 report=/run/gregor/backup-report
+run create "$1" "${@:3}" >"$report" || status=$?
+cat "$report"
+# After a failure, the URL may even hold the backups of another cluster.
+[ $status = 0 ] || grep -qE '^backup [^ ]+ is partial:|"state": ?"partial"' "$report" || exit $status
 read -ra keep <<<"$2"
-[ -z "$2" ] || run prune "$1" "${keep[@]}"
+if [ -n "$2" ] && [ $status = 0 ]; then
+  run prune "$1" "${keep[@]}"
+elif [ -n "$2" ]; then
+  run prune "$1" "${keep[@]}" || true # another exit code would cause a retry, whose backup does not report a loss again
+fi
+exit $status

@@ -48,7 +48,8 @@ if ! has_data; then
   [ ! -d /etc/gregor/backup ] || set -- "$@" --key /etc/gregor/backup/key.pem
   echo "restoring the replicas of this node"
   gregor backup restore "$@" --data "$data" --nodes "$CHART_NODES" --only-node "${POD_NAME##*-}" &
-  wait $!
+  # A partial restore exits with 1 too. Its directory is finished, and a retry cannot add to it.
+  wait $! || { has_data && echo "warning: the node starts on a partial restore"; }
 fi
 announce restored
 await_pods restored || true

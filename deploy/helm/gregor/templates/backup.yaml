@@ -56,7 +56,7 @@ spec:
           for: 15m
           labels: {severity: warning, namespace: {{ quote $.Release.Namespace }}, cronjob: {{ $name }}}
           annotations:
-            summary: No backup has completed for {{ . }} hours.
-            description: Read the log of the last Job of the CronJob {{ $name }}. If that has succeeded, check kube-state-metrics.
+            summary: No backup has been complete for {{ . }} hours.
+            description: Read the log of the last Job of the CronJob {{ $name }}, which names what a partial backup lacks. If that has succeeded, check kube-state-metrics.
 {{- end }}
 {{- end }}
