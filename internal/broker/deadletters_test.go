@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,9 +18,19 @@ const (
 	deadLetterEnableKey = "errors.deadletterqueue.group.enable"
 )
 
-// writeDeadLetter has group g reject the first offset of topic t.
+// oneLetter is a share.LetterQueue with at most one letter.
+type oneLetter []share.DeadLetter
+
+func (q *oneLetter) Due() []share.DeadLetter { return *q }
+
+func (q *oneLetter) Finish(ranges []share.Range, _ bool) { *q = (*q)[len(ranges):] }
+
+// writeDeadLetter has group g reject the first offset of topic t. It fails if the letter is not written in five minutes.
 func (l *probeRun) writeDeadLetter() error {
-	return l.coordinators.DeadLetters.Write(l.Context(), []share.DeadLetter{{Group: "g", TopicID: l.image().Topic("t").ID, Partition: probed, DeliveryCount: 1}})
+	ctx, cancel := context.WithTimeout(l.Context(), 5*time.Minute)
+	defer cancel()
+	l.coordinators.DeadLetters.Write(ctx, &oneLetter{{Group: "g", TopicID: l.image().Topic("t").ID, Partition: probed, DeliveryCount: 1}})
+	return ctx.Err()
 }
 
 // firstRecord returns the first record of a topic on a broker.

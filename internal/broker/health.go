@@ -81,6 +81,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	if b.replicas != nil {
 		h.Add(problems.Memory(b.image(), b.NodeID(), b.descriptorUse().ConnectionsUsed, b.env.Memory())...)
 		h.Add(b.mirrors.Problems()...)
+		h.Add(b.coordinators.DeadLetters.Problems()...)
 		led := problems.Leaderships{Logs: b.logs, Replicas: b.replicas}
 		h.Add(led.Unrepaired()...)
 		h.Add(led.MissingOldest()...)

@@ -8,9 +8,9 @@ import (
 var (
 	deadLettersWritten = counter("gregor_share_dead_letters_total", "Records that this broker has written to dead letter topics.", "group")
 	deadLettersDropped = counter("gregor_share_dead_letters_dropped_total",
-		"Records that were archived without a dead letter, because the dead letter topic is misconfigured or has rejected them.", "group")
+		"Records that were archived without a dead letter, because errors.deadletterqueue.topic.name was removed while they were pending.", "group")
 	deadLettersUncopied = counter("gregor_share_dead_letters_uncopied_total",
-		"Dead letters that lack the original key and value, because those were too large, deleted or corrupt.", "group")
+		"Dead letters that lack the original key, value and headers, because those were deleted or corrupt.", "group")
 	deadLettersPending = gauge("gregor_share_dead_letters_pending", "Records that this broker is trying to write to dead letter topics.", "group")
 	deadLetterRequests = counter("gregor_share_dead_letter_produce_requests_total", "Attempts to produce a batch to a dead letter topic.", "group")
 	deadLetterFailures = counter("gregor_share_dead_letter_produce_failures_total", "Failed attempts to produce a batch to a dead letter topic.", "group")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/coordinator/share"
 	"github.com/gregor-kafka/gregor/internal/coordinator/share/deadletter"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -35,6 +36,15 @@ func (cs *Set) makeDeadLetters(c *config.Broker) {
 		},
 		Now: cs.opts.Env.Now, Logger: cs.opts.Logger,
 	})
+}
+
+// checkLetters has the stored dead letters of a partition written, even if no member of their group fetches.
+func (cs *Set) checkLetters(p topic.Partition) {
+	img := cs.opts.Quorum.Image()
+	t := img.Topic(p.Topic)
+	if t != nil && img.Topic(topic.ShareGroupState) != nil {
+		cs.Shares.CheckLetters(share.ID{TopicID: t.ID, Partition: p.Partition})
+	}
 }
 
 // ReadDeadLetters implements deadletter.Options.Read. A record counts as lost only if it is known to be corrupt or deleted.

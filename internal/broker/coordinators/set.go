@@ -91,9 +91,12 @@ func (cs *Set) Apply(d *metadata.Delta) {
 	cs.ShareCoordinator.Apply(d)
 }
 
-// PartitionChanged starts or stops a shard if p is a partition of a coordinator.
+// PartitionChanged starts or stops a shard if p is a partition of a coordinator. The leader of another partition resumes
+// its dead letters.
 func (cs *Set) PartitionChanged(p topic.Partition, s *replica.PartitionState) {
 	switch c := cs.byTopic[p.Topic]; {
+	case c == nil && s.Leading:
+		cs.checkLetters(p)
 	case c == nil:
 	case s.Leading:
 		c.Lead(p.Partition, s.LeaderEpoch)

@@ -88,6 +88,9 @@ func (cs *Set) makeShares(c *config.Broker) {
 		cs.Shares.Close()
 		return nil
 	})
+	if !cs.opts.ReadOnly {
+		cs.opts.Started.Background("dead letters", cs.Shares.ResumeLetters)
+	}
 }
 
 // shareSource implements share.Options.Source.

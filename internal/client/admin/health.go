@@ -74,7 +74,7 @@ func (c *Client) settingWarnings(ctx context.Context, s *clusterState) []string 
 }
 
 func (s *clusterState) problems() []Problem {
-	ofNodes := []ProblemKind{Unresponsive, StoppedNode, StorageFailure, SetAsideData, SecurityFailure, MirrorFailure}
+	ofNodes := []ProblemKind{Unresponsive, StoppedNode, StorageFailure, SetAsideData, SecurityFailure, MirrorFailure, ShareGroupFailure}
 	if s.quorumErr == nil || unauthorized(s.quorumErr) { // otherwise all brokers repeat that there is no controller
 		ofNodes = append(ofNodes, DetachedNode)
 	}

@@ -37,6 +37,7 @@ const (
 	StorageFailure        ProblemKind = "storage"
 	SecurityFailure       ProblemKind = "security"
 	MirrorFailure         ProblemKind = "mirror"
+	ShareGroupFailure     ProblemKind = "share-groups"
 	OfflineBroker         ProblemKind = "offline-broker"
 	WaitingElection       ProblemKind = "waiting-election"
 	Offline               ProblemKind = "offline-partitions"
@@ -101,6 +102,8 @@ func reportedProblem(id int32, node string, p problem.Problem) Problem {
 		kind = SecurityFailure
 	case problem.Mirror:
 		kind = MirrorFailure
+	case problem.ShareGroups:
+		kind = ShareGroupFailure
 	}
 	if p.Code == problem.VotersLostMetadata {
 		kind = StoppedNode

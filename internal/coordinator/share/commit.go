@@ -148,35 +148,3 @@ func (p *partition) flush(ctx context.Context) {
 	p.mu.Unlock()
 	c.finish(err)
 }
-
-// sendLetters starts to write the records that are due to the dead letter topic, and archives them afterwards. It
-// requires mu, and that no write is in progress.
-func (p *partition) sendLetters() {
-	if p.sending || p.ctx.Err() != nil {
-		return
-	}
-	letters := p.window.letters()
-	if len(letters) == 0 {
-		return
-	}
-	ranges := make([]Range, len(letters))
-	for i := range letters {
-		l := &letters[i]
-		l.Group, l.TopicID, l.Partition = p.key.Group, p.key.TopicID, p.source.ID()
-		ranges[i] = Range{First: l.First, Last: l.Last}
-	}
-	p.sending = true
-	p.busy.Go(func() {
-		if dead := p.m.o.DeadLetters; dead != nil && dead.Enabled(p.key.Group) {
-			_ = dead.Write(p.ctx, letters) // it logs and counts a failure
-		}
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.sending = false
-		if p.ctx.Err() == nil { // otherwise the next leader finds the records and resumes
-			p.window.skip(ranges)
-			p.writeSoon()
-			p.publish()
-		}
-	})
-}

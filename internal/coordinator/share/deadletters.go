@@ -12,10 +12,22 @@ type DeadLetters interface {
 	// Enabled reports whether the group has a dead letter topic and share.version allows it. It must not block.
 	Enabled(group string) bool
 
-	// Write produces one record for each offset of each letter. All letters are of one share partition, in offset
-	// order. Write blocks and retries, and may be called concurrently. It logs its failures. The records are archived
-	// afterwards even if it fails, as in Kafka, unless ctx has ended.
-	Write(ctx context.Context, letters []DeadLetter) error
+	// Groups returns the groups for which Enabled is true.
+	Groups() []string
+
+	// Write produces one record for each offset in the queue, and finishes it there. It retries until the queue is empty
+	// or ctx ends, and reports what holds it up. It may be called concurrently for different queues.
+	Write(ctx context.Context, q LetterQueue)
+}
+
+// A LetterQueue holds the dead letters of one share partition.
+type LetterQueue interface {
+	// Due returns the letters that are not finished, in offset order.
+	Due() []DeadLetter
+
+	// Finish archives the records in the ranges, which are in offset order. stuck means that others have failed, and that
+	// the caller waits before it tries them again.
+	Finish(ranges []Range, stuck bool)
 }
 
 // A DeadLetter is a range of records of a partition that this broker leads.

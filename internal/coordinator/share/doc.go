@@ -14,5 +14,6 @@
 // call to the coordinator.
 //
 // An append takes neither partition.fetching nor partition.mu. Each loaded share partition has one goroutine, and a
-// second while it writes dead letters. They end when the leader changes or the group's last session on the broker ends.
+// second while it writes dead letters. They end when the leader changes or the group's last session on the broker ends,
+// but not before the dead letters are written. A new leader also loads a partition without a session if it has dead letters.
 package share

@@ -21,6 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/purgatory"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -81,6 +82,7 @@ type testStore struct {
 
 	letters     []string
 	holdLetters chan struct{}
+	refused     map[int64]bool // the first offsets of the letters that the topic rejects
 }
 
 func (s *testStore) with(f func()) {
@@ -99,6 +101,10 @@ func await(ctx context.Context, hold chan struct{}) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+func (s *testStore) Summary(ctx context.Context, k sharestate.Key) (sharestate.State, error) {
+	return s.Read(ctx, k, 0)
 }
 
 func (s *testStore) Read(context.Context, sharestate.Key, int32) (sharestate.State, error) {
@@ -147,19 +153,29 @@ type testLetters struct{ h *harness }
 
 func (l testLetters) Enabled(string) bool { return l.h.settings.Load().DeadLetterTopic != "" }
 
-func (l testLetters) Write(ctx context.Context, letters []DeadLetter) error {
+func (l testLetters) Groups() []string { return []string{"g"} }
+
+func (l testLetters) Write(ctx context.Context, q LetterQueue) {
 	s := &l.h.store
-	var hold chan struct{}
-	s.with(func() { hold = s.holdLetters })
-	if err := await(ctx, hold); err != nil {
-		return err
-	}
-	s.with(func() {
-		for _, d := range letters {
-			s.letters = append(s.letters, fmt.Sprintf("%d-%d#%d rejected=%t", d.First, d.Last, d.DeliveryCount, d.Cause == Rejected))
+	for letters := q.Due(); len(letters) > 0; letters = q.Due() {
+		var hold chan struct{}
+		s.with(func() { hold = s.holdLetters })
+		if await(ctx, hold) != nil {
+			return
 		}
-	})
-	return nil
+		var written []DeadLetter
+		s.with(func() {
+			written = slices.DeleteFunc(slices.Clone(letters), func(d DeadLetter) bool { return s.refused[d.First] })
+			for _, d := range written {
+				s.letters = append(s.letters, fmt.Sprintf("%d-%d#%d rejected=%t", d.First, d.Last, d.DeliveryCount, d.Cause == Rejected))
+			}
+		})
+		stuck := len(written) < len(letters)
+		q.Finish(rangesOf(written), stuck)
+		if stuck && backoff.Sleep(ctx, time.Second) != nil {
+			return
+		}
+	}
 }
 
 // A harness runs a Manager with one partition, on virtual time.

@@ -44,6 +44,7 @@ type States interface {
 	Initialize(ctx context.Context, k sharestate.Key, stateEpoch int32, startOffset int64) error
 	Read(ctx context.Context, k sharestate.Key, leaderEpoch int32) (sharestate.State, error)
 	Write(ctx context.Context, k sharestate.Key, s sharestate.State) error
+	Summary(ctx context.Context, k sharestate.Key) (sharestate.State, error)
 }
 
 // Options configure a Manager. Only DeadLetters and Repairs may be nil.
@@ -69,8 +70,8 @@ func isolation(s *Settings) commitlog.Isolation {
 	return commitlog.ReadUncommitted
 }
 
-// A Manager holds the share sessions and share partitions of a broker. Without sessions it has no goroutine or timer.
-// (Kafka class SharePartitionManager.)
+// A Manager holds the share sessions and share partitions of a broker. Without sessions and dead letters it has no
+// goroutine or timer, apart from the caller of ResumeLetters. (Kafka class SharePartitionManager.)
 type Manager struct {
 	o           Options
 	began       time.Time // the origin of the clock for locks
@@ -78,6 +79,7 @@ type Manager struct {
 	waiting     metrics.Gauge // fetches
 	nextWarning atomic.Int64  // see logFailure
 	running     sync.WaitGroup
+	unchecked   uncheckedLetters
 
 	// These change under mu, and requests read them without it.
 	byMember sync.Map // from memberKey to *Session
@@ -113,7 +115,9 @@ func NewManager(o Options) *Manager {
 	if o.Repairs == nil {
 		o.Repairs = new(sharestate.RepairLog)
 	}
-	return &Manager{o: o, began: time.Now(), groups: map[string]*group{}, partitions: map[sharestate.Key]*partition{}}
+	m := &Manager{o: o, began: time.Now(), groups: map[string]*group{}, partitions: map[sharestate.Key]*partition{}}
+	m.unchecked.added = make(chan struct{}, 1)
+	return m
 }
 
 // Close ends all sessions and waits until the share partitions have stopped. It does not store the release of the locks,

@@ -56,7 +56,11 @@ type partition struct {
 	pending    *commit       // the next write; nil if none is due
 	writing    bool
 	sentStart  int64 // the highest start offset that may be stored; a failed write may have been
-	sending    bool  // dead letters are being written
+
+	sending       bool   // dead letters are being written
+	lettersBefore uint64 // the letters are due whose state was part of an earlier write than this one
+	stuck         bool   // the last attempt to write them has failed
+	superseded    bool   // another instance waits for this one to end
 }
 
 func newPartition(g *group, key sharestate.Key, source Source, leaderEpoch int32) *partition {
@@ -78,6 +82,7 @@ func (p *partition) run(previous *partition) {
 	p.source.WatchReads(watch)
 	p.logChanged()
 	if previous != nil {
+		previous.supersede()
 		timeout := time.AfterFunc(drainTimeout, func() { previous.close(errUnloaded) })
 		<-previous.done // otherwise its writes could change the state after it has been read
 		timeout.Stop()
@@ -105,9 +110,13 @@ func (p *partition) run(previous *partition) {
 		p.pending.finish(p.err())
 		p.pending = nil
 	}
+	mayHaveLetters := !p.loaded || p.window.hasLetters()
 	p.mu.Unlock()
 	p.busy.Wait()
 	p.m.forget(p)
+	if mayHaveLetters {
+		p.m.CheckLetters(ID{p.key.TopicID, p.key.Partition})
+	}
 	close(p.done)
 }
 
@@ -257,9 +266,21 @@ func (p *partition) retire() {
 	p.closeIfDrained()
 }
 
+// supersede tells a partition that its successor is waiting, which will resume the dead letters that are stuck.
+func (p *partition) supersede() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.superseded = true
+	if p.loaded {
+		p.closeIfDrained()
+	}
+}
+
 // closeIfDrained requires mu.
 func (p *partition) closeIfDrained() {
-	if p.retired.Load() && p.pending == nil && !p.writing && !p.sending {
+	isStored := p.pending == nil && !p.writing
+	areLettersSettled := !p.sending || p.stuck && p.superseded
+	if p.retired.Load() && isStored && areLettersSettled {
 		p.close(errUnloaded)
 	}
 }

@@ -268,6 +268,40 @@ func TestDeadLetters(t *testing.T) {
 	})
 }
 
+// A letter that is stuck stops neither the other records nor a new member, and the state after it stays within the limit.
+func TestDeliveryContinuesAfterAStuckLetter(t *testing.T) {
+	run(t, func(h *harness) {
+		h.configure(func(s *Settings) { s.DeadLetterTopic, s.MaxRecordLocks = "dlq", 10 })
+		h.store.with(func() { h.store.refused = map[int64]bool{0: true} })
+		h.produce(1)
+		c := h.join("a")
+		c.gets("0-0#1")
+		c.acks(nil, ack(0, 0, Reject))
+		next := int64(1)
+		for ; next < 100; next += 4 {
+			h.produce(4)
+			c.gets(fmt.Sprintf("%d-%d#1", next, next+3))
+			c.acks(nil, ack(next, next+3, Accept))
+		}
+		c.Close()
+		c = h.join("b")
+		for i := range 8 { // each of these is another stored batch than its neighbors
+			h.produce(1)
+			c.gets(fmt.Sprintf("%d-%[1]d#1", next))
+			c.acks(nil, ack(next, next, []byte{Reject, Accept}[i%2]))
+			sleep(2 * time.Second)
+			next++
+		}
+		h.produce(1)
+		c.gets("")
+		h.wantStart(0)
+		h.store.with(func() { h.store.refused = nil })
+		sleep(2 * time.Second)
+		h.wantStart(next)
+		c.gets(fmt.Sprintf("%d-%[1]d#1", next))
+	})
+}
+
 func TestLeaderChanges(t *testing.T) {
 	run(t, func(h *harness) {
 		h.produce(4)

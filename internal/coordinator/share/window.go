@@ -186,7 +186,20 @@ func (w *window) editAll(change func(s *span)) {
 }
 
 // room returns how many more offsets the window may hold. It is negative if a large batch has exceeded the limit.
-func (w *window) room(s *Settings) int64 { return int64(s.MaxRecordLocks) - (w.end - w.start) }
+//
+// A dead letter holds the start offset until its topic accepts it, which can take days. Meanwhile a finished span counts as one
+// offset, so delivery continues, and the limit still applies to the spans in memory and to the batches in the stored state.
+func (w *window) room(s *Settings) int64 {
+	used := w.end - w.start
+	if len(w.spans) > 0 && w.spans[0].state == archiving {
+		for i := range w.spans {
+			if sp := &w.spans[i]; isTerminal(sp.state) {
+				used -= sp.len() - 1
+			}
+		}
+	}
+	return int64(s.MaxRecordLocks) - used
+}
 
 // next returns the first offset that can be acquired, or never.
 func (w *window) next(s *Settings) int64 {
@@ -367,7 +380,9 @@ func (w *window) endWrite(number uint64, start int64, stored bool) {
 	if stored {
 		w.storedStart = start
 	}
+	afterLetter := false // room counts the spans after a letter, which must therefore differ where the stored batches do
 	w.editAll(func(s *span) {
+		afterLetter = afterLetter || s.outcome() == archiving
 		switch {
 		case s.write > number:
 		case stored:
@@ -375,7 +390,7 @@ func (w *window) endWrite(number uint64, start int64, stored bool) {
 			if s.changing {
 				s.enter(s.target)
 			}
-			if isTerminal(s.state) {
+			if isTerminal(s.state) && !afterLetter {
 				s.state, s.count = archived, 0 // they are not written again, so all terminal neighbors can merge
 			}
 		case s.changing:
@@ -384,10 +399,14 @@ func (w *window) endWrite(number uint64, start int64, stored bool) {
 	})
 }
 
-// letters returns the records that are due for the dead letter topic: those whose state a write has included.
-func (w *window) letters() (list []DeadLetter) {
+func (w *window) hasLetters() bool {
+	return slices.ContainsFunc(w.spans, func(s span) bool { return s.state == archiving })
+}
+
+// letters returns the records for the dead letter topic whose state was part of a write before the given one.
+func (w *window) letters(before uint64) (list []DeadLetter) {
 	for i := range w.spans {
-		if s := &w.spans[i]; s.state == archiving && s.write < w.write {
+		if s := &w.spans[i]; s.state == archiving && s.write < before {
 			l := DeadLetter{First: s.first, Last: s.last, DeliveryCount: s.count, Cause: DeliveryCountExceeded}
 			if s.rejected {
 				l.Cause = Rejected

@@ -151,6 +151,26 @@ func (r *Reader) headers() (count int, encoded Field) {
 	return r.cursor.headerCount, r.cursor.field(r.cursor.headers)
 }
 
+// HeadersSize returns the encoded size of the current record's headers.
+func (r *Reader) HeadersSize() int {
+	_, encoded := r.headers()
+	return encoded.Len()
+}
+
+// AppendHeaders appends the headers of the current record, whose values are valid until the next record. Its memory grows with
+// HeadersSize.
+func (r *Reader) AppendHeaders(dst []Header) []Header {
+	count, encoded := r.headers()
+	data, i := encoded.Bytes(), 0
+	for range count {
+		var key, value span
+		key, i = cutSpan(data, i)
+		value, i = cutSpan(data, i)
+		dst = append(dst, Header{Key: string(key.of(data)), Value: value.of(data)})
+	}
+	return dst
+}
+
 // position returns how many decompressed bytes of a compressed batch lie before the end of the current record.
 func (r *Reader) position() int64 {
 	switch c := &r.cursor; {

@@ -77,13 +77,14 @@ const (
 	Security        Kind = "security"
 	SchemaRegistry  Kind = "schema-registry"
 	Mirror          Kind = "mirror"
+	ShareGroups     Kind = "share-groups"
 	Memory          Kind = "memory"
 	Retention       Kind = "retention"
 )
 
 // Kinds returns all kinds.
 func Kinds() []Kind {
-	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry, Mirror, Memory, Retention}
+	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry, Mirror, ShareGroups, Memory, Retention}
 }
 
 // AsNotice returns p as a notice, for a situation in which no client is affected and no data is at risk.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/share"
@@ -47,13 +48,21 @@ type limits struct {
 // A batch collects dead letters until it is full.
 type batch struct {
 	builder *record.Builder
-	rest    cursor // the first offset that is not in the batch
+	rest    cursor        // the first offset that the batch has not dealt with
+	ranges  []share.Range // the offsets that are in the batch
 	limits  limits
 	nowMs   int64
 	headers []record.Header
 	full    bool
 
-	copied, uncopied int // records with and without their key and value; both are 0 unless limits.copies
+	uncopied  int       // records without the copy that limits.copies asks for
+	oversized oversized // the largest letter that was passed over
+}
+
+// An oversized letter does not fit in the dead letter topic.
+type oversized struct {
+	offset int64
+	size   int // of a batch with only that letter; 0 for none
 }
 
 func newBatch(from cursor, l limits, nowMs int64) *batch {
@@ -64,24 +73,49 @@ func (b *batch) wantsMore() bool {
 	return !b.full && b.builder.Count() < b.limits.count && !b.rest.done()
 }
 
-// add adds the record for the next offset, or marks the batch as full. source is at the original record, or is nil if there
-// is nothing to copy.
-func (b *batch) add(source *record.Reader) {
+// errorHeaders returns Kafka's headers for the next offset.
+func (b *batch) errorHeaders() []record.Header {
 	l := &b.rest.letters[0]
-	b.headers = append(b.headers[:0],
-		record.Header{Key: "__dlq.errors.topic", Value: []byte(l.Partition.Topic)},
-		record.Header{Key: "__dlq.errors.partition", Value: strconv.AppendInt(nil, int64(l.Partition.Partition), 10)},
-		record.Header{Key: "__dlq.errors.offset", Value: strconv.AppendInt(nil, b.rest.offset, 10)},
-		record.Header{Key: "__dlq.errors.group", Value: []byte(l.Group)},
-		record.Header{Key: "__dlq.errors.delivery.count", Value: strconv.AppendInt(nil, int64(l.DeliveryCount), 10)},
-		record.Header{Key: "__dlq.errors.message", Value: []byte(l.Cause.String())},
-	)
+	return []record.Header{
+		{Key: "__dlq.errors.topic", Value: []byte(l.Partition.Topic)},
+		{Key: "__dlq.errors.partition", Value: strconv.AppendInt(nil, int64(l.Partition.Partition), 10)},
+		{Key: "__dlq.errors.offset", Value: strconv.AppendInt(nil, b.rest.offset, 10)},
+		{Key: "__dlq.errors.group", Value: []byte(l.Group)},
+		{Key: "__dlq.errors.delivery.count", Value: strconv.AppendInt(nil, int64(l.DeliveryCount), 10)},
+		{Key: "__dlq.errors.message", Value: []byte(l.Cause.String())},
+	}
+}
+
+// setHeaders sets b.headers to those of the original record, followed by the error headers, which replace any of their names.
+// source may be nil.
+func (b *batch) setHeaders(source *record.Reader) {
+	added := b.errorHeaders()
+	b.headers = b.headers[:0]
+	if source != nil {
+		b.headers = slices.DeleteFunc(source.AppendHeaders(b.headers), func(own record.Header) bool {
+			return slices.ContainsFunc(added, func(h record.Header) bool { return h.Key == own.Key })
+		})
+	}
+	b.headers = append(b.headers, added...)
+}
+
+// add adds the record for the next offset, passes over it if it is too large, or marks the batch as full. source is at the
+// original record, or is nil if there is nothing to copy.
+func (b *batch) add(source *record.Reader) {
 	var keyLen, valueLen int
 	if source != nil {
 		keyLen, valueLen = source.Key.Len(), source.Value.Len()
 	}
-	if record.HeaderSize+b.recordSize(0, keyLen, valueLen) > b.limits.record {
-		source, keyLen, valueLen = nil, 0, 0
+	if source != nil && source.HeadersSize() > b.limits.record { // they may not even fit in memory
+		b.setHeaders(nil)
+		b.passOver(record.HeaderSize + b.recordSize(0, keyLen, valueLen+source.HeadersSize()) + binary.MaxVarintLen32)
+		return
+	}
+	b.setHeaders(source)
+	sizeAlone := record.HeaderSize + b.recordSize(0, keyLen, valueLen)
+	if sizeAlone > b.limits.record {
+		b.passOver(sizeAlone)
+		return
 	}
 	count := b.builder.Count()
 	if b.full = count > 0 && b.builder.Size()+b.recordSize(count, keyLen, valueLen) > b.limits.batch; b.full {
@@ -92,23 +126,38 @@ func (b *batch) add(source *record.Reader) {
 		r.Key, r.Value = source.Key.Bytes(), source.Value.Bytes()
 	}
 	if b.builder.Append(r) != nil { // only a copy of about 2 GiB can fail
-		b.add(nil)
+		b.passOver(sizeAlone)
 		return
 	}
-	if source != nil {
-		b.copied++
-	} else if b.limits.copies {
+	if source == nil && b.limits.copies {
 		b.uncopied++
 	}
+	b.ranges = appendOffset(b.ranges, b.rest.offset)
 	b.rest.advance()
+}
+
+// passOver leaves the next offset out, because its letter needs a batch of the given size.
+func (b *batch) passOver(size int) {
+	if size > b.oversized.size {
+		b.oversized = oversized{b.rest.offset, size}
+	}
+	b.rest.advance()
+}
+
+func appendOffset(list []share.Range, offset int64) []share.Range {
+	if last := len(list) - 1; last >= 0 && list[last].Last+1 == offset {
+		list[last].Last = offset
+		return list
+	}
+	return append(list, share.Range{First: offset, Last: offset})
 }
 
 // recordSize returns the encoded size of a record that has the current headers.
 func (b *batch) recordSize(index, keyLen, valueLen int) int {
 	var scratch [binary.MaxVarintLen64]byte
 	varint := func(n int) int { return binary.PutVarint(scratch[:], int64(n)) }
-	const attributes, timestampDelta, headerCount = 1, 1, 1
-	size := attributes + timestampDelta + varint(index) + varint(keyLen) + keyLen + varint(valueLen) + valueLen + headerCount
+	const attributes, timestampDelta = 1, 1
+	size := attributes + timestampDelta + varint(index) + varint(keyLen) + keyLen + varint(valueLen) + valueLen + varint(len(b.headers))
 	for _, h := range b.headers {
 		size += varint(len(h.Key)) + len(h.Key) + varint(len(h.Value)) + len(h.Value)
 	}
@@ -142,7 +191,7 @@ func (b *batch) addCopies(source record.Batch) {
 	b.addMissing(source.NextOffset())
 }
 
-// fill adds at least one record to b. It fails only if the source partition is unavailable.
+// fill deals with at least one offset. It fails only if the source partition is unavailable.
 func (w *Writer) fill(b *batch) error {
 	for b.wantsMore() {
 		if !b.limits.copies {

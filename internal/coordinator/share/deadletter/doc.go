@@ -4,9 +4,9 @@
 // # Rules
 //
 //   - Each offset gets at least one record, with Kafka's headers. A retry after a lost response can write a second one.
-//   - A topic that is misconfigured, or that rejects the records permanently, fails the write at once, as in Kafka.
-//   - A topic that is only unavailable does not lose records, unlike in Kafka. The write continues until the topic is back
-//     or the group's configuration has changed. The share partition's limit on records in flight then stops the consumers.
-//   - A key and value that cannot be read, or that do not fit in the dead letter topic, are omitted from the record.
+//   - A copy has the key, the value and the headers of the original. It lacks them only if that is deleted or corrupt.
+//   - Unlike in Kafka, no failure of the topic drops a letter. The record stays in the share partition's state, health
+//     reports the cause, and the write is retried. A letter that the topic rejects holds up no other one.
+//   - Letters are given up only if the group no longer has a dead letter topic.
 //   - Only an attempt in progress holds record data, and the number of such attempts is limited.
 package deadletter

@@ -17,8 +17,8 @@ const (
 // Stats count the dead letters of one group since the broker has started.
 type Stats struct {
 	Written  atomic.Int64
-	Uncopied atomic.Int64 // written without the key and value that the group's configuration asks for
-	Dropped  atomic.Int64 // not written, because of a permanent error
+	Uncopied atomic.Int64 // written without the requested copy, because the original is deleted or corrupt
+	Dropped  atomic.Int64 // not written, because the group no longer has a dead letter topic
 	Pending  atomic.Int64 // neither written nor dropped yet
 
 	Requests, FailedRequests atomic.Int64 // attempts to produce a batch

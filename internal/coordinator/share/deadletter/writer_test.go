@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -36,6 +37,7 @@ type fixture struct {
 	source []record.Batch
 
 	onProduce func(batch []byte) error // may be nil
+	onStuck   func()                   // may be nil
 	createErr error
 	batches   []record.Batch
 }
@@ -119,15 +121,68 @@ func (f *fixture) produce(_ context.Context, to Destination, batch []byte) error
 	return nil
 }
 
-// write writes letters whose first and last offsets are given in pairs.
-func (f *fixture) write(offsets ...int64) error {
-	var letters []share.DeadLetter
-	for pair := range slices.Chunk(offsets, 2) {
+// A queue holds single offsets of t-3.
+type queue struct {
+	offsets []int64
+	stuck   func()
+}
+
+func (q *queue) Due() (letters []share.DeadLetter) {
+	for _, offset := range q.offsets {
+		if last := len(letters) - 1; last >= 0 && letters[last].Last+1 == offset {
+			letters[last].Last = offset
+			continue
+		}
 		letters = append(letters, share.DeadLetter{
-			Group: "g", TopicID: sourceID, Partition: topic.Partition{Topic: "t", Partition: 3}, First: pair[0], Last: pair[1], DeliveryCount: 5,
+			Group: "g", TopicID: sourceID, Partition: topic.Partition{Topic: "t", Partition: 3}, First: offset, Last: offset, DeliveryCount: 5,
 		})
 	}
-	return f.Write(f.t.Context(), letters)
+	return letters
+}
+
+func (q *queue) Finish(ranges []share.Range, stuck bool) {
+	for _, r := range ranges {
+		q.offsets = slices.DeleteFunc(q.offsets, func(offset int64) bool { return r.First <= offset && offset <= r.Last })
+	}
+	if stuck {
+		q.stuck()
+	}
+}
+
+// write writes letters whose first and last offsets are given in pairs. If some are left after an hour, the error has their offsets
+// and the problem.
+func (f *fixture) write(offsets ...int64) (err error) {
+	ctx, cancel := context.WithCancel(f.t.Context())
+	defer cancel()
+	q, began := new(queue), time.Now()
+	for pair := range slices.Chunk(offsets, 2) {
+		for offset := pair[0]; offset <= pair[1]; offset++ {
+			q.offsets = append(q.offsets, offset)
+		}
+	}
+	q.stuck = func() {
+		if f.onStuck != nil {
+			f.onStuck()
+		}
+		if time.Since(began) > time.Hour {
+			err = fmt.Errorf("left %v: %v", q.offsets, f.Problems())
+			cancel()
+		}
+	}
+	f.Write(ctx, q)
+	if list := f.Problems(); len(list) > 0 {
+		f.t.Errorf("the problems %v outlast the write", list)
+	}
+	return err
+}
+
+func (f *fixture) wantBlocked(err error, texts ...string) {
+	f.t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(fmt.Sprint(err), text) {
+			f.t.Errorf("got %v, want %q", err, text)
+		}
+	}
 }
 
 // wantWritten compares the source offset and the start of the value of each dead letter, with "|" after each batch.
@@ -155,9 +210,7 @@ func (f *fixture) wantWritten(err error, want string) {
 func TestHeadersAndAutoCreation(t *testing.T) {
 	run(t, []string{"errors.deadletterqueue.auto.create.topics.enable=true"}, func(f *fixture) {
 		f.createErr = &controller.Error{Kind: controller.InvalidReplicationFactor, Message: "too few brokers"}
-		if err := f.write(7, 7); !errors.Is(err, f.createErr) {
-			t.Errorf("got %v, want %v", err, f.createErr)
-		}
+		f.wantBlocked(f.write(7, 7), "left [7]", "too few brokers", "gregor topics create dlq.g")
 		f.createErr = nil
 		f.store(record.None, 7, "not copied")
 		if err := f.write(7, 7); err != nil || len(f.batches) != 1 {
@@ -180,22 +233,53 @@ func TestHeadersAndAutoCreation(t *testing.T) {
 	})
 }
 
-func TestMisconfigurationFailsAtOnce(t *testing.T) {
+func TestMisconfigurationDropsNothing(t *testing.T) {
 	run(t, nil, func(f *fixture) {
 		f.createTopic("dlq.closed", "false")
-		began := time.Now()
-		for name, want := range map[string]string{
-			"": "no longer has", "__x": "must not start with __", "x": `does not start with "dlq."`, "dlq.g": "does not exist", "dlq.closed": "does not accept dead letters",
+		for name, want := range map[string][]string{
+			"__x":        {"must not start with __", "gregor configs set group:g"},
+			"x":          {`does not start with "dlq."`, "gregor configs set group:g"},
+			"dlq.g":      {"does not exist", "gregor topics create dlq.g --config " + topicKey + "=true"},
+			"dlq.closed": {"does not accept dead letters", "gregor configs set topic:dlq.closed"},
 		} {
 			f.set(metadata.ResourceGroup, "g", nameKey, name)
-			if err := f.write(0, 1); err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("%q: got %v, want %q", name, err, want)
-			}
+			f.wantBlocked(f.write(0, 1), append(want, "left [0 1]", "2 dead letters")...)
 		}
-		if dropped, lines := f.Stats()[0].Dropped.Load(), strings.Count(f.log.String(), "\n"); dropped != 10 || lines != 1 || time.Since(began) != 0 {
-			t.Errorf("%d records dropped and %d lines logged after %v, want 10 and 1 at once", dropped, lines, time.Since(began))
+		if dropped := f.Stats()[0].Dropped.Load(); dropped != 0 {
+			t.Errorf("%d records were dropped", dropped)
 		}
 	})
+}
+
+// The remedy for a large record is exact, and the copy has the headers in their order, with repeated names and null values.
+func TestLargeCopyKeepsItsHeaders(t *testing.T) {
+	for _, codec := range []record.Codec{record.None, record.Gzip} {
+		run(t, nil, func(f *fixture) {
+			f.createTopic("dlq.g", "true")
+			f.set(metadata.ResourceGroup, "g", copyKey, "true")
+			own := []record.Header{{Key: "a", Value: []byte("1")}, {Key: "null"}, {Key: "a", Value: []byte{}}, {Key: "__dlq.errors.other", Value: []byte("2")}}
+			own = append(own, slices.Repeat([]record.Header{{Key: "many"}}, 100)...)
+			b := record.NewBuilder(record.BuilderOptions{Codec: codec})
+			stale := record.Header{Key: "__dlq.errors.topic", Value: []byte("stale")}
+			if err := b.Append(record.Record{Value: make([]byte, 4<<20), Headers: slices.Insert(slices.Clone(own), 1, stale)}); err != nil {
+				t.Fatal(err)
+			}
+			f.source = []record.Batch{b.Build()}
+			var advised string
+			f.onStuck = func() {
+				_, advised, _ = strings.Cut(f.Problems()[0].Remedy, "max.message.bytes=")
+				f.set(metadata.ResourceTopic, "dlq.g", "max.message.bytes", advised)
+			}
+			if err := f.write(0, 0); err != nil || len(f.batches) != 1 || fmt.Sprint(f.batches[0].Size()) != advised {
+				t.Fatalf("got %v and %d batches, want one of %s bytes", err, len(f.batches), advised)
+			}
+			for r := range f.batches[0].Records() {
+				if len(r.Value) != 4<<20 || len(r.Headers) != len(own)+6 || !reflect.DeepEqual(r.Headers[:len(own)], own) {
+					t.Errorf("got %d bytes and the headers %q", len(r.Value), r.Headers)
+				}
+			}
+		})
+	}
 }
 
 func TestCopies(t *testing.T) {
@@ -206,9 +290,10 @@ func TestCopies(t *testing.T) {
 		corrupt := f.store(record.None, 8, "corrupt")
 		corrupt[len(corrupt)-2]++
 		f.store(record.Gzip, 9, strings.Repeat("huge", 1<<20), "c")
-		f.wantWritten(f.write(1, 4, 7, 11), "1 2a 3 4b 7 8 9 10c 11 |")
-		if s := f.Stats()[0]; s.Written.Load() != 9 || s.Uncopied.Load() != 6 {
-			t.Errorf("got %d written and %d without a copy, want 9 and 6", s.Written.Load(), s.Uncopied.Load())
+		f.wantBlocked(f.write(1, 4, 7, 11), "left [9]", "offset 9 is too large")
+		f.wantWritten(nil, "1 2a 3 4b 7 8 10c 11 |")
+		if s := f.Stats()[0]; s.Written.Load() != 8 || s.Uncopied.Load() != 5 {
+			t.Errorf("got %d written and %d without a copy, want 8 and 5", s.Written.Load(), s.Uncopied.Load())
 		}
 	})
 }
@@ -223,9 +308,10 @@ func TestBatchesFitTheTopic(t *testing.T) {
 		}
 		size := f.batches[0].Size()
 		f.batches = nil
-		for limit, want := range map[int]string{size: "0a 1b | 2 3d |", size - 1: "0a | 1b 2 3d |"} {
+		for limit, want := range map[int]string{size: "0a 1b | 3d |", size - 1: "0a | 1b 3d |"} {
 			f.set(metadata.ResourceTopic, "dlq.g", "max.message.bytes", fmt.Sprint(limit))
-			f.wantWritten(f.write(0, 3), want)
+			f.wantBlocked(f.write(0, 3), "left [2]")
+			f.wantWritten(nil, want)
 		}
 
 		// The leader has a lower limit than this broker knows.
@@ -237,11 +323,10 @@ func TestBatchesFitTheTopic(t *testing.T) {
 			}
 			return nil
 		}
-		f.wantWritten(f.write(0, 3), "0a | 1b | 2 3d |")
+		f.wantBlocked(f.write(0, 3), "left [2]", "offset 2 is too large")
+		f.wantWritten(nil, "0a | 1b | 3d |")
 		limit = 10
-		if !errors.Is(f.write(0, 3), ErrTooLarge) {
-			t.Error("want an error if not even the headers fit")
-		}
+		f.wantBlocked(f.write(0, 3), "left [0 1 2 3]")
 	})
 }
 
@@ -264,8 +349,9 @@ func TestUnavailableTopic(t *testing.T) {
 			f.set(metadata.ResourceGroup, "g", nameKey, "")
 			return ErrUnavailable
 		}
-		if err := f.write(2, 2); err == nil || len(f.attempts) > 0 {
-			t.Errorf("got %v and %d attempts in progress, want an error and none", err, len(f.attempts))
+		f.wantWritten(f.write(2, 2), "")
+		if dropped := f.Stats()[0].Dropped.Load(); dropped != 1 || len(f.attempts) > 0 {
+			t.Errorf("got %d dropped letters and %d attempts in progress, want one and none", dropped, len(f.attempts))
 		}
 	})
 }

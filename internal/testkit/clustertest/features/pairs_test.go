@@ -73,7 +73,11 @@ func TestValidationOfDeadLetters(t *testing.T) {
 				s.ResetShares("workers", "t", 0)
 				wantRejected(s, "t", 2)
 				s.Want("dead letters", s.Committed("dlq.t"), valid)
-				s.Want("dropped", droppedLetters(s), 1.0)
+				s.WantProblem("is invalid for topic dlq.t")
+				s.SetTopicConfig("dlq.t", validationKey, "false")
+				time.Sleep(time.Minute)
+				s.Want("dead letters", s.Committed("dlq.t"), valid+" invalid")
+				s.Want("dropped", droppedLetters(s), 0.0)
 			})
 		})
 	}
@@ -172,8 +176,48 @@ func TestUndeleteOfDeadLetterTopic(t *testing.T) {
 		reject("meanwhile")
 		s.Undelete("dlq.t", "")
 		reject("after")
-		s.Want("dead letters", s.Committed("dlq.t"), "before after")
-		s.Want("dropped", droppedLetters(s), 1.0)
+		s.Want("dead letters", s.Committed("dlq.t"), "before meanwhile after")
+		s.Want("dropped", droppedLetters(s), 0.0)
+	})
+}
+
+// No member of the group is left, so only the stored state tells each new leader about the letters.
+func TestDeadLettersOutliveTheirLeader(t *testing.T) {
+	withFeatures(t, 3, "", func(s *harness.Site) {
+		const blocked = "gregor topics create dlq.t"
+		s.CreateForShares("t", 2, 1)
+		sendDeadLettersTo(s, "dlq.t")
+		s.ResetShares("workers", "t", 0)
+		s.Write("t", "a", "b")
+		wantRejected(s, "t", 2)
+		s.AwaitHealth(2, blocked, time.Minute)
+		s.Stop(2)
+		s.AwaitHealth(1, blocked, time.Minute)
+		s.Stop(1)
+		s.Start(1)
+		s.Start(2)
+		time.Sleep(time.Minute)
+		s.Create("dlq.t", 1, deadLettersKey+"=true")
+		time.Sleep(time.Minute)
+		s.Want("dead letters", s.Committed("dlq.t"), "a b")
+		s.WantHealth(1, true, "")
+		s.WantHealth(2, true, "")
+		wantRejected(s, "t", 0)
+	})
+}
+
+// A reset forgets the letters, as it forgets all other acknowledgements.
+func TestResetEndsBlockedDeadLetters(t *testing.T) {
+	withFeatures(t, 1, "", func(s *harness.Site) {
+		s.Create("t", 1)
+		sendDeadLettersTo(s, "dlq.t")
+		s.ResetShares("workers", "t", 0)
+		s.Write("t", "a")
+		wantRejected(s, "t", 1)
+		s.WantProblem("1 dead letter waiting")
+		s.ResetShares("workers", "t", 1)
+		time.Sleep(time.Minute)
+		s.Want("pending", s.Metric(1, `gregor_share_dead_letters_pending{group="workers"}`), 0.0)
 	})
 }
 
@@ -210,13 +254,13 @@ func TestMirroredDeadLetterTopic(t *testing.T) {
 		sendDeadLettersTo(target, "dlq.t")
 		target.ResetShares("workers", "t", 0)
 		wantRejected(target, "t", 1)
-		target.Want("dropped", droppedLetters(target), 1.0)
+		target.WantProblem("1 dead letter waiting")
 		target.WantCopyOf(source, "dlq.t")
 
 		target.Mirror(mirroring.Promote)
 		target.Write("t", "after")
 		wantRejected(target, "t", 1)
-		target.Want("dead letters", target.Committed("dlq.t"), "after")
+		target.Want("dead letters", target.Committed("dlq.t"), "before after")
 	})
 }
 
