@@ -218,7 +218,7 @@ func TestRejectedDeadLetterKeepsItsNeighbors(t *testing.T) {
 		c.Want("rejected", len(c.WorkOn("t", "workers", records.Reject)), 100)
 		c.WantValues("dlq.t", want...)
 		c.Want("dropped", c.Metric(1, `gregor_share_dead_letters_dropped_total{group="workers"}`), 0.0)
-		c.AwaitHealth(1, "4 dead letters waiting", time.Minute)
+		c.WantHealth(1, false, "4 dead letters waiting")
 		c.SetConfig(kmsg.ConfigResourceTypeTopic, "dlq.t", "cleanup.policy", "delete")
 		time.Sleep(time.Minute)
 		c.WantValues("dlq.t", append(want, "0", "33", "66", "99")...)
