@@ -120,7 +120,10 @@ func (s *simulation) backUp(ctx context.Context, bytesPerSecond int64) (b backup
 		return &backupConn{nc, burst, address == distant}, nil
 	}})
 	defer cluster.Close()
-	b.Result, err = create.Run(ctx, create.Options{Cluster: cluster, Repository: s.backups.repository, BytesPerSecond: bytesPerSecond, Patience: faultMax})
+	b.Result, err = create.Run(ctx, create.Options{
+		Cluster: cluster, Repository: s.backups.repository, BytesPerSecond: bytesPerSecond, Patience: faultMax,
+		Exclude: []string{forbiddenTopic}, // an ACL hides it, which would make the backup partial
+	})
 	s.logger.Info("BACKUP", "result", fmt.Sprintf("%+v", b.Result), "err", err)
 	if err == nil && b.State != archive.Complete {
 		err = fmt.Errorf("the backup lacks %v", b.Unread)
