@@ -145,8 +145,9 @@ func addGroupsDescribe(f *adminFamily) {
 	var wait bool
 	cmd := f.add(&cobra.Command{
 		Use: "describe GROUP", Short: "Show the members, assignments and lag of a group", Args: cobra.ExactArgs(1),
-		Long: `Show the members, assignments and lag of a group. LAG counts the unread offsets, and SECONDS is the age
-of the first unread record. An unknown value appears as - in text and as -1 in JSON.
+		Long: `Show the members, assignments and lag of a group. LAG counts the unread offsets that the log still has, and
+SECONDS is the age of the first of them. A warning names the offsets that were deleted unread. An unknown value
+appears as - in text and as -1 in JSON.
 
 The table has every partition of the topics that the group subscribes to or has committed offsets for.
 A partition without a committed offset has no lag, so the totals report it separately. In JSON,

@@ -877,19 +877,19 @@ tests:
     input_series:
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: 1x60
-      - series: 'kafka_consumergroup_lag{job="j", instance="a", consumergroup="stuck", topic="orders", partition="0"}'
+      - series: 'gregor_group_lag_records{job="j", instance="a", group="stuck", topic="orders", partition="0"}'
         values: 50x60
       - series: 'kafka_consumergroup_current_offset{job="j", instance="a", consumergroup="stuck", topic="orders", partition="0"}'
         values: 0+10x19 190x19 200+10x20
       - series: 'kafka_consumergroup_members{job="j", instance="a", consumergroup="stuck"}'
         values: 1x60
-      - series: 'kafka_consumergroup_lag{job="j", instance="a", consumergroup="empty", topic="orders", partition="0"}'
+      - series: 'gregor_group_lag_records{job="j", instance="a", group="empty", topic="orders", partition="0"}'
         values: 50x60
       - series: 'kafka_consumergroup_current_offset{job="j", instance="a", consumergroup="empty", topic="orders", partition="0"}'
         values: 7x60
       - series: 'kafka_consumergroup_members{job="j", instance="a", consumergroup="empty"}'
         values: 0x60
-      - series: 'kafka_consumergroup_lag{job="j", instance="a", consumergroup="idle", topic="orders", partition="0"}'
+      - series: 'gregor_group_lag_records{job="j", instance="a", group="idle", topic="orders", partition="0"}'
         values: 1x60
       - series: 'kafka_consumergroup_current_offset{job="j", instance="a", consumergroup="idle", topic="orders", partition="0"}'
         values: 7x60
@@ -905,6 +905,43 @@ tests:
               summary: "Group stuck has members, but does not advance in topic orders."
               runbook: docs/problems.md#gregorconsumergroupstuck
       - {alertname: GregorConsumerGroupStuck, eval_time: 59m, exp_alerts: []}
+  - name: GregorRecordsDeletedUnread
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_group_deleted_unread_records{job="j", instance="a", group="late", topic="orders"}'
+        values: 500x20
+      - series: 'gregor_group_lag_records{job="j", instance="a", group="late", topic="orders", partition="0"}'
+        values: 0x60
+      - series: 'kafka_consumergroup_lag{job="j", instance="a", consumergroup="late", topic="orders", partition="0"}'
+        values: 500x20 0x39
+      - series: 'kafka_consumergroup_current_offset{job="j", instance="a", consumergroup="late", topic="orders", partition="0"}'
+        values: 500x20 1001x39
+      - series: 'kafka_consumergroup_members{job="j", instance="a", consumergroup="late"}'
+        values: 1x60
+      - series: 'gregor_group_deleted_unread_records{job="j", instance="a", group="marker", topic="orders"}'
+        values: 1x60
+      - series: 'kafka_consumergroup_current_offset{job="j", instance="a", consumergroup="marker", topic="orders", partition="0"}'
+        values: 999x60
+      - series: 'kafka_consumergroup_members{job="j", instance="a", consumergroup="marker"}'
+        values: 1x60
+      - series: 'gregor_group_deleted_unread_records{job="j", instance="a", group="abandoned", topic="orders"}'
+        values: 500x60
+      - series: 'kafka_consumergroup_current_offset{job="j", instance="a", consumergroup="abandoned", topic="orders", partition="0"}'
+        values: 500x60
+      - series: 'kafka_consumergroup_members{job="j", instance="a", consumergroup="abandoned"}'
+        values: 0x60
+    alert_rule_test:
+      - alertname: GregorRecordsDeletedUnread
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: c, consumergroup: late, topic: orders}
+            exp_annotations:
+              summary: "Records of topic orders were deleted before group late had read them."
+              runbook: docs/problems.md#gregorrecordsdeletedunread
+      - {alertname: GregorConsumerGroupStuck, eval_time: 19m, exp_alerts: []}
+      - {alertname: GregorRecordsDeletedUnread, eval_time: 40m, exp_alerts: []}
   - name: GregorConsumerLagUnknown
     interval: 1m
     input_series:
@@ -1305,7 +1342,7 @@ tests:
         values: 1x40
       - series: 'gregor_metadata_current{job="j", instance="a"}'
         values: 1x40
-      - series: 'kafka_consumergroup_lag{job="j", instance="a", consumergroup="g", topic="t", partition="0"}'
+      - series: 'gregor_group_lag_records{job="j", instance="a", group="g", topic="t", partition="0"}'
         values: 5+5x40
       - series: 'kafka_consumergroup_current_offset{job="j", instance="a", consumergroup="g", topic="t", partition="0"}'
         values: 7x40

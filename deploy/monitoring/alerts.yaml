@@ -450,8 +450,8 @@ groups:
         expr: |
           sum by (namespace, cluster_id, consumergroup, topic) (
             (
-              kafka_consumergroup_lag > 1
-              and delta(kafka_consumergroup_current_offset[5m]) == 0
+              label_replace(gregor_group_lag_records > 1, "consumergroup", "$1", "group", "(.*)")
+              and ignoring (group) delta(kafka_consumergroup_current_offset[5m]) == 0
               and on (job, instance, consumergroup) kafka_consumergroup_members > 0
               unless on (job, instance, consumergroup, topic) label_replace(gregor_group_topic_unsubscribed, "consumergroup", "$1", "group", "(.*)")
             )
@@ -462,6 +462,24 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} has members, but does not advance in topic {{ $labels.topic }}."
           runbook: docs/problems.md#gregorconsumergroupstuck
+      # The metric ends with the group's next commit, so the rule looks back. Groups without members are often abandoned.
+      # One offset for each partition is ignored, as in the previous rule.
+      - alert: GregorRecordsDeletedUnread
+        expr: |
+          max by (namespace, cluster_id, consumergroup, topic) (
+            (
+              label_replace(max_over_time(gregor_group_deleted_unread_records[15m]), "consumergroup", "$1", "group", "(.*)")
+              > on (job, instance, consumergroup, topic) count by (job, instance, consumergroup, topic) (kafka_consumergroup_current_offset)
+              and on (job, instance, consumergroup) kafka_consumergroup_members > 0
+              unless on (job, instance, consumergroup, topic) label_replace(gregor_group_topic_unsubscribed, "consumergroup", "$1", "group", "(.*)")
+            )
+            * on (job, instance) group_left (namespace, cluster_id) gregor_info
+          )
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of topic {{ $labels.topic }} were deleted before group {{ $labels.consumergroup }} had read them."
+          runbook: docs/problems.md#gregorrecordsdeletedunread
       - alert: GregorConsumerLagUnknown
         expr: |
           group by (namespace, cluster_id, node_id) (

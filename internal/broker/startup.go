@@ -192,6 +192,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		Replicas: b.replicas, Deleted: b.deleted, Peers: b.peers, TopicCreator: b.topicCreator, Pools: b.pools, Logger: b.logger, Started: &b.started,
 		ProducerIDs: rollback.UnusedProducerIDs{Tracker: &b.rollback, Controller: b.controller, Replicas: b.replicas, Now: b.env.Now},
 		ReadOnly:    b.isReadOnly(), Holds: b.isHeld, AppendValidated: b.registry.AppendValidated,
+		Leaders: b.links.NewEndOffsets("group"),
 	})
 	b.tier.Attach(b.replicas, b.coordinators)
 	return nil

@@ -10,6 +10,8 @@ import (
 // RestoredDefaultsKey holds the Defaults of the cluster from which this one was restored, in the form of a URL query.
 const RestoredDefaultsKey = "gregor.restored.defaults"
 
+const offsetsRetentionKey = "offsets.retention.minutes"
+
 // Defaults holds values of the broker keys that decide which records and group offsets are deleted.
 type Defaults map[string]string
 
@@ -19,12 +21,15 @@ func (b *Broker) Defaults() Defaults {
 	for _, k := range deletingKeys {
 		d[k.broker], _ = b.effective(k.broker)
 	}
+	if !b.IsSet(offsetsRetentionKey) { // groups then keep their offsets for longer than with any ordinary value
+		d[offsetsRetentionKey] = UnlimitedDefaults()[offsetsRetentionKey]
+	}
 	return d
 }
 
 // UnlimitedDefaults returns the Defaults under which nothing expires.
 func UnlimitedDefaults() Defaults {
-	return Defaults{"log.retention.ms": "-1", "log.retention.bytes": "-1", "offsets.retention.minutes": strconv.Itoa(math.MaxInt32)}
+	return Defaults{"log.retention.ms": "-1", "log.retention.bytes": "-1", offsetsRetentionKey: strconv.Itoa(math.MaxInt32)}
 }
 
 // Extend takes each of the values that d lacks, or that keeps something which the value in d deletes. It ignores other

@@ -151,6 +151,7 @@ func detailsOf(img *metadata.Image, t *metadata.Topic) *undeletestate.Details {
 			LeaderEpoch:    p.LeaderEpoch,
 			PartitionEpoch: p.PartitionEpoch,
 			CleanEpochs:    p.CleanEpochs,
+			Added:          p.Added,
 		}
 		if len(complete) == 0 {
 			// No replica is known to be complete, so an undelete has to compare the logs.

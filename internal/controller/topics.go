@@ -230,6 +230,7 @@ func addPartitions(img *metadata.Image, increase PartitionsIncrease, place *plac
 		if err != nil {
 			return nil, err
 		}
+		r.Added = true
 		records = append(records, r)
 	}
 	return records, nil

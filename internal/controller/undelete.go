@@ -233,6 +233,7 @@ func (k *keptLogs) partition(
 		Leader:           leader,
 		LeaderEpoch:      epoch,
 		PartitionEpoch:   p.PartitionEpoch + 1,
+		Added:            p.Added,
 	}
 	for _, id := range p.Replicas {
 		b := k.img.Broker(id)

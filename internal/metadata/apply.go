@@ -212,7 +212,7 @@ func newPartition(r *PartitionRecord) *Partition {
 		Replicas: r.Replicas, Directories: r.Directories, ISR: r.ISR, RemovingReplicas: r.RemovingReplicas, AddingReplicas: r.AddingReplicas,
 		ELR: r.EligibleLeaderReplicas, LastKnownELR: r.LastKnownELR,
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch, RecoveryState: r.LeaderRecoveryState,
-		CleanEpochs: r.CleanEpochs, CleanRanges: r.CleanRanges, UsedOffsets: r.UsedOffsets, ElectedLogs: r.ElectedLogs,
+		CleanEpochs: r.CleanEpochs, CleanRanges: r.CleanRanges, UsedOffsets: r.UsedOffsets, ElectedLogs: r.ElectedLogs, Added: r.Added,
 	}
 	if slices.Equal(p.ISR, p.Replicas) {
 		p.ISR = p.Replicas // share the slice in the usual case; both are read only

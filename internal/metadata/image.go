@@ -78,6 +78,10 @@ type Partition struct {
 	PartitionEpoch   int32
 	RecoveryState    int8
 
+	// Added is set if gregor's controller has added the partition to an existing topic. The groups that were using the
+	// topic read it from the beginning.
+	Added bool
+
 	// CleanEpochs is how many of the latest leader epochs are known to have begun without an unclean election. Each node
 	// counts them as it applies changes. Kafka's snapshots do not have the count, so it restarts at zero with them.
 	CleanEpochs int32

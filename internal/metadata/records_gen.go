@@ -311,6 +311,7 @@ type PartitionRecord struct {
 	UsedOffsets            int64
 	CleanRanges            []int32 // nil is null
 	ElectedLogs            []ElectedLog
+	Added                  bool
 }
 
 // ElectedLog is an element of PartitionRecord.
@@ -395,6 +396,11 @@ func (r *PartitionRecord) appendTo(b []byte, version int16) []byte {
 		}
 		tags.end(26492, body)
 	}
+	if r.Added {
+		body := tags.begin()
+		body = appendBool(body, r.Added)
+		tags.end(26520, body)
+	}
 	return tags.appendTo(b)
 }
 
@@ -435,6 +441,8 @@ func (r *PartitionRecord) decode(d *decoder, version int16) {
 				r.ElectedLogs[i].setDefaults()
 				r.ElectedLogs[i].decode(d, version)
 			}
+		case 26520:
+			r.Added = d.readBool()
 		}
 	}
 }

@@ -478,15 +478,15 @@ func (m *Manager) Partitions(f func(*Partition)) {
 	}
 }
 
-// LocalHighWatermark returns the high watermark that consumers get from this broker's replica of a partition, whether
-// it leads or follows. It returns false if the broker has no such replica, or if its log is offline.
-func (m *Manager) LocalHighWatermark(topicID uuid.UUID, index int32) (int64, bool) {
+// LocalRange returns the earliest offset and the high watermark that consumers get from this broker's replica of a
+// partition, whether it leads or follows. It returns false if the broker has no such replica, or if its log is offline.
+func (m *Manager) LocalRange(topicID uuid.UUID, index int32) (start, highWatermark int64, hosted bool) {
 	if t := m.TopicByID(topicID); t != nil {
 		if p := t.Partition(index); p != nil {
 			if log, err := p.Log(); err == nil {
-				return log.ConsumerOffsets(0, commitlog.ReadUncommitted).HighWatermark, true
+				return p.consumerOffsets(log.Offsets()).LogStart, log.ConsumerOffsets(0, commitlog.ReadUncommitted).HighWatermark, true
 			}
 		}
 	}
-	return 0, false
+	return 0, 0, false
 }

@@ -32,6 +32,7 @@ type EndOffset struct {
 	Partition   int32
 	LeaderEpoch int32
 	Offset      int64 // -1 unless the leader has returned it
+	Start       int64 // the log start offset that consumers get; -1 unless the leader has returned it to GetWithStarts
 	Err         error // the leader's error for this partition
 }
 
@@ -69,6 +70,16 @@ var errEndOffsetsClosed = errors.New("the broker is shutting down")
 // Get returns when ctx is done, but the request continues. Otherwise a connection whose handshakes take longer than the
 // callers wait would never be established. At most one request to a leader is in flight.
 func (e *EndOffsets) Get(ctx context.Context, leader int32, queries []EndOffset) ([]EndOffset, error) {
+	return e.get(ctx, leader, queries, false)
+}
+
+// GetWithStarts is like Get, but sends a second request for the log start offsets. They stay unknown if this broker
+// lacks Describe on a topic.
+func (e *EndOffsets) GetWithStarts(ctx context.Context, leader int32, queries []EndOffset) ([]EndOffset, error) {
+	return e.get(ctx, leader, queries, true)
+}
+
+func (e *EndOffsets) get(ctx context.Context, leader int32, queries []EndOffset, withStarts bool) ([]EndOffset, error) {
 	s := e.acquire(leader)
 	if s == nil {
 		return nil, errEndOffsetsClosed
@@ -84,7 +95,7 @@ func (e *EndOffsets) Get(ctx context.Context, leader int32, queries []EndOffset)
 		defer func() { <-s.busy }()
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endOffsetsTimeout)
 		defer cancel()
-		done <- s.fill(ctx, results)
+		done <- s.fill(ctx, results, withStarts)
 	})
 	select {
 	case err := <-done:
@@ -125,28 +136,40 @@ func (e *EndOffsets) Close() {
 
 // fill stores the high watermarks in list. ListOffsets needs Describe on each topic, which a broker that is no super
 // user may lack. fill then stores the log end offsets from OffsetForLeaderEpoch, for which ClusterAction is sufficient.
-func (s *offsetSource) fill(ctx context.Context, list []EndOffset) error {
+func (s *offsetSource) fill(ctx context.Context, list []EndOffset, withStarts bool) error {
 	for i := range list {
-		list[i].Offset, list[i].Err = -1, ErrMalformed // until the response has the partition
+		list[i].Offset, list[i].Start, list[i].Err = -1, -1, ErrMalformed // until the response has the partition
 	}
-	if time.Since(s.denied) > deniedInterval {
-		err := s.highWatermarks(ctx, list)
-		if err != nil || !slices.ContainsFunc(list, func(o EndOffset) bool { return o.Err == kerr.TopicAuthorizationFailed }) {
-			return err
-		}
+	if time.Since(s.denied) <= deniedInterval {
+		return s.logEnds(ctx, list)
+	}
+	starts := slices.Clone(list)
+	if err := s.listOffsets(ctx, list, latest); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(list, func(o EndOffset) bool { return o.Err == kerr.TopicAuthorizationFailed }) {
 		s.denied = time.Now()
+		return s.logEnds(ctx, list)
 	}
-	return s.logEnds(ctx, list)
+	if !withStarts {
+		return nil
+	}
+	err := s.listOffsets(ctx, starts, earliest)
+	for i, start := range starts {
+		list[i].Start, list[i].Err = start.Offset, cmp.Or(list[i].Err, start.Err)
+	}
+	return err
 }
 
-func (s *offsetSource) highWatermarks(ctx context.Context, list []EndOffset) error {
+// listOffsets stores the result of ListOffsets for a special timestamp in the field Offset.
+func (s *offsetSource) listOffsets(ctx context.Context, list []EndOffset, timestamp int64) error {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1 // a follower's ID would select the log end offset
 	topics := byTopic(list)
 	for name, queries := range topics {
 		t := kmsg.ListOffsetsRequestTopic{Topic: name, Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, len(queries))}
 		for i, q := range queries {
-			t.Partitions[i] = kmsg.ListOffsetsRequestTopicPartition{Partition: q.Partition, CurrentLeaderEpoch: q.LeaderEpoch, Timestamp: latest}
+			t.Partitions[i] = kmsg.ListOffsetsRequestTopicPartition{Partition: q.Partition, CurrentLeaderEpoch: q.LeaderEpoch, Timestamp: timestamp}
 		}
 		req.Topics = append(req.Topics, t)
 	}

@@ -21,7 +21,11 @@ var (
 	groupOffset = gauge("gregor_group_committed_offset",
 		"Offset that a group has committed for a partition. For a share group, it is the start offset."+ifCurrent, "group", "topic", "partition")
 	groupLag = gauge("gregor_group_lag_records",
-		"Consumer lag: the high watermark minus the committed offset, and at least 0. For a share group, it is the number of records that are neither acknowledged nor archived. Absent if the leader does not respond, and while gregor_metadata_current is 0.", "group", "topic", "partition")
+		"Consumer lag: the high watermark minus the committed offset or, if that is higher, the log start offset. It is at least 0. For a share group, it leaves out the records that are acknowledged or archived. Absent if the leader does not respond, and while gregor_metadata_current is 0.", "group", "topic", "partition")
+	groupTopicLag = gauge("gregor_group_topic_lag_records",
+		"Sum of gregor_group_lag_records over the partitions of a topic, including those without a series. Absent if the lag of one of them is unknown."+ifCurrent, "group", "topic")
+	groupDeleted = gauge("gregor_group_deleted_unread_records",
+		"Offsets of a topic that were deleted before a group had read them, until the group commits past them. Absent if none are known."+ifCurrent, "group", "topic")
 	groupPastEnd = gauge("gregor_group_partitions_past_log_end",
 		"Partitions of a topic in which a group's offset is past the leader's high watermark, usually after log truncation. Absent if there are none.", "group", "topic")
 
@@ -44,9 +48,9 @@ var (
 	exporterOffsetSum = gauge("kafka_consumergroup_current_offset_sum",
 		"Sum of kafka_consumergroup_current_offset over all partitions of a topic."+fromCoordinator, "consumergroup", "topic")
 	exporterLag = gauge("kafka_consumergroup_lag",
-		"Consumer lag: the leader's high watermark minus the committed offset; -1 if there is no committed offset. Absent if the leader does not respond."+fromCoordinator, "consumergroup", "topic", "partition")
+		"Consumer lag as kafka_exporter defines it: the leader's high watermark minus the committed offset, including deleted records; -1 if there is no committed offset. Absent if the leader does not respond."+fromCoordinator, "consumergroup", "topic", "partition")
 	exporterLagSum = gauge("kafka_consumergroup_lag_sum",
-		"Consumer lag, summed over the partitions of a topic that have a committed offset. Absent if the lag of one of them is unknown."+fromCoordinator, "consumergroup", "topic")
+		"Sum of kafka_consumergroup_lag over the partitions of a topic that have a committed offset. Absent if the lag of one of them is unknown."+fromCoordinator, "consumergroup", "topic")
 )
 
 // uncommitted is kafka_exporter's offset and lag of a partition for which a group has committed nothing.
@@ -128,11 +132,16 @@ func writeOffsets(w *metrics.Writer, f *metrics.Family, topics []lag.GroupTopic,
 	}
 }
 
-func committedOffset(_ *lag.Topic, o group.Committed) int64 { return o.Offset }
+func readableLag(t *lag.Topic, o group.Committed) int64 {
+	if records, known := t.Lag(o); known {
+		return max(0, records)
+	}
+	return noSample
+}
 
 // leaderLag is negative if the group has committed an offset beyond the end of the log.
 func leaderLag(t *lag.Topic, o group.Committed) int64 {
-	if records, known := t.Lag(o); known {
+	if records, known := t.LagWithDeleted(o); known {
 		return records
 	}
 	return noSample
@@ -159,13 +168,20 @@ func writeGroups(w *metrics.Writer, s *lag.Snapshot, shown shownOffsets) {
 	for _, d := range s.Groups {
 		w.Int(int64(d.Rebalances), d.Group)
 	}
-	writeOffsets(w, groupOffset, shown.topics, false, committedOffset)
-	writeOffsets(w, groupLag, shown.topics, false, func(t *lag.Topic, o group.Committed) int64 {
-		if records, known := t.Lag(o); known {
-			return max(0, records)
+	writeOffsets(w, groupOffset, shown.topics, false, (*lag.Topic).Offset)
+	writeOffsets(w, groupLag, shown.topics, false, readableLag)
+	w.Begin(groupTopicLag)
+	for _, t := range s.Topics {
+		if sum := sumOffsets(t, readableLag); sum != noSample {
+			w.Int(sum, t.Group, t.Topic.Name)
 		}
-		return noSample
-	})
+	}
+	w.Begin(groupDeleted)
+	for _, t := range s.Topics {
+		if sum := sumOffsets(t, (*lag.Topic).DeletedUnread); sum > 0 {
+			w.Int(sum, t.Group, t.Topic.Name)
+		}
+	}
 }
 
 // writePastEnd uses only the end offsets of leaders, because a follower's high watermark can be below a valid offset.
@@ -189,12 +205,12 @@ func writeExportedGroups(w *metrics.Writer, s *lag.Snapshot, shown shownOffsets)
 	for _, d := range s.Groups {
 		w.Int(int64(d.Members), d.Group)
 	}
-	writeOffsets(w, exporterOffset, shown.topics, shown.uncommitted, committedOffset)
+	writeOffsets(w, exporterOffset, shown.topics, shown.uncommitted, (*lag.Topic).Offset)
 	writeOffsets(w, exporterLag, shown.topics, shown.uncommitted, leaderLag)
 	w.Begin(exporterOffsetSum)
 	for _, t := range s.Topics {
 		missing := int64(len(t.Topic.Partitions) - len(t.Offsets))
-		w.Int(sumOffsets(t, committedOffset)+missing*uncommitted, t.Group, t.Topic.Name)
+		w.Int(sumOffsets(t, (*lag.Topic).Offset)+missing*uncommitted, t.Group, t.Topic.Name)
 	}
 	w.Begin(exporterLagSum)
 	for _, t := range s.Topics {

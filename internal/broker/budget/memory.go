@@ -52,6 +52,9 @@ var (
 	QuotaSensorsShare   = Share{64, mebibyte, quota.DefaultSensorMemory, quota.DefaultSensorMemory} // for each kind of quota
 )
 
+// IdleOffsetsShare limits the committed offsets that are kept although Kafka would have deleted them.
+var IdleOffsetsShare = Share{8, mebibyte, 0, 256 * mebibyte}
+
 // oneRequestShare limits a single request, which is charged to the shares of requests and responses.
 var oneRequestShare = Share{4, 8 * mebibyte, 0, api.DefaultRequestMemoryMax}
 

@@ -40,6 +40,9 @@ func (cs *Set) groupOptions() group.Options {
 		OffsetsRetention: func() time.Duration {
 			return min(time.Duration(cs.opts.Settings.Now().Long("offsets.retention.minutes")), config.Never/time.Minute) * time.Minute
 		},
+		KeepsUnread:        func() bool { return !cs.opts.Settings.Now().IsSet("offsets.retention.minutes") },
+		IdleOffsetBytesMax: budget.IdleOffsetsShare.Of(cs.opts.Env.Memory()),
+		LogRanges:          cs.readLogRanges,
 		Random: func(partition int32) io.Reader {
 			return cs.opts.Env.Random(fmt.Sprintf("members in partition %d", partition))
 		},

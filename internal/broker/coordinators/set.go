@@ -36,6 +36,7 @@ type Options struct {
 	Replicas     *replica.Manager
 	Deleted      *undelete.Keeper
 	Peers        *rpc.Peers
+	Leaders      *rpc.EndOffsets
 	TopicCreator *rpc.TopicCreator
 	ProducerIDs  rpc.ProducerIDSource
 	Pools        *budget.Pools

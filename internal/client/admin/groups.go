@@ -74,6 +74,9 @@ type GroupPartition struct {
 	Members    []string `json:"members,omitempty"` // in a share group, instead of Member
 	PastEnd    bool     `json:"pastEnd,omitempty"` // Committed is greater than End, so Lag is Unknown
 
+	// DeletedUnread counts the offsets below Start that the group has not read. Lag does not include them.
+	DeletedUnread int64 `json:"deletedUnread,omitempty"`
+
 	// Unreported means that Lag is Unknown because the coordinator failed for this partition, or does not report the lag of
 	// share groups. End minus Committed would count the records that a share group has acknowledged.
 	Unreported bool `json:"unreported,omitempty"`
@@ -381,7 +384,7 @@ func (g *Group) partition(key topic.Partition, offsets map[topic.Partition]progr
 	return p
 }
 
-// setRange sets Start, End and, unless the coordinator has reported it, Lag. The end offset must have been read after
+// setRange sets Start, End, DeletedUnread and Lag, of which the coordinator may have reported the sum. The end offset must have been read after
 // Committed, because a fast consumer would otherwise seem to be past it.
 func (p *GroupPartition) setRange(start, end int64) {
 	p.Start, p.End, p.PastEnd = start, end, end >= 0 && p.Committed > end
@@ -393,6 +396,10 @@ func (p *GroupPartition) setRange(start, end int64) {
 		p.Unreported = false // the missing end offset is the reason
 	case !p.Unreported || p.Committed == p.End:
 		p.Lag, p.Unreported = p.End-p.Committed, false
+	}
+	if p.Lag > 0 && p.Committed < p.Start {
+		p.DeletedUnread = topic.DeletedUnread(p.Lag, p.Start, p.End)
+		p.Lag -= p.DeletedUnread
 	}
 }
 

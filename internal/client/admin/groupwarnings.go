@@ -1,10 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 const (
@@ -34,6 +37,42 @@ func (g *Group) PastEndWarning() string {
 		g.Group, human.Count(TotalsOf(g.Partitions).PastEnd, "partition"), p.Topic, p.Partition, p.Committed, p.End, advice)
 }
 
+// DeletedUnreadWarning returns the consequence and the remedy if records were deleted before the group had read them,
+// or else "".
+func (g *Group) DeletedUnreadWarning() string {
+	affected := slices.DeleteFunc(slices.Clone(g.Partitions), func(p *GroupPartition) bool { return p.DeletedUnread == 0 })
+	if len(affected) == 0 {
+		return ""
+	}
+	p, advice := affected[0], "its consumers continue where auto.offset.reset says; gregor groups reset --to beginning makes them read the remaining records"
+	if g.Type == ShareGroup {
+		advice = "its members continue at the log start"
+	}
+	return fmt.Sprintf("group %.255q has %s deleted unread in %s (%s-%d: offset %d, log start %d): %s",
+		g.Group, human.Count(TotalsOf(affected).DeletedUnread, "offset"), human.Count(len(affected), "partition"),
+		p.Topic, p.Partition, p.Committed, p.Start, advice)
+}
+
+// deletedUnreadNotices returns one notice for all groups that have lost records, with the largest losses first.
+func deletedUnreadNotices(groups []GroupSummary) []Problem {
+	// Many clients do not commit past the marker of the last transaction.
+	isRecord := func(p *GroupPartition) bool { return p.DeletedUnread > 1 }
+	affected := slices.DeleteFunc(slices.Clone(groups), func(g GroupSummary) bool {
+		return g.Totals == nil || !slices.ContainsFunc(g.Partitions, isRecord)
+	})
+	if len(affected) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(affected, func(a, b GroupSummary) int { return cmp.Compare(b.Totals.DeletedUnread, a.Totals.DeletedUnread) })
+	var names []string
+	for _, g := range affected {
+		names = append(names, fmt.Sprintf("%.255q (%s)", g.Group.Group, human.Count(g.Totals.DeletedUnread, "offset")))
+	}
+	cause := fmt.Sprintf("records were deleted unread for %s, namely %s",
+		human.Count(len(affected), "group"), strings.Join(firstWarnings(names, "further groups"), ", "))
+	return []Problem{newProblem(problem.DeletedUnread, cause, "run gregor groups describe, and then reset or delete the group")}
+}
+
 // RepairWarnings describes the latest repairs of a share group.
 func (g *Group) RepairWarnings() []string { return repairWarnings(g.Repairs) }
 
@@ -52,7 +91,8 @@ func firstWarnings(list []string, rest string) []string {
 }
 
 // groupWarnings names the groups that are past the log end or were recently repaired, as far as brokers report them in time.
-func (c *Client) groupWarnings(ctx context.Context) []string {
+// The notices name those that have lost records, and their messages are among the warnings.
+func (c *Client) groupWarnings(ctx context.Context) (warnings []string, notices []Problem) {
 	ctx, cancel := context.WithTimeout(ctx, groupCheckTimeout)
 	defer cancel()
 	var repaired, pastEnd []string
@@ -65,7 +105,11 @@ func (c *Client) groupWarnings(ctx context.Context) []string {
 		}
 	}
 	requests.Wait()
-	return append(firstWarnings(pastEnd, "further groups that are past the log end"), repaired...)
+	warnings, notices = append(firstWarnings(pastEnd, "further groups that are past the log end"), repaired...), deletedUnreadNotices(groups)
+	for _, notice := range notices {
+		warnings = append(warnings, notice.Message)
+	}
+	return warnings, notices
 }
 
 // shareRepairs returns the recent repairs of a share group, or of all if id is empty, with the latest first. It omits brokers

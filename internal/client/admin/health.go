@@ -48,9 +48,10 @@ const (
 func (c *Client) Health(ctx context.Context) (*Health, error) {
 	h := &Health{}
 	var settings, groups []string
+	var groupNotices []Problem
 	s, err := c.survey(ctx,
 		func(ctx context.Context, c *Client, s *clusterState) { settings = c.settingWarnings(ctx, s) },
-		func(ctx context.Context, c *Client, s *clusterState) { groups = c.groupWarnings(ctx) },
+		func(ctx context.Context, c *Client, s *clusterState) { groups, groupNotices = c.groupWarnings(ctx) },
 		func(ctx context.Context, c *Client, s *clusterState) { h.Advice = c.durabilityWarnings(ctx, s) })
 	if err != nil {
 		return nil, err
@@ -64,7 +65,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	}
 	h.Reassignments = len(s.running)
 	notices, messages := noticesOf(s.storageProblems)
-	h.Notices, h.Warnings = notices, slices.Concat(s.hiddenWarnings(), messages, settings, groups, s.blockedRepairs())
+	h.Notices, h.Warnings = append(notices, groupNotices...), slices.Concat(s.hiddenWarnings(), messages, settings, groups, s.blockedRepairs())
 	return h, nil
 }
 

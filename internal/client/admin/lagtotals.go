@@ -43,6 +43,7 @@ type GroupTotals struct {
 	Uncommitted        int      `json:"uncommitted"`              // partitions without a committed offset
 	UncommittedOffsets int64    `json:"uncommittedOffsets"`       // the number of offsets in those partitions
 	PastEnd            int      `json:"pastEnd,omitempty"`        // partitions in which the group is past the log end
+	DeletedUnread      int64    `json:"deletedUnread,omitempty"`  // see GroupPartition.DeletedUnread
 	Unreported         int      `json:"unreported,omitempty"`     // see GroupPartition.Unreported
 	UnknownTopics      bool     `json:"unknownTopics,omitempty"`  // the group may read further topics
 	OffsetsMissing     bool     `json:"offsetsMissing,omitempty"` // the coordinator has reported none of the group's offsets
@@ -55,6 +56,7 @@ func TotalsOf(list []*GroupPartition) *GroupTotals {
 	var lags, times tally
 	for _, p := range list {
 		t.Lag, t.LagSeconds = t.Lag+max(p.Lag, 0), max(t.LagSeconds, p.LagSeconds)
+		t.DeletedUnread += p.DeletedUnread
 		if p.PastEnd {
 			t.PastEnd++
 		}
@@ -108,6 +110,14 @@ func (t *GroupTotals) lacksTopics() {
 // lacksOffsets records that the coordinator has not reported the offsets of the group.
 func (t *GroupTotals) lacksOffsets() {
 	t.OffsetsMissing, t.LagAccuracy, t.LagSecondsAccuracy = true, NotKnown, NotKnown
+}
+
+// Losses names the offsets that Lag leaves out because they can no longer be read. Unlike Omissions, they do not make it inexact.
+func (t *GroupTotals) Losses() []string {
+	if t.DeletedUnread == 0 {
+		return nil
+	}
+	return []string{human.Count(t.DeletedUnread, "offset") + " deleted unread"}
 }
 
 // Omissions names each kind of partition that Lag leaves out. groupType selects the name of the group's offset.

@@ -71,6 +71,8 @@ type GroupPosition struct {
 	Committed int64  `json:"committed"` // for a share group, its start offset
 	Lag       int64  `json:"lag"`
 	PastEnd   bool   `json:"pastEnd,omitempty"` // see GroupPartition
+
+	DeletedUnread int64 `json:"deletedUnread,omitempty"` // see GroupPartition
 }
 
 // A PartitionProducer is a Producer with the ID of its open transaction.
@@ -153,7 +155,7 @@ func (d *PartitionDetail) derive(sizes dirListing) {
 		g := &d.Groups[i]
 		caughtUp := g.Lag == 0 // only placeholders may follow
 		if g.Type != ShareGroup && d.HighWatermark >= 0 && !g.PastEnd && !caughtUp {
-			g.Lag = max(0, d.HighWatermark-g.Committed) // the high watermark may have been read first
+			g.Lag = max(0, d.HighWatermark-max(g.Committed, d.LogStart)) // the high watermark may have been read first
 		}
 	}
 }
@@ -163,7 +165,7 @@ func (c *Client) loadGroupPositions(ctx context.Context, d *PartitionDetail, id 
 	for _, g := range groups {
 		for _, p := range g.Partitions {
 			if p.Partition == id.Partition && p.Committed >= 0 {
-				d.Groups = append(d.Groups, GroupPosition{g.Group.Group, g.Type, g.State, p.Committed, p.Lag, p.PastEnd})
+				d.Groups = append(d.Groups, GroupPosition{g.Group.Group, g.Type, g.State, p.Committed, p.Lag, p.PastEnd, p.DeletedUnread})
 			}
 		}
 	}

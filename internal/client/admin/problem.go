@@ -51,7 +51,7 @@ func kindOf(code problem.Code) ProblemKind {
 		problem.Unauthorized: Unauthorized, problem.NoController: NoController, problem.VoterLagging: LaggingVoter,
 		problem.Unclassified: StoppedNode, problem.NodeUnresponsive: Unresponsive, problem.NodeOffline: OfflineBroker,
 		problem.ElectionWaiting: WaitingElection, problem.PartitionsOffline: Offline, problem.PartitionsUnavailable: UnavailablePartitions,
-		problem.UnderReplicated: UnderReplicated, problem.ProbeFailed: ProbeFailed,
+		problem.UnderReplicated: UnderReplicated, problem.ProbeFailed: ProbeFailed, problem.DeletedUnread: StorageFailure,
 	}[code]
 }
 

@@ -35,14 +35,6 @@ func (p *groupPartition) Unread() int64 {
 	return admin.Unknown
 }
 
-// Lost returns the number of offsets that were deleted before the group read them.
-func (p *groupPartition) Lost() int64 {
-	if p.Committed < 0 {
-		return 0
-	}
-	return max(p.Start-p.Committed, 0)
-}
-
 // A groupMember is a row in the list of a group's members.
 type groupMember struct {
 	admin.GroupMember

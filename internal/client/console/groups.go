@@ -50,6 +50,7 @@ func groupLagOf(t *admin.GroupTotals, groupType string) groupLag {
 	if l.Partial {
 		l.Omitted = t.Omissions(groupType)
 	}
+	l.Omitted = append(l.Omitted, t.Losses()...)
 	if t.LagAccuracy == admin.NotKnown {
 		l.Records = admin.Unknown
 	}

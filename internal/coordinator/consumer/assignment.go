@@ -46,6 +46,16 @@ func samePartition(x, y AssignedPartition) bool { return x.Partition == y.Partit
 // SamePartitions reports whether a and b have the same partitions, ignoring their epochs.
 func (a Assignment) SamePartitions(b Assignment) bool { return slices.EqualFunc(a, b, samePartition) }
 
+// PartitionCount returns one more than the highest index of a topic's partitions in a, or 0 if there is none.
+func (a Assignment) PartitionCount(topic uuid.UUID) (count int32) {
+	for _, p := range a {
+		if p.Topic == topic {
+			count = max(count, p.Index+1)
+		}
+	}
+	return count
+}
+
 // Topics yields each topic ID with its partitions in a.
 func (a Assignment) Topics() iter.Seq2[uuid.UUID, Assignment] {
 	return func(yield func(uuid.UUID, Assignment) bool) {

@@ -144,11 +144,12 @@ func (s *Shard) DeleteOffsets(step *coordinator.Step, id string, topics []TopicP
 			errs[i] = ErrGroupSubscribedToTopic
 			continue
 		}
+		existing := g.offsetsOf(s.o.Metadata(), topic.Topic)
 		for _, p := range topic.Partitions {
-			if g.offsets.get(topic.Topic, p) != nil || s.isPending(g, topic.Topic, p) {
+			if _, exists := search(existing, p); exists || s.isPending(g, topic.Topic, p) {
 				list = append(list, partition{topic.Topic, p})
 			}
 		}
 	}
-	s.deleteOffsets(step, g, list, func(_ *coordinator.Step, err error) { reply(errs, err) })
+	s.forgetOffsets(step, g, list, func(_ *coordinator.Step, err error) { reply(errs, err) })
 }

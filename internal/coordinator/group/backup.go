@@ -52,7 +52,7 @@ func (s *Shard) backup() (groups backup.Groups) {
 			}
 		}
 		if !saved.Share {
-			for _, t := range g.offsets.fetchAll(img).Topics {
+			for _, t := range g.fetchAll(img).Topics {
 				for _, o := range t.Offsets {
 					saved.Offsets = append(saved.Offsets, backup.Offset{TopicID: backup.ID(t.ID), Partition: o.Partition, Offset: o.Offset, Metadata: []byte(o.Metadata)})
 				}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
 // A classicGroup is the membership of a group that uses the classic protocol, or that only stores offsets. Its state is
@@ -92,6 +93,18 @@ func (c classicGroup) isSubscribed(topic string) bool {
 		}
 	}
 	return false
+}
+
+func (c classicGroup) assignedPartitions(img *metadata.Image, t *metadata.Topic) (count int32) {
+	if !c.g.isConsumer() {
+		return 0
+	}
+	for _, m := range c.g.members {
+		if a, _, err := parseAssignment(m.assignment, img); err == nil {
+			count = max(count, a.PartitionCount(t.ID))
+		}
+	}
+	return count
 }
 
 // expiryBase starts the retention period of an empty group's offsets when the last member left. The period starts at

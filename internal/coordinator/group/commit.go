@@ -85,13 +85,18 @@ func (s *Shard) encodeCommit(g *group, r *CommitRequest, nowMs int64, errs []err
 		size += offsetKeyOverhead + len(r.Group) + len(r.Offsets[i].Topic) + offsetValueOverhead + len(r.Offsets[i].Metadata)
 	}
 	values, records, b := pools.values.Get(len(r.Offsets)), pools.records.Get(len(r.Offsets))[:0], pools.bytes.Get(size)[:0]
+	var known int32
 	for i := range r.Offsets {
 		c := &r.Offsets[i]
+		if i == 0 || c.Topic != r.Offsets[i-1].Topic {
+			known = s.knownPartitionsOfCommit(g, c.Topic)
+		}
 		if len(c.Metadata) > s.cfg.OffsetMetadataMax {
 			errs[i] = ErrOffsetMetadataTooLarge
 			continue
 		}
 		values[i] = *c.value(nowMs, r.RetentionMs)
+		values[i].knownPartitions = known
 		g.keepCommitOrder(c.Topic, c.Partition, &values[i])
 		key := len(b)
 		b = appendOffsetKey(b, r.Group, c.Topic, c.Partition)
@@ -148,7 +153,7 @@ func (s *Shard) store(r *CommitRequest, values []offset, errs []error, first int
 func (s *Shard) checkCommit(step *coordinator.Step, r *CommitRequest) error {
 	g := s.groups[r.Group]
 	switch {
-	case g == nil && r.Generation < 0 && s.isFull():
+	case g == nil && r.Generation < 0 && !s.makeRoom(1):
 		return ErrTooManyGroups
 	case g != nil && !g.storesOffsets():
 		return errWrongType(g, typeConsumer)

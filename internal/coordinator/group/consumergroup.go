@@ -5,6 +5,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
 // A consumerGroup is the membership of a group that uses the consumer protocol (KIP-848).
@@ -33,6 +34,13 @@ func (c *consumerGroup) size() int { return c.Size() }
 func (c *consumerGroup) tombstones() []coordinator.Record { return c.Tombstones() }
 
 func (c *consumerGroup) isSubscribed(topic string) bool { return c.Subscribes(topic) }
+
+func (c *consumerGroup) assignedPartitions(_ *metadata.Image, t *metadata.Topic) (count int32) {
+	for _, m := range c.Members() {
+		count = max(count, m.Target.PartitionCount(t.ID))
+	}
+	return count
+}
 
 func (c *consumerGroup) currentState() State {
 	switch {

@@ -43,6 +43,13 @@ type Options struct {
 
 	// OffsetsRetention, if not nil, replaces Config.OffsetsRetention. In a restored cluster the value depends on the metadata.
 	OffsetsRetention func() time.Duration
+	// KeepsUnread reports whether offsets outlast that period while their group would otherwise skip records. Nil means no.
+	KeepsUnread        func() bool
+	IdleOffsetBytesMax int64 // limits the memory of those offsets
+
+	// LogRanges stores the offsets that the leaders return before ctx ends. It may be called concurrently. If it is nil,
+	// no offset is known.
+	LogRanges func(ctx context.Context, ranges []LogRange)
 
 	ShareSettings func(group string) Settings // default: Kafka's defaults
 	ShareStates   ShareStates                 // if nil, the share coordinator is unavailable
@@ -62,6 +69,8 @@ type shared struct {
 	recentTopics   atomic.Pointer[recentTopics] // nil before the first metadata
 	resolvers      chan struct{}                // semaphore: one token per group whose patterns are being resolved
 	markers        pendingMarkers
+	outages        outages
+	idleMemory     idleMemory
 	rebalanceTimes metrics.Histogram
 }
 
@@ -72,6 +81,9 @@ const resolversMax = 2
 func New(o Options) *Coordinator {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Now == nil {
+		o.Now = time.Now
 	}
 	if o.Random == nil {
 		o.Random = func(int32) io.Reader { return random.Host("members") }
@@ -111,7 +123,7 @@ func (c *Coordinator) Lead(partition, epoch int32) { c.runtime.Lead(partition, e
 func (c *Coordinator) Resign(partition, epoch int32) { c.runtime.Resign(partition, epoch) }
 
 // Apply handles a metadata change. It records that topics were created, so that regular expressions are resolved again,
-// and starts to delete or move the offsets of deleted topics. It does not wait for that.
+// and starts to delete or move the offsets of deleted topics, and to store those of added partitions. It does not wait for that.
 func (c *Coordinator) Apply(d *metadata.Delta) {
 	c.o.recentTopics.Store(c.o.recentTopics.Load().with(d))
 	if slices.ContainsFunc(d.ChangedTopics, func(t metadata.TopicChange) bool { return t.Old == nil }) {
@@ -133,6 +145,9 @@ func (c *Coordinator) Apply(d *metadata.Delta) {
 	}
 	if names := namesToMove(d); len(names) > 0 {
 		c.runOnAllShards(func(s *Shard, step *coordinator.Step) { s.moveOffsets(step, names, kept) })
+	}
+	if addsPartitions(d) {
+		c.runOnAllShards((*Shard).followAdditions)
 	}
 }
 
@@ -291,6 +306,10 @@ func (c *Coordinator) Fetch(ctx context.Context, r *FetchRequest) (Fetched, erro
 		}
 	})
 	if err := cmp.Or(err, rejection); err != nil {
+		return Fetched{}, err
+	}
+	isConsumer := r.Topics != nil // tools ask for all offsets
+	if err := c.resolveLogStarts(ctx, fetched.Topics, isConsumer); err != nil {
 		return Fetched{}, err
 	}
 	return fetched, nil

@@ -129,18 +129,18 @@ type CopyResult struct {
 func (c *Coordinator) Copy(ctx context.Context, shard int32, requests []CopyRequest) ([]CopyResult, error) {
 	return call(ctx, c, shard, coordinator.Exclusive, func(s *Shard, step *coordinator.Step, reply func([]CopyResult)) {
 		results, open := make([]CopyResult, len(requests)), 2*len(requests)
-		mirrored, room := mirroredTopics(s.o.Metadata()), s.room()
+		mirrored, created := mirroredTopics(s.o.Metadata()), 0
 		for i, r := range requests {
 			var list []topicOffset
 			var deleted []partition
 			switch isNew := s.groups[r.Group] == nil; {
 			case tooLong(r.Group):
 				results[i].Err = ErrInvalidGroupID
-			case isNew && room <= 0:
+			case isNew && !s.makeRoom(created+1):
 				results[i].Err = ErrTooManyGroups
 			default:
 				if isNew {
-					room--
+					created++
 				}
 				list, deleted, results[i].TakenOver = s.admitCopies(step.NowMs(), r, mirrored)
 			}
@@ -151,26 +151,23 @@ func (c *Coordinator) Copy(ctx context.Context, shard int32, requests []CopyRequ
 					reply(results)
 				}
 			}
-			s.writeMarked(step, r.Group, list, done)
+			s.writeOffsets(step, r.Group, list, done)
 			s.deleteOffsets(step, s.groups[r.Group], deleted, done)
 		}
 	})
 }
 
-// room returns how many groups the shard can create before it is full.
-func (s *Shard) room() int {
-	return (s.cfg.MaxGroups-1)/max(int(s.o.Partitions()), 1) + 1 - len(s.groups)
-}
-
 // admitCopies returns the offsets of r that may be written or deleted.
 func (s *Shard) admitCopies(nowMs int64, r CopyRequest, mirrored mirrorLookup) (list []topicOffset, deleted []partition, takenOver bool) {
 	g, img, open := s.groups[r.Group], s.o.Metadata(), map[string]bool{}
+	known := map[string]int32{}
 	for _, c := range r.Offsets {
 		t := mirrored(c.Topic)
 		if t == nil || img.Topic(c.Topic).ID != c.TopicID {
 			continue
 		}
-		if _, known := open[c.Topic]; !known {
+		if _, checked := open[c.Topic]; !checked {
+			known[c.Topic] = s.knownPartitionsOfCommit(g, c.Topic)
 			version, replaces := r.Replaces[c.Topic]
 			open[c.Topic] = g == nil || !s.isTakenOver(g, c.Topic, t) || replaces && g.storesOffsets() && version == g.version(c.Topic) && !s.isActive(g, c.Topic)
 		}
@@ -185,7 +182,7 @@ func (s *Shard) admitCopies(nowMs int64, r CopyRequest, mirrored mirrorLookup) (
 			continue
 		}
 		v := c.value(max(nowMs, t.Since), noExpiry)
-		v.partition, v.mark = c.Partition, copied
+		v.partition, v.mark, v.knownPartitions = c.Partition, copied, known[c.Topic]
 		list = append(list, topicOffset{c.Topic, v})
 	}
 	return list, deleted, takenOver

@@ -45,7 +45,8 @@
 // Offsets committed in a transaction are pending until the producer's marker. A commit marker applies them, unless a
 // later offset has been committed outside the transaction. An abort marker discards them.
 //
-// An offset that a mirror has copied from another cluster has a tagged field; see takeover.go.
+// An offset that a mirror has copied from another cluster has a tagged field; see takeover.go. So has an offset of a
+// group that began to use a topic after partitions were added to it; see addedpartitions.go.
 //
 // # Membership
 //

@@ -51,7 +51,7 @@ func (s *Shard) restoreOffsets(step *coordinator.Step, saved *mirrorstate.SavedO
 			reply(err)
 			return
 		}
-		s.writeMarked(step, saved.Group, list, func(_ *coordinator.Step, err error) { reply(err) })
+		s.writeOffsets(step, saved.Group, list, func(_ *coordinator.Step, err error) { reply(err) })
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -25,6 +26,8 @@ func (*epochGroup) checkDelete() error { return nil }
 func (*epochGroup) storesOffsets() bool { return true }
 
 func (*epochGroup) knowsSubscriptions() bool { return true }
+
+func (*epochGroup) assignedPartitions(*metadata.Image, *metadata.Topic) int32 { return 0 }
 
 func (*epochGroup) expiryBase() (func(*offset) age, bool) { return sinceCommit, true }
 

@@ -41,6 +41,8 @@ type PartitionOffset struct {
 	Offset      int64
 	Metadata    string
 	Err         error
+
+	atLogStart bool // Offset is 0 until resolveLogStarts has run
 }
 
 // checkFetch returns an error if the request names an unknown member or a wrong member epoch, or must wait for
@@ -74,33 +76,33 @@ func (f Fetched) Count() int { return len(f.offsets) }
 func (f Fetched) Release() { pools.fetched.Put(f.offsets) }
 
 // Fetch looks up committed offsets. The result has an entry for every requested partition. A group that does not exist
-// has no offsets, and offsets of deleted topics are treated as absent.
+// has no offsets, and offsets of deleted topics are treated as absent. Implied offsets are included.
 func (s *Shard) Fetch(r *FetchRequest) (f Fetched) {
 	g, img := s.groups[r.Group], s.o.Metadata()
-	var committed offsets
-	if g != nil {
-		committed = g.offsets
+	if g == nil {
+		g = newGroup(r.Group)
 	}
 	if r.Topics == nil {
-		f = committed.fetchAll(img)
+		f = g.fetchAll(img)
 	} else {
-		f = committed.fetchListed(img, r.Topics)
+		f = s.fetchListed(g, img, r.Topics)
 	}
-	if r.RequireStable && g != nil && g.pending > 0 {
+	if r.RequireStable && g.pending > 0 {
 		s.markUnstable(g, img, f.Topics)
 	}
 	return f
 }
 
 // fetchAll returns the offsets of all existing topics, sorted by topic and partition.
-func (o offsets) fetchAll(img *metadata.Image) Fetched {
+func (g *group) fetchAll(img *metadata.Image) Fetched {
+	o := g.offsets
 	names := slices.AppendSeq(make([]string, 0, len(o)), maps.Keys(o))
 	slices.Sort(names)
 	topics, all := make([]TopicOffsets, 0, len(o)), pools.fetched.Get(o.count())[:0]
 	for _, name := range names {
 		id, exists := currentID(img, name, uuid.Zero)
 		start := len(all)
-		for _, v := range o[name] {
+		for _, v := range g.offsetsOf(img, name) {
 			if exists && v.isOf(id) {
 				all = append(all, v.fetched())
 			}
@@ -113,7 +115,7 @@ func (o offsets) fetchAll(img *metadata.Image) Fetched {
 }
 
 // fetchListed returns an entry for each requested partition, in the same order.
-func (o offsets) fetchListed(img *metadata.Image, requested []TopicPartitions) Fetched {
+func (s *Shard) fetchListed(g *group, img *metadata.Image, requested []TopicPartitions) Fetched {
 	count := 0
 	for _, t := range requested {
 		count += len(t.Partitions)
@@ -121,10 +123,12 @@ func (o offsets) fetchListed(img *metadata.Image, requested []TopicPartitions) F
 	topics, all := make([]TopicOffsets, 0, len(requested)), pools.fetched.Get(count)[:0]
 	for _, t := range requested {
 		id, exists := currentID(img, t.Topic, t.ID)
-		list, start := o[t.Topic], len(all)
+		list, start := g.offsetsOf(img, t.Topic), len(all)
 		for _, p := range t.Partitions {
 			if i, found := search(list, p); found && exists && list[i].isOf(id) {
 				all = append(all, list[i].fetched())
+			} else if current := img.TopicByID(id); s.isNewToMembers(g, current, p) {
+				all = append(all, logStartOffset(current, p, p).fetched())
 			} else {
 				all = append(all, NoOffset(p))
 			}
@@ -135,7 +139,7 @@ func (o offsets) fetchListed(img *metadata.Image, requested []TopicPartitions) F
 }
 
 func (o *offset) fetched() PartitionOffset {
-	return PartitionOffset{Partition: o.partition, LeaderEpoch: o.leaderEpoch, Offset: o.offset, Metadata: o.metadata}
+	return PartitionOffset{Partition: o.partition, LeaderEpoch: o.leaderEpoch, Offset: o.offset, Metadata: o.metadata, atLogStart: o.atLogStart}
 }
 
 // NoOffset returns the entry of a partition without a committed offset.

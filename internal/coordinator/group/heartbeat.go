@@ -111,7 +111,7 @@ func (s *Shard) ConsumerHeartbeat(step *coordinator.Step, r *HeartbeatRequest, r
 		s.applyHeartbeat(step, s.beginChange(step, g), r, reply)
 	case r.Epoch != consumer.EpochJoin || g != nil && g.kind() != typeClassic:
 		reply(HeartbeatResponse{Err: errWrongType(g, typeConsumer)})
-	case g == nil && s.isFull():
+	case g == nil && !s.makeRoom(1):
 		reply(HeartbeatResponse{Err: ErrTooManyGroups})
 	case g == nil:
 		s.applyHeartbeat(step, s.beginChange(step, s.groupFor(r.Group)), r, reply)

@@ -76,7 +76,7 @@ func (s *Shard) joinClassic(step *coordinator.Step, g *group, r *JoinRequest, re
 	case g == nil && r.MemberID != "":
 		reply(joinFailure(r.MemberID, ErrUnknownMemberID))
 		return
-	case g == nil && s.isFull():
+	case g == nil && !s.makeRoom(1):
 		reply(joinFailure("", ErrTooManyGroups))
 		return
 	case g != nil && !s.hasRoom(g, r.MemberID):

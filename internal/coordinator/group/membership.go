@@ -2,6 +2,7 @@ package group
 
 import (
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
 // A membership is the part of a group that depends on its type: classic, consumer, share or streams. The rest of a group,
@@ -45,6 +46,8 @@ type offsetRules interface {
 	knowsSubscriptions() bool
 	// isSubscribed reports whether a member may be consuming the topic.
 	isSubscribed(topic string) bool
+	// assignedPartitions returns one more than the highest partition of a topic that the members are meant to have, or 0.
+	assignedPartitions(img *metadata.Image, t *metadata.Topic) int32
 	// expiryBase returns a function that gives the start of an offset's retention period. It returns false if neither
 	// the offsets nor the group can expire now.
 	expiryBase() (since func(*offset) age, ok bool)

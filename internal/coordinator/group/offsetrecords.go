@@ -55,6 +55,10 @@ func (o *offset) decode(value []byte) error {
 			return kbin.ErrNotEnoughData
 		case tag == extension.MirrorOffsetTag && len(field) > 0:
 			o.mark = copyMark(field[0])
+		case tag == extension.KnownPartitionsTag:
+			known := kbin.Reader{Src: field}
+			o.knownPartitions = max(known.Int32(), 0)
+			o.atLogStart = known.Bool()
 		}
 	}
 	return b.Complete()
@@ -84,6 +88,11 @@ func (o *offset) appendTo(b []byte) []byte {
 	if o.mark != unmarked {
 		b[tagCount]++
 		b = append(kbin.AppendUvarint(b, extension.MirrorOffsetTag), 1, byte(o.mark))
+	}
+	if o.knownPartitions > 0 {
+		b[tagCount]++
+		b = append(kbin.AppendUvarint(b, extension.KnownPartitionsTag), 5)
+		b = kbin.AppendBool(kbin.AppendInt32(b, o.knownPartitions), o.atLogStart)
 	}
 	return b
 }

@@ -27,7 +27,9 @@ type offset struct {
 	position    int64 // offset of its record in __consumer_offsets; the later record wins
 	mark        copyMark
 
-	producerEpoch int16 // of the transaction that wrote it, if any
+	atLogStart      bool  // the group has yet to read this added partition; offset is 0, and clients get the log start offset
+	producerEpoch   int16 // of the transaction that wrote it, if any
+	knownPartitions int32 // added partitions from this index on have an implied offset; see addedpartitions.go
 }
 
 // isOf reports whether the offset may belong to the topic with the given ID. A zero ID is unknown and matches any

@@ -41,7 +41,7 @@ func parseKeyType(key []byte) (keyType, error) {
 }
 
 // The usual sizes of an offset's key and value without their strings. They only size buffers.
-const offsetKeyOverhead, offsetValueOverhead = 10, 48
+const offsetKeyOverhead, offsetValueOverhead = 10, 58
 
 func offsetKey(group, topic string, partition int32) []byte {
 	return appendOffsetKey(make([]byte, 0, offsetKeyOverhead+len(group)+len(topic)), group, topic, partition)

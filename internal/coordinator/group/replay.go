@@ -37,9 +37,6 @@ func (s *Shard) groupFor(id string) *group {
 	return g
 }
 
-// isFull reports whether the shard has reached its share of gregor.groups.max.
-func (s *Shard) isFull() bool { return len(s.groups)*int(s.o.Partitions()) >= s.cfg.MaxGroups }
-
 // removeIfUnused removes a group from memory if it has no records in the log and no pending member IDs.
 func (s *Shard) removeIfUnused(g *group) {
 	if g.isUnwritten() && len(g.offsets) == 0 && g.pending == 0 && g.kind() == typeClassic && len(g.pendingJoinMembers) == 0 {

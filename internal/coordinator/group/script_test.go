@@ -50,6 +50,8 @@ type harness struct {
 	hold   bool
 	failAs error // error for the next append
 	out    strings.Builder
+
+	configure func(*Options) // may be nil
 }
 
 func newHarness() *harness {
@@ -60,7 +62,11 @@ func newHarness() *harness {
 
 // restart loads the shard from the log.
 func (h *harness) restart() {
-	o := New(Options{Config: h.cfg, Partitions: func() int32 { return 1 }, Metadata: func() *metadata.Image { return h.img }, Settings: defaultSettings}).o
+	options := Options{Config: h.cfg, Partitions: func() int32 { return 1 }, Metadata: func() *metadata.Image { return h.img }, Settings: defaultSettings}
+	if h.configure != nil {
+		h.configure(&options)
+	}
+	o := New(options).o
 	o.topicCreated.Store(h.img.Offset)
 	h.shard, h.tasks = o.newShard(func() string { h.ids++; return strconv.Itoa(h.ids) }), nil
 	for _, r := range h.log {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // A Shard holds the groups of one partition of __consumer_offsets. It implements coordinator.StateMachine and is not
@@ -26,6 +27,15 @@ type Shard struct {
 	transactions map[int64]transaction
 	timers       coordinator.Timers[timerKey]
 
+	// followedPartitions has the partition counts of the grown topics that followAdditions has handled. It is nil until
+	// that has run.
+	followedPartitions map[uuid.UUID]int32
+	// evictable lists the groups that Kafka would have deleted, oldest first. They may have been used since. It is nil until
+	// it is first needed.
+	evictable []idleGroup
+	// logRanges has the ranges that the next expiry needs. It is nil unless they have just been read.
+	logRanges map[partitionID]LogRange
+
 	replayedTopic string // of the last offset that was replayed; consecutive records share this string
 }
 
@@ -42,6 +52,8 @@ const (
 	timerExpiry   timerKind = iota // periodic expiration of offsets; one per shard
 	timerStale                     // periodic removal of the offsets of deleted topics; one per shard
 	timerMove                      // offsets of deleted or undeleted topics may be under the wrong name; one per shard
+	timerAdded                     // partitions may have been added that followAdditions has not handled; one per shard
+	timerEvict                     // a new group has taken the place of an idle one; one per shard
 	timerTakeOver                  // a group with copied offsets has changed its members or subscriptions
 	timerJoin                      // end of a group's join phase, or of its initial delay
 	timerSync                      // end of the wait for SyncGroup
@@ -50,6 +62,9 @@ const (
 	timerMemberSession   // session of a member of a consumer, share or streams group
 	timerMemberRebalance // deadline to revoke partitions or tasks or, for a classic member, to join or sync
 )
+
+// needsOwnStep reports whether a timer must see the results of all earlier writes.
+func (k timerKind) needsOwnStep() bool { return k == timerMove || k == timerAdded || k == timerEvict }
 
 // newShard returns an empty shard. newID generates the unique part of member IDs.
 func (o *shared) newShard(newID func() string) *Shard {
@@ -68,6 +83,7 @@ func (o *shared) newShard(newID func() string) *Shard {
 func (s *Shard) Loaded(step *coordinator.Step) {
 	s.timers.Set(timerKey{kind: timerExpiry}, step.Now.Add(s.cfg.ExpiryInterval))
 	s.timers.Set(timerKey{kind: timerStale}, step.Now.Add(staleGrace))
+	s.timers.Set(timerKey{kind: timerAdded}, step.Now)
 	if undeletestate.Used(s.o.Metadata()) {
 		s.timers.Set(timerKey{kind: timerMove}, step.Now)
 	}
@@ -88,13 +104,21 @@ func (s *Shard) Tick(step *coordinator.Step) {
 		}
 		switch g := s.groups[key.group]; {
 		case key.kind == timerExpiry:
-			s.expire(step)
+			s.checkExpiry(step)
 			s.timers.Set(key, step.Now.Add(s.cfg.ExpiryInterval))
 		case key.kind == timerStale:
 			s.dropStale(step)
-		case key.kind == timerMove && len(step.Writes) > 0: // they may delete offsets
+		case key.kind.needsOwnStep() && len(step.Writes) > 0: // they may delete offsets
 			s.timers.Set(key, step.Now)
 			return
+		case key.kind == timerAdded:
+			s.followAdditions(step)
+			if len(step.Writes) > 0 {
+				return // the next Tick sees the new offsets
+			}
+		case key.kind == timerEvict:
+			s.evictExcess(step)
+			return // the next Tick sees that the groups are gone
 		case key.kind == timerMove:
 			s.moveAllOffsets(step)
 			return // the next Tick sees the moved offsets
@@ -108,6 +132,7 @@ func (s *Shard) Tick(step *coordinator.Step) {
 
 // Stop fails all waiting requests with err.
 func (s *Shard) Stop(err error) {
+	s.o.idleMemory.remove(s)
 	for _, g := range s.groups {
 		g.failWaiting(err)
 	}

@@ -136,7 +136,7 @@ func (s *Shard) findShareGroup(id string, create bool) (*group, error) {
 		return g, nil
 	case g != nil || !create:
 		return nil, errWrongType(g, typeShare)
-	case s.isFull():
+	case !s.makeRoom(1):
 		return nil, ErrTooManyGroups
 	}
 	return s.groupFor(id), nil

@@ -64,6 +64,8 @@ type Committed struct {
 	Partition int32
 	Complete  int32 // for a share group: the number of records after Offset that are acknowledged or archived
 	Offset    int64
+
+	AtLogStart bool // Offset is 0, and clients get the log start offset instead
 }
 
 // ofType returns the counts of the groups of one type.
@@ -122,10 +124,11 @@ func (s *Shard) stats(budget *detailBudget) (stats Stats) {
 func (g *group) detail(img *metadata.Image, shares []TopicPartitions) Detail {
 	d := Detail{Listing: g.listing(), Members: g.size(), Rebalances: g.rebalanceCount, Shares: shares}
 	isUnread := g.unreadTopics()
-	for name, partitions := range g.offsets {
+	for name := range g.offsets {
+		partitions := g.offsetsOf(img, name)
 		list, valid := make([]Committed, len(partitions)), ofTopic(img, name, uuid.Zero)
 		for i, o := range partitions {
-			list[i].Partition, list[i].Offset = o.partition, o.offset
+			list[i] = Committed{Partition: o.partition, Offset: o.offset, AtLogStart: o.atLogStart}
 			if !valid(o) {
 				list[i].Offset = -1
 			}

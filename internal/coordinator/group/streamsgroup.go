@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/streams"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
 // StreamsOptions configure streams groups.
@@ -46,6 +47,10 @@ func (sg *streamsGroup) size() int { return sg.Size() }
 func (sg *streamsGroup) tombstones() []coordinator.Record { return sg.Tombstones() }
 
 func (sg *streamsGroup) isSubscribed(topic string) bool { return sg.Subscribes(topic) }
+
+func (sg *streamsGroup) assignedPartitions(_ *metadata.Image, t *metadata.Topic) int32 {
+	return sg.TargetPartitions(t.Name)
+}
 
 func (sg *streamsGroup) currentState() State {
 	switch {

@@ -65,7 +65,7 @@ func (s *Shard) StreamsHeartbeat(step *coordinator.Step, r *StreamsRequest, repl
 		s.applyStreamsHeartbeat(step, s.beginStreamsChange(step, g), r, reply)
 	case r.Epoch != streams.EpochJoin || g != nil && g.kind() != typeClassic:
 		reply(StreamsResponse{Err: errWrongType(g, typeStreams)})
-	case g == nil && s.isFull():
+	case g == nil && !s.makeRoom(1):
 		reply(StreamsResponse{Err: ErrTooManyGroups})
 	case g == nil:
 		s.applyStreamsHeartbeat(step, s.beginStreamsChange(step, s.groupFor(r.Group)), r, reply)

@@ -130,7 +130,7 @@ func (s *Shard) recordTakeover(step *coordinator.Step, g *group, mirrored mirror
 			list = s.appendReleased(list, g, topic, max(step.NowMs(), t.Since), func(*offset) bool { return true })
 		}
 	}
-	s.writeMarked(step, g.id, list, done)
+	s.writeOffsets(step, g.id, list, done)
 }
 
 // releaseCopies starts the retention period of the copied offsets whose topics have been promoted. It must run exclusively.
@@ -144,7 +144,7 @@ func (s *Shard) releaseCopies(step *coordinator.Step, g *group, mirrored mirrorL
 			list = s.appendReleased(list, g, topic, step.NowMs(), func(o *offset) bool { return o.mark == copied })
 		}
 	}
-	s.writeMarked(step, g.id, list, s.warnOnError(g, "failed to start the retention period of copied offsets"))
+	s.writeOffsets(step, g.id, list, s.warnOnError(g, "failed to start the retention period of copied offsets"))
 }
 
 // A topicOffset is an offset whose partition is set, and its topic.
@@ -166,8 +166,8 @@ func (s *Shard) appendReleased(list []topicOffset, g *group, topic string, nowMs
 	return list
 }
 
-// writeMarked writes offsets that have a mark, in as many batches as they need. It calls done once, with the first error.
-func (s *Shard) writeMarked(step *coordinator.Step, id string, list []topicOffset, done writeCallback) {
+// writeOffsets writes offsets that no client has committed, in as many batches as they need. It calls done once, with the first error.
+func (s *Shard) writeOffsets(step *coordinator.Step, id string, list []topicOffset, done writeCallback) {
 	const recordOverhead = 32
 	if len(list) == 0 {
 		done(step, nil)
@@ -190,8 +190,8 @@ func (s *Shard) writeMarked(step *coordinator.Step, id string, list []topicOffse
 		step.Write(records, func(step *coordinator.Step, first int64, err error) {
 			if err == nil {
 				g := s.groupFor(id)
-				g.hasCopies = true
 				for i, o := range chunk {
+					g.hasCopies = g.hasCopies || o.mark != unmarked
 					o.position = first + int64(i)
 					s.putOffset(g, o.topic, o.partition, o.offset)
 				}

@@ -104,6 +104,21 @@ func (g *Group) Subscribes(topic string) bool {
 	return len(g.members) > 0 && g.Topology != nil && g.Topology.reader[topic] != nil
 }
 
+// TargetPartitions returns one more than the highest partition of an input topic that the target assignment has, or 0.
+func (g *Group) TargetPartitions(topic string) (count int32) {
+	if !g.Subscribes(topic) {
+		return 0
+	}
+	for _, m := range g.members {
+		for _, task := range m.Target {
+			if task.Subtopology == g.Topology.reader[topic].ID {
+				count = max(count, task.Partition+1)
+			}
+		}
+	}
+	return count
+}
+
 // HeldSince reports whether a member has held the active task that reads a partition continuously since epoch.
 func (g *Group) HeldSince(m *Member, topic string, partition, epoch int32) bool {
 	if !g.Subscribes(topic) {

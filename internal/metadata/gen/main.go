@@ -252,6 +252,8 @@ func present(f *fieldtable.Field) string {
 		return "len(r." + f.Name + ") > 0"
 	case isNullable(f) && f.Type == "string":
 		return "r." + f.Name + " != nil"
+	case f.Type == "bool" && f.Default == "":
+		return "r." + f.Name
 	case f.Default == "":
 		return "r." + f.Name + " != 0"
 	}

@@ -62,6 +62,7 @@ type Partition struct {
 	LeaderEpoch    int32 `json:"l,omitempty"`
 	PartitionEpoch int32 `json:"p,omitempty"`
 	CleanEpochs    int32 `json:"e,omitempty"`
+	Added          bool  `json:"n,omitempty"` // see metadata.Partition
 }
 
 // Outcomes has the outcome of the first transaction that each producer has ended after the deletion of a topic. Only that

@@ -72,7 +72,7 @@ func (c *Collector) Collect(ctx context.Context) *Snapshot {
 	return s
 }
 
-// readLocal stores the end offsets that this broker has. It returns the queries for the other leaders.
+// readLocal stores the start and end offsets that this broker has. It returns the queries for the other leaders.
 func (c *Collector) readLocal(topics map[string]*Topic) map[int32][]rpc.EndOffset {
 	remote := map[int32][]rpc.EndOffset{}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
@@ -81,7 +81,7 @@ func (c *Collector) readLocal(topics map[string]*Topic) map[int32][]rpc.EndOffse
 			if !t.wanted[i] && !c.Uncommitted {
 				continue
 			}
-			t.ends[i] = c.localEnd(t.Topic, int32(i))
+			t.starts[i], t.ends[i] = c.localRange(t.Topic, int32(i))
 			if t.ends[i] == unknown && p.Leader != metadata.NoLeader && p.Leader != c.NodeID {
 				remote[p.Leader] = append(remote[p.Leader], rpc.EndOffset{Topic: name, Partition: int32(i), LeaderEpoch: p.LeaderEpoch})
 			}
@@ -90,43 +90,45 @@ func (c *Collector) readLocal(topics map[string]*Topic) map[int32][]rpc.EndOffse
 	return remote
 }
 
-// localEnd returns the high watermark of this broker's replica if the collector may use it, and otherwise unknown.
-func (c *Collector) localEnd(t *metadata.Topic, index int32) int64 {
+// localRange returns the earliest offset and the high watermark of this broker's replica if the collector may use it.
+// Otherwise both are unknown.
+func (c *Collector) localRange(t *metadata.Topic, index int32) (start, end int64) {
 	p := t.Partitions[index]
 	if c.UseFollowers && slices.Contains(p.ISR, c.NodeID) {
-		if end, hosted := c.Replicas.LocalHighWatermark(t.ID, index); hosted {
-			return end
+		if start, end, hosted := c.Replicas.LocalRange(t.ID, index); hosted {
+			return start, end
 		}
 	}
 	if p.Leader != c.NodeID {
-		return unknown
+		return unknown, unknown
 	}
 	hosted := c.Replicas.TopicByID(t.ID)
 	if hosted == nil {
-		return unknown
+		return unknown, unknown
 	}
 	partition := hosted.Partition(index)
 	if partition == nil {
-		return unknown
+		return unknown, unknown
 	}
-	_, end, err := partition.ConsumerRange(p.LeaderEpoch)
+	start, end, err := partition.ConsumerRange(p.LeaderEpoch)
 	if err != nil {
-		return unknown
+		return unknown, unknown
 	}
-	return end
+	return start, end
 }
 
-// readRemote queries all leaders concurrently, and stores the end offsets that arrive within RemoteTimeout.
+// readRemote queries all leaders concurrently, and stores the offsets that arrive within RemoteTimeout.
 func (c *Collector) readRemote(ctx context.Context, topics map[string]*Topic, remote map[int32][]rpc.EndOffset) {
 	ctx, cancel := context.WithTimeout(ctx, c.RemoteTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for leader, queries := range remote {
 		wg.Go(func() {
-			results, err := c.Leaders.Get(ctx, leader, queries)
+			results, err := c.Leaders.GetWithStarts(ctx, leader, queries)
 			for _, o := range results {
 				if o.Err == nil {
-					topics[o.Topic].ends[o.Partition] = o.Offset
+					t := topics[o.Topic]
+					t.starts[o.Partition], t.ends[o.Partition] = o.Start, o.Offset
 				}
 				err = cmp.Or(err, o.Err)
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// unknown replaces an end offset that could not be read.
+// unknown replaces an offset that could not be read.
 const unknown = -1
 
 // A Snapshot holds the groups of a coordinator and the end offsets of their partitions. The end offsets were read after
@@ -34,22 +34,51 @@ type GroupTopic struct {
 	Unread  bool              // see group.CommittedTopic
 }
 
-// A Topic holds the end offsets of a topic.
+// A Topic holds the start and end offsets of a topic.
 type Topic struct {
 	*metadata.Topic
 	wanted []bool  // by partition: a group has committed an offset
 	unused []bool  // by partition: a group has committed offsets only for other partitions
+	starts []int64 // by partition, or unknown, which can be the case although the end is known
 	ends   []int64 // by partition, or unknown
 }
 
-// Lag returns the lag of one of the offsets of a GroupTopic, and whether the end offset of its partition is known. The
-// lag is negative if the group has committed an offset beyond the end offset.
+// Lag returns the number of offsets that the group has yet to read and still can, and whether the end offset of the
+// partition is known. o is one of the offsets of a GroupTopic. The lag is negative if o is beyond the end offset.
 func (t *Topic) Lag(o group.Committed) (records int64, known bool) {
+	unread, known := t.unread(o)
+	return unread - t.DeletedUnread(o), known
+}
+
+// DeletedUnread returns the number of offsets that were deleted before the group had read them, as far as that is known.
+func (t *Topic) DeletedUnread(o group.Committed) int64 {
+	unread, known := t.unread(o)
+	if !known {
+		return 0
+	}
+	return topic.DeletedUnread(unread, t.starts[o.Partition], t.ends[o.Partition])
+}
+
+func (t *Topic) unread(o group.Committed) (records int64, known bool) {
 	end := t.ends[o.Partition]
 	if end == unknown {
 		return 0, false
 	}
 	return end - o.Offset - int64(o.Complete), true
+}
+
+// Offset returns the committed offset as clients get it.
+func (t *Topic) Offset(o group.Committed) int64 {
+	if o.AtLogStart {
+		return max(o.Offset, t.starts[o.Partition])
+	}
+	return o.Offset
+}
+
+// LagWithDeleted is like Lag, but as Kafka's tools compute it: from Offset, even if that is below the log start offset.
+func (t *Topic) LagWithDeleted(o group.Committed) (records int64, known bool) {
+	o.Offset = t.Offset(o)
+	return t.unread(o)
 }
 
 // markUnused records the partitions that are missing from a group's offsets, which must be sorted.
@@ -66,7 +95,7 @@ func (t *Topic) markUnused(offsets []group.Committed) {
 // hasUncommitted reports whether a partition for which a group has no offset may have records.
 func (t *Topic) hasUncommitted() bool {
 	for i, unused := range t.unused {
-		if unused && t.ends[i] != 0 {
+		if unused && t.ends[i] != max(t.starts[i], 0) {
 			return true
 		}
 	}
@@ -122,7 +151,10 @@ func (s *Snapshot) listTopics(img *metadata.Image) map[string]*Topic {
 					continue
 				}
 				n := len(found.Partitions)
-				t = &Topic{found, make([]bool, n), make([]bool, n), slices.Repeat([]int64{unknown}, n)}
+				t = &Topic{
+					Topic: found, wanted: make([]bool, n), unused: make([]bool, n),
+					starts: slices.Repeat([]int64{unknown}, n), ends: slices.Repeat([]int64{unknown}, n),
+				}
 				topics[c.Name] = t
 			}
 			list := slices.DeleteFunc(c.Offsets, func(o group.Committed) bool { return o.Partition < 0 || int(o.Partition) >= len(t.ends) })

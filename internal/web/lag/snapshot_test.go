@@ -9,7 +9,7 @@ import (
 func TestTotalIsPartialWithoutCommittedOffsets(t *testing.T) {
 	total := func(ends []int64, groups ...group.Detail) (int64, bool) {
 		offsets := []group.Committed{{Partition: 1, Offset: 2}}
-		topic := &Topic{unused: make([]bool, len(ends)), ends: ends}
+		topic := &Topic{unused: make([]bool, len(ends)), starts: make([]int64, len(ends)), ends: ends}
 		topic.markUnused(offsets)
 		return (&Snapshot{Groups: groups, Topics: []GroupTopic{{Group: "g", Topic: topic, Offsets: offsets}}}).Total()
 	}

@@ -25,11 +25,12 @@ func GroupLags(list []admin.GroupSummary) string {
 		if t == nil {
 			return append(row, "", "", "all partitions: "+g.Incomplete)
 		}
-		omitted := ""
+		var omitted []string
 		if t.LagAccuracy != admin.Exact {
-			omitted = strings.Join(t.Omissions(g.Type), "; ")
+			omitted = t.Omissions(g.Type)
 		}
-		return append(row, figure(t.Lag, t.LagAccuracy), figure(t.LagSeconds, t.LagSecondsAccuracy), omitted)
+		omitted = append(omitted, t.Losses()...)
+		return append(row, figure(t.Lag, t.LagAccuracy), figure(t.LagSeconds, t.LagSecondsAccuracy), strings.Join(omitted, "; "))
 	})
 }
 
@@ -55,6 +56,9 @@ func groupWarnings(g *admin.Group) string {
 	list := g.RepairWarnings()
 	if pastEnd := g.PastEndWarning(); pastEnd != "" {
 		list = append(list, pastEnd)
+	}
+	if deleted := g.DeletedUnreadWarning(); deleted != "" {
+		list = append(list, deleted)
 	}
 	for failure := range strings.Lines(g.Incomplete) {
 		list = append(list, "some values are unknown: "+strings.TrimSpace(failure))

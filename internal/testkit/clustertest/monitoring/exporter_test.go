@@ -83,7 +83,7 @@ func TestLagWithFailingLeader(t *testing.T) {
 			<-done
 		}
 		c.Want("duration of concurrent scrapes", time.Since(began), 500*time.Millisecond)
-		c.Want("their requests to the healthy leader", c.Metric(2, requests)-before, 1)
+		c.Want("their requests to the healthy leader", c.Metric(2, requests)-before, 2) // for the end and the start offsets
 		wantMissing("3")
 		c.Link(1, 3).SetDelay(nil)
 		time.Sleep(time.Minute)
@@ -214,5 +214,28 @@ func TestExporterCountsMembersOfBothProtocols(t *testing.T) {
 			{consumergroup="g"} 2`)
 		c.WantSeries(c.IDs(), "kafka_consumergroup_lag", lagOfAll)
 		c.WantSeries(c.IDs(), "gregor_group_without_offsets", `{group="classic"} 1`)
+	})
+}
+
+// The coordinator leads partition 0, and needs another leader's log start offset for partition 1.
+func TestDeletedRecordsAreNoLag(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := harness.Start(t, 3, harness.OneCoordinator)
+		c.Commit(c.FillOnePerNode(), "g", 1, 2, 3)
+		c.WantSeries(c.IDs(), "gregor_group_deleted_unread_records", "")
+		for partition, offset := range []int64{10, 5} {
+			request := &kmsg.DeleteRecordsRequest{TimeoutMillis: 5000, Topics: []kmsg.DeleteRecordsRequestTopic{
+				{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: int32(partition), Offset: offset}}},
+			}}
+			c.WantCode("delete", harness.Request[*kmsg.DeleteRecordsResponse](c, partition+1, 9092, 2, request).Topics[0].Partitions[0].ErrorCode, nil)
+		}
+		c.WantSeries(c.IDs(), "gregor_group_lag_records", `
+			{group="g",topic="t",partition="0"} 0
+			{group="g",topic="t",partition="1"} 15
+			{group="g",topic="t",partition="2"} 27`)
+		c.WantSeries(c.IDs(), "gregor_group_topic_lag_records", `{group="g",topic="t"} 42`)
+		c.WantSeries(c.IDs(), "gregor_group_deleted_unread_records", `{group="g",topic="t"} 12`)
+		c.WantSeries(c.IDs(), "kafka_consumergroup_lag", lagOfAll)
 	})
 }

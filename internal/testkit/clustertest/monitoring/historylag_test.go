@@ -59,6 +59,6 @@ func TestHistoryLagFromFollower(t *testing.T) {
 		const requests = `kafka_network_requestmetrics_requests_total{request="ListOffsets",version="7"}`
 		c.Want("requests for the history", c.Series([]int{2}, requests)[requests], 0)
 		c.Get(1, "/metrics")
-		c.Want("requests for a scrape", c.Metric(2, requests), 1)
+		c.Want("requests for a scrape", c.Metric(2, requests), 2) // for the end and the start offsets
 	})
 }
