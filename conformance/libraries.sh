@@ -19,7 +19,7 @@ run_libraries() {
   local brokers=${CHOSEN_PARTS[*]} events=${EVENTS:-}
   [ -n "${LONG:-}${PARTS:-}" ] || brokers=gregor
   # In these events no request is in flight when something fails, so their results do not depend on the machine's speed.
-  [ -n "${LONG:-}${PARTS:-}$events" ] || events="corruption accepted-hold restore promotion"
+  [ -n "${LONG:-}${PARTS:-}$events" ] || events="corruption accepted-hold restore promotion added-partition idle-group"
   PYTHONPATH=$LIBRARIES/python LIMIT=7200 counted \
     setpriv --pdeathsig KILL unshare --mount --net --pid --mount-proc --kill-child \
     "$LIBRARIES/libraries" -gregor "$GREGOR" -dir "$LIBRARIES/cells" -programs "$LIBRARIES" -brokers "$brokers" -events "$events" \

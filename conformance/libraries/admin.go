@@ -121,7 +121,7 @@ func (r *run) awaitTopics() error {
 			if err != nil {
 				return err
 			}
-			for _, name := range allTopics {
+			for _, name := range r.topics {
 				if !slices.ContainsFunc(metadata.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == name }) {
 					return fmt.Errorf("a node lacks the topic %s", name)
 				}
@@ -208,7 +208,7 @@ func (r *run) reassign(target func(kind string, partition int32) []int32) error 
 // a consumer passes over a gap.
 func (r *run) readLogs() (all logs, err error) {
 	err = r.withClient(func(ctx context.Context, client *kgo.Client) error {
-		topics, err := kadm.NewClient(client).ListTopics(ctx, allTopics...)
+		topics, err := kadm.NewClient(client).ListTopics(ctx, r.topics...)
 		if err := errors.Join(err, topics.Error()); err != nil {
 			return err
 		}

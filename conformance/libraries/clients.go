@@ -71,6 +71,7 @@ var allTopics = topicsOf(plain, single, transactions)
 //	consume     reads
 //	rack        reads with client.rack=rack3
 //	committed   reads with isolation.level=read_committed
+//	latest      reads with auto.offset.reset=latest, which is the default of most libraries
 type client struct {
 	library string
 	role    string
@@ -79,7 +80,7 @@ type client struct {
 }
 
 func (c client) consumes() bool {
-	return c.role == "consume" || c.role == "rack" || c.role == "committed"
+	return c.role == "consume" || c.role == "rack" || c.role == "committed" || c.role == "latest"
 }
 
 func (l library) producers(suffix string) []client {

@@ -7,7 +7,7 @@
 //
 // conformance/libraries.sh runs it in the namespaces that package diskcluster needs:
 //
-//	conformance/run libraries           # the four events whose results do not depend on timing
+//	conformance/run libraries           # the six events whose results do not depend on timing
 //	LONG=1 conformance/run libraries    # all events, on gregor and on Kafka
 //	EVENTS="restart kill" conformance/run libraries:kafka
 //
@@ -27,8 +27,9 @@
 // A cell fails if a library shows a kind of finding that it has never shown on Kafka in that event. Errors, resent
 // records and repeats hit whichever client has a request in flight, so for those any library counts.
 // conformance/libraries/kafka.txt records Kafka's findings, and a run with Kafka writes an extended list. In a repair,
-// an accepted hold, a restore and a promotion, no library may notice anything. gregor runs with no flush key, so a
-// power loss may take no record that has acks=all. Only unsynced-power-loss sets a key, so that the libraries meet a gap.
+// an accepted hold, a restore, a promotion, and for an added partition or an idle group (resuming.go), no library may
+// notice anything. gregor runs with no flush key, so a power loss may take no record that has acks=all. Only
+// unsynced-power-loss sets a key, so that the libraries meet a gap.
 //
 // # Results
 //

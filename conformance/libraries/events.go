@@ -53,6 +53,10 @@ var events = []event{
 	{name: "undelete", happen: (*run).undelete, onlyGregor: true, control: "recreation"},
 	{name: "restore", happen: (*run).restore, onlyGregor: true, control: undisturbed},
 	{name: "promotion", happen: (*run).promoteMirror, onlyGregor: true, control: undisturbed},
+
+	// Kafka's groups skip records in these events, so it is no control.
+	{name: "added-partition", happen: (*run).addPartition, onlyGregor: true, control: undisturbed},
+	{name: "idle-group", happen: (*run).leaveGroupsIdle, onlyGregor: true, control: undisturbed, settings: []string{frequentExpiry}},
 }
 
 func (r *run) victim() *diskcluster.Node { return r.cluster[2] }

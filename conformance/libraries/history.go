@@ -53,10 +53,22 @@ func newHistory() *history {
 	return &history{reports: map[string]*report{}, committing: map[string]bool{}}
 }
 
+// register adds a client. One with the name of an earlier client continues its report.
 func (h *history) register(c client) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if earlier := h.reports[c.name]; earlier != nil {
+		earlier.client, earlier.ended = c, false
+		return
+	}
 	h.reports[c.name] = &report{client: c, read: map[record]int{}, newPartitions: map[string]bool{}}
+}
+
+// registerEnded adds a producer that reports nothing, so that its records are not foreign.
+func (h *history) registerEnded(c client) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.reports[c.name] = &report{client: c, ended: true}
 }
 
 // add takes a line of a program. Lines that name no client are the library's own output.

@@ -34,7 +34,7 @@ class Client {
   }
 
   async supervise() {
-    const consumes = ["consume", "rack", "committed"].includes(this.role);
+    const consumes = ["consume", "rack", "committed", "latest"].includes(this.role);
     for (;;) {
       await (consumes ? this.consume() : this.produce()).catch((error) => this.report("crashed", error));
       await sleep(1000);
@@ -111,7 +111,7 @@ class Client {
     });
     try {
       await consumer.connect();
-      await consumer.subscribe({ topics: this.topics, fromBeginning: true });
+      await consumer.subscribe({ topics: this.topics, fromBeginning: this.role !== "latest" });
       await consumer.run({
         eachMessage: async ({ topic, partition, message }) => this.report("read", topic, partition, message.offset, message.value),
       });

@@ -32,6 +32,7 @@ class Client:
         self.role = role
         self.name = name
         self.topics = topics.split(",")
+        self.reset = "latest" if role == "latest" else "earliest"
         self.sequence = 0
         self.client: Any = None
 
@@ -146,7 +147,7 @@ class Librdkafka(Client):
         return not isinstance(error, self.module.KafkaException) or error.args[0].fatal() or error.args[0].name() == "_FATAL"
 
     def consume(self) -> None:
-        self.client = self.module.Consumer(self.settings() | {"group.id": self.name, "auto.offset.reset": "earliest"})
+        self.client = self.module.Consumer(self.settings() | {"group.id": self.name, "auto.offset.reset": self.reset})
         self.client.subscribe(self.topics)
         while True:
             message = self.client.poll(1)
@@ -166,11 +167,12 @@ class KafkaPython(Client):
     module_name = "kafka"
 
     def settings(self) -> dict[str, object]:
-        member: dict[str, object] = {"group_id": self.name, "auto_offset_reset": "earliest"}
+        member: dict[str, object] = {"group_id": self.name, "auto_offset_reset": self.reset}
         by_role: dict[str, dict[str, object]] = {
             "idempotent": {"enable_idempotence": True},
             "transact": {"transactional_id": self.name},
             "consume": member,
+            "latest": member,
             "rack": member | {"client_rack": RACK},
             "committed": member | {"isolation_level": "read_committed"},
         }

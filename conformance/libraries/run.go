@@ -8,6 +8,7 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/conformance/diskcluster"
@@ -19,6 +20,8 @@ const (
 	patience = 80 * time.Second
 	// startupPatience applies to steps that start JVMs, which take long on a busy machine.
 	startupPatience = 4 * time.Minute
+
+	offsetsPartitions = 6 // of __consumer_offsets
 )
 
 // A run is a cell in progress.
@@ -29,6 +32,7 @@ type run struct {
 	port    int                 // the first that no cluster of the cell uses
 	nodes   diskcluster.Cluster // of all clusters
 	cluster diskcluster.Cluster // the one that the clients use
+	topics  []string            // of the libraries
 	running []*program
 	history *history
 	stalled map[string]bool // clients that are not waited for again
@@ -41,6 +45,7 @@ func runCell(o options, c cell, port int) result {
 		result:  result{cell: c, findings: findings{}},
 		dir:     filepath.Join(o.logs, c.String()),
 		port:    port,
+		topics:  slices.Clone(allTopics),
 		history: newHistory(),
 		stalled: map[string]bool{},
 	}
@@ -79,7 +84,7 @@ func (r *run) brokerSettings(id int) []string {
 		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
 		"min.insync.replicas=2",
 		"offsets.topic.replication.factor=3",
-		"offsets.topic.num.partitions=6",
+		fmt.Sprint("offsets.topic.num.partitions=", offsetsPartitions),
 		"transaction.state.log.replication.factor=3",
 		"transaction.state.log.num.partitions=6",
 		"auto.create.topics.enable=false",

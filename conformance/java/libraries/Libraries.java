@@ -54,7 +54,7 @@ public class Libraries {
     void supervise() {
         while (true) {
             try {
-                if (List.of("consume", "rack", "committed").contains(role)) {
+                if (List.of("consume", "rack", "committed", "latest").contains(role)) {
                     consume();
                 } else {
                     produce();
@@ -133,7 +133,7 @@ public class Libraries {
 
     void consume() {
         settings.put("group.id", name);
-        settings.put("auto.offset.reset", "earliest");
+        settings.put("auto.offset.reset", role.equals("latest") ? "latest" : "earliest");
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(topics);
             while (true) {

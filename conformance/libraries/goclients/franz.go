@@ -38,6 +38,8 @@ func (franzGo) consume(c *client) error {
 		options = append(options, kgo.Rack(rack))
 	case "committed":
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	case "latest":
+		options = append(options, kgo.ConsumeStartOffset(kgo.NewOffset().AtEnd()), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 	}
 	consumer, err := kgo.NewClient(options...)
 	if err != nil {

@@ -29,7 +29,11 @@ func (kafkaGo) produce(c *client) error {
 }
 
 func (kafkaGo) consume(c *client) error {
-	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: c.brokers, GroupID: c.name, GroupTopics: c.topics})
+	config := kafka.ReaderConfig{Brokers: c.brokers, GroupID: c.name, GroupTopics: c.topics}
+	if c.role == "latest" {
+		config.StartOffset = kafka.LastOffset
+	}
+	reader := kafka.NewReader(config)
 	defer reader.Close()
 	ctx := context.Background()
 	for {

@@ -54,7 +54,7 @@ func main() {
 
 func (c *client) supervise(l library) {
 	run := l.produce
-	if c.role == "consume" || c.role == "rack" || c.role == "committed" {
+	if c.role == "consume" || c.role == "rack" || c.role == "committed" || c.role == "latest" {
 		run = l.consume
 	}
 	for ; ; time.Sleep(time.Second) {

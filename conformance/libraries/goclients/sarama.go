@@ -45,6 +45,8 @@ func (saramaLibrary) consume(c *client) error {
 		config.RackID = rack
 	case "committed":
 		config.Consumer.IsolationLevel = sarama.ReadCommitted
+	case "latest":
+		config.Consumer.Offsets.Initial = sarama.OffsetNewest
 	}
 	group, err := sarama.NewConsumerGroup(c.brokers, c.name, config)
 	if err != nil {
