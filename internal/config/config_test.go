@@ -177,8 +177,8 @@ func TestParseWarnings(t *testing.T) {
 	}
 	f("num.partitions=3")
 	f("group.consumer.min.session.timeout.ms=6000") // limits the group key, so it has an effect
-	f("num.partition=3\nmy.own.thing=1\nLOG_DIRS=/x", "unknown configuration keys, ignored: LOG_DIRS (did you mean log.dirs?), my.own.thing, num.partition (did you mean num.partitions?)")
-	f("retention.ms=1", "unknown configuration keys, ignored: retention.ms (a topic key; did you mean log.retention.ms?)")
+	f("num.partition=3\nmy.own.thing=1\nNODE_ID=1", "unknown configuration keys, ignored: NODE_ID (did you mean node.id?), my.own.thing, num.partition (did you mean num.partitions?)")
+	f("segment.ms=1", "unknown configuration keys, ignored: segment.ms (a topic key; did you mean log.roll.ms?)")
 	f("num.io.threads=4\nlistener.name.plaintext.num.network.threads=2\nshare.coordinator.state.topic.min.isr=1")
 	f("remote.log.storage.system.enable=FALSE\nmetric.reporters=\nreplica.selector.class=org.apache.kafka.common.replica.LeaderSelector")
 	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {

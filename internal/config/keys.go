@@ -191,8 +191,8 @@ func listenerBase(name string) (base string, ok bool) {
 	if _, base, ok = strings.Cut(rest, "."); !ok {
 		return "", false
 	}
-	mechanism, key, _ := strings.Cut(base, ".")
-	if mechanism != "gregor" && strings.HasPrefix(key, "sasl.") || strings.HasPrefix(key, "gregor.sasl.") || key == "connections.max.reauth.ms" {
+	_, key, _ := strings.Cut(base, ".")
+	if isMechanismKey(key) && !strings.HasPrefix(base, "gregor.sasl.") {
 		return key, true
 	}
 	return base, true

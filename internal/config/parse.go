@@ -100,10 +100,12 @@ func (r *Report) check(s *setting) (canon string, ok bool) {
 	switch {
 	case strings.HasPrefix(s.name, providersKey+"."), !known && r.isPluginKey(s.name):
 		return s.value, true
+	case r.rejectTypo(s):
+		return "", false
 	case !known:
 		r.addUnknown(s)
 		return s.value, true
-	case s.name == oldTokenKey:
+	case k.Name == oldTokenKey:
 	case k.Old():
 		r.addIgnored(s, k)
 		return s.value, true

@@ -44,6 +44,7 @@ type translation struct {
 	fs        vfs.FS
 	variables map[string]string // those that no step has consumed yet
 	fromFile  map[string]bool   // the variables whose value comes from NAME_FILE
+	unknown   []config.Variable // those that set no key
 	bitnami   bool              // a variable is set that only Bitnami's image has
 
 	fileName  string
@@ -96,6 +97,7 @@ func Load(in config.Input, environment []string, clusterID string) (*Result, err
 	t.defaultQuorum(own)
 	t.defaultListeners()
 	t.matchListenerKeys()
+	t.reportUnknown()
 	t.readSecretsDir(own)
 	t.configureBitnamiTLS(own)
 	t.findJAASFile(own)

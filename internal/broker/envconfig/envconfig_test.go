@@ -152,16 +152,15 @@ func TestMistakes(t *testing.T) {
 	const unknown = ": unknown variable, ignored ("
 	checkScenes(t, []scene{{
 		name: "misspelled",
-		env: `KAFKA_NUM_PARTITONS=1 | KAFKA_RETENTION_MS=1 | KAKFA_NODE_ID=1 | kafka_broker_rack=a | CLUSTERID=a | KAFKA_SSL_KEYSTORE_FILNAME=a | KAFKA_SSL_KEY_PASWORD=hunter2
+		env: `KAFKA_NUM_PARTITONS=1 | KAFKA_SEGMENT_MS=1 | KAKFA_NODE_ID=1 | kafka_num_partitions=a | CLUSTERID=a | KAFKA_CERTIFICATE_PASWORD=hunter2
 			KAFKA_LISTENER_NAME_PLAINTEXT_MAX_CONECTIONS=1 | KAFKA_LISTENER_NAME_PLAINTXT_MAX_CONNECTIONS=1 | KAFKA_LOG4J_ROOT_LOGLEVEL=LOUD`,
 		problems: []string{
 			"warning KAFKA_NUM_PARTITONS" + unknown + "did you mean KAFKA_NUM_PARTITIONS?)",
-			"warning KAFKA_RETENTION_MS" + unknown + "it names a topic key; did you mean KAFKA_LOG_RETENTION_MS?)",
+			"warning KAFKA_SEGMENT_MS" + unknown + "it names a topic key; did you mean KAFKA_LOG_ROLL_MS?)",
 			"warning KAKFA_NODE_ID" + unknown + "did you mean KAFKA_NODE_ID?)",
-			"warning kafka_broker_rack" + unknown + "did you mean KAFKA_BROKER_RACK?)",
+			"warning kafka_num_partitions" + unknown + "did you mean KAFKA_NUM_PARTITIONS?)",
 			"warning CLUSTERID" + unknown + "did you mean CLUSTER_ID?)",
-			"warning KAFKA_SSL_KEYSTORE_FILNAME" + unknown + "did you mean KAFKA_SSL_KEYSTORE_FILENAME?)",
-			"warning KAFKA_SSL_KEY_PASWORD" + unknown + "did you mean KAFKA_SSL_KEY_PASSWORD?)",
+			"warning KAFKA_CERTIFICATE_PASWORD" + unknown + "did you mean KAFKA_CERTIFICATE_PASSWORD?)",
 			"warning KAFKA_LISTENER_NAME_PLAINTEXT_MAX_CONECTIONS" + unknown + "did you mean KAFKA_LISTENER_NAME_PLAINTEXT_MAX_CONNECTIONS?)",
 			"warning KAFKA_LISTENER_NAME_PLAINTXT_MAX_CONNECTIONS: no effect, because it names none of the listeners PLAINTEXT",
 			`warning KAFKA_LOG4J_ROOT_LOGLEVEL: "LOUD" is not a log level`,

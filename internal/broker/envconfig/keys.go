@@ -114,7 +114,7 @@ func (t *translation) translate(name, key string) {
 		return
 	}
 	if !isKey(key) {
-		t.warn(v.Source, "unknown variable, ignored%s", t.suggestion(key))
+		t.unknown = append(t.unknown, v)
 		return
 	}
 	if !t.fromFile[name] && !isWindowsPath(key) {
@@ -253,7 +253,9 @@ func (t *translation) matchListenerKeys() {
 			}
 		}
 		if !matched && t.variables[name] != "" {
-			t.warn(t.nameOf(name), "no effect, because it names none of the listeners %s", strings.Join(t.listenerNames(), ", "))
+			if !t.rejectTypo(t.nameOf(name), key) {
+				t.warn(t.nameOf(name), "no effect, because it names none of the listeners %s", strings.Join(t.listenerNames(), ", "))
+			}
 			delete(t.variables, name)
 			continue
 		}

@@ -20,7 +20,7 @@ func (t *translation) collect(environment []string) {
 		case strings.HasPrefix(name, "KAFKA_") || strings.HasPrefix(name, "CONFLUENT_") || isImageVariable(base) || isCommandOfOtherImage(name) || isRegistryLevel(name):
 			t.variables[name] = value
 			t.bitnami = t.bitnami || strings.HasPrefix(name, bitnamiPrefix) || isBitnamiVariable(name) || isBitnamiVariable(base)
-		case value != "":
+		case value != "" && !t.rejectPrefixTypo(name):
 			if meant := withCorrectPrefix(name); meant != "" {
 				t.warn(name, "unknown variable, ignored (did you mean %s?)", meant)
 			}
