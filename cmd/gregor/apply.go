@@ -40,7 +40,9 @@ func applyCommand() *cobra.Command {
     orders-value: {file: order.avsc, compatibility: FULL}
 
 The cluster validates the changes before the first one is made. A mistake is reported with its line, and
-then nothing is changed. What the file does not list is kept, unless --prune names its kind.`,
+then nothing is changed. What the file does not list is kept, unless --prune names its kind.
+
+` + forecastHelp,
 		Example: "  gregor apply -f kafka.yaml --dry-run\n  gregor apply -f kafka.yaml --prune acls,quotas",
 	}, o.apply)
 	f := cmd.Flags()
@@ -100,6 +102,7 @@ func (o *applyFlags) apply(c *call) error {
 			}
 			return plan.Apply(c.ctx, options)
 		},
+		forecast: func(plan *manifest.Plan) *admin.Forecast { return plan.Forecast },
 		planText: (*manifest.Plan).Text, doneText: (*manifest.Plan).DoneText,
 		empty: func(plan *manifest.Plan) bool { return len(plan.Changes) == 0 }, partial: true,
 	}.run(c)

@@ -71,7 +71,14 @@ For a key that the cluster does not set, the static value is that of the broker 
 		})
 	}
 	change := plannedChange[*admin.ConfigPlan]{
-		plan: func(c *call) (*admin.ConfigPlan, error) { return c.client.PlanConfigs(c.ctx, r, edits, force) },
+		plan: func(c *call) (*admin.ConfigPlan, error) {
+			plan, err := c.client.PlanConfigs(c.ctx, r, edits, force)
+			if err == nil {
+				plan.Forecast = c.client.ForecastDeletions(c.ctx, plan)
+			}
+			return plan, err
+		},
+		forecast: func(plan *admin.ConfigPlan) *admin.Forecast { return plan.Forecast },
 		apply: func(c *call, plan *admin.ConfigPlan) error {
 			err := c.client.AlterConfigs(c.ctx, plan)
 			if err == nil {
@@ -84,7 +91,8 @@ For a key that the cluster does not set, the static value is that of the broker 
 	}
 	set := f.add(&cobra.Command{
 		Use: "set RESOURCE KEY=VALUE...", Short: "Set configs, and show their old and new values",
-		Long: "Set configs, all or none. KEY+=VALUE adds to a list, and KEY-=VALUE removes from it.\nTimes and sizes may have a unit, as in 7d or 10GiB.\n\n" + configResourceHelp,
+		Long: "Set configs, all or none. KEY+=VALUE adds to a list, and KEY-=VALUE removes from it.\nTimes and sizes may have a unit, as in 7d or 10GiB.\n\n" +
+			forecastHelp + "\n\n" + configResourceHelp,
 		Example: "  gregor configs set topic:orders retention.ms=7d\n  gregor configs set cluster min.insync.replicas=2\n" +
 			"  gregor configs set broker:1 cordoned.log.dirs+=/disk2/gregor\n  gregor configs set loggers:1 kafka.authorizer.logger=DEBUG",
 		Args: parseEdits(false), ValidArgsFunction: completeConfigs("="),
@@ -92,7 +100,7 @@ For a key that the cluster does not set, the static value is that of the broker 
 	set.Flags().BoolVar(&force, "force", false, "set a broker or cluster config that the broker does not know, such as a plugin's")
 	addChangeFlags(set, f.add(&cobra.Command{
 		Use: "delete RESOURCE KEY...", Short: "Delete configs, so that the inherited or default values apply again",
-		Long:    "Delete configs, so that the inherited or default values apply again.\n\n" + configResourceHelp,
+		Long:    "Delete configs, so that the inherited or default values apply again.\n\n" + forecastHelp + "\n\n" + configResourceHelp,
 		Example: "  gregor configs delete topic:orders retention.ms",
 		Args:    parseEdits(true), ValidArgsFunction: completeConfigs(""),
 	}, change.run))

@@ -21,19 +21,25 @@ type plannedChange[P any] struct {
 	apply    func(*call, P) error
 	planText func(P) string
 	doneText func(P) string
-	empty    func(P) bool // optional; an empty plan needs no confirmation
-	partial  bool         // after a failure, the plan lists what apply has done
+	empty    func(P) bool            // optional; an empty plan needs no confirmation
+	forecast func(P) *admin.Forecast // optional; the records that the plan's configs delete
+	partial  bool                    // after a failure, the plan lists what apply has done
 }
 
 func (p plannedChange[P]) run(c *call) error {
 	plan, planErr := p.plan(c)
-	switch {
-	case reflect.ValueOf(plan).IsZero():
+	if reflect.ValueOf(plan).IsZero() {
 		return planErr
+	}
+	var forecast *admin.Forecast
+	if p.forecast != nil {
+		forecast = p.forecast(plan)
+	}
+	switch {
 	case c.dryRun():
-		return errors.Join(planErr, write(c, p.planText, plan), c.say(dryRunNotice))
+		return errors.Join(planErr, writeDryRun(c, p.planText, plan, forecast))
 	case p.empty == nil || !p.empty(plan):
-		if err := c.confirm(p.planText(plan)); err != nil {
+		if err := c.confirmDeleting(p.planText(plan), forecast); err != nil {
 			return err
 		}
 	}
@@ -41,7 +47,15 @@ func (p plannedChange[P]) run(c *call) error {
 	if err != nil && (!p.partial || p.empty(plan)) {
 		return errors.Join(planErr, err)
 	}
+	defer c.mentionGrace(forecast)
 	return errors.Join(planErr, err, write(c, p.doneText, plan))
+}
+
+// writeDryRun prints a plan as the command's result. f may be nil.
+func writeDryRun[P any](c *call, text func(P) string, plan P, f *admin.Forecast) error {
+	err := write(c, text, plan)
+	c.printForecast(f)
+	return errors.Join(err, c.say(dryRunNotice))
 }
 
 // addThrottleFlag gives a command --throttle, in bytes per second.

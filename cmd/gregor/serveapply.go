@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/manifest"
+	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
@@ -96,6 +97,9 @@ func (f *startupFile) apply(ctx context.Context) error {
 	plan, err := manifest.NewPlan(ctx, client, file, manifest.Options{KeepPartitions: true})
 	if err != nil {
 		return err
+	}
+	for _, sentence := range render.ForecastSentences(plan.Forecast) {
+		f.logger.Warn(sentence, "file", f.path)
 	}
 	err = plan.Apply(ctx, admin.ReassignOptions{})
 	for _, c := range plan.Changes {

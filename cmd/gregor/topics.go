@@ -134,7 +134,9 @@ before the first one is made.
 
 --replicas adds or removes replicas and waits until the new ones are in sync. It spreads each partition over
 as many racks as possible, and balances the replicas over the brokers. It keeps the current leaders, and removes
-out-of-sync replicas first. To spread the leaders afterwards, run "gregor cluster rebalance".`,
+out-of-sync replicas first. To spread the leaders afterwards, run "gregor cluster rebalance".
+
+` + forecastHelp,
 		Example: "  gregor topics alter orders --partitions 12 --config retention.ms=1h --delete-config segment.bytes\n" +
 			"  gregor topics alter orders refunds --replicas 3 --throttle 50MB\n  gregor topics alter --all --internal --replicas 3 --dry-run",
 		Args: o.check,
@@ -188,20 +190,29 @@ func (o *alterFlags) alter(c *call) (err error) {
 	if err != nil {
 		return err
 	}
-	if ok, err := approve(c, render.AlterPlan, func(*call) (*admin.AlterPlan, error) { return plan, nil }); !ok {
+	plan.Forecast = c.client.ForecastDeletions(c.ctx, plan.ConfigPlans()...)
+	if c.dryRun() {
+		return writeDryRun(c, render.AlterPlan, plan, plan.Forecast)
+	}
+	if err := c.confirmDeleting(render.AlterPlan(plan), plan.Forecast); err != nil {
 		return err
 	}
 	var options admin.ReassignOptions
 	if o.Replicas > 0 {
 		options = c.moving(o.throttle)
 	}
-	return show(render.AlteredTopics, func(c *call) (*admin.AlterPlan, error) {
-		done, err := c.client.AlterTopics(c.ctx, plan, options)
+	var done *admin.AlterPlan
+	err = show(render.AlteredTopics, func(c *call) (_ *admin.AlterPlan, err error) {
+		done, err = c.client.AlterTopics(c.ctx, plan, options)
 		if done == nil && o.Replicas > 0 {
 			c.notice(reassignmentsRunning)
 		}
 		return done, err
 	})(c)
+	if done != nil && slices.ContainsFunc(done.Topics, func(t admin.AlteredTopic) bool { return t.Configs != nil }) {
+		c.mentionGrace(plan.Forecast)
+	}
+	return err
 }
 
 func keyValues(list []string) (map[string]string, error) {

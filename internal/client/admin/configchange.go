@@ -64,6 +64,7 @@ type ConfigChange struct {
 type ConfigPlan struct {
 	Resource ConfigResource `json:"resource"`
 	Changes  []ConfigChange `json:"changes"`
+	Forecast *Forecast      `json:"forecast,omitempty"` // nil unless the caller sets it to the result of ForecastDeletions
 	edits    []ConfigEdit
 	topicIDs topicIDs // has the resource, if that is a topic
 

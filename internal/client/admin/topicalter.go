@@ -41,6 +41,7 @@ type AlterPlan struct {
 	Moves     []Move           `json:"moves,omitempty"`
 	Warnings  []string         `json:"warnings,omitempty"`
 	Throttles []ThrottleChange `json:"throttles,omitempty"` // set by PlanAlterThrottle
+	Forecast  *Forecast        `json:"forecast,omitempty"`  // nil unless the caller sets it to the result of ForecastDeletions
 
 	options  AlterOptions
 	brokers  []int32
@@ -248,7 +249,7 @@ func (c *Client) AlterTopics(ctx context.Context, plan *AlterPlan, o ReassignOpt
 			c.awaitConfigs(ctx, last)
 		}
 	}
-	done := &AlterPlan{Moves: plan.Moves, Warnings: plan.Warnings}
+	done := &AlterPlan{Moves: plan.Moves, Warnings: plan.Warnings, Forecast: plan.Forecast}
 	for _, t := range plan.Topics {
 		if !extended[t.Topic] {
 			t.Partitions = nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 )
 
 // hiddenConfig replaces the value of a sensitive config.
@@ -71,6 +72,37 @@ func previewConfig(kind admin.ConfigKind, c admin.ConfigChange) admin.Change {
 		return &text
 	}
 	return admin.Change{Resource: c.Key, Old: show(c.Old), New: show(c.New)}
+}
+
+// addForecast makes a preview say which records its configs delete, and its result how to bring them back. The numbers
+// are no part of the digest, because they change with each new record. p.apply must be set.
+func (p *changePlan) addForecast(r *request, configs ...*admin.ConfigPlan) {
+	p.Forecast = r.client.ForecastDeletions(r.ctx, configs...)
+	if p.Forecast == nil {
+		return
+	}
+	for _, text := range render.ForecastSentences(p.Forecast) {
+		p.Warnings = append(p.Warnings, forecastSentence(text))
+	}
+	apply := p.apply
+	p.apply = func(ctx context.Context) (changeResult, error) {
+		result, err := apply(ctx)
+		if err != nil {
+			return result, err
+		}
+		if advice := r.client.GraceAdvice(ctx, p.Forecast); advice != "" {
+			result.Message += " " + asSentence(advice)
+		}
+		return result, nil
+	}
+}
+
+// forecastSentence is asSentence, but keeps the case of a config at the start.
+func forecastSentence(text string) string {
+	if first, _, _ := strings.Cut(text, " "); strings.Contains(first, "=") {
+		return text + "."
+	}
+	return asSentence(text)
 }
 
 // targetBroker returns the broker that the parameter id names, or the defaults of all brokers for "default". It also
@@ -137,6 +169,7 @@ func planAlterBroker(r *request, in changeInput, _ any) (*changePlan, error) {
 	plan := &changePlan{Resource: name, apply: func(ctx context.Context) (changeResult, error) {
 		return changeResult{"Altered the configs of " + name + ".", page.URL, "Back to " + page.Label}, r.client.AlterConfigs(ctx, validated)
 	}}
+	plan.addForecast(r, validated)
 	for _, c := range validated.Changes {
 		plan.Changes = append(plan.Changes, previewConfig(resource.Kind, c))
 	}

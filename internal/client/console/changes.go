@@ -77,6 +77,8 @@ type changePlan struct {
 	Warnings []string       `json:"warnings,omitempty"`
 	Command  string         `json:"command,omitempty"`
 
+	Forecast *admin.Forecast `json:"forecast,omitempty"` // the records that changed configs delete; Warnings has it in words
+
 	identity any // what else must not change before the confirmation, such as topic IDs; contains no pointers
 	pinned   any // results that the confirmation must not compute again, such as the latest offsets
 	apply    func(context.Context) (changeResult, error)
@@ -252,6 +254,7 @@ func (a *changeAction) reportPage(r *request, report changeReport) *page {
 	report.Action = a.path
 	p, view := a.page(r, "change-report", report)
 	view.Rows = report.Changes[:min(len(report.Changes), previewRows)]
+	view.Destructive = view.Destructive || report.Forecast.MayExpire() || report.Forecast.MayCompact()
 	view.Omitted = len(report.Changes) - len(view.Rows)
 	return p
 }

@@ -169,6 +169,7 @@ func planAlterTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 		}
 		return result, err
 	}
+	plan.addForecast(r, validated.ConfigPlans()...)
 	return plan, nil
 }
 

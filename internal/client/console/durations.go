@@ -1,32 +1,15 @@
 package console
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/lazy"
 )
 
 // formatDuration writes a duration in its largest unit and the next one, as in "7 days" or "1 minute 30 seconds".
-func formatDuration(d time.Duration) string {
-	if ms := d.Round(time.Millisecond).Milliseconds(); ms > 0 && ms < 1000 {
-		return fmt.Sprintf("%d ms", ms)
-	}
-	d = max(d, 0).Round(time.Second)
-	units := []struct {
-		name   string
-		length time.Duration
-	}{{"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}, {"second", time.Second}}
-	for len(units) > 1 && d < units[0].length {
-		units = units[1:]
-	}
-	text, rest := plural(int64(d/units[0].length), units[0].name), d%units[0].length
-	if len(units) > 1 && rest >= units[1].length {
-		text += " " + plural(int64(rest/units[1].length), units[1].name)
-	}
-	return text
-}
+func formatDuration(d time.Duration) string { return human.DurationInWords(d) }
 
 // formatAge writes the age of an event, as in "5 minutes ago".
 func formatAge(d time.Duration) string {

@@ -64,21 +64,10 @@ func formatTotal(n int, incomplete bool) string {
 }
 
 // groupDigits formats a number as in 1,234,567.
-func groupDigits(n int64) string {
-	s := strconv.FormatInt(n, 10)
-	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
-}
+func groupDigits(n int64) string { return human.Grouped(n) }
 
 // plural returns a number with a noun whose plural ends in s.
-func plural(n int64, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return groupDigits(n) + " " + noun
-}
+func plural(n int64, noun string) string { return human.GroupedCount(n, noun) }
 
 // formatTime formats a time in UTC, because the server does not know the reader's time zone. In an element with the
 // attribute data-times, times.js converts it.

@@ -44,6 +44,8 @@ type Plan struct {
 	Unlisted map[Kind]int `json:"unlisted"` // how much the cluster has besides the file's items, and keeps
 	Warnings []string     `json:"warnings,omitempty"`
 
+	Forecast *admin.Forecast `json:"forecast,omitempty"` // nil unless the changes of configs make topics keep less
+
 	steps []step
 	moves bool
 }
@@ -61,6 +63,7 @@ type planner struct {
 	manifest  *File
 	options   Options
 	plan      *Plan
+	configs   []*admin.ConfigPlan
 	deletions []step // come last, so that a failure deletes nothing
 }
 
@@ -89,6 +92,7 @@ func NewPlan(ctx context.Context, client *admin.Client, f *File, o Options) (*Pl
 			p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf("%s are not pruned, because the file has no section %s", kind, kind.section()))
 		}
 	}
+	p.plan.Forecast = client.ForecastDeletions(ctx, p.configs...)
 	p.plan.steps = append(p.plan.steps, p.deletions...)
 	for _, s := range p.plan.steps {
 		p.plan.Changes = append(p.plan.Changes, s.changes...)

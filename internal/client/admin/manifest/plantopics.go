@@ -247,6 +247,7 @@ func (p *planner) alter(ctx context.Context, b *batch[admin.AlterOptions]) error
 			change(action, Configs, "%s %s -> %s", c.Key, valueText(c.Old, c.Sensitive), valueText(c.New, c.Sensitive))
 		}
 	}
+	p.configs = append(p.configs, plan.ConfigPlans()...)
 	p.plan.Warnings, p.plan.moves = append(p.plan.Warnings, plan.Warnings...), p.plan.moves || b.options.Replicas > 0
 	p.plan.steps = append(p.plan.steps, step{changes, func(ctx context.Context, o admin.ReassignOptions) error {
 		_, err := p.client.AlterTopics(ctx, plan, o)

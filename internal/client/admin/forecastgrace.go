@@ -1,0 +1,30 @@
+package admin
+
+import "context"
+
+// GraceAdvice says how to undo a change that was made, or returns "" if it deletes nothing or the cluster has no grace
+// period. That is only a hint, so it ignores errors.
+func (c *Client) GraceAdvice(ctx context.Context, f *Forecast) string {
+	if !f.MayExpire() && !f.MayCompact() {
+		return ""
+	}
+	l, err := c.ListDeletedTopics(ctx)
+	if err != nil || l.Disabled != "" {
+		return ""
+	}
+	var names []string
+	for _, t := range f.Topics {
+		if t.Expired != 0 || t.Compacted && t.Records != 0 {
+			names = append(names, t.Topic)
+		}
+	}
+	name := "TOPIC"
+	if len(names) == 1 && f.Incomplete == nil {
+		name = names[0]
+	}
+	command := `"gregor topics undelete-records ` + name + `"`
+	if !f.MayExpire() {
+		return "compaction waits for the grace period, by default one hour; until then, " + command + " undoes the change"
+	}
+	return command + " brings the records back during the grace period, by default one hour"
+}
