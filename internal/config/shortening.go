@@ -22,11 +22,9 @@ type Shortening struct {
 
 // NewShortening compares two settings. A change of the policy shortens nothing if no limit is set.
 func NewShortening(before, after Retention) (s Shortening, shortened bool) {
-	s = Shortening{before: before, after: after, LimitMs: -1, LimitBytes: -1}
+	s = Shortening{before: before, after: after, LimitMs: -1, LimitBytes: -1, Compacts: before.CompactsLess(after)}
 	for _, change := range before.ShortenedBy(after) {
 		s.keys = append(s.keys, change.Key)
-		isAboutCompaction := change.Key != policyKey && !slices.Contains(LimitKeys(), change.Key)
-		s.Compacts = s.Compacts || isAboutCompaction || s.startsCompaction()
 	}
 	ms, bytes := after.Limits()
 	if s.startsExpiry() && ms >= 0 {

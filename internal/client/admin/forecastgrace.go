@@ -12,6 +12,9 @@ func (c *Client) GraceAdvice(ctx context.Context, f *Forecast) string {
 	if err != nil || l.Disabled != "" {
 		return ""
 	}
+	if _, err := c.ListDeletedRecords(ctx); err != nil { // an earlier release keeps only deleted topics
+		return ""
+	}
 	var names []string
 	for _, t := range f.Topics {
 		if t.Expired != 0 || t.Compacted && t.Records != 0 {
