@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The programs of java/backup, for the suites backup and standby.
+# The programs of java/backup, for the suites backup, standby and retention.
 
 build_applications() { # DIR
   mkdir -p "$1/tmp" &&
