@@ -15,6 +15,7 @@ SHORT_RETENTION=20s
 on_node() { "$GREGOR" "$@" -b "${BROKER:?}"; }
 log_starts() { on_node topics describe "$1" --json | jq -c '[.. | objects | select(has("leader")) | .start]'; }
 has_lost_records() { log_starts "$1" | jq -e 'any(. > 0)'; }
+has_records() { on_node topics describe "$1" --json | jq -e 'any(.. | objects | select(has("leader")); .end > 0)'; }
 is_undeletable() { on_node topics undelete-records "$1" --dry-run | grep -E '[1-9][0-9,]* offsets?'; }
 is_compacted() { on_node configs get "topic:$1" cleanup.policy --json | jq -e '.configs[0].value == "compact"'; }
 starts_at_zero() { log_starts "$1" | jq -e 'length > 0 and all(. == 0)'; }
@@ -56,7 +57,7 @@ start_connect() {
   while sleep 0.2; do echo $((++line)); done >>"$SLIP/input" &
   WRITER_PID=$!
   PIDS+=($!)
-  POLL=1 await 120 test -s "$SLIP/output"
+  POLL=1 await 120 test -s "$SLIP/output" && await 60 has_records connect-offsets # an empty topic gets no grace period
 }
 
 connectors_run() {
