@@ -22,6 +22,7 @@ type deletedRecords struct {
 
 // A recordsChange is what undelete-records and purge-records differ in.
 type recordsChange struct {
+	applies      func(undeletion.Records) bool // nil stands for all topics
 	plan, result func(undeletion.Records) string
 	apply        func(*admin.Client, context.Context, undeletion.Records) (undeletion.Records, error)
 }
@@ -31,12 +32,16 @@ func addTopicsUndeleteRecords(f *adminFamily) {
 		Use: "undelete-records TOPIC...", Short: "Undo a change of retention, and bring back the records that it deleted", Args: cobra.MinimumNArgs(1),
 		Long: `Bring back the records that only a changed retention.ms, retention.bytes or cleanup.policy has deleted, at their
 offsets. The brokers keep them for the grace period of deleted topics, by default one hour. If the change is still in
-effect, the command sets the former values as configs of the topic. That also undoes a change for which compaction
-is still waiting.
+effect, the command sets the former values as configs of the topic.
 
 The offsets of groups do not change. Records that "gregor topics delete-records" has deleted do not come back.`,
 		Example: "  gregor topics undelete-records orders\n  gregor topics undelete-records --regex '.*' --dry-run",
-	}, recordsChange{render.UndeleteRecordsPlan, render.UndeletedRecords, (*admin.Client).UndeleteRecords}.run)
+	}, recordsChange{
+		applies: undeletion.Records.CanUndo,
+		plan:    render.UndeleteRecordsPlan,
+		result:  render.UndeletedRecords,
+		apply:   (*admin.Client).UndeleteRecords,
+	}.run)
 	addChangeFlags(cmd)
 	addRegexFlag(cmd)
 }
@@ -48,14 +53,14 @@ func addTopicsPurgeRecords(f *adminFamily) {
 once, to compaction too, and "gregor topics undelete-records" cannot bring the records back. Their files go after
 file.delete.delay.ms, by default a minute.`,
 		Example: "  gregor topics purge-records orders",
-	}, recordsChange{render.PurgeRecordsPlan, render.PurgedRecords, (*admin.Client).PurgeRecords}.run)
+	}, recordsChange{plan: render.PurgeRecordsPlan, result: render.PurgedRecords, apply: (*admin.Client).PurgeRecords}.run)
 	addChangeFlags(cmd)
 	addRegexFlag(cmd)
 }
 
 // run changes the topics of the arguments. It reports those that fail, and continues with the others.
 func (change recordsChange) run(c *call) error {
-	topics, failures := selectDeletedRecords(c)
+	topics, failures := change.selectTopics(c)
 	if len(topics) == 0 {
 		return failures
 	}
@@ -79,14 +84,17 @@ func (change recordsChange) run(c *call) error {
 	return errors.Join(failures, write(c, eachRecords(change.result), done))
 }
 
-// selectDeletedRecords returns the topics of the arguments, and an error for each argument that has none.
-func selectDeletedRecords(c *call) (selected []undeletion.Records, failures error) {
+// selectTopics returns the topics of the arguments, and an error for each argument that has none.
+func (change recordsChange) selectTopics(c *call) (selected []undeletion.Records, failures error) {
 	l, err := c.client.ListDeletedRecords(c.ctx)
 	if err != nil {
 		return nil, err
 	}
 	if len(l.Silent) > 0 {
 		c.warn(fmt.Sprintf("the brokers %v do not respond, and may know of further changes", l.Silent))
+	}
+	if change.applies != nil {
+		l.Topics = slices.DeleteFunc(l.Topics, func(t undeletion.Records) bool { return !change.applies(t) })
 	}
 	if isSet(c.cmd, "regex") {
 		return matching(c, "topic with deleted records", l.Topics, func(t undeletion.Records) string { return t.Topic })
@@ -98,7 +106,7 @@ func selectDeletedRecords(c *call) (selected []undeletion.Records, failures erro
 			continue
 		}
 		failures = errors.Join(failures, admin.AbsentError(fmt.Sprintf(
-			"topic %s has no records in a grace period; see gregor topics list --deleted", name)))
+			"topic %s has no deleted records in a grace period; see gregor topics list --deleted", name)))
 	}
 	return selected, c.skipAbsent(failures)
 }
@@ -119,11 +127,13 @@ func mentionDeletedRecords(c *call) {
 	ctx, cancel := context.WithTimeout(c.ctx, hintTimeout)
 	defer cancel()
 	l, err := c.client.ListDeletedRecords(ctx)
-	if err != nil || len(l.Topics) == 0 {
+	if err != nil {
 		return
 	}
 	for _, t := range l.Topics {
 		c.notice(render.KeptRecords(t))
 	}
-	c.notice(`"gregor topics undelete-records TOPIC" undoes a change`)
+	if slices.ContainsFunc(l.Topics, undeletion.Records.CanUndo) {
+		c.notice(`"gregor topics undelete-records TOPIC" undoes a change`)
+	}
 }

@@ -27,7 +27,7 @@ func checkForecasts(t *testing.T, graceMs string) {
 	mustRun(t, "", "configs set cluster log.cleanup.policy=compact,delete")
 	const (
 		forecast = "warning: compaction may delete up to 3 records in topic slip\n"
-		advice   = `"gregor topics undelete-records slip"`
+		advice   = "compaction waits for the grace period"
 	)
 	for _, line := range []string{
 		"configs set topic:slip cleanup.policy=compact", "configs delete topic:slip cleanup.policy",

@@ -83,9 +83,13 @@ func (r Retention) Merged(later Retention) Retention {
 	return merged
 }
 
-// Restoring returns the topic configs that undo a change from r to next, as far as it deletes records.
+// Restoring returns the topic configs that undo a change from r to next, as far as it deletes records. They never switch
+// on deletion, because the change to next may itself have corrected a mistake.
 func (r Retention) Restoring(next Retention) map[string]string {
 	configs := map[string]string{}
+	if r.Deletes() && !next.Deletes() {
+		return configs
+	}
 	if DeletesMore(policyKey, next.Policy(), r.Policy()) {
 		configs[policyKey] = r.Policy()
 		next = maps.Clone(next)

@@ -31,7 +31,7 @@ func TestChangeOfRetention(t *testing.T) {
 	row("", "retention.ms=-1 retention.bytes=5", true, false, "retention.bytes:-1")
 	row(compact, "", true, false, "cleanup.policy:compact")
 	row(compact, "retention.ms=-1", false, false, "cleanup.policy:compact")
-	row("", compact+"retention.ms=5", false, true, "cleanup.policy:delete retention.ms:604800000")
+	row("", compact+"retention.ms=5", false, true, "")
 	row("", "cleanup.policy=compact,delete", false, true, "cleanup.policy:delete")
 	row(compact, compact+"retention.ms=5", false, false, "")
 	row(compact, compact+"delete.retention.ms=5", false, true, "delete.retention.ms:86400000")

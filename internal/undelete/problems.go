@@ -1,10 +1,15 @@
 package undelete
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
@@ -21,6 +26,7 @@ func (k *Keeper) Problems() (list []problem.Problem) {
 	var deleted, compacted []string
 	var offsets int64
 	var expires, compaction time.Time
+	var example string
 	for _, t := range v.extendedTopics() {
 		r := v.describe(t)
 		if r.Offsets > 0 {
@@ -31,6 +37,7 @@ func (k *Keeper) Problems() (list []problem.Problem) {
 		if !r.Compaction.IsZero() {
 			compacted = append(compacted, t.Name)
 			compaction = earlier(compaction, r.Compaction)
+			example = cmp.Or(example, v.undoCommand(t))
 		}
 	}
 	if deleted != nil {
@@ -42,9 +49,22 @@ func (k *Keeper) Problems() (list []problem.Problem) {
 		// The brokers' times differ slightly, and equal causes are shown once.
 		cause := fmt.Sprintf("a changed setting lets compaction remove more records of %s; compaction waits until %s",
 			nameTopics(compacted), compaction.Truncate(time.Minute).Format(time.RFC3339))
-		list = append(list, problem.RecordsInGracePeriod.New(cause, "to undo the change, run "+undeleteCommand(compacted)))
+		list = append(list, problem.RecordsInGracePeriod.New(cause, "to keep them, set the former configs before then, as with: "+example))
 	}
 	return list
+}
+
+// undoCommand returns the command that sets a topic's former configs again.
+func (v *formerView) undoCommand(t *metadata.Topic) string {
+	former := v.former(t)
+	current := v.requested(t.Name)
+	command := "gregor configs set topic:" + t.Name
+	for _, key := range slices.Sorted(maps.Keys(former)) {
+		if config.DeletesMore(key, current[key], former[key]) {
+			command += " " + key + "=" + former[key]
+		}
+	}
+	return command
 }
 
 func nameTopics(names []string) string {

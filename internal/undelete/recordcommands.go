@@ -122,6 +122,9 @@ func (k *Keeper) undeleteRecords(ctx context.Context, by security.Caller, r *und
 		return response, err
 	}
 	found := response.Records[0]
+	if !found.CanUndo() {
+		return response, errNoRecords
+	}
 	result, err := k.commit(ctx, undeletestate.Change{
 		Kind: undeletestate.UndeleteRecords, ID: r.ID, Configs: found.Configs, ValidateOnly: r.ValidateOnly,
 	})

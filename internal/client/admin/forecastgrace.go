@@ -15,9 +15,12 @@ func (c *Client) GraceAdvice(ctx context.Context, f *Forecast) string {
 	if _, err := c.ListDeletedRecords(ctx); err != nil { // an earlier release keeps only deleted topics
 		return ""
 	}
+	if !f.MayExpire() {
+		return "compaction waits for the grace period, by default one hour; until then, setting the former configs undoes the change"
+	}
 	var names []string
 	for _, t := range f.Topics {
-		if t.Expired != 0 || t.Compacted && t.Records != 0 {
+		if t.Expired != 0 {
 			names = append(names, t.Topic)
 		}
 	}
@@ -25,9 +28,5 @@ func (c *Client) GraceAdvice(ctx context.Context, f *Forecast) string {
 	if len(names) == 1 && f.Incomplete == nil {
 		name = names[0]
 	}
-	command := `"gregor topics undelete-records ` + name + `"`
-	if !f.MayExpire() {
-		return "compaction waits for the grace period, by default one hour; until then, " + command + " undoes the change"
-	}
-	return command + " brings the records back during the grace period, by default one hour"
+	return `"gregor topics undelete-records ` + name + `" brings the records back during the grace period, by default one hour`
 }

@@ -61,9 +61,13 @@ type Records struct {
 	Expires time.Time `json:"expires,omitzero"`
 	// Compaction is when compaction begins to apply the changed settings. It is zero unless it is waiting.
 	Compaction time.Time `json:"compaction,omitzero"`
-	// Configs are the topic configs that undo the change. There are none if it is undone already.
+	// Configs are the topic configs that undo the change. There are none if it is undone already, or if they would
+	// switch on deletion.
 	Configs map[string]string `json:"configs,omitempty"`
 }
+
+// CanUndo reports whether UndeleteRecords would change anything.
+func (r Records) CanUndo() bool { return r.Offsets > 0 || len(r.Configs) > 0 }
 
 // A Listing has the deleted topics whose data the cluster keeps.
 type Listing struct {

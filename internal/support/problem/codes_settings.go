@@ -7,7 +7,7 @@ var (
 	//
 	// By itself: It ends with the grace period, and the records are then gone.
 	//
-	// What to do: If the change was a mistake, run the `gregor topics undelete-records` command in the message.
+	// What to do: If the change was a mistake, run the command in the message.
 	// Otherwise nothing is needed, and `gregor topics purge-records` frees the space at once.
 	RecordsInGracePeriod = define("records-in-grace-period", Retention, Notice)
 

@@ -329,7 +329,10 @@ func TestCompactionWaitsAfterAChange(t *testing.T) {
 	row("period ends", func(*harness.Site) { time.Sleep(grace) }, "b c")
 	row("purged", func(s *harness.Site) { s.Must(changeRecords(s, "t", (*admin.Client).PurgeRecords)) }, "b c")
 	row("undone", func(s *harness.Site) {
-		undeleteRecords(s, "t")
+		s.WantHealth(1, true, "gregor configs set topic:t cleanup.policy=delete")
+		// The change may itself be a correction, so this must not switch on deletion.
+		wantError(s.TestCluster, changeRecords(s, "t", (*admin.Client).UndeleteRecords), "no changed setting")
+		s.SetTopicConfig("t", "cleanup.policy", "delete")
 		time.Sleep(grace)
 	}, "a b c")
 }
