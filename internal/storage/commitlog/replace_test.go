@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -164,6 +165,7 @@ func TestReplaceSegmentsChanged(t *testing.T) {
 
 // A bug of the cleaner fails one log. It changes no file, and does not count as a fault of the disk.
 func TestReplaceSegmentsRejectsOutputOfOtherSegments(t *testing.T) {
+	defer invariant.Suspend()()
 	fsys := vfs.NewMem()
 	l := segmentedLog(t, fsys)
 	v := l.CleanerView()

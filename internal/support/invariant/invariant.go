@@ -19,6 +19,13 @@ var enabled atomic.Bool
 // Enable switches the assertions on for the rest of the process. Every test on virtual time calls it.
 func Enable() { enabled.Store(true) }
 
+// Suspend switches the assertions off until resume is called. It is for a test of what a Violation does in production,
+// because an earlier test of the process may have called Enable. That test must not be parallel.
+func Suspend() (resume func()) {
+	was := enabled.Swap(false)
+	return func() { enabled.Store(was) }
+}
+
 // Enabled reports whether the assertions are on.
 func Enabled() bool { return enabled.Load() }
 
