@@ -64,6 +64,9 @@ func TestGoldenCompaction(t *testing.T) {
 		t.Run(p.stage+"/"+p.partition.String(), func(t *testing.T) {
 			before := strings.Replace(p.stage, "after", "before", 1)
 			dir := filepath.Join("/", before, p.partition.String())
+			if p.partition.Topic == backfillTopic {
+				backdate(t, fs, dir)
+			}
 			l := openGolden(t, fs, dir, &p, topics[p.partition.Topic].Configs)
 			r, err := New(Options{MapBytes: 4 << 20, BufferBytes: 1 << 12, Now: func() time.Time { return p.now }}).Clean(t.Context(), hold.Unchecked(), l, p.Plan)
 			must(t, err)
@@ -76,6 +79,48 @@ func TestGoldenCompaction(t *testing.T) {
 			must(t, l.Close())
 			sameFiles(t, fs, dir, filepath.Join("/", p.stage, p.partition.String()))
 		})
+	}
+}
+
+// backfillTopic got records with timestamps from backfillMs on, three years later and seconds before each cleaning.
+// Kafka had expired their producers at once, by those timestamps.
+const (
+	backfillTopic = "c-producers-old"
+	backfillMs    = 1700000000000
+)
+
+// backdate makes the segments in dir arrive at backfillMs, so that gregor has expired the same producers as Kafka.
+func backdate(t *testing.T, fs vfs.FS, dir string) {
+	t.Helper()
+	for name := range segmentFiles(t, fs, dir) {
+		must(t, fs.SetModTime(filepath.Join(dir, name), time.UnixMilli(backfillMs)))
+	}
+}
+
+// With the real times of the files, the producers of a backfill have not expired. Unlike Kafka, the cleaner therefore
+// keeps the header of a last batch whose records are all superseded.
+func TestCompactionKeepsProducerOfBackfill(t *testing.T) {
+	const set = "compaction-4.4.0"
+	fs := vfs.NewMem()
+	golden.Unpack(t, fs, "/", set)
+	plans := goldenPlans(t)
+	p := plans[slices.IndexFunc(plans, func(p goldenPlan) bool { return p.stage == "after" && p.partition.Topic == backfillTopic })]
+	dir, kafkaDir := filepath.Join("/before", p.partition.String()), filepath.Join("/after", p.partition.String())
+	l := openGolden(t, fs, dir, &p, golden.Topics(t, set)[backfillTopic].Configs)
+	_, err := New(Options{MapBytes: 4 << 20, BufferBytes: 1 << 12, Now: func() time.Time { return p.now }}).Clean(t.Context(), hold.Unchecked(), l, p.Plan)
+	must(t, err)
+	must(t, l.Close())
+
+	const first = "00000000000000000000.log"
+	const headers = "20-29 magic 2 epoch 0 attributes 0 time -1-1700000000009 producer 4/0/20 count 0\n" +
+		"50-59 magic 2 epoch 0 attributes 0 time -1-1700000000019 producer 5/0/20 count 0\n" +
+		"80-89 magic 2 epoch 0 attributes 0 time -1-1700000000029 producer 6/0/20 count 0\n"
+	got, kafka := contentOf(t, segmentFiles(t, fs, dir)[first]), contentOf(t, segmentFiles(t, fs, kafkaDir)[first])
+	if got != headers+kafka {
+		t.Errorf("got\n%s\nwant\n%s", got, headers+kafka)
+	}
+	if got, want := survivors(t, fs, dir), survivors(t, fs, kafkaDir); got != want {
+		t.Errorf("got the records\n%s\nwant\n%s", got, want)
 	}
 }
 
