@@ -62,8 +62,7 @@ func (c *consumer) skipCorrupt(ctx context.Context, p topic.Partition) error {
 	case err != nil:
 		return err
 	case c.o.Group != "": // a repair can bring the records back
-		return fmt.Errorf("offsets %d-%d are corrupt, so group %s stays before them; repair the data, or skip them with: %s",
-			first, next-1, c.o.Group, c.skipCommand(p, next))
+		return c.stayBefore(p, first, unprobed, next)
 	case unprobed < next:
 		c.say("%s: offsets %d-%d were only sampled, and may include intact records", describe(p), unprobed, next-1)
 	}
@@ -71,6 +70,18 @@ func (c *consumer) skipCorrupt(ctx context.Context, p topic.Partition) error {
 	c.advance(p, next)
 	c.o.OnCorrupt(CorruptRange{p.Topic, p.Partition, first, next - 1})
 	return nil
+}
+
+// stayBefore returns the error with which a group stops before the corrupt offsets [first, unprobed). The offsets
+// [unprobed, next) were only sampled, so the command in the error does not skip them.
+func (c *consumer) stayBefore(p topic.Partition, first, unprobed, next int64) error {
+	err := fmt.Errorf("offsets %d-%d are corrupt, so group %s stays before them; repair the data, or skip them with: %s",
+		first, unprobed-1, c.o.Group, c.skipCommand(p, unprobed))
+	if unprobed == next {
+		return err
+	}
+	return fmt.Errorf("%w (offsets %d-%d were only sampled, and may include intact records; --to %d skips them too)",
+		err, unprobed, next-1, next)
 }
 
 func (c *consumer) seek(p topic.Partition, offset int64) {

@@ -116,7 +116,8 @@ func TestHealthFollowsHangingWrites(t *testing.T) {
 	})
 }
 
-// A group reads the intact record between two long missing segments. If it cannot probe every offset in time, it stops.
+// A group stops before each of two long missing segments, and the command that it prints does not skip the intact record
+// between them, even if the group cannot probe every offset in time.
 func TestGroupSkipsOnlyCorruptOffsets(t *testing.T) {
 	t.Parallel()
 	harness.WithStore(t, func(c harness.StoreCluster) {
@@ -136,10 +137,10 @@ func TestGroupSkipsOnlyCorruptOffsets(t *testing.T) {
 				c.Store.Remove(key)
 			}
 		}
-		consume := func(group string) (values []string, err error) {
+		consume := func(group string, count int64) (values []string, err error) {
 			err = records.Consume(c.Context(), records.ConsumeOptions{
 				Brokers: admin.Brokers{Addresses: c.Addrs(), Dial: c.Dial}, Topics: []string{"t"},
-				Group: group, Count: 2, Timeout: time.Minute,
+				Group: group, Count: count, Timeout: time.Minute,
 				OnCorrupt: func(r records.CorruptRange) { values = append(values, fmt.Sprint(r.First, "-", r.Last)) },
 			}, func(list []*kgo.Record) error {
 				values = append(values, harness.ValuesOf(list)...)
@@ -147,8 +148,21 @@ func TestGroupSkipsOnlyCorruptOffsets(t *testing.T) {
 			})
 			return values, err
 		}
-		values, err := consume("fast")
-		c.Want("records", fmt.Sprint(values, err), fmt.Sprint([]string{"0-1099", "between", "1101-2200", "last"}, records.ErrCorrupt))
+		client := kadm.NewClient(c.Client())
+		skip := func(group string, to int64) {
+			var offsets kadm.Offsets
+			offsets.AddOffset("t", 0, to, -1)
+			c.Must(client.CommitAllOffsets(c.Context(), group, offsets))
+		}
+		stop := func(group string, first, next int64) string {
+			return fmt.Sprintf("topic t partition 0: offsets %d-%d are corrupt, so group %s stays before them; repair the data, "+
+				"or skip them with: gregor groups reset %[3]s t:0 --to %d --execute", first, next-1, group, next)
+		}
+		c.Want("first range", fmt.Sprint(consume("fast", 2)), "[] "+stop("fast", 0, 1100))
+		skip("fast", 1100)
+		c.Want("second range", fmt.Sprint(consume("fast", 2)), "[between] "+stop("fast", 1101, 2201))
+		skip("fast", 2201)
+		c.Want("rest", fmt.Sprint(consume("fast", 1)), "[last] <nil>")
 
 		var gets atomic.Int32
 		c.Store.SetHook(func(r storetest.Request) (f storetest.Fault) {
@@ -157,11 +171,14 @@ func TestGroupSkipsOnlyCorruptOffsets(t *testing.T) {
 			}
 			return f
 		})
-		values, err = consume("slow")
-		if len(values) > 0 || err == nil || !strings.Contains(err.Error(), "gregor groups reset slow t:0 --to 2201 --execute") {
-			c.Fatalf("got %q and %v, want an error with the remedy", values, err)
+		values, err := consume("slow", 2)
+		var last int64
+		_, scanErr := fmt.Sscanf(fmt.Sprint(err), "topic t partition 0: offsets 0-%d", &last)
+		if scanErr != nil || last >= 1100 {
+			c.Fatalf("got %q and %v, want an error that names only corrupt offsets", values, err)
 		}
-		client := kadm.NewClient(c.Client())
+		sampled := fmt.Sprintf(" (offsets %d-2200 were only sampled, and may include intact records; --to 2201 skips them too)", last+1)
+		c.Want("slow store", fmt.Sprint(values, err), "[] "+stop("slow", 0, last+1)+sampled)
 		committed, err := client.FetchOffsets(c.Context(), "slow")
 		c.Must(err)
 		c.Want("commits", len(committed), 0)
