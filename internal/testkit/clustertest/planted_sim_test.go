@@ -135,7 +135,7 @@ var tierPlants = []planted.Fault{
 		{"../../replica/tieredstart.go", "r.LogStart = max(r.LogStart, v.LogStart)", "r.LogStart = 0"},
 	}},
 	{Name: "retention by time too early", Seed: 10, Symptom: `has raised its log start`, Changes: [][3]string{
-		{"../../tier/retention.go", "newest(seg) > p.retentionMs", "newest(seg) > p.retentionMs/2"},
+		{"../../tier/retention.go", "Expired(p.retentionMs, p.now)", "Expired(p.retentionMs>>1, p.now)"},
 	}},
 	{Name: "retention by size too early", Seed: 1, Symptom: `but retention.bytes is`, Changes: [][3]string{
 		{"../../tier/retention.go", "out.bytes + p.pendingBytes - p.retentionBytes", "2*out.bytes + p.pendingBytes - p.retentionBytes"},
