@@ -56,6 +56,9 @@ func (n *Inspector) snapshot(id topic.Partition, withConfigs bool) (*snapshot, e
 	s.describeEpochs()
 	s.describeQuarantine()
 	if s.view.ConfigsHidden = !withConfigs; s.view.ConfigsHidden {
+		for i := range s.view.Segments {
+			s.view.Segments[i].Arrived = time.Time{} // the time of an upload shows local.retention.ms or remote.copy.lag.ms
+		}
 		return s, nil
 	}
 	if err := s.describeRoll(); err != nil {

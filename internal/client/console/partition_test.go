@@ -279,7 +279,7 @@ func TestPartitionConfigsNeedDescribeConfigs(t *testing.T) {
 				f.viewsEqual(keys(log["tier"]), wantTier)
 			}
 			for i := range before.Segments {
-				before.Segments[i].Expires = time.Time{}
+				before.Segments[i].Arrived, before.Segments[i].Expires = time.Time{}, time.Time{}
 			}
 			f.viewsEqual(f.detail().Log.Segments, before.Segments)
 			page := f.page(partitionURL)

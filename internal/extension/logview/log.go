@@ -41,7 +41,7 @@ type Log struct {
 	Segments      []Segment `json:"segments"` // oldest first; fewer than SegmentCount if some are merged into ranges
 
 	// ConfigsHidden means that the user lacks the permission DescribeConfigs on the topic. The Log then has no Roll,
-	// Retention, Compaction or TierPolicy, and no segment has Expires.
+	// Retention, Compaction or TierPolicy, and no segment has Arrived or Expires.
 	ConfigsHidden bool `json:"configsHidden,omitempty"`
 
 	Roll       Roll        `json:"roll,omitzero"`
