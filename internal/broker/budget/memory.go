@@ -34,10 +34,11 @@ var (
 	UnauthenticatedShare = Share{32, 4 * mebibyte, wire.DefaultPendingBytes, wire.DefaultPendingBytes}
 	decompressionShare   = Share{32, 2 * mebibyte, record.DefaultDecompressionMemory, record.DefaultDecompressionMemory}
 	ConversionShare      = Share{32, 2 * mebibyte, api.DefaultConversionMemory, api.DefaultConversionMemory}
-	IndexPagesShare      = Share{16, mebibyte, 16 * mebibyte, 16 * mebibyte}
+	IndexPagesShare      = Share{32, mebibyte, 16 * mebibyte, 16 * mebibyte}
 	offsetMapsShare      = Share{8, 2 * mebibyte, 0, 0} // see offsetMapBytes
 	replicaFetchShare    = Share{16, 2 * mebibyte, 0, 0}
 	CoordinatorLoadShare = Share{32, mebibyte, 0, 0}
+	IdleOffsetsShare     = Share{32, mebibyte, 0, 256 * mebibyte}                                   // offsets that Kafka would have deleted
 	journalsShare        = Share{128, 64 << 10, 0, math.MaxInt64}                                   // at most 256 KiB for each log directory
 	TierCacheShare       = Share{8, 6 * mebibyte, remote.DefaultCacheSize, remote.DefaultCacheSize} // downloads add half
 	TierUploadsShare     = Share{16, 4 * mebibyte, 0, 0}
@@ -51,9 +52,6 @@ var (
 	TelemetryShare      = Share{16, mebibyte, 0, 0}
 	QuotaSensorsShare   = Share{64, mebibyte, quota.DefaultSensorMemory, quota.DefaultSensorMemory} // for each kind of quota
 )
-
-// IdleOffsetsShare limits the committed offsets that are kept although Kafka would have deleted them.
-var IdleOffsetsShare = Share{8, mebibyte, 0, 256 * mebibyte}
 
 // oneRequestShare limits a single request, which is charged to the shares of requests and responses.
 var oneRequestShare = Share{4, 8 * mebibyte, 0, api.DefaultRequestMemoryMax}
