@@ -20,7 +20,8 @@ import (
 //   - If a group begins to use a topic that already has such partitions, its offsets store their number in
 //     offset.knownPartitions. Later commits keep that number.
 //
-// Members that have committed nothing leave no such record. The shard writes one offset for them; see followAdditions.
+// Members that have committed nothing leave no such record. The shard writes one offset for them; see followAdditions and
+// memberoffsets.go.
 
 // hasGrown reports whether partitions were added to a topic. t may be nil.
 func hasGrown(t *metadata.Topic) bool {
@@ -33,10 +34,18 @@ func (g *group) knownPartitions(t *metadata.Topic) (known int32, hasOffsets bool
 	if g == nil {
 		return 0, false
 	}
-	for _, o := range g.offsets[t.Name] {
-		if o.isOf(t.ID) {
+	var first *offset // the member offset of the earliest addition
+	for _, o := range g.currentOffsets(t.Name) {
+		switch {
+		case !o.isOf(t.ID):
+		case o.isForMembers():
+			first = cmp.Or(first, o)
+		default:
 			known, hasOffsets = max(known, o.knownPartitions), true
 		}
+	}
+	if !hasOffsets && first != nil {
+		return first.knownPartitions, true
 	}
 	return known, hasOffsets
 }
@@ -55,7 +64,7 @@ func (s *Shard) knownPartitionsOfCommit(g *group, name string) int32 {
 
 // offsetsOf returns the stored and the implied offsets of a topic, sorted by partition. The caller must not modify them.
 func (g *group) offsetsOf(img *metadata.Image, name string) []*offset {
-	stored, t := g.offsets[name], img.Topic(name)
+	stored, t := g.currentOffsets(name), img.Topic(name)
 	if !hasGrown(t) {
 		return stored
 	}
@@ -65,8 +74,8 @@ func (g *group) offsetsOf(img *metadata.Image, name string) []*offset {
 	}
 	var implied []*offset
 	for p := known; int(p) < len(t.Partitions); p++ {
-		o := g.offsets.get(name, p)
-		if t.Partitions[p].Added && (o == nil || !o.isOf(t.ID)) {
+		i, isStored := search(stored, p)
+		if t.Partitions[p].Added && (!isStored || !stored[i].isOf(t.ID)) {
 			implied = append(implied, logStartOffset(t, p, known))
 		}
 	}
@@ -133,7 +142,7 @@ func addsPartitions(d *metadata.Delta) bool {
 	})
 }
 
-// followAdditions stores an offset of the first added partition for each group whose members consume a grown topic
+// followAdditions stores a member offset of the first added partition for each group whose members consume a grown topic
 // without having committed. The offsets of further partitions are then implied. It must run exclusively.
 func (s *Shard) followAdditions(step *coordinator.Step) {
 	img, counts := s.o.Metadata(), map[uuid.UUID]int32{}
@@ -179,15 +188,18 @@ func (s *Shard) firstOffsets(g *group, grown []*metadata.Topic, nowMs int64) (li
 		if int(first) == len(t.Partitions) {
 			continue
 		}
-		_, hasOffsets := g.knownPartitions(t)
+		// The member offset of an earlier addition does not suffice, because it can lapse before the current members leave.
+		isCovered := slices.ContainsFunc(g.currentOffsets(t.Name), func(o *offset) bool {
+			return o.isOf(t.ID) && (!o.isForMembers() || o.partition == first)
+		})
 		isCommitting := s.isPending(g, t.Name, first)
 		// After a failback, a commit would count as a takeover by members that may be those from before the outage.
 		mirror := mirroredTopics(s.o.Metadata())(t.Name)
-		if hasOffsets || isCommitting || mirror != nil && mirror.Adopted {
+		if isCovered || isCommitting || mirror != nil && mirror.Adopted {
 			continue
 		}
 		o := logStartOffset(t, first, first)
-		o.committedMs = nowMs
+		o.committedMs, o.members = nowMs, g.memberSet()
 		list = append(list, topicOffset{t.Name, o})
 	}
 	return list

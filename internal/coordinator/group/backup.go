@@ -51,7 +51,7 @@ func (s *Shard) backup() (groups backup.Groups) {
 				saved.Offsets = append(saved.Offsets, backup.Offset{TopicID: backup.ID(t.ID), Partition: p})
 			}
 		}
-		if !saved.Share {
+		if !saved.Share && !g.hasOnlyMemberOffsets() { // a restored group has no members
 			for _, t := range g.fetchAll(img).Topics {
 				for _, o := range t.Offsets {
 					saved.Offsets = append(saved.Offsets, backup.Offset{TopicID: backup.ID(t.ID), Partition: o.Partition, Offset: o.Offset, Metadata: []byte(o.Metadata)})

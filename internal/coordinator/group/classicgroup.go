@@ -95,6 +95,13 @@ func (c classicGroup) isSubscribed(topic string) bool {
 	return false
 }
 
+func (c classicGroup) memberIDs() (ids []string) {
+	for _, m := range c.g.members {
+		ids = append(ids, m.id)
+	}
+	return ids
+}
+
 func (c classicGroup) assignedPartitions(img *metadata.Image, t *metadata.Topic) (count int32) {
 	if !c.g.isConsumer() {
 		return 0

@@ -35,6 +35,13 @@ func (c *consumerGroup) tombstones() []coordinator.Record { return c.Tombstones(
 
 func (c *consumerGroup) isSubscribed(topic string) bool { return c.Subscribes(topic) }
 
+func (c *consumerGroup) memberIDs() (ids []string) {
+	for _, m := range c.Members() {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
 func (c *consumerGroup) assignedPartitions(_ *metadata.Image, t *metadata.Topic) (count int32) {
 	for _, m := range c.Members() {
 		count = max(count, m.Target.PartitionCount(t.ID))

@@ -27,6 +27,8 @@ func (*epochGroup) storesOffsets() bool { return true }
 
 func (*epochGroup) knowsSubscriptions() bool { return true }
 
+func (*epochGroup) memberIDs() []string { return nil }
+
 func (*epochGroup) assignedPartitions(*metadata.Image, *metadata.Topic) int32 { return 0 }
 
 func (*epochGroup) expiryBase() (func(*offset) age, bool) { return sinceCommit, true }
@@ -121,6 +123,9 @@ func (s *Shard) changeCommitted(step *coordinator.Step, m epochMembership, c app
 	}
 	for _, id := range c.removed {
 		s.cancelTimeouts(c.g, id)
+	}
+	if len(c.records) > 0 {
+		s.scheduleLapse(step, c.g)
 	}
 	if c.reason != "" {
 		s.recordRebalanceStart(step, c.g, c.epoch, c.reason)

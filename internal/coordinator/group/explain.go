@@ -67,6 +67,7 @@ func (s *Shard) recordRebalanceStart(step *coordinator.Step, g *group, epoch int
 
 func (s *Shard) recordRebalanceEnd(step *coordinator.Step, g *group) {
 	s.scheduleTakeover(step, g)
+	s.scheduleLapse(step, g)
 	if g.rebalanceStart.IsZero() {
 		return
 	}

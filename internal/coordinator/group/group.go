@@ -42,6 +42,8 @@ type group struct {
 	offsets   offsets
 	pending   int  // number of this group's offsets in Shard.transactions
 	hasCopies bool // a mirror has written one of the offsets at some time; it is never reset
+	// hasMemberOffsets is set if the group has had a member offset at some time. It saves other groups the search for one.
+	hasMemberOffsets bool
 
 	rebalances     []Rebalance
 	rebalanceCount int

@@ -22,7 +22,7 @@ import (
 const (
 	idleGroupBytes  = 640
 	idleTopicBytes  = 256
-	idleOffsetBytes = 96
+	idleOffsetBytes = 112
 )
 
 // An idleGroup is a group that has idle offsets.

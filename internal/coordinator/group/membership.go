@@ -46,6 +46,8 @@ type offsetRules interface {
 	knowsSubscriptions() bool
 	// isSubscribed reports whether a member may be consuming the topic.
 	isSubscribed(topic string) bool
+	// memberIDs returns the IDs of the members that use committed offsets.
+	memberIDs() []string
 	// assignedPartitions returns one more than the highest partition of a topic that the members are meant to have, or 0.
 	assignedPartitions(img *metadata.Image, t *metadata.Topic) int32
 	// expiryBase returns a function that gives the start of an offset's retention period. It returns false if neither

@@ -59,6 +59,7 @@ func (o *offset) decode(value []byte) error {
 			known := kbin.Reader{Src: field}
 			o.knownPartitions = max(known.Int32(), 0)
 			o.atLogStart = known.Bool()
+			o.members = memberSet(known.Src)
 		}
 	}
 	return b.Complete()
@@ -91,8 +92,10 @@ func (o *offset) appendTo(b []byte) []byte {
 	}
 	if o.knownPartitions > 0 {
 		b[tagCount]++
-		b = append(kbin.AppendUvarint(b, extension.KnownPartitionsTag), 5)
+		b = kbin.AppendUvarint(b, extension.KnownPartitionsTag)
+		b = kbin.AppendUvarint(b, uint32(5+len(o.members)))
 		b = kbin.AppendBool(kbin.AppendInt32(b, o.knownPartitions), o.atLogStart)
+		b = append(b, o.members...)
 	}
 	return b
 }

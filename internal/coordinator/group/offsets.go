@@ -23,8 +23,9 @@ type offset struct {
 	metadata    string
 	topicID     uuid.UUID // zero if not known
 	committedMs int64
-	expiresMs   int64 // requested by an old client, or noExpiry
-	position    int64 // offset of its record in __consumer_offsets; the later record wins
+	expiresMs   int64     // requested by an old client, or noExpiry
+	position    int64     // offset of its record in __consumer_offsets; the later record wins
+	members     memberSet // empty unless this is a member offset; see memberoffsets.go
 	mark        copyMark
 
 	atLogStart      bool  // the group has yet to read this added partition; offset is 0, and clients get the log start offset

@@ -105,6 +105,9 @@ func (p *placesTest) want(group, want string) {
 	describe := func(r *FetchRequest) string {
 		words := []string{"-", "-", "-", "-"}
 		for _, t := range p.shard.Fetch(r).Topics {
+			if t.Topic != "t" {
+				continue
+			}
 			for _, o := range t.Offsets {
 				switch {
 				case o.atLogStart:

@@ -55,6 +55,7 @@ const (
 	timerAdded                     // partitions may have been added that followAdditions has not handled; one per shard
 	timerEvict                     // a new group has taken the place of an idle one; one per shard
 	timerTakeOver                  // a group with copied offsets has changed its members or subscriptions
+	timerLapse                     // a group with member offsets has changed its members
 	timerJoin                      // end of a group's join phase, or of its initial delay
 	timerSync                      // end of the wait for SyncGroup
 	timerSession                   // session of a classic member or a pending member ID
@@ -64,7 +65,9 @@ const (
 )
 
 // needsOwnStep reports whether a timer must see the results of all earlier writes.
-func (k timerKind) needsOwnStep() bool { return k == timerMove || k == timerAdded || k == timerEvict }
+func (k timerKind) needsOwnStep() bool {
+	return k == timerMove || k == timerAdded || k == timerEvict || k == timerLapse
+}
 
 // newShard returns an empty shard. newID generates the unique part of member IDs.
 func (o *shared) newShard(newID func() string) *Shard {
@@ -89,6 +92,7 @@ func (s *Shard) Loaded(step *coordinator.Step) {
 	}
 	for _, g := range s.groups {
 		g.activate(s, step, g)
+		s.scheduleLapse(step, g)
 	}
 }
 
@@ -122,6 +126,11 @@ func (s *Shard) Tick(step *coordinator.Step) {
 		case key.kind == timerMove:
 			s.moveAllOffsets(step)
 			return // the next Tick sees the moved offsets
+		case g != nil && key.kind == timerLapse:
+			s.deleteOffsets(step, g, g.lapsedOffsets(), s.retryOnError(key))
+			if len(step.Writes) > 0 {
+				return // the next Tick sees that the offsets are gone
+			}
 		case g != nil && key.kind == timerTakeOver:
 			s.recordTakeover(step, g, mirroredTopics(s.o.Metadata()), s.retryOnError(key))
 		case g != nil && g.timerDue(s, step, g, key):

@@ -31,6 +31,7 @@ func (s *Shard) replaceStatic(step *coordinator.Step, g *group, m *member, id st
 			// in it like the others.
 			s.awaitJoin(step, g, m, r, reply)
 		default:
+			s.scheduleLapse(step, g)
 			reply(g.staticResponse(m, oldLeader, r.CanSkipAssignment))
 		}
 	})

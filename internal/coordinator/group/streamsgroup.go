@@ -48,6 +48,13 @@ func (sg *streamsGroup) tombstones() []coordinator.Record { return sg.Tombstones
 
 func (sg *streamsGroup) isSubscribed(topic string) bool { return sg.Subscribes(topic) }
 
+func (sg *streamsGroup) memberIDs() (ids []string) {
+	for _, m := range sg.Members() {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
 func (sg *streamsGroup) assignedPartitions(_ *metadata.Image, t *metadata.Topic) int32 {
 	return sg.TargetPartitions(t.Name)
 }

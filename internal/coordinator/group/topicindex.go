@@ -20,6 +20,7 @@ func (x topicIndex) remove(topic string, g *group) {
 
 // putOffset stores a copy of a committed offset.
 func (s *Shard) putOffset(g *group, topic string, partition int32, v *offset) {
+	g.hasMemberOffsets = g.hasMemberOffsets || v.isForMembers()
 	if old := g.offsets.get(topic, partition); old != nil {
 		*old = *v
 		old.partition = partition

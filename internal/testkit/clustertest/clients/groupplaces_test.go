@@ -80,6 +80,21 @@ func TestGroupsReadAddedPartitions(t *testing.T) {
 	})
 }
 
+func TestGroupWithoutCommitsRestartsAtTheEnd(t *testing.T) {
+	for _, protocol := range [][]kgo.Opt{nil, {kgo.ServerSideBalancer()}} {
+		withCluster(t, 1, "", func(f *fixture) {
+			f.createTopic("t", 1, 1)
+			opts := append(protocol, kgo.ConsumerGroup("tail"), kgo.DisableAutoCommit(), kgo.MetadataMaxAge(10*time.Second))
+			read := make(chan int)
+			go func() { read <- f.countRead(opts...) }()
+			time.Sleep(15 * time.Second)
+			f.grow(1, 2)
+			f.equal(<-read, 5)
+			f.equal(f.countRead(opts...), 0)
+		})
+	}
+}
+
 func TestIdleGroupKeepsItsPlace(t *testing.T) {
 	for settings, want := range map[string]int{"": 3, "offsets.retention.minutes=10080": 0} {
 		withCluster(t, 1, "log.retention.ms=-1 "+settings, func(f *fixture) {
