@@ -17,6 +17,8 @@ type Forecast struct {
 	Upload   string        // what the next upload is doing or waiting for, without the store's errors
 	Interval time.Duration // between two checks of remote retention
 
+	LimitsLag bool // gregor.tier.upload.lag.max.ms may roll the active segment
+
 	rules    *policy
 	segments iter.Seq[remote.Segment]
 }
@@ -37,7 +39,15 @@ func (m *Manager) Forecast(id topic.Partition) *Forecast {
 	}
 	status := m.partitionStatus(p, log)
 	upload, _, _ := strings.Cut(status.Upload, ": ") // an error follows, which may have paths and URLs
-	return &Forecast{Count: status.RemoteSegments, Upload: upload, Interval: m.Settings().Interval, rules: rules, segments: view.All()}
+	settings := m.Settings()
+	return &Forecast{
+		Count:     status.RemoteSegments,
+		Upload:    upload,
+		Interval:  settings.Interval,
+		LimitsLag: settings.UploadLagMax > 0,
+		rules:     rules,
+		segments:  view.All(),
+	}
 }
 
 // A ForecastSegment is the part [Base, End) of the log that a remote segment adds to the segments before it.

@@ -137,7 +137,7 @@ func (s *snapshot) tieredRemoval(r *logview.Removal, p *place) {
 	}
 }
 
-// allowForUpload widens the window of a segment that is still on the disk. Its minimum stay counts from the time of its
+// allowForUpload corrects the window of a segment that is still on the disk. Its minimum stay counts from the time of its
 // file while no earlier record is only remote, and otherwise from its upload.
 func (s *snapshot) allowForUpload(r *logview.Removal, p *place, age commitlog.Age, wait time.Duration) {
 	byFile, ok := s.local.Expiry(p.local)
@@ -149,9 +149,36 @@ func (s *snapshot) allowForUpload(r *logview.Removal, p *place, age commitlog.Ag
 	if p.segment.Remote || !ok {
 		return
 	}
+	if upload, known := s.uploadAfterRoll(p, leaves.At); known && !byFile.At.Before(upload.Latest.Add(s.checkEvery)) {
+		// The segment has left the disk before its file expires, so only the upload counts.
+		s.countFromUpload(r, age, upload)
+		return
+	}
 	age.Arrived = leaves.At.Add(wait).UnixMilli() // local retention has rolled it by then, so that it can be uploaded
 	if byUpload, ok := s.remote.Expiry(age); ok {
 		r.Latest = later(r.Latest, byUpload.UTC().Add(wait))
+	}
+}
+
+// uploadAfterRoll predicts the upload of an active segment that local retention rolls from due on. known is false for
+// another segment, and if the upload may come earlier or later than that roll.
+func (s *snapshot) uploadAfterRoll(p *place, due time.Time) (upload logview.Window, known bool) {
+	roll := s.localWindow(due)
+	isNext := p.segment.Active && s.local.TieredEnd+1 >= p.segment.Base
+	isStable := s.local.LastStable >= p.segment.End
+	c := &s.local.Config
+	uploadsAtOnce := !c.CopyDisabled && (c.CopyLagMs == 0 || c.CopyLagBytes == 0)
+	rollsOnlyThen := !roll.Latest.IsZero() && !s.remote.LimitsLag
+	return roll, isNext && isStable && uploadsAtOnce && rollsOnlyThen // a roll wakes the uploader
+}
+
+// countFromUpload sets the window of a segment that remote retention deletes after an upload in the given window.
+func (s *snapshot) countFromUpload(r *logview.Removal, age commitlog.Age, upload logview.Window) {
+	age.Arrived = upload.Earliest.UnixMilli()
+	earliest, _ := s.remote.Expiry(age)
+	age.Arrived = upload.Latest.UnixMilli()
+	if latest, ok := s.remote.Expiry(age); ok {
+		r.Window = logview.Window{Earliest: earliest.UTC(), Latest: latest.UTC().Add(s.remote.Interval)}
 	}
 }
 

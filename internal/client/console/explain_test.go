@@ -179,8 +179,19 @@ func TestExplainPredictsRemoval(t *testing.T) {
 		}},
 		"check interval": {1, "", "retention.ms=60000", func(f *lifetime) {
 			f.putAt(f.producer, -time.Hour, "a", "b")
+			time.Sleep(time.Minute + lifetimeMargin) // the minimum stay
 			f.put("c")
 			f.goes(1, logview.ByTime, 0, "expired", "check-interval")
+		}},
+		"arrival": {1, "", "retention.ms=60000", func(f *lifetime) {
+			f.putAt(f.producer, -time.Hour, "a", "b")
+			arrived := time.Now()
+			time.Sleep(30 * time.Second)
+			f.put("c")
+			if stay := f.explain(1).Earliest.Sub(arrived); (stay - time.Minute).Abs() > lifetimeMargin {
+				f.Errorf("the record stays for %v after its arrival, want a minute", stay)
+			}
+			f.goes(1, logview.ByTime, check, "time", "arrival", "check-interval")
 		}},
 		"active segment": {1, "", "retention.ms=50000 segment.ms=10000", func(f *lifetime) {
 			f.put("a")
@@ -339,9 +350,15 @@ func TestExplainPredictsRemoval(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			local := f.explain(0, "both-tiers", "local-retention").Local
 			f.within(local.Window, check, func() bool { return f.detail().Log.LocalStart == 0 })
-			pending := f.explain(2, "upload-pending").Window
+			pending := f.explain(2, "upload-pending", "stay-after-upload").Window
 			f.goes(0, logview.ByTime, remote, "remote-only", "check-interval")
 			f.within(pending, remote+check, func() bool { return f.has(2) })
+		}},
+		// The file may expire before the roll, or else the minimum stay begins again with the upload.
+		"tiers without a local limit": {1, lifetimeTiering, tiered + "retention.ms=60000", func(f *lifetime) {
+			f.put("a")
+			time.Sleep(30 * time.Second)
+			f.goes(0, logview.ByTime, time.Minute+2*(remote+check), "upload-pending")
 		}},
 		"tiers by size": {1, lifetimeTiering, tiered + "local.retention.bytes=1 retention.ms=-1 retention.bytes=6000", func(f *lifetime) {
 			f.put("a", "b", "c", "d", "e", "f", "g")

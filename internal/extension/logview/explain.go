@@ -264,6 +264,10 @@ func (x *explainer) retentionByTime() {
 		return
 	}
 	stayMs := x.Log.Retention.StayMs
+	if r := x.Removal; x.Log.Tier != nil && r.Rule == ByTime && !x.Segment.Remote && r.Earliest.After(r.Due) {
+		x.add("stay-after-upload", "A remote segment also stays for %s after its upload, which follows the roll. "+
+			"If the segment rolls earlier or cannot be uploaded, it can be deleted before the predicted time.", FormatMs(stayMs))
+	}
 	byTimestamps := after(holder.Newest, ms)
 	if !byTimestamps.IsZero() && after(x.Arrived, stayMs).Sub(byTimestamps) >= time.Second {
 		x.add("arrival", "Whatever its timestamps, a segment stays for %s after the broker got its last record, and keeps all later ones. Here that counts from %s. "+
