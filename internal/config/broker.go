@@ -34,6 +34,7 @@ type Broker struct {
 	node    map[string]string // dynamic values for this broker
 
 	restored    Defaults // see Restored
+	held        Defaults // the part of static that WithHeld has added
 	ownsSchemas bool     // see WithRegistry
 
 	// topic holds the value of each topic key for topics that do not set it.
@@ -69,7 +70,7 @@ func (b *Broker) With(cluster, node map[string]string) (*Broker, []error) {
 }
 
 func (b *Broker) withUnchecked(cluster, node map[string]string) *Broker {
-	next := &Broker{static: b.static, tier: b.tier, tierErr: b.tierErr, ownsSchemas: b.ownsSchemas, cluster: cluster, node: node}
+	next := &Broker{static: b.static, held: b.held, tier: b.tier, tierErr: b.tierErr, ownsSchemas: b.ownsSchemas, cluster: cluster, node: node}
 	next.resolveTopics()
 	return next
 }

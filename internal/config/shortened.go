@@ -100,16 +100,3 @@ func (r Retention) Restoring(next Retention) map[string]string {
 	}
 	return configs
 }
-
-// BrokerKeyOf returns the broker key from which topics inherit a key of a Retention.
-func BrokerKeyOf(topicKey string) string { return deletingKeys[findDeletingKey(topicKey)].broker }
-
-// RetentionSource returns where the value comes from that topics inherit for a key of a Retention.
-func (b *Broker) RetentionSource(topicKey string) Source {
-	for _, name := range synonyms(BrokerKeyOf(topicKey)) {
-		if _, source, ok := b.lookup(name); ok && source != SourceDefault {
-			return source
-		}
-	}
-	return SourceDefault
-}

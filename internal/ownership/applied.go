@@ -33,8 +33,10 @@ type Applied struct {
 	Rollback Rollback `json:"rewind"`
 
 	// Dynamic lists the keys of Default that came from the metadata, and not from the configuration file.
-	Dynamic []string       `json:"dynamic,omitempty"`
-	Former  FormerSettings `json:"former,omitzero"`
+	Dynamic []string `json:"dynamic,omitempty"`
+	// Given has the keys of that file from which Default follows.
+	Given  config.Defaults `json:"given,omitempty"`
+	Former FormerSettings  `json:"former,omitzero"`
 }
 
 // A Rollback is what remains to be done after the metadata has gone back. It is zero if nothing does, and is never modified.
@@ -56,7 +58,7 @@ func NewApplied(img *metadata.Image, ancestry metalog.Ancestry, c *config.Broker
 	a := &Applied{
 		ClusterID: img.ClusterID, History: lineage.Of(img).ID, Position: ancestry.Point(endOf(img)), NextProducerID: img.NextProducerID,
 		Default: RetentionOf(c, nil), Topics: map[string]Retention{}, WentBack: map[string]bool{}, Rollback: r,
-		Dynamic: dynamicKeys(c),
+		Dynamic: c.DynamicRetention(), Given: c.GivenRetention(),
 	}
 	for t := range img.Topics() {
 		_, shortened := r.Shortened[t.Name]

@@ -76,7 +76,9 @@ func scenarioIn(t *testing.T, name string, dirs []string, test func(f *fixture))
 
 type defaultSettings struct{ Settings }
 
-func (defaultSettings) LogConfig(*metadata.Image, string) commitlog.Config { return commitlog.DefaultConfig() }
+func (defaultSettings) LogConfig(*metadata.Image, string) commitlog.Config {
+	return commitlog.DefaultConfig()
+}
 
 func (f *fixture) ChangeDeleted(_ context.Context, c undeletestate.Change) (undeletestate.Result, error) {
 	if c.Kind != undeletestate.Sync {

@@ -22,6 +22,7 @@ import (
 // Settings is the part of settings.Settings that a Keeper uses.
 type Settings interface {
 	Now() *config.Broker
+	Hold(config.Defaults)
 	// LogConfig returns what the logs of a topic apply, and RequestedLogConfig what they would apply without Extend.
 	LogConfig(img *metadata.Image, topicName string) commitlog.Config
 	RequestedLogConfig(img *metadata.Image, topicName string) commitlog.Config
@@ -43,9 +44,9 @@ type formerView struct {
 	hidden undeletestate.HiddenList // of image
 }
 
-// requested returns the settings of a topic that somebody has asked for.
+// requested returns the settings of a topic without a Shortening.
 func (v *formerView) requested(name string) config.Retention {
-	return v.config.Topic(v.WithUnset(v.image.TopicConfigs(name))).Retention()
+	return v.config.Topic(v.image.TopicConfigs(name)).Retention()
 }
 
 // keepingHidden returns the settings that keep a topic's hidden records, or nil if none is in its grace period.
@@ -79,11 +80,6 @@ func (v *formerView) former(t *metadata.Topic) config.Retention {
 // Former returns what the log directories must store, so that a restart changes nothing.
 func (k *Keeper) Former() ownership.FormerSettings { return k.former.view.Load().FormerSettings }
 
-// WithUnset returns a topic's configs together with the former defaults that a hold keeps in effect.
-func (k *Keeper) WithUnset(own map[string]string) map[string]string {
-	return k.former.view.Load().WithUnset(own)
-}
-
 // Extend returns the configuration with which the logs of a topic keep the records that only a change to c deletes.
 // The cleanup policy stays that of c, because it also decides which requests a log accepts.
 func (k *Keeper) Extend(t *metadata.Topic, c commitlog.Config) commitlog.Config {
@@ -108,10 +104,7 @@ func (k *Keeper) Extend(t *metadata.Topic, c commitlog.Config) commitlog.Config 
 // retention and compaction start.
 func (k *Keeper) LoadFormer(img *metadata.Image, last *ownership.Applied, foreign bool) {
 	v := &formerView{image: img, config: k.o.Settings.Now(), hidden: undeletestate.HiddenList{}.At(img)}
-	v.FormerSettings = findUnset(v.config, last, foreign)
-	if !k.unsetKeepsRecords(v) {
-		v.FormerSettings = ownership.FormerSettings{}
-	}
+	k.holdAbsent(v, last, foreign)
 	v.Topics = map[string]*ownership.Shortening{}
 	if last != nil {
 		for t := range img.Topics() {
@@ -122,7 +115,7 @@ func (k *Keeper) LoadFormer(img *metadata.Image, last *ownership.Applied, foreig
 	k.publish(v)
 	k.former.mu.Unlock()
 	k.logUnset()
-	if last == nil || !maps.Equal(last.Default.Configs, v.config.Topic(nil).Retention()) {
+	if last == nil || !maps.Equal(last.Default.Configs, v.requested("")) || !maps.Equal(last.Given, v.config.GivenRetention()) {
 		k.o.StoreFormer()
 	}
 }
@@ -141,7 +134,7 @@ func (k *Keeper) Notice(d *metadata.Delta) {
 		k.former.view.Store(&v)
 		return
 	}
-	v.FormerSettings = remainingUnset(&v)
+	k.releaseUnneeded(&v)
 	v.Topics = maps.Clone(before.Topics)
 	for _, t := range changedTopics(d, before, &v) {
 		if old := before.image.Topic(t.Name); old != nil && old.ID == t.ID {
@@ -246,7 +239,7 @@ func (k *Keeper) logOf(t *metadata.Topic, n int32) *commitlog.Log {
 func (k *Keeper) publish(v *formerView) {
 	before := k.former.view.Swap(v)
 	changed := map[*metadata.Topic]bool{}
-	if !maps.Equal(before.Unset, v.Unset) {
+	if !maps.Equal(before.held(), v.held()) {
 		for t := range v.image.Topics() {
 			changed[t] = true
 		}

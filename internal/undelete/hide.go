@@ -26,7 +26,9 @@ const startsMax = 2000
 // when ctx ends.
 func (k *Keeper) RunRetention(ctx context.Context) {
 	k.checkUnknown(k.former.view.Load())
-	for k.awaitCheck(ctx) {
+	compared := k.compareWithPeers(ctx)
+	for k.awaitCheck(ctx, !compared) {
+		compared = compared || k.compareWithPeers(ctx)
 		v := k.former.view.Load()
 		k.checkUnknown(v)
 		if err := k.hideExpired(ctx, v); err != nil && ctx.Err() == nil {
@@ -37,10 +39,10 @@ func (k *Keeper) RunRetention(ctx context.Context) {
 }
 
 // awaitCheck waits until there is work and the next retention check is due. It returns false when ctx ends.
-func (k *Keeper) awaitCheck(ctx context.Context) bool {
+func (k *Keeper) awaitCheck(ctx context.Context, hasWork bool) bool {
 	for {
 		var due <-chan time.Time
-		if v := k.former.view.Load(); len(v.Topics)+len(v.hidden.Topics) > 0 || v.Unknown {
+		if v := k.former.view.Load(); len(v.Topics)+len(v.hidden.Topics) > 0 || v.Unknown || hasWork {
 			due = time.After(k.untilCheck())
 		}
 		select {

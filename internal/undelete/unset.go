@@ -3,13 +3,16 @@ package undelete
 import (
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
@@ -17,71 +20,123 @@ import (
 // Nobody has asked for a shorter retention that comes from a key which is absent at a startup. The broker keeps applying
 // the former value, and reports that as a hold. So retention goes on as before, and the disks do not fill.
 
-// findUnset returns the former values of the defaults that c lacks, and that keep more than the built-in ones.
-func findUnset(c *config.Broker, last *ownership.Applied, foreign bool) (f ownership.FormerSettings) {
-	var former config.Retention
+// held returns the former values that stand in for absent keys.
+func (v *formerView) held() config.Defaults {
+	if v.config == nil {
+		return nil
+	}
+	return v.config.Held()
+}
+
+// setHeld replaces the held values of the broker and of v, which is not published yet.
+func (k *Keeper) setHeld(v *formerView, values config.Defaults) {
+	k.o.Settings.Hold(values)
+	v.config = v.config.WithHeld(values)
+	if len(values) == 0 {
+		v.Unknown = false
+	}
+}
+
+// holdAbsent holds the defaults that the log directories were last used with, if they have records that this concerns.
+func (k *Keeper) holdAbsent(v *formerView, last *ownership.Applied, foreign bool) {
+	var absent config.Defaults
 	switch {
 	case last != nil:
-		former = last.RetentionOf("")
-		f.Unknown = last.Former.Unknown
+		former := maps.Clone(last.Default.Configs)
 		for _, key := range last.Dynamic {
 			delete(former, key) // a user has removed it from the metadata
 		}
+		absent = v.config.AbsentSince(former, last.Given)
 	case foreign:
-		former = config.NoLimits()
-		f.Unknown = true
+		absent = v.config.AbsentSince(config.NoLimits(), nil)
 	}
-	builtIn := c.Topic(nil).Retention()
-	f.Unset = config.Retention{}
-	for key, value := range former {
-		isAbsent := builtIn.Has(key) && c.RetentionSource(key) == config.SourceDefault
-		if isAbsent && config.DeletesMore(key, builtIn[key], value) {
-			f.Unset[key] = value
-		}
-	}
-	return f
-}
-
-// remainingUnset returns v.FormerSettings without the defaults that have been set since, or that no topic needs any more.
-func remainingUnset(v *formerView) ownership.FormerSettings {
-	if len(v.Unset) == 0 {
-		return v.FormerSettings
-	}
-	next := *v
-	next.Unset = maps.Clone(v.Unset)
-	maps.DeleteFunc(next.Unset, func(key, _ string) bool { return v.config.RetentionSource(key) != config.SourceDefault })
-	for range next.heldTopics {
-		return next.FormerSettings
-	}
-	return ownership.FormerSettings{Topics: v.Topics}
-}
-
-// heldTopics yields the topics that keep more records with Unset than without.
-func (v *formerView) heldTopics(yield func(*metadata.Topic) bool) {
-	if len(v.Unset) == 0 {
-		return
-	}
-	for t := range v.image.Topics() {
-		if !v.isRegular(t) {
-			continue
-		}
-		held := v.requested(t.Name)
-		configured := v.config.Topic(v.image.TopicConfigs(t.Name)).Retention()
-		keepsMore := held.ExpiresLess(configured) || held.CompactsLess(configured)
-		if keepsMore && !yield(t) {
+	for t := range v.heldTopics(absent) {
+		if k.hasRecordsBelow(t, k.logEnds(t)) {
+			v.Unknown = last == nil || last.Former.Unknown
+			k.setHeld(v, absent)
 			return
 		}
 	}
 }
 
-// unsetKeepsRecords reports whether this broker has records that Unset concerns.
-func (k *Keeper) unsetKeepsRecords(v *formerView) bool {
-	for t := range v.heldTopics {
-		if k.hasRecordsBelow(t, k.logEnds(t)) {
-			return true
+// compareWithPeers holds the defaults that only other brokers have. A new or emptied broker has no former ones, and as
+// a leader it would delete the records of all replicas. It reports whether the comparison is complete.
+func (k *Keeper) compareWithPeers(ctx context.Context) (done bool) {
+	img := k.former.view.Load().image
+	// Without a grace period, the other brokers may be of a kind that does not know the request.
+	if _, err := undeletestate.RecordsGrace(img, nil); err != nil || len(img.Brokers()) == 1 {
+		return true
+	}
+	for _, r := range k.askAll(ctx, img, undeletion.Request{Action: undeletion.SurveyDefaults}) {
+		if r.err == nil && r.Defaults != nil && r.broker.ID != k.o.NodeID {
+			k.holdDefaultsOf(r.Defaults)
+			done = true
 		}
 	}
+	return done
+}
+
+// holdDefaultsOf holds the defaults of another broker that this one lacks, if any topic inherits them.
+func (k *Keeper) holdDefaultsOf(peer *undeletion.Defaults) {
+	v := k.former.view.Load()
+	absent := v.config.AbsentSince(peer.Topic, peer.Given)
+	if !v.isHeldBy(absent) {
+		return
+	}
+	k.changeFormer(func(v *formerView) {
+		values := config.Defaults{}
+		maps.Copy(values, v.held())
+		maps.Copy(values, absent)
+		k.setHeld(v, values)
+	})
+	k.logUnset()
+}
+
+// describeDefaults serves compareWithPeers. It leaves out held values, so that a hold does not cause others.
+func (k *Keeper) describeDefaults() *undeletion.Defaults {
+	c := k.o.Settings.Now().WithHeld(nil)
+	return &undeletion.Defaults{Topic: c.Topic(nil).Retention(), Given: c.GivenRetention()}
+}
+
+// releaseUnneeded ends the hold of the defaults that have been set since, or that no topic needs any more.
+func (k *Keeper) releaseUnneeded(v *formerView) {
+	if len(v.held()) == 0 {
+		return
+	}
+	remaining := maps.Clone(v.held())
+	maps.DeleteFunc(remaining, func(name, _ string) bool { return v.config.IsDynamic(name) })
+	if !v.isHeldBy(remaining) {
+		remaining = nil
+	}
+	if len(remaining) != len(v.held()) {
+		k.setHeld(v, remaining)
+	}
+}
+
+// isHeldBy reports whether any topic keeps more records with the given held values than without.
+func (v *formerView) isHeldBy(values config.Defaults) bool {
+	for range v.heldTopics(values) {
+		return true
+	}
 	return false
+}
+
+// heldTopics yields the topics that keep more records with the given held values than without.
+func (v *formerView) heldTopics(values config.Defaults) iter.Seq[*metadata.Topic] {
+	return func(yield func(*metadata.Topic) bool) {
+		if len(values) == 0 {
+			return
+		}
+		with, without := v.config.WithHeld(values), v.config.WithHeld(nil)
+		for t := range v.image.Topics() {
+			own := v.image.TopicConfigs(t.Name)
+			held, configured := with.Topic(own).Retention(), without.Topic(own).Retention()
+			keepsMore := held.ExpiresLess(configured) || held.CompactsLess(configured)
+			if keepsMore && v.isRegular(t) && !yield(t) {
+				return
+			}
+		}
+	}
 }
 
 // checkUnknown finds out whether the default retention would delete a record by now. Until then, the hold for an unknown
@@ -90,9 +145,10 @@ func (k *Keeper) checkUnknown(v *formerView) {
 	if !v.Unknown || k.keepsExpired.Load() {
 		return
 	}
-	for t := range v.heldTopics {
+	without := v.config.WithHeld(nil)
+	for t := range v.heldTopics(v.held()) {
 		c := k.o.Settings.RequestedLogConfig(v.image, t.Name)
-		c.RetentionMs, _ = v.config.Topic(v.image.TopicConfigs(t.Name)).Retention().Limits()
+		c.RetentionMs, _ = without.Topic(v.image.TopicConfigs(t.Name)).Retention().Limits()
 		for n := range k.logEnds(t) {
 			if log := k.logOf(t, n); log != nil && k.expiredUnder(log, &c) > log.Offsets().LogStart {
 				k.keepsExpired.Store(true)
@@ -105,18 +161,19 @@ func (k *Keeper) checkUnknown(v *formerView) {
 // unsetProblem describes the hold. ok is false if there is none.
 func (k *Keeper) unsetProblem() (p problem.Problem, ok bool) {
 	v := k.former.view.Load()
-	if len(v.Unset) == 0 {
+	if len(v.held()) == 0 {
 		return p, false
 	}
-	var keys, settings []string
-	for _, key := range slices.Sorted(maps.Keys(v.Unset)) {
-		keys = append(keys, config.BrokerKeyOf(key))
-		settings = append(settings, config.BrokerKeyOf(key)+"="+v.Unset[key])
+	keys := slices.Sorted(maps.Keys(v.held()))
+	var settings []string
+	for _, key := range keys {
+		settings = append(settings, key+"="+v.held()[key])
 	}
 	if !v.Unknown {
-		cause := fmt.Sprintf("the configuration no longer has %s, and the default would delete more records, so that setting still applies",
+		cause := fmt.Sprintf("the configuration lacks %s, which it had before or another broker has; that setting still applies, "+
+			"because more records would be deleted without it",
 			strings.Join(settings, " "))
-		return problem.RetentionUnset.New(cause, "restore it in the configuration; to apply the default, run gregor holds accept"), true
+		return problem.RetentionUnset.New(cause, "add it to the configuration; to do without it, run gregor holds accept"), true
 	}
 	cause := fmt.Sprintf("%s is not set, and the retention with which the log directories were written is unknown, so no record expires by that default",
 		strings.Join(keys, ", "))
@@ -140,10 +197,10 @@ func (k *Keeper) Holds() []hold.Hold {
 		return nil
 	}
 	h := hold.New(p.Code, p.Cause, p.Cause)
-	h.Blocks = "the deletion of the records that only the default deletes"
-	h.Cost = "the default applies, and deletes those records without a grace period"
+	h.Blocks = "the deletion of the records that the absent setting keeps"
+	h.Cost = "the configuration applies as it is, and deletes those records without a grace period"
 	h.Accept = func(context.Context) error {
-		k.changeFormer(func(v *formerView) { v.FormerSettings = ownership.FormerSettings{Topics: v.Topics} })
+		k.changeFormer(func(v *formerView) { k.setHeld(v, nil) })
 		return nil
 	}
 	return []hold.Hold{h}

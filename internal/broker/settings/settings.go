@@ -39,6 +39,7 @@ type Settings struct {
 	rollback atomic.Pointer[ownership.Rollback] // nil without tiered storage; see KeepTiered
 
 	keptRemote  sync.Map   // []remote.Partition by topic ID; see FindRemoteRecords
+	replacing   sync.Mutex // held from reading current until its successor is stored
 	configuring sync.Mutex // held while a topic's configuration is derived and given to its logs
 
 	ignoresCase bool // the file system of a log directory does
@@ -64,6 +65,8 @@ func (s *Settings) NodeResource() metadata.ConfigResource {
 
 // Load applies the dynamic values of an image.
 func (s *Settings) Load(img *metadata.Image) {
+	s.replacing.Lock()
+	defer s.replacing.Unlock()
 	next, rejected := s.Now().WithRegistry(registrystate.Exists(img)).With(img.Configs(ClusterResource), img.Configs(s.NodeResource()))
 	for _, err := range rejected {
 		s.logger.Warn("ignoring an invalid dynamic config", "err", err)
@@ -74,6 +77,13 @@ func (s *Settings) Load(img *metadata.Image) {
 	}
 	s.current.Store(next)
 	s.channels.Reconfigure(next)
+}
+
+// Hold replaces the values that stand in for absent retention keys. The caller reconfigures the logs.
+func (s *Settings) Hold(values config.Defaults) {
+	s.replacing.Lock()
+	defer s.replacing.Unlock()
+	s.current.Store(s.Now().WithHeld(values))
 }
 
 // Concerns reports whether a config resource applies to this node.
@@ -88,7 +98,6 @@ func (s *Settings) ChangedBy(d *metadata.Delta) bool {
 
 // Former is the part of undelete.Keeper that keeps replaced retention settings in effect.
 type Former interface {
-	WithUnset(own map[string]string) map[string]string
 	Extend(*metadata.Topic, commitlog.Config) commitlog.Config
 }
 
@@ -123,9 +132,6 @@ func (s *Settings) configured(img *metadata.Image, topicName string) commitlog.C
 	now, own := s.Now(), img.TopicConfigs(topicName)
 	if now.InternalTopic(topicName) != nil {
 		return logdir.LogConfig(now.TopicNamed(topicName, own))
-	}
-	if s.former != nil {
-		own = s.former.WithUnset(own)
 	}
 	last := s.lastLogConfig.Load()
 	if last == nil || last.broker != now || !maps.Equal(last.topic, own) {

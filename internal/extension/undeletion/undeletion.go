@@ -24,8 +24,9 @@ const (
 	ListRecords     Action = "list-records"
 	UndeleteRecords Action = "undelete-records"
 	PurgeRecords    Action = "purge-records"
-	SurveyRecords   Action = "survey-records" // between brokers: describe the changes that the broker has noticed
-	ConfirmChange   Action = "confirm-change" // between brokers: apply the current settings of a topic
+	SurveyRecords   Action = "survey-records"  // between brokers: describe the changes that the broker has noticed
+	ConfirmChange   Action = "confirm-change"  // between brokers: apply the current settings of a topic
+	SurveyDefaults  Action = "survey-defaults" // between brokers: describe the broker's default retention
 )
 
 // A Request concerns all topics for List, ListRecords and SurveyRecords, and otherwise the one that has both the name
@@ -49,6 +50,13 @@ type Response struct {
 	Logs      []Log      `json:"logs,omitempty"`
 	Records   []Records  `json:"records,omitempty"` // ordered by topic
 	Silent    []int32    `json:"silent,omitempty"`  // the brokers whose part of Records is unknown
+	Defaults  *Defaults  `json:"defaults,omitempty"`
+}
+
+// Defaults is the default retention of a broker.
+type Defaults struct {
+	Topic map[string]string `json:"topic"` // what topics inherit
+	Given map[string]string `json:"given"` // the keys of its configuration file that decide this
 }
 
 // Records describes what a changed setting deletes from a topic, and what the brokers still keep of that.

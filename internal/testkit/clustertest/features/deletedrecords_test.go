@@ -3,6 +3,7 @@ package features
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -444,6 +445,38 @@ func TestRemovedDynamicRetentionIsNoHold(t *testing.T) {
 			s.Must(err)
 		})
 		s.Start(3)
+		time.Sleep(oneCheck)
+		s.WantHolds()
+	})
+}
+
+// Kafka's own file has log.retention.hours, which a flag or a variable overrides.
+func TestAbsentRetentionBehindAnotherUnit(t *testing.T) {
+	const stock = shortGrace + "log.retention.hours=168 "
+	harness.WithGracePeriod(t, 1, stock+"log.retention.ms=-1", func(s *harness.Site) {
+		s.Create("t", 1)
+		s.Write("t", "a")
+		for range 2 {
+			s.RestartWith(stock)
+			s.WantHolds("retention-unset cluster")
+			s.Want("retention.ms", s.TopicConfig("t", "retention.ms"), "-1")
+		}
+		s.RestartWith(shortGrace + "log.retention.hours=169")
+		s.WantHolds()
+	})
+}
+
+func TestNewBrokerTakesTheRetentionOfOthers(t *testing.T) {
+	harness.WithGracePeriod(t, 3, shortGrace+"log.retention.ms=-1", func(s *harness.Site) {
+		s.Create("t", 1)
+		s.Write("t", "a")
+		lacksKey := func(setting string) bool { return strings.HasPrefix(setting, "log.retention.ms") }
+		s.Configure(slices.DeleteFunc(slices.Clone(s.Brokers), lacksKey), 4)
+		s.Start(4)
+		time.Sleep(oneCheck)
+		s.Want("nodes of the hold", s.WantHolds("retention-unset cluster")[0].Nodes, "[4]")
+		s.Want("retention.ms", s.DescribeConfig(4, 9092, kmsg.ConfigResourceTypeTopic, "t", "retention.ms"), "-1")
+		s.SetConfig(kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", "-1")
 		time.Sleep(oneCheck)
 		s.WantHolds()
 	})
